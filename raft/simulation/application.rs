@@ -50,20 +50,19 @@ impl Application {
             offset: bytes.try_get_i64().ok()?,
         };
         let digest = bytes.try_get_u64().ok()?;
-        let quorum = match bytes.is_empty() {
-            true => None,
-            false => {
-                let kraft_version = bytes.try_get_i16().ok()?;
-                let mut voters = Vec::new();
-                while !bytes.is_empty() {
-                    voters.push(voter(&mut bytes)?);
-                }
-                let voters = Arc::new(VoterSet::new(voters));
-                Some(Quorum {
-                    kraft_version,
-                    voters,
-                })
+        let quorum = if bytes.is_empty() {
+            None
+        } else {
+            let kraft_version = bytes.try_get_i16().ok()?;
+            let mut voters = Vec::new();
+            while !bytes.is_empty() {
+                voters.push(voter(&mut bytes)?);
             }
+            let voters = Arc::new(VoterSet::new(voters));
+            Some(Quorum {
+                kraft_version,
+                voters,
+            })
         };
         Some(Self {
             end,
@@ -127,11 +126,11 @@ pub(crate) fn digest(batch: &Batch) -> u64 {
     let bytes = batch.bytes.iter().fold(0x811C_9DC5, |hash: u64, byte| {
         (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01B3)
     });
-    let place = mix(
+    let offsets = mix(
         batch.base_offset.unsigned_abs(),
         batch.next_offset.unsigned_abs(),
     );
-    mix(mix(place, batch.epoch.unsigned_abs().into()), bytes)
+    mix(mix(offsets, batch.epoch.unsigned_abs().into()), bytes)
 }
 
 fn mix(a: u64, b: u64) -> u64 {

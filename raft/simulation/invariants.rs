@@ -10,7 +10,7 @@
 //! | state-machine-safety | every node applies the same batch at an offset, and a snapshot is the state it says |
 //! | committed-durable | a committed batch is durable on a majority of the voters when it is first applied |
 //! | persist-before-send | what a request or response promises is durable on its sender |
-//! | contract | writes have no gaps, epochs and high watermarks never fall, each request gets one response, no correct message is reported as a fault |
+//! | contract | writes have no gaps, epochs and high watermarks never fall, each request gets one response, no correct message is reported as a protocol error |
 //! | linearizable | writes have an order that respects real time: an acknowledged write comes before any that began later |
 //! | kafka-lives | no message from a node terminates the process of a Kafka voter |
 //! | progress | once the faults stop: a leader that commits, within three times the longest election timeout, the fetch timeout counted in; then writes, then equal logs |
@@ -51,9 +51,9 @@ pub(crate) struct Invariants {
     states: HashMap<i64, Application>,
     committed_end: Position,
     /// Clients' writes that were committed.
-    done: HashSet<u64>,
+    committed_writes: HashSet<u64>,
     /// Client writes that must never be committed.
-    void: HashSet<u64>,
+    failed_writes: HashSet<u64>,
     pub(crate) voter_changes: u64,
 }
 
@@ -69,10 +69,10 @@ impl Invariants {
             let detail = format!("{first} and {} lead epoch {epoch}", server.id);
             return Err(broken("election-safety", detail));
         }
-        if server.believed.holds(self.committed_end) {
+        if server.written.holds(self.committed_end) {
             return Ok(());
         }
-        let (id, end) = (server.id, server.believed.end());
+        let (id, end) = (server.id, server.written.end());
         let detail = format!(
             "{id} leads with {end:?} and without {:?}",
             self.committed_end
@@ -94,14 +94,14 @@ impl Invariants {
             }
             Record::Snapshot(snapshot) => self.on_snapshot(server.id, snapshot),
             Record::Batch(batch) => {
-                let seen = (digest(batch), server.believed.end());
-                let place = (batch.base_offset, batch.epoch);
-                let first = *self.batches.entry(place).or_insert(seen);
+                let seen = (digest(batch), server.written.end());
+                let key = (batch.base_offset, batch.epoch);
+                let first = *self.batches.entry(key).or_insert(seen);
                 if first == seen {
                     return Ok(());
                 }
                 let detail = format!(
-                    "{}: {batch:?} behind {:?}, not {:?}",
+                    "{}: {batch:?} after {:?}, not {:?}",
                     server.id, seen.1, first.1
                 );
                 Err(broken("log-matching", detail))
@@ -134,9 +134,9 @@ impl Invariants {
             return Err(broken("committed-durable", format!("{server}: {batch:?}")));
         }
         if let Some(operation) = operation_of(batch)
-            && (self.void.contains(&operation) || !self.done.insert(operation))
+            && (self.failed_writes.contains(&operation) || !self.committed_writes.insert(operation))
         {
-            let detail = format!("write {operation} was refused, or is there twice");
+            let detail = format!("write {operation} was rejected, or is committed twice");
             return Err(broken("linearizable", detail));
         }
         self.voter_changes += u64::from(batch.voters.is_some());
@@ -150,15 +150,13 @@ impl Invariants {
     }
 
     /// Records a write that was rejected, or whose offset another batch has taken.
-    pub(crate) fn on_void(&mut self, operation: u64) -> Result<(), Violation> {
-        self.void.insert(operation);
-        match self.done.contains(&operation) {
-            true => Err(broken(
-                "linearizable",
-                format!("write {operation} is there, and void"),
-            )),
-            false => Ok(()),
+    pub(crate) fn on_write_failed(&mut self, operation: u64) -> Result<(), Violation> {
+        self.failed_writes.insert(operation);
+        if self.committed_writes.contains(&operation) {
+            let detail = format!("write {operation} failed, but is committed");
+            return Err(broken("linearizable", detail));
         }
+        Ok(())
     }
 
     /// Checks the state that a server has now, whichever way it got there.
@@ -184,7 +182,7 @@ impl Invariants {
     /// Checks a request against the durable state of its sender.
     pub(crate) fn on_call(&mut self, from: &Server, call: &Call) -> Result<(), Violation> {
         let (vote, key) = (from.durable.vote, from.key());
-        let (epoch, is_kept) = match &call.request {
+        let (epoch, is_persisted) = match &call.request {
             Request::Vote(request) if request.pre_vote => (request.epoch, true),
             Request::Vote(request) => {
                 self.on_vote(key, request.epoch, key)?;
@@ -195,12 +193,12 @@ impl Invariants {
             }
             Request::BeginEpoch { epoch, .. } | Request::EndEpoch { epoch, .. } => (*epoch, true),
             Request::Fetch(request) => {
-                let is_kept = request.log_end == from.durable.end();
-                (request.epoch, is_kept || request.log_end.offset == 0)
+                let is_persisted = request.log_end == from.durable.end();
+                (request.epoch, is_persisted || request.log_end.offset == 0)
             }
             Request::FetchSnapshot { epoch, .. } => (*epoch, true),
         };
-        if epoch <= vote.epoch && is_kept {
+        if epoch <= vote.epoch && is_persisted {
             return Ok(());
         }
         let detail = format!(
@@ -219,14 +217,14 @@ impl Invariants {
         answer: &Answer,
     ) -> Result<(), Violation> {
         let vote = from.durable.vote;
-        let is_kept = match (request, &answer.outcome) {
+        let is_persisted = match (request, &answer.outcome) {
             (Request::Vote(request), Outcome::Vote { granted: true }) if !request.pre_vote => {
                 self.on_vote(from.key(), request.epoch, request.candidate)?;
                 vote.epoch == request.epoch && vote.voted == Some(request.candidate)
             }
             _ => true,
         };
-        if answer.epoch <= vote.epoch && is_kept {
+        if answer.epoch <= vote.epoch && is_persisted {
             return Ok(());
         }
         let detail = format!("{}: {answer:?}, and durable is {vote:?}", from.id);

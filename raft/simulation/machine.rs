@@ -18,7 +18,7 @@ pub(crate) struct Step {
 
 #[derive(Debug)]
 pub(crate) enum Machine {
-    Ours(Box<Node>),
+    Millrace(Box<Node>),
     Kafka(Box<KafkaVoter>),
 }
 
@@ -28,12 +28,15 @@ impl Machine {
         &mut self,
         now: Duration,
         input: Input,
-        lazily: usize,
+        retained_batches: usize,
     ) -> Result<Step, String> {
         match self {
-            Self::Ours(node) => {
+            Self::Millrace(node) => {
                 let output = node.step(now, input);
-                let records = output.persist.as_ref().map(|write| records(write, lazily));
+                let records = output
+                    .persist
+                    .as_ref()
+                    .map(|write| records(write, retained_batches));
                 Ok(Step {
                     records: records.unwrap_or_default(),
                     early: Vec::new(),
@@ -46,7 +49,7 @@ impl Machine {
 
     pub(crate) fn standing(&self) -> Standing {
         match self {
-            Self::Ours(node) => node.standing(),
+            Self::Millrace(node) => node.standing(),
             Self::Kafka(voter) => voter.standing(),
         }
     }
@@ -54,14 +57,14 @@ impl Machine {
     /// Everything before it is committed, as far as this machine knows.
     pub(crate) fn committed(&self) -> i64 {
         match self {
-            Self::Ours(node) => node.status().committed,
+            Self::Millrace(node) => node.status().committed,
             Self::Kafka(voter) => voter.committed(),
         }
     }
 
     pub(crate) fn next_tick(&self) -> Duration {
         match self {
-            Self::Ours(node) => node.next_tick(),
+            Self::Millrace(node) => node.next_tick(),
             Self::Kafka(voter) => voter.next_tick(),
         }
     }

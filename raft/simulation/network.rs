@@ -5,7 +5,7 @@ use super::random::Random;
 
 /// How the network treats messages now. Probabilities are in permille, times in microseconds.
 #[derive(Clone, Debug)]
-pub(crate) struct Weather {
+pub(crate) struct NetworkConditions {
     pub(crate) loss: u64,
     pub(crate) duplication: u64,
     pub(crate) delay: (u64, u64),
@@ -14,8 +14,8 @@ pub(crate) struct Weather {
     pub(crate) long_delay: (u64, u64),
 }
 
-impl Weather {
-    pub(crate) fn calm() -> Self {
+impl NetworkConditions {
+    pub(crate) fn healthy() -> Self {
         Self {
             loss: 0,
             duplication: 0,
@@ -26,51 +26,58 @@ impl Weather {
     }
 }
 
+/// A link that drops all messages in one direction.
+#[derive(Debug)]
+struct BlockedLink {
+    from: i32,
+    to: i32,
+    until: u64,
+}
+
 #[derive(Debug)]
 pub(crate) struct Network {
-    pub(crate) weather: Weather,
-    /// (from, to, until): cut in this direction until then.
-    cuts: Vec<(i32, i32, u64)>,
+    pub(crate) conditions: NetworkConditions,
+    blocked_links: Vec<BlockedLink>,
     random: Random,
 }
 
 impl Network {
-    pub(crate) fn new(weather: Weather, random: Random) -> Self {
+    pub(crate) fn new(conditions: NetworkConditions, random: Random) -> Self {
         Self {
-            weather,
-            cuts: Vec::new(),
+            conditions,
+            blocked_links: Vec::new(),
             random,
         }
     }
 
-    pub(crate) fn cut(&mut self, from: i32, to: i32, until: u64) {
-        self.cuts.push((from, to, until));
+    pub(crate) fn block(&mut self, from: i32, to: i32, until: u64) {
+        self.blocked_links.push(BlockedLink { from, to, until });
     }
 
     pub(crate) fn heal(&mut self) {
-        self.cuts.clear();
-        self.weather = Weather::calm();
+        self.blocked_links.clear();
+        self.conditions = NetworkConditions::healthy();
     }
 
-    pub(crate) fn is_cut(&self, from: i32, to: i32, now: u64) -> bool {
-        self.cuts
+    pub(crate) fn is_blocked(&self, from: i32, to: i32, now: u64) -> bool {
+        self.blocked_links
             .iter()
-            .any(|cut| (cut.0, cut.1) == (from, to) && now < cut.2)
+            .any(|link| link.from == from && link.to == to && now < link.until)
     }
 
     /// The arrival times of a message that is sent now: none, one or two.
     pub(crate) fn arrivals(&mut self, from: i32, to: i32, now: u64) -> Vec<u64> {
         let mut arrivals = Vec::new();
-        if self.is_cut(from, to, now) || self.random.chance(self.weather.loss) {
+        if self.is_blocked(from, to, now) || self.random.chance(self.conditions.loss) {
             return arrivals;
         }
-        let copies = 1 + u64::from(self.random.chance(self.weather.duplication));
+        let copies = 1 + u64::from(self.random.chance(self.conditions.duplication));
         for _ in 0..copies {
-            let straggles = self.random.chance(self.weather.straggling);
+            let straggles = self.random.chance(self.conditions.straggling);
             let delay = if straggles {
-                self.weather.long_delay
+                self.conditions.long_delay
             } else {
-                self.weather.delay
+                self.conditions.delay
             };
             arrivals.push(now + self.random.between(delay));
         }

@@ -1,7 +1,7 @@
 //! The faults of one simulation. They are drawn from a seed and kept as a plain list, so that a failing plan can be
 //! shrunk.
 
-use super::network::Weather;
+use super::network::NetworkConditions;
 use super::random::Random;
 
 /// The point at which a machine crashes while it processes an output.
@@ -42,47 +42,47 @@ pub(crate) enum Fault {
     /// Either the process exits, or the whole machine goes down.
     Crash {
         server: i32,
-        down: u64,
-        refuses: bool,
+        downtime: u64,
+        refuses_connections: bool,
     },
     CrashAll {
-        down: u64,
+        downtime: u64,
     },
     CrashLeader {
-        down: u64,
-        refuses: bool,
+        downtime: u64,
+        refuses_connections: bool,
     },
     CrashAtOutput {
         server: i32,
         skip: u64,
         boundary: Boundary,
-        down: u64,
+        downtime: u64,
     },
     /// The server restarts with an empty disk, if the quorum can tolerate that.
     LoseDisk {
         server: i32,
-        down: u64,
+        downtime: u64,
     },
     Partition {
         sides: u64,
-        lasts: u64,
+        duration: u64,
     },
     OneWay {
         from: i32,
         to: i32,
-        lasts: u64,
+        duration: u64,
     },
     Isolate {
         server: i32,
-        lasts: u64,
+        duration: u64,
     },
     IsolateLeader {
-        lasts: u64,
+        duration: u64,
         outward_only: bool,
     },
     DiskStall {
         server: i32,
-        lasts: u64,
+        duration: u64,
     },
     ClockJump {
         server: i32,
@@ -102,7 +102,7 @@ pub(crate) struct Plan {
     /// The initial `kraft.version`; 0 means static voters.
     pub(crate) kraft_version: i16,
     pub(crate) clients: u64,
-    pub(crate) weather: Weather,
+    pub(crate) conditions: NetworkConditions,
     pub(crate) disk_latency: (u64, u64),
     pub(crate) drift_ppm: i64,
     /// Records between two snapshots.
@@ -110,7 +110,7 @@ pub(crate) struct Plan {
     pub(crate) part_bytes: u64,
     /// A replacement disk reuses the lost one's directory id, whether or not the quorum can tolerate the loss. This is
     /// an operator error.
-    pub(crate) is_careless: bool,
+    pub(crate) reuses_directory_id: bool,
     /// When the faults end, in microseconds.
     pub(crate) end: u64,
     pub(crate) faults: Vec<(u64, Fault)>,
@@ -118,39 +118,42 @@ pub(crate) struct Plan {
 
 impl Plan {
     pub(crate) fn from_seed(seed: u64) -> Self {
-        let mut random = Random::new(seed);
-        let r = &mut random;
-        let rough = r.chance(600);
+        let random = &mut Random::new(seed);
+        let is_lossy = random.chance(600);
         let mut plan = Self {
             seed,
-            voters: r.choose(&[1, 2, 3, 3, 3, 4, 5, 5]),
-            spares: r.choose(&[0, 1, 2]),
-            kafka: if seed % 2 == 1 { r.next_u64() | 1 } else { 0 },
-            kraft_version: r.choose(&[0, 1, 1, 1, 1]),
-            clients: r.between((1, 4)),
-            weather: Weather {
-                loss: if rough { r.below(300) } else { 0 },
-                duplication: if rough { r.below(200) } else { 0 },
-                delay: (100, r.between((500, 20_000))),
-                straggling: if rough { r.below(50) } else { 0 },
+            voters: random.choose(&[1, 2, 3, 3, 3, 4, 5, 5]),
+            spares: random.choose(&[0, 1, 2]),
+            kafka: if seed % 2 == 1 {
+                random.next_u64() | 1
+            } else {
+                0
+            },
+            kraft_version: random.choose(&[0, 1, 1, 1, 1]),
+            clients: random.between((1, 4)),
+            conditions: NetworkConditions {
+                loss: if is_lossy { random.below(300) } else { 0 },
+                duplication: if is_lossy { random.below(200) } else { 0 },
+                delay: (100, random.between((500, 20_000))),
+                straggling: if is_lossy { random.below(50) } else { 0 },
                 long_delay: (10_000, 800_000),
             },
-            disk_latency: (50, r.between((100, 20_000))),
-            drift_ppm: r.choose(&[0, 50_000, 200_000]),
-            snapshot_every: r.between((4, 100)),
-            part_bytes: r.between((20, 200)),
-            is_careless: false,
-            end: 3_000_000 + r.below(4_000_000),
+            disk_latency: (50, random.between((100, 20_000))),
+            drift_ppm: random.choose(&[0, 50_000, 200_000]),
+            snapshot_every: random.between((4, 100)),
+            part_bytes: random.between((20, 200)),
+            reuses_directory_id: false,
+            end: 3_000_000 + random.below(4_000_000),
             faults: Vec::new(),
         };
-        for _ in 0..r.between((5, 45)) {
-            let at = r.below(plan.end);
-            let fault = plan.draw(r);
+        for _ in 0..random.between((5, 45)) {
+            let at = random.below(plan.end);
+            let fault = plan.draw(random);
             plan.faults.push((at, fault));
         }
-        for _ in 0..r.choose(&[0, 10, 40]) {
-            let at = r.below(plan.end);
-            let operation = plan.draw_operation(r);
+        for _ in 0..random.choose(&[0, 10, 40]) {
+            let at = random.below(plan.end);
+            let operation = plan.draw_operation(random);
             plan.faults.push((at, Fault::Operate(operation)));
         }
         plan.faults.sort_by_key(|(at, _)| *at);
@@ -161,16 +164,16 @@ impl Plan {
         self.voters + self.spares
     }
 
-    fn draw_server(&self, r: &mut Random) -> i32 {
-        i32::try_from(r.below(u64::from(self.servers().unsigned_abs()))).unwrap()
+    fn draw_server(&self, random: &mut Random) -> i32 {
+        i32::try_from(random.below(u64::from(self.servers().unsigned_abs()))).unwrap()
     }
 
-    fn draw_operation(&self, r: &mut Random) -> Operation {
-        let server = self.draw_server(r);
-        match r.below(10) {
+    fn draw_operation(&self, random: &mut Random) -> Operation {
+        let server = self.draw_server(random);
+        match random.below(10) {
             0..=3 => Operation::Add {
                 server,
-                is_answered_early: r.chance(300),
+                is_answered_early: random.chance(300),
             },
             4..=6 => Operation::Remove { server },
             7 => Operation::Update { server },
@@ -179,56 +182,56 @@ impl Plan {
         }
     }
 
-    fn draw(&self, r: &mut Random) -> Fault {
-        let server = self.draw_server(r);
-        let lasts = r.between((20_000, 1_500_000));
-        let down = r.between((1_000, 1_200_000));
-        match r.below(24) {
+    fn draw(&self, random: &mut Random) -> Fault {
+        let server = self.draw_server(random);
+        let duration = random.between((20_000, 1_500_000));
+        let downtime = random.between((1_000, 1_200_000));
+        match random.below(24) {
             0 | 1 => Fault::Crash {
                 server,
-                down,
-                refuses: r.chance(500),
+                downtime,
+                refuses_connections: random.chance(500),
             },
-            2 => Fault::CrashAll { down },
+            2 => Fault::CrashAll { downtime },
             3..=7 => Fault::CrashAtOutput {
                 server,
-                skip: r.below(20),
-                boundary: r.choose(&[
+                skip: random.below(20),
+                boundary: random.choose(&[
                     Boundary::Before,
                     Boundary::AfterWrite,
                     Boundary::DuringSend,
                     Boundary::After,
                 ]),
-                down,
+                downtime,
             },
             8 => Fault::Partition {
-                sides: r.next_u64(),
-                lasts,
+                sides: random.next_u64(),
+                duration,
             },
             9 => Fault::OneWay {
                 from: server,
-                to: self.draw_server(r),
-                lasts,
+                to: self.draw_server(random),
+                duration,
             },
-            10 => Fault::Isolate { server, lasts },
+            10 => Fault::Isolate { server, duration },
             11 | 12 => Fault::IsolateLeader {
-                lasts,
-                outward_only: r.chance(500),
+                duration,
+                outward_only: random.chance(500),
             },
             13 | 14 => Fault::CrashLeader {
-                down,
-                refuses: r.chance(500),
+                downtime,
+                refuses_connections: random.chance(500),
             },
-            15 => Fault::DiskStall { server, lasts },
+            15 => Fault::DiskStall { server, duration },
             16 => {
-                let by = i64::try_from(r.below(900_000)).unwrap();
+                let by = i64::try_from(random.below(900_000)).unwrap();
                 Fault::ClockJump {
                     server,
                     by: by - 100_000,
                 }
             }
-            17 | 18 => Fault::LoseDisk { server, down },
-            _ => Fault::Operate(self.draw_operation(r)),
+            17 | 18 => Fault::LoseDisk { server, downtime },
+            _ => Fault::Operate(self.draw_operation(random)),
         }
     }
 }

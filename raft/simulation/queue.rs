@@ -5,32 +5,32 @@ use std::collections::BinaryHeap;
 
 #[derive(Debug)]
 pub(crate) struct Queue<E> {
-    heap: BinaryHeap<Reverse<Planned<E>>>,
-    planned: u64,
+    heap: BinaryHeap<Reverse<Scheduled<E>>>,
+    scheduled: u64,
 }
 
 #[derive(Debug)]
-struct Planned<E> {
+struct Scheduled<E> {
     at: u64,
     number: u64,
     event: E,
 }
 
-impl<E> PartialEq for Planned<E> {
+impl<E> PartialEq for Scheduled<E> {
     fn eq(&self, other: &Self) -> bool {
         (self.at, self.number) == (other.at, other.number)
     }
 }
 
-impl<E> Eq for Planned<E> {}
+impl<E> Eq for Scheduled<E> {}
 
-impl<E> PartialOrd for Planned<E> {
+impl<E> PartialOrd for Scheduled<E> {
     fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl<E> Ord for Planned<E> {
+impl<E> Ord for Scheduled<E> {
     fn cmp(&self, other: &Self) -> std::cmp::Ordering {
         (self.at, self.number).cmp(&(other.at, other.number))
     }
@@ -40,15 +40,15 @@ impl<E> Queue<E> {
     pub(crate) fn new() -> Self {
         Self {
             heap: BinaryHeap::new(),
-            planned: 0,
+            scheduled: 0,
         }
     }
 
     pub(crate) fn push(&mut self, at: u64, event: E) {
-        self.planned += 1;
-        self.heap.push(Reverse(Planned {
+        self.scheduled += 1;
+        self.heap.push(Reverse(Scheduled {
             at,
-            number: self.planned,
+            number: self.scheduled,
             event,
         }));
     }
@@ -56,18 +56,18 @@ impl<E> Queue<E> {
     pub(crate) fn pop(&mut self) -> Option<(u64, E)> {
         self.heap
             .pop()
-            .map(|Reverse(planned)| (planned.at, planned.event))
+            .map(|Reverse(scheduled)| (scheduled.at, scheduled.event))
     }
 
     /// Moves matching events forward to `latest`, unless they are already earlier.
-    pub(crate) fn hurry(&mut self, latest: u64, is_meant: impl Fn(&E) -> bool) {
+    pub(crate) fn expedite(&mut self, latest: u64, is_selected: impl Fn(&E) -> bool) {
         let all = std::mem::take(&mut self.heap).into_iter();
         self.heap = all
-            .map(|Reverse(mut planned)| {
-                if is_meant(&planned.event) {
-                    planned.at = planned.at.min(latest);
+            .map(|Reverse(mut scheduled)| {
+                if is_selected(&scheduled.event) {
+                    scheduled.at = scheduled.at.min(latest);
                 }
-                Reverse(planned)
+                Reverse(scheduled)
             })
             .collect();
     }
@@ -75,6 +75,6 @@ impl<E> Queue<E> {
     /// Drops the events that `keep` rejects.
     pub(crate) fn retain(&mut self, keep: impl Fn(u64, &E) -> bool) {
         self.heap
-            .retain(|Reverse(planned)| keep(planned.at, &planned.event));
+            .retain(|Reverse(scheduled)| keep(scheduled.at, &scheduled.event));
     }
 }

@@ -35,23 +35,23 @@ pub(crate) struct Server {
     pub(crate) is_kafka: bool,
     pub(crate) machine: Option<Machine>,
     /// Counts restarts. Events that were scheduled before a restart are dropped.
-    pub(crate) life: u64,
+    pub(crate) incarnation: u64,
     /// While it is down: its machine runs and refuses connections.
-    pub(crate) refuses: bool,
+    pub(crate) refuses_connections: bool,
     pub(crate) clock: Clock,
     pub(crate) disk: Disk<Record>,
     /// What its disk was formatted or configured with.
     pub(crate) formatted: Quorum,
     pub(crate) durable: Stored,
     /// The contents of the disk as the node sees it, including writes that are not durable yet.
-    pub(crate) believed: Stored,
+    pub(crate) written: Stored,
     /// Disks that it had before.
     pub(crate) lost: Vec<(ReplicaKey, Stored)>,
     pub(crate) writes: VecDeque<(u64, AfterWrite)>,
     pub(crate) application: Application,
     /// The client batches that this leader accepted, by offset, each with its epoch and operation.
     pub(crate) waiting: BTreeMap<i64, (i32, u64)>,
-    pub(crate) tick_planned: u64,
+    pub(crate) tick_scheduled_at: u64,
     pub(crate) crash_at: Option<(u64, Boundary, u64)>,
     /// The port of its endpoint. The other voters must learn of a change.
     pub(crate) port: u16,
@@ -64,18 +64,18 @@ impl Server {
             directory: directory(id, 0),
             is_kafka,
             machine: None,
-            life: 0,
-            refuses: true,
+            incarnation: 0,
+            refuses_connections: true,
             clock,
             disk,
             formatted: Quorum::default(),
             durable: Stored::default(),
-            believed: Stored::default(),
+            written: Stored::default(),
             lost: Vec::new(),
             writes: VecDeque::new(),
             application: Application::default(),
             waiting: BTreeMap::new(),
-            tick_planned: u64::MAX,
+            tick_scheduled_at: u64::MAX,
             crash_at: None,
             port: 9093,
         }
@@ -93,7 +93,7 @@ impl Server {
     }
 
     /// This server as a member of the initial quorum. Before version 1 it has no directory id.
-    pub(crate) fn founder(&self, kraft_version: i16) -> Voter {
+    pub(crate) fn initial_voter(&self, kraft_version: i16) -> Voter {
         let mut voter = self.voter();
         if kraft_version == 0 {
             voter.key.directory = DirectoryId::NONE;
@@ -113,7 +113,7 @@ impl Server {
     /// Starts with what the disk holds.
     pub(crate) fn start(&mut self, now: u64, config: Config, random: Random) -> Result<(), String> {
         let own = self.clock.now(now);
-        self.believed = self.durable.clone();
+        self.written = self.durable.clone();
         let newest = self.durable.snapshots.last();
         let application = newest.map(|snapshot| Application::read(&snapshot.data).unwrap());
         self.application = application.unwrap_or_default();
@@ -136,22 +136,22 @@ impl Server {
         };
         let node = Node::new(config, recovered, Box::new(random), Box::new(records), own);
         let node = node.map_err(|error| format!("{} does not start: {error}", self.id))?;
-        self.machine = Some(Machine::Ours(Box::new(node)));
+        self.machine = Some(Machine::Millrace(Box::new(node)));
         Ok(())
     }
 
     /// Simulates a power loss: memory is lost, and some unsynced records survive. A Kafka node that is the only voter
     /// exposes its records before they are durable, so for it only the process exits.
     pub(crate) fn crash(&mut self) -> Result<(), String> {
-        let quorums = self.believed.quorums_from(i64::MAX, &self.formatted);
+        let quorums = self.written.quorums_from(i64::MAX, &self.formatted);
         let decides_alone = quorums
             .iter()
             .any(|quorum| quorum.voters.is_only(self.key()));
         self.machine = None;
-        self.life += 1;
+        self.incarnation += 1;
         self.writes.clear();
         self.waiting.clear();
-        self.tick_planned = u64::MAX;
+        self.tick_scheduled_at = u64::MAX;
         self.crash_at = None;
         for record in self.disk.crash(self.is_kafka && decides_alone) {
             self.durable.apply(record)?;
@@ -175,7 +175,7 @@ impl Server {
     pub(crate) fn holds(&self, quorum: &Quorum, voter: &Voter, end: raft::Position) -> bool {
         let mut lost = self.lost.iter();
         let waits = !(self.is_kafka && quorum.voters.len() == 1);
-        let disk = if waits { &self.durable } else { &self.believed };
+        let disk = if waits { &self.durable } else { &self.written };
         (voter.is(self.key()) && disk.holds(end))
             || lost.any(|(key, disk)| voter.is(*key) && disk.holds(end))
     }

@@ -1,7 +1,7 @@
 //! Makes a failing plan smaller while it still breaks the same invariant.
 
 use super::cluster::Cluster;
-use super::network::Weather;
+use super::network::NetworkConditions;
 use super::plan::Plan;
 
 /// Whether the plan breaks this invariant.
@@ -23,15 +23,15 @@ pub(crate) fn shrink(plan: &Plan, name: &str, runs_max: usize) -> Plan {
         }
         smaller
     };
-    let calmer: [fn(&mut Plan); 4] = [
-        |plan| plan.weather = Weather::calm(),
+    let simplifications: [fn(&mut Plan); 4] = [
+        |plan| plan.conditions = NetworkConditions::healthy(),
         |plan| plan.disk_latency = (50, 51),
         |plan| plan.clients = 1,
         |plan| plan.drift_ppm = 0,
     ];
-    for calm in calmer {
+    for simplify in simplifications {
         let mut candidate = best.clone();
-        calm(&mut candidate);
+        simplify(&mut candidate);
         attempt(candidate, &mut best);
     }
     let mut piece = best.faults.len().div_ceil(2);

@@ -20,18 +20,21 @@ pub(crate) enum Record {
     Compact(i64, usize),
 }
 
-/// The parts of a node's write in their order. `lazily` is how much compaction leaves behind.
-pub(crate) fn records(write: &Persist, lazily: usize) -> Vec<Record> {
+/// The parts of a node's write in their order. `retained_batches` is the number of batches that compaction does not delete yet.
+pub(crate) fn records(write: &Persist, retained_batches: usize) -> Vec<Record> {
     let mut records = Vec::new();
     records.extend(write.vote().map(|vote| Record::Vote(vote, None)));
     records.extend(write.snapshot().cloned().map(Record::Snapshot));
-    records.extend(write.truncate_to().map(|to| match write.is_log_replaced() {
-        true => Record::Replace,
-        false => Record::Truncate(to),
+    records.extend(write.truncate_to().map(|to| {
+        if write.is_log_replaced() {
+            Record::Replace
+        } else {
+            Record::Truncate(to)
+        }
     }));
     records.extend(write.batches().iter().cloned().map(Record::Batch));
     let compaction = write.compact_to();
-    records.extend(compaction.map(|offset| Record::Compact(offset, lazily)));
+    records.extend(compaction.map(|offset| Record::Compact(offset, retained_batches)));
     records
 }
 
@@ -69,7 +72,7 @@ impl Stored {
             Record::Truncate(to) => {
                 self.batches.retain(|batch| batch.next_offset <= to);
                 if self.log_end().offset != to {
-                    return Err(format!("the log is cut at {to}, inside a batch"));
+                    return Err(format!("the log is truncated at {to}, inside a batch"));
                 }
             }
             Record::Replace => {
@@ -79,13 +82,13 @@ impl Stored {
             Record::Batch(batch) => {
                 let end = self.log_end();
                 if batch.base_offset != end.offset || batch.epoch < end.epoch {
-                    return Err(format!("{batch:?} is written behind {end:?}"));
+                    return Err(format!("{batch:?} is written after {end:?}"));
                 }
                 self.batches.push(batch);
             }
             Record::Compact(to, left) => {
                 if to > self.snapshot().offset {
-                    return Err(format!("the log before {to} goes without a snapshot"));
+                    return Err(format!("the log before {to} is deleted without a snapshot"));
                 }
                 let covered = self
                     .batches

@@ -64,7 +64,8 @@ pub use input::{Input, VoterChange};
 pub use message::{Answer, FetchRequest, Outcome, Peer, Refusal, Request, VoteRequest};
 pub use node::Node;
 pub use output::{
-    Call, ChangeError, Changed, Fault, Output, Persist, Persisted, Reply, RoleKind, Standing, Vote,
+    Call, ChangeError, Changed, Output, Persist, Persisted, ProtocolError, Reply, RoleKind,
+    Standing, Vote,
 };
 pub use quorum::{DirectoryId, Endpoint, Quorum, ReplicaKey, Voter, VoterSet};
 pub use recovery::{RecoveredState, RecoveryError};

@@ -79,42 +79,39 @@ impl Log {
 
     /// The quorum in force at `offset`, and all later ones.
     pub(crate) fn quorums_from(&self, offset: i64) -> impl Iterator<Item = &Quorum> {
-        let behind = self.quorums.partition_point(|(from, _)| *from < offset);
-        let in_force = behind.saturating_sub(1);
+        let after = self.quorums.partition_point(|(from, _)| *from < offset);
+        let in_force = after.saturating_sub(1);
         self.quorums[in_force..].iter().map(|(_, quorum)| quorum)
     }
 
     /// The largest epoch that is not above the given one, with its end offset.
     pub(crate) fn end_of_epoch(&self, epoch: i32) -> Position {
-        let behind = self.epochs.partition_point(|(known, _)| *known <= epoch);
-        match behind.checked_sub(1) {
+        let after = self.epochs.partition_point(|(known, _)| *known <= epoch);
+        match after.checked_sub(1) {
             None => self.start,
             Some(at) => Position {
                 epoch: self.epochs[at].0,
-                offset: self
-                    .epochs
-                    .get(behind)
-                    .map_or(self.end, |(_, first)| *first),
+                offset: self.epochs.get(after).map_or(self.end, |(_, first)| *first),
             },
         }
     }
 
     /// Compares the end of a follower's log with this one.
-    pub(crate) fn compare(&self, theirs: Position) -> Match {
-        if theirs.offset == 0 && self.snapshot.offset > 0 {
+    pub(crate) fn compare(&self, follower_end: Position) -> Match {
+        if follower_end.offset == 0 && self.snapshot.offset > 0 {
             return Match::NeedsSnapshot(self.snapshot);
         }
-        if theirs.offset == 0 && self.start.offset == 0 {
+        if follower_end.offset == 0 && self.start.offset == 0 {
             return Match::Agrees;
         }
-        let is_before = theirs.offset < self.start.offset
-            || theirs.epoch < self.start.epoch
-            || (theirs.offset == self.start.offset && theirs.epoch != self.start.epoch);
+        let is_before = follower_end.offset < self.start.offset
+            || follower_end.epoch < self.start.epoch
+            || (follower_end.offset == self.start.offset && follower_end.epoch != self.start.epoch);
         if is_before && self.start.offset > 0 {
             return Match::NeedsSnapshot(self.snapshot);
         }
-        let end = self.end_of_epoch(theirs.epoch);
-        if end.epoch == theirs.epoch && theirs.offset <= end.offset {
+        let end = self.end_of_epoch(follower_end.epoch);
+        if end.epoch == follower_end.epoch && follower_end.offset <= end.offset {
             Match::Agrees
         } else {
             Match::Diverges(end)
@@ -125,17 +122,17 @@ impl Log {
     pub(crate) fn push(&mut self, batch: Batch) {
         let end = self.end();
         assert_eq!(batch.base_offset, end.offset, "the log has no gaps");
-        assert!(batch.epoch >= end.epoch, "epochs never fall");
+        assert!(batch.epoch >= end.epoch, "epochs never decrease");
         if batch.epoch > end.epoch {
             self.epochs.push((batch.epoch, batch.base_offset));
         }
-        self.note_quorum(&batch);
+        self.track_quorum(&batch);
         self.end = batch.next_offset;
         self.tail_bytes += batch.bytes.len();
         self.tail.push_back(batch);
     }
 
-    fn note_quorum(&mut self, batch: &Batch) {
+    fn track_quorum(&mut self, batch: &Batch) {
         if batch.kraft_version.is_none() && batch.voters.is_none() {
             return;
         }
@@ -169,7 +166,7 @@ impl Log {
     }
 
     /// Moves the whole batches before `offset` to `out`, for the application to apply.
-    pub(crate) fn hand_out(&mut self, offset: i64, out: &mut Vec<Batch>) {
+    pub(crate) fn drain_committed(&mut self, offset: i64, out: &mut Vec<Batch>) {
         while let Some(batch) = self.tail.pop_front_if(|batch| batch.next_offset <= offset) {
             self.tail_bytes -= batch.bytes.len();
             out.push(batch);
@@ -177,7 +174,7 @@ impl Log {
     }
 
     /// Records a new snapshot. The log that the previous snapshot covers may now be deleted. Returns the new log start.
-    pub(crate) fn note_snapshot(&mut self, end: Position) -> Position {
+    pub(crate) fn add_snapshot(&mut self, end: Position) -> Position {
         let before = std::mem::replace(&mut self.snapshot, end);
         if before.offset > self.start.offset {
             self.start = before;
@@ -219,7 +216,7 @@ mod tests {
         }
     }
 
-    /// A log behind `start` with a batch for each epoch and number of records.
+    /// A log after `start` with a batch for each epoch and number of records.
     fn log(start: Position, batches: &[(i32, i64)]) -> Log {
         let mut log = Log::new(start, start, Quorum::default());
         for (epoch, records) in batches {
@@ -241,12 +238,12 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_longer_there_is_in_the_snapshot() {
+    fn a_follower_before_the_log_start_needs_the_snapshot() {
         let mut log = log(at(0, 0), &[(1, 3), (1, 2), (4, 5), (5, 1)]);
-        assert_eq!(log.note_snapshot(at(1, 5)), at(0, 0));
+        assert_eq!(log.add_snapshot(at(1, 5)), at(0, 0));
         assert_eq!(log.compare(at(0, 0)), Match::NeedsSnapshot(at(1, 5)));
         assert_eq!(log.compare(at(1, 3)), Match::Agrees);
-        assert_eq!(log.note_snapshot(at(4, 10)), at(1, 5));
+        assert_eq!(log.add_snapshot(at(4, 10)), at(1, 5));
         assert_eq!(log.compare(at(1, 3)), Match::NeedsSnapshot(at(4, 10)));
         assert_eq!(log.compare(at(1, 5)), Match::Agrees);
         assert_eq!(log.compare(at(4, 10)), Match::Agrees);
@@ -255,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn truncation_brings_the_former_voters_and_epoch_back() {
+    fn truncation_restores_the_previous_voters_and_epoch() {
         let directory = DirectoryId::NONE;
         let voter = Voter {
             key: ReplicaKey { id: 1, directory },
@@ -280,11 +277,11 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_is_handed_out_once_and_whole() {
+    fn a_batch_is_drained_once_and_whole() {
         let mut log = log(at(0, 0), &[(1, 3), (1, 2)]);
         let mut out = Vec::new();
-        log.hand_out(4, &mut out);
-        log.hand_out(5, &mut out);
+        log.drain_committed(4, &mut out);
+        log.drain_committed(5, &mut out);
         let ends: Vec<i64> = out.iter().map(|batch| batch.next_offset).collect();
         assert_eq!(ends, [3, 5]);
     }

@@ -9,7 +9,7 @@ use crate::batch::{ControlRecords, EPOCH_MAX};
 use crate::config::{Config, RandomSource};
 use crate::input::Input;
 use crate::message::{Answer, Outcome, Peer, Refusal, Request, VoteRequest};
-use crate::output::{ChangeError, Changed, Fault, Output, Standing};
+use crate::output::{ChangeError, Changed, Output, ProtocolError, Standing};
 use crate::quorum::ReplicaKey;
 use crate::recovery::{RecoveredState, RecoveryError, recover_log};
 use crate::replica::Replica;
@@ -18,7 +18,7 @@ use crate::role::follower::Follower;
 use crate::role::leader::Leader;
 use crate::role::resigned::Resigned;
 use crate::role::unattached::Unattached;
-use crate::role::{Next, Role, voting};
+use crate::role::{Role, Transition, voting};
 use crate::status::Status;
 
 /// A voter, or an observer that may become one.
@@ -47,8 +47,8 @@ impl Node {
         if has_leftover {
             replica.replace_log();
         }
-        let due = now + replica.election_timeout();
-        let role = Role::Unattached(Unattached { due });
+        let deadline = now + replica.election_timeout();
+        let role = Role::Unattached(Unattached { deadline });
         Ok(Self { replica, role })
     }
 
@@ -64,22 +64,22 @@ impl Node {
             Input::Tick => {}
             Input::Asked { context, request } => self.on_request(context, request),
             Input::Answered { call, answer } => {
-                if let Some(peer) = self.replica.calls.close(call)
-                    && let Err(fault) = self.on_answer(peer, answer)
+                if let Some(peer) = self.replica.calls.complete(call)
+                    && let Err(fault) = self.on_response(peer, answer)
                 {
                     self.replica.output.fault = Some(fault);
-                    self.replica.pause(peer);
+                    self.replica.back_off(peer);
                 }
             }
             Input::Failed { call, is_gone } => self.on_failure(call, is_gone),
             Input::Persisted(persisted) => self.replica.complete(persisted.write),
             Input::Append { context, batches } => {
-                let leads = matches!(self.role, Role::Leader(_));
-                if !(leads && Leader::append(&mut self.replica, batches)) {
+                let is_leader = matches!(self.role, Role::Leader(_));
+                if !(is_leader && Leader::append(&mut self.replica, batches)) {
                     self.replica.output.refused = Some(context);
                 }
             }
-            Input::SnapshotTaken(snapshot) => self.replica.keep_snapshot(snapshot),
+            Input::SnapshotTaken(snapshot) => self.replica.store_snapshot(snapshot),
             Input::Change { context, change } => {
                 if let Role::Leader(leader) = &mut self.role {
                     leader.change(&mut self.replica, context, change);
@@ -105,21 +105,21 @@ impl Node {
     /// When the next [`Input::Tick`] is due at the latest.
     #[must_use]
     pub fn next_tick(&self) -> Duration {
-        let due = match &self.role {
-            Role::Leader(leader) => leader.next_due(&self.replica),
-            Role::Resigned(resigned) => resigned.next_due(),
-            Role::Follower(follower) if self.replica.may_stand() => follower.due(),
+        let deadline = match &self.role {
+            Role::Leader(leader) => leader.next_deadline(&self.replica),
+            Role::Resigned(resigned) => resigned.next_deadline(),
+            Role::Follower(follower) if self.replica.can_be_candidate() => follower.deadline(),
             Role::Unattached(_) | Role::Prospective(_) | Role::Candidate(_)
-                if self.replica.may_stand() =>
+                if self.replica.can_be_candidate() =>
             {
-                self.role.election_due().unwrap_or(Duration::MAX)
+                self.role.election_deadline().unwrap_or(Duration::MAX)
             }
             Role::Follower(_) | Role::Unattached(_) | Role::Prospective(_) | Role::Candidate(_) => {
                 Duration::MAX
             }
         };
-        let calls = self.replica.calls.next_due();
-        calls.map_or(due, |calls| calls.min(due))
+        let call_deadline = self.replica.calls.next_deadline();
+        call_deadline.unwrap_or(Duration::MAX).min(deadline)
     }
 
     /// Role, epoch and leader.
@@ -152,31 +152,33 @@ impl Node {
                 Role::Resigned(resigned) => resigned.poll(replica),
             };
             match next {
-                Some(next) => self.become_next(next),
+                Some(next) => self.transition_to(next),
                 None => return,
             }
         }
     }
 
-    fn become_next(&mut self, next: Next) {
+    fn transition_to(&mut self, next: Transition) {
         let replica = &mut self.replica;
         self.role = match next {
-            Next::Unattached { in_next_epoch } => {
+            Transition::Unattached { in_next_epoch } => {
                 if in_next_epoch {
                     replica.enter_epoch(replica.epoch() + 1);
                 }
-                let due = replica.now + replica.election_timeout();
-                Role::Unattached(Unattached { due })
+                let deadline = replica.now + replica.election_timeout();
+                Role::Unattached(Unattached { deadline })
             }
-            Next::Prospective => Role::Prospective(Election::new(replica, true)),
-            Next::Candidate => {
+            Transition::Prospective => Role::Prospective(Election::new(replica, true)),
+            Transition::Candidate => {
                 replica.enter_epoch(replica.epoch() + 1);
                 replica.vote_for(replica.key());
                 Role::Candidate(Election::new(replica, false))
             }
-            Next::Leader { granting } => Role::Leader(Box::new(Leader::new(replica, granting))),
-            Next::Follower(leader) => Role::Follower(Follower::new(replica, leader)),
-            Next::Resigned => {
+            Transition::Leader { granting } => {
+                Role::Leader(Box::new(Leader::new(replica, granting)))
+            }
+            Transition::Follower(leader) => Role::Follower(Follower::new(replica, leader)),
+            Transition::Resigned => {
                 let successors = match &self.role {
                     Role::Leader(leader) => leader.successors(replica),
                     Role::Unattached(_)
@@ -188,17 +190,17 @@ impl Node {
                 Role::Resigned(Resigned::new(replica, successors))
             }
         };
-        replica.calls.forget();
+        replica.calls.clear();
     }
 
     /// Processes the epoch and leader that another node reports.
-    fn meet(&mut self, epoch: i32, leader: Option<i32>) -> Result<(), Fault> {
-        let (own, before) = (self.replica.key().id, self.replica.leader);
+    fn maybe_transition(&mut self, epoch: i32, leader: Option<i32>) -> Result<(), ProtocolError> {
+        let own = self.replica.key().id;
         if epoch == self.replica.epoch()
-            && let (Some(leader), Some(other)) = (before, leader)
+            && let (Some(leader), Some(other)) = (self.replica.leader, leader)
             && leader != other
         {
-            return Err(Fault::TwoLeaders {
+            return Err(ProtocolError::TwoLeaders {
                 epoch,
                 leader,
                 other,
@@ -207,29 +209,29 @@ impl Node {
         // other nodes may still name this node as leader from before its restart
         let leader = leader.filter(|leader| *leader != own);
         if epoch > self.replica.epoch() {
-            self.enter(epoch);
+            self.become_unattached(epoch);
         }
         if let Some(leader) = leader
             && self.replica.leader.is_none()
             && epoch == self.replica.epoch()
         {
             self.replica.leader = Some(leader);
-            self.become_next(Next::Follower(leader));
+            self.transition_to(Transition::Follower(leader));
         }
         Ok(())
     }
 
     /// Moves to a higher epoch. A running election timer is not reset.
-    fn enter(&mut self, epoch: i32) {
+    fn become_unattached(&mut self, epoch: i32) {
         if let Role::Leader(leader) = &mut self.role {
             leader.step_down(&mut self.replica);
         }
         let replica = &mut self.replica;
-        let due = self.role.election_due();
-        let due = due.unwrap_or_else(|| replica.now + replica.election_timeout());
+        let deadline = self.role.election_deadline();
+        let deadline = deadline.unwrap_or_else(|| replica.now + replica.election_timeout());
         replica.enter_epoch(epoch);
-        self.role = Role::Unattached(Unattached { due });
-        replica.calls.forget();
+        self.role = Role::Unattached(Unattached { deadline });
+        replica.calls.clear();
     }
 
     // Inbound requests
@@ -248,20 +250,20 @@ impl Node {
                 leader,
                 successors,
             } => {
-                let heard = self.on_leader_announcement(epoch, leader, None);
+                let result = self.on_leader_announcement(epoch, leader, None);
                 if let Role::Follower(follower) = &mut self.role
                     && follower.leader == leader
-                    && heard.is_ok()
+                    && result.is_ok()
                 {
-                    follower.note_end(&self.replica, &successors);
+                    follower.on_end_epoch(&self.replica, &successors);
                 }
-                heard
+                result
             }
             Request::Fetch(request) => {
                 let end = request.log_end;
                 if end.offset < 0 || end.epoch < 0 || end.epoch > request.epoch {
                     Err(Refusal::Invalid)
-                } else if let Err(refusal) = self.check_leads(request.epoch) {
+                } else if let Err(refusal) = self.check_is_leader(request.epoch) {
                     Err(refusal)
                 } else {
                     if let Role::Leader(leader) = &mut self.role {
@@ -275,9 +277,9 @@ impl Node {
                 epoch,
                 snapshot,
                 position,
-            } => self.check_leads(epoch).map(|()| {
+            } => self.check_is_leader(epoch).map(|()| {
                 if let Role::Leader(leader) = &mut self.role {
-                    leader.followers.note_voter(&self.replica, replica);
+                    leader.followers.record_contact(&self.replica, replica);
                 }
                 Outcome::SnapshotPart {
                     snapshot,
@@ -291,10 +293,10 @@ impl Node {
         // Never name the sender as leader: it knows whether it leads. A Kafka node that led and then lost its disk
         // terminates when it is told that it is the leader.
         let leader = self.replica.leader.filter(|leader| *leader != sender);
-        self.replica.reply_naming(leader, context, outcome);
+        self.replica.reply_with_leader(leader, context, outcome);
     }
 
-    fn check_leads(&self, epoch: i32) -> Result<(), Refusal> {
+    fn check_is_leader(&self, epoch: i32) -> Result<(), Refusal> {
         match epoch.cmp(&self.replica.epoch()) {
             std::cmp::Ordering::Less => Err(Refusal::FencedEpoch),
             std::cmp::Ordering::Greater => Err(Refusal::UnknownEpoch),
@@ -309,14 +311,14 @@ impl Node {
             return Err(Refusal::FencedEpoch);
         }
         if request.epoch > self.replica.epoch() {
-            self.enter(request.epoch);
+            self.become_unattached(request.epoch);
         }
         self.check_recipient(request.voter)?;
         let granted = voting::grants(&self.replica, &self.role, request);
         if granted && !request.pre_vote && self.replica.voted().is_none() {
             self.replica.vote_for(request.candidate);
-            self.become_next(Next::Unattached {
-                in_next_epoch: false, // it waits to hear who has won
+            self.transition_to(Transition::Unattached {
+                in_next_epoch: false, // it waits for the winner's announcement
             });
         }
         Ok(Outcome::Vote { granted })
@@ -335,7 +337,7 @@ impl Node {
         if leader < 0 || epoch > EPOCH_MAX {
             return Err(Refusal::Invalid);
         }
-        if let Err(fault) = self.meet(epoch, Some(leader)) {
+        if let Err(fault) = self.maybe_transition(epoch, Some(leader)) {
             self.replica.output.fault = Some(fault);
             return Err(Refusal::Unavailable);
         }
@@ -345,57 +347,63 @@ impl Node {
 
     /// Rejects a request intended for the replica that had this node id before its disk was lost.
     fn check_recipient(&self, voter: Option<ReplicaKey>) -> Result<(), Refusal> {
-        let is_meant = voter.is_none_or(|voter| voter.means(self.replica.key()));
-        is_meant.then_some(()).ok_or(Refusal::OtherVoter)
+        let is_recipient = voter.is_none_or(|voter| voter.matches(self.replica.key()));
+        if is_recipient {
+            Ok(())
+        } else {
+            Err(Refusal::OtherVoter)
+        }
     }
 
     // Responses to this node's requests
 
-    fn on_answer(&mut self, peer: Peer, answer: Answer) -> Result<(), Fault> {
+    fn on_response(&mut self, peer: Peer, answer: Answer) -> Result<(), ProtocolError> {
         let Answer {
             epoch,
             leader,
             outcome,
         } = answer;
         if epoch > EPOCH_MAX || leader.is_some_and(|leader| leader < 0) {
-            return Err(Fault::Number);
+            return Err(ProtocolError::OutOfRange);
         }
         let refusal = outcome.refusal();
         if refusal.is_some() {
-            self.replica.pause(peer);
+            self.replica.back_off(peer);
         }
         if epoch < self.replica.epoch() || refusal == Some(Refusal::UnknownEpoch) {
             return Ok(()); // the peer will learn of this epoch
         }
-        let is_news = epoch > self.replica.epoch() || self.replica.leader.is_none();
-        let before = self.replica.epoch();
-        self.meet(epoch, leader)?;
-        if is_news && (epoch > before || refusal.is_some()) {
+        let is_new_epoch = epoch > self.replica.epoch();
+        let had_no_leader = self.replica.leader.is_none();
+        self.maybe_transition(epoch, leader)?;
+        if is_new_epoch || (had_no_leader && refusal.is_some()) {
             return Ok(());
         }
         match (&mut self.role, peer, outcome) {
             (Role::Follower(follower), Peer::Node(id), Outcome::Refused(Refusal::NotLeader))
                 if id == follower.leader =>
             {
-                follower.note_gone(&mut self.replica);
+                follower.on_leader_lost(&mut self.replica);
                 Ok(())
             }
             (Role::Follower(follower), _, Outcome::Refused(Refusal::SnapshotNotFound)) => {
-                follower.forget_download(&self.replica);
+                follower.abort_download(&self.replica);
                 Ok(())
             }
-            (_, _, Outcome::Refused(Refusal::Invalid)) => Err(Fault::Refused),
-            (Role::Follower(follower), _, outcome) => follower.take(&mut self.replica, outcome),
+            (_, _, Outcome::Refused(Refusal::Invalid)) => Err(ProtocolError::RequestRejected),
+            (Role::Follower(follower), _, outcome) => {
+                follower.on_response(&mut self.replica, outcome)
+            }
             (
                 Role::Prospective(election) | Role::Candidate(election),
                 Peer::Node(voter),
                 Outcome::Vote { granted },
             ) => {
-                election.count(voter, granted);
+                election.record_vote(voter, granted);
                 Ok(())
             }
             (Role::Resigned(resigned), Peer::Node(voter), Outcome::Heard) => {
-                resigned.note_told(voter);
+                resigned.on_acknowledged(voter);
                 Ok(())
             }
             _ => Ok(()),
@@ -404,15 +412,17 @@ impl Node {
 
     fn on_failure(&mut self, call: u64, is_gone: bool) {
         let replica = &mut self.replica;
-        let Some(peer) = replica.calls.close(call) else {
+        let Some(peer) = replica.calls.complete(call) else {
             return;
         };
-        replica.pause(peer);
+        replica.back_off(peer);
         match (&mut self.role, peer) {
             (Role::Follower(follower), Peer::Node(id)) if is_gone && id == follower.leader => {
-                follower.note_gone(replica);
+                follower.on_leader_lost(replica);
             }
-            (Role::Candidate(election), Peer::Node(id)) if is_gone => election.count(id, false),
+            (Role::Candidate(election), Peer::Node(id)) if is_gone => {
+                election.record_vote(id, false);
+            }
             _ => {}
         }
     }

@@ -12,7 +12,7 @@ use crate::quorum::ReplicaKey;
 /// The actions of one step. They are independent, and a shell may perform them in any order or concurrently, with two
 /// exceptions: `install` comes before `committed`, and a later output's parts come after an earlier one's.
 #[derive(Debug, Default)]
-#[must_use = "a step asks for work"]
+#[must_use = "the shell must perform these actions"]
 pub struct Output {
     /// Make this durable, then step with [`Persist::persisted`]. Writes must be performed in order.
     pub persist: Option<Persist>,
@@ -31,7 +31,7 @@ pub struct Output {
     /// The new role, epoch and leader, if any of them changed.
     pub standing: Option<Standing>,
     /// A protocol violation by another node. Its message was ignored.
-    pub fault: Option<Fault>,
+    pub fault: Option<ProtocolError>,
 }
 
 /// A request to another node.
@@ -70,34 +70,34 @@ pub enum ChangeError {
     #[error("not the leader")]
     NotLeader,
     /// Another change is in progress.
-    #[error("another change is under way")]
+    #[error("another voter change is in progress")]
     Pending,
     /// Nothing of this epoch is committed yet.
-    #[error("the leader has committed nothing of its epoch yet")]
+    #[error("the leader has not committed a record in its epoch yet")]
     NotReady,
     /// At this `kraft.version` the voters are static and come from the configuration.
-    #[error("kraft.version {0} does not know it")]
+    #[error("kraft.version {0} does not support voter changes")]
     Version(i16),
     /// There is a voter with this id.
-    #[error("voter {0} is there already")]
+    #[error("voter {0} already exists")]
     Duplicate(i32),
     /// No such voter.
-    #[error("voter {} is not there", .0.id)]
+    #[error("voter {} was not found", .0.id)]
     NotFound(ReplicaKey),
     /// A quorum without voters could not make progress.
-    #[error("it is the last voter")]
+    #[error("the last voter cannot be removed")]
     LastVoter,
     /// The node does not support the current version, or a voter does not support the requested one.
-    #[error("node {0} does not work with that kraft.version")]
+    #[error("node {0} does not support that kraft.version")]
     Unsupported(i32),
     /// The node has not caught up with the log.
     #[error("node {} is not caught up", .0.id)]
     Behind(ReplicaKey),
     /// The change was not committed in time. It may still be committed later.
-    #[error("it was not committed in time")]
+    #[error("the change was not committed in time")]
     TimedOut,
     /// `kraft.version` cannot be downgraded.
-    #[error("kraft.version never falls")]
+    #[error("kraft.version cannot be downgraded")]
     Downgrade,
 }
 
@@ -105,7 +105,7 @@ pub enum ChangeError {
 /// the snapshot, the truncation, the batches (a prefix of them), the compaction. A single sequential write guarantees
 /// that.
 #[derive(Debug, Default)]
-#[must_use = "nothing that waits for this write goes out before its receipt comes back"]
+#[must_use = "messages that wait for this write are held until its receipt is returned"]
 pub struct Persist {
     pub(crate) write: u64,
     pub(crate) vote: Option<Vote>,
@@ -215,7 +215,7 @@ pub struct Standing {
 
 /// A protocol violation by another node.
 #[derive(Clone, Copy, Debug, Eq, Error, PartialEq)]
-pub enum Fault {
+pub enum ProtocolError {
     /// Two leaders were reported for one epoch.
     #[error("node {other} is named as leader of epoch {epoch}, which {leader} leads")]
     TwoLeaders {
@@ -228,7 +228,7 @@ pub enum Fault {
     },
     /// The leader lacks committed records, which violates leader completeness.
     #[error("the leader's log ends at {offset}, and {committed} is committed")]
-    Denied {
+    MissingCommitted {
         /// The offset at which its log ends or diverges.
         offset: i64,
         /// The high watermark here.
@@ -236,7 +236,7 @@ pub enum Fault {
     },
     /// A batch does not continue the log.
     #[error("a batch of epoch {epoch} at offset {offset} does not continue the log")]
-    Batch {
+    InvalidBatch {
         /// Its first offset.
         offset: i64,
         /// Its epoch.
@@ -244,11 +244,11 @@ pub enum Fault {
     },
     /// A snapshot part is not the requested one or is too large, or the bytes are not a snapshot.
     #[error("the snapshot data is invalid or was not requested")]
-    Snapshot,
+    InvalidSnapshot,
     /// An epoch, offset or node id is out of range.
     #[error("an epoch, offset or node id is out of range")]
-    Number,
+    OutOfRange,
     /// The peer rejected a valid request as invalid.
     #[error("the peer rejected a request as invalid")]
-    Refused,
+    RequestRejected,
 }

@@ -26,7 +26,7 @@ pub struct ReplicaKey {
 
 impl ReplicaKey {
     /// Whether this key matches `key`. If this key has no directory id, only the node ids are compared.
-    pub(crate) fn means(self, key: Self) -> bool {
+    pub(crate) fn matches(self, key: Self) -> bool {
         self.id == key.id
             && (self.directory == DirectoryId::NONE || self.directory == key.directory)
     }
@@ -163,7 +163,7 @@ impl Voter {
     /// Whether this voter is that replica.
     #[must_use]
     pub fn is(&self, key: ReplicaKey) -> bool {
-        self.key.means(key)
+        self.key.matches(key)
     }
 }
 
@@ -199,10 +199,10 @@ mod tests {
     }
 
     #[test]
-    fn nobody_wins_without_voters() {
-        let nobody = VoterSet::default();
-        assert_ne!(nobody.tally(|_| Some(true)), Tally::Won);
-        assert_eq!(nobody.majority_offset(|_| 9), None);
+    fn an_empty_voter_set_elects_no_leader() {
+        let empty = VoterSet::default();
+        assert_ne!(empty.tally(|_| Some(true)), Tally::Won);
+        assert_eq!(empty.majority_offset(|_| 9), None);
     }
 
     proptest! {
@@ -211,7 +211,7 @@ mod tests {
             let of = |voter: &Voter| offsets[usize::try_from(voter.key.id).unwrap()];
             let voters = VoterSet::new((0..).take(offsets.len()).map(|id| voter(id, 0)));
             let found = voters.majority_offset(of).unwrap();
-            let reached = |least: i64| offsets.iter().filter(|offset| **offset >= least).count();
+            let reached = |min: i64| offsets.iter().filter(|offset| **offset >= min).count();
             prop_assert!(reached(found) * 2 > offsets.len());
             prop_assert!(reached(found + 1) * 2 <= offsets.len());
         }

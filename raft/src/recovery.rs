@@ -66,7 +66,7 @@ pub(crate) fn recover_log(state: RecoveredState) -> Result<(Log, bool), Recovery
         batches,
     } = state;
     let mut log = Log::new(log_start, snapshot, quorum.clone());
-    let mut meets_snapshot = log_start == snapshot;
+    let mut reaches_snapshot = log_start == snapshot;
     for mut batch in batches {
         let end = log.end();
         if batch.base_offset != end.offset || batch.epoch < end.epoch {
@@ -81,10 +81,10 @@ pub(crate) fn recover_log(state: RecoveredState) -> Result<(Log, bool), Recovery
             // the snapshot already has the quorum as of its end
             (batch.kraft_version, batch.voters) = (None, None);
         }
-        meets_snapshot |= batch.end() == snapshot;
+        reaches_snapshot |= batch.end() == snapshot;
         log.push(batch);
     }
-    if !meets_snapshot {
+    if !reaches_snapshot {
         log = Log::new(snapshot, snapshot, quorum);
     }
     let log_epoch = log.end().epoch;
@@ -92,8 +92,8 @@ pub(crate) fn recover_log(state: RecoveredState) -> Result<(Log, bool), Recovery
         let epoch = vote.epoch;
         return Err(RecoveryError::VoteBehind { epoch, log_epoch });
     }
-    log.hand_out(snapshot.offset, &mut Vec::new());
-    Ok((log, !meets_snapshot))
+    log.drain_committed(snapshot.offset, &mut Vec::new());
+    Ok((log, !reaches_snapshot))
 }
 
 #[cfg(test)]
@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn a_log_that_leads_through_the_snapshot_is_kept() {
+    fn a_log_that_contains_the_snapshot_end_is_kept() {
         let end = Position {
             epoch: 4,
             offset: 60,
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn gaps_and_forgotten_epochs_are_refused() {
+    fn gaps_and_stale_votes_are_rejected() {
         let mut late = found(&[(3, 50), (9, 60)]);
         late.vote.epoch = 8;
         let behind = RecoveryError::VoteBehind {

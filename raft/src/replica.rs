@@ -10,7 +10,7 @@ use crate::config::{Config, RandomSource};
 use crate::durability::{Durability, Outgoing};
 use crate::log::Log;
 use crate::message::{Answer, Outcome, Peer, Request};
-use crate::output::{Call, Fault, Output, Persist, Reply, Vote};
+use crate::output::{Call, Output, Persist, ProtocolError, Reply, Vote};
 use crate::quorum::{DirectoryId, Quorum, ReplicaKey};
 
 #[derive(Debug)]
@@ -81,7 +81,7 @@ impl Replica {
 
     /// Whether this node may run for election. A voter that is being removed may do so until the removal is committed,
     /// because it may be the only one with the records that the others need to continue without it.
-    pub(crate) fn may_stand(&self) -> bool {
+    pub(crate) fn can_be_candidate(&self) -> bool {
         let mut quorums = self.log.quorums_from(self.committed);
         quorums.any(|quorum| quorum.voters.has(self.key()))
     }
@@ -93,12 +93,12 @@ impl Replica {
     // Time
 
     pub(crate) fn election_timeout(&mut self) -> Duration {
-        let least = self.config.election_timeout;
-        least + self.up_to(least)
+        let min = self.config.election_timeout;
+        min + self.random_delay(min)
     }
 
     /// A random time below `limit`.
-    pub(crate) fn up_to(&mut self, limit: Duration) -> Duration {
+    pub(crate) fn random_delay(&mut self, limit: Duration) -> Duration {
         let limit = u64::try_from(limit.as_micros()).unwrap_or(u64::MAX).max(1);
         Duration::from_micros(self.random.next_u64() % limit)
     }
@@ -107,14 +107,14 @@ impl Replica {
 
     /// Moves to a higher epoch, with no vote and no leader.
     pub(crate) fn enter_epoch(&mut self, epoch: i32) {
-        assert!(epoch > self.vote.epoch, "epochs never fall");
+        assert!(epoch > self.vote.epoch, "epochs never decrease");
         self.leader = None;
         self.set_vote(Vote { epoch, voted: None });
     }
 
     pub(crate) fn vote_for(&mut self, candidate: ReplicaKey) {
         let epoch = self.vote.epoch;
-        assert!(self.vote.voted.is_none(), "one vote an epoch");
+        assert!(self.vote.voted.is_none(), "a node votes once in an epoch");
         let voted = Some(candidate);
         self.set_vote(Vote { epoch, voted });
     }
@@ -160,7 +160,10 @@ impl Replica {
 
     /// Removes everything from `offset` on.
     pub(crate) fn truncate(&mut self, offset: i64) {
-        assert!(offset >= self.committed, "what is committed stays");
+        assert!(
+            offset >= self.committed,
+            "committed records are never truncated"
+        );
         assert!(
             self.write.batches.is_empty(),
             "a step truncates before it appends"
@@ -184,9 +187,9 @@ impl Replica {
     }
 
     /// Replaces the whole log with the leader's snapshot.
-    pub(crate) fn install(&mut self, snapshot: Snapshot) -> Result<(), Fault> {
+    pub(crate) fn install(&mut self, snapshot: Snapshot) -> Result<(), ProtocolError> {
         let quorum = self.records.quorum_of(&snapshot.data);
-        let quorum = quorum.ok_or(Fault::Snapshot)?;
+        let quorum = quorum.ok_or(ProtocolError::InvalidSnapshot)?;
         let end = snapshot.end;
         self.log = Log::new(end, end, quorum);
         self.replace_log();
@@ -198,14 +201,14 @@ impl Replica {
     }
 
     /// Stores the application's own snapshot, if it is newer than the last and covers only committed records.
-    pub(crate) fn keep_snapshot(&mut self, snapshot: Snapshot) {
+    pub(crate) fn store_snapshot(&mut self, snapshot: Snapshot) {
         let end = snapshot.end;
         let is_next = end.offset > self.log.snapshot().offset && end.offset <= self.committed;
         if is_next
             && self.write.snapshot.is_none()
             && self.log.end_of_epoch(end.epoch).epoch == end.epoch
         {
-            let start = self.log.note_snapshot(end);
+            let start = self.log.add_snapshot(end);
             self.write.compact_to = Some(start.offset);
             self.write.snapshot = Some(snapshot);
         }
@@ -214,29 +217,38 @@ impl Replica {
     // Messages
 
     /// Sends a request, unless the peer has one in flight or is in backoff. Returns the request id.
-    pub(crate) fn ask(&mut self, to: Peer, request: impl FnOnce(&Self) -> Request) -> Option<u64> {
-        if !self.calls.may_ask(to, self.now) {
+    pub(crate) fn send_request(
+        &mut self,
+        to: Peer,
+        request: impl FnOnce(&Self) -> Request,
+    ) -> Option<u64> {
+        if !self.calls.can_send(to, self.now) {
             return None;
         }
         let request = request(self);
         let until = self.now + self.config.request_timeout;
-        let call = self.calls.open(to, until);
+        let call = self.calls.register(to, until);
         let outgoing = Call { call, to, request };
         self.durability.hold(Outgoing::Call(outgoing));
         Some(call)
     }
 
     /// Backs off from a peer for `retry_backoff`.
-    pub(crate) fn pause(&mut self, peer: Peer) {
+    pub(crate) fn back_off(&mut self, peer: Peer) {
         let until = self.now + self.config.retry_backoff;
-        self.calls.pause(peer, until);
+        self.calls.back_off(peer, until);
     }
 
     pub(crate) fn reply(&mut self, context: u64, outcome: Outcome) {
-        self.reply_naming(self.leader, context, outcome);
+        self.reply_with_leader(self.leader, context, outcome);
     }
 
-    pub(crate) fn reply_naming(&mut self, leader: Option<i32>, context: u64, outcome: Outcome) {
+    pub(crate) fn reply_with_leader(
+        &mut self,
+        leader: Option<i32>,
+        context: u64,
+        outcome: Outcome,
+    ) {
         let answer = Answer {
             epoch: self.epoch(),
             leader,
@@ -283,7 +295,8 @@ impl Replica {
         }
         if self.installing.is_none() {
             let reached = self.committed.min(self.durability.log_end());
-            self.log.hand_out(reached, &mut self.output.committed);
+            self.log
+                .drain_committed(reached, &mut self.output.committed);
         }
         while let Some(outgoing) = self.durability.release() {
             match outgoing {

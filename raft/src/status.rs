@@ -42,8 +42,8 @@ impl Status {
     pub(crate) fn of(replica: &Replica, role: &Role) -> Self {
         let (mut high_watermark, mut followers) = (None, Vec::new());
         if let Role::Leader(leader) = role {
-            let known = leader.followers.known.iter();
-            followers.extend(known.map(|(key, progress)| (*key, *progress)));
+            let replicas = leader.followers.replicas.iter();
+            followers.extend(replicas.map(|(key, progress)| (*key, *progress)));
             high_watermark = leader.high_watermark();
         }
         Self {

@@ -1,7 +1,7 @@
-//! Whatever is asked and answered, in whatever role: no panic, nothing committed is lost, and the node starts again from
-//! what it has written.
+//! Sends arbitrary requests and responses to a node in any role. It must not panic or lose committed records, and must
+//! be able to restart from what it has written.
 
-#![expect(clippy::unwrap_used, reason = "what cannot go on is a failed test")]
+#![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +23,7 @@ impl RandomSource for Zero {
     }
 }
 
-/// Every snapshot is whole, but an empty one.
+/// Treats every snapshot as complete unless it is empty.
 #[derive(Debug)]
 struct Plain;
 
@@ -53,7 +53,7 @@ fn quorum() -> Quorum {
     }
 }
 
-/// Numbers that are mostly near the truth, and sometimes far beyond.
+/// Mostly plausible offsets, and sometimes extreme ones.
 fn offset() -> impl Strategy<Value = i64> {
     prop_oneof![
         20 => 0_i64..12,
@@ -183,10 +183,10 @@ fn outcome() -> impl Strategy<Value = Outcome> {
 
 #[derive(Clone, Debug)]
 enum Action {
-    Ask(Request),
-    /// Of the questions that this node has asked, the last but so many.
-    Answer(usize, Answer),
-    /// The part of a snapshot that the node asked for last, whole.
+    Request(Request),
+    /// Responds to one of the node's requests, counted back from the latest.
+    Respond(usize, Answer),
+    /// Delivers the whole snapshot that the node requested last.
     Deliver(Vec<u8>),
     Wait(u64),
     Append,
@@ -202,8 +202,8 @@ fn action() -> impl Strategy<Value = Action> {
         outcome,
     });
     prop_oneof![
-        6 => request().prop_map(Action::Ask),
-        12 => (0_usize..3, answer).prop_map(|(back, answer)| Action::Answer(back, answer)),
+        6 => request().prop_map(Action::Request),
+        12 => (0_usize..3, answer).prop_map(|(back, answer)| Action::Respond(back, answer)),
         2 => prop::collection::vec(any::<u8>(), 0..3).prop_map(Action::Deliver),
         4 => (0_u64..3000).prop_map(Action::Wait),
         1 => Just(Action::Append),
@@ -212,12 +212,12 @@ fn action() -> impl Strategy<Value = Action> {
     ]
 }
 
-/// A node, its disk, and the questions that it has asked.
+/// A node, its disk, and the requests that it has sent.
 struct World {
     node: Node,
     now: Duration,
     disk: RecoveredState,
-    asked: Vec<(u64, Request)>,
+    sent: Vec<(u64, Request)>,
 }
 
 impl World {
@@ -231,20 +231,20 @@ impl World {
             node: node.unwrap(),
             now,
             disk,
-            asked: Vec::new(),
+            sent: Vec::new(),
         }
     }
 
-    /// Whether the node found out that this cannot be.
+    /// Performs the action. Returns whether the node reported a protocol error.
     fn act(&mut self, action: Action) -> bool {
         let epoch = self.node.standing().epoch;
         let input = match action {
-            Action::Ask(request) => Input::Asked {
+            Action::Request(request) => Input::Asked {
                 context: 1,
                 request,
             },
-            Action::Answer(back, answer) => {
-                let Some((call, _)) = self.asked.iter().rev().nth(back) else {
+            Action::Respond(back, answer) => {
+                let Some((call, _)) = self.sent.iter().rev().nth(back) else {
                     return false;
                 };
                 Input::Answered {
@@ -253,8 +253,7 @@ impl World {
                 }
             }
             Action::Deliver(data) => {
-                let Some((call, Request::FetchSnapshot { snapshot, .. })) = self.asked.last()
-                else {
+                let Some((call, Request::FetchSnapshot { snapshot, .. })) = self.sent.last() else {
                     return false;
                 };
                 let outcome = Outcome::SnapshotPart {
@@ -297,13 +296,13 @@ impl World {
             Action::Resign => Input::Resign,
         };
         let output = self.node.step(self.now, input);
-        let is_fault = output.fault.is_some();
-        self.settle(output);
-        is_fault
+        let is_protocol_error = output.fault.is_some();
+        self.perform(output);
+        is_protocol_error
     }
 
-    fn settle(&mut self, output: Output) {
-        self.asked.extend(
+    fn perform(&mut self, output: Output) {
+        self.sent.extend(
             output
                 .calls
                 .into_iter()
@@ -325,7 +324,7 @@ impl World {
         let output = self
             .node
             .step(self.now, Input::Persisted(write.persisted()));
-        self.settle(output);
+        self.perform(output);
     }
 }
 
@@ -333,14 +332,14 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 1000, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn no_words_break_a_node(actions in prop::collection::vec(action(), 1..60)) {
+    fn no_message_breaks_a_node(actions in prop::collection::vec(action(), 1..60)) {
         let formatted = RecoveredState { quorum: quorum(), ..RecoveredState::default() };
         let mut world = World::start(formatted, Duration::ZERO);
         let mut before = world.node.status();
         for action in actions {
-            let is_fault = world.act(action);
+            let is_protocol_error = world.act(action);
             let status = world.node.status();
-            if is_fault {
+            if is_protocol_error {
                 let ends = (before.committed, before.log_end, before.log_start);
                 prop_assert_eq!((status.committed, status.log_end, status.log_start), ends);
             }

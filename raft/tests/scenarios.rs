@@ -1,9 +1,9 @@
-//! Text scenarios: each file in `tests/scenarios/` is a story of commands and the whole trace that they leave.
+//! Text scenarios: each file in `tests/scenarios/` has commands and the complete trace that they produce.
 //!
-//! A block is one command per line, a line `----`, the trace, and an empty line. `REWRITE=1` writes the traces anew, to be
-//! read before they are committed. The commands are listed in `scenario/mod.rs`.
+//! A block is one command per line, a line `----`, the trace, and an empty line. `REWRITE=1` regenerates the traces;
+//! review them before committing. The commands are listed in `scenario/mod.rs`.
 
-#![expect(clippy::unwrap_used, reason = "what cannot go on is a failed test")]
+#![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
 mod scenario;
 
@@ -59,10 +59,10 @@ macro_rules! scenarios {
 }
 
 scenarios!(
-    bad_words,
     divergence,
     election,
     grown_from_one,
+    invalid_requests,
     killed_leader,
     lost_disk,
     order_of_successors,

@@ -2,7 +2,7 @@
 
 #![expect(
     clippy::print_stdout,
-    reason = "seeds and traces are for whoever reads the test's output"
+    reason = "seeds and traces belong in the test's output"
 )]
 
 #[path = "../simulation/mod.rs"]
@@ -14,7 +14,7 @@ use simulation::shrink::shrink;
 
 const SAMPLE: u64 = 400;
 
-/// Runs one seed; a failure is shrunk and told with its trace.
+/// Runs one seed; a failure is shrunk and printed with its trace.
 fn run(seed: u64) -> Report {
     let plan = Plan::from_seed(seed);
     let report = Cluster::run(&plan, false);
@@ -52,23 +52,25 @@ fn seed_replays_exactly() {
     assert_eq!(format!("{first:?}"), format!("{second:?}"));
 }
 
-/// Voters that forget everything and keep their names are what nobody may have. That it shows proves that the checks can
-/// fail, and gives the shrinking something to do.
+/// A voter that loses its disk but keeps its directory id breaks the assumptions of Raft. The resulting violation proves
+/// that the checks can fail, and exercises the shrinker.
 #[test]
-fn forgetful_voters_lose_what_was_committed_and_are_shrunk() {
+fn voters_that_reuse_a_directory_id_lose_committed_records_and_the_plan_shrinks() {
     let broken = |seed: u64| {
         let mut plan = Plan::from_seed(seed);
         (plan.voters, plan.spares, plan.kafka, plan.clients) = (3, 0, 0, 4);
-        plan.is_careless = true;
+        plan.reuses_directory_id = true;
         let between = plan.end / 30;
         let lose = |number: u64| {
-            let (server, down) = (i32::from(number.is_multiple_of(3)), 30_000);
-            (number * between, Fault::LoseDisk { server, down })
+            let (server, downtime) = (i32::from(number.is_multiple_of(3)), 30_000);
+            (number * between, Fault::LoseDisk { server, downtime })
         };
         plan.faults = (1..30).map(lose).collect();
         Some((Cluster::run(&plan, false).violation?, plan))
     };
-    let (violation, plan) = (0..100).find_map(broken).expect("it shows in 100 seeds");
+    let (violation, plan) = (0..100)
+        .find_map(broken)
+        .expect("one of 100 seeds finds a violation");
     let smaller = shrink(&plan, violation.name, 400);
     assert!(smaller.faults.len() <= 10, "{:?} are left", smaller.faults);
     assert!(Cluster::run(&smaller, false).violation.is_some());

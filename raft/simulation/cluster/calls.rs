@@ -8,17 +8,17 @@ use super::{Cluster, Event, REQUEST_TIMEOUT};
 
 /// A request in flight.
 #[derive(Clone, Debug)]
-pub(crate) struct Question {
+pub(crate) struct SentRequest {
     from: i32,
-    life: u64,
+    incarnation: u64,
     call: u64,
     request: Request,
 }
 
 /// A request that has arrived and has no response yet.
 #[derive(Clone, Debug)]
-pub(super) struct Asked {
-    question: Question,
+pub(super) struct PendingRequest {
+    sent: SentRequest,
     pub(super) by: i32,
     pub(super) at: u64,
 }
@@ -27,7 +27,7 @@ impl Cluster {
     pub(super) fn send(&mut self, from: i32, call: Call) -> Result<(), Violation> {
         let server = &self.servers[usize::try_from(from).unwrap()];
         self.invariants.on_call(server, &call)?;
-        let life = server.life;
+        let incarnation = server.incarnation;
         let Call { call, to, request } = call;
         let others = self.plan.servers() - 1;
         let to = match to {
@@ -38,90 +38,87 @@ impl Cluster {
                 (from + 1 + i32::try_from(other).unwrap()) % self.plan.servers()
             }
         };
-        let question = Question {
+        let sent = SentRequest {
             from,
-            life,
+            incarnation,
             call,
             request,
         };
         let arrivals = self.network.arrivals(from, to, self.now);
         if arrivals.is_empty() {
-            self.fail_late(&question);
+            self.fail_late(&sent);
         }
         for at in arrivals {
-            let question = question.clone();
-            self.queue.push(at, Event::Ask { to, question });
+            let sent = sent.clone();
+            self.queue.push(at, Event::Request { to, sent });
         }
         Ok(())
     }
 
     /// Fails a lost request. Half of the time the shell notices; otherwise the node has to time out, until the faults
     /// end.
-    fn fail_late(&mut self, question: &Question) {
-        let at = match self.random.chance(500) {
-            true => self.now + self.random.below(REQUEST_TIMEOUT),
-            false => self.now.max(self.plan.end) + 1_000,
+    fn fail_late(&mut self, sent: &SentRequest) {
+        let at = if self.random.chance(500) {
+            self.now + self.random.below(REQUEST_TIMEOUT)
+        } else {
+            self.now.max(self.plan.end) + 1_000
         };
-        self.fail(question, at, false);
+        self.fail(sent, at, false);
     }
 
-    fn fail(&mut self, question: &Question, at: u64, is_gone: bool) {
-        let Question {
+    fn fail(&mut self, sent: &SentRequest, at: u64, is_gone: bool) {
+        let SentRequest {
             from: to,
-            life,
+            incarnation,
             call,
             ..
-        } = *question;
+        } = *sent;
         self.queue.push(
             at,
             Event::Fail {
                 to,
-                life,
+                incarnation,
                 call,
                 is_gone,
             },
         );
     }
 
-    pub(super) fn on_ask(&mut self, to: i32, question: Question) -> Result<(), Violation> {
+    pub(super) fn on_request(&mut self, to: i32, sent: SentRequest) -> Result<(), Violation> {
         let now = self.now;
-        if self.network.is_cut(question.from, to, now) {
-            self.fail_late(&question);
+        if self.network.is_blocked(sent.from, to, now) {
+            self.fail_late(&sent);
             return Ok(());
         }
         if !self.server(to).is_up() {
-            self.refuse(to, &question);
+            self.refuse(to, &sent);
             return Ok(());
         }
         self.next_context += 1;
         let context = self.next_context;
-        let request = question.request.clone();
+        let request = sent.request.clone();
         let by = to;
-        self.asked.insert(
-            context,
-            Asked {
-                question,
-                by,
-                at: now,
-            },
-        );
+        self.pending_requests
+            .insert(context, PendingRequest { sent, by, at: now });
         self.step(to, Input::Asked { context, request })
     }
 
     /// The server is down. If its machine is running, it refuses the connection.
-    fn refuse(&mut self, to: i32, question: &Question) {
-        let back = self.network.arrivals(to, question.from, self.now);
+    fn refuse(&mut self, to: i32, sent: &SentRequest) {
+        let back = self.network.arrivals(to, sent.from, self.now);
         match back.first() {
-            Some(at) if self.server(to).refuses => self.fail(question, *at, true),
-            Some(_) | None => self.fail_late(question),
+            Some(at) if self.server(to).refuses_connections => self.fail(sent, *at, true),
+            Some(_) | None => self.fail_late(sent),
         }
     }
 
-    pub(super) fn fail_questions_to(&mut self, id: i32) {
-        let lost = self.asked.extract_if(.., |_, asked| asked.by == id);
-        let lost: Vec<Asked> = lost.map(|(_, asked)| asked).collect();
-        for asked in lost {
-            self.refuse(id, &asked.question);
+    pub(super) fn fail_requests_to(&mut self, id: i32) {
+        let lost = self
+            .pending_requests
+            .extract_if(.., |_, pending_request| pending_request.by == id);
+        let lost: Vec<PendingRequest> = lost.map(|(_, pending_request)| pending_request).collect();
+        for pending_request in lost {
+            self.refuse(id, &pending_request.sent);
         }
     }
 
@@ -130,29 +127,28 @@ impl Cluster {
             context,
             mut answer,
         } = reply;
-        let Some(asked) = self.asked.remove(&context) else {
+        let Some(pending_request) = self.pending_requests.remove(&context) else {
             return Err(broken(
                 "contract",
-                format!("{from} answers {context} twice"),
+                format!("{from} responds to {context} twice"),
             ));
         };
         self.add_data(from, &mut answer);
-        let question = asked.question;
+        let sent = pending_request.sent;
         let server = &self.servers[usize::try_from(from).unwrap()];
-        self.invariants
-            .on_reply(server, &question.request, &answer)?;
-        let arrivals = self.network.arrivals(from, question.from, self.now);
+        self.invariants.on_reply(server, &sent.request, &answer)?;
+        let arrivals = self.network.arrivals(from, sent.from, self.now);
         if arrivals.is_empty() {
-            self.fail_late(&question);
+            self.fail_late(&sent);
         }
         for at in arrivals {
-            let (to, life, call) = (question.from, question.life, question.call);
+            let (to, incarnation, call) = (sent.from, sent.incarnation, sent.call);
             let answer = answer.clone();
             self.queue.push(
                 at,
-                Event::Answer {
+                Event::Response {
                     to,
-                    life,
+                    incarnation,
                     call,
                     answer,
                 },

@@ -41,7 +41,7 @@ pub(crate) fn operation_of(batch: &Batch) -> Option<u64> {
 impl Cluster {
     /// A client's timer has fired: it abandons its pending write, or starts a new one.
     pub(super) fn on_client(&mut self, client: usize, number: u64) -> Result<(), Violation> {
-        let (servers, floor) = (self.plan.servers(), self.shown);
+        let (servers, floor) = (self.plan.servers(), self.acknowledged_end);
         let Some(state) = self.clients.get_mut(client) else {
             return Ok(());
         };
@@ -58,7 +58,7 @@ impl Cluster {
         }
         let id = state.server;
         let server = self.server(id);
-        let (end, is_blocked) = (server.believed.end().offset, server.is_blocked());
+        let (end, is_blocked) = (server.written.end().offset, server.is_blocked());
         let Some(machine) = server.machine.as_ref().filter(|_| !is_blocked) else {
             self.clients[client].server = self.leader().unwrap_or((id + 1) % servers);
             self.pause_client(client, 3_000);
@@ -71,12 +71,12 @@ impl Cluster {
         state.pending = Some((operation, floor));
         let batch = write(operation, end, epoch, &mut state.random);
         self.server_mut(id).waiting.insert(end, (epoch, operation));
-        self.plan_client(client, WRITE_TIMEOUT);
+        self.schedule_client(client, WRITE_TIMEOUT);
         let (context, batches) = (operation, vec![batch]);
         self.step(id, Input::Append { context, batches })
     }
 
-    fn plan_client(&mut self, client: usize, after: u64) {
+    fn schedule_client(&mut self, client: usize, after: u64) {
         let at = self.now + after;
         let state = &mut self.clients[client];
         state.number += 1;
@@ -84,9 +84,9 @@ impl Cluster {
         self.queue.push(at, Event::Client { client, number });
     }
 
-    fn pause_client(&mut self, client: usize, least: u64) {
-        let pause = least + self.clients[client].random.below(20_000);
-        self.plan_client(client, pause);
+    fn pause_client(&mut self, client: usize, min_pause: u64) {
+        let pause = min_pause + self.clients[client].random.below(20_000);
+        self.schedule_client(client, pause);
     }
 
     fn client_of(&self, operation: u64) -> Option<(usize, i64)> {
@@ -97,16 +97,16 @@ impl Cluster {
     }
 
     /// A rejected write must never be committed.
-    pub(super) fn on_refused(&mut self, operation: u64) -> Result<(), Violation> {
+    pub(super) fn on_rejected(&mut self, operation: u64) -> Result<(), Violation> {
         for server in &mut self.servers {
             server
                 .waiting
                 .retain(|_, (_, waiting)| *waiting != operation);
         }
-        self.give_up(operation)
+        self.fail_write(operation)
     }
 
-    fn give_up(&mut self, operation: u64) -> Result<(), Violation> {
+    fn fail_write(&mut self, operation: u64) -> Result<(), Violation> {
         if let Some((client, _)) = self.client_of(operation) {
             self.clients[client].pending = None;
             if let Some(leader) = self.leader() {
@@ -114,7 +114,7 @@ impl Cluster {
             }
             self.pause_client(client, 2_000);
         }
-        self.invariants.on_void(operation)
+        self.invariants.on_write_failed(operation)
     }
 
     /// Completes the client write, if any, that waits for this batch's offset on this server.
@@ -124,16 +124,18 @@ impl Cluster {
             return Ok(());
         };
         if epoch != batch.epoch {
-            return self.give_up(operation); // another batch took its place
+            return self.fail_write(operation); // another batch took its place
         }
         let Some((client, floor)) = self.client_of(operation) else {
             return Ok(());
         };
         if batch.base_offset < floor {
-            let detail = format!("{batch:?} is done, but {floor} was when it began");
+            let detail = format!(
+                "{batch:?} is acknowledged, but offset {floor} was acknowledged before it began"
+            );
             return Err(broken("linearizable", detail));
         }
-        self.shown = self.shown.max(batch.next_offset);
+        self.acknowledged_end = self.acknowledged_end.max(batch.next_offset);
         self.report.writes += 1;
         self.clients[client].pending = None;
         self.pause_client(client, 0);

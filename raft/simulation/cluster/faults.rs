@@ -8,78 +8,81 @@ use super::super::stored::Stored;
 use super::Cluster;
 
 impl Cluster {
-    pub(super) fn strike(&mut self, fault: &Fault) -> Result<(), Violation> {
+    pub(super) fn inject(&mut self, fault: &Fault) -> Result<(), Violation> {
         let now = self.now;
         match *fault {
             Fault::Crash {
                 server,
-                down,
-                refuses,
-            } => self.crash(server, down, refuses)?,
-            Fault::CrashAll { down } => {
+                downtime,
+                refuses_connections,
+            } => self.crash(server, downtime, refuses_connections)?,
+            Fault::CrashAll { downtime } => {
                 for server in 0..self.plan.servers() {
-                    self.crash(server, down, false)?;
+                    self.crash(server, downtime, false)?;
                 }
             }
-            Fault::CrashLeader { down, refuses } => {
+            Fault::CrashLeader {
+                downtime,
+                refuses_connections,
+            } => {
                 if let Some(server) = self.leader() {
-                    self.crash(server, down, refuses)?;
+                    self.crash(server, downtime, refuses_connections)?;
                 }
             }
             Fault::CrashAtOutput {
                 server,
                 skip,
                 boundary,
-                down,
+                downtime,
             } => {
-                self.server_mut(server).crash_at = Some((skip, boundary, down));
+                self.server_mut(server).crash_at = Some((skip, boundary, downtime));
             }
-            Fault::LoseDisk { server, down } if self.plan.is_careless => {
-                self.crash(server, down, false)?;
+            Fault::LoseDisk { server, downtime } if self.plan.reuses_directory_id => {
+                self.crash(server, downtime, false)?;
                 self.server_mut(server).durable = Stored::default();
             }
-            Fault::LoseDisk { server, down } => {
+            Fault::LoseDisk { server, downtime } => {
                 if self.can_lose_disk(server) {
-                    self.crash(server, down, false)?;
+                    self.crash(server, downtime, false)?;
                     self.server_mut(server).lose_disk();
                     self.report.lost_disks += 1;
                 }
             }
-            Fault::Partition { sides, lasts } => {
-                self.cut(now + lasts, |from, to| {
+            Fault::Partition { sides, duration } => {
+                self.block(now + duration, |from, to| {
                     (sides >> from) & 1 != (sides >> to) & 1
                 });
             }
-            Fault::OneWay { from, to, lasts } => self.network.cut(from, to, now + lasts),
-            Fault::Isolate { server, lasts } => {
-                self.cut(now + lasts, |from, to| from == server || to == server);
+            Fault::OneWay { from, to, duration } => self.network.block(from, to, now + duration),
+            Fault::Isolate { server, duration } => {
+                self.block(now + duration, |from, to| from == server || to == server);
             }
             Fault::IsolateLeader {
-                lasts,
+                duration,
                 outward_only,
             } => {
                 if let Some(server) = self.leader() {
-                    self.cut(now + lasts, |from, to| {
+                    self.block(now + duration, |from, to| {
                         from == server || (to == server && !outward_only)
                     });
                 }
             }
-            Fault::DiskStall { server, lasts } => {
-                self.server_mut(server).disk.stalled_until = now + lasts;
+            Fault::DiskStall { server, duration } => {
+                self.server_mut(server).disk.stalled_until = now + duration;
             }
             Fault::ClockJump { server, by } => {
                 self.server_mut(server).clock.jump(now, by);
-                self.plan_tick(server);
+                self.schedule_tick(server);
             }
             Fault::Operate(ref operation) => self.operate(operation)?,
         }
         Ok(())
     }
 
-    fn cut(&mut self, until: u64, between: impl Fn(i32, i32) -> bool) {
+    fn block(&mut self, until: u64, between: impl Fn(i32, i32) -> bool) {
         for from in 0..self.plan.servers() {
             for to in (0..self.plan.servers()).filter(|to| between(from, *to)) {
-                self.network.cut(from, to, until);
+                self.network.block(from, to, until);
             }
         }
     }
@@ -90,26 +93,26 @@ impl Cluster {
     fn can_lose_disk(&self, victim: i32) -> bool {
         let committed = self.invariants.committed();
         let of_server =
-            |server: &super::Server| server.believed.quorums_from(i64::MAX, &server.formatted);
+            |server: &super::Server| server.written.quorums_from(i64::MAX, &server.formatted);
         let mut quorums = self.servers.iter().flat_map(of_server);
         quorums.all(|quorum| {
             let majority = quorum.voters.len() / 2 + 1;
-            let is_left = |voter: &&Voter| {
+            let survives = |voter: &&Voter| {
                 self.servers
                     .iter()
                     .any(|server| server.id != victim && voter.is(server.key()))
             };
-            let left: Vec<_> = quorum.voters.iter().filter(is_left).collect();
+            let survivors: Vec<_> = quorum.voters.iter().filter(survives).collect();
             let has_all = |voter: &&&Voter| {
                 self.servers
                     .iter()
                     .any(|server| voter.is(server.key()) && server.durable.holds(committed))
             };
-            let holding = left.iter().filter(has_all).count();
+            let holding = survivors.iter().filter(has_all).count();
             quorum.voters.is_empty()
                 || (quorum.kraft_version > 0
-                    && left.len() >= majority
-                    && holding + majority > left.len())
+                    && survivors.len() >= majority
+                    && holding + majority > survivors.len())
         })
     }
 
@@ -137,12 +140,12 @@ impl Cluster {
             }
             Operation::Remove { server } => {
                 let leading = self.server(leader);
-                let quorums = leading.believed.quorums_from(i64::MAX, &leading.formatted);
+                let quorums = leading.written.quorums_from(i64::MAX, &leading.formatted);
                 let voter = quorums.iter().find_map(|quorum| quorum.voters.get(server));
                 let voters = quorums[0].voters.without(server);
-                let left = voters.iter().filter(|voter| self.has_disk(voter)).count();
+                let survivors = voters.iter().filter(|voter| self.has_disk(voter)).count();
                 match voter {
-                    Some(voter) if left * 2 > voters.len() => VoterChange::Remove(voter.key),
+                    Some(voter) if survivors * 2 > voters.len() => VoterChange::Remove(voter.key),
                     Some(_) | None => return Ok(()),
                 }
             }

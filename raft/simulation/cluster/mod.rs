@@ -2,9 +2,9 @@
 //! recovered.
 
 mod calls;
-mod calm;
 mod clients;
 mod faults;
+mod liveness;
 mod outputs;
 
 use std::collections::BTreeMap;
@@ -13,10 +13,10 @@ use std::time::Duration;
 
 use raft::{Answer, Config, Input, Quorum, RoleKind, Snapshot, VoterSet};
 
-use self::calls::{Asked, Question};
-use self::calm::Calm;
+use self::calls::{PendingRequest, SentRequest};
 use self::clients::Client;
 pub(crate) use self::clients::operation_of;
+use self::liveness::Liveness;
 use super::clock::Clock;
 use super::disk::Disk;
 use super::invariants::{Invariants, Violation, broken};
@@ -39,48 +39,48 @@ const TRACE_LINES: usize = 100;
 /// An event of the simulation.
 #[derive(Debug)]
 pub(crate) enum Event {
-    Ask {
+    Request {
         to: i32,
-        question: Question,
+        sent: SentRequest,
     },
-    Answer {
+    Response {
         to: i32,
-        life: u64,
+        incarnation: u64,
         call: u64,
         answer: Answer,
     },
     Fail {
         to: i32,
-        life: u64,
+        incarnation: u64,
         call: u64,
         is_gone: bool,
     },
     Tick {
         server: i32,
-        life: u64,
+        incarnation: u64,
     },
     WriteDone {
         server: i32,
-        life: u64,
+        incarnation: u64,
         write: u64,
     },
     SnapshotMade {
         server: i32,
-        life: u64,
+        incarnation: u64,
         snapshot: Snapshot,
     },
     Start {
         server: i32,
-        life: u64,
+        incarnation: u64,
     },
     Fault(usize),
     Client {
         client: usize,
         number: u64,
     },
-    Calm,
-    LeaderDue,
-    Quiet,
+    StopFaults,
+    LeaderDeadline,
+    StopClients,
     End,
 }
 
@@ -109,15 +109,15 @@ pub(crate) struct Cluster {
     network: Network,
     servers: Vec<Server>,
     /// Requests that were delivered and have no response yet, by context.
-    asked: BTreeMap<u64, Asked>,
+    pending_requests: BTreeMap<u64, PendingRequest>,
     next_context: u64,
     clients: Vec<Client>,
     next_operation: u64,
     /// The end offset of the last write that was acknowledged to a client.
-    shown: i64,
+    acknowledged_end: i64,
     invariants: Invariants,
     random: Random,
-    calm: Option<Calm>,
+    liveness: Option<Liveness>,
     report: Report,
     /// Whether to collect the last lines of a trace.
     traced: bool,
@@ -149,15 +149,15 @@ impl Cluster {
                 0,
                 Event::Start {
                     server: id,
-                    life: 0,
+                    incarnation: 0,
                 },
             );
         }
-        let founders = servers.iter().take(usize::try_from(plan.voters).unwrap());
+        let initial_voters = servers.iter().take(usize::try_from(plan.voters).unwrap());
         let quorum = Quorum {
             kraft_version: plan.kraft_version,
             voters: Arc::new(VoterSet::new(
-                founders.map(|founder| founder.founder(plan.kraft_version)),
+                initial_voters.map(|server| server.initial_voter(plan.kraft_version)),
             )),
         };
         for server in &mut servers {
@@ -175,21 +175,21 @@ impl Cluster {
         for (number, (at, _)) in plan.faults.iter().enumerate() {
             queue.push(*at, Event::Fault(number));
         }
-        queue.push(plan.end, Event::Calm);
+        queue.push(plan.end, Event::StopFaults);
         Self {
-            network: Network::new(plan.weather.clone(), random.fork()),
+            network: Network::new(plan.conditions.clone(), random.fork()),
             plan: plan.clone(),
             now: 0,
             queue,
             servers,
-            asked: BTreeMap::new(),
+            pending_requests: BTreeMap::new(),
             next_context: 0,
             clients,
             next_operation: 0,
-            shown: 0,
+            acknowledged_end: 0,
             invariants: Invariants::default(),
             random,
-            calm: None,
+            liveness: None,
             report: Report::default(),
             traced,
         }
@@ -200,69 +200,80 @@ impl Cluster {
             self.now = at;
             self.report.events += 1;
             if self.report.events > EVENTS_MAX {
-                return Err(broken("progress", "words go round in circles"));
+                return Err(broken(
+                    "progress",
+                    "too many events: messages are in a loop",
+                ));
             }
             if matches!(event, Event::End) {
                 return self.check_end();
             }
-            self.happen(event)?;
+            self.handle_event(event)?;
         }
         Ok(())
     }
 
-    fn happen(&mut self, event: Event) -> Result<(), Violation> {
+    fn handle_event(&mut self, event: Event) -> Result<(), Violation> {
         if let Some(until) = self.blocked_until(&event) {
             self.queue.push(until, event);
             return Ok(());
         }
         match event {
-            Event::Ask { to, question } => self.on_ask(to, question),
-            Event::Answer {
+            Event::Request { to, sent } => self.on_request(to, sent),
+            Event::Response {
                 to,
-                life,
+                incarnation,
                 call,
                 answer,
-            } if self.lives(to, life) => self.step(to, Input::Answered { call, answer }),
+            } if self.is_current(to, incarnation) => {
+                self.step(to, Input::Answered { call, answer })
+            }
             Event::Fail {
                 to,
-                life,
+                incarnation,
                 call,
                 is_gone,
-            } if self.lives(to, life) => self.step(to, Input::Failed { call, is_gone }),
-            Event::Tick { server, life }
-                if self.lives(server, life) && self.server(server).tick_planned == self.now =>
+            } if self.is_current(to, incarnation) => self.step(to, Input::Failed { call, is_gone }),
+            Event::Tick {
+                server,
+                incarnation,
+            } if self.is_current(server, incarnation)
+                && self.server(server).tick_scheduled_at == self.now =>
             {
-                self.server_mut(server).tick_planned = u64::MAX;
+                self.server_mut(server).tick_scheduled_at = u64::MAX;
                 self.step(server, Input::Tick)
             }
             Event::WriteDone {
                 server,
-                life,
+                incarnation,
                 write,
-            } if self.lives(server, life) => self.on_write_done(server, write),
+            } if self.is_current(server, incarnation) => self.on_write_done(server, write),
             Event::SnapshotMade {
                 server,
-                life,
+                incarnation,
                 snapshot,
-            } if self.lives(server, life) => self.step(server, Input::SnapshotTaken(snapshot)),
-            Event::Start { server, life }
-                if self.server(server).life == life && !self.server(server).is_up() =>
-            {
+            } if self.is_current(server, incarnation) => {
+                self.step(server, Input::SnapshotTaken(snapshot))
+            }
+            Event::Start {
+                server,
+                incarnation,
+            } if self.server(server).incarnation == incarnation && !self.server(server).is_up() => {
                 self.start(server)
             }
-            Event::Fault(number) if self.calm.is_none() => {
+            Event::Fault(number) if self.liveness.is_none() => {
                 let fault: Fault = self.plan.faults[number].1.clone();
                 self.trace(|_| format!("fault {fault:?}"));
-                self.strike(&fault)
+                self.inject(&fault)
             }
             Event::Client { client, number } => self.on_client(client, number),
-            Event::Calm => self.become_calm(),
-            Event::LeaderDue => self.check_leader_due(),
-            Event::Quiet => {
+            Event::StopFaults => self.stop_faults(),
+            Event::LeaderDeadline => self.check_leader_elected(),
+            Event::StopClients => {
                 self.clients.clear();
                 Ok(())
             }
-            Event::Answer { .. }
+            Event::Response { .. }
             | Event::Fail { .. }
             | Event::Tick { .. }
             | Event::WriteDone { .. }
@@ -276,8 +287,8 @@ impl Cluster {
     /// Events for a Kafka voter are delayed while it waits for its disk.
     fn blocked_until(&self, event: &Event) -> Option<u64> {
         let server = match event {
-            Event::Ask { to: server, .. }
-            | Event::Answer { to: server, .. }
+            Event::Request { to: server, .. }
+            | Event::Response { to: server, .. }
             | Event::Fail { to: server, .. }
             | Event::SnapshotMade { server, .. } => self.server(*server),
             Event::Tick { .. }
@@ -285,9 +296,9 @@ impl Cluster {
             | Event::Start { .. }
             | Event::Fault(_)
             | Event::Client { .. }
-            | Event::Calm
-            | Event::LeaderDue
-            | Event::Quiet
+            | Event::StopFaults
+            | Event::LeaderDeadline
+            | Event::StopClients
             | Event::End => return None,
         };
         server
@@ -305,9 +316,9 @@ impl Cluster {
         &mut self.servers[usize::try_from(id).unwrap()]
     }
 
-    fn lives(&self, id: i32, life: u64) -> bool {
+    fn is_current(&self, id: i32, incarnation: u64) -> bool {
         let server = self.server(id);
-        server.life == life && server.is_up()
+        server.incarnation == incarnation && server.is_up()
     }
 
     fn start(&mut self, id: i32) -> Result<(), Violation> {
@@ -330,20 +341,31 @@ impl Cluster {
         self.step(id, Input::Tick)
     }
 
-    fn crash(&mut self, id: i32, down: u64, refuses: bool) -> Result<(), Violation> {
-        let start = self.now + down;
+    fn crash(
+        &mut self,
+        id: i32,
+        downtime: u64,
+        refuses_connections: bool,
+    ) -> Result<(), Violation> {
+        let start = self.now + downtime;
         let server = self.server_mut(id);
         if !server.is_up() {
             return Ok(());
         }
-        server.refuses = refuses;
+        server.refuses_connections = refuses_connections;
         let crashed = server.crash();
         crashed.map_err(|detail| broken("contract", detail))?;
-        let life = server.life;
+        let incarnation = server.incarnation;
         self.report.crashes += 1;
-        self.queue.push(start, Event::Start { server: id, life });
+        self.queue.push(
+            start,
+            Event::Start {
+                server: id,
+                incarnation,
+            },
+        );
         self.trace(|_| format!("{id} crashes"));
-        self.fail_questions_to(id);
+        self.fail_requests_to(id);
         Ok(())
     }
 

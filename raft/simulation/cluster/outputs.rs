@@ -18,48 +18,65 @@ enum Message {
     Reply(Reply),
 }
 
+/// The state of a machine before or after a step.
+#[derive(Clone, Copy, Debug)]
+struct Observed {
+    standing: Standing,
+    committed: i64,
+}
+
+impl Observed {
+    fn of(machine: &Machine) -> Self {
+        Self {
+            standing: machine.standing(),
+            committed: machine.committed(),
+        }
+    }
+}
+
 impl Cluster {
     /// Steps one server and performs its output.
     pub(super) fn step(&mut self, id: i32, input: Input) -> Result<(), Violation> {
-        let (now, lazily) = (self.now, usize::try_from(self.random.below(3)).unwrap());
+        let (now, retained_batches) = (self.now, usize::try_from(self.random.below(3)).unwrap());
         self.trace(|_| format!("{id} <- {input:?}"));
         let server = self.server_mut(id);
         let own = server.clock.now(now);
         let Some(machine) = &mut server.machine else {
             return Ok(());
         };
-        let before = (machine.standing(), machine.committed());
-        let step = machine.step(own, input, lazily);
-        let after = (machine.standing(), machine.committed());
+        let before = Observed::of(machine);
+        let step = machine.step(own, input, retained_batches);
+        let after = Observed::of(machine);
         let step = step.map_err(|reason| broken("kafka-lives", format!("{id} ends: {reason}")))?;
-        self.trace(|_| format!("{id} -> {:?} {step:?}", after.0));
+        self.trace(|_| format!("{id} -> {:?} {step:?}", after.standing));
         check_step(id, before, after, &step.output)?;
-        self.carry_out(id, step, after.0.role)?;
-        let is_new = after.0.role == RoleKind::Leader
-            && (before.0.role != RoleKind::Leader || before.0.epoch != after.0.epoch);
+        self.perform(id, step, after.standing.role)?;
+        let is_new = after.standing.role == RoleKind::Leader
+            && (before.standing.role != RoleKind::Leader
+                || before.standing.epoch != after.standing.epoch);
         if is_new && self.server(id).is_up() {
             self.report.elections.push(self.now);
             let server = &self.servers[usize::try_from(id).unwrap()];
-            self.invariants.on_leader(server, after.0.epoch)?;
+            self.invariants.on_leader(server, after.standing.epoch)?;
         }
-        self.watch_calm(id);
-        self.plan_tick(id);
+        self.track_leader(id);
+        self.schedule_tick(id);
         Ok(())
     }
 
-    fn carry_out(&mut self, id: i32, step: Step, role: RoleKind) -> Result<(), Violation> {
+    fn perform(&mut self, id: i32, step: Step, role: RoleKind) -> Result<(), Violation> {
         let Step {
             records,
             early,
             mut output,
         } = step;
         let boundary = self.crash_now(id);
-        if let Some((Boundary::Before, down)) = boundary {
-            return self.crash(id, down, true);
+        if let Some((Boundary::Before, downtime)) = boundary {
+            return self.crash(id, downtime, true);
         }
         let write = self.write(id, records, role)?;
-        if let Some((Boundary::AfterWrite, down)) = boundary {
-            return self.crash(id, down, true);
+        if let Some((Boundary::AfterWrite, downtime)) = boundary {
+            return self.crash(id, downtime, true);
         }
         for reply in early {
             self.reply(id, reply)?;
@@ -76,13 +93,13 @@ impl Cluster {
 
     fn crash_now(&mut self, id: i32) -> Option<(Boundary, u64)> {
         let server = self.server_mut(id);
-        let (skip, boundary, down) = server.crash_at?;
+        let (skip, boundary, downtime) = server.crash_at?;
         if skip > 0 {
-            server.crash_at = Some((skip - 1, boundary, down));
+            server.crash_at = Some((skip - 1, boundary, downtime));
             return None;
         }
         server.crash_at = None;
-        Some((boundary, down))
+        Some((boundary, downtime))
     }
 
     fn write(
@@ -97,18 +114,18 @@ impl Cluster {
         for record in &records {
             let server = &mut self.servers[usize::try_from(id).unwrap()];
             self.invariants.on_record(server, role, record)?;
-            let applied = server.believed.apply(record.clone());
+            let applied = server.written.apply(record.clone());
             applied.map_err(|detail| broken("contract", format!("{id}: {detail}")))?;
         }
         let now = self.now;
         let server = self.server_mut(id);
         let (write, at) = server.disk.write(now, records);
-        let life = server.life;
+        let incarnation = server.incarnation;
         self.queue.push(
             at,
             Event::WriteDone {
                 server: id,
-                life,
+                incarnation,
                 write,
             },
         );
@@ -157,20 +174,20 @@ impl Cluster {
                 Message::Reply(reply) => self.reply(id, reply)?,
             }
         }
-        if let Some((Boundary::DuringSend, down)) = boundary {
-            return self.crash(id, down, true);
+        if let Some((Boundary::DuringSend, downtime)) = boundary {
+            return self.crash(id, downtime, true);
         }
-        self.hand_to_application(id, &output)?;
+        self.apply_to_application(id, &output)?;
         if let Some(operation) = output.refused {
-            self.on_refused(operation)?;
+            self.on_rejected(operation)?;
         }
-        if let Some((Boundary::After, down)) = boundary {
-            return self.crash(id, down, true);
+        if let Some((Boundary::After, downtime)) = boundary {
+            return self.crash(id, downtime, true);
         }
         Ok(())
     }
 
-    fn hand_to_application(&mut self, id: i32, output: &Output) -> Result<(), Violation> {
+    fn apply_to_application(&mut self, id: i32, output: &Output) -> Result<(), Violation> {
         if let Some(snapshot) = &output.install {
             self.invariants.on_snapshot(id, snapshot)?;
             self.report.snapshots_installed += 1;
@@ -186,7 +203,7 @@ impl Cluster {
             self.invariants.on_apply(id, batch, is_durable)?;
             let server = self.server_mut(id);
             if server.application.end.offset != batch.base_offset {
-                let detail = format!("{id} applies {batch:?} behind {:?}", server.application.end);
+                let detail = format!("{id} applies {batch:?} after {:?}", server.application.end);
                 return Err(broken("state-machine-safety", detail));
             }
             server.application.apply(batch);
@@ -205,21 +222,21 @@ impl Cluster {
         let every = i64::try_from(self.plan.snapshot_every).unwrap();
         let at = self.now + self.random.below(20_000);
         let server = self.server(id);
-        let (life, end) = (server.life, server.application.end);
-        if end.offset >= server.believed.snapshot().offset + every {
+        let (incarnation, end) = (server.incarnation, server.application.end);
+        if end.offset >= server.written.snapshot().offset + every {
             let snapshot = server.application.snapshot();
             self.queue.push(
                 at,
                 Event::SnapshotMade {
                     server: id,
-                    life,
+                    incarnation,
                     snapshot,
                 },
             );
         }
     }
 
-    pub(super) fn plan_tick(&mut self, id: i32) {
+    pub(super) fn schedule_tick(&mut self, id: i32) {
         let now = self.now;
         let server = self.server_mut(id);
         let Some(machine) = &server.machine else {
@@ -227,14 +244,20 @@ impl Cluster {
         };
         let due = machine.next_tick();
         if due == std::time::Duration::MAX || server.is_blocked() {
-            server.tick_planned = u64::MAX;
+            server.tick_scheduled_at = u64::MAX;
             return;
         }
         let at = server.clock.world_at(due, now);
-        if at != server.tick_planned {
-            server.tick_planned = at;
-            let life = server.life;
-            self.queue.push(at, Event::Tick { server: id, life });
+        if at != server.tick_scheduled_at {
+            server.tick_scheduled_at = at;
+            let incarnation = server.incarnation;
+            self.queue.push(
+                at,
+                Event::Tick {
+                    server: id,
+                    incarnation,
+                },
+            );
         }
     }
 }
@@ -244,7 +267,7 @@ fn is_durable(servers: &[super::Server], batch: &Batch) -> bool {
     let end = batch.end();
     let quorums = servers.iter().flat_map(|server| {
         server
-            .believed
+            .written
             .quorums_from(batch.base_offset, &server.formatted)
     });
     let mut counted = quorums.filter(|quorum| !quorum.voters.is_empty());
@@ -261,14 +284,17 @@ fn is_durable(servers: &[super::Server], batch: &Batch) -> bool {
 
 fn check_step(
     id: i32,
-    before: (Standing, i64),
-    after: (Standing, i64),
+    before: Observed,
+    after: Observed,
     output: &Output,
 ) -> Result<(), Violation> {
     if let Some(fault) = output.fault {
-        return Err(broken("contract", format!("{id} finds a fault: {fault}")));
+        return Err(broken(
+            "contract",
+            format!("{id} reports a protocol error: {fault}"),
+        ));
     }
-    if after.1 < before.1 || after.0.epoch < before.0.epoch {
+    if after.committed < before.committed || after.standing.epoch < before.standing.epoch {
         let detail = format!("{id}: the epoch or the high watermark falls to {after:?}");
         return Err(broken("contract", detail));
     }
@@ -279,7 +305,7 @@ impl super::Server {
     /// The offset up to which a leader serves its log.
     pub(super) fn durable_end(&self) -> i64 {
         match &self.machine {
-            Some(Machine::Ours(node)) => node.status().durable_end,
+            Some(Machine::Millrace(node)) => node.status().durable_end,
             Some(Machine::Kafka(_)) | None => 0,
         }
     }

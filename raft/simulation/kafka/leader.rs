@@ -20,21 +20,22 @@ pub(super) struct Leader {
     /// For each replica that fetches: its log end offset, and when it reported that.
     ends: BTreeMap<ReplicaKey, (i64, Duration)>,
     caught_up: BTreeSet<ReplicaKey>,
-    heard: BTreeSet<i32>,
+    fetched_voters: BTreeSet<i32>,
     resigns_at: Duration,
     announces_at: Duration,
-    parked: Vec<(u64, FetchRequest, Duration)>,
+    held: Vec<(u64, FetchRequest, Duration)>,
     pub(super) is_resigning: bool,
 }
 
 impl Leader {
-    pub(super) fn next_due(&self, voter: &KafkaVoter) -> Duration {
-        let parked = self.parked.iter().map(|(_, _, until)| *until);
-        let quorum = match voter.quorum().voters.is_only(voter.key()) {
-            true => Duration::MAX,
-            false => self.resigns_at,
+    pub(super) fn next_deadline(&self, voter: &KafkaVoter) -> Duration {
+        let held = self.held.iter().map(|(_, _, until)| *until);
+        let quorum = if voter.quorum().voters.is_only(voter.key()) {
+            Duration::MAX
+        } else {
+            self.resigns_at
         };
-        parked.fold(self.announces_at.min(quorum), Duration::min)
+        held.fold(self.announces_at.min(quorum), Duration::min)
     }
 }
 
@@ -51,14 +52,14 @@ impl KafkaVoter {
             is_new: true,
             ends: BTreeMap::new(),
             caught_up: BTreeSet::new(),
-            heard: BTreeSet::new(),
+            fetched_voters: BTreeSet::new(),
             resigns_at: self.check_quorum_deadline(),
             announces_at: self.now,
-            parked: Vec::new(),
+            held: Vec::new(),
             is_resigning: false,
         };
         self.high_watermark = None;
-        self.change_to(State::Leader(leader));
+        self.transition_to(State::Leader(leader));
     }
 
     fn begin_epoch(&mut self) {
@@ -105,7 +106,7 @@ impl KafkaVoter {
     fn append(&mut self, batch: Batch) {
         self.write(Record::Batch(batch));
         self.advance();
-        self.answer_parked(true);
+        self.complete_fetches(true);
     }
 
     pub(super) fn append_as_leader(&mut self, context: u64, batches: Vec<Batch>) {
@@ -114,14 +115,14 @@ impl KafkaVoter {
             .first()
             .is_some_and(|batch| batch.base_offset == end);
         if !matches!(self.state, State::Leader(_)) || !is_next {
-            self.done.output.refused = Some(context);
+            self.pending.output.refused = Some(context);
             return;
         }
         batches.into_iter().for_each(|batch| self.append(batch));
     }
 
     /// Records that a replica's log matches this one up to `log_end`.
-    pub(super) fn note_fetch(&mut self, replica: ReplicaKey, log_end: i64) {
+    pub(super) fn record_fetch(&mut self, replica: ReplicaKey, log_end: i64) {
         let (now, end) = (self.now, self.disk.end().offset);
         if let State::Leader(leader) = &mut self.state {
             leader.ends.insert(replica, (log_end, now));
@@ -129,12 +130,12 @@ impl KafkaVoter {
                 leader.caught_up.insert(replica);
             }
         }
-        self.note_heard(replica);
+        self.record_contact(replica);
         self.advance();
     }
 
     /// Check quorum: a majority must fetch, or the leader resigns.
-    pub(super) fn note_heard(&mut self, replica: ReplicaKey) {
+    pub(super) fn record_contact(&mut self, replica: ReplicaKey) {
         let (voters, own, check_quorum_deadline) = (
             self.quorum().voters,
             self.key(),
@@ -143,10 +144,10 @@ impl KafkaVoter {
         let needed = voters.len() / 2 + 1 - usize::from(voters.has(own));
         if let State::Leader(leader) = &mut self.state {
             if voters.has(replica) {
-                leader.heard.insert(replica.id);
+                leader.fetched_voters.insert(replica.id);
             }
-            if leader.heard.len() >= needed {
-                leader.heard.clear();
+            if leader.fetched_voters.len() >= needed {
+                leader.fetched_voters.clear();
                 leader.resigns_at = check_quorum_deadline;
             }
         }
@@ -172,19 +173,19 @@ impl KafkaVoter {
         let reached = reached.filter(|offset| *offset > leader.start);
         if reached > self.high_watermark {
             self.high_watermark = reached;
-            self.answer_parked(true);
+            self.complete_fetches(true);
         }
     }
 
-    pub(super) fn park(&mut self, context: u64, request: FetchRequest) {
+    pub(super) fn hold_fetch(&mut self, context: u64, request: FetchRequest) {
         let until = self.now + request.wait;
         if let State::Leader(leader) = &mut self.state {
-            leader.parked.push((context, request, until));
+            leader.held.push((context, request, until));
         }
     }
 
     /// Responds to the held fetches that have new data or have timed out.
-    pub(super) fn answer_parked(&mut self, is_early: bool) {
+    pub(super) fn complete_fetches(&mut self, is_early: bool) {
         let (now, end) = (self.now, self.disk.end().offset);
         let high_watermark = self.high_watermark.unwrap_or(-1);
         let State::Leader(leader) = &mut self.state else {
@@ -194,12 +195,12 @@ impl KafkaVoter {
             request.log_end.offset < end || request.high_watermark < high_watermark || *until <= now
         };
         let due: Vec<_> = leader
-            .parked
+            .held
             .iter()
-            .filter(|parked| is_due(parked))
+            .filter(|held| is_due(held))
             .copied()
             .collect();
-        leader.parked.retain(|parked| !is_due(parked));
+        leader.held.retain(|held| !is_due(held));
         for (context, request, _) in due {
             let from = request.log_end.offset;
             let batches = self.disk.read(from, i64::MAX, 3);
@@ -208,17 +209,18 @@ impl KafkaVoter {
                 from,
                 batches,
             };
-            match is_early {
-                true => self.reply_early(context, records),
-                false => self.reply(context, records),
+            if is_early {
+                self.reply_early(context, records)
+            } else {
+                self.reply(context, records)
             }
         }
     }
 
-    pub(super) fn fail_parked(&mut self) {
+    pub(super) fn fail_held_fetches(&mut self) {
         if let State::Leader(leader) = &mut self.state {
-            let parked = std::mem::take(&mut leader.parked);
-            for (context, _, _) in parked {
+            let held = std::mem::take(&mut leader.held);
+            for (context, _, _) in held {
                 self.reply(context, Outcome::Refused(Refusal::NotLeader));
             }
         }
@@ -231,22 +233,22 @@ impl KafkaVoter {
         {
             self.begin_epoch();
         }
-        self.answer_parked(false);
+        self.complete_fetches(false);
         let (now, own, voters) = (self.now, self.key(), self.quorum().voters);
         let is_removed = !voters.has(own) && self.is_quorum_committed();
         let State::Leader(leader) = &mut self.state else {
             return false;
         };
-        let is_silent = now >= leader.resigns_at && !voters.is_only(own);
-        if is_silent || leader.is_resigning || is_removed {
+        let has_lost_quorum = now >= leader.resigns_at && !voters.is_only(own);
+        if has_lost_quorum || leader.is_resigning || is_removed {
             let end = |key: ReplicaKey| leader.ends.get(&key).map_or(-1, |(end, _)| *end);
             let mut successors: Vec<ReplicaKey> = voters.iter().map(|voter| voter.key).collect();
             successors.retain(|key| key.id != own.id);
             successors.sort_by_key(|key| -end(*key));
             let until = now + self.election_timeout();
-            self.change_to(State::Resigned {
+            self.transition_to(State::Resigned {
                 until,
-                told: BTreeSet::new(),
+                acknowledged: BTreeSet::new(),
                 successors,
             });
             return true;
@@ -256,7 +258,7 @@ impl KafkaVoter {
             let epoch = self.epoch();
             for voter in voters.iter().filter(|voter| voter.key.id != own.id) {
                 let is_known = voter.key.directory != raft::DirectoryId::NONE;
-                self.ask(
+                self.send_request(
                     Peer::Node(voter.key.id),
                     Request::BeginEpoch {
                         epoch,

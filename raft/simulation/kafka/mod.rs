@@ -9,11 +9,11 @@
 //! test: it denies the vote to a candidate whose log already has the epoch, and never tells a node that it is the
 //! leader.
 //!
-//! `questions` handles requests, `answers` handles responses, and `leader` has the leader role.
+//! `requests` handles requests, `responses` handles responses, and `leader` has the leader role.
 
-mod answers;
 mod leader;
-mod questions;
+mod requests;
+mod responses;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -39,14 +39,14 @@ pub(crate) struct KafkaVoter {
     /// The high watermark that it reported to its state machine, or received from a leader.
     high_watermark: Option<i64>,
     /// The state machine has everything before it.
-    handed_out: i64,
+    applied: i64,
     state: State,
     last_call: u64,
-    open: BTreeMap<u64, (Peer, Duration)>,
-    pauses: BTreeMap<Peer, Duration>,
+    in_flight: BTreeMap<u64, (Peer, Duration)>,
+    backoffs: BTreeMap<Peer, Duration>,
     /// The sender of the request that is being handled.
-    asker: Option<i32>,
-    done: Step,
+    sender: Option<i32>,
+    pending: Step,
 }
 
 #[derive(Debug)]
@@ -64,7 +64,7 @@ enum State {
     Leader(Leader),
     Resigned {
         until: Duration,
-        told: BTreeSet<i32>,
+        acknowledged: BTreeSet<i32>,
         successors: Vec<ReplicaKey>,
     },
 }
@@ -93,14 +93,14 @@ impl KafkaVoter {
             now,
             formatted,
             high_watermark: None,
-            handed_out: disk.snapshot().offset,
+            applied: disk.snapshot().offset,
             disk,
             state: State::Unattached { until: now },
             last_call: 0,
-            open: BTreeMap::new(),
-            pauses: BTreeMap::new(),
-            asker: None,
-            done: Step::default(),
+            in_flight: BTreeMap::new(),
+            backoffs: BTreeMap::new(),
+            sender: None,
+            pending: Step::default(),
         };
         // it may have crashed after storing a leader's snapshot and before discarding the old log
         let snapshot = voter.disk.snapshot();
@@ -112,7 +112,7 @@ impl KafkaVoter {
         voter.state = match (voter.disk.leader, voter.disk.vote.voted) {
             (Some(leader), _) if leader == own.id => State::Resigned {
                 until,
-                told: BTreeSet::new(),
+                acknowledged: BTreeSet::new(),
                 successors: Vec::new(),
             },
             // a voter that has since been removed cannot vote for itself
@@ -127,25 +127,28 @@ impl KafkaVoter {
 
     pub(crate) fn step(&mut self, now: Duration, input: Input) -> Result<Step, String> {
         self.now = self.now.max(now);
-        self.give_up_late_calls();
+        self.expire_calls();
         match input {
             Input::Tick | Input::Persisted(_) => {}
-            Input::Asked { context, request } => self.on_question(context, request)?,
+            Input::Asked { context, request } => self.on_request(context, request)?,
             Input::Answered { call, answer } => {
-                if let Some((peer, _)) = self.open.remove(&call) {
-                    self.on_answer(peer, answer)?;
+                if let Some((peer, _)) = self.in_flight.remove(&call) {
+                    self.on_response(peer, answer)?;
                 }
             }
             Input::Failed { call, .. } => {
-                if let Some((peer, _)) = self.open.remove(&call) {
-                    self.pause(peer);
+                if let Some((peer, _)) = self.in_flight.remove(&call) {
+                    self.back_off_from(peer);
                 }
             }
             Input::Append { context, batches } => self.append_as_leader(context, batches),
-            Input::SnapshotTaken(snapshot) => self.keep_snapshot(snapshot),
+            Input::SnapshotTaken(snapshot) => self.store_snapshot(snapshot),
             Input::Change { context, change } => {
                 let result = self.change(change);
-                self.done.output.changes.push(Changed { context, result });
+                self.pending
+                    .output
+                    .changes
+                    .push(Changed { context, result });
             }
             Input::Resign => {
                 if let State::Leader(leader) = &mut self.state {
@@ -154,8 +157,8 @@ impl KafkaVoter {
             }
         }
         self.poll();
-        self.hand_out();
-        Ok(std::mem::take(&mut self.done))
+        self.apply_committed();
+        Ok(std::mem::take(&mut self.pending))
     }
 
     pub(crate) fn standing(&self) -> Standing {
@@ -175,7 +178,7 @@ impl KafkaVoter {
     }
 
     pub(crate) fn committed(&self) -> i64 {
-        self.handed_out
+        self.applied
     }
 
     pub(crate) fn next_tick(&self) -> Duration {
@@ -185,15 +188,16 @@ impl KafkaVoter {
             }
             State::Unattached { .. } | State::Follower { .. } => Duration::MAX,
             State::Prospective(election) | State::Candidate(election) => election.until,
-            State::Leader(leader) => leader.next_due(self),
+            State::Leader(leader) => leader.next_deadline(self),
             State::Resigned { until, .. } => *until,
         };
-        let open = self.open.values().map(|(_, until)| *until);
-        open.chain(self.pauses.values().copied())
+        let in_flight = self.in_flight.values().map(|(_, until)| *until);
+        in_flight
+            .chain(self.backoffs.values().copied())
             .fold(own, Duration::min)
     }
 
-    // What it knows
+    // Accessors
 
     fn key(&self) -> ReplicaKey {
         self.config.own.key
@@ -213,8 +217,8 @@ impl KafkaVoter {
     }
 
     fn election_timeout(&mut self) -> Duration {
-        let least = self.config.election_timeout;
-        least + self.below(least)
+        let min = self.config.election_timeout;
+        min + self.below(min)
     }
 
     fn below(&mut self, limit: Duration) -> Duration {
@@ -226,7 +230,7 @@ impl KafkaVoter {
 
     fn write(&mut self, record: Record) {
         self.disk.apply(record.clone()).unwrap();
-        self.done.records.push(record);
+        self.pending.records.push(record);
     }
 
     fn write_vote(&mut self, epoch: i32, voted: Option<ReplicaKey>, leader: Option<i32>) {
@@ -250,11 +254,11 @@ impl KafkaVoter {
         }
     }
 
-    fn change_to(&mut self, state: State) {
-        self.fail_parked();
+    fn transition_to(&mut self, state: State) {
+        self.fail_held_fetches();
         self.state = state;
-        self.open.clear();
-        self.pauses.clear();
+        self.in_flight.clear();
+        self.backoffs.clear();
     }
 
     fn become_unattached(&mut self, epoch: i32) {
@@ -267,28 +271,28 @@ impl KafkaVoter {
         };
         let voted = self.disk.vote.voted.filter(|_| epoch == self.epoch());
         self.write_vote(epoch, voted, None);
-        self.change_to(State::Unattached { until });
+        self.transition_to(State::Unattached { until });
     }
 
     fn become_follower(&mut self, epoch: i32, leader: i32) -> Result<(), String> {
         if leader == self.key().id {
-            return Err(format!("it is told to follow itself in epoch {epoch}"));
+            return Err(format!("it is named as its own leader in epoch {epoch}"));
         }
         let voted = self.disk.vote.voted.filter(|_| epoch == self.epoch());
         self.write_vote(epoch, voted, Some(leader));
         let state = self.follower();
-        self.change_to(state);
+        self.transition_to(state);
         Ok(())
     }
 
     fn become_prospective(&mut self, retries: u32) {
         let until = self.now + self.election_timeout();
         let election = self.election(until, retries);
-        self.change_to(State::Prospective(election));
+        self.transition_to(State::Prospective(election));
     }
 
     /// Processes the epoch and leader that another node reports.
-    fn meet(&mut self, epoch: i32, leader: Option<i32>) -> Result<(), String> {
+    fn maybe_transition(&mut self, epoch: i32, leader: Option<i32>) -> Result<(), String> {
         let own = self.key().id;
         let (is_leader, known) = (matches!(self.state, State::Leader(_)), self.disk.leader);
         let is_consistent = match leader {
@@ -325,7 +329,7 @@ impl KafkaVoter {
         granted > self.quorum().voters.len() / 2
     }
 
-    // What is due
+    // Timers
 
     fn poll(&mut self) {
         while self.poll_once() {}
@@ -354,12 +358,14 @@ impl KafkaVoter {
                 return true;
             }
             State::Resigned {
-                told, successors, ..
+                acknowledged,
+                successors,
+                ..
             } => {
-                let (told, successors) = (told.clone(), successors.clone());
+                let (acknowledged, successors) = (acknowledged.clone(), successors.clone());
                 let (epoch, leader) = (self.epoch(), self.key().id);
-                for id in self.others(|id| !told.contains(&id)) {
-                    self.ask(
+                for id in self.others(|id| !acknowledged.contains(&id)) {
+                    self.send_request(
                         Peer::Node(id),
                         Request::EndEpoch {
                             epoch,
@@ -373,11 +379,11 @@ impl KafkaVoter {
         false
     }
 
-    fn others(&self, is_meant: impl Fn(i32) -> bool) -> Vec<i32> {
+    fn others(&self, is_selected: impl Fn(i32) -> bool) -> Vec<i32> {
         let (own, voters) = (self.key().id, self.quorum().voters);
         voters
             .ids()
-            .filter(|id| *id != own && is_meant(*id))
+            .filter(|id| *id != own && is_selected(*id))
             .collect()
     }
 
@@ -387,26 +393,26 @@ impl KafkaVoter {
         };
         let is_pre_vote = matches!(self.state, State::Prospective(_));
         let (is_won, is_lost) = (self.is_won(election), self.is_lost(election));
-        let (is_over, retries) = (self.now >= election.until, election.retries);
+        let (has_timed_out, retries) = (self.now >= election.until, election.retries);
         if is_won && is_pre_vote {
             let until = self.now + self.election_timeout();
             self.write_vote(self.epoch() + 1, Some(self.key()), None);
             let election = self.election(until, retries);
-            self.change_to(State::Candidate(election));
+            self.transition_to(State::Candidate(election));
             return true;
         }
         if is_won {
             self.become_leader();
             return false;
         }
-        if is_pre_vote && (is_lost || is_over) {
+        if is_pre_vote && (is_lost || has_timed_out) {
             match self.disk.leader {
                 Some(leader) => self.become_follower(self.epoch(), leader).unwrap(),
                 None => self.become_unattached(self.epoch()),
             }
             return true;
         }
-        if is_over {
+        if has_timed_out {
             self.become_prospective(retries + 1);
             return true;
         }
@@ -414,18 +420,20 @@ impl KafkaVoter {
             self.back_off(retries);
             return false;
         }
-        let asked: BTreeSet<i32> = election.votes.keys().copied().collect();
-        for id in self.others(|id| !asked.contains(&id)) {
+        let responded: BTreeSet<i32> = election.votes.keys().copied().collect();
+        for id in self.others(|id| !responded.contains(&id)) {
             let request = self.vote_request(id, is_pre_vote);
-            self.ask(Peer::Node(id), request);
+            self.send_request(Peer::Node(id), request);
         }
         false
     }
 
     /// A candidate that has lost retries after a random, growing backoff.
     fn back_off(&mut self, retries: u32) {
-        let most = self.config.election_backoff_max;
-        let wait = self.below(most / 5 * 2_u32.pow(retries.min(10))).min(most);
+        let max_backoff = self.config.election_backoff_max;
+        let wait = self
+            .below(max_backoff / 5 * 2_u32.pow(retries.min(10)))
+            .min(max_backoff);
         let now = self.now;
         if let State::Candidate(election) = &mut self.state
             && !std::mem::replace(&mut election.is_backing_off, true)
@@ -442,7 +450,7 @@ impl KafkaVoter {
             return;
         };
         let leader = Peer::Node(leader);
-        if self.pauses.contains_key(&leader) {
+        if self.backoffs.contains_key(&leader) {
             self.fetch(Peer::Anyone);
         } else if let Some((id, bytes)) = snapshot {
             let request = Request::FetchSnapshot {
@@ -451,30 +459,30 @@ impl KafkaVoter {
                 snapshot: *id,
                 position: bytes.len(),
             };
-            if self.open.is_empty() {
-                self.ask(leader, request);
+            if self.in_flight.is_empty() {
+                self.send_request(leader, request);
             }
         } else {
             self.fetch(leader);
         }
     }
 
-    // Calls
+    // Outbound requests
 
-    fn ask(&mut self, to: Peer, request: Request) {
-        let is_open = self.open.values().any(|(peer, _)| *peer == to);
-        if is_open || self.pauses.contains_key(&to) {
+    fn send_request(&mut self, to: Peer, request: Request) {
+        let is_in_flight = self.in_flight.values().any(|(peer, _)| *peer == to);
+        if is_in_flight || self.backoffs.contains_key(&to) {
             return;
         }
         self.last_call += 1;
         let call = self.last_call;
-        self.open
+        self.in_flight
             .insert(call, (to, self.now + self.config.request_timeout));
-        self.done.output.calls.push(Call { call, to, request });
+        self.pending.output.calls.push(Call { call, to, request });
     }
 
     fn fetch(&mut self, from: Peer) {
-        if !self.open.is_empty() {
+        if !self.in_flight.is_empty() {
             return;
         }
         let request = Request::Fetch(FetchRequest {
@@ -484,7 +492,7 @@ impl KafkaVoter {
             high_watermark: self.high_watermark.unwrap_or(-1),
             wait: self.config.fetch_wait,
         });
-        self.ask(from, request);
+        self.send_request(from, request);
     }
 
     fn vote_request(&self, voter: i32, pre_vote: bool) -> Request {
@@ -499,41 +507,42 @@ impl KafkaVoter {
         })
     }
 
-    fn pause(&mut self, peer: Peer) {
-        self.pauses
+    fn back_off_from(&mut self, peer: Peer) {
+        self.backoffs
             .insert(peer, self.now + self.config.retry_backoff);
     }
 
-    fn give_up_late_calls(&mut self) {
+    fn expire_calls(&mut self) {
         let now = self.now;
-        self.pauses.retain(|_, until| *until > now);
-        let late = self.open.extract_if(.., |_, (_, until)| *until <= now);
+        self.backoffs.retain(|_, until| *until > now);
+        let late = self.in_flight.extract_if(.., |_, (_, until)| *until <= now);
         let again = now + self.config.retry_backoff;
-        self.pauses.extend(late.map(|(_, (peer, _))| (peer, again)));
+        self.backoffs
+            .extend(late.map(|(_, (peer, _))| (peer, again)));
     }
 
     // The log
 
-    fn keep_snapshot(&mut self, snapshot: raft::Snapshot) {
+    fn store_snapshot(&mut self, snapshot: raft::Snapshot) {
         let before = self.disk.snapshot().offset;
-        if snapshot.end.offset > before && snapshot.end.offset <= self.handed_out {
+        if snapshot.end.offset > before && snapshot.end.offset <= self.applied {
             self.write(Record::Snapshot(snapshot));
             self.write(Record::Compact(before, 0));
         }
     }
 
     /// Gives the state machine everything that is committed.
-    fn hand_out(&mut self) {
+    fn apply_committed(&mut self) {
         let committed = self.high_watermark.unwrap_or(0);
         let snapshot = self.disk.snapshot();
-        if self.handed_out < snapshot.offset {
-            self.handed_out = snapshot.offset;
-            self.done.output.install = self.disk.snapshots.last().cloned();
+        if self.applied < snapshot.offset {
+            self.applied = snapshot.offset;
+            self.pending.output.install = self.disk.snapshots.last().cloned();
         }
-        let batches: Vec<Batch> = self.disk.read(self.handed_out, committed, usize::MAX);
-        self.handed_out = batches
+        let batches: Vec<Batch> = self.disk.read(self.applied, committed, usize::MAX);
+        self.applied = batches
             .last()
-            .map_or(self.handed_out, |batch| batch.next_offset);
-        self.done.output.committed.extend(batches);
+            .map_or(self.applied, |batch| batch.next_offset);
+        self.pending.output.committed.extend(batches);
     }
 }

@@ -31,11 +31,11 @@ struct Pending {
     context: Option<u64>,
     /// The offset after its record.
     end: i64,
-    until: Duration,
+    deadline: Duration,
 }
 
 /// What was written for a change.
-enum Made {
+enum Applied {
     /// Respond when everything before this offset is committed.
     Written(i64),
     /// Respond immediately.
@@ -56,7 +56,8 @@ impl Changes {
         replica: &mut Replica,
         followers: &mut Followers,
         high_watermark: Option<i64>,
-        (context, change): (u64, VoterChange),
+        context: u64,
+        change: VoterChange,
     ) {
         let is_answered_early = matches!(
             change,
@@ -65,24 +66,24 @@ impl Changes {
                 ..
             }
         );
-        let made = match self.check(replica, high_watermark) {
-            Ok(()) => self.make(replica, followers, change),
+        let applied = match self.check(replica, high_watermark) {
+            Ok(()) => self.apply(replica, followers, change),
             Err(error) => Err(error),
         };
-        let result = match made {
-            Ok(Made::Written(end)) => {
-                let until = replica.now + replica.config.request_timeout;
+        let result = match applied {
+            Ok(Applied::Written(end)) => {
+                let deadline = replica.now + replica.config.request_timeout;
                 self.pending = Some(Pending {
                     context: (!is_answered_early).then_some(context),
                     end,
-                    until,
+                    deadline,
                 });
                 if !is_answered_early {
                     return;
                 }
                 Ok(())
             }
-            Ok(Made::Done) => Ok(()),
+            Ok(Applied::Done) => Ok(()),
             Err(error) => Err(error),
         };
         replica.output.changes.push(Changed { context, result });
@@ -97,34 +98,32 @@ impl Changes {
         Ok(())
     }
 
-    fn make(
+    fn apply(
         &mut self,
         replica: &mut Replica,
         followers: &mut Followers,
         change: VoterChange,
-    ) -> Result<Made, ChangeError> {
+    ) -> Result<Applied, ChangeError> {
         let version = replica.quorum().kraft_version;
         let voters = Arc::clone(&replica.quorum().voters);
         match change {
-            VoterChange::Upgrade(wanted) => self.upgrade(replica, wanted),
+            VoterChange::Upgrade(target) => self.upgrade(replica, target),
             VoterChange::Update(voter) if version == 0 => {
-                let id = voter.key.id;
-                let is_there = voters.get(id).is_some();
-                is_there
-                    .then_some(())
-                    .ok_or(ChangeError::NotFound(voter.key))?;
-                followers.note_voter(replica, voter.key);
+                if voters.get(voter.key.id).is_none() {
+                    return Err(ChangeError::NotFound(voter.key));
+                }
+                followers.record_contact(replica, voter.key);
                 self.reported = Arc::new(self.reported.with(voter));
-                Ok(Made::Done)
+                Ok(Applied::Done)
             }
             VoterChange::Update(voter) => {
                 if !voters.has(voter.key) {
                     return Err(ChangeError::NotFound(voter.key));
                 }
-                supports(&voter, version)?;
-                followers.note_voter(replica, voter.key);
-                write(replica, voters.with(voter));
-                Ok(Made::Done)
+                check_supports(&voter, version)?;
+                followers.record_contact(replica, voter.key);
+                append_voters(replica, voters.with(voter));
+                Ok(Applied::Done)
             }
             VoterChange::Add { .. } | VoterChange::Remove(_) if version == 0 => {
                 Err(ChangeError::Version(version))
@@ -133,11 +132,11 @@ impl Changes {
                 if voters.get(voter.key.id).is_some() {
                     return Err(ChangeError::Duplicate(voter.key.id));
                 }
-                supports(&voter, version)?;
+                check_supports(&voter, version)?;
                 if !is_caught_up(replica, followers, voter.key) {
                     return Err(ChangeError::Behind(voter.key));
                 }
-                Ok(Made::Written(write(replica, voters.with(voter))))
+                Ok(Applied::Written(append_voters(replica, voters.with(voter))))
             }
             VoterChange::Remove(key) => {
                 let voter = voters.get(key.id).filter(|voter| voter.key == key);
@@ -147,85 +146,90 @@ impl Changes {
                 if voters.len() == 1 {
                     return Err(ChangeError::LastVoter);
                 }
-                Ok(Made::Written(write(replica, voters.without(key.id))))
+                Ok(Applied::Written(append_voters(
+                    replica,
+                    voters.without(key.id),
+                )))
             }
         }
     }
 
     /// Upgrades `kraft.version`, which moves the voter set into the log.
-    fn upgrade(&self, replica: &mut Replica, wanted: i16) -> Result<Made, ChangeError> {
+    fn upgrade(&self, replica: &mut Replica, target: i16) -> Result<Applied, ChangeError> {
         let version = replica.quorum().kraft_version;
-        if wanted == version {
-            return Ok(Made::Done);
+        if target == version {
+            return Ok(Applied::Done);
         }
-        if wanted < version {
+        if target < version {
             return Err(ChangeError::Downgrade);
         }
         for voter in self.reported.iter() {
-            supports(voter, wanted)?;
+            check_supports(voter, target)?;
             if voter.key.directory == DirectoryId::NONE {
                 return Err(ChangeError::Unsupported(voter.key.id));
             }
         }
         let voters = Arc::clone(&self.reported);
         let records = [
-            ControlRecord::KraftVersion(wanted),
+            ControlRecord::KraftVersion(target),
             ControlRecord::Voters(voters),
         ];
-        Ok(Made::Written(replica.append_control(&records)))
+        Ok(Applied::Written(replica.append_control(&records)))
     }
 
     /// Completes the pending change if it is committed or has timed out.
-    pub(crate) fn settle(&mut self, replica: &mut Replica, high_watermark: Option<i64>) {
+    pub(crate) fn complete_pending(&mut self, replica: &mut Replica, high_watermark: Option<i64>) {
         let is_committed = |pending: &Pending| high_watermark.is_some_and(|hw| hw >= pending.end);
-        let over = self
+        let finished = self
             .pending
-            .take_if(|pending| is_committed(pending) || replica.now >= pending.until);
-        if let Some(pending) = over {
-            let result = match is_committed(&pending) {
-                true => Ok(()),
-                false => Err(ChangeError::TimedOut),
+            .take_if(|pending| is_committed(pending) || replica.now >= pending.deadline);
+        if let Some(pending) = finished {
+            let result = if is_committed(&pending) {
+                Ok(())
+            } else {
+                Err(ChangeError::TimedOut)
             };
-            pending.answer(replica, result);
+            pending.respond(replica, result);
         }
     }
 
     /// Fails the pending change when this leader steps down. The next leader decides whether it takes effect.
-    pub(crate) fn give_up(&mut self, replica: &mut Replica) {
+    pub(crate) fn fail_pending(&mut self, replica: &mut Replica) {
         if let Some(pending) = self.pending.take() {
-            pending.answer(replica, Err(ChangeError::NotLeader));
+            pending.respond(replica, Err(ChangeError::NotLeader));
         }
     }
 
-    pub(crate) fn next_due(&self) -> Option<Duration> {
-        self.pending.as_ref().map(|pending| pending.until)
+    pub(crate) fn next_deadline(&self) -> Option<Duration> {
+        self.pending.as_ref().map(|pending| pending.deadline)
     }
 }
 
 impl Pending {
-    fn answer(self, replica: &mut Replica, result: Result<(), ChangeError>) {
+    fn respond(self, replica: &mut Replica, result: Result<(), ChangeError>) {
         if let Some(context) = self.context {
             replica.output.changes.push(Changed { context, result });
         }
     }
 }
 
-fn write(replica: &mut Replica, voters: VoterSet) -> i64 {
+fn append_voters(replica: &mut Replica, voters: VoterSet) -> i64 {
     replica.append_control(&[ControlRecord::Voters(Arc::new(voters))])
 }
 
-fn supports(voter: &Voter, version: i16) -> Result<(), ChangeError> {
-    let (least, most) = voter.kraft_versions;
-    let supported = (least..=most).contains(&version);
-    supported
-        .then_some(())
-        .ok_or(ChangeError::Unsupported(voter.key.id))
+fn check_supports(voter: &Voter, version: i16) -> Result<(), ChangeError> {
+    let (min, max) = voter.kraft_versions;
+    if (min..=max).contains(&version) {
+        Ok(())
+    } else {
+        Err(ChangeError::Unsupported(voter.key.id))
+    }
 }
 
 fn is_caught_up(replica: &Replica, followers: &Followers, key: ReplicaKey) -> bool {
-    let follower = followers.known.get(&key);
+    let follower = followers.replicas.get(&key);
     follower.is_some_and(|follower| {
-        let silence = replica.now.saturating_sub(follower.fetched_at);
-        follower.caught_up_at.is_some() && silence < LAST_FETCH_AGE_MAX
+        let fetch_age = replica.now.saturating_sub(follower.fetched_at);
+        follower.caught_up_at.is_some() && fetch_age < LAST_FETCH_AGE_MAX
     })
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use crate::message::{Peer, Request, VoteRequest};
 use crate::quorum::Tally;
 use crate::replica::Replica;
-use crate::role::Next;
+use crate::role::Transition;
 
 #[derive(Debug)]
 pub(crate) struct Election {
@@ -18,70 +18,74 @@ pub(crate) struct Election {
     /// Enough voters have rejected the candidate that it cannot win.
     is_lost: bool,
     /// When the election times out.
-    pub(crate) due: Duration,
+    pub(crate) deadline: Duration,
 }
 
 impl Election {
     pub(crate) fn new(replica: &mut Replica, pre_vote: bool) -> Self {
-        let due = replica.now + replica.election_timeout();
+        let deadline = replica.now + replica.election_timeout();
         Self {
             pre_vote,
             votes: BTreeMap::new(),
             is_lost: false,
-            due,
+            deadline,
         }
     }
 
     /// Records a voter's response.
-    pub(crate) fn count(&mut self, voter: i32, granted: bool) {
+    pub(crate) fn record_vote(&mut self, voter: i32, granted: bool) {
         self.votes.insert(voter, granted);
     }
 
-    pub(crate) fn poll(&mut self, replica: &mut Replica) -> Option<Next> {
+    pub(crate) fn poll(&mut self, replica: &mut Replica) -> Option<Transition> {
         let own = replica.key().id;
         let has_voted = self.pre_vote || replica.durability.is_vote_durable();
         let own_vote = (has_voted && replica.is_voter()).then_some(true);
-        let vote = |id: i32| match id == own {
-            true => own_vote,
-            false => self.votes.get(&id).copied(),
+        let vote = |id: i32| {
+            if id == own {
+                own_vote
+            } else {
+                self.votes.get(&id).copied()
+            }
         };
         let voters = replica.quorum().voters.clone();
-        let known = replica.leader;
-        if self.pre_vote && known.is_some_and(|leader| vote(leader) == Some(false)) {
+        let known_leader = replica.leader;
+        if self.pre_vote && known_leader.is_some_and(|leader| vote(leader) == Some(false)) {
             return Some(after_loss(replica)); // the known leader is still active
         }
         match voters.tally(vote) {
-            Tally::Won if self.pre_vote => return Some(Next::Candidate),
+            Tally::Won if self.pre_vote => return Some(Transition::Candidate),
             Tally::Won => {
                 let granting = voters.ids().filter(|id| vote(*id) == Some(true)).collect();
-                return Some(Next::Leader { granting });
+                return Some(Transition::Leader { granting });
             }
             Tally::Lost if self.pre_vote => return Some(after_loss(replica)),
             Tally::Lost if !self.is_lost => {
                 // The vote may be split. After a random backoff, the first candidate to retry wins.
                 self.is_lost = true;
-                let wait = replica.up_to(replica.config.election_backoff_max);
-                self.due = self.due.min(replica.now + wait);
+                let backoff = replica.random_delay(replica.config.election_backoff_max);
+                self.deadline = self.deadline.min(replica.now + backoff);
             }
             Tally::Lost | Tally::Pending => {}
         }
-        if replica.now >= self.due {
-            return Some(match self.pre_vote {
-                true => after_loss(replica),
-                false => Next::Prospective,
+        if replica.now >= self.deadline {
+            return Some(if self.pre_vote {
+                after_loss(replica)
+            } else {
+                Transition::Prospective
             });
         }
         for voter in voters.ids() {
             if voter != own && !self.votes.contains_key(&voter) {
-                self.ask(replica, voter);
+                self.request_vote(replica, voter);
             }
         }
         None
     }
 
-    fn ask(&self, replica: &mut Replica, voter: i32) {
+    fn request_vote(&self, replica: &mut Replica, voter: i32) {
         let pre_vote = self.pre_vote;
-        replica.ask(Peer::Node(voter), |replica| {
+        replica.send_request(Peer::Node(voter), |replica| {
             Request::Vote(VoteRequest {
                 epoch: replica.epoch(),
                 candidate: replica.key(),
@@ -94,9 +98,10 @@ impl Election {
 }
 
 /// After losing the pre-vote, a node returns to the leader that it knew, if any.
-fn after_loss(replica: &Replica) -> Next {
+fn after_loss(replica: &Replica) -> Transition {
     let in_next_epoch = false;
-    replica
-        .leader
-        .map_or(Next::Unattached { in_next_epoch }, Next::Follower)
+    replica.leader.map_or(
+        Transition::Unattached { in_next_epoch },
+        Transition::Follower,
+    )
 }

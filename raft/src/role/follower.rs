@@ -8,20 +8,20 @@ use bytes::BytesMut;
 
 use crate::batch::{Batch, OFFSET_MAX, Position, Snapshot};
 use crate::message::{FetchRequest, Outcome, Peer, Request};
-use crate::output::Fault;
+use crate::output::ProtocolError;
 use crate::quorum::ReplicaKey;
 use crate::replica::Replica;
-use crate::role::Next;
+use crate::role::Transition;
 
 #[derive(Debug)]
 pub(crate) struct Follower {
     pub(crate) leader: i32,
     /// The leader has responded to a fetch and is still considered alive. Pre-votes are rejected while this is set.
-    pub(crate) is_served: bool,
+    pub(crate) has_fetched: bool,
     /// The leader is considered gone.
-    is_left: bool,
+    is_leader_lost: bool,
     /// When the fetch timeout expires or, once the leader is gone, when this node runs for election.
-    due: Duration,
+    deadline: Duration,
     /// The snapshot that is being fetched, and the bytes received so far.
     download: Option<(Position, BytesMut)>,
 }
@@ -30,31 +30,31 @@ impl Follower {
     pub(crate) fn new(replica: &Replica, leader: i32) -> Self {
         Self {
             leader,
-            is_served: false,
-            is_left: false,
-            due: replica.now + replica.config.fetch_timeout,
+            has_fetched: false,
+            is_leader_lost: false,
+            deadline: replica.now + replica.config.fetch_timeout,
             download: None,
         }
     }
 
-    pub(crate) fn due(&self) -> Duration {
-        self.due
+    pub(crate) fn deadline(&self) -> Duration {
+        self.deadline
     }
 
-    pub(crate) fn poll(&mut self, replica: &mut Replica) -> Option<Next> {
-        if replica.may_stand() && replica.now >= self.due {
-            if self.is_left {
-                return Some(Next::Prospective);
+    pub(crate) fn poll(&mut self, replica: &mut Replica) -> Option<Transition> {
+        if replica.can_be_candidate() && replica.now >= self.deadline {
+            if self.is_leader_lost {
+                return Some(Transition::Prospective);
             }
-            self.note_gone(replica);
+            self.on_leader_lost(replica);
         }
         let leader = Peer::Node(self.leader);
-        if replica.calls.is_paused(leader, replica.now) {
+        if replica.calls.is_backing_off(leader, replica.now) {
             // perhaps another node knows a new leader
             fetch(replica, Peer::Anyone);
         } else if let Some((snapshot, bytes)) = &self.download {
-            if is_quiet(replica) {
-                replica.ask(leader, |replica| Request::FetchSnapshot {
+            if can_fetch(replica) {
+                replica.send_request(leader, |replica| Request::FetchSnapshot {
                     replica: replica.key(),
                     epoch: replica.epoch(),
                     snapshot: *snapshot,
@@ -68,53 +68,48 @@ impl Follower {
     }
 
     /// Resets the fetch timeout after a valid response from the leader.
-    fn note_answer(&mut self, replica: &Replica) {
-        self.is_served = true;
-        self.is_left = false;
-        self.due = replica.now + replica.config.fetch_timeout;
+    fn reset_fetch_timeout(&mut self, replica: &Replica) {
+        self.has_fetched = true;
+        self.is_leader_lost = false;
+        self.deadline = replica.now + replica.config.fetch_timeout;
     }
 
     /// Handles `EndQuorumEpoch`. The first successor runs for election immediately, and each of the others backs off
     /// longer than the one before.
-    pub(crate) fn note_end(&mut self, replica: &Replica, successors: &[ReplicaKey]) {
+    pub(crate) fn on_end_epoch(&mut self, replica: &Replica, successors: &[ReplicaKey]) {
         let own = replica.key();
         let rank = successors.iter().position(|key| *key == own);
-        let most = replica.config.election_backoff_max;
-        let least = most
-            / 2_u32.saturating_pow(
-                u32::try_from(successors.len())
-                    .unwrap_or(32)
-                    .saturating_sub(1)
-                    .min(31),
-            );
+        let max_backoff = replica.config.election_backoff_max;
+        let base_backoff = max_backoff / power_of_two(successors.len().saturating_sub(1));
         let wait = match rank {
             Some(0) => Duration::ZERO,
-            Some(rank) => {
-                let factor = 2_u32.saturating_pow(u32::try_from(rank - 1).unwrap_or(31).min(31));
-                most.min(least.saturating_mul(factor))
-            }
-            None => most,
+            Some(rank) => max_backoff.min(base_backoff.saturating_mul(power_of_two(rank - 1))),
+            None => max_backoff,
         };
-        self.leave(replica.now + wait);
+        self.schedule_election(replica.now + wait);
     }
 
     /// Handles a leader that has exited, denies that it leads, or has timed out. A leader responds to all followers at
     /// once, so their timeouts also expire together; a random delay lets one of them go first.
-    pub(crate) fn note_gone(&mut self, replica: &mut Replica) {
-        if !self.is_left {
-            let wait = replica.up_to(replica.config.election_timeout / 8);
-            self.leave(replica.now + wait);
+    pub(crate) fn on_leader_lost(&mut self, replica: &mut Replica) {
+        if !self.is_leader_lost {
+            let wait = replica.random_delay(replica.config.election_timeout / 8);
+            self.schedule_election(replica.now + wait);
         }
     }
 
-    fn leave(&mut self, due: Duration) {
-        self.due = due;
-        self.is_left = true;
-        self.is_served = false;
+    fn schedule_election(&mut self, deadline: Duration) {
+        self.deadline = deadline;
+        self.is_leader_lost = true;
+        self.has_fetched = false;
     }
 
     /// Processes a response from the leader.
-    pub(crate) fn take(&mut self, replica: &mut Replica, outcome: Outcome) -> Result<(), Fault> {
+    pub(crate) fn on_response(
+        &mut self,
+        replica: &mut Replica,
+        outcome: Outcome,
+    ) -> Result<(), ProtocolError> {
         match outcome {
             Outcome::Records {
                 high_watermark,
@@ -124,7 +119,7 @@ impl Follower {
                 if from != replica.log_end().offset {
                     return Ok(()); // the leader did not validate the current log end
                 }
-                take_batches(replica, batches)?;
+                append_batches(replica, batches)?;
                 if high_watermark >= 0 {
                     replica.commit_to(high_watermark);
                 }
@@ -132,10 +127,10 @@ impl Follower {
             Outcome::Diverging(end) => truncate(replica, end)?,
             Outcome::Snapshot(id) => {
                 if id.offset <= replica.committed() {
-                    return Err(denied(replica, id.offset));
+                    return Err(missing_committed(replica, id.offset));
                 }
                 if id.offset > OFFSET_MAX || !(0..=replica.epoch()).contains(&id.epoch) {
-                    return Err(Fault::Number);
+                    return Err(ProtocolError::OutOfRange);
                 }
                 self.download = Some((id, BytesMut::new()));
             }
@@ -144,20 +139,21 @@ impl Follower {
                 position,
                 size,
                 bytes,
-            } => self.take_part(replica, snapshot, (position, size), &bytes)?,
+            } => self.on_snapshot_part(replica, snapshot, position, size, &bytes)?,
             Outcome::Refused(_) | Outcome::Vote { .. } | Outcome::Heard => return Ok(()),
         }
-        self.note_answer(replica);
+        self.reset_fetch_timeout(replica);
         Ok(())
     }
 
-    fn take_part(
+    fn on_snapshot_part(
         &mut self,
         replica: &mut Replica,
         snapshot: Position,
-        (position, size): (usize, usize),
+        position: usize,
+        size: usize,
         part: &[u8],
-    ) -> Result<(), Fault> {
+    ) -> Result<(), ProtocolError> {
         let Some((id, mut bytes)) = self.download.take() else {
             return Ok(());
         };
@@ -167,7 +163,7 @@ impl Follower {
             && size <= replica.config.snapshot_bytes_max
             && part.len() <= size.saturating_sub(position);
         if !is_next {
-            return Err(Fault::Snapshot);
+            return Err(ProtocolError::InvalidSnapshot);
         }
         bytes.extend_from_slice(part);
         if bytes.len() < size {
@@ -179,21 +175,26 @@ impl Follower {
     }
 
     /// Abandons a snapshot that the leader no longer has. Its next response names a new one.
-    pub(crate) fn forget_download(&mut self, replica: &Replica) {
+    pub(crate) fn abort_download(&mut self, replica: &Replica) {
         self.download = None;
-        self.note_answer(replica);
+        self.reset_fetch_timeout(replica);
     }
 }
 
+/// Two to the power of `exponent`, limited to the largest power that fits.
+fn power_of_two(exponent: usize) -> u32 {
+    1 << exponent.min(31)
+}
+
 /// Whether no request is in flight and everything is durable.
-fn is_quiet(replica: &Replica) -> bool {
-    replica.is_durable() && !replica.calls.is_any_open()
+fn can_fetch(replica: &Replica) -> bool {
+    replica.is_durable() && !replica.calls.has_in_flight()
 }
 
 /// Fetches the next records, unless a request or a write is in flight.
 pub(crate) fn fetch(replica: &mut Replica, from: Peer) {
-    if is_quiet(replica) {
-        replica.ask(from, |replica| {
+    if can_fetch(replica) {
+        replica.send_request(from, |replica| {
             Request::Fetch(FetchRequest {
                 replica: replica.key(),
                 epoch: replica.epoch(),
@@ -209,7 +210,7 @@ pub(crate) fn fetch(replica: &mut Replica, from: Peer) {
 }
 
 /// Appends all batches, or none if one of them does not continue the log.
-fn take_batches(replica: &mut Replica, batches: Vec<Batch>) -> Result<(), Fault> {
+fn append_batches(replica: &mut Replica, batches: Vec<Batch>) -> Result<(), ProtocolError> {
     let mut end = replica.log_end();
     for batch in &batches {
         let (offset, epoch) = (batch.base_offset, batch.epoch);
@@ -217,7 +218,7 @@ fn take_batches(replica: &mut Replica, batches: Vec<Batch>) -> Result<(), Fault>
             && (offset + 1..=OFFSET_MAX).contains(&batch.next_offset)
             && (end.epoch..=replica.epoch()).contains(&epoch);
         if !is_next {
-            return Err(Fault::Batch { offset, epoch });
+            return Err(ProtocolError::InvalidBatch { offset, epoch });
         }
         end = batch.end();
     }
@@ -227,14 +228,15 @@ fn take_batches(replica: &mut Replica, batches: Vec<Batch>) -> Result<(), Fault>
 
 /// Truncates the diverging records. If both logs have the epoch, the shorter end wins. Otherwise only this log's own
 /// batch boundaries are known, and the next response narrows the divergence further.
-fn truncate(replica: &mut Replica, theirs: Position) -> Result<(), Fault> {
-    let ours = replica.log.end_of_epoch(theirs.epoch);
-    let offset = match ours.epoch == theirs.epoch {
-        true => theirs.offset.min(ours.offset),
-        false => ours.offset,
+fn truncate(replica: &mut Replica, leader_end: Position) -> Result<(), ProtocolError> {
+    let local_end = replica.log.end_of_epoch(leader_end.epoch);
+    let offset = if local_end.epoch == leader_end.epoch {
+        leader_end.offset.min(local_end.offset)
+    } else {
+        local_end.offset
     };
     if offset < replica.committed() {
-        return Err(denied(replica, offset));
+        return Err(missing_committed(replica, offset));
     }
     if offset < replica.log_end().offset {
         replica.truncate(offset);
@@ -242,7 +244,7 @@ fn truncate(replica: &mut Replica, theirs: Position) -> Result<(), Fault> {
     Ok(())
 }
 
-fn denied(replica: &Replica, offset: i64) -> Fault {
+fn missing_committed(replica: &Replica, offset: i64) -> ProtocolError {
     let committed = replica.committed();
-    Fault::Denied { offset, committed }
+    ProtocolError::MissingCommitted { offset, committed }
 }

@@ -9,12 +9,12 @@ use crate::log::Match;
 use crate::message::{FetchRequest, Outcome, Peer, Refusal, Request};
 use crate::quorum::ReplicaKey;
 use crate::replica::Replica;
-use crate::role::Next;
+use crate::role::Transition;
 use crate::role::changes::Changes;
 use crate::role::progress::Followers;
 
 /// The maximum number of held fetches. Further ones get an immediate response, which bounds memory.
-const WAITING_MAX: usize = 256;
+const HELD_FETCHES_MAX: usize = 256;
 
 #[derive(Debug)]
 pub(crate) struct Leader {
@@ -23,18 +23,18 @@ pub(crate) struct Leader {
     /// Unknown until a record of this epoch is committed.
     high_watermark: Option<i64>,
     pub(crate) followers: Followers,
-    announcement_due: Duration,
-    waiting: Vec<Waiting>,
+    begin_epoch_deadline: Duration,
+    held: Vec<HeldFetch>,
     changes: Changes,
     is_resigning: bool,
 }
 
 /// A fetch that is held until there is new data.
 #[derive(Debug)]
-struct Waiting {
+struct HeldFetch {
     context: u64,
     request: FetchRequest,
-    until: Duration,
+    deadline: Duration,
 }
 
 impl Leader {
@@ -50,9 +50,10 @@ impl Leader {
             granting,
         }];
         let is_written = replica.log.quorum_offset().is_some();
-        let voters = match replica.is_voter() {
-            true => quorum.voters.with(own),
-            false => (*quorum.voters).clone(),
+        let voters = if replica.is_voter() {
+            quorum.voters.with(own)
+        } else {
+            (*quorum.voters).clone()
         };
         if quorum.kraft_version > 0 && !(is_written && voters == *quorum.voters) {
             records.push(ControlRecord::KraftVersion(quorum.kraft_version));
@@ -63,8 +64,8 @@ impl Leader {
             epoch_start,
             high_watermark: None,
             followers: Followers::new(replica),
-            announcement_due: replica.now,
-            waiting: Vec::new(),
+            begin_epoch_deadline: replica.now,
+            held: Vec::new(),
             changes: Changes::new(replica),
             is_resigning: false,
         }
@@ -102,9 +103,9 @@ impl Leader {
         context: u64,
         change: crate::VoterChange,
     ) {
-        let (hw, followers) = (self.high_watermark, &mut self.followers);
+        let followers = &mut self.followers;
         self.changes
-            .begin(replica, followers, hw, (context, change));
+            .begin(replica, followers, self.high_watermark, context, change);
     }
 
     /// Handles a fetch request.
@@ -116,40 +117,40 @@ impl Leader {
             Match::NeedsSnapshot(snapshot) => replica.reply(context, Outcome::Snapshot(snapshot)),
             Match::Diverges(end) => replica.reply(context, Outcome::Diverging(end)),
             Match::Agrees => {
-                self.followers.note_fetch(replica, &request);
-                let has_room = self.waiting.len() < WAITING_MAX;
+                self.followers.record_fetch(replica, &request);
+                let has_room = self.held.len() < HELD_FETCHES_MAX;
                 let wait = if has_room {
                     request.wait
                 } else {
                     Duration::ZERO
                 };
-                self.waiting.push(Waiting {
+                self.held.push(HeldFetch {
                     context,
                     request,
-                    until: replica.now.saturating_add(wait),
+                    deadline: replica.now.saturating_add(wait),
                 });
             }
         }
     }
 
-    pub(crate) fn poll(&mut self, replica: &mut Replica) -> Option<Next> {
+    pub(crate) fn poll(&mut self, replica: &mut Replica) -> Option<Transition> {
         self.advance(replica);
-        self.changes.settle(replica, self.high_watermark);
-        let is_silent = replica.now >= self.followers.majority_due(replica);
-        if is_silent || self.is_resigning || self.is_removed(replica) {
+        self.changes.complete_pending(replica, self.high_watermark);
+        let has_lost_quorum = replica.now >= self.followers.check_quorum_deadline(replica);
+        if has_lost_quorum || self.is_resigning || self.is_removed(replica) {
             self.step_down(replica);
-            return Some(Next::Resigned);
+            return Some(Transition::Resigned);
         }
-        self.answer(replica);
+        self.complete_fetches(replica);
         self.announce_epoch(replica);
         None
     }
 
     /// Fails the pending voter change and the held fetches with `NotLeader`.
     pub(crate) fn step_down(&mut self, replica: &mut Replica) {
-        self.changes.give_up(replica);
-        for waiting in self.waiting.drain(..) {
-            replica.reply(waiting.context, Outcome::Refused(Refusal::NotLeader));
+        self.changes.fail_pending(replica);
+        for held in self.held.drain(..) {
+            replica.reply(held.context, Outcome::Refused(Refusal::NotLeader));
         }
     }
 
@@ -159,12 +160,11 @@ impl Leader {
         let own = replica.key();
         let durable = replica.durability.log_end();
         let reached = replica.quorum().voters.majority_offset(|voter| {
-            let follower = || {
-                self.followers
-                    .of(voter)
-                    .map_or(-1, |progress| progress.log_end)
-            };
-            if voter.is(own) { durable } else { follower() }
+            if voter.is(own) {
+                durable
+            } else {
+                self.followers.log_end(voter)
+            }
         });
         let reached = reached.filter(|offset| *offset > self.epoch_start);
         if reached > self.high_watermark {
@@ -180,46 +180,42 @@ impl Leader {
     }
 
     /// Responds to the held fetches that have new data or a new high watermark, or have timed out.
-    fn answer(&mut self, replica: &mut Replica) {
+    fn complete_fetches(&mut self, replica: &mut Replica) {
         let high_watermark = self.high_watermark.unwrap_or(-1);
         let (now, durable) = (replica.now, replica.durability.log_end());
-        self.waiting.retain(|waiting| {
-            let request = &waiting.request;
+        self.held.retain(|held| {
+            let request = &held.request;
             let from = request.log_end.offset;
-            let is_due =
-                from < durable || request.high_watermark < high_watermark || waiting.until <= now;
-            if is_due {
+            let is_ready =
+                from < durable || request.high_watermark < high_watermark || held.deadline <= now;
+            if is_ready {
                 let records = Outcome::Records {
                     high_watermark,
                     from,
                     batches: Vec::new(),
                 };
-                replica.reply(waiting.context, records);
+                replica.reply(held.context, records);
             }
-            !is_due
+            !is_ready
         });
     }
 
     /// Sends `BeginQuorumEpoch` to all voters at first, and later to those that have not fetched recently.
     fn announce_epoch(&mut self, replica: &mut Replica) {
         let (now, own) = (replica.now, replica.key().id);
-        if now < self.announcement_due {
+        if now < self.begin_epoch_deadline {
             return;
         }
-        let pause = replica.config.fetch_timeout / 2;
-        self.announcement_due = now + pause;
+        let interval = replica.config.fetch_timeout / 2;
+        self.begin_epoch_deadline = now + interval;
         let voters = replica.quorum().voters.clone();
         for voter in voters.iter().filter(|voter| voter.key.id != own) {
-            let is_recent = |fetched_at: Duration| now.saturating_sub(fetched_at) < pause;
-            if self
-                .followers
-                .of(voter)
-                .is_some_and(|progress| is_recent(progress.fetched_at))
-            {
+            let progress = self.followers.of(voter);
+            if progress.is_some_and(|progress| now.saturating_sub(progress.fetched_at) < interval) {
                 continue;
             }
             let id = voter.key.id;
-            replica.ask(Peer::Node(id), |replica| Request::BeginEpoch {
+            replica.send_request(Peer::Node(id), |replica| Request::BeginEpoch {
                 epoch: replica.epoch(),
                 leader: own,
                 voter: replica.voter_key(id),
@@ -232,23 +228,18 @@ impl Leader {
         let own = replica.key();
         let voters = replica.quorum().voters.clone();
         let mut others: Vec<_> = voters.iter().filter(|voter| !voter.is(own)).collect();
-        others.sort_by_key(|voter| {
-            -self
-                .followers
-                .of(voter)
-                .map_or(-1, |progress| progress.log_end)
-        });
+        others.sort_by_key(|voter| -self.followers.log_end(voter));
         others.into_iter().map(|voter| voter.key).collect()
     }
 
-    pub(crate) fn next_due(&self, replica: &Replica) -> Duration {
-        let waiting = self.waiting.iter().map(|waiting| waiting.until);
-        let times = [
-            Some(self.announcement_due),
-            Some(self.followers.majority_due(replica)),
-            self.changes.next_due(),
+    pub(crate) fn next_deadline(&self, replica: &Replica) -> Duration {
+        let held = self.held.iter().map(|held| held.deadline);
+        let deadlines = [
+            Some(self.begin_epoch_deadline),
+            Some(self.followers.check_quorum_deadline(replica)),
+            self.changes.next_deadline(),
         ];
-        let times = times.into_iter().flatten().chain(waiting);
-        times.min().unwrap_or(Duration::MAX)
+        let deadlines = deadlines.into_iter().flatten().chain(held);
+        deadlines.min().unwrap_or(Duration::MAX)
     }
 }

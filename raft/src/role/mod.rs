@@ -33,7 +33,7 @@ pub(crate) enum Role {
 
 /// A transition to another role.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(crate) enum Next {
+pub(crate) enum Transition {
     /// No leader is known. `in_next_epoch` also increments the epoch, for a role that cannot be left within its own.
     Unattached { in_next_epoch: bool },
     /// Request pre-votes.
@@ -61,11 +61,11 @@ impl Role {
     }
 
     /// The election deadline, for roles that have one. It carries over when only the epoch changes.
-    pub(crate) fn election_due(&self) -> Option<Duration> {
+    pub(crate) fn election_deadline(&self) -> Option<Duration> {
         match self {
-            Self::Unattached(unattached) => Some(unattached.due),
-            Self::Prospective(election) | Self::Candidate(election) => Some(election.due),
-            Self::Resigned(resigned) => Some(resigned.due),
+            Self::Unattached(unattached) => Some(unattached.deadline),
+            Self::Prospective(election) | Self::Candidate(election) => Some(election.deadline),
+            Self::Resigned(resigned) => Some(resigned.deadline),
             Self::Follower(_) | Self::Leader(_) => None,
         }
     }

@@ -11,9 +11,9 @@ use crate::quorum::{DirectoryId, ReplicaKey, Voter};
 use crate::replica::Replica;
 
 /// A replica that has not fetched for this long is forgotten.
-const FORGOTTEN_AFTER: Duration = Duration::from_secs(300);
+const REPLICA_EXPIRY: Duration = Duration::from_secs(300);
 /// The maximum number of tracked replicas. Further observers are served, but not tracked.
-const REMEMBERED_MAX: usize = 1_000;
+const TRACKED_REPLICAS_MAX: usize = 1_000;
 
 /// The progress of a replica that fetches the log.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -30,31 +30,33 @@ pub struct Progress {
 
 #[derive(Debug)]
 pub(crate) struct Followers {
-    pub(crate) known: BTreeMap<ReplicaKey, Progress>,
+    pub(crate) replicas: BTreeMap<ReplicaKey, Progress>,
     /// The voters that have fetched since the last time a majority was complete.
-    heard: BTreeSet<i32>,
-    majority_due: Duration,
+    fetched_voters: BTreeSet<i32>,
+    check_quorum_deadline: Duration,
 }
 
 impl Followers {
     pub(crate) fn new(replica: &Replica) -> Self {
         Self {
-            known: BTreeMap::new(),
-            heard: BTreeSet::new(),
-            majority_due: replica.now + check_quorum_timeout(replica),
+            replicas: BTreeMap::new(),
+            fetched_voters: BTreeSet::new(),
+            check_quorum_deadline: replica.now + check_quorum_timeout(replica),
         }
     }
 
     /// Records a fetch from a replica whose log matches the leader's up to the fetch offset.
-    pub(crate) fn note_fetch(&mut self, replica: &Replica, request: &FetchRequest) {
+    pub(crate) fn record_fetch(&mut self, replica: &Replica, request: &FetchRequest) {
         let (key, now) = (request.replica, replica.now);
         if key.id < 0 {
             return;
         }
-        self.known
-            .retain(|_, known| now.saturating_sub(known.fetched_at) < FORGOTTEN_AFTER);
-        let before = self.known.get(&key).copied();
-        if before.is_some() || self.known.len() < REMEMBERED_MAX || replica.quorum().voters.has(key)
+        self.replicas
+            .retain(|_, progress| now.saturating_sub(progress.fetched_at) < REPLICA_EXPIRY);
+        let before = self.replicas.get(&key).copied();
+        if before.is_some()
+            || self.replicas.len() < TRACKED_REPLICAS_MAX
+            || replica.quorum().voters.has(key)
         {
             let (log_end, leader_end) = (request.log_end.offset, replica.log_end().offset);
             let caught_up_at = match before {
@@ -68,43 +70,44 @@ impl Followers {
                 caught_up_at,
                 leader_end,
             };
-            self.known.insert(key, progress);
+            self.replicas.insert(key, progress);
         }
-        self.note_voter(replica, key);
+        self.record_contact(replica, key);
     }
 
     /// Records contact with a voter. Once a majority has made contact, the check-quorum timer is reset.
-    pub(crate) fn note_voter(&mut self, replica: &Replica, key: ReplicaKey) {
+    pub(crate) fn record_contact(&mut self, replica: &Replica, key: ReplicaKey) {
         let voters = &replica.quorum().voters;
         if voters.has(key) {
-            self.heard.insert(key.id);
+            self.fetched_voters.insert(key.id);
         }
-        if self.heard.len() >= others_needed(replica) {
-            self.heard.clear();
-            self.majority_due = replica.now + check_quorum_timeout(replica);
+        if self.fetched_voters.len() >= others_needed(replica) {
+            self.fetched_voters.clear();
+            self.check_quorum_deadline = replica.now + check_quorum_timeout(replica);
         }
     }
 
     /// When the leader resigns, unless a majority fetches before then.
-    pub(crate) fn majority_due(&self, replica: &Replica) -> Duration {
+    pub(crate) fn check_quorum_deadline(&self, replica: &Replica) -> Duration {
         match others_needed(replica) {
             0 => Duration::MAX,
-            _ => self.majority_due,
+            _ => self.check_quorum_deadline,
         }
+    }
+
+    /// The log end offset of a voter, or -1 if it has not fetched.
+    pub(crate) fn log_end(&self, voter: &Voter) -> i64 {
+        self.of(voter).map_or(-1, |progress| progress.log_end)
     }
 
     pub(crate) fn of(&self, voter: &Voter) -> Option<&Progress> {
         let id = voter.key.id;
-        let least = DirectoryId::NONE;
-        let most = DirectoryId(u128::MAX);
-        let with_id = ReplicaKey {
-            id,
-            directory: least,
-        }..=ReplicaKey {
-            id,
-            directory: most,
-        };
-        let of_voter = self.known.range(with_id).filter(|(key, _)| voter.is(**key));
+        let key_with = |directory| ReplicaKey { id, directory };
+        let with_id = key_with(DirectoryId::NONE)..=key_with(DirectoryId(u128::MAX));
+        let of_voter = self
+            .replicas
+            .range(with_id)
+            .filter(|(key, _)| voter.is(**key));
         let latest = of_voter.max_by_key(|(_, progress)| progress.fetched_at);
         latest.map(|(_, progress)| progress)
     }

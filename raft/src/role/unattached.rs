@@ -7,24 +7,24 @@ use std::time::Duration;
 
 use crate::message::Peer;
 use crate::replica::Replica;
-use crate::role::{Next, follower};
+use crate::role::{Transition, follower};
 
 #[derive(Debug)]
 pub(crate) struct Unattached {
-    pub(crate) due: Duration,
+    pub(crate) deadline: Duration,
 }
 
 impl Unattached {
-    pub(crate) fn poll(&self, replica: &mut Replica) -> Option<Next> {
+    pub(crate) fn poll(&self, replica: &mut Replica) -> Option<Transition> {
         let own = replica.key();
-        let is_due = replica.may_stand() && replica.now >= self.due;
-        if is_due && replica.voted() == Some(own) {
+        let has_timed_out = replica.can_be_candidate() && replica.now >= self.deadline;
+        if has_timed_out && replica.voted() == Some(own) {
             // This node may have led this epoch before it restarted. Its former followers would then wait for it
             // instead of voting.
             replica.enter_epoch(replica.epoch() + 1);
         }
-        if is_due || replica.quorum().voters.is_only(own) {
-            return Some(Next::Prospective);
+        if has_timed_out || replica.quorum().voters.is_only(own) {
+            return Some(Transition::Prospective);
         }
         follower::fetch(replica, Peer::Anyone);
         None

@@ -17,11 +17,15 @@ pub(crate) fn check(request: &VoteRequest) -> Result<(), Refusal> {
         log_end,
         ..
     } = *request;
-    let is_sound = epoch <= EPOCH_MAX
+    let is_valid = epoch <= EPOCH_MAX
         && (0..=epoch).contains(&log_end.epoch)
         && log_end.offset >= 0
         && candidate.id >= 0;
-    is_sound.then_some(()).ok_or(Refusal::Invalid)
+    if is_valid {
+        Ok(())
+    } else {
+        Err(Refusal::Invalid)
+    }
 }
 
 /// Whether a node that is in the request's epoch grants the vote.
@@ -34,7 +38,7 @@ pub(crate) fn grants(replica: &Replica, role: &Role, request: &VoteRequest) -> b
     }
     match role {
         Role::Leader(_) => false,
-        Role::Follower(follower) => request.pre_vote && is_up_to_date && !follower.is_served,
+        Role::Follower(follower) => request.pre_vote && is_up_to_date && !follower.has_fetched,
         Role::Candidate(_) | Role::Resigned(_) => request.pre_vote && is_up_to_date,
         Role::Unattached(_) | Role::Prospective(_) if request.pre_vote => is_up_to_date,
         Role::Unattached(_) | Role::Prospective(_) => match replica.voted() {

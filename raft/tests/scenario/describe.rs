@@ -1,4 +1,4 @@
-//! Puts what happens into words, one short line each.
+//! Formats messages, outputs and states as the lines of a trace.
 
 use std::fmt::Write;
 
@@ -16,9 +16,9 @@ fn key(key: ReplicaKey) -> String {
 
 fn keys(keys: &[ReplicaKey]) -> String {
     if keys.is_empty() {
-        return "nobody".into();
+        return "none".into();
     }
-    let keys: Vec<String> = keys.iter().map(|it| key(*it)).collect();
+    let keys: Vec<String> = keys.iter().copied().map(key).collect();
     keys.join(", ")
 }
 
@@ -60,29 +60,28 @@ fn snapshot(snapshot: &Snapshot) -> String {
     )
 }
 
-pub(crate) fn question(request: &Request) -> String {
-    let meant = |voter: &Option<ReplicaKey>| {
-        voter.map_or(String::new(), |voter| format!(", meaning {}", key(voter)))
+pub(crate) fn request(request: &Request) -> String {
+    let recipient = |voter: &Option<ReplicaKey>| {
+        voter.map_or(String::new(), |voter| format!(" voter={}", key(voter)))
     };
     match request {
         Request::Vote(vote) => format!(
-            "{} {} in epoch {}, whose log ends at {}{}?",
-            if vote.pre_vote {
-                "would you vote for"
-            } else {
-                "do you vote for"
-            },
+            "{} candidate={} epoch={} log_end={}{}",
+            if vote.pre_vote { "PreVote" } else { "Vote" },
             key(vote.candidate),
             vote.epoch,
             at(vote.log_end),
-            meant(&vote.voter),
+            recipient(&vote.voter),
         ),
         Request::BeginEpoch {
             epoch,
             leader,
             voter,
         } => {
-            format!("{leader} leads epoch {epoch}{}", meant(voter))
+            format!(
+                "BeginQuorumEpoch leader={leader} epoch={epoch}{}",
+                recipient(voter)
+            )
         }
         Request::EndEpoch {
             epoch,
@@ -90,12 +89,12 @@ pub(crate) fn question(request: &Request) -> String {
             successors,
         } => {
             format!(
-                "{leader} leads epoch {epoch} no more, next are {}",
+                "EndQuorumEpoch leader={leader} epoch={epoch} successors={}",
                 keys(successors)
             )
         }
         Request::Fetch(fetch) => format!(
-            "what follows {} in epoch {}? ({} has all to there, {} are committed)",
+            "Fetch log_end={} epoch={} replica={} high_watermark={}",
             at(fetch.log_end),
             fetch.epoch,
             key(fetch.replica),
@@ -108,31 +107,31 @@ pub(crate) fn question(request: &Request) -> String {
             ..
         } => {
             format!(
-                "snapshot {} from byte {position} in epoch {epoch}?",
+                "FetchSnapshot snapshot={} position={position} epoch={epoch}",
                 at(*snapshot)
             )
         }
     }
 }
 
-pub(crate) fn answer(answer: &Answer) -> String {
+pub(crate) fn response(answer: &Answer) -> String {
     let leader = answer
         .leader
-        .map_or_else(|| "nobody".into(), |leader| leader.to_string());
+        .map_or_else(|| "none".into(), |leader| leader.to_string());
     let outcome = match &answer.outcome {
         Outcome::Refused(refusal) => format!("{refusal:?}"),
-        Outcome::Vote { granted: true } => "yes".into(),
-        Outcome::Vote { granted: false } => "no".into(),
-        Outcome::Heard => "heard".into(),
+        Outcome::Vote { granted: true } => "granted".into(),
+        Outcome::Vote { granted: false } => "denied".into(),
+        Outcome::Heard => "acknowledged".into(),
         Outcome::Records {
             high_watermark,
             batches: all,
             ..
         } => {
-            format!("{}; {high_watermark} are committed", batches(all))
+            format!("{}; high_watermark={high_watermark}", batches(all))
         }
-        Outcome::Diverging(end) => format!("not the same log behind {}", at(*end)),
-        Outcome::Snapshot(id) => format!("take snapshot {}", at(*id)),
+        Outcome::Diverging(end) => format!("diverges after {}", at(*end)),
+        Outcome::Snapshot(id) => format!("needs snapshot {}", at(*id)),
         Outcome::SnapshotPart {
             position,
             size,
@@ -152,7 +151,7 @@ pub(crate) fn answer(answer: &Answer) -> String {
 pub(crate) fn standing(standing: &Standing) -> String {
     let leader = standing
         .leader
-        .map_or_else(|| "nobody".into(), |leader| leader.to_string());
+        .map_or_else(|| "none".into(), |leader| leader.to_string());
     format!(
         "{:?} in epoch {}, leader {leader}",
         standing.role, standing.epoch
@@ -162,27 +161,26 @@ pub(crate) fn standing(standing: &Standing) -> String {
 fn write(write: &Persist) -> String {
     let mut parts = Vec::new();
     if let Some(vote) = write.vote() {
-        let voted = vote.voted.map_or_else(|| "nobody".into(), key);
+        let voted = vote.voted.map_or_else(|| "none".into(), key);
         parts.push(format!("epoch {} and vote for {voted}", vote.epoch));
     }
     parts.extend(write.snapshot().map(snapshot));
-    parts.extend(write.truncate_to().map(|to| match write.is_log_replaced() {
-        true => format!("a new log from {to} on"),
-        false => format!("end of the log at {to}"),
+    parts.extend(write.truncate_to().map(|to| {
+        if write.is_log_replaced() {
+            format!("a new log from {to} on")
+        } else {
+            format!("truncation to {to}")
+        }
     }));
     parts.extend(write.batches().iter().map(batch));
-    parts.extend(
-        write
-            .compact_to()
-            .map(|to| format!("nothing before {to} is needed")),
-    );
+    parts.extend(write.compact_to().map(|to| format!("compaction to {to}")));
     parts.join(", ")
 }
 
 pub(crate) fn output(out: &mut String, id: i32, output: &Output) {
     let mut line = |text: String| writeln!(out, "  {id} {text}").unwrap();
     if let Some(fault) = &output.fault {
-        line(format!("does not believe it: {fault}"));
+        line(format!("reports a protocol error: {fault}"));
     }
     if let Some(new) = &output.standing {
         line(format!("is {}", standing(new)));
@@ -203,7 +201,7 @@ pub(crate) fn output(out: &mut String, id: i32, output: &Output) {
         }
     }
     if output.refused.is_some() {
-        line("takes no records".into());
+        line("rejects the append".into());
     }
 }
 

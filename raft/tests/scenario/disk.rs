@@ -1,4 +1,4 @@
-//! A disk and the application above it, as simple as can be: the state is the text of everything that was applied.
+//! A minimal disk and application. The state is the text of everything that was applied.
 
 use std::sync::Arc;
 
@@ -46,7 +46,7 @@ impl Application {
         }
     }
 
-    /// The texts, and behind a `;` the voters as `id/directory`.
+    /// The texts, and after a `;` the voters as `id/directory`.
     pub(super) fn snapshot(&self) -> Snapshot {
         let mut data = self.texts.join(" ");
         if let Some(quorum) = &self.quorum {
@@ -110,7 +110,7 @@ impl ControlRecords for Text {
         let mut application = Application::default();
         let data = data.clone();
         let end = Position::default();
-        (data != "damaged").then(|| application.install(&Snapshot { end, data }))?;
+        (data != "corrupt").then(|| application.install(&Snapshot { end, data }))?;
         Some(application.quorum.unwrap_or_else(|| self.0.clone()))
     }
 }
@@ -123,10 +123,10 @@ impl Disk {
         }
     }
 
-    /// Does the first parts of a write.
+    /// Applies the first `parts` parts of a write.
     pub(super) fn apply(&mut self, write: &Persist, mut parts: usize) {
-        let mut is_durable = |is_there: bool| {
-            let is_done = is_there && parts > 0;
+        let mut is_durable = |is_present: bool| {
+            let is_done = is_present && parts > 0;
             parts -= usize::from(is_done);
             is_done
         };
@@ -157,7 +157,7 @@ impl Disk {
         }
     }
 
-    /// What a start finds. The application begins with the snapshot.
+    /// The state that a restart recovers. The application begins with the snapshot.
     pub(super) fn recovered(&mut self) -> RecoveredState {
         self.application = Application::default();
         let mut quorum = self.formatted.clone();
@@ -178,12 +178,13 @@ impl Disk {
         }
     }
 
-    /// A leader's answer says only from where on. Parts of snapshots have 10 bytes.
+    /// Adds the data to a leader's response, which has only its position. Snapshot parts have 10 bytes.
     pub(super) fn add_data(&self, answer: &mut Answer, end: i64) {
         match &mut answer.outcome {
             Outcome::Records { from, batches, .. } => {
                 let wanted = self.batches.iter();
-                let wanted = wanted.filter(|it| it.base_offset >= *from && it.next_offset <= end);
+                let wanted =
+                    wanted.filter(|batch| batch.base_offset >= *from && batch.next_offset <= end);
                 *batches = wanted.cloned().collect();
             }
             Outcome::SnapshotPart {

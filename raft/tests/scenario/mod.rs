@@ -1,20 +1,20 @@
-//! Runs the commands of a scenario and writes down what happens.
+//! Runs the commands of a scenario and records a trace.
 //!
 //! | command | meaning |
 //! |---|---|
-//! | `nodes N [spares=K] [version=0]` | N voters, and K nodes that know of none |
-//! | `timeout N` | time goes on until something is due at the node, and it does it |
-//! | `run MS` | so much time passes for all, and everything arrives; told are only changes of roles, and when |
+//! | `nodes N [spares=K] [version=0]` | N voters, and K nodes that know no voters |
+//! | `timeout N` | advances time to the node's next deadline, and ticks it |
+//! | `run MS` | advances time for all nodes and delivers every message; the trace has only role changes and their times |
 //! | `append N TEXT ...` | its application writes a batch for each text |
 //! | `snapshot N` | its application makes a snapshot |
-//! | `add N ID`, `remove N ID[/DIRECTORY]`, `update N ID`, `upgrade N`, `resign N` | what the leader N is asked for |
+//! | `add N ID`, `remove N ID[/DIRECTORY]`, `update N ID`, `upgrade N`, `resign N` | an operator's request to the leader N |
 //! | `sync N [COUNT]` | its oldest writes become durable |
-//! | `deliver FROM TO [COUNT]`, `drop FROM TO [COUNT]` | questions and answers on one way, oldest first; `*` is everybody |
+//! | `deliver FROM TO [COUNT]`, `drop FROM TO [COUNT]` | requests and responses in one direction, oldest first; `*` is any node |
 //! | `settle` | everything becomes durable and is delivered, until nothing moves |
-//! | `crash N`, `kill N` | memory and unsynced writes are lost; after `kill` its machine says that nobody is there |
+//! | `crash N`, `kill N` | memory and unsynced writes are lost; after `kill` its machine refuses connections |
 //! | `tear N PARTS` | it crashes, and of its oldest write only the first parts are durable |
 //! | `start N`, `wipe N` | it starts again, with what its disk holds or with an empty one |
-//! | `ask FROM TO KIND NUMBER ...` | a question that nobody asked: see `forged` |
+//! | `inject FROM TO KIND NUMBER ...` | a request that FROM did not send: see `inject` |
 //! | `status` | a line for each node |
 
 mod describe;
@@ -44,19 +44,33 @@ impl RandomSource for Steady {
     }
 }
 
-/// On its way from one node to another.
-enum Word {
-    Question(u64, Request),
-    Answer(u64, Answer),
+/// A message in flight from one node to another.
+struct Message {
+    from: i32,
+    to: i32,
+    call: u64,
+    body: Body,
+}
+
+enum Body {
+    Request(Request),
+    Response(Answer),
+}
+
+/// A request that was delivered and has no response yet.
+struct PendingRequest {
+    from: i32,
+    to: i32,
+    call: u64,
 }
 
 #[derive(Default)]
 pub(crate) struct Scenario {
     now: Duration,
     machines: BTreeMap<i32, Machine>,
-    network: VecDeque<(i32, i32, Word)>,
-    /// Questions that were put to a node: who asked whom, and the number of the call.
-    asked: BTreeMap<u64, (i32, i32, u64)>,
+    network: VecDeque<Message>,
+    /// By context.
+    pending: BTreeMap<u64, PendingRequest>,
     contexts: u64,
     trace: String,
 }
@@ -77,7 +91,7 @@ impl Scenario {
         let count = |at: usize| {
             words
                 .get(at)
-                .map_or(usize::MAX, |word| word.parse().unwrap())
+                .map_or(usize::MAX, |text| text.parse().unwrap())
         };
         match words[0] {
             "nodes" => self.nodes(number(1), &words[2..]),
@@ -86,7 +100,7 @@ impl Scenario {
                 self.now = self.now.max(node.next_tick());
                 self.step(number(1), Input::Tick);
             }
-            "run" => self.pass(Duration::from_millis(count(1) as u64)),
+            "run" => self.advance_time(Duration::from_millis(count(1) as u64)),
             "append" => self.append(number(1), &words[2..]),
             "snapshot" => {
                 let snapshot = self.machines[&number(1)].disk.application.snapshot();
@@ -119,18 +133,18 @@ impl Scenario {
                 self.start(number(1));
                 self.step(number(1), Input::Tick);
             }
-            "ask" => self.forge(number(1), number(2), words[3], &words[4..]),
+            "inject" => self.inject(number(1), number(2), words[3], &words[4..]),
             "status" => self.status(),
             other => panic!("unknown command {other}"),
         }
         std::mem::take(&mut self.trace)
     }
 
-    /// `whom` is an id, perhaps with a directory that it had before.
-    fn change(&mut self, leader: i32, kind: &str, whom: Option<&&str>) {
-        let (id, directory) = whom.and_then(|whom| whom.split_once('/')).unzip();
+    /// `target` is an id, perhaps with a directory that it had before.
+    fn change(&mut self, leader: i32, kind: &str, target: Option<&&str>) {
+        let (id, directory) = target.and_then(|target| target.split_once('/')).unzip();
         let id = id
-            .or_else(|| whom.copied())
+            .or_else(|| target.copied())
             .map_or(leader, |id| id.parse().unwrap());
         let voter = self.machines[&id].voter.clone();
         let directory = directory.map(|directory| DirectoryId(directory.parse().unwrap()));
@@ -214,14 +228,14 @@ impl Scenario {
         machine.node = None;
         machine.is_killed = is_killed;
         machine.writes.clear();
-        let asked = self.asked.extract_if(.., |_, (_, by, _)| *by == id);
-        let asked: Vec<_> = asked.map(|(_, asked)| asked).collect();
-        for (from, _, call) in asked {
-            self.refuse(from, id, call);
+        let lost = self.pending.extract_if(.., |_, request| request.to == id);
+        let lost: Vec<_> = lost.map(|(_, request)| request).collect();
+        for request in lost {
+            self.refuse(request.from, id, request.call);
         }
     }
 
-    /// Nobody is there; after a `kill` the machine says so.
+    /// The node is down. After a `kill`, its machine refuses the connection.
     fn refuse(&mut self, from: i32, by: i32, call: u64) {
         if self.machines[&by].is_killed {
             self.step(
@@ -238,17 +252,21 @@ impl Scenario {
         let now = self.now;
         if let Some(node) = &mut self.machines.get_mut(&id).unwrap().node {
             let output = node.step(now, input);
-            self.take(id, output);
+            self.perform(id, output);
         }
     }
 
-    fn take(&mut self, id: i32, output: Output) {
+    fn perform(&mut self, id: i32, output: Output) {
         describe::output(&mut self.trace, id, &output);
         for Call { call, to, request } in output.calls {
             let next = id % i32::try_from(self.machines.len()).unwrap() + 1;
             let to = if let Peer::Node(to) = to { to } else { next };
-            self.network
-                .push_back((id, to, Word::Question(call, request)));
+            self.network.push_back(Message {
+                from: id,
+                to,
+                call,
+                body: Body::Request(request),
+            });
         }
         let machine = self.machines.get_mut(&id).unwrap();
         if let Some(snapshot) = &output.install {
@@ -259,12 +277,16 @@ impl Scenario {
             .iter()
             .for_each(|batch| machine.disk.application.apply(batch));
         for reply in output.replies {
-            let (from, _, call) = self.asked.remove(&reply.context).unwrap();
+            let request = self.pending.remove(&reply.context).unwrap();
             let mut answer = reply.answer;
             let end = machine.node.as_ref().unwrap().status().durable_end;
             machine.disk.add_data(&mut answer, end);
-            self.network
-                .push_back((id, from, Word::Answer(call, answer)));
+            self.network.push_back(Message {
+                from: id,
+                to: request.from,
+                call: request.call,
+                body: Body::Response(answer),
+            });
         }
         machine.writes.extend(output.persist);
     }
@@ -306,42 +328,44 @@ impl Scenario {
     }
 
     fn deliver(&mut self, from: &str, to: &str, count: usize, arrives: bool) {
-        let is_meant = |name: &str, id: i32| name == "*" || name == id.to_string();
+        let is_selected = |name: &str, id: i32| name == "*" || name == id.to_string();
         let mut left = count;
         for _ in 0..self.network.len() {
-            let word = self.network.pop_front().unwrap();
-            if left == 0 || !is_meant(from, word.0) || !is_meant(to, word.1) {
-                self.network.push_back(word);
+            let message = self.network.pop_front().unwrap();
+            if left == 0 || !is_selected(from, message.from) || !is_selected(to, message.to) {
+                self.network.push_back(message);
                 continue;
             }
             left -= 1;
             if arrives {
-                self.arrive(word);
+                self.arrive(message);
             }
         }
     }
 
-    fn arrive(&mut self, (from, to, word): (i32, i32, Word)) {
+    fn arrive(&mut self, message: Message) {
+        let Message {
+            from,
+            to,
+            call,
+            body,
+        } = message;
         let is_up = self.machines[&to].node.is_some();
-        match word {
-            Word::Question(call, request) if is_up => {
-                writeln!(
-                    self.trace,
-                    "{from} -> {to} {}",
-                    describe::question(&request)
-                )
-                .unwrap();
+        match body {
+            Body::Request(request) if is_up => {
+                writeln!(self.trace, "{from} -> {to} {}", describe::request(&request)).unwrap();
                 self.contexts += 1;
                 let context = self.contexts;
-                self.asked.insert(context, (from, to, call));
+                self.pending
+                    .insert(context, PendingRequest { from, to, call });
                 self.step(to, Input::Asked { context, request });
             }
-            Word::Question(call, _) => self.refuse(from, to, call),
-            Word::Answer(call, answer) if is_up => {
-                writeln!(self.trace, "{from} => {to} {}", describe::answer(&answer)).unwrap();
+            Body::Request(_) => self.refuse(from, to, call),
+            Body::Response(answer) if is_up => {
+                writeln!(self.trace, "{from} => {to} {}", describe::response(&answer)).unwrap();
                 self.step(to, Input::Answered { call, answer });
             }
-            Word::Answer(..) => {}
+            Body::Response(_) => {}
         }
     }
 
@@ -350,15 +374,15 @@ impl Scenario {
         for _ in 0..10_000 {
             ids.iter().for_each(|id| self.sync(*id, usize::MAX));
             match self.network.pop_front() {
-                Some(word) => self.arrive(word),
+                Some(message) => self.arrive(message),
                 None if ids.iter().all(|id| self.machines[id].writes.is_empty()) => return,
                 None => {}
             }
         }
-        panic!("words go round in circles");
+        panic!("messages are in a loop");
     }
 
-    fn pass(&mut self, time: Duration) {
+    fn advance_time(&mut self, time: Duration) {
         let (begin, end) = (self.now, self.now + time);
         let standings = |scenario: &Self| -> Vec<Option<Standing>> {
             let nodes = scenario
@@ -367,23 +391,21 @@ impl Scenario {
                 .map(|machine| machine.node.as_ref());
             nodes.map(|node| node.map(Node::standing)).collect()
         };
-        let (mut told, mut before) = (String::new(), standings(self));
+        let (mut role_changes, mut before) = (String::new(), standings(self));
         self.settle();
         for tick in 0.. {
-            assert!(tick < 10_000, "the time stands still");
+            assert!(tick < 10_000, "time does not advance");
             let after = standings(self);
             for (at, new) in after
                 .iter()
                 .enumerate()
                 .filter(|(at, new)| before[*at] != **new)
             {
-                let (after, new) = (
-                    (self.now - begin).as_millis(),
-                    new.as_ref().map(describe::standing),
-                );
+                let elapsed = (self.now - begin).as_millis();
+                let new = new.as_ref().map(describe::standing);
                 writeln!(
-                    told,
-                    "  after {after} ms {} is {}",
+                    role_changes,
+                    "  after {elapsed} ms {} is {}",
                     at + 1,
                     new.unwrap_or_default()
                 )
@@ -401,12 +423,12 @@ impl Scenario {
             self.settle();
         }
         self.now = end;
-        self.trace = told;
+        self.trace = role_changes;
     }
 
     /// `vote EPOCH LOG_EPOCH LOG_END`, `begin EPOCH LEADER`, `end EPOCH LEADER`, `fetch EPOCH LOG_EPOCH LOG_END`, from the
     /// node as it is known.
-    fn forge(&mut self, from: i32, to: i32, kind: &str, numbers: &[&str]) {
+    fn inject(&mut self, from: i32, to: i32, kind: &str, numbers: &[&str]) {
         let number = |at: usize| numbers[at].parse::<i32>().unwrap();
         let key = self.machines[&from].voter.key;
         let epoch = number(0);
@@ -439,14 +461,20 @@ impl Scenario {
                 high_watermark: -1,
                 wait: Duration::ZERO,
             }),
-            other => panic!("unknown question {other}"),
+            other => panic!("unknown request {other}"),
         };
-        self.arrive((from, to, Word::Question(0, request)));
+        self.arrive(Message {
+            from,
+            to,
+            call: 0,
+            body: Body::Request(request),
+        });
         self.sync(to, usize::MAX);
-        let is_answer = |word: &(i32, i32, Word)| matches!(word.2, Word::Answer(0, _));
-        let at = self.network.iter().position(is_answer).unwrap();
-        if let Some((_, _, Word::Answer(_, answer))) = self.network.remove(at) {
-            writeln!(self.trace, "{to} => {from} {}", describe::answer(&answer)).unwrap();
+        let is_response =
+            |message: &Message| message.call == 0 && matches!(message.body, Body::Response(_));
+        let at = self.network.iter().position(is_response).unwrap();
+        if let Body::Response(answer) = self.network.remove(at).unwrap().body {
+            writeln!(self.trace, "{to} => {from} {}", describe::response(&answer)).unwrap();
         }
     }
 

@@ -9,31 +9,31 @@ use raft::{
 use super::{KafkaVoter, State};
 
 impl KafkaVoter {
-    fn answer(&self, context: u64, outcome: Outcome) -> Reply {
+    fn build_reply(&self, context: u64, outcome: Outcome) -> Reply {
         let answer = Answer {
             epoch: self.epoch(),
             leader: self
                 .disk
                 .leader
-                .filter(|leader| Some(*leader) != self.asker),
+                .filter(|leader| Some(*leader) != self.sender),
             outcome,
         };
         Reply { context, answer }
     }
 
     pub(super) fn reply(&mut self, context: u64, outcome: Outcome) {
-        let reply = self.answer(context, outcome);
-        self.done.output.replies.push(reply);
+        let reply = self.build_reply(context, outcome);
+        self.pending.output.replies.push(reply);
     }
 
     /// Does not wait for the disk.
     pub(super) fn reply_early(&mut self, context: u64, outcome: Outcome) {
-        let reply = self.answer(context, outcome);
-        self.done.early.push(reply);
+        let reply = self.build_reply(context, outcome);
+        self.pending.early.push(reply);
     }
 
-    pub(super) fn on_question(&mut self, context: u64, request: Request) -> Result<(), String> {
-        self.asker = match &request {
+    pub(super) fn on_request(&mut self, context: u64, request: Request) -> Result<(), String> {
+        self.sender = match &request {
             Request::Vote(request) => Some(request.candidate.id),
             Request::Fetch(request) => Some(request.replica.id),
             Request::BeginEpoch { .. }
@@ -46,22 +46,22 @@ impl KafkaVoter {
                 epoch,
                 leader,
                 voter,
-            } => match self.check_voters_word(epoch, leader) {
+            } => match self.validate_voter_request(epoch, leader) {
                 Err(refusal) => Err(refusal),
                 Ok(()) => {
-                    self.meet(epoch, Some(leader))?;
-                    self.check_meant(voter).map(|()| Outcome::Heard)
+                    self.maybe_transition(epoch, Some(leader))?;
+                    self.check_recipient(voter).map(|()| Outcome::Heard)
                 }
             },
             Request::EndEpoch {
                 epoch,
                 leader,
                 successors,
-            } => match self.check_voters_word(epoch, leader) {
+            } => match self.validate_voter_request(epoch, leader) {
                 Err(refusal) => Err(refusal),
                 Ok(()) => {
-                    self.meet(epoch, Some(leader))?;
-                    self.stand_soon(leader, &successors);
+                    self.maybe_transition(epoch, Some(leader))?;
+                    self.on_end_epoch(leader, &successors);
                     Ok(Outcome::Heard)
                 }
             },
@@ -80,7 +80,7 @@ impl KafkaVoter {
         Ok(())
     }
 
-    fn check_voters_word(&self, epoch: i32, node: i32) -> Result<(), Refusal> {
+    fn validate_voter_request(&self, epoch: i32, node: i32) -> Result<(), Refusal> {
         if epoch < self.epoch() {
             return Err(Refusal::FencedEpoch);
         }
@@ -91,7 +91,7 @@ impl KafkaVoter {
         }
     }
 
-    fn check_meant(&self, voter: Option<ReplicaKey>) -> Result<(), Refusal> {
+    fn check_recipient(&self, voter: Option<ReplicaKey>) -> Result<(), Refusal> {
         match voter {
             Some(voter) if voter != self.key() => Err(Refusal::OtherVoter),
             Some(_) | None => Ok(()),
@@ -109,11 +109,11 @@ impl KafkaVoter {
         if log_end.offset < 0 || log_end.epoch < 0 || log_end.epoch > epoch {
             return Err(Refusal::Invalid);
         }
-        self.check_voters_word(epoch, candidate.id)?;
+        self.validate_voter_request(epoch, candidate.id)?;
         if epoch > self.epoch() {
             self.become_unattached(epoch);
         }
-        self.check_meant(request.voter)?;
+        self.check_recipient(request.voter)?;
         let is_possible = pre_vote || log_end.epoch < epoch;
         let is_up_to_date = is_possible && log_end >= self.disk.end();
         let granted = match (&self.state, self.disk.vote.voted) {
@@ -150,17 +150,17 @@ impl KafkaVoter {
 
     /// Handles a leader's resignation: shortens the fetch timeout according to this follower's rank among the
     /// successors.
-    fn stand_soon(&mut self, leader: i32, successors: &[ReplicaKey]) {
+    fn on_end_epoch(&mut self, leader: i32, successors: &[ReplicaKey]) {
         let own = self.key();
-        let (most, now) = (self.config.election_backoff_max, self.now);
+        let (max_backoff, now) = (self.config.election_backoff_max, self.now);
         let rank = successors.iter().position(|key| *key == own);
         let wait = match (rank, successors.len()) {
             (Some(0), _) => std::time::Duration::ZERO,
             (Some(rank), count) => {
-                let first = most / 2_u32.pow(u32::try_from(count - 1).unwrap());
-                most.min(first * 2_u32.pow(u32::try_from(rank - 1).unwrap()))
+                let first = max_backoff / 2_u32.pow(u32::try_from(count - 1).unwrap());
+                max_backoff.min(first * 2_u32.pow(u32::try_from(rank - 1).unwrap()))
             }
-            (None, _) => most,
+            (None, _) => max_backoff,
         };
         if let State::Follower { until, .. } = &mut self.state
             && self.disk.leader == Some(leader)
@@ -169,7 +169,7 @@ impl KafkaVoter {
         }
     }
 
-    fn check_leads(&self, epoch: i32) -> Result<(), Refusal> {
+    fn check_is_leader(&self, epoch: i32) -> Result<(), Refusal> {
         if epoch < self.epoch() {
             Err(Refusal::FencedEpoch)
         } else if epoch > self.epoch() {
@@ -191,23 +191,23 @@ impl KafkaVoter {
         if end.offset < 0 || end.epoch < 0 || end.epoch > request.epoch {
             return Some(Err(Refusal::Invalid));
         }
-        if let Err(refusal) = self.check_leads(request.epoch) {
+        if let Err(refusal) = self.check_is_leader(request.epoch) {
             return Some(Err(refusal));
         }
         let (start, snapshot) = (self.disk.log_start, self.disk.snapshot());
-        let is_gone = end.offset < start.offset
+        let is_before_start = end.offset < start.offset
             || end.epoch < start.epoch
             || (end.offset == start.offset && end.epoch != start.epoch);
-        if (end.offset == 0 && snapshot.offset > 0) || (start.offset > 0 && is_gone) {
+        if (end.offset == 0 && snapshot.offset > 0) || (start.offset > 0 && is_before_start) {
             return Some(Ok(Outcome::Snapshot(snapshot)));
         }
         let common = self.disk.end_of_epoch(end.epoch);
         if end.offset > 0 && (common.epoch != end.epoch || common.offset < end.offset) {
             return Some(Ok(Outcome::Diverging(common)));
         }
-        self.note_fetch(request.replica, end.offset);
-        self.park(context, *request);
-        self.answer_parked(false);
+        self.record_fetch(request.replica, end.offset);
+        self.hold_fetch(context, *request);
+        self.complete_fetches(false);
         None
     }
 
@@ -219,8 +219,8 @@ impl KafkaVoter {
         snapshot: Position,
         position: usize,
     ) -> Result<Outcome, Refusal> {
-        self.check_leads(epoch)?;
-        self.note_heard(replica);
+        self.check_is_leader(epoch)?;
+        self.record_contact(replica);
         Ok(Outcome::SnapshotPart {
             snapshot,
             position,

@@ -8,53 +8,53 @@ use super::{Cluster, ELECTION_TIMEOUT, Event, FETCH_WAIT};
 /// The longest election timeout.
 const LONGEST_TIMEOUT: u64 = 2 * ELECTION_TIMEOUT;
 /// Until there is a leader that has committed something, or whose followers are still copying what they have missed.
-const LEADER_WITHIN: u64 = 3 * LONGEST_TIMEOUT;
+const LEADER_TIMEOUT: u64 = 3 * LONGEST_TIMEOUT;
 /// How long the clients keep writing after that.
-const WRITES_LAST: u64 = 600_000;
+const WRITE_TIME: u64 = 600_000;
 /// How long the writes then pause, so that the logs can converge.
-const SILENCE_LASTS: u64 = 300_000;
+const CONVERGENCE_TIME: u64 = 300_000;
 
 #[derive(Debug)]
-pub(super) struct Calm {
+pub(super) struct Liveness {
     since: u64,
     /// What was committed when it began.
     committed: i64,
     /// The latest leader that has committed something of its epoch.
     leader: Option<(i32, i32)>,
     /// The epoch that must last.
-    due_epoch: i32,
+    stable_epoch: i32,
 }
 
 impl Cluster {
-    pub(super) fn become_calm(&mut self) -> Result<(), Violation> {
-        self.trace(|_| "calm".into());
+    pub(super) fn stop_faults(&mut self) -> Result<(), Violation> {
+        self.trace(|_| "faults stop".into());
         let now = self.now;
-        self.calm = Some(Calm {
+        self.liveness = Some(Liveness {
             since: now,
             committed: self.invariants.committed().offset,
             leader: None,
-            due_epoch: 0,
+            stable_epoch: 0,
         });
         self.network.heal();
         // Stragglers and stalled writes are faults too: they end here.
         self.queue
             .retain(|_, event| !matches!(event, Event::WriteDone { .. }));
-        self.queue.hurry(now + 5_000, |event| {
-            matches!(event, Event::Ask { .. } | Event::Answer { .. })
+        self.queue.expedite(now + 5_000, |event| {
+            matches!(event, Event::Request { .. } | Event::Response { .. })
         });
         for id in 0..self.plan.servers() {
             let server = self.server_mut(id);
             server.disk.latency = (50, 2_000);
             server.disk.recover(now);
             server.crash_at = None;
-            let life = server.life;
+            let incarnation = server.incarnation;
             let writes: Vec<u64> = server.writes.iter().map(|(write, _)| *write).collect();
             for write in writes {
                 self.queue.push(
                     now + 1_000,
                     Event::WriteDone {
                         server: id,
-                        life,
+                        incarnation,
                         write,
                     },
                 );
@@ -63,50 +63,51 @@ impl Cluster {
                 self.start(id)?;
             }
         }
-        let due = now + LEADER_WITHIN;
-        self.queue.push(due, Event::LeaderDue);
-        self.queue.push(due + WRITES_LAST, Event::Quiet);
+        let due = now + LEADER_TIMEOUT;
+        self.queue.push(due, Event::LeaderDeadline);
+        self.queue.push(due + WRITE_TIME, Event::StopClients);
         self.queue
-            .push(due + WRITES_LAST + SILENCE_LASTS, Event::End);
+            .push(due + WRITE_TIME + CONVERGENCE_TIME, Event::End);
         Ok(())
     }
 
     /// Records the latest leader that was elected after the faults ended, and when it could serve.
-    pub(super) fn watch_calm(&mut self, id: i32) {
+    pub(super) fn track_leader(&mut self, id: i32) {
         let (now, committed) = (self.now, self.invariants.committed());
         let Some(machine) = &self.server(id).machine else {
             return;
         };
         let standing = machine.standing();
-        let (epoch, serves) = (
-            standing.epoch,
-            standing.leader == Some(id) && committed.epoch == standing.epoch,
-        );
-        let Some(calm) = &mut self.calm else { return };
-        let latest = calm.leader.map_or(0, |(epoch, _)| epoch);
+        let epoch = standing.epoch;
+        let serves = standing.leader == Some(id) && committed.epoch == epoch;
+        let Some(liveness) = &mut self.liveness else {
+            return;
+        };
+        let latest = liveness.leader.map_or(0, |(epoch, _)| epoch);
         if serves && epoch > latest {
-            calm.leader = Some((epoch, id));
-            let after = (now - calm.since) as f64;
+            liveness.leader = Some((epoch, id));
+            let after = (now - liveness.since) as f64;
             self.report.leader_after = after / LONGEST_TIMEOUT as f64;
         }
     }
 
-    pub(super) fn check_leader_due(&mut self) -> Result<(), Violation> {
+    pub(super) fn check_leader_elected(&mut self) -> Result<(), Violation> {
         let leader = self.leader();
-        let teaching = leader
+        let catching_up = leader
             .and_then(|id| self.epoch_of_catching_up(id))
             .zip(leader);
-        let Some(calm) = &mut self.calm else {
+        let Some(liveness) = &mut self.liveness else {
             return Ok(());
         };
-        match teaching.or(calm.leader) {
+        match catching_up.or(liveness.leader) {
             Some((epoch, id)) if leader == Some(id) => {
-                calm.due_epoch = epoch;
+                liveness.stable_epoch = epoch;
                 Ok(())
             }
             other => {
                 let servers = self.describe();
-                let detail = format!("{leader:?} leads in the end, {other:?} did:{servers}");
+                let detail =
+                    format!("the final leader is {leader:?}, expected {other:?}:{servers}");
                 Err(broken("progress", detail))
             }
         }
@@ -120,7 +121,7 @@ impl Cluster {
             let standing = server.machine.as_ref().map(Machine::standing);
             standing
                 .is_some_and(|standing| (standing.epoch, standing.leader) == (epoch, Some(leader)))
-                && server.believed.end().epoch < epoch
+                && server.written.end().epoch < epoch
         };
         self.servers.iter().any(catches_up).then_some(epoch)
     }
@@ -128,10 +129,10 @@ impl Cluster {
     /// Each server with its epoch, the end of its log and the voters that it knows.
     fn describe(&self) -> String {
         let line = |server: &Server| {
-            let quorums = server.believed.quorums_from(i64::MAX, &server.formatted);
+            let quorums = server.written.quorums_from(i64::MAX, &server.formatted);
             let voters = quorums[0].voters.iter().map(|voter| voter.key.directory.0);
             let role = server.machine.as_ref().map(Machine::standing);
-            let (key, end) = (server.key().directory.0, server.believed.end());
+            let (key, end) = (server.key().directory.0, server.written.end());
             let voters: Vec<u128> = voters.collect();
             format!("\n  {key}: {role:?}, {end:?}, voters {voters:?}")
         };
@@ -140,20 +141,23 @@ impl Cluster {
 
     pub(super) fn check_end(&mut self) -> Result<(), Violation> {
         let committed = self.invariants.committed();
-        let Some(calm) = &self.calm else {
+        let Some(liveness) = &self.liveness else {
             return Ok(());
         };
-        let (due_epoch, before) = (calm.due_epoch, calm.committed);
+        let (stable_epoch, before) = (liveness.stable_epoch, liveness.committed);
         if committed.offset <= before {
-            return Err(broken("progress", "nothing was committed in calm"));
+            return Err(broken(
+                "progress",
+                "nothing was committed after the faults stopped",
+            ));
         }
         for server in &self.servers {
             let Some(machine) = &server.machine else {
                 continue;
             };
             let epoch = machine.standing().epoch;
-            if epoch != due_epoch {
-                let detail = format!("{} is in epoch {epoch}, not {due_epoch}", server.id);
+            if epoch != stable_epoch {
+                let detail = format!("{} is in epoch {epoch}, not {stable_epoch}", server.id);
                 return Err(broken("stability", detail));
             }
             let ends = (
@@ -168,13 +172,16 @@ impl Cluster {
         }
         let now = self.now;
         let late = self
-            .asked
+            .pending_requests
             .values()
-            .find(|asked| asked.at + 2 * FETCH_WAIT < now);
+            .find(|pending_request| pending_request.at + 2 * FETCH_WAIT < now);
         match late {
-            Some(asked) => Err(broken(
+            Some(pending_request) => Err(broken(
                 "contract",
-                format!("{} never answers {asked:?}", asked.by),
+                format!(
+                    "{} never responds to {pending_request:?}",
+                    pending_request.by
+                ),
             )),
             None => Ok(()),
         }

@@ -1,4 +1,4 @@
-//! Node 1 by itself: the test speaks for all others, and for its disk.
+//! Runs node 1 alone. The test plays the other nodes and the disk.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -11,9 +11,9 @@ use raft::{
     RecoveredState, ReplicaKey, Request, RoleKind, Vote, Voter, VoterChange, VoterSet,
 };
 
-/// The one that the node starts in.
+/// The epoch in which the node starts.
 pub(crate) const EPOCH: i32 = 5;
-/// Whom every snapshot of a leader names.
+/// The voters in every snapshot from a leader.
 pub(crate) const SNAPSHOT_VOTERS: [i32; 2] = [1, 2];
 
 #[derive(Debug)]
@@ -84,18 +84,18 @@ pub(crate) fn disk(voters: &[i32]) -> RecoveredState {
     }
 }
 
-pub(crate) struct Lone {
+pub(crate) struct Harness {
     pub(crate) node: Node,
     now: Duration,
     calls: Vec<Call>,
     writes: VecDeque<Persist>,
-    /// Its last answer.
-    said: Option<Outcome>,
-    /// What is left of its last step.
+    /// Its last response.
+    last_outcome: Option<Outcome>,
+    /// The remaining output of its last step.
     output: Output,
 }
 
-impl Lone {
+impl Harness {
     pub(crate) fn new(disk: RecoveredState) -> Self {
         let (config, now) = (Config::new(voter(1)), Duration::ZERO);
         Self {
@@ -103,34 +103,34 @@ impl Lone {
             now,
             calls: Vec::new(),
             writes: VecDeque::new(),
-            said: None,
+            last_outcome: None,
             output: Output::default(),
         }
     }
 
     /// One of three voters, which follows node 2.
     pub(crate) fn follower() -> Self {
-        let mut lone = Self::new(disk(&[1, 2, 3]));
-        lone.ask(Request::BeginEpoch {
+        let mut harness = Self::new(disk(&[1, 2, 3]));
+        harness.request(Request::BeginEpoch {
             epoch: EPOCH,
             leader: 2,
             voter: None,
         });
-        lone
+        harness
     }
 
     /// It leads the next epoch, whose first batch ends at 11.
     pub(crate) fn leader(voters: &[i32]) -> Self {
-        let mut lone = Self::new(disk(voters));
-        lone.wait(1_500);
+        let mut harness = Self::new(disk(voters));
+        harness.wait(1_500);
         for _election in ["pre-vote", "vote"] {
             for id in voters.iter().skip(1).take(voters.len() / 2) {
-                lone.answer(*id, Outcome::Vote { granted: true });
+                harness.respond(*id, Outcome::Vote { granted: true });
             }
-            lone.sync();
+            harness.sync();
         }
-        assert_eq!(lone.role(), RoleKind::Leader);
-        lone
+        assert_eq!(harness.role(), RoleKind::Leader);
+        harness
     }
 
     pub(crate) fn role(&self) -> RoleKind {
@@ -142,7 +142,7 @@ impl Lone {
         self.calls.append(&mut output.calls);
         self.writes.extend(output.persist.take());
         if let Some(reply) = output.replies.pop() {
-            self.said = Some(reply.answer.outcome);
+            self.last_outcome = Some(reply.answer.outcome);
         }
         self.output = output;
         &self.output
@@ -163,17 +163,17 @@ impl Lone {
         while self.sync_one().is_some() {}
     }
 
-    pub(crate) fn ask(&mut self, request: Request) -> Outcome {
+    pub(crate) fn request(&mut self, request: Request) -> Outcome {
         self.step(Input::Asked {
             context: 0,
             request,
         });
         self.sync();
-        self.said.take().unwrap()
+        self.last_outcome.take().unwrap()
     }
 
     pub(crate) fn fetch(&mut self, id: i32, log_end: Position) -> Outcome {
-        self.ask(Request::Fetch(FetchRequest {
+        self.request(Request::Fetch(FetchRequest {
             replica: key(id),
             epoch: self.node.standing().epoch,
             log_end,
@@ -182,14 +182,14 @@ impl Lone {
         }))
     }
 
-    /// Answers the last question to a node.
-    pub(crate) fn answer(&mut self, from: i32, outcome: Outcome) -> &Output {
-        self.answer_in(self.node.standing().epoch, from, outcome)
+    /// Responds to the last request that was sent to node `from`.
+    pub(crate) fn respond(&mut self, from: i32, outcome: Outcome) -> &Output {
+        self.respond_in(self.node.standing().epoch, from, outcome)
     }
 
-    pub(crate) fn answer_in(&mut self, epoch: i32, from: i32, outcome: Outcome) -> &Output {
-        let asked = self.calls.iter().rfind(|call| call.to == Peer::Node(from));
-        let (call, leader) = (asked.unwrap().call, None);
+    pub(crate) fn respond_in(&mut self, epoch: i32, from: i32, outcome: Outcome) -> &Output {
+        let sent = self.calls.iter().rfind(|call| call.to == Peer::Node(from));
+        let (call, leader) = (sent.unwrap().call, None);
         self.step(Input::Answered {
             call,
             answer: Answer {
@@ -200,7 +200,7 @@ impl Lone {
         })
     }
 
-    /// Why a change is refused, if it is.
+    /// Requests a voter change, and returns the error if it is rejected.
     pub(crate) fn change(&mut self, change: VoterChange) -> Option<ChangeError> {
         self.step(Input::Change { context: 0, change });
         self.output.changes.pop()?.result.err()

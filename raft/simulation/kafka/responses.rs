@@ -6,7 +6,7 @@ use super::super::stored::Record;
 use super::{KafkaVoter, State};
 
 impl KafkaVoter {
-    pub(super) fn on_answer(&mut self, peer: Peer, answer: Answer) -> Result<(), String> {
+    pub(super) fn on_response(&mut self, peer: Peer, answer: Answer) -> Result<(), String> {
         let Answer {
             epoch,
             leader,
@@ -21,7 +21,7 @@ impl KafkaVoter {
         }
         let is_stale = matches!(refusal, Some(Refusal::FencedEpoch | Refusal::NotLeader));
         if epoch > self.epoch() || is_stale {
-            return self.meet(epoch, leader);
+            return self.maybe_transition(epoch, leader);
         }
         if let (Some(leader), None) = (leader, self.disk.leader) {
             self.become_follower(epoch, leader)?;
@@ -30,7 +30,9 @@ impl KafkaVoter {
             }
         }
         match refusal {
-            Some(Refusal::Invalid) => return Err(format!("{peer:?} calls its question invalid")),
+            Some(Refusal::Invalid) => {
+                return Err(format!("{peer:?} rejects its request as invalid"));
+            }
             Some(Refusal::SnapshotNotFound) => {
                 if let State::Follower { snapshot, .. } = &mut self.state {
                     *snapshot = None;
@@ -39,7 +41,7 @@ impl KafkaVoter {
             }
             Some(Refusal::OtherVoter) => return Ok(()),
             Some(_) => {
-                self.pause(peer);
+                self.back_off_from(peer);
                 return Ok(());
             }
             None => {}
@@ -56,8 +58,10 @@ impl KafkaVoter {
                 Ok(())
             }
             Outcome::Heard => {
-                if let (State::Resigned { told, .. }, Peer::Node(voter)) = (&mut self.state, peer) {
-                    told.insert(voter);
+                if let (State::Resigned { acknowledged, .. }, Peer::Node(voter)) =
+                    (&mut self.state, peer)
+                {
+                    acknowledged.insert(voter);
                 }
                 Ok(())
             }
@@ -65,13 +69,13 @@ impl KafkaVoter {
             fetched @ (Outcome::Records { .. }
             | Outcome::Diverging(_)
             | Outcome::Snapshot(_)
-            | Outcome::SnapshotPart { .. }) => self.take(fetched),
+            | Outcome::SnapshotPart { .. }) => self.on_fetch_response(fetched),
         }
     }
 
-    fn take(&mut self, fetched: Outcome) -> Result<(), String> {
+    fn on_fetch_response(&mut self, fetched: Outcome) -> Result<(), String> {
         if !matches!(self.state, State::Follower { .. }) {
-            return Err(format!("it is no follower, and gets {fetched:?}"));
+            return Err(format!("it is not a follower, but gets {fetched:?}"));
         }
         match fetched {
             Outcome::Records {
@@ -92,7 +96,7 @@ impl KafkaVoter {
                     self.raise_high_watermark(high_watermark)?;
                 }
             }
-            Outcome::Diverging(theirs) => self.truncate(theirs)?,
+            Outcome::Diverging(leader_end) => self.truncate(leader_end)?,
             Outcome::Snapshot(id) => {
                 if id.epoch < 0 || id.offset < 0 {
                     return Ok(());
@@ -108,7 +112,7 @@ impl KafkaVoter {
                 size,
                 bytes,
             } => {
-                self.take_part(snapshot, (position, size), &bytes)?;
+                self.on_snapshot_part(snapshot, position, size, &bytes)?;
             }
             Outcome::Refused(_) | Outcome::Vote { .. } | Outcome::Heard => {}
         }
@@ -135,19 +139,20 @@ impl KafkaVoter {
         }
     }
 
-    fn truncate(&mut self, theirs: Position) -> Result<(), String> {
+    fn truncate(&mut self, leader_end: Position) -> Result<(), String> {
         if let Some(committed) = self
             .high_watermark
-            .filter(|committed| theirs.offset < *committed)
+            .filter(|committed| leader_end.offset < *committed)
         {
             return Err(format!(
-                "{theirs:?} is below the high watermark {committed}"
+                "{leader_end:?} is below the high watermark {committed}"
             ));
         }
-        let ours = self.disk.end_of_epoch(theirs.epoch);
-        let to = match ours.epoch == theirs.epoch {
-            true => theirs.offset.min(ours.offset),
-            false => ours.offset,
+        let local_end = self.disk.end_of_epoch(leader_end.epoch);
+        let to = if local_end.epoch == leader_end.epoch {
+            leader_end.offset.min(local_end.offset)
+        } else {
+            local_end.offset
         };
         if to < self.disk.end().offset {
             self.write(Record::Truncate(to));
@@ -155,10 +160,11 @@ impl KafkaVoter {
         Ok(())
     }
 
-    fn take_part(
+    fn on_snapshot_part(
         &mut self,
         id: Position,
-        (position, size): (usize, usize),
+        position: usize,
+        size: usize,
         part: &[u8],
     ) -> Result<(), String> {
         let State::Follower { snapshot, .. } = &mut self.state else {
