@@ -347,7 +347,7 @@ async fn open_transport(
     } = tls_connection;
     // On a SASL listener the principal comes from SASL, not from the certificate.
     if security.logins.is_none() {
-        let Some(principal) = server.principal_of(certificate.as_deref()) else {
+        let Some(principal) = server.user_of(certificate.as_deref()) else {
             log_end(connection, &ConnectionError::NoPrincipal);
             return None;
         };

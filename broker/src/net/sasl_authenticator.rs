@@ -36,7 +36,8 @@ impl SaslAuthenticator {
     }
 
     pub(super) fn is_authenticated_for(&self, frame: &Frame) -> bool {
-        self.session.passes(&frame.bytes, clock::monotonic)
+        self.session
+            .is_authenticated_for(&frame.bytes, clock::monotonic)
     }
 
     /// Handles a frame of the SASL exchange. Returns the frame if it is an ordinary request to be dispatched.

@@ -104,6 +104,12 @@ pub struct Session {
     reauth_allowed_from: Duration,
 }
 
+impl Default for Session {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
 impl Session {
     pub fn new() -> Self {
         Self {
@@ -121,7 +127,7 @@ impl Session {
     }
 
     /// The fast path: whether a frame can be served without a change of state.
-    pub fn passes(&self, frame: &[u8], now: impl FnOnce() -> Duration) -> bool {
+    pub fn is_authenticated_for(&self, frame: &[u8], now: impl FnOnce() -> Duration) -> bool {
         let is_handshake = frame.starts_with(&ApiKey::SaslHandshake.code().to_be_bytes());
         self.is_open()
             && self
@@ -137,7 +143,7 @@ impl Session {
         config: &SaslServerConfig,
         context: Known<'_>,
     ) -> Result<Step, Failure> {
-        if self.passes(frame, || context.now) {
+        if self.is_authenticated_for(frame, || context.now) {
             return Ok(Step::Serve);
         }
         match (
@@ -261,7 +267,7 @@ impl Session {
     /// Continues after [`Step::VerifyTicket`].
     ///
     /// # Errors
-    /// As [`Self::take`].
+    /// Authentication failed, and the connection has to be closed.
     pub fn ticket_verified(
         &mut self,
         result: Result<ServerStep, gssapi::Error>,

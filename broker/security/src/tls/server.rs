@@ -124,7 +124,7 @@ impl TlsServer {
 
     /// Returns the principal of a client with these certificates, which is anonymous without any.
     /// Returns `None` if no mapping rule matches.
-    pub fn principal_of(&self, presented: Option<&[CertificateDer<'_>]>) -> Option<Principal> {
+    pub fn user_of(&self, presented: Option<&[CertificateDer<'_>]>) -> Option<Principal> {
         let Some([certificate, ..]) = presented else {
             return Some(Principal::anonymous());
         };
