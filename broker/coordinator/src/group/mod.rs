@@ -130,6 +130,10 @@ impl Groups {
         self.groups.len()
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.groups.is_empty()
+    }
+
     pub fn get(&self, group_id: &str) -> Option<&Group> {
         self.groups.get(group_id)
     }

@@ -33,7 +33,7 @@ macro_rules! stored_records {
             use $crate::group::{Groups, Kind};
 
             impl $record {
-                pub fn encode(&self, group_id: &str) -> EncodedRecord {
+                pub(crate) fn encode(&self, group_id: &str) -> EncodedRecord {
                     let group_id = group_id.to_owned();
                     match self {
                         $(Self::$one(value) => EncodedRecord {
@@ -48,7 +48,7 @@ macro_rules! stored_records {
                 }
 
                 /// Decodes a record. Returns `None` if it belongs to another group type.
-                pub fn decode(
+                pub(crate) fn decode(
                     kind: i16,
                     key: &mut Reader,
                     value: Option<&Bytes>,

@@ -170,7 +170,7 @@ fn an_interrupted_deletion_is_remembered() {
     );
     harness.apply(harness.groups.delete_group(GROUP, 1).0);
     harness.restart();
-    assert_eq!(harness.groups.len(), 0);
+    assert!(harness.groups.is_empty());
 }
 
 #[test]
