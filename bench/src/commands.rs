@@ -20,9 +20,9 @@ use crate::report::{files, text};
 use crate::run::live::Live;
 use crate::run::options::RunOptions;
 use crate::run::outcome::{Ended, Outcome};
-use crate::run::search::{self, Holding};
-use crate::run::slo::Slo;
-use crate::run::{conduct, setup, verify};
+use crate::run::search::{self, SearchPlan};
+
+use crate::run::{runner, setup, verify};
 use crate::self_test::{self, floor};
 use crate::workload::{Workload, presets};
 
@@ -102,11 +102,17 @@ fn quick(target: &TargetArguments) -> Result<ExitCode, Failure> {
 
 fn run(arguments: &RunArguments) -> Result<ExitCode, Failure> {
     let (workload, options) = resolve(arguments, Workload::default())?;
-    let asks_for_the_highest =
+    let wants_highest_rate =
         workload.producer_rate == 0.0 && !workload.is_closed() && workload.producers() > 0;
-    if asks_for_the_highest {
+    if wants_highest_rate {
         let slo = DEFAULT_SLO.parse().map_err(Failure::Other)?;
-        return search_with(&workload, &options, &holding(&slo, 5000.0, (5.0, 2.0)));
+        let plan = SearchPlan {
+            slo: &slo,
+            from: 5000.0,
+            hold_minutes: 5.0 / 60.0,
+            settle_minutes: 2.0 / 60.0,
+        };
+        return search_with(&workload, &options, &plan);
     }
     run_one(&workload, &options)
 }
@@ -125,9 +131,9 @@ fn resolve(arguments: &RunArguments, base: Workload) -> Result<(Workload, RunOpt
 
 fn run_one(workload: &Workload, options: &RunOptions) -> Result<ExitCode, Failure> {
     let (interrupted, mut live) = begin(options)?;
-    let (setup, target, made) = setup::prepare(workload, options)?;
-    let outcome = conduct::conduct(setup, target, options, &mut live, &interrupted)?;
-    setup::clean_up(options, &made);
+    let (setup, target, created_topics) = setup::prepare(workload, options)?;
+    let outcome = runner::run(setup, target, options, &mut live, &interrupted)?;
+    setup::clean_up(options, &created_topics);
     let report = Report::new(&outcome);
     print_result(options, &report, &outcome.series, &text::of_run(&outcome))?;
     Ok(code_of(&outcome, &outcome.complaints()))
@@ -166,36 +172,33 @@ fn print_result(
 }
 
 fn code_of(outcome: &Outcome, complaints: &[String]) -> ExitCode {
-    match (outcome.ended, complaints.is_empty()) {
-        (Ended::Interrupted, _) => ExitCode::from(INTERRUPTED),
-        (_, true) => ExitCode::SUCCESS,
-        (_, false) => ExitCode::FAILURE,
-    }
-}
-
-fn holding(slo: &Slo, from: f64, (hold, settle): (f64, f64)) -> Holding<'_> {
-    Holding {
-        slo,
-        from,
-        hold_minutes: hold / 60.0,
-        settle_minutes: settle / 60.0,
+    if outcome.ended == Ended::Interrupted {
+        ExitCode::from(INTERRUPTED)
+    } else if complaints.is_empty() {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
     }
 }
 
 fn search(arguments: &SearchArguments) -> Result<ExitCode, Failure> {
     let (workload, options) = resolve(&arguments.run, Workload::default())?;
-    let times = (arguments.hold.as_secs_f64(), arguments.settle.as_secs_f64());
-    let holding = holding(&arguments.slo, arguments.from, times);
-    search_with(&workload, &options, &holding)
+    let plan = SearchPlan {
+        slo: &arguments.slo,
+        from: arguments.from,
+        hold_minutes: arguments.hold.as_secs_f64() / 60.0,
+        settle_minutes: arguments.settle.as_secs_f64() / 60.0,
+    };
+    search_with(&workload, &options, &plan)
 }
 
 fn search_with(
     workload: &Workload,
     options: &RunOptions,
-    holding: &Holding<'_>,
+    plan: &SearchPlan<'_>,
 ) -> Result<ExitCode, Failure> {
     let (interrupted, mut live) = begin(options)?;
-    let found = search::search(workload, options, holding, &mut live, &interrupted)?;
+    let found = search::search(workload, options, plan, &mut live, &interrupted)?;
     let shown = found.steps.get(found.best.unwrap_or(0));
     if let (Some(report), Some(step)) = (Report::of_search(&found), shown) {
         print_result(
@@ -209,9 +212,9 @@ fn search_with(
         return Ok(ExitCode::from(INTERRUPTED));
     }
     let mut steps = found.steps.iter().map(|step| &step.outcome);
-    let is_broken =
-        steps.any(|outcome| outcome.ended == Ended::Whole && !outcome.broken_promises().is_empty());
-    Ok(if found.best.is_some() && !is_broken {
+    let is_violated =
+        steps.any(|outcome| outcome.ended == Ended::Completed && !outcome.violations().is_empty());
+    Ok(if found.best.is_some() && !is_violated {
         ExitCode::SUCCESS
     } else {
         ExitCode::FAILURE
@@ -261,11 +264,11 @@ fn compare(arguments: &CompareArguments) -> Result<ExitCode, Failure> {
     } else {
         compare::text(&comparison)
     })?;
-    let broken = limits.broken(&comparison);
-    for limit in &broken {
+    let exceeded = limits.exceeded(&comparison);
+    for limit in &exceeded {
         drop(writeln!(io::stderr(), "millrace-bench: {limit}"));
     }
-    Ok(if broken.is_empty() {
+    Ok(if exceeded.is_empty() {
         ExitCode::SUCCESS
     } else {
         ExitCode::FAILURE

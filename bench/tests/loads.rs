@@ -1,4 +1,4 @@
-//! The built generator against a broker that tells the truth, and against brokers that do not.
+//! The built generator against a correct broker and against faulty ones.
 #![expect(
     clippy::unwrap_used,
     reason = "a test fails where the generator cannot be run"
@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use protocol::error_code::ErrorCode;
 
-use fake_broker::{FakeBroker, Lie, PARTITIONS, STORED, TOPIC};
+use fake_broker::{FakeBroker, Fault, PARTITIONS, STORED, TOPIC};
 
 const NEWEST: (i16, i16) = (4, 13);
 /// The fake broker gives out no producer ids.
@@ -34,7 +34,7 @@ fn run(line: &str) -> (Option<i32>, String) {
 
 #[test]
 fn every_record_is_acknowledged_and_reported() {
-    let broker = FakeBroker::start(Lie::Nothing, NEWEST);
+    let broker = FakeBroker::start(Fault::None, NEWEST);
     let load = "--producers 5 --closed --records 1003 --record-size 70 -P batch.size=1000";
     let (code, output) = bench(&broker, &format!("{load} --json"));
     assert_eq!(code, Some(0), "{output}");
@@ -44,9 +44,9 @@ fn every_record_is_acknowledged_and_reported() {
     }
 }
 
-/// The least that can receive, check and write them durably, and hand them on, takes the same loads.
+/// The baseline broker accepts the same loads as a real one.
 #[test]
-fn the_floor_acknowledges_every_record_and_hands_it_on() {
+fn the_floor_acknowledges_every_record_and_serves_it_to_consumers() {
     let directory = tempfile::tempdir().unwrap();
     on_floor(&directory, "");
 }
@@ -94,8 +94,8 @@ fn on_floor(directory: &tempfile::TempDir, options: &str) {
 }
 
 #[test]
-fn one_record_a_request_is_what_no_batches_mean() {
-    let broker = FakeBroker::start(Lie::Nothing, NEWEST);
+fn without_batching_each_request_has_one_record() {
+    let broker = FakeBroker::start(Fault::None, NEWEST);
     let load = "--closed --records 50 -P batch.size=0 -P linger.ms=0 \
                 -P max.in.flight.requests.per.connection=1";
     let (code, output) = bench(&broker, load);
@@ -107,8 +107,8 @@ fn one_record_a_request_is_what_no_batches_mean() {
 
 /// The keys lead to all partitions, so that each always has an open batch: the load must wait all the same.
 #[test]
-fn a_closed_load_with_keys_waits_for_answers() {
-    let broker = FakeBroker::start(Lie::Nothing, NEWEST);
+fn a_closed_load_with_keys_waits_for_responses() {
+    let broker = FakeBroker::start(Fault::None, NEWEST);
     let load = "--closed --keys sequential --outstanding 50 --record-size 1000 --duration 300ms";
     let (code, output) = bench(&broker, load);
     assert_eq!(code, Some(0), "{output}");
@@ -116,7 +116,7 @@ fn a_closed_load_with_keys_waits_for_answers() {
 
 #[test]
 fn every_record_is_read_again_and_accounted_for() {
-    let broker = FakeBroker::start(Lie::Nothing, NEWEST);
+    let broker = FakeBroker::start(Fault::None, NEWEST);
     let load = "--producers 3 --subscriptions 2 --consumers 2 --rate 5k --duration 1s \
                 --keys sequential --tombstones 0.1 --headers 2 -P compression.type=zstd";
     let (code, output) = bench(&broker, load);
@@ -129,23 +129,23 @@ fn every_record_is_read_again_and_accounted_for() {
 
 #[test]
 fn threads_share_the_load() {
-    let broker = FakeBroker::start(Lie::Nothing, NEWEST);
+    let broker = FakeBroker::start(Fault::None, NEWEST);
     let load = "--threads 3 --producers 5 --consumers 4 --rate 4k --arrivals poisson --duration 1s";
     let (code, output) = bench(&broker, load);
     assert!(code == Some(0) && output.contains(" 0 lost"), "{output}");
 }
 
 #[test]
-fn older_brokers_are_spoken_to_in_their_versions() {
-    let broker = FakeBroker::start(Lie::Nothing, (2, 8));
+fn older_brokers_get_requests_in_their_versions() {
+    let broker = FakeBroker::start(Fault::None, (2, 8));
     let (code, output) = bench(&broker, "--closed --records 10");
     assert_eq!(code, Some(0), "{output}");
     assert_eq!(broker.produced(), 10);
 }
 
 #[test]
-fn a_broker_with_nothing_in_common_is_named_as_such() {
-    let broker = FakeBroker::start(Lie::Nothing, (4, 2));
+fn a_broker_without_a_common_produce_version_is_reported() {
+    let broker = FakeBroker::start(Fault::None, (4, 2));
     let (code, output) = bench(&broker, "--closed --records 10");
     assert!(
         code == Some(1) && output.contains("no version of Produce"),
@@ -154,47 +154,47 @@ fn a_broker_with_nothing_in_common_is_named_as_such() {
 }
 
 #[test]
-fn wrong_answers_fail_the_load() {
-    for (lie, told) in [
-        (Lie::Refuses(ErrorCode::InvalidRecord), "INVALID_RECORD"),
+fn errors_and_invalid_responses_fail_the_load() {
+    for (fault, expected) in [
+        (Fault::Rejects(ErrorCode::InvalidRecord), "INVALID_RECORD"),
         (
-            Lie::Refuses(ErrorCode::NotEnoughReplicas),
+            Fault::Rejects(ErrorCode::NotEnoughReplicas),
             "NOT_ENOUGH_REPLICAS",
         ),
-        (Lie::StoresAtZero, "before ones that were sent earlier"),
-        (Lie::Closes, "closed the connection"),
+        (Fault::StoresAtZero, "before ones that were sent earlier"),
+        (Fault::Disconnects, "closed the connection"),
     ] {
-        let broker = FakeBroker::start(lie, NEWEST);
+        let broker = FakeBroker::start(fault, NEWEST);
         let load = "--closed --producers 2 --records 2000 --give-up 1s";
         let (code, output) = bench(&broker, load);
         assert!(
-            code == Some(1) && output.contains(told),
-            "{lie:?}: {output}"
+            code == Some(1) && output.contains(expected),
+            "{fault:?}: {output}"
         );
     }
 }
 
 #[test]
-fn what_a_broker_does_to_records_is_noticed() {
-    for (lie, told) in [
-        (Lie::Loses, "records were acknowledged and lost"),
-        (Lie::StoresTwice, "records came more than once"),
-        (Lie::DamagesBatches, "the stored crc is"),
+fn lost_duplicated_and_corrupt_records_are_detected() {
+    for (fault, expected) in [
+        (Fault::LosesBatches, "records were acknowledged and lost"),
+        (Fault::StoresTwice, "records came more than once"),
+        (Fault::CorruptsBatches, "the stored crc is"),
     ] {
-        let broker = FakeBroker::start(lie, NEWEST);
+        let broker = FakeBroker::start(fault, NEWEST);
         let load =
             "--producers 2 --consumers 2 --rate 2k --duration 1s --give-up 1s -P linger.ms=1";
         let (code, output) = bench(&broker, load);
         assert!(
-            code == Some(1) && output.contains(told),
-            "{lie:?}: {output}"
+            code == Some(1) && output.contains(expected),
+            "{fault:?}: {output}"
         );
     }
 }
 
 #[test]
-fn what_is_there_already_is_read_to_its_end() {
-    let broker = FakeBroker::start(Lie::Nothing, NEWEST);
+fn existing_records_are_read_to_the_log_end() {
+    let broker = FakeBroker::start(Fault::None, NEWEST);
     broker.fill();
     let stored = i64::from(PARTITIONS) * STORED;
     for consumers in [1, 2, 9] {

@@ -1,4 +1,4 @@
-//! The built generator in the hands of people: bad input, interruption, reports.
+//! The command line of the built generator: bad input, interruption, reports.
 #![expect(
     clippy::unwrap_used,
     reason = "a test fails where the generator cannot be run"
@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use fake_broker::{FakeBroker, Lie, TOPIC};
+use fake_broker::{FakeBroker, Fault, TOPIC};
 
 const NEWEST: (i16, i16) = (4, 13);
 const FILES: [&str; 6] = [
@@ -32,10 +32,10 @@ fn command(words: &[&str]) -> Command {
 }
 
 fn run(words: &[&str]) -> (Option<i32>, String) {
-    said(&command(words).output().unwrap())
+    code_and_text(&command(words).output().unwrap())
 }
 
-fn said(done: &Output) -> (Option<i32>, String) {
+fn code_and_text(done: &Output) -> (Option<i32>, String) {
     let printed = [done.stdout.as_slice(), &done.stderr].concat();
     (done.status.code(), String::from_utf8(printed).unwrap())
 }
@@ -74,7 +74,7 @@ fn check_report(directory: &Path) {
 }
 
 #[test]
-fn wrong_usage_is_told_apart_from_failures() {
+fn usage_errors_have_their_own_exit_code() {
     let (code, output) = run(&["run", "--rate", "fast"]);
     assert!(code == Some(2) && output.contains("no number"), "{output}");
     let (code, output) = run(&["run", "-P", "acks=7"]);
@@ -104,12 +104,12 @@ fn an_unreachable_broker_is_named() {
 
 #[test]
 fn a_report_that_cannot_be_written_is_noticed_before_the_load() {
-    let broker = FakeBroker::start(Lie::Nothing, NEWEST);
+    let broker = FakeBroker::start(Fault::None, NEWEST);
     let file = tempfile::NamedTempFile::new().unwrap();
     let done = load(&broker, "1s", &file.path().join("report"))
         .output()
         .unwrap();
-    let (code, output) = said(&done);
+    let (code, output) = code_and_text(&done);
     assert!(
         code == Some(1) && output.contains("cannot be written"),
         "{output}"
@@ -119,7 +119,7 @@ fn a_report_that_cannot_be_written_is_noticed_before_the_load() {
 
 #[test]
 fn an_interrupted_run_reports_what_was_measured() {
-    let broker = FakeBroker::start(Lie::Nothing, NEWEST);
+    let broker = FakeBroker::start(Fault::None, NEWEST);
     let report = tempfile::tempdir().unwrap();
     let running = load(&broker, "60s", report.path()).spawn().unwrap();
     thread::sleep(Duration::from_secs(2));
@@ -131,7 +131,7 @@ fn an_interrupted_run_reports_what_was_measured() {
             .unwrap()
             .success()
     );
-    let (code, output) = said(&running.wait_with_output().unwrap());
+    let (code, output) = code_and_text(&running.wait_with_output().unwrap());
     assert!(
         code == Some(130) && output.contains("interrupted"),
         "{output}"
@@ -142,12 +142,12 @@ fn an_interrupted_run_reports_what_was_measured() {
 
 #[test]
 fn a_broker_that_goes_away_ends_the_run_with_a_report() {
-    let broker = FakeBroker::start(Lie::Nothing, NEWEST);
+    let broker = FakeBroker::start(Fault::None, NEWEST);
     let report = tempfile::tempdir().unwrap();
     let running = load(&broker, "30s", report.path()).spawn().unwrap();
     thread::sleep(Duration::from_secs(1));
-    broker.go_away();
-    let (code, output) = said(&running.wait_with_output().unwrap());
+    broker.stop();
+    let (code, output) = code_and_text(&running.wait_with_output().unwrap());
     assert!(
         code == Some(1) && output.contains("trying again"),
         "{output}"
@@ -158,10 +158,10 @@ fn a_broker_that_goes_away_ends_the_run_with_a_report() {
 
 #[test]
 fn reports_are_compared() {
-    let broker = FakeBroker::start(Lie::Nothing, NEWEST);
+    let broker = FakeBroker::start(Fault::None, NEWEST);
     let reports = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
     for report in &reports {
-        let (code, output) = said(&load(&broker, "1s", report.path()).output().unwrap());
+        let (code, output) = code_and_text(&load(&broker, "1s", report.path()).output().unwrap());
         assert_eq!(code, Some(0), "{output}");
         check_report(report.path());
     }
@@ -206,7 +206,7 @@ fn presets_are_shown_and_read_again() {
     );
 }
 
-/// A whole second of the sink's stall shows, although only few requests were under way in it.
+/// A whole second of the sink's stall shows, although only few requests were in flight.
 #[test]
 fn a_stall_cannot_hide() {
     let (_, output) = run(&["self-test", "--hold", "0.2s", "--stall", "1s"]);

@@ -10,7 +10,7 @@ use crate::workload::content::Content;
 use crate::workload::keys::Keys;
 use crate::workload::sizes::Sizes;
 use crate::workload::units::{self, Rate};
-use crate::workload::{Settings, Workload, driver, knobs, presets};
+use crate::workload::{Settings, Workload, client_config, driver, presets};
 
 #[derive(Args, Clone, Debug)]
 pub(crate) struct LoadArguments {
@@ -141,7 +141,7 @@ impl LoadArguments {
         put_all(&mut workload.consumer_config, &self.consumer_config);
         put(&mut workload.transaction_records, self.transaction_records);
         put(&mut workload.abort_ratio, self.abort_ratio);
-        if knobs::ProducerKnobs::new(&workload.producer_config)?
+        if client_config::ProducerConfig::new(&workload.producer_config)?
             .transactional_id
             .is_some()
         {

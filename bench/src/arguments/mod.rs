@@ -236,31 +236,34 @@ mod tests {
     fn options_reach_the_workload() {
         let line = "--producers 500 --partitions 100 --closed --records 300k --record-size 1KiB \
                     -P batch.size=0 -P linger.ms=0 --duration 30s --keys none";
-        let own = workload(line).unwrap();
+        let parsed = workload(line).unwrap();
         assert_eq!(
-            (own.producers_per_topic, own.partitions_per_topic),
+            (parsed.producers_per_topic, parsed.partitions_per_topic),
             (500, 100)
         );
-        assert_eq!((own.records, own.is_closed()), (Some(300_000), true));
-        assert_eq!(own.producer_config["batch.size"], "0");
-        assert_eq!(own.duration(), Duration::from_secs(30));
+        assert_eq!((parsed.records, parsed.is_closed()), (Some(300_000), true));
+        assert_eq!(parsed.producer_config["batch.size"], "0");
+        assert_eq!(parsed.duration(), Duration::from_secs(30));
     }
 
     #[test]
     fn a_preset_can_be_changed() {
-        let own = workload("singles --producers 7").unwrap();
-        assert_eq!((own.name.as_str(), own.producers_per_topic), ("singles", 7));
+        let parsed = workload("singles --producers 7").unwrap();
+        assert_eq!(
+            (parsed.name.as_str(), parsed.producers_per_topic),
+            ("singles", 7)
+        );
         assert!(workload("no-such-preset").unwrap_err().contains("list"));
     }
 
     #[test]
-    fn a_rate_in_bytes_is_one_of_records() {
-        let own = workload("--rate 1MB/s --record-size 100").unwrap();
-        assert_eq!(own.producer_rate, 10_000.0);
+    fn a_rate_in_bytes_is_converted_to_records() {
+        let parsed = workload("--rate 1MB/s --record-size 100").unwrap();
+        assert_eq!(parsed.producer_rate, 10_000.0);
     }
 
     #[test]
-    fn what_is_wrong_is_refused_with_the_reason() {
+    fn invalid_options_are_rejected_with_the_reason() {
         for (line, reason) in [
             ("--rate fast", "no number"),
             ("--producers 0", "neither producers nor consumers"),

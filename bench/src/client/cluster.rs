@@ -30,12 +30,12 @@ use runtime::{clock, tasks};
 use super::CLIENT_ID;
 
 /// How long to wait for leaders, and the backoff between attempts.
-const READY_LIMIT: Duration = Duration::from_secs(60);
+const READY_TIMEOUT: Duration = Duration::from_secs(60);
 const RETRY_BACKOFF: Duration = Duration::from_millis(20);
-const REQUEST_LIMIT_MS: i32 = 30_000;
+const REQUEST_TIMEOUT_MS: i32 = 30_000;
 /// The topics and partitions per request. Brokers limit how many one request may create.
-const TOPICS_AT_A_TIME: usize = 500;
-const PARTITIONS_AT_A_TIME: usize = 5000;
+const TOPICS_PER_REQUEST: usize = 500;
+const PARTITIONS_PER_REQUEST: usize = 5000;
 const RESOURCE_TOPIC: i8 = 2;
 const RESOURCE_BROKER: i8 = 4;
 
@@ -65,7 +65,7 @@ pub(crate) enum ClusterError {
 }
 
 impl ClusterError {
-    fn may_pass(&self) -> bool {
+    fn is_retriable(&self) -> bool {
         match self {
             Self::Refused { refusal, .. } | Self::Partition { refusal, .. } => {
                 refusal.is_retriable()
@@ -119,7 +119,11 @@ pub(crate) fn resolve(address: &str) -> Result<SocketAddr, ClusterError> {
 /// Connects to the first reachable bootstrap server.
 pub(crate) async fn bootstrap(ring: &Ring, servers: &str) -> Result<Connection, ClusterError> {
     let mut last = ClusterError::Address(servers.to_owned(), io::ErrorKind::InvalidInput.into());
-    for server in servers.split(',').map(str::trim).filter(|s| !s.is_empty()) {
+    for server in servers
+        .split(',')
+        .map(str::trim)
+        .filter(|server| !server.is_empty())
+    {
         let address = match resolve(server) {
             Ok(address) => address,
             Err(error) => {
@@ -149,8 +153,8 @@ pub(crate) async fn create(
         });
     let configs: Vec<_> = configs.collect();
     let of_topic = usize::try_from(new.partitions).unwrap_or(1).max(1);
-    let at_a_time = (PARTITIONS_AT_A_TIME / of_topic).clamp(1, TOPICS_AT_A_TIME);
-    for names in new.names.chunks(at_a_time) {
+    let per_request = (PARTITIONS_PER_REQUEST / of_topic).clamp(1, TOPICS_PER_REQUEST);
+    for names in new.names.chunks(per_request) {
         let topics = names.iter().map(|name| CreatableTopic {
             name: name.clone(),
             num_partitions: new.partitions,
@@ -160,7 +164,7 @@ pub(crate) async fn create(
         });
         let request = CreateTopicsRequest {
             topics: topics.collect(),
-            timeout_ms: REQUEST_LIMIT_MS,
+            timeout_ms: REQUEST_TIMEOUT_MS,
             validate_only: false,
         };
         let response = connection.call(&request).await?;
@@ -182,7 +186,7 @@ pub(crate) async fn delete(
     connection: &mut Connection,
     names: &[String],
 ) -> Result<(), ClusterError> {
-    for names in names.chunks(TOPICS_AT_A_TIME) {
+    for names in names.chunks(TOPICS_PER_REQUEST) {
         let topics = names.iter().map(|name| DeleteTopicState {
             name: Some(name.clone()),
             topic_id: Uuid::ZERO,
@@ -190,26 +194,29 @@ pub(crate) async fn delete(
         let request = DeleteTopicsRequest {
             topics: topics.collect(),
             topic_names: names.to_vec(),
-            timeout_ms: REQUEST_LIMIT_MS,
+            timeout_ms: REQUEST_TIMEOUT_MS,
         };
         connection.call(&request).await?;
     }
     Ok(())
 }
 
-/// Fetches the metadata of topics, in the order of `names`. With `patiently`, it retries until
+/// Fetches the metadata of topics, in the order of `names`. With `wait_until_ready`, it retries until
 /// newly created topics are ready.
 pub(crate) async fn find(
     connection: &mut Connection,
     names: &[String],
-    patiently: bool,
+    wait_until_ready: bool,
 ) -> Result<Vec<Topic>, ClusterError> {
     let began = clock::monotonic();
     loop {
         let found = fetch_metadata(connection, names).await;
-        let over = !patiently || clock::monotonic().saturating_sub(began) > READY_LIMIT;
+        let has_timed_out =
+            !wait_until_ready || clock::monotonic().saturating_sub(began) > READY_TIMEOUT;
         match found {
-            Err(error) if error.may_pass() && !over => tasks::sleep(RETRY_BACKOFF).await,
+            Err(error) if error.is_retriable() && !has_timed_out => {
+                tasks::sleep(RETRY_BACKOFF).await
+            }
             Ok(_) | Err(_) => return found,
         }
     }
@@ -220,7 +227,7 @@ async fn fetch_metadata(
     names: &[String],
 ) -> Result<Vec<Topic>, ClusterError> {
     let mut found = Vec::with_capacity(names.len());
-    for names in names.chunks(TOPICS_AT_A_TIME) {
+    for names in names.chunks(TOPICS_PER_REQUEST) {
         let response = connection.call(&metadata_request(Some(names))).await?;
         let mut described: BTreeMap<&str, &MetadataResponseTopic> = BTreeMap::new();
         for topic in &response.topics {
@@ -295,7 +302,11 @@ fn leaders(
 /// Fetches the cluster id and the brokers.
 pub(crate) async fn identity(connection: &mut Connection) -> Result<Identity, ClusterError> {
     let response = connection.call(&metadata_request(None)).await?;
-    let node_ids: Vec<i32> = response.brokers.iter().map(|b| b.node_id).collect();
+    let node_ids: Vec<i32> = response
+        .brokers
+        .iter()
+        .map(|broker| broker.node_id)
+        .collect();
     Ok(Identity {
         cluster_id: response.cluster_id,
         brokers: node_ids.len(),
@@ -321,27 +332,27 @@ pub(crate) async fn configs(
         ..DescribeConfigsRequest::default()
     };
     let response = connection.call(&request).await?;
-    let mut told = [BTreeMap::new(), BTreeMap::new()];
+    let mut by_resource = [BTreeMap::new(), BTreeMap::new()];
     for result in response.results {
         let of_resource = usize::from(result.resource_type == RESOURCE_TOPIC);
         for config in result.configs {
             if let Some(value) = config.value {
-                told[of_resource].insert(config.name, value);
+                by_resource[of_resource].insert(config.name, value);
             }
         }
     }
-    Ok(told)
+    Ok(by_resource)
 }
 
 /// Groups all partitions by their leader's address, as pairs of topic index and partition.
 pub(crate) fn by_leader(topics: &[Topic]) -> BTreeMap<SocketAddr, Vec<(usize, i32)>> {
     let mut by_leader: BTreeMap<SocketAddr, Vec<(usize, i32)>> = BTreeMap::new();
-    for (place, topic) in topics.iter().enumerate() {
+    for (topic_index, topic) in topics.iter().enumerate() {
         for (partition, leader) in (0..).zip(&topic.leaders) {
             by_leader
                 .entry(*leader)
                 .or_default()
-                .push((place, partition));
+                .push((topic_index, partition));
         }
     }
     by_leader
@@ -362,9 +373,11 @@ pub(crate) async fn offsets(
         loop {
             let listed =
                 list_offsets_at_leader(&mut connection, topics, &partitions, timestamp).await;
-            let over = clock::monotonic().saturating_sub(began) > READY_LIMIT;
+            let has_timed_out = clock::monotonic().saturating_sub(began) > READY_TIMEOUT;
             match listed {
-                Err(error) if error.may_pass() && !over => tasks::sleep(RETRY_BACKOFF).await,
+                Err(error) if error.is_retriable() && !has_timed_out => {
+                    tasks::sleep(RETRY_BACKOFF).await
+                }
                 Err(error) => return Err(error),
                 Ok(listed) => {
                     for ((topic, partition), offset) in partitions.iter().zip(listed) {
@@ -405,7 +418,7 @@ async fn list_offsets_at_leader(
         replica_id: -1,
         isolation_level: 0,
         topics: wanted,
-        timeout_ms: REQUEST_LIMIT_MS,
+        timeout_ms: REQUEST_TIMEOUT_MS,
     };
     let response = connection.call(&request).await?;
     let mut listed = BTreeMap::new();

@@ -14,9 +14,9 @@ use super::CLIENT_ID;
 use super::cluster::{self, ClusterError};
 
 /// How long to wait for a coordinator, and the backoff between attempts.
-const READY_LIMIT: Duration = Duration::from_secs(30);
+const READY_TIMEOUT: Duration = Duration::from_secs(30);
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
-const TRANSACTION_LIMIT_MS: i32 = 60_000;
+const TRANSACTION_TIMEOUT_MS: i32 = 60_000;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CoordinatorError {
@@ -32,7 +32,7 @@ pub(crate) enum CoordinatorError {
 
 /// The type of coordinator.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Coordinated {
+pub(crate) enum CoordinatorType {
     Group,
     Transaction,
 }
@@ -48,16 +48,16 @@ pub(crate) struct ProducerId {
 pub(crate) async fn connect(
     ring: &Ring,
     bootstrap: &str,
-    what: Coordinated,
+    kind: CoordinatorType,
     name: &str,
 ) -> Result<Connection, CoordinatorError> {
-    let mut any = cluster::bootstrap(ring, bootstrap).await?;
+    let mut connection = cluster::bootstrap(ring, bootstrap).await?;
     let began = clock::monotonic();
     loop {
-        let found = find(&mut any, what, name).await;
-        let over = clock::monotonic().saturating_sub(began) > READY_LIMIT;
+        let found = find(&mut connection, kind, name).await;
+        let has_timed_out = clock::monotonic().saturating_sub(began) > READY_TIMEOUT;
         match found {
-            Err(CoordinatorError::None(_, refusal)) if refusal.is_retriable() && !over => {
+            Err(CoordinatorError::None(_, refusal)) if refusal.is_retriable() && !has_timed_out => {
                 tasks::sleep(RETRY_BACKOFF).await;
             }
             Err(error) => return Err(error),
@@ -67,19 +67,19 @@ pub(crate) async fn connect(
 }
 
 async fn find(
-    any: &mut Connection,
-    what: Coordinated,
+    connection: &mut Connection,
+    kind: CoordinatorType,
     name: &str,
 ) -> Result<SocketAddr, CoordinatorError> {
     let request = FindCoordinatorRequest {
         key: name.to_owned(),
-        key_type: match what {
-            Coordinated::Group => 0,
-            Coordinated::Transaction => 1,
+        key_type: match kind {
+            CoordinatorType::Group => 0,
+            CoordinatorType::Transaction => 1,
         },
         coordinator_keys: vec![name.to_owned()],
     };
-    let response = any.call(&request).await?;
+    let response = connection.call(&request).await?;
     let (code, host, port) = match response.coordinators.first() {
         Some(found) => (found.error_code, &found.host, found.port),
         None => (response.error_code, &response.host, response.port),
@@ -95,13 +95,13 @@ pub(crate) async fn producer_id(
 ) -> Result<ProducerId, CoordinatorError> {
     let request = InitProducerIdRequest {
         transactional_id: transactional_id.map(str::to_owned),
-        transaction_timeout_ms: TRANSACTION_LIMIT_MS,
+        transaction_timeout_ms: TRANSACTION_TIMEOUT_MS,
         ..InitProducerIdRequest::default()
     };
     let began = clock::monotonic();
     loop {
         let response = connection.call(&request).await?;
-        let over = clock::monotonic().saturating_sub(began) > READY_LIMIT;
+        let has_timed_out = clock::monotonic().saturating_sub(began) > READY_TIMEOUT;
         match Refusal::check(response.error_code) {
             Ok(()) => {
                 return Ok(ProducerId {
@@ -109,7 +109,9 @@ pub(crate) async fn producer_id(
                     epoch: response.producer_epoch,
                 });
             }
-            Err(refusal) if refusal.is_retriable() && !over => tasks::sleep(RETRY_BACKOFF).await,
+            Err(refusal) if refusal.is_retriable() && !has_timed_out => {
+                tasks::sleep(RETRY_BACKOFF).await
+            }
             Err(refusal) => return Err(CoordinatorError::NoProducerId(refusal)),
         }
     }

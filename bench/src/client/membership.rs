@@ -28,8 +28,8 @@ use runtime::tasks;
 
 use super::cluster::Topic;
 
-const SESSION_LIMIT_MS: i32 = 45_000;
-const REBALANCE_LIMIT_MS: i32 = 60_000;
+const SESSION_TIMEOUT_MS: i32 = 45_000;
+const REBALANCE_TIMEOUT_MS: i32 = 60_000;
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 const PROTOCOL_TYPE: &str = "consumer";
 const PROTOCOL: &str = "range";
@@ -42,10 +42,10 @@ const OFFSETS_BY_NAME: i16 = 9;
 pub(crate) enum MembershipError {
     #[error(transparent)]
     Connection(#[from] ConnectionError),
-    #[error("group {group}: {doing}: {refusal}")]
+    #[error("group {group}: {operation}: {refusal}")]
     Refused {
         group: String,
-        doing: &'static str,
+        operation: &'static str,
         refusal: Refusal,
     },
     #[error("group {group}: a subscription or an assignment cannot be read: {source}")]
@@ -53,7 +53,7 @@ pub(crate) enum MembershipError {
 }
 
 /// A topic index and a partition.
-pub(crate) type Place = (usize, i32);
+pub(crate) type PartitionKey = (usize, i32);
 
 #[derive(Debug)]
 pub(crate) struct Member {
@@ -74,7 +74,10 @@ impl Member {
     }
 
     /// Joins or rejoins the group, and returns this member's assignment.
-    pub(crate) async fn join(&mut self, topics: &[Topic]) -> Result<Vec<Place>, MembershipError> {
+    pub(crate) async fn join(
+        &mut self,
+        topics: &[Topic],
+    ) -> Result<Vec<PartitionKey>, MembershipError> {
         loop {
             let joined = self.send_join_group(topics).await?;
             let refused = match Refusal::check(joined.error_code) {
@@ -82,7 +85,7 @@ impl Member {
                     self.member_id.clone_from(&joined.member_id);
                     self.generation = joined.generation_id;
                     match self.sync(&joined, topics).await? {
-                        Ok(places) => return Ok(places),
+                        Ok(assigned) => return Ok(assigned),
                         Err(refusal) => refusal,
                     }
                 }
@@ -113,8 +116,8 @@ impl Member {
         };
         let request = JoinGroupRequest {
             group_id: self.group.clone(),
-            session_timeout_ms: SESSION_LIMIT_MS,
-            rebalance_timeout_ms: REBALANCE_LIMIT_MS,
+            session_timeout_ms: SESSION_TIMEOUT_MS,
+            rebalance_timeout_ms: REBALANCE_TIMEOUT_MS,
             member_id: self.member_id.clone(),
             protocol_type: PROTOCOL_TYPE.to_owned(),
             protocols: vec![JoinGroupRequestProtocol {
@@ -130,12 +133,12 @@ impl Member {
         &mut self,
         joined: &JoinGroupResponse,
         topics: &[Topic],
-    ) -> Result<Result<Vec<Place>, Refusal>, MembershipError> {
+    ) -> Result<Result<Vec<PartitionKey>, Refusal>, MembershipError> {
         let is_leader = joined.leader == joined.member_id && !joined.skip_assignment;
         let members: Vec<&str> = joined
             .members
             .iter()
-            .map(|m| m.member_id.as_str())
+            .map(|member| member.member_id.as_str())
             .collect();
         let assignments = if is_leader {
             assignments(&members, topics)
@@ -155,12 +158,12 @@ impl Member {
         if let Err(refusal) = Refusal::check(response.error_code) {
             return Ok(Err(refusal));
         }
-        let places = places(response.assignment, topics);
-        let places = places.map_err(|source| MembershipError::Unreadable {
+        let assigned = decode_assignment(response.assignment, topics);
+        let assigned = assigned.map_err(|source| MembershipError::Unreadable {
             group: self.group.clone(),
             source,
         })?;
-        Ok(Ok(places))
+        Ok(Ok(assigned))
     }
 
     /// Sends a heartbeat. Returns false if the member must rejoin.
@@ -179,7 +182,7 @@ impl Member {
     pub(crate) async fn commit(
         &mut self,
         topics: &[Topic],
-        positions: &BTreeMap<Place, i64>,
+        positions: &BTreeMap<PartitionKey, i64>,
     ) -> Result<bool, MembershipError> {
         let mut committed: BTreeMap<usize, Vec<OffsetCommitRequestPartition>> = BTreeMap::new();
         for ((topic, partition), offset) in positions {
@@ -221,8 +224,8 @@ impl Member {
     pub(crate) async fn committed(
         &mut self,
         topics: &[Topic],
-        wanted: &[Place],
-    ) -> Result<BTreeMap<Place, i64>, MembershipError> {
+        wanted: &[PartitionKey],
+    ) -> Result<BTreeMap<PartitionKey, i64>, MembershipError> {
         let mut by_topic: BTreeMap<usize, Vec<i32>> = BTreeMap::new();
         for (topic, partition) in wanted {
             by_topic.entry(*topic).or_default().push(*partition);
@@ -254,19 +257,31 @@ impl Member {
         let mut found = Vec::new();
         for topic in &response.topics {
             let partitions = topic.partitions.iter();
-            found.extend(partitions.map(|p| (&topic.name, p.partition_index, p.committed_offset)));
+            found.extend(partitions.map(|partition| {
+                (
+                    &topic.name,
+                    partition.partition_index,
+                    partition.committed_offset,
+                )
+            }));
         }
         for topic in response.groups.iter().flat_map(|group| &group.topics) {
             let partitions = topic.partitions.iter();
-            found.extend(partitions.map(|p| (&topic.name, p.partition_index, p.committed_offset)));
+            found.extend(partitions.map(|partition| {
+                (
+                    &topic.name,
+                    partition.partition_index,
+                    partition.committed_offset,
+                )
+            }));
         }
         let mut committed = BTreeMap::new();
         for (name, partition, offset) in found {
-            let place = topics.iter().position(|topic| topic.name == *name);
-            if let Some(place) = place
+            let topic_index = topics.iter().position(|topic| topic.name == *name);
+            if let Some(topic_index) = topic_index
                 && offset >= 0
             {
-                committed.insert((place, partition), offset);
+                committed.insert((topic_index, partition), offset);
             }
         }
         Ok(committed)
@@ -286,7 +301,7 @@ impl Member {
         Ok(())
     }
 
-    fn is_member(&self, code: i16, doing: &'static str) -> Result<bool, MembershipError> {
+    fn is_member(&self, code: i16, operation: &'static str) -> Result<bool, MembershipError> {
         match Refusal::check(code) {
             Ok(()) => Ok(true),
             Err(refusal)
@@ -296,45 +311,45 @@ impl Member {
             {
                 Ok(false)
             }
-            Err(refusal) => Err(self.refused(doing, refusal)),
+            Err(refusal) => Err(self.refused(operation, refusal)),
         }
     }
 
-    fn refused(&self, doing: &'static str, refusal: Refusal) -> MembershipError {
+    fn refused(&self, operation: &'static str, refusal: Refusal) -> MembershipError {
         MembershipError::Refused {
             group: self.group.clone(),
-            doing,
+            operation,
             refusal,
         }
     }
 }
 
 /// The range assignor: each member gets one range of each topic's partitions. Pure.
-fn divide(members: &[&str], topics: &[Topic]) -> BTreeMap<String, Vec<TopicPartition>> {
+fn assign_ranges(members: &[&str], topics: &[Topic]) -> BTreeMap<String, Vec<TopicPartition>> {
     let mut sorted = members.to_vec();
     sorted.sort_unstable();
-    let mut divided: BTreeMap<String, Vec<TopicPartition>> = BTreeMap::new();
+    let mut assigned: BTreeMap<String, Vec<TopicPartition>> = BTreeMap::new();
     for member in &sorted {
-        divided.insert((*member).to_owned(), Vec::new());
+        assigned.insert((*member).to_owned(), Vec::new());
     }
     for topic in topics {
         let count = topic.leaders.len();
-        let (each, more) = (count / sorted.len(), count % sorted.len());
+        let (each, remainder) = (count / sorted.len(), count % sorted.len());
         let mut partitions = 0..i32::try_from(count).unwrap_or(i32::MAX);
         for (number, member) in sorted.iter().enumerate() {
-            let own = each + usize::from(number < more);
-            let own: Vec<i32> = partitions.by_ref().take(own).collect();
-            if let Some(of_member) = divided.get_mut(*member)
-                && !own.is_empty()
+            let share = each + usize::from(number < remainder);
+            let member_partitions: Vec<i32> = partitions.by_ref().take(share).collect();
+            if let Some(of_member) = assigned.get_mut(*member)
+                && !member_partitions.is_empty()
             {
                 of_member.push(TopicPartition {
                     topic: topic.name.clone(),
-                    partitions: own,
+                    partitions: member_partitions,
                 });
             }
         }
     }
-    divided
+    assigned
 }
 
 fn assignments(members: &[&str], topics: &[Topic]) -> Vec<SyncGroupRequestAssignment> {
@@ -351,7 +366,10 @@ fn assignments(members: &[&str], topics: &[Topic]) -> Vec<SyncGroupRequestAssign
             assignment: versioned(&assignment),
         }
     };
-    divide(members, topics).into_iter().map(of_member).collect()
+    assign_ranges(members, topics)
+        .into_iter()
+        .map(of_member)
+        .collect()
 }
 
 /// Encodes a message with the version prefix that the consumer protocol uses.
@@ -362,21 +380,29 @@ fn versioned<M: Message>(message: &M) -> Bytes {
     writer.freeze()
 }
 
-fn places(assignment: Bytes, topics: &[Topic]) -> Result<Vec<Place>, DecodeError> {
+fn decode_assignment(
+    assignment: Bytes,
+    topics: &[Topic],
+) -> Result<Vec<PartitionKey>, DecodeError> {
     if assignment.is_empty() {
         return Ok(Vec::new());
     }
     let mut reader = Reader::new(assignment);
     let version = reader.i16()?.min(ConsumerProtocolAssignment::VERSIONS.max);
     let assignment = ConsumerProtocolAssignment::decode(&mut reader, version)?;
-    let mut places = Vec::new();
+    let mut partitions = Vec::new();
     for assigned in assignment.assigned_partitions {
-        let place = topics.iter().position(|topic| topic.name == assigned.topic);
-        if let Some(place) = place {
-            places.extend(assigned.partitions.into_iter().map(|p| (place, p)));
+        let topic_index = topics.iter().position(|topic| topic.name == assigned.topic);
+        if let Some(topic_index) = topic_index {
+            partitions.extend(
+                assigned
+                    .partitions
+                    .into_iter()
+                    .map(|partition| (topic_index, partition)),
+            );
         }
     }
-    Ok(places)
+    Ok(partitions)
 }
 
 #[cfg(test)]
@@ -394,12 +420,17 @@ mod tests {
     #[test]
     fn every_partition_has_one_reader_and_ranges_differ_by_one() {
         let topics = [topic("a", 7), topic("b", 2)];
-        let divided = assignments(&["m2", "m1", "m3"], &topics);
+        let assigned = assignments(&["m2", "m1", "m3"], &topics);
         let mut all = Vec::new();
-        for (assignment, expected) in divided.into_iter().zip([3 + 1, 2 + 1, 2]) {
-            let own = places(assignment.assignment, &topics).unwrap();
-            assert_eq!(own.len(), expected, "{}", assignment.member_id);
-            all.extend(own);
+        for (assignment, expected) in assigned.into_iter().zip([3 + 1, 2 + 1, 2]) {
+            let member_partitions = decode_assignment(assignment.assignment, &topics).unwrap();
+            assert_eq!(
+                member_partitions.len(),
+                expected,
+                "{}",
+                assignment.member_id
+            );
+            all.extend(member_partitions);
         }
         all.sort_unstable();
         let first = (0..7).map(|partition| (0, partition));
@@ -408,11 +439,11 @@ mod tests {
     }
 
     #[test]
-    fn a_member_too_many_reads_nothing() {
+    fn a_surplus_member_gets_no_partitions() {
         let topics = [topic("a", 1)];
-        let divided = assignments(&["m1", "m2"], &topics);
-        let second = places(divided[1].assignment.clone(), &topics).unwrap();
+        let assigned = assignments(&["m1", "m2"], &topics);
+        let second = decode_assignment(assigned[1].assignment.clone(), &topics).unwrap();
         assert!(second.is_empty());
-        assert!(places(Bytes::new(), &topics).unwrap().is_empty());
+        assert!(decode_assignment(Bytes::new(), &topics).unwrap().is_empty());
     }
 }

@@ -13,7 +13,7 @@ const TOPIC_ID_SINCE: i16 = 13;
 
 /// What all requests of a producer have in common.
 #[derive(Debug, Clone)]
-pub(crate) struct ProduceTerms {
+pub(crate) struct ProduceOptions {
     pub(crate) transactional_id: Option<String>,
     pub(crate) acks: i16,
     pub(crate) timeout_ms: i32,
@@ -30,7 +30,7 @@ pub(crate) struct TopicBatches<'a> {
 /// Returns the frame, including its length prefix, as parts to send.
 pub(crate) fn encode(
     header: &RequestHeader,
-    terms: &ProduceTerms,
+    options: &ProduceOptions,
     topics: &[TopicBatches<'_>],
 ) -> Vec<SendPart> {
     let version = header.api_version;
@@ -42,9 +42,9 @@ pub(crate) fn encode(
     header.encode(&mut frame.writer);
     frame
         .writer
-        .flex_nullable_string(flexible, terms.transactional_id.as_deref());
-    frame.writer.i16(terms.acks);
-    frame.writer.i32(terms.timeout_ms);
+        .flex_nullable_string(flexible, options.transactional_id.as_deref());
+    frame.writer.i16(options.acks);
+    frame.writer.i32(options.timeout_ms);
     frame.count(flexible, topics.len());
     for topic in topics {
         if version >= TOPIC_ID_SINCE {
@@ -74,9 +74,9 @@ struct Frame {
 
 impl Frame {
     fn new() -> Self {
-        const OWN_BYTES: usize = 256;
+        const FIELDS_BYTES: usize = 256;
         Self {
-            writer: Writer::with_capacity(OWN_BYTES),
+            writer: Writer::with_capacity(FIELDS_BYTES),
             inserted: Vec::new(),
         }
     }
@@ -98,15 +98,15 @@ impl Frame {
 
     fn finish(mut self, batch_bytes: usize) -> Vec<SendPart> {
         set_length(&mut self.writer, batch_bytes);
-        let own = self.writer.freeze();
+        let fields = self.writer.freeze();
         let mut parts = Vec::with_capacity(2 * self.inserted.len() + 1);
         let mut taken = 0;
-        for (place, batch) in self.inserted {
-            parts.push(own.slice(taken..place).into());
+        for (position, batch) in self.inserted {
+            parts.push(fields.slice(taken..position).into());
             parts.push(batch.into());
-            taken = place;
+            taken = position;
         }
-        parts.push(own.slice(taken..).into());
+        parts.push(fields.slice(taken..).into());
         parts
     }
 }
@@ -136,7 +136,7 @@ mod tests {
                 batches: vec![(0, Bytes::from_static(b"third"))],
             },
         ];
-        let terms = ProduceTerms {
+        let options = ProduceOptions {
             transactional_id: Some("t".to_owned()),
             acks: -1,
             timeout_ms: 77,
@@ -148,7 +148,7 @@ mod tests {
                 correlation_id: 5,
                 client_id: None,
             };
-            let parts = encode(&header, &terms, &topics);
+            let parts = encode(&header, &options, &topics);
             let frame: Vec<u8> = parts.iter().flat_map(|part| part.to_vec()).collect();
             let length = i32::from_be_bytes(*frame.first_chunk().unwrap());
             assert_eq!(usize::try_from(length).unwrap(), frame.len() - 4);

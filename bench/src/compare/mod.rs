@@ -1,8 +1,8 @@
 //! Compares report directories: what changed, with what confidence, and what makes them hard to
 //! compare. Shell for reading; the figures and the tables are pure.
 
-mod figures;
 mod limits;
+mod metrics;
 mod tables;
 
 use std::fs;
@@ -13,7 +13,7 @@ use crate::report::json::Report;
 pub(crate) use limits::Limits;
 pub(crate) use tables::{html, markdown, text};
 
-use figures::{FIGURES, Figure, Sample};
+use metrics::{METRICS, Metric, Sample};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CompareError {
@@ -39,7 +39,7 @@ pub(crate) struct Side {
 /// One figure of all sides.
 #[derive(Debug)]
 pub(crate) struct Row {
-    pub(crate) figure: &'static Figure,
+    pub(crate) metric: &'static Metric,
     pub(crate) samples: Vec<Option<Sample>>,
 }
 
@@ -77,11 +77,11 @@ fn read_one(directory: &str) -> Result<Report, CompareError> {
 }
 
 pub(crate) fn compare(sides: Vec<Side>) -> Comparison {
-    let rows = FIGURES.iter().map(|figure| Row {
-        figure,
+    let rows = METRICS.iter().map(|metric| Row {
+        metric,
         samples: sides
             .iter()
-            .map(|side| Sample::new(side.reports.iter().filter_map(|report| (figure.of)(report))))
+            .map(|side| Sample::new(side.reports.iter().filter_map(|report| (metric.of)(report))))
             .collect(),
     });
     let rows = rows.filter(|row| row.samples.iter().any(Option::is_some));
@@ -97,7 +97,11 @@ fn warnings(sides: &[Side]) -> Vec<String> {
     let reports = || {
         let named = |side: &'_ Side| (side.name.clone(), side.reports.clone());
         let sides = sides.iter().map(named);
-        sides.flat_map(|(name, reports)| reports.into_iter().map(move |r| (name.clone(), r)))
+        sides.flat_map(|(name, reports)| {
+            reports
+                .into_iter()
+                .map(move |report| (name.clone(), report))
+        })
     };
     let Some((_, first)) = reports().next() else {
         return warnings;
@@ -115,7 +119,7 @@ fn warnings(sides: &[Side]) -> Vec<String> {
                 ));
             }
         }
-        if essence(&report) != essence(&first) {
+        if comparable_workload(&report) != comparable_workload(&first) {
             warnings.push(format!("{name}: another workload"));
         }
         if report.generator_share > 0.8 {
@@ -131,7 +135,7 @@ fn warnings(sides: &[Side]) -> Vec<String> {
 }
 
 /// The workload without the fields that may differ between comparable runs.
-fn essence(report: &Report) -> crate::workload::Workload {
+fn comparable_workload(report: &Report) -> crate::workload::Workload {
     let mut workload = report.workload.clone();
     workload.existing_topics.clear();
     workload.name.clear();

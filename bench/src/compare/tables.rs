@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use super::figures::Sample;
+use super::metrics::Sample;
 use super::{Comparison, Row};
 use crate::report::html::whole_page;
 use crate::report::svg::{self, Axes, Line, Scale, escaped};
@@ -10,9 +10,9 @@ use crate::report::svg::{self, Axes, Line, Scale, escaped};
 /// The cells of a table: a head, then a row for each figure.
 fn cells(comparison: &Comparison) -> Vec<Vec<String>> {
     let mut head = vec!["figure".to_owned(), "unit".to_owned()];
-    for (place, side) in comparison.sides.iter().enumerate() {
+    for (index, side) in comparison.sides.iter().enumerate() {
         head.push(side.name.clone());
-        if place > 0 {
+        if index > 0 {
             head.push("change".to_owned());
         }
     }
@@ -21,11 +21,11 @@ fn cells(comparison: &Comparison) -> Vec<Vec<String>> {
 }
 
 fn row_cells(row: &Row) -> Vec<String> {
-    let mut cells = vec![row.figure.name.to_owned(), row.figure.unit.to_owned()];
+    let mut cells = vec![row.metric.name.to_owned(), row.metric.unit.to_owned()];
     let first = row.samples.first().copied().flatten();
-    for (place, sample) in row.samples.iter().enumerate() {
+    for (index, sample) in row.samples.iter().enumerate() {
         cells.push(sample.as_ref().map_or_else(|| "-".to_owned(), sample_text));
-        if place > 0 {
+        if index > 0 {
             cells.push(change_text(row, sample.as_ref(), first.as_ref()));
         }
     }
@@ -52,21 +52,21 @@ fn sample_text(sample: &Sample) -> String {
 
 fn change_text(row: &Row, sample: Option<&Sample>, first: Option<&Sample>) -> String {
     let change = sample.zip(first);
-    let Some(change) = change.and_then(|(own, first)| own.change_from(first)) else {
+    let Some(change) = change.and_then(|(sample, first)| sample.change_from(first)) else {
         return "-".to_owned();
     };
-    let mut text = format!("{:+.1} %", change.part * 100.0);
-    let verdict = |better: bool| if better { "better" } else { "worse" };
-    let is_better = (change.part > 0.0) == row.figure.more_is_better;
+    let mut text = format!("{:+.1} %", change.fraction * 100.0);
+    let direction = |better: bool| if better { "better" } else { "worse" };
+    let is_better = (change.fraction > 0.0) == row.metric.more_is_better;
     match change.interval {
         Some((low, high)) if low <= 0.0 && high >= 0.0 => text.push_str(" (no clear change)"),
         Some((low, high)) => {
             let (low, high) = (low * 100.0, high * 100.0);
-            let _ = write!(text, " ({low:+.1}..{high:+.1}, {})", verdict(is_better));
+            let _ = write!(text, " ({low:+.1}..{high:+.1}, {})", direction(is_better));
         }
-        None if change.part == 0.0 => {}
+        None if change.fraction == 0.0 => {}
         None => {
-            let _ = write!(text, " ({})", verdict(is_better));
+            let _ = write!(text, " ({})", direction(is_better));
         }
     }
     text
@@ -126,16 +126,17 @@ pub(crate) fn html(comparison: &Comparison) -> String {
             "Throughput",
             "records/s",
             Scale::Linear,
-            (|s| s.acked.max(s.received) as f64) as fn(&crate::report::json::Second) -> f64,
+            (|point| point.acked.max(point.received) as f64)
+                as fn(&crate::report::json::Second) -> f64,
         ),
-        ("Response time, p50", "ms", Scale::Log, |s| {
-            s.response_p50_us as f64 / 1e3
+        ("Response time, p50", "ms", Scale::Log, |point| {
+            point.response_p50_us as f64 / 1e3
         }),
-        ("Response time, p99", "ms", Scale::Log, |s| {
-            s.response_p99_us as f64 / 1e3
+        ("Response time, p99", "ms", Scale::Log, |point| {
+            point.response_p99_us as f64 / 1e3
         }),
-        ("CPU of the broker", "cores", Scale::Linear, |s| {
-            s.broker_cores.unwrap_or(0.0)
+        ("CPU of the broker", "cores", Scale::Linear, |point| {
+            point.broker_cores.unwrap_or(0.0)
         }),
     ] {
         let lines: Vec<Line> = comparison
@@ -146,7 +147,9 @@ pub(crate) fn html(comparison: &Comparison) -> String {
                 let points = report.series.iter();
                 Some(Line {
                     name: side.name.clone(),
-                    points: points.map(|s| (s.second as f64, value(s))).collect(),
+                    points: points
+                        .map(|point| (point.second as f64, value(point)))
+                        .collect(),
                 })
             })
             .collect();

@@ -13,10 +13,10 @@ use protocol::records::{BatchBuilder, BatchOptions, NO_PRODUCER_ID, NO_SEQUENCE}
 use super::batch::{Batch, NewRecord, OpenBatch};
 use crate::client::coordinator::ProducerId;
 
-use crate::workload::knobs::ProducerKnobs;
+use crate::workload::client_config::ProducerConfig;
 
 /// A lane index and one of its batches.
-pub(crate) type Loaded = (usize, Batch);
+pub(crate) type LaneBatch = (usize, Batch);
 
 /// One producer's state for one partition.
 #[derive(Debug)]
@@ -64,7 +64,7 @@ pub(crate) struct Accumulator {
 impl Accumulator {
     /// `links` maps each partition to the connection to its leader. The producer starts with the
     /// partition `first`.
-    pub(crate) fn new(knobs: &ProducerKnobs, links: &[usize], first: usize) -> Self {
+    pub(crate) fn new(config: &ProducerConfig, links: &[usize], first: usize) -> Self {
         let lane = |(partition, link): (i32, &usize)| Lane {
             partition,
             link: *link,
@@ -81,14 +81,14 @@ impl Accumulator {
             lanes: (0..).zip(links).map(lane).collect(),
             queues: (0..queues).map(|_| Queue::default()).collect(),
             options: BatchOptions {
-                compression: knobs.compression,
-                compression_level: knobs.compression_level,
-                is_transactional: knobs.transactional_id.is_some(),
+                compression: config.compression,
+                compression_level: config.compression_level,
+                is_transactional: config.transactional_id.is_some(),
                 ..BatchOptions::default()
             },
-            batch_size: bytes(knobs.batch_size),
-            linger: crate::workload::units::to_whole(knobs.linger_ms * 1e6),
-            max_request_size: bytes(knobs.max_request_size),
+            batch_size: bytes(config.batch_size),
+            linger: crate::workload::units::to_whole(config.linger_ms * 1e6),
+            max_request_size: bytes(config.max_request_size),
             buffered: 0,
             outstanding: 0,
             held: false,
@@ -99,7 +99,7 @@ impl Accumulator {
     }
 
     /// Sets the producer id and epoch, and resets the sequence numbers.
-    pub(crate) fn identify(&mut self, identity: Option<ProducerId>) {
+    pub(crate) fn set_producer_id(&mut self, identity: Option<ProducerId>) {
         let none = ProducerId {
             id: NO_PRODUCER_ID,
             epoch: -1,
@@ -136,32 +136,32 @@ impl Accumulator {
         }
         let before = self.open_bytes(lane);
         closed |= before == 0;
-        let own = &mut self.lanes[lane];
+        let state = &mut self.lanes[lane];
         let base_sequence = if self.options.producer_id == NO_PRODUCER_ID {
             NO_SEQUENCE
         } else {
-            own.next_sequence
+            state.next_sequence
         };
-        let open = own.open.get_or_insert_with(|| {
-            self.queues[own.link].open.push_back((lane, now));
+        let open = state.open.get_or_insert_with(|| {
+            self.queues[state.link].open.push_back((lane, now));
             self.outstanding += 1;
             let options = BatchOptions {
                 base_sequence,
                 ..self.options
             };
             let builder = BatchBuilder::with_capacity(options, self.batch_size.max(bytes));
-            OpenBatch::new(builder, now, own.next_number)
+            OpenBatch::new(builder, now, state.next_number)
         });
         open.append(record);
         let size = open.size_bytes();
-        own.next_number += u64::from(record.numbered);
+        state.next_number += u64::from(record.numbered);
         self.buffered += size - before;
         if size >= self.batch_size {
             self.close(lane);
             closed = true;
         }
         if record.key.is_none() {
-            self.stick(bytes);
+            self.advance_sticky(bytes);
         }
         closed || self.linger == 0
     }
@@ -171,7 +171,7 @@ impl Accumulator {
         open.map_or(0, OpenBatch::size_bytes)
     }
 
-    fn stick(&mut self, bytes: usize) {
+    fn advance_sticky(&mut self, bytes: usize) {
         self.sticky_bytes += bytes;
         if self.sticky_bytes >= self.batch_size {
             self.next_lane();
@@ -187,27 +187,27 @@ impl Accumulator {
     /// Closes a lane's open batch and queues it.
     fn close(&mut self, lane: usize) {
         if let Some(batch) = self.seal(lane) {
-            let own = &mut self.lanes[lane];
-            own.ready.push_back(batch);
-            self.queues[own.link].full.push_back(lane);
+            let state = &mut self.lanes[lane];
+            state.ready.push_back(batch);
+            self.queues[state.link].full.push_back(lane);
         }
     }
 
     fn seal(&mut self, lane: usize) -> Option<Batch> {
-        let own = &mut self.lanes[lane];
-        let open = own.open.take()?;
+        let state = &mut self.lanes[lane];
+        let open = state.open.take()?;
         let open_bytes = open.size_bytes();
         let batch = open.close();
         // Sequences wrap to 0.
         let records = u32::try_from(batch.records()).unwrap_or(u32::MAX);
-        own.next_sequence = own.next_sequence.wrapping_add_unsigned(records) & i32::MAX;
+        state.next_sequence = state.next_sequence.wrapping_add_unsigned(records) & i32::MAX;
         self.buffered = self.buffered - open_bytes + batch.bytes.len();
         Some(batch)
     }
 
     /// Takes the batches for the next request to a broker; empty if none is due. `flush` ignores
     /// `linger.ms`.
-    pub(crate) fn take_request(&mut self, link: usize, now: u64, flush: bool) -> Vec<Loaded> {
+    pub(crate) fn take_request(&mut self, link: usize, now: u64, flush: bool) -> Vec<LaneBatch> {
         if self.held || !self.is_due(link, now, flush) {
             return Vec::new();
         }
@@ -215,15 +215,15 @@ impl Accumulator {
         let mut taken = Vec::new();
         let mut bytes = 0;
         while let Some(lane) = self.queues[link].full.front().copied() {
-            let own = &mut self.lanes[lane];
-            let size = own.ready.front().map_or(0, |batch| batch.bytes.len());
-            if own.round == self.round || (bytes > 0 && bytes + size > self.max_request_size) {
+            let state = &mut self.lanes[lane];
+            let size = state.ready.front().map_or(0, |batch| batch.bytes.len());
+            if state.round == self.round || (bytes > 0 && bytes + size > self.max_request_size) {
                 return taken;
             }
-            own.round = self.round;
+            state.round = self.round;
             bytes += size;
             self.queues[link].full.pop_front();
-            taken.extend(own.ready.pop_front().map(|batch| (lane, batch)));
+            taken.extend(state.ready.pop_front().map(|batch| (lane, batch)));
         }
         while let Some(lane) = self.first_open(link) {
             let size = self.open_bytes(lane);
@@ -267,7 +267,7 @@ impl Accumulator {
     }
 
     /// Accounts for a batch that was acknowledged or has failed.
-    pub(crate) fn settle(&mut self, batch: &Batch) {
+    pub(crate) fn complete(&mut self, batch: &Batch) {
         self.buffered -= batch.bytes.len();
         self.outstanding -= 1;
     }
@@ -303,9 +303,10 @@ mod tests {
     const MS: u64 = 1_000_000;
 
     fn accumulator(settings: &str, links: &[usize]) -> Accumulator {
-        let settings = crate::workload::knobs::properties(&settings.replace(' ', "\n")).unwrap();
-        let mut accumulator = Accumulator::new(&ProducerKnobs::new(&settings).unwrap(), links, 0);
-        accumulator.identify(Some(ProducerId { id: 9, epoch: 0 }));
+        let settings =
+            crate::workload::client_config::properties(&settings.replace(' ', "\n")).unwrap();
+        let mut accumulator = Accumulator::new(&ProducerConfig::new(&settings).unwrap(), links, 0);
+        accumulator.set_producer_id(Some(ProducerId { id: 9, epoch: 0 }));
         accumulator
     }
 
@@ -322,7 +323,7 @@ mod tests {
         accumulator.append(lane, &record, now)
     }
 
-    fn sizes(taken: &[Loaded]) -> Vec<(usize, u64)> {
+    fn sizes(taken: &[LaneBatch]) -> Vec<(usize, u64)> {
         taken
             .iter()
             .map(|(lane, batch)| (*lane, batch.records()))
@@ -331,73 +332,77 @@ mod tests {
 
     #[test]
     fn a_batch_lingers_until_it_is_full() {
-        let mut own = accumulator("batch.size=1000 linger.ms=5", &[0]);
+        let mut accumulator = accumulator("batch.size=1000 linger.ms=5", &[0]);
         for _ in 0..5 {
-            append(&mut own, &[7; 100], 0);
+            append(&mut accumulator, &[7; 100], 0);
         }
-        assert_eq!(own.linger_deadline(0), Some(5 * MS));
-        assert!(own.take_request(0, 4 * MS, false).is_empty());
-        assert_eq!(sizes(&own.take_request(0, 5 * MS, false)), [(0, 5)]);
-        assert!(append(&mut own, &[7; 100], 6 * MS));
+        assert_eq!(accumulator.linger_deadline(0), Some(5 * MS));
+        assert!(accumulator.take_request(0, 4 * MS, false).is_empty());
+        assert_eq!(sizes(&accumulator.take_request(0, 5 * MS, false)), [(0, 5)]);
+        assert!(append(&mut accumulator, &[7; 100], 6 * MS));
         let mut filled = 1;
-        while !append(&mut own, &[7; 100], 6 * MS) {
+        while !append(&mut accumulator, &[7; 100], 6 * MS) {
             filled += 1;
             assert!(filled < 20);
         }
-        assert!(!own.take_request(0, 6 * MS, false).is_empty());
+        assert!(!accumulator.take_request(0, 6 * MS, false).is_empty());
     }
 
     #[test]
-    fn without_batches_every_record_goes_alone_and_partitions_take_turns() {
-        let mut own = accumulator("batch.size=0 linger.ms=0", &[0, 0, 0]);
+    fn without_batching_each_record_is_one_batch_and_partitions_rotate() {
+        let mut accumulator = accumulator("batch.size=0 linger.ms=0", &[0, 0, 0]);
         for _ in 0..4 {
-            assert!(append(&mut own, b"v", 0));
+            assert!(append(&mut accumulator, b"v", 0));
         }
         assert_eq!(
-            sizes(&own.take_request(0, 0, false)),
+            sizes(&accumulator.take_request(0, 0, false)),
             [(0, 1), (1, 1), (2, 1)]
         );
-        assert_eq!(sizes(&own.take_request(0, 0, false)), [(0, 1)]);
-        assert!(own.take_request(0, 0, false).is_empty());
-        assert_eq!(own.outstanding, 4);
+        assert_eq!(sizes(&accumulator.take_request(0, 0, false)), [(0, 1)]);
+        assert!(accumulator.take_request(0, 0, false).is_empty());
+        assert_eq!(accumulator.outstanding, 4);
     }
 
     #[test]
-    fn sequences_and_numbers_go_on_from_batch_to_batch() {
-        let mut own = accumulator("batch.size=300 linger.ms=0", &[0]);
+    fn sequences_and_numbers_continue_across_batches() {
+        let mut accumulator = accumulator("batch.size=300 linger.ms=0", &[0]);
         let mut expected = 0;
         for round in 0..10 {
-            append(&mut own, &[1; 100], round);
-            append(&mut own, &[1; 100], round);
-            for (_, batch) in own.take_request(0, round, true) {
+            append(&mut accumulator, &[1; 100], round);
+            append(&mut accumulator, &[1; 100], round);
+            for (_, batch) in accumulator.take_request(0, round, true) {
                 let header = BatchHeader::parse(&batch.bytes).unwrap();
                 assert_eq!(i64::from(header.base_sequence), expected);
                 assert_eq!(batch.numbers().0, u64::try_from(expected).unwrap());
                 expected += i64::from(header.records_count);
-                own.settle(&batch);
+                accumulator.complete(&batch);
             }
         }
-        assert_eq!((expected, own.buffered, own.outstanding), (20, 0, 0));
+        assert_eq!(
+            (expected, accumulator.buffered, accumulator.outstanding),
+            (20, 0, 0)
+        );
     }
 
     #[test]
     fn a_request_keeps_to_its_size_and_to_its_broker() {
-        let mut own = accumulator(
+        let mut accumulator = accumulator(
             "batch.size=100 linger.ms=0 max.request.size=400",
             &[0, 1, 0, 0],
         );
         for _ in 0..8 {
-            append(&mut own, &[1; 150], 0);
+            append(&mut accumulator, &[1; 150], 0);
         }
-        let first = own.take_request(0, 0, true);
+        let first = accumulator.take_request(0, 0, true);
         let bytes: usize = first.iter().map(|(_, batch)| batch.bytes.len()).sum();
         assert!(bytes <= 400 && first.len() == 1, "{bytes}");
         assert!(
-            own.take_request(1, 0, true)
+            accumulator
+                .take_request(1, 0, true)
                 .iter()
                 .all(|(lane, _)| *lane == 1)
         );
-        own.held = true;
-        assert!(own.take_request(0, 0, true).is_empty());
+        accumulator.held = true;
+        assert!(accumulator.take_request(0, 0, true).is_empty());
     }
 }

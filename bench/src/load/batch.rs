@@ -23,7 +23,9 @@ impl NewRecord<'_> {
     pub(crate) fn size_bytes(&self) -> usize {
         let length = |bytes: Option<&[u8]>| bytes.map_or(0, <[u8]>::len);
         let headers = self.headers.iter();
-        let headers: usize = headers.map(|h| h.key.len() + length(h.value) + 2).sum();
+        let headers: usize = headers
+            .map(|header| header.key.len() + length(header.value) + 2)
+            .sum();
         length(self.key) + length(self.value) + headers + RECORD_OVERHEAD_BYTES
     }
 }

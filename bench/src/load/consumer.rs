@@ -8,17 +8,17 @@ use std::time::Duration;
 
 use runtime::tasks;
 
+use super::context::Context;
 use super::fetcher::Fetcher;
-use super::here::Here;
 use super::plan::{ConsumerPlan, Reading, by_leader};
 use super::position::Position;
 use super::worker::Message;
-use crate::client::coordinator::{self, Coordinated, CoordinatorError};
+use crate::client::coordinator::{self, CoordinatorError, CoordinatorType};
 use crate::client::membership::{Member, MembershipError};
 use crate::measure::now;
 
 /// The heartbeat interval before the run starts, short so that members notice rebalances quickly.
-const SETTLING: Duration = Duration::from_millis(100);
+const STARTUP_HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);
 /// How often a member checks whether it should stop.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -33,121 +33,130 @@ enum ConsumerError {
 type Progress = Rc<RefCell<BTreeMap<i32, i64>>>;
 
 /// The fetchers of a member between two rebalances.
-struct Reads {
+struct Fetchers {
     running: Vec<tasks::Task<Vec<Position>>>,
     progress: Progress,
     stop: Rc<Cell<bool>>,
 }
 
 /// Consumes until the run ends, and records what it received.
-pub(crate) async fn run(here: Rc<Here>, plan: ConsumerPlan) {
+pub(crate) async fn run(context: Rc<Context>, plan: ConsumerPlan) {
     match &plan.reading {
         Reading::Assigned(led) => {
             let mut fetchers = Vec::new();
             for (leader, partitions) in led {
                 let positions = partitions.iter().map(|partition| {
-                    let (start, end) = bounds(&here, plan.topic, *partition);
+                    let (start, end) = bounds(&context, plan.topic, *partition);
                     Position::new(*partition, start, end)
                 });
                 let positions = positions.collect();
-                let fetcher = Fetcher::new(Rc::clone(&here), plan.topic, *leader, positions);
+                let fetcher = Fetcher::new(Rc::clone(&context), plan.topic, *leader, positions);
                 fetchers.push(tasks::spawn(fetcher.run()));
             }
             for fetcher in fetchers {
-                file(&here, &plan, fetcher.await);
+                record_consumed(&context, &plan, fetcher.await);
             }
         }
         Reading::Group(group) => {
-            if let Err(error) = run_member(&here, &plan, group).await {
-                here.consumer_failed(&error);
+            if let Err(error) = run_member(&context, &plan, group).await {
+                context.consumer_failed(&error);
             }
         }
     }
 }
 
 /// Where reading begins, and where the log ended when the run began.
-fn bounds(here: &Here, topic: usize, partition: i32) -> (i64, i64) {
-    let place = usize::try_from(partition).unwrap_or(0);
-    let of = |offsets: &[Vec<i64>]| offsets.get(topic).and_then(|of| of.get(place)).copied();
-    let (starts, ends) = (&here.setup.starts, &here.setup.ends);
-    (of(starts).unwrap_or(0), of(ends).unwrap_or(i64::MAX))
+fn bounds(context: &Context, topic: usize, partition: i32) -> (i64, i64) {
+    let index = usize::try_from(partition).unwrap_or(0);
+    let offset_in = |offsets: &[Vec<i64>]| offsets.get(topic)?.get(index).copied();
+    let (starts, ends) = (&context.setup.starts, &context.setup.ends);
+    (
+        offset_in(starts).unwrap_or(0),
+        offset_in(ends).unwrap_or(i64::MAX),
+    )
 }
 
-fn file(here: &Here, plan: &ConsumerPlan, positions: Vec<Position>) {
-    let mut receipts = here.receipts.borrow_mut();
-    let receipt = receipts.entry(plan.subscription).or_default();
+fn record_consumed(context: &Context, plan: &ConsumerPlan, positions: Vec<Position>) {
+    let mut consumed = context.consumed.borrow_mut();
+    let by_route = consumed.entry(plan.subscription).or_default();
     for position in positions {
-        let place = here.setup.place(plan.topic, position.partition);
-        for (producer, got) in position.got {
-            receipt.entry((producer, place)).or_default().merge(&got);
+        let index = context
+            .setup
+            .partition_index(plan.topic, position.partition);
+        for (producer, consumed_records) in position.consumed_records {
+            by_route
+                .entry((producer, index))
+                .or_default()
+                .merge(&consumed_records);
         }
     }
 }
 
 async fn run_member(
-    here: &Rc<Here>,
+    context: &Rc<Context>,
     plan: &ConsumerPlan,
     group: &str,
 ) -> Result<(), ConsumerError> {
-    let setup = Rc::clone(here);
+    let setup = Rc::clone(context);
     let setup = &setup.setup;
     let bootstrap = &setup.bootstrap;
-    let connected = coordinator::connect(&here.ring, bootstrap, Coordinated::Group, group).await;
+    let connected =
+        coordinator::connect(&context.ring, bootstrap, CoordinatorType::Group, group).await;
     let mut member = Member::new(connected?, group.to_owned());
     let topics = &setup.topics[plan.topic..=plan.topic];
     let mut last: BTreeMap<i32, i64> = BTreeMap::new();
-    while !here.consumers_stop() {
+    while !context.consumers_stop() {
         let assigned = member.join(topics).await?;
         let committed = member.committed(topics, &assigned).await?;
-        // Sending fails only if the conductor has stopped listening.
-        drop(here.out.send(Message::Assigned {
+        // Sending fails only if the runner has stopped listening.
+        drop(context.out.send(Message::Assigned {
             group: group.to_owned(),
             member: plan.number,
             partitions: assigned.len(),
         }));
         let positions = assigned.iter().map(|(_, partition)| {
-            let (start, end) = bounds(here, plan.topic, *partition);
+            let (start, end) = bounds(context, plan.topic, *partition);
             let offset = committed.get(&(0, *partition)).copied();
             // A member need not consume again what it has already consumed itself.
             let offset = offset.max(last.get(partition).copied()).unwrap_or(start);
             Position::new(*partition, offset, end)
         });
-        let reads = begin_reading(here, plan.topic, positions.collect());
-        let outcome = stay(here, &mut member, topics, &reads.progress).await;
-        reads.stop.set(true);
-        for running in reads.running {
-            file(here, plan, running.await);
+        let fetchers = start_fetchers(context, plan.topic, positions.collect());
+        let outcome = heartbeat_loop(context, &mut member, topics, &fetchers.progress).await;
+        fetchers.stop.set(true);
+        for running in fetchers.running {
+            record_consumed(context, plan, running.await);
         }
         outcome?;
-        last.clone_from(&reads.progress.borrow());
-        commit(here, &mut member, topics, &reads.progress).await?;
+        last.clone_from(&fetchers.progress.borrow());
+        commit(context, &mut member, topics, &fetchers.progress).await?;
     }
     member.leave().await?;
     Ok(())
 }
 
-fn begin_reading(here: &Rc<Here>, topic: usize, positions: Vec<Position>) -> Reads {
-    let leaders = &here.setup.topics[topic].leaders;
+fn start_fetchers(context: &Rc<Context>, topic: usize, positions: Vec<Position>) -> Fetchers {
+    let leaders = &context.setup.topics[topic].leaders;
     let mut positions: BTreeMap<i32, Position> = positions
         .into_iter()
-        .map(|own| (own.partition, own))
+        .map(|position| (position.partition, position))
         .collect();
     let led = positions.keys().filter_map(|partition| {
-        let place = usize::try_from(*partition).ok()?;
-        Some((*partition, *leaders.get(place)?))
+        let index = usize::try_from(*partition).ok()?;
+        Some((*partition, *leaders.get(index)?))
     });
     let led = by_leader(led);
     let (progress, stop) = (Progress::default(), Rc::new(Cell::new(false)));
     let running = led.into_iter().map(|(leader, partitions)| {
-        let own = partitions
+        let led_positions = partitions
             .iter()
             .filter_map(|partition| positions.remove(partition));
-        let mut fetcher = Fetcher::new(Rc::clone(here), topic, leader, own.collect());
+        let mut fetcher = Fetcher::new(Rc::clone(context), topic, leader, led_positions.collect());
         fetcher.progress = Rc::clone(&progress);
         fetcher.stop = Rc::clone(&stop);
         tasks::spawn(fetcher.run())
     });
-    Reads {
+    Fetchers {
         running: running.collect(),
         progress,
         stop,
@@ -155,31 +164,32 @@ fn begin_reading(here: &Rc<Here>, topic: usize, positions: Vec<Position>) -> Rea
 }
 
 /// Heartbeats and commits until the group changes or the run is over.
-async fn stay(
-    here: &Here,
+async fn heartbeat_loop(
+    context: &Context,
     member: &mut Member,
     topics: &[crate::client::cluster::Topic],
     progress: &Progress,
 ) -> Result<(), MembershipError> {
-    let knobs = &here.setup.consumer;
+    let config = &context.setup.consumer;
     let nanos = |millis: u64| millis.saturating_mul(1_000_000);
-    let (mut beat, mut committed) = (now(), now());
-    while !here.consumers_stop() {
-        let has_begun = here.control.begin.load(Ordering::Relaxed) > 0;
+    let (mut last_heartbeat, mut committed) = (now(), now());
+    while !context.consumers_stop() {
+        let has_begun = context.control.begin.load(Ordering::Relaxed) > 0;
         let interval = if has_begun {
-            nanos(knobs.heartbeat_interval_ms)
+            nanos(config.heartbeat_interval_ms)
         } else {
-            u64::try_from(SETTLING.as_nanos()).unwrap_or(u64::MAX)
+            u64::try_from(STARTUP_HEARTBEAT_INTERVAL.as_nanos()).unwrap_or(u64::MAX)
         };
-        if now().saturating_sub(beat) >= interval {
-            beat = now();
+        if now().saturating_sub(last_heartbeat) >= interval {
+            last_heartbeat = now();
             if !member.heartbeat().await? {
                 return Ok(());
             }
         }
-        if knobs.auto_commit && now().saturating_sub(committed) >= nanos(knobs.commit_interval_ms) {
+        if config.auto_commit && now().saturating_sub(committed) >= nanos(config.commit_interval_ms)
+        {
             committed = now();
-            if !commit(here, member, topics, progress).await? {
+            if !commit(context, member, topics, progress).await? {
                 return Ok(());
             }
         }
@@ -189,16 +199,18 @@ async fn stay(
 }
 
 async fn commit(
-    here: &Here,
+    context: &Context,
     member: &mut Member,
     topics: &[crate::client::cluster::Topic],
     progress: &Progress,
 ) -> Result<bool, MembershipError> {
     let positions = progress.borrow().clone().into_iter();
-    let positions: BTreeMap<_, _> = positions.map(|(p, offset)| ((0, p), offset)).collect();
+    let positions: BTreeMap<_, _> = positions
+        .map(|(partition, offset)| ((0, partition), offset))
+        .collect();
     if positions.is_empty() {
         return Ok(true);
     }
-    here.count(now(), |counts| counts.commits += 1);
+    context.count(now(), |counts| counts.commits += 1);
     member.commit(topics, &positions).await
 }

@@ -15,8 +15,8 @@ use protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic
 use protocol::messages::fetch_response::FetchResponse;
 use runtime::tasks;
 
-use super::here::Here;
-use super::position::{AT_ONCE_BYTES, Arrived, PartitionCursor, Position, ReadError};
+use super::context::Context;
+use super::position::{BYTES_PER_YIELD, PartitionCursor, Position, ReadError, Received};
 use crate::client::CLIENT_ID;
 use crate::measure::now;
 
@@ -34,24 +34,24 @@ pub(crate) enum FetchError {
     #[error("partition {partition}: {refusal}")]
     Refused { partition: i32, refusal: Refusal },
     #[error("the Fetch response has partition {0}, which was not requested")]
-    Foreign(i32),
+    UnexpectedPartition(i32),
     #[error(transparent)]
     Read(#[from] ReadError),
 }
 
 impl FetchError {
-    fn may_pass(&self) -> bool {
+    fn is_retriable(&self) -> bool {
         match self {
             Self::Connection(error) => error.may_pass(),
             Self::Fetch(refusal) | Self::Refused { refusal, .. } => {
-                refusal.is_retriable() || is_about_the_session(*refusal)
+                refusal.is_retriable() || is_session_error(*refusal)
             }
-            Self::Foreign(_) | Self::Read(_) => false,
+            Self::UnexpectedPartition(_) | Self::Read(_) => false,
         }
     }
 }
 
-fn is_about_the_session(refusal: Refusal) -> bool {
+fn is_session_error(refusal: Refusal) -> bool {
     refusal.is(ErrorCode::FetchSessionIdNotFound) || refusal.is(ErrorCode::InvalidFetchSessionEpoch)
 }
 
@@ -63,12 +63,12 @@ struct Session {
 
 #[derive(Debug)]
 pub(crate) struct Fetcher {
-    here: Rc<Here>,
+    context: Rc<Context>,
     topic: usize,
     leader: SocketAddr,
     positions: Vec<Position>,
     /// Maps a partition to its index in `positions`.
-    places: HashMap<i32, usize>,
+    indexes: HashMap<i32, usize>,
     /// The indexes of the positions that have changed since the last request.
     moved: Vec<usize>,
     session: Session,
@@ -80,21 +80,21 @@ pub(crate) struct Fetcher {
 
 impl Fetcher {
     pub(crate) fn new(
-        here: Rc<Here>,
+        context: Rc<Context>,
         topic: usize,
         leader: SocketAddr,
         positions: Vec<Position>,
     ) -> Self {
-        let mut places = HashMap::with_capacity(positions.len());
-        for (place, position) in positions.iter().enumerate() {
-            places.insert(position.partition, place);
+        let mut indexes = HashMap::with_capacity(positions.len());
+        for (index, position) in positions.iter().enumerate() {
+            indexes.insert(position.partition, index);
         }
         Self {
-            here,
+            context,
             topic,
             leader,
             positions,
-            places,
+            indexes,
             moved: Vec::new(),
             session: Session {
                 id: 0,
@@ -107,20 +107,21 @@ impl Fetcher {
 
     /// Fetches until it is done or fails. The returned positions record what it received.
     pub(crate) async fn run(mut self) -> Vec<Position> {
-        let mut failing: Option<u64> = None;
+        let mut failing_since: Option<u64> = None;
         while !self.is_done() {
             let before = now();
             let Err(error) = self.read_all().await else {
                 break;
             };
             // After a long enough time without errors, this error starts a new retry period.
-            if failing.is_some_and(|since| before.saturating_sub(since) > 2 * self.retry_timeout())
+            if failing_since
+                .is_some_and(|since| before.saturating_sub(since) > 2 * self.retry_timeout())
             {
-                failing = None;
+                failing_since = None;
             }
-            let since = *failing.get_or_insert_with(now);
-            if !error.may_pass() || now().saturating_sub(since) > self.retry_timeout() {
-                self.here.consumer_failed(&error);
+            let since = *failing_since.get_or_insert_with(now);
+            if !error.is_retriable() || now().saturating_sub(since) > self.retry_timeout() {
+                self.context.consumer_failed(&error);
                 break;
             }
             self.session.epoch = NEW_SESSION;
@@ -131,18 +132,20 @@ impl Fetcher {
     }
 
     fn retry_timeout(&self) -> u64 {
-        u64::try_from(self.here.setup.give_up.as_nanos()).unwrap_or(u64::MAX)
+        u64::try_from(self.context.setup.give_up.as_nanos()).unwrap_or(u64::MAX)
     }
 
     fn is_done(&self) -> bool {
         let at_ends = || self.positions.iter().all(Position::is_at_end);
-        self.stop.get() || self.here.consumers_stop() || (self.here.setup.stop_at_ends && at_ends())
+        self.stop.get()
+            || self.context.consumers_stop()
+            || (self.context.setup.stop_at_ends && at_ends())
     }
 
     async fn read_all(&mut self) -> Result<(), FetchError> {
         let mut connection =
-            Connection::open(self.here.ring.clone(), self.leader, CLIENT_ID).await?;
-        while !self.here.control.released.load(Ordering::Relaxed) {
+            Connection::open(self.context.ring.clone(), self.leader, CLIENT_ID).await?;
+        while !self.context.control.released.load(Ordering::Relaxed) {
             if self.is_done() {
                 return Ok(());
             }
@@ -159,37 +162,37 @@ impl Fetcher {
 
     /// Builds a full fetch at first, and then incremental fetches with the positions that changed.
     fn request(&mut self) -> FetchRequest {
-        let knobs = &self.here.setup.consumer;
-        let stop_at_ends = self.here.setup.stop_at_ends;
+        let config = &self.context.setup.consumer;
+        let stop_at_ends = self.context.setup.stop_at_ends;
         if stop_at_ends {
             self.session.epoch = NO_SESSION;
         }
         let wanted = |position: &Position| FetchPartition {
             partition: position.partition,
             fetch_offset: position.offset,
-            partition_max_bytes: knobs.max_partition_fetch_bytes,
+            partition_max_bytes: config.max_partition_fetch_bytes,
             ..FetchPartition::default()
         };
         let partitions: Vec<_> = if self.session.epoch > NEW_SESSION {
             let moved = self.moved.iter();
-            moved.map(|place| wanted(&self.positions[*place])).collect()
+            moved.map(|index| wanted(&self.positions[*index])).collect()
         } else {
             let positions = self.positions.iter();
             let unfinished = positions.filter(|position| !stop_at_ends || !position.is_at_end());
             unfinished.map(wanted).collect()
         };
         self.moved.clear();
-        let topic = &self.here.setup.topics[self.topic];
+        let topic = &self.context.setup.topics[self.topic];
         let topics = FetchTopic {
             topic: topic.name.clone(),
             topic_id: topic.id,
             partitions,
         };
         FetchRequest {
-            max_wait_ms: knobs.fetch_max_wait_ms,
-            min_bytes: knobs.fetch_min_bytes,
-            max_bytes: knobs.fetch_max_bytes,
-            isolation_level: i8::from(knobs.read_committed),
+            max_wait_ms: config.fetch_max_wait_ms,
+            min_bytes: config.fetch_min_bytes,
+            max_bytes: config.fetch_max_bytes,
+            isolation_level: i8::from(config.read_committed),
             session_id: self.session.id,
             session_epoch: self.session.epoch,
             topics: if topics.partitions.is_empty() {
@@ -220,59 +223,64 @@ impl Fetcher {
                 epoch: epoch.checked_add(1).unwrap_or(1),
             },
         };
-        let (mut any, mut in_a_row) = (false, 0);
+        let (mut has_records, mut bytes_since_yield) = (false, 0);
         let topics = response.responses.iter();
         for data in topics.flat_map(|topic| &topic.partitions) {
             let partition = data.partition_index;
             Refusal::check(data.error_code)
                 .map_err(|refusal| FetchError::Refused { partition, refusal })?;
-            let place = self.places.get(&partition);
-            let place = *place.ok_or(FetchError::Foreign(partition))?;
-            let before = self.positions[place].offset;
-            let mut answer = PartitionCursor::new(data);
-            while let Some(arrived) =
-                self.positions[place].advance(&mut answer, self.here.setup.run)?
+            let index = self.indexes.get(&partition);
+            let index = *index.ok_or(FetchError::UnexpectedPartition(partition))?;
+            let before = self.positions[index].offset;
+            let mut cursor = PartitionCursor::new(data);
+            while let Some(received) =
+                self.positions[index].advance(&mut cursor, self.context.setup.run)?
             {
-                any |= arrived.records > 0;
-                self.note(&arrived, now);
-                in_a_row += arrived.bytes;
-                if in_a_row >= AT_ONCE_BYTES as u64 {
-                    in_a_row = 0;
+                has_records |= received.records > 0;
+                self.record_received(&received, now);
+                bytes_since_yield += received.bytes;
+                if bytes_since_yield >= BYTES_PER_YIELD as u64 {
+                    bytes_since_yield = 0;
                     tasks::turn_end().await;
                 }
             }
-            let offset = self.positions[place].offset;
+            let offset = self.positions[index].offset;
             if offset != before {
-                self.moved.push(place);
+                self.moved.push(index);
                 self.progress.borrow_mut().insert(partition, offset);
             }
         }
-        if any {
-            self.here.last.set(now);
-            self.here.count(now, |counts| counts.fetches += 1);
-            self.here
+        if has_records {
+            self.context.last.set(now);
+            self.context.count(now, |counts| counts.fetches += 1);
+            self.context
                 .record(now, |series| series.fetch.record(now - sent));
         }
         Ok(())
     }
 
-    fn note(&self, arrived: &Arrived, now: u64) {
-        let here = &*self.here;
-        here.count(now, |counts| {
-            counts.received += arrived.records;
-            counts.received_bytes += arrived.bytes;
+    fn record_received(&self, received: &Received, now: u64) {
+        let context = &*self.context;
+        context.count(now, |counts| {
+            counts.received += received.records;
+            counts.received_bytes += received.bytes;
         });
-        let counted = if here.all_stamped {
-            arrived.intended.len() as u64
+        let counted = if context.all_stamped {
+            received.intended.len() as u64
         } else {
-            arrived.records
+            received.records
         };
-        here.control.received.fetch_add(counted, Ordering::Relaxed);
-        here.damaged.set(here.damaged.get() + arrived.damaged);
-        for intended in &arrived.intended {
-            let due = intended.saturating_sub(here.setup.epoch);
+        context
+            .control
+            .received
+            .fetch_add(counted, Ordering::Relaxed);
+        context
+            .corrupt
+            .set(context.corrupt.get() + received.corrupt);
+        for intended in &received.intended {
+            let due = intended.saturating_sub(context.setup.epoch);
             let latency = now.saturating_sub(due);
-            here.record(due, |series| series.end_to_end.record(latency));
+            context.record(due, |series| series.end_to_end.record(latency));
         }
     }
 }

@@ -7,7 +7,7 @@ use client::{Connection, ConnectionError};
 use protocol::messages::api_versions_request::ApiVersionsRequest;
 use runtime::tasks;
 
-use super::here::Here;
+use super::context::Context;
 use crate::client::CLIENT_ID;
 use crate::client::cluster::{self, ClusterError};
 
@@ -18,19 +18,19 @@ const OPENING_MAX: u32 = 64;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Opens `count` connections.
-pub(crate) async fn open(here: &Here, count: u32) -> Result<Vec<Connection>, ClusterError> {
+pub(crate) async fn open(context: &Context, count: u32) -> Result<Vec<Connection>, ClusterError> {
     let mut connections = Vec::new();
     if count == 0 {
         return Ok(connections);
     }
-    let address = cluster::bootstrap(&here.ring, &here.setup.bootstrap)
+    let address = cluster::bootstrap(&context.ring, &context.setup.bootstrap)
         .await?
         .address();
     let mut left = count;
     while left > 0 {
         let wave = left.min(OPENING_MAX);
         let opening = (0..wave)
-            .map(|_| tasks::spawn(Connection::open(here.ring.clone(), address, CLIENT_ID)));
+            .map(|_| tasks::spawn(Connection::open(context.ring.clone(), address, CLIENT_ID)));
         for opened in opening.collect::<Vec<_>>() {
             connections.push(opened.await?);
         }
@@ -40,7 +40,7 @@ pub(crate) async fn open(here: &Here, count: u32) -> Result<Vec<Connection>, Clu
 }
 
 /// Keeps a connection until the run is over.
-pub(crate) async fn keep(here: Rc<Here>, mut connection: Connection, number: usize) {
+pub(crate) async fn keep_alive(context: Rc<Context>, mut connection: Connection, number: usize) {
     let request = ApiVersionsRequest {
         client_software_name: "idle".to_owned(),
         client_software_version: "1".to_owned(),
@@ -50,16 +50,16 @@ pub(crate) async fn keep(here: Rc<Here>, mut connection: Connection, number: usi
     loop {
         let mut waited = Duration::ZERO;
         while waited < wait {
-            if here.consumers_stop() {
+            if context.consumers_stop() {
                 return connection.outlet.close();
             }
             tasks::sleep(POLL_INTERVAL).await;
             waited += POLL_INTERVAL;
         }
         wait = INTERVAL;
-        let answered: Result<_, ConnectionError> = connection.call(&request).await;
-        if let Err(error) = answered {
-            return here.fail(&format!("an idle connection: {error}"));
+        let response: Result<_, ConnectionError> = connection.call(&request).await;
+        if let Err(error) = response {
+            return context.fail(&format!("an idle connection: {error}"));
         }
     }
 }

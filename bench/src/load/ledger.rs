@@ -31,23 +31,23 @@ impl Ranges {
     }
 
     fn insert_below(&mut self, number: u64) -> bool {
-        let place = self.0.partition_point(|(start, _)| *start <= number);
-        if place > 0 && self.0[place - 1].1 > number {
+        let index = self.0.partition_point(|(start, _)| *start <= number);
+        if index > 0 && self.0[index - 1].1 > number {
             return false;
         }
-        let joins_before = place > 0 && self.0[place - 1].1 == number;
-        let joins_behind = self
+        let joins_before = index > 0 && self.0[index - 1].1 == number;
+        let joins_after = self
             .0
-            .get(place)
+            .get(index)
             .is_some_and(|(start, _)| *start == number + 1);
-        match (joins_before, joins_behind) {
+        match (joins_before, joins_after) {
             (true, true) => {
-                let (_, end) = self.0.remove(place);
-                self.0[place - 1].1 = end;
+                let (_, end) = self.0.remove(index);
+                self.0[index - 1].1 = end;
             }
-            (true, false) => self.0[place - 1].1 += 1,
-            (false, true) => self.0[place].0 = number,
-            (false, false) => self.0.insert(place, (number, number + 1)),
+            (true, false) => self.0[index - 1].1 += 1,
+            (false, true) => self.0[index].0 = number,
+            (false, false) => self.0.insert(index, (number, number + 1)),
         }
         true
     }
@@ -72,15 +72,15 @@ impl Ranges {
     /// How many of these numbers are not in `other`.
     pub(crate) fn missing_in(&self, other: &Self) -> u64 {
         let mut missing = 0;
-        let mut places = other.0.iter().peekable();
+        let mut others = other.0.iter().peekable();
         for (start, end) in &self.0 {
             let mut at = *start;
             while at < *end {
-                while places.next_if(|(_, there_end)| *there_end <= at).is_some() {}
-                match places.peek() {
-                    Some((there, there_end)) if *there < *end => {
-                        missing += there.saturating_sub(at);
-                        at = (*there_end).min(*end);
+                while others.next_if(|(_, other_end)| *other_end <= at).is_some() {}
+                match others.peek() {
+                    Some((other_start, other_end)) if *other_start < *end => {
+                        missing += other_start.saturating_sub(at);
+                        at = (*other_end).min(*end);
                     }
                     Some(_) | None => {
                         missing += end - at;
@@ -108,24 +108,24 @@ pub(crate) type Route = (u32, usize);
 
 /// One producer's acknowledged and aborted records in one partition.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Promised {
+pub(crate) struct ProducedRecords {
     pub(crate) acked: Ranges,
     pub(crate) aborted: Ranges,
 }
 
 /// The records that one subscription received from one producer in one partition.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Got {
+pub(crate) struct ConsumedRecords {
     numbers: Ranges,
     highest: Option<u64>,
     pub(crate) duplicates: u64,
     pub(crate) out_of_order: u64,
 }
 
-impl Got {
-    /// A record came; false for one that had come before.
+impl ConsumedRecords {
+    /// Registers a received record. Returns false for a duplicate.
     #[inline]
-    pub(crate) fn take(&mut self, number: u64) -> bool {
+    pub(crate) fn register(&mut self, number: u64) -> bool {
         if !self.numbers.insert(number) {
             self.duplicates += 1;
             return false;
@@ -137,7 +137,7 @@ impl Got {
         true
     }
 
-    /// Registers a received record. Returns false for a duplicate.
+    /// Adds the records that another member of the subscription received.
     pub(crate) fn merge(&mut self, other: &Self) {
         self.duplicates += other.duplicates + self.numbers.common_with(&other.numbers);
         self.out_of_order += other.out_of_order;
@@ -146,13 +146,13 @@ impl Got {
     }
 }
 
-pub(crate) type Promises = BTreeMap<Route, Promised>;
+pub(crate) type Produced = BTreeMap<Route, ProducedRecords>;
 /// By subscription.
-pub(crate) type Receipts = BTreeMap<u32, BTreeMap<Route, Got>>;
+pub(crate) type Consumed = BTreeMap<u32, BTreeMap<Route, ConsumedRecords>>;
 
 /// The result of comparing produced and consumed records.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Verdict {
+pub(crate) struct DeliveryCheck {
     pub(crate) acked: u64,
     /// Distinct records, summed over the subscriptions.
     pub(crate) received: u64,
@@ -164,46 +164,50 @@ pub(crate) struct Verdict {
     pub(crate) aborted_seen: u64,
     /// Received but never acknowledged: the broker stored them, but could not confirm it.
     pub(crate) unconfirmed: u64,
-    pub(crate) damaged: u64,
+    pub(crate) corrupt: u64,
 }
 
-impl Verdict {
+impl DeliveryCheck {
     /// Compares both sides of the ledger. `complete` means that consumers were expected to read
     /// everything.
-    pub(crate) fn new(promises: &Promises, receipts: &Receipts, complete: bool) -> Self {
-        let nothing = Got::default();
-        let mut verdict = Self::default();
-        for promised in promises.values() {
-            verdict.acked += promised.acked.len();
+    pub(crate) fn new(produced: &Produced, consumed: &Consumed, complete: bool) -> Self {
+        let nothing = ConsumedRecords::default();
+        let mut delivery = Self::default();
+        for produced_records in produced.values() {
+            delivery.acked += produced_records.acked.len();
         }
-        for receipt in receipts.values() {
-            for (route, promised) in promises {
-                let got = receipt.get(route).unwrap_or(&nothing);
+        for by_route in consumed.values() {
+            for (route, produced_records) in produced {
+                let consumed_records = by_route.get(route).unwrap_or(&nothing);
                 if complete {
-                    verdict.lost += promised.acked.missing_in(&got.numbers);
+                    delivery.lost += produced_records.acked.missing_in(&consumed_records.numbers);
                 }
-                verdict.aborted_seen += promised.aborted.common_with(&got.numbers);
+                delivery.aborted_seen += produced_records
+                    .aborted
+                    .common_with(&consumed_records.numbers);
             }
-            for (route, got) in receipt {
-                verdict.received += got.numbers.len();
-                verdict.duplicated += got.duplicates;
-                verdict.out_of_order += got.out_of_order;
-                verdict.unconfirmed += match promises.get(route) {
-                    Some(promised) => {
-                        got.numbers.missing_in(&promised.acked)
-                            - promised.aborted.common_with(&got.numbers)
+            for (route, consumed_records) in by_route {
+                delivery.received += consumed_records.numbers.len();
+                delivery.duplicated += consumed_records.duplicates;
+                delivery.out_of_order += consumed_records.out_of_order;
+                delivery.unconfirmed += match produced.get(route) {
+                    Some(produced_records) => {
+                        consumed_records.numbers.missing_in(&produced_records.acked)
+                            - produced_records
+                                .aborted
+                                .common_with(&consumed_records.numbers)
                     }
-                    None => got.numbers.len(),
+                    None => consumed_records.numbers.len(),
                 };
             }
         }
-        verdict
+        delivery
     }
 
     /// Whether the broker violated a delivery guarantee.
     pub(crate) fn is_violated(&self, duplicates_allowed: bool) -> bool {
-        let wrong = self.lost + self.out_of_order + self.aborted_seen + self.damaged;
-        wrong > 0 || (self.duplicated > 0 && !duplicates_allowed)
+        let violations = self.lost + self.out_of_order + self.aborted_seen + self.corrupt;
+        violations > 0 || (self.duplicated > 0 && !duplicates_allowed)
     }
 }
 
@@ -241,51 +245,51 @@ mod tests {
         }
     }
 
-    fn promised(numbers: std::ops::Range<u64>) -> Promises {
-        let mut promised = Promised::default();
-        promised.acked.extend(numbers.start, numbers.end);
-        [((0, 0), promised)].into()
+    fn produced_records(numbers: std::ops::Range<u64>) -> Produced {
+        let mut produced_records = ProducedRecords::default();
+        produced_records.acked.extend(numbers.start, numbers.end);
+        [((0, 0), produced_records)].into()
     }
 
-    fn received(numbers: &[u64]) -> Receipts {
-        let mut got = Got::default();
+    fn received(numbers: &[u64]) -> Consumed {
+        let mut consumed_records = ConsumedRecords::default();
         for number in numbers {
-            got.take(*number);
+            consumed_records.register(*number);
         }
-        [(0, [((0, 0), got)].into())].into()
+        [(0, [((0, 0), consumed_records)].into())].into()
     }
 
     #[test]
-    fn every_kind_of_wrong_is_told_apart() {
-        let promises = promised(0..5);
-        let verdict = |numbers: &[u64]| Verdict::new(&promises, &received(numbers), true);
-        assert!(!verdict(&[0, 1, 2, 3, 4]).is_violated(false));
-        assert_eq!(verdict(&[0, 1, 3, 4]).lost, 1);
-        assert_eq!(verdict(&[0, 1, 2, 2, 3, 4]).duplicated, 1);
-        let reordered = verdict(&[0, 2, 1, 3, 4]);
+    fn each_kind_of_violation_is_counted_separately() {
+        let produced = produced_records(0..5);
+        let delivery = |numbers: &[u64]| DeliveryCheck::new(&produced, &received(numbers), true);
+        assert!(!delivery(&[0, 1, 2, 3, 4]).is_violated(false));
+        assert_eq!(delivery(&[0, 1, 3, 4]).lost, 1);
+        assert_eq!(delivery(&[0, 1, 2, 2, 3, 4]).duplicated, 1);
+        let reordered = delivery(&[0, 2, 1, 3, 4]);
         assert_eq!((reordered.out_of_order, reordered.lost), (1, 0));
-        let more = verdict(&[0, 1, 2, 3, 4, 5, 6]);
+        let more = delivery(&[0, 1, 2, 3, 4, 5, 6]);
         assert_eq!((more.unconfirmed, more.is_violated(false)), (2, false));
-        assert!(!verdict(&[0, 1, 2, 2, 3, 4]).is_violated(true));
+        assert!(!delivery(&[0, 1, 2, 2, 3, 4]).is_violated(true));
     }
 
     #[test]
     fn aborted_records_must_not_be_seen() {
-        let mut promises = promised(0..3);
-        promises.values_mut().next().unwrap().aborted.extend(3, 5);
-        let verdict = Verdict::new(&promises, &received(&[0, 1, 2, 4]), true);
-        assert_eq!((verdict.aborted_seen, verdict.unconfirmed), (1, 0));
-        assert!(verdict.is_violated(true));
+        let mut produced = produced_records(0..3);
+        produced.values_mut().next().unwrap().aborted.extend(3, 5);
+        let delivery = DeliveryCheck::new(&produced, &received(&[0, 1, 2, 4]), true);
+        assert_eq!((delivery.aborted_seen, delivery.unconfirmed), (1, 0));
+        assert!(delivery.is_violated(true));
     }
 
     #[test]
-    fn what_two_members_both_got_is_a_duplicate() {
-        let (mut first, mut second) = (Got::default(), Got::default());
+    fn a_record_that_two_members_received_is_a_duplicate() {
+        let (mut first, mut second) = (ConsumedRecords::default(), ConsumedRecords::default());
         for number in 0..10 {
-            first.take(number);
+            first.register(number);
         }
         for number in 8..12 {
-            second.take(number);
+            second.register(number);
         }
         first.merge(&second);
         assert_eq!((first.duplicates, first.numbers.len()), (2, 12));

@@ -3,8 +3,8 @@
 mod accumulator;
 mod batch;
 pub(crate) mod consumer;
+pub(crate) mod context;
 pub(crate) mod fetcher;
-pub(crate) mod here;
 mod idle;
 pub(crate) mod ledger;
 mod link;

@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use crate::client::cluster::Topic;
 use crate::workload::Workload;
-use crate::workload::knobs::{ConsumerKnobs, ProducerKnobs};
+use crate::workload::client_config::{ConsumerConfig, ProducerConfig};
 
 /// What does not change during a run.
 #[derive(Debug)]
 pub(crate) struct Setup {
     pub(crate) workload: Workload,
-    pub(crate) producer: ProducerKnobs,
-    pub(crate) consumer: ConsumerKnobs,
+    pub(crate) producer: ProducerConfig,
+    pub(crate) consumer: ConsumerConfig,
     pub(crate) bootstrap: String,
     pub(crate) topics: Vec<Topic>,
     /// Where consumers begin, and where the logs ended, by topic and partition.
@@ -32,13 +32,13 @@ pub(crate) struct Setup {
 
 impl Setup {
     /// The index of a partition among all partitions of the run.
-    pub(crate) fn place(&self, topic: usize, partition: i32) -> usize {
+    pub(crate) fn partition_index(&self, topic: usize, partition: i32) -> usize {
         let before = self.topics[..topic].iter().map(|topic| topic.leaders.len());
         before.sum::<usize>() + usize::try_from(partition).unwrap_or(0)
     }
 }
 
-/// The atomics through which the conductor controls the worker threads.
+/// The atomics through which the runner controls the worker threads.
 #[derive(Debug)]
 pub(crate) struct Control {
     /// When the run begins, in nanoseconds of the monotonic clock; 0 until that is known.
@@ -52,7 +52,7 @@ pub(crate) struct Control {
     pub(crate) consumers_stop: AtomicBool,
     /// Running totals: records that each subscription must read, bytes acknowledged, and records
     /// received by all subscriptions.
-    pub(crate) owed: AtomicU64,
+    pub(crate) expected: AtomicU64,
     pub(crate) acked_bytes: AtomicU64,
     pub(crate) received: AtomicU64,
 }
@@ -66,7 +66,7 @@ impl Default for Control {
             released: AtomicBool::new(false),
             producers_stop: AtomicBool::new(false),
             consumers_stop: AtomicBool::new(false),
-            owed: AtomicU64::new(0),
+            expected: AtomicU64::new(0),
             acked_bytes: AtomicU64::new(0),
             received: AtomicU64::new(0),
         }
@@ -92,7 +92,7 @@ pub(crate) struct ProducerPlan {
 }
 
 /// A broker, and the partitions that are read there.
-pub(crate) type Led = (SocketAddr, Vec<i32>);
+pub(crate) type LeaderPartitions = (SocketAddr, Vec<i32>);
 
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct ConsumerPlan {
@@ -105,7 +105,7 @@ pub(crate) struct ConsumerPlan {
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Reading {
     /// These partitions, by leader.
-    Assigned(Vec<Led>),
+    Assigned(Vec<LeaderPartitions>),
     /// The partitions that this consumer group assigns.
     Group(String),
 }
@@ -145,8 +145,8 @@ fn producers(setup: &Setup) -> Vec<ProducerPlan> {
         rate: (!workload.is_closed()).then(|| workload.producer_rate / f64::from(count)),
         phase: (f64::from(number) + 0.5) / f64::from(count),
         records: workload.records.map(|records| {
-            let (even, more) = (records / u64::from(count), records % u64::from(count));
-            even + u64::from(u64::from(number) < more)
+            let (even, remainder) = (records / u64::from(count), records % u64::from(count));
+            even + u64::from(u64::from(number) < remainder)
         }),
     };
     (0..count).map(each).collect()
@@ -162,8 +162,12 @@ fn consumers(setup: &Setup) -> Vec<ConsumerPlan> {
                 let reading = if workload.groups {
                     Reading::Group(group.clone())
                 } else {
-                    let of = workload.consumer_per_subscription as usize;
-                    Reading::Assigned(dealt(&described.leaders, number as usize, of))
+                    let consumer_count = workload.consumer_per_subscription as usize;
+                    Reading::Assigned(assigned_partitions(
+                        &described.leaders,
+                        number as usize,
+                        consumer_count,
+                    ))
                 };
                 consumers.push(ConsumerPlan {
                     number: consumers.len(),
@@ -177,15 +181,21 @@ fn consumers(setup: &Setup) -> Vec<ConsumerPlan> {
     consumers
 }
 
-/// The partitions of consumer `number` out of `of` consumers.
-fn dealt(leaders: &[SocketAddr], number: usize, of: usize) -> Vec<Led> {
-    let own = (0..).zip(leaders).skip(number).step_by(of);
-    by_leader(own.map(|(partition, leader)| (partition, *leader)))
+/// The partitions of consumer `number` out of `consumer_count`.
+fn assigned_partitions(
+    leaders: &[SocketAddr],
+    number: usize,
+    consumer_count: usize,
+) -> Vec<LeaderPartitions> {
+    let partitions = (0..).zip(leaders).skip(number).step_by(consumer_count);
+    by_leader(partitions.map(|(partition, leader)| (partition, *leader)))
 }
 
 /// Partitions gathered under their leaders.
-pub(crate) fn by_leader(partitions: impl Iterator<Item = (i32, SocketAddr)>) -> Vec<Led> {
-    let mut led: Vec<Led> = Vec::new();
+pub(crate) fn by_leader(
+    partitions: impl Iterator<Item = (i32, SocketAddr)>,
+) -> Vec<LeaderPartitions> {
+    let mut led: Vec<LeaderPartitions> = Vec::new();
     for (partition, leader) in partitions {
         match led.iter_mut().find(|(address, _)| *address == leader) {
             Some((_, partitions)) => partitions.push(partition),
@@ -210,12 +220,12 @@ mod tests {
             name: number.to_string(),
             id: Uuid::ZERO,
             leaders: (0..partitions)
-                .map(|p| ([127, 0, 0, 1], 9000 + p % 3).into())
+                .map(|partition| ([127, 0, 0, 1], 9000 + partition % 3).into())
                 .collect(),
         };
         Setup {
-            producer: ProducerKnobs::new(&BTreeMap::new()).unwrap(),
-            consumer: ConsumerKnobs::new(&BTreeMap::new()).unwrap(),
+            producer: ProducerConfig::new(&BTreeMap::new()).unwrap(),
+            consumer: ConsumerConfig::new(&BTreeMap::new()).unwrap(),
             bootstrap: String::new(),
             topics: (0..workload.topics).map(topic).collect(),
             starts: Vec::new(),
@@ -235,8 +245,8 @@ mod tests {
         let producers = shares.iter().flat_map(|share| &share.producers);
         let producers: Vec<_> = producers.collect();
         assert_eq!(producers.len(), 6);
-        let records: u64 = producers.iter().filter_map(|own| own.records).sum();
-        let rate: f64 = producers.iter().filter_map(|own| own.rate).sum();
+        let records: u64 = producers.iter().filter_map(|plan| plan.records).sum();
+        let rate: f64 = producers.iter().filter_map(|plan| plan.rate).sum();
         assert_eq!((records, rate), (100, 600.0));
     }
 
@@ -248,12 +258,12 @@ mod tests {
         let mut read = BTreeMap::new();
         for consumer in shares(&setup, 2).iter().flat_map(|share| &share.consumers) {
             let Reading::Assigned(led) = &consumer.reading else {
-                panic!("no groups were asked for");
+                panic!("the workload has no groups");
             };
             for partition in led.iter().flat_map(|(_, partitions)| partitions) {
                 let route = (
                     consumer.subscription,
-                    setup.place(consumer.topic, *partition),
+                    setup.partition_index(consumer.topic, *partition),
                 );
                 *read.entry(route).or_insert(0) += 1;
             }

@@ -49,9 +49,9 @@ impl Pool {
 
     /// The next value with its stamp; `false` where it is too short for one.
     pub(crate) fn stamped(&mut self, stamp: &Stamp) -> (&[u8], bool) {
-        let place = self.next;
-        self.next = (place + 1) % self.values.len();
-        let value = &mut self.values[place];
+        let index = self.next;
+        self.next = (index + 1) % self.values.len();
+        let value = &mut self.values[index];
         let has_room = value.bytes.len() >= STAMP_BYTES;
         if has_room {
             stamp.write(&mut value.bytes, value.rest_crc);
@@ -93,7 +93,7 @@ impl Value {
 
 #[cfg(test)]
 mod tests {
-    use super::super::stamp::Seen;
+    use super::super::stamp::StampCheck;
     use super::*;
 
     #[test]
@@ -113,7 +113,7 @@ mod tests {
             let (value, stamped) = first.stamped(&stamp);
             assert_eq!(stamped, value.len() >= STAMP_BYTES);
             if stamped {
-                assert_eq!(Stamp::read(value, 1), Seen::Whole(stamp));
+                assert_eq!(Stamp::read(value, 1), StampCheck::Valid(stamp));
             }
             assert_eq!(second.stamped(&stamp).0, value);
         }

@@ -11,18 +11,18 @@ use protocol::records::{
     check_crc, records_of,
 };
 
-use super::ledger::Got;
-use super::stamp::{Seen, Stamp};
+use super::ledger::ConsumedRecords;
+use super::stamp::{Stamp, StampCheck};
 
 const BATCH_BYTES_MAX: usize = 256 << 20;
 /// The bytes processed between two yields, about 50 us of work.
-pub(super) const AT_ONCE_BYTES: usize = 64 << 10;
+pub(super) const BYTES_PER_YIELD: usize = 64 << 10;
 
 /// Invalid data in a Fetch response.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ReadError {
     #[error("partition {partition}, batch at offset {offset}: {source}")]
-    Damaged {
+    Corrupt {
         partition: i32,
         offset: i64,
         source: BatchError,
@@ -34,7 +34,7 @@ pub(crate) enum ReadError {
         source: RecordError,
     },
     #[error("partition {partition}: offset {offset} came where {expected} was due")]
-    Backwards {
+    OutOfOrder {
         partition: i32,
         offset: i64,
         expected: i64,
@@ -45,11 +45,11 @@ pub(crate) enum ReadError {
 
 /// The records read in one step from a partition's response data.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Arrived {
+pub(crate) struct Received {
     pub(crate) records: u64,
     /// The total size of the values.
     pub(crate) bytes: u64,
-    pub(crate) damaged: u64,
+    pub(crate) corrupt: u64,
     /// When the records of this run were due, on the wall clock.
     pub(crate) intended: Vec<u64>,
 }
@@ -85,7 +85,7 @@ pub(crate) struct Position {
     /// Where the log ended when the run began.
     pub(crate) end: i64,
     /// The records received from each producer.
-    pub(crate) got: HashMap<u32, Got>,
+    pub(crate) consumed_records: HashMap<u32, ConsumedRecords>,
     /// Producers whose transaction at this offset was aborted.
     aborting: Vec<i64>,
 }
@@ -100,48 +100,48 @@ impl Position {
         }
     }
 
-    /// Consumes the next batches of a response, about [`AT_ONCE_BYTES`] of them. Returns `None`
+    /// Consumes the next batches of a response, about [`BYTES_PER_YIELD`] of them. Returns `None`
     /// when there are no more. The first batch may start before the fetch offset, if it contains
     /// that offset.
     pub(crate) fn advance(
         &mut self,
-        answer: &mut PartitionCursor<'_>,
+        cursor: &mut PartitionCursor<'_>,
         run: u32,
-    ) -> Result<Option<Arrived>, ReadError> {
+    ) -> Result<Option<Received>, ReadError> {
         let partition = self.partition;
-        let begun = answer.batches.position();
-        let mut arrived = Arrived::default();
-        while answer.batches.position() - begun < AT_ONCE_BYTES
-            && let Some((place, header, batch)) = answer.batches.next()
+        let begun = cursor.batches.position();
+        let mut received = Received::default();
+        while cursor.batches.position() - begun < BYTES_PER_YIELD
+            && let Some((byte_position, header, batch)) = cursor.batches.next()
         {
             let (offset, expected) = (header.base_offset, self.offset);
-            let damaged = |source| ReadError::Damaged {
+            let corrupt = |source| ReadError::Corrupt {
                 partition,
                 offset,
                 source,
             };
-            check_crc(batch, &header).map_err(damaged)?;
-            if header.next_offset() <= expected || (place > 0 && offset < expected) {
-                return Err(ReadError::Backwards {
+            check_crc(batch, &header).map_err(corrupt)?;
+            if header.next_offset() <= expected || (byte_position > 0 && offset < expected) {
+                return Err(ReadError::OutOfOrder {
                     partition,
                     offset,
                     expected,
                 });
             }
-            while let Some((_, producer)) = answer.aborted.next_if(|(first, _)| *first <= offset) {
+            while let Some((_, producer)) = cursor.aborted.next_if(|(first, _)| *first <= offset) {
                 self.aborting.push(producer);
             }
             if header.is_control() {
-                self.end_of_transaction(&header, batch).map_err(damaged)?;
+                self.end_of_transaction(&header, batch).map_err(corrupt)?;
             } else if !(header.is_transactional() && self.aborting.contains(&header.producer_id)) {
-                self.read(&header, batch, run, &mut arrived)?;
+                self.read(&header, batch, run, &mut received)?;
             }
             self.offset = header.next_offset();
         }
-        if answer.batches.position() > begun {
-            return Ok(Some(arrived));
+        if cursor.batches.position() > begun {
+            return Ok(Some(received));
         }
-        if begun == 0 && !answer.is_empty {
+        if begun == 0 && !cursor.is_empty {
             let offset = self.offset;
             return Err(ReadError::NoBatch { partition, offset });
         }
@@ -162,17 +162,17 @@ impl Position {
         header: &BatchHeader,
         batch: &[u8],
         run: u32,
-        arrived: &mut Arrived,
+        received: &mut Received,
     ) -> Result<(), ReadError> {
         let (partition, offset) = (self.partition, header.base_offset);
         let payload = records_of(batch, header, BATCH_BYTES_MAX);
-        let payload = payload.map_err(|source| ReadError::Damaged {
+        let payload = payload.map_err(|source| ReadError::Corrupt {
             partition,
             offset,
             source,
         })?;
         // All records of a batch come from one producer.
-        let mut producer: Option<(u32, &mut Got)> = None;
+        let mut producer: Option<(u32, &mut ConsumedRecords)> = None;
         for record in RecordIter::new(&payload) {
             let record = record.map_err(|source| ReadError::Record {
                 partition,
@@ -183,27 +183,27 @@ impl Position {
                 continue;
             }
             let value = record.value.unwrap_or_default();
-            arrived.records += 1;
-            arrived.bytes += value.len() as u64;
+            received.records += 1;
+            received.bytes += value.len() as u64;
             let stamp = match Stamp::read(value, run) {
-                Seen::Whole(stamp) => stamp,
-                Seen::Damaged => {
-                    arrived.damaged += 1;
+                StampCheck::Valid(stamp) => stamp,
+                StampCheck::Corrupt => {
+                    received.corrupt += 1;
                     continue;
                 }
-                Seen::Foreign => continue,
+                StampCheck::Foreign => continue,
             };
             if producer
                 .as_ref()
                 .is_none_or(|(number, _)| *number != stamp.producer)
             {
-                let got = self.got.entry(stamp.producer).or_default();
-                producer = Some((stamp.producer, got));
+                let consumed_records = self.consumed_records.entry(stamp.producer).or_default();
+                producer = Some((stamp.producer, consumed_records));
             }
-            if let Some((_, got)) = &mut producer
-                && got.take(stamp.sequence)
+            if let Some((_, consumed_records)) = &mut producer
+                && consumed_records.register(stamp.sequence)
             {
-                arrived.intended.push(stamp.intended);
+                received.intended.push(stamp.intended);
             }
         }
         Ok(())
@@ -255,13 +255,13 @@ mod tests {
         batch(base_offset, &values, -1)
     }
 
-    fn advance(position: &mut Position, log: Vec<u8>) -> Result<Arrived, ReadError> {
+    fn advance(position: &mut Position, log: Vec<u8>) -> Result<Received, ReadError> {
         let data = PartitionData {
             records: Some(Bytes::from(log)),
             ..PartitionData::default()
         };
-        let arrived = position.advance(&mut PartitionCursor::new(&data), RUN);
-        arrived.map(Option::unwrap_or_default)
+        let received = position.advance(&mut PartitionCursor::new(&data), RUN);
+        received.map(Option::unwrap_or_default)
     }
 
     fn start() -> Position {
@@ -269,30 +269,30 @@ mod tests {
     }
 
     #[test]
-    fn records_are_counted_and_a_cut_batch_is_left_for_later() {
+    fn records_are_counted_and_a_partial_batch_is_left_for_later() {
         let mut position = start();
         let mut log = [plain(8, 4), plain(12, 3)].concat();
         log.extend_from_slice(&plain(15, 9)[..70]);
-        let arrived = advance(&mut position, log).unwrap();
+        let received = advance(&mut position, log).unwrap();
         // Of the first batch two records lie before the position.
-        assert_eq!((arrived.records, arrived.bytes), (5, 25));
+        assert_eq!((received.records, received.bytes), (5, 25));
         assert_eq!(position.offset, 15);
     }
 
     #[test]
     fn the_runs_own_records_are_accounted_for() {
         let mut position = start();
-        let mut damaged = value(2);
-        damaged[STAMP_BYTES] ^= 1;
+        let mut corrupt = value(2);
+        corrupt[STAMP_BYTES] ^= 1;
         let log = batch(
             10,
-            &[value(0), value(1), damaged, b"x".to_vec(), value(1)],
+            &[value(0), value(1), corrupt, b"x".to_vec(), value(1)],
             -1,
         );
-        let arrived = advance(&mut position, log).unwrap();
-        assert_eq!((arrived.records, arrived.damaged), (5, 1));
-        assert_eq!(arrived.intended, [77, 77]);
-        assert_eq!(position.got[&1].duplicates, 1);
+        let received = advance(&mut position, log).unwrap();
+        assert_eq!((received.records, received.corrupt), (5, 1));
+        assert_eq!(received.intended, [77, 77]);
+        assert_eq!(position.consumed_records[&1].duplicates, 1);
     }
 
     /// A response with these batches, of which producer 9 has aborted those from offset 10 on.
@@ -308,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn aborted_records_are_passed_over_until_their_marker() {
+    fn aborted_records_are_skipped_until_their_marker() {
         let mut position = start();
         let marker = ControlRecord::Abort {
             coordinator_epoch: 0,
@@ -329,40 +329,40 @@ mod tests {
             batch(13, &[value(2)], 9),
         ];
         let data = with_aborted(&log);
-        let arrived = position.advance(&mut PartitionCursor::new(&data), RUN);
-        let arrived = arrived.unwrap().unwrap();
-        assert_eq!((arrived.records, position.offset), (2, 14));
+        let received = position.advance(&mut PartitionCursor::new(&data), RUN);
+        let received = received.unwrap().unwrap();
+        assert_eq!((received.records, position.offset), (2, 14));
     }
 
     #[test]
-    fn a_long_answer_is_read_piece_by_piece() {
-        let value = || [vec![1; AT_ONCE_BYTES / 2]];
+    fn a_long_response_is_read_in_steps() {
+        let value = || [vec![1; BYTES_PER_YIELD / 2]];
         let of = |offset, producer| batch(offset, &value(), producer);
         let log = [of(10, 9), of(11, 8), of(12, 9), of(13, 8)];
         let data = with_aborted(&log);
-        let (mut position, mut answer) = (start(), PartitionCursor::new(&data));
+        let (mut position, mut cursor) = (start(), PartitionCursor::new(&data));
         for end in [12, 14] {
-            let arrived = position.advance(&mut answer, RUN).unwrap().unwrap();
-            assert_eq!((arrived.records, position.offset), (1, end));
+            let received = position.advance(&mut cursor, RUN).unwrap().unwrap();
+            assert_eq!((received.records, position.offset), (1, end));
         }
-        assert_eq!(position.advance(&mut answer, RUN).unwrap(), None);
+        assert_eq!(position.advance(&mut cursor, RUN).unwrap(), None);
     }
 
     #[test]
-    fn what_cannot_be_right_is_an_error() {
+    fn invalid_data_is_an_error() {
         let mut log = plain(10, 2);
         if let Some(last) = log.last_mut() {
             *last ^= 1;
         }
         let error = advance(&mut start(), log).unwrap_err();
-        assert!(matches!(error, ReadError::Damaged { offset: 10, .. }));
+        assert!(matches!(error, ReadError::Corrupt { offset: 10, .. }));
         for log in [plain(5, 5), [plain(10, 5), plain(12, 5)].concat()] {
             let error = advance(&mut start(), log).unwrap_err();
-            assert!(matches!(error, ReadError::Backwards { .. }), "{error}");
+            assert!(matches!(error, ReadError::OutOfOrder { .. }), "{error}");
         }
         assert_eq!(
             advance(&mut start(), Vec::new()).unwrap(),
-            Arrived::default()
+            Received::default()
         );
         let error = advance(&mut start(), plain(10, 2)[..65].to_vec()).unwrap_err();
         assert!(matches!(error, ReadError::NoBatch { offset: 10, .. }));

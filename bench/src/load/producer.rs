@@ -10,29 +10,29 @@ use client::Connection;
 use protocol::records::Header;
 use runtime::tasks;
 
-use super::accumulator::{Accumulator, Loaded};
+use super::accumulator::{Accumulator, LaneBatch};
 use super::batch::{Batch, NewRecord};
-use super::here::Here;
-use super::ledger::Promised;
+use super::context::Context;
+use super::ledger::ProducedRecords;
 use super::link::{Link, LinkError};
 use super::plan::{ProducerPlan, by_leader};
 use super::signal::Signal;
 use super::stamp::Stamp;
 use super::transaction::{self, TransactionError, Transactions};
 use crate::client::coordinator::{self, CoordinatorError};
-use crate::client::produce_frame::ProduceTerms;
+use crate::client::produce_frame::ProduceOptions;
 use crate::measure::now;
 use crate::workload::arrivals::{Arrivals, Plan, Schedule};
 use crate::workload::keys::KeySource;
 
 /// The records created before yielding to other tasks.
-const RECORDS_A_TURN: u32 = 2000;
+const RECORDS_PER_YIELD: u32 = 2000;
 /// How often a waiting producer checks whether it should stop.
 const POLL_INTERVAL_NANOS: u64 = 100_000_000;
 const HEADER_KEYS: [&str; 4] = ["trace-id", "content-type", "source", "version"];
 const HEADER_VALUE: &[u8] = b"00-4bf92f3577b34da6";
 
-/// Why a producer cannot begin or go on.
+/// Why a producer failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ProducerError {
     #[error(transparent)]
@@ -45,19 +45,19 @@ pub(crate) enum ProducerError {
 
 #[derive(Debug)]
 pub(crate) struct Producer {
-    pub(crate) here: Rc<Here>,
+    pub(crate) context: Rc<Context>,
     pub(crate) plan: ProducerPlan,
-    pub(crate) terms: ProduceTerms,
+    pub(crate) options: ProduceOptions,
     pub(crate) accumulator: RefCell<Accumulator>,
     pub(crate) links: Vec<Rc<Link>>,
     /// Something was acknowledged, or the producer is to stop.
     pub(crate) room: Signal,
     pub(crate) transactions: Option<Transactions>,
     /// The acknowledged batches of the open transaction.
-    pub(crate) stored: RefCell<Vec<Loaded>>,
-    promised: RefCell<Vec<Promised>>,
-    drawn: RefCell<Drawn>,
-    left: Cell<u64>,
+    pub(crate) stored: RefCell<Vec<LaneBatch>>,
+    produced_records: RefCell<Vec<ProducedRecords>>,
+    random_state: RefCell<RandomState>,
+    remaining: Cell<u64>,
     flushing: Cell<bool>,
     ending: Cell<bool>,
     failed: Cell<bool>,
@@ -65,7 +65,7 @@ pub(crate) struct Producer {
 
 /// The producer's random state.
 #[derive(Debug)]
-struct Drawn {
+struct RandomState {
     random: fastrand::Rng,
     keys: KeySource,
     /// The next record's key, when it was drawn already.
@@ -80,22 +80,28 @@ pub(crate) struct Prepared {
 }
 
 /// Connects a producer, and gets it a producer id if it needs one.
-pub(crate) async fn prepare(here: Rc<Here>, plan: ProducerPlan) -> Result<Prepared, ProducerError> {
-    let mut producer = Producer::new(here, plan);
+pub(crate) async fn prepare(
+    context: Rc<Context>,
+    plan: ProducerPlan,
+) -> Result<Prepared, ProducerError> {
+    let mut producer = Producer::new(context, plan);
     let mut connections = Vec::with_capacity(producer.links.len());
     for link in &producer.links {
         connections.push(link.connect(&producer).await?);
     }
-    if let Some(transactional_id) = producer.terms.transactional_id.clone() {
-        let transactions = Transactions::begin(&producer.here, transactional_id).await?;
+    if let Some(transactional_id) = producer.options.transactional_id.clone() {
+        let transactions = Transactions::begin(&producer.context, transactional_id).await?;
         let identity = Some(transactions.identity());
-        producer.accumulator.borrow_mut().identify(identity);
+        producer.accumulator.borrow_mut().set_producer_id(identity);
         producer.transactions = Some(transactions);
     } else if producer.is_idempotent()
         && let Some(any) = connections.first_mut()
     {
         let identity = coordinator::producer_id(any, None).await?;
-        producer.accumulator.borrow_mut().identify(Some(identity));
+        producer
+            .accumulator
+            .borrow_mut()
+            .set_producer_id(Some(identity));
     }
     Ok(Prepared {
         producer: Rc::new(producer),
@@ -106,34 +112,34 @@ pub(crate) async fn prepare(here: Rc<Here>, plan: ProducerPlan) -> Result<Prepar
 impl Prepared {
     /// Runs the producer to completion and enters its results in the ledger.
     pub(crate) async fn run(self) {
-        let own = self.producer;
-        let connections = own.links.iter().cloned().zip(self.connections);
+        let producer = self.producer;
+        let connections = producer.links.iter().cloned().zip(self.connections);
         let links: Vec<_> = connections
             .map(|(link, connection)| {
-                let own = Rc::clone(&own);
+                let producer = Rc::clone(&producer);
                 tasks::spawn(async move {
-                    let ended = link.run(Rc::clone(&own), connection).await;
+                    let ended = link.run(Rc::clone(&producer), connection).await;
                     if let Err(error) = ended {
-                        own.give_up(&error);
+                        producer.fail(&error);
                     }
                 })
             })
             .collect();
-        if let Err(error) = own.make_all().await {
-            own.give_up(&error);
+        if let Err(error) = producer.produce_all().await {
+            producer.fail(&error);
         }
-        own.end();
+        producer.end();
         for link in links {
             link.await;
         }
-        own.file_account();
+        producer.record_results();
     }
 }
 
 impl Producer {
-    fn new(here: Rc<Here>, plan: ProducerPlan) -> Self {
-        let setup = &here.setup;
-        let (workload, knobs) = (&setup.workload, &setup.producer);
+    fn new(context: Rc<Context>, plan: ProducerPlan) -> Self {
+        let setup = &context.setup;
+        let (workload, config) = (&setup.workload, &setup.producer);
         let leaders = &setup.topics[plan.topic].leaders;
         let led = by_leader((0..).zip(leaders.iter().copied()));
         let link_of = |leader| led.iter().position(|(address, _)| address == leader);
@@ -143,47 +149,47 @@ impl Producer {
         let of_number = |id: &String| format!("{id}-{:08x}-{}", setup.run, plan.number);
         let first = plan.number as usize / setup.topics.len();
         Self {
-            terms: ProduceTerms {
-                transactional_id: knobs.transactional_id.as_ref().map(of_number),
-                acks: knobs.acks,
-                timeout_ms: knobs.request_timeout_ms,
+            options: ProduceOptions {
+                transactional_id: config.transactional_id.as_ref().map(of_number),
+                acks: config.acks,
+                timeout_ms: config.request_timeout_ms,
             },
-            accumulator: Accumulator::new(knobs, &link_of, first).into(),
+            accumulator: Accumulator::new(config, &link_of, first).into(),
             links: links.collect(),
             room: Signal::default(),
             transactions: None,
             stored: RefCell::default(),
-            promised: vec![Promised::default(); leaders.len()].into(),
-            drawn: RefCell::new(Drawn {
+            produced_records: vec![ProducedRecords::default(); leaders.len()].into(),
+            random_state: RefCell::new(RandomState {
                 random: fastrand::Rng::with_seed(workload.seed ^ (u64::from(plan.number) << 32)),
                 keys: KeySource::new(workload.key_distributor),
                 next: None,
             }),
-            left: Cell::new(plan.records.unwrap_or(u64::MAX)),
+            remaining: Cell::new(plan.records.unwrap_or(u64::MAX)),
             flushing: Cell::new(false),
             ending: Cell::new(false),
             failed: Cell::new(false),
             plan,
-            here,
+            context,
         }
     }
 
-    async fn make_all(&self) -> Result<(), ProducerError> {
+    async fn produce_all(&self) -> Result<(), ProducerError> {
         if self.transactions.is_some() {
             return Ok(transaction::run(self).await?);
         }
         match self.plan.rate {
-            Some(rate) => self.make_on_schedule(rate).await,
-            None => self.make_when_there_is_room().await,
+            Some(rate) => self.run_open_loop(rate).await,
+            None => self.run_closed_loop().await,
         }
         Ok(())
     }
 
     /// The open loop: creates each record at its scheduled time, or as soon after it as possible.
     /// No record is skipped or rescheduled because of the broker.
-    async fn make_on_schedule(&self, rate: f64) {
-        let begin = self.here.control.begin.load(Ordering::Relaxed);
-        let workload = &self.here.setup.workload;
+    async fn run_open_loop(&self, rate: f64) {
+        let begin = self.context.control.begin.load(Ordering::Relaxed);
+        let workload = &self.context.setup.workload;
         let whole = workload.warm_up() + workload.duration();
         let mut schedule = Schedule::new(Plan {
             poisson: workload.arrivals == Arrivals::Poisson,
@@ -193,30 +199,31 @@ impl Producer {
             phase: self.plan.phase,
             seed: workload.seed ^ u64::from(self.plan.number),
         });
-        let memory = usize::try_from(self.here.setup.producer.buffer_memory).unwrap_or(usize::MAX);
+        let memory =
+            usize::try_from(self.context.setup.producer.buffer_memory).unwrap_or(usize::MAX);
         while !self.is_done() {
             let now = now();
-            let mut made = 0;
+            let mut created = 0;
             let mut due = begin + schedule.peek();
-            while due <= now && made < RECORDS_A_TURN && !self.is_out_of_time(due) {
-                if self.left.get() == 0 || self.accumulator.borrow().buffered >= memory {
+            while due <= now && created < RECORDS_PER_YIELD && !self.is_out_of_time(due) {
+                if self.remaining.get() == 0 || self.accumulator.borrow().buffered >= memory {
                     break;
                 }
-                self.make(due, now);
+                self.create_record(due, now);
                 schedule.advance();
                 due = begin + schedule.peek();
-                made += 1;
+                created += 1;
             }
             // After the last record the producer stays until the run's time is over.
             if self.is_out_of_time(due) && self.is_out_of_time(now) {
                 return;
             }
-            if made == RECORDS_A_TURN {
+            if created == RECORDS_PER_YIELD {
                 tasks::yield_now().await;
             } else if due <= now && !self.is_out_of_time(due) {
                 self.room.wait_until(Some(now + POLL_INTERVAL_NANOS)).await;
             } else {
-                let until = self.here.control.measure_until.load(Ordering::Relaxed);
+                let until = self.context.control.measure_until.load(Ordering::Relaxed);
                 let next = due.min(until).min(now + POLL_INTERVAL_NANOS);
                 tasks::sleep_until(Duration::from_nanos(next)).await;
             }
@@ -224,16 +231,16 @@ impl Producer {
     }
 
     /// The closed loop: each response makes room for the next batch.
-    async fn make_when_there_is_room(&self) {
-        let setup = &self.here.setup;
-        let partitions = self.promised.borrow().len();
+    async fn run_closed_loop(&self) {
+        let setup = &self.context.setup;
+        let partitions = self.produced_records.borrow().len();
         let limit = match setup.workload.outstanding {
             Some(batches) => batches as usize,
             None => setup.producer.batches_in_flight(partitions),
         };
         while !self.is_done() && !self.is_out_of_time(now()) {
             let mut at = now();
-            while self.left.get() > 0 {
+            while self.remaining.get() > 0 {
                 let lane = self.next_lane();
                 let (outstanding, is_open) = {
                     let accumulator = self.accumulator.borrow();
@@ -246,7 +253,7 @@ impl Producer {
                 if !is_open {
                     at = now();
                 }
-                self.make(at, at);
+                self.create_record(at, at);
             }
             self.room.wait_until(Some(at + POLL_INTERVAL_NANOS)).await;
         }
@@ -254,66 +261,66 @@ impl Producer {
 
     /// The lane of the next record: its key is drawn now.
     fn next_lane(&self) -> usize {
-        let mut drawn = self.drawn.borrow_mut();
-        let drawn = &mut *drawn;
-        let key = drawn
+        let mut random_state = self.random_state.borrow_mut();
+        let random_state = &mut *random_state;
+        let key = random_state
             .next
-            .get_or_insert_with(|| drawn.keys.next(&mut drawn.random));
+            .get_or_insert_with(|| random_state.keys.next(&mut random_state.random));
         let text = key.map(|key| key.to_string());
         let key = text.as_deref().map(str::as_bytes);
         self.accumulator.borrow().choose(key)
     }
 
     /// Makes one record, due at `intended`. Returns its lane.
-    pub(crate) fn make(&self, intended: u64, now: u64) -> usize {
-        let here = &*self.here;
-        let mut drawn = self.drawn.borrow_mut();
-        let drawn = &mut *drawn;
-        let key = drawn.next.take();
-        let key = key.unwrap_or_else(|| drawn.keys.next(&mut drawn.random));
+    pub(crate) fn create_record(&self, intended: u64, now: u64) -> usize {
+        let context = &*self.context;
+        let mut random_state = self.random_state.borrow_mut();
+        let random_state = &mut *random_state;
+        let key = random_state.next.take();
+        let key = key.unwrap_or_else(|| random_state.keys.next(&mut random_state.random));
         let key = key.map(|key| key.to_string());
         let key = key.as_deref().map(str::as_bytes);
         let mut accumulator = self.accumulator.borrow_mut();
         let lane = accumulator.choose(key);
         let stamp = Stamp {
-            run: here.setup.run,
+            run: context.setup.run,
             producer: self.plan.number,
             sequence: accumulator.next_number(lane),
-            intended: here.on_wall(intended),
+            intended: context.to_wall_clock(intended),
         };
-        let workload = &here.setup.workload;
+        let workload = &context.setup.workload;
         let ratio = workload.tombstone_ratio;
-        let is_tombstone = ratio > 0.0 && drawn.random.f64() < ratio;
+        let is_tombstone = ratio > 0.0 && random_state.random.f64() < ratio;
         let headers = headers(workload.headers);
-        let mut pool = here.pool.borrow_mut();
+        let mut pool = context.pool.borrow_mut();
         let (value, is_stamped) = pool.stamped(&stamp);
         let record = NewRecord {
             key,
             value: (!is_tombstone).then_some(value),
             headers: &headers,
             intended,
-            timestamp_ms: i64::try_from(here.on_wall(now) / 1_000_000).unwrap_or(i64::MAX),
+            timestamp_ms: i64::try_from(context.to_wall_clock(now) / 1_000_000).unwrap_or(i64::MAX),
             numbered: is_stamped && !is_tombstone,
         };
-        let look = accumulator.append(lane, &record, now);
-        if look {
+        let should_wake = accumulator.append(lane, &record, now);
+        if should_wake {
             self.links[accumulator.link_of(lane)].send.raise();
         }
-        self.left.set(self.left.get() - 1);
-        here.count(now, |counts| counts.sent += 1);
+        self.remaining.set(self.remaining.get() - 1);
+        context.count(now, |counts| counts.sent += 1);
         if self.plan.rate.is_some() {
-            here.record(intended, |series| series.slip.record(now - intended));
+            context.record(intended, |series| series.slip.record(now - intended));
         }
         lane
     }
 
     /// Handles the acknowledgement of a batch.
     pub(crate) fn acknowledged(&self, lane: usize, batch: Batch, sent: u64, now: u64) {
-        self.accumulator.borrow_mut().settle(&batch);
+        self.accumulator.borrow_mut().complete(&batch);
         let records = batch.records();
         let first = batch.intended.first().copied().unwrap_or(now);
         let service = now.saturating_sub(sent);
-        self.here
+        self.context
             .record(first, |series| series.service.record_n(service, records));
         if self.transactions.is_some() {
             self.stored.borrow_mut().push((lane, batch));
@@ -330,48 +337,52 @@ impl Producer {
         for due_together in batch.intended.chunk_by(|one, next| one == next) {
             let (intended, records) = (due_together[0], due_together.len() as u64);
             let response = now.saturating_sub(intended);
-            self.here.record(intended, |series| {
+            self.context.record(intended, |series| {
                 series.response.record_n(response, records);
             });
         }
         let records = batch.records();
-        self.here.count(now, |counts| {
+        self.context.count(now, |counts| {
             counts.acked += records;
             counts.acked_bytes += batch.value_bytes;
             counts.batch_bytes += batch.bytes.len() as u64;
         });
-        let control = &self.here.control;
+        let control = &self.context.control;
         let (first, end) = batch.numbers();
         // Unnumbered records cannot be identified. If there are any, both sides count all records.
-        let owed = if self.here.all_stamped {
+        let expected = if self.context.all_stamped {
             end - first
         } else {
             records
         };
-        control.owed.fetch_add(owed, Ordering::Relaxed);
+        control.expected.fetch_add(expected, Ordering::Relaxed);
         let bytes = batch.value_bytes;
         control.acked_bytes.fetch_add(bytes, Ordering::Relaxed);
-        self.here.last.set(now);
+        self.context.last.set(now);
         if first < end {
-            self.promised.borrow_mut()[lane].acked.extend(first, end);
+            self.produced_records.borrow_mut()[lane]
+                .acked
+                .extend(first, end);
         }
     }
 
     /// Records an aborted batch, which no `read_committed` consumer may receive.
     pub(crate) fn aborted(&self, lane: usize, batch: &Batch, now: u64) {
         let records = batch.records();
-        self.here.count(now, |counts| counts.aborted += records);
+        self.context.count(now, |counts| counts.aborted += records);
         let (first, end) = batch.numbers();
         if first < end {
-            self.promised.borrow_mut()[lane].aborted.extend(first, end);
+            self.produced_records.borrow_mut()[lane]
+                .aborted
+                .extend(first, end);
         }
     }
 
     /// Handles a batch that failed with a non-retriable error.
-    pub(crate) fn given_up(&self, batch: &Batch) {
-        self.accumulator.borrow_mut().settle(batch);
+    pub(crate) fn on_batch_failed(&self, batch: &Batch) {
+        self.accumulator.borrow_mut().complete(batch);
         let records = batch.records();
-        self.here.count(now(), |counts| counts.failed += records);
+        self.context.count(now(), |counts| counts.failed += records);
         self.wake_if_drained();
     }
 
@@ -387,7 +398,7 @@ impl Producer {
             return Ok(());
         }
         if base_offset < lane.next_offset {
-            return Err(LinkError::Backwards(lane.partition));
+            return Err(LinkError::OutOfOrder(lane.partition));
         }
         let records = i64::try_from(records).unwrap_or(i64::MAX);
         lane.next_offset = base_offset.saturating_add(records);
@@ -417,48 +428,52 @@ impl Producer {
         self.set_flushing(true);
     }
 
-    fn give_up(&self, why: &dyn std::fmt::Display) {
+    fn fail(&self, why: &dyn std::fmt::Display) {
         if !self.failed.replace(true) {
-            self.here
+            self.context
                 .fail(&format!("producer {}: {why}", self.plan.number));
         }
         self.room.raise();
         self.end();
     }
 
-    fn file_account(&self) {
-        let mut unanswered = 0;
+    fn record_results(&self) {
+        let mut unacknowledged = 0;
         for link in &self.links {
             let batches = link.abandon();
-            unanswered += batches
+            unacknowledged += batches
                 .iter()
                 .map(|(_, batch)| batch.records())
                 .sum::<u64>();
         }
-        unanswered += self.accumulator.borrow_mut().abandon();
+        unacknowledged += self.accumulator.borrow_mut().abandon();
         let stored = self.stored.borrow();
-        unanswered += stored.iter().map(|(_, batch)| batch.records()).sum::<u64>();
-        self.here.count(now(), |counts| counts.failed += unanswered);
-        let mut promises = self.here.promises.borrow_mut();
-        for (partition, promised) in (0..).zip(self.promised.take()) {
-            if promised.acked.len() + promised.aborted.len() > 0 {
-                let place = self.here.setup.place(self.plan.topic, partition);
-                promises.insert((self.plan.number, place), promised);
+        unacknowledged += stored.iter().map(|(_, batch)| batch.records()).sum::<u64>();
+        self.context
+            .count(now(), |counts| counts.failed += unacknowledged);
+        let mut produced = self.context.produced.borrow_mut();
+        for (partition, produced_records) in (0..).zip(self.produced_records.take()) {
+            if produced_records.acked.len() + produced_records.aborted.len() > 0 {
+                let index = self
+                    .context
+                    .setup
+                    .partition_index(self.plan.topic, partition);
+                produced.insert((self.plan.number, index), produced_records);
             }
         }
     }
 
     pub(crate) fn is_done(&self) -> bool {
-        self.left.get() == 0 || self.failed.get() || self.here.producers_stop()
+        self.remaining.get() == 0 || self.failed.get() || self.context.producers_stop()
     }
 
     /// The run's time is over at this moment.
     pub(crate) fn is_out_of_time(&self, at: u64) -> bool {
-        at >= self.here.control.measure_until.load(Ordering::Relaxed)
+        at >= self.context.control.measure_until.load(Ordering::Relaxed)
     }
 
     pub(crate) fn is_stopped(&self) -> bool {
-        self.failed.get() || self.here.producers_stop()
+        self.failed.get() || self.context.producers_stop()
     }
 
     pub(crate) fn has_failed(&self) -> bool {
@@ -479,7 +494,7 @@ impl Producer {
     }
 
     pub(crate) fn is_idempotent(&self) -> bool {
-        self.here.setup.producer.idempotent
+        self.context.setup.producer.idempotent
     }
 
     /// The Produce version to use, given the highest that the broker supports.

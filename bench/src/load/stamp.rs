@@ -18,10 +18,10 @@ pub(crate) struct Stamp {
 
 /// The result of checking a value.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Seen {
-    Whole(Stamp),
+pub(crate) enum StampCheck {
+    Valid(Stamp),
     /// A value of this run with a wrong checksum.
-    Damaged,
+    Corrupt,
     /// Of another run, or of another program.
     Foreign,
 }
@@ -41,20 +41,20 @@ impl Stamp {
     }
 
     /// Reads and checks the value of a record of a run.
-    pub(crate) fn read(value: &[u8], run: u32) -> Seen {
+    pub(crate) fn read(value: &[u8], run: u32) -> StampCheck {
         let Some((front, rest)) = value.split_first_chunk::<STAMP_BYTES>() else {
-            return Seen::Foreign;
+            return StampCheck::Foreign;
         };
         let word = |at: usize| u32::from_be_bytes(part(front, at));
         let long = |at: usize| u64::from_be_bytes(part(front, at));
         if word(0) != run {
-            return Seen::Foreign;
+            return StampCheck::Foreign;
         }
         let covered = &front[..COVERED_BYTES];
         if crc32c::crc32c_append(rest_crc(rest), covered) != word(COVERED_BYTES) {
-            return Seen::Damaged;
+            return StampCheck::Corrupt;
         }
-        Seen::Whole(Self {
+        StampCheck::Valid(Self {
             run,
             producer: word(4),
             sequence: long(8),
@@ -86,23 +86,23 @@ mod tests {
     };
 
     #[test]
-    fn a_stamp_returns_and_any_changed_byte_is_noticed() {
+    fn a_stamp_round_trips_and_any_changed_byte_is_detected() {
         let mut value = vec![0x5a; 100];
         STAMP.write(&mut value, rest_crc(&[0x5a; 72]));
-        assert_eq!(Stamp::read(&value, 7), Seen::Whole(STAMP));
-        assert_eq!(Stamp::read(&value, 8), Seen::Foreign);
-        for place in 4..value.len() {
+        assert_eq!(Stamp::read(&value, 7), StampCheck::Valid(STAMP));
+        assert_eq!(Stamp::read(&value, 8), StampCheck::Foreign);
+        for index in 4..value.len() {
             let mut changed = value.clone();
-            changed[place] ^= 1;
-            assert_eq!(Stamp::read(&changed, 7), Seen::Damaged, "{place}");
+            changed[index] ^= 1;
+            assert_eq!(Stamp::read(&changed, 7), StampCheck::Corrupt, "{index}");
         }
     }
 
     #[test]
-    fn what_is_too_short_is_not_ours() {
-        assert_eq!(Stamp::read(&[0; STAMP_BYTES - 1], 0), Seen::Foreign);
+    fn a_value_shorter_than_a_stamp_is_foreign() {
+        assert_eq!(Stamp::read(&[0; STAMP_BYTES - 1], 0), StampCheck::Foreign);
         let mut shortest = [0; STAMP_BYTES];
         STAMP.write(&mut shortest, rest_crc(&[]));
-        assert_eq!(Stamp::read(&shortest, 7), Seen::Whole(STAMP));
+        assert_eq!(Stamp::read(&shortest, 7), StampCheck::Valid(STAMP));
     }
 }

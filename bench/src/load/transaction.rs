@@ -14,18 +14,18 @@ use protocol::messages::add_partitions_to_txn_request::{
 use protocol::messages::end_txn_request::EndTxnRequest;
 use runtime::tasks;
 
-use super::here::Here;
+use super::context::Context;
 use super::producer::Producer;
-use crate::client::coordinator::{self, Coordinated, CoordinatorError, ProducerId};
+use crate::client::coordinator::{self, CoordinatorError, CoordinatorType, ProducerId};
 use crate::measure::now;
 
 /// The newest versions of the older protocol; newer requests mean the newer one.
-const OLDER_ADD: i16 = 3;
-const OLDER_END: i16 = 4;
-const OLDER_PRODUCE: i16 = 11;
+const V1_ADD_PARTITIONS_MAX: i16 = 3;
+const V1_END_TXN_MAX: i16 = 4;
+const V1_PRODUCE_MAX: i16 = 11;
 /// The feature, and its level, that enables the newer protocol.
 const FEATURE: &str = "transaction.version";
-const NEWER_LEVEL: i16 = 2;
+const V2_LEVEL: i16 = 2;
 /// The retry backoff, needed because the previous transaction may still be completing.
 const RETRY_BACKOFF_NANOS: u64 = 2_000_000;
 
@@ -35,9 +35,9 @@ pub(crate) enum TransactionError {
     Coordinator(#[from] CoordinatorError),
     #[error(transparent)]
     Connection(#[from] ConnectionError),
-    #[error("{doing}: {refusal}")]
+    #[error("{operation}: {refusal}")]
     Refused {
-        doing: &'static str,
+        operation: &'static str,
         refusal: Refusal,
     },
 }
@@ -47,27 +47,28 @@ pub(crate) struct Transactions {
     coordinator: RefCell<Option<Connection>>,
     id: String,
     identity: Cell<ProducerId>,
-    is_newer: bool,
+    is_v2: bool,
 }
 
 impl Transactions {
     /// Finds the coordinator and gets a producer id, which aborts any transaction that an earlier
     /// producer left open.
-    pub(crate) async fn begin(here: &Here, id: String) -> Result<Self, TransactionError> {
-        let bootstrap = &here.setup.bootstrap;
-        let ring = &here.ring;
-        let connected = coordinator::connect(ring, bootstrap, Coordinated::Transaction, &id).await;
+    pub(crate) async fn begin(context: &Context, id: String) -> Result<Self, TransactionError> {
+        let bootstrap = &context.setup.bootstrap;
+        let ring = &context.ring;
+        let connected =
+            coordinator::connect(ring, bootstrap, CoordinatorType::Transaction, &id).await;
         let mut coordinator = connected?;
         let identity = coordinator::producer_id(&mut coordinator, Some(&id)).await?;
         let features = &coordinator.versions().features;
-        let is_newer = features
+        let is_v2 = features
             .get(FEATURE)
-            .is_some_and(|level| *level >= NEWER_LEVEL);
+            .is_some_and(|level| *level >= V2_LEVEL);
         Ok(Self {
             coordinator: RefCell::new(Some(coordinator)),
             id,
             identity: identity.into(),
-            is_newer,
+            is_v2,
         })
     }
 
@@ -76,10 +77,10 @@ impl Transactions {
     }
 
     pub(crate) fn produce_version(&self, newest: i16) -> i16 {
-        if self.is_newer {
+        if self.is_v2 {
             newest
         } else {
-            newest.min(OLDER_PRODUCE)
+            newest.min(V1_PRODUCE_MAX)
         }
     }
 
@@ -90,7 +91,7 @@ impl Transactions {
         topic: &str,
         partitions: Vec<i32>,
     ) -> Result<(), TransactionError> {
-        if self.is_newer {
+        if self.is_v2 {
             return Ok(());
         }
         let identity = self.identity.get();
@@ -105,7 +106,9 @@ impl Transactions {
             ..AddPartitionsToTxnRequest::default()
         };
         loop {
-            let response = coordinator.call_up_to(&request, OLDER_ADD).await?;
+            let response = coordinator
+                .call_up_to(&request, V1_ADD_PARTITIONS_MAX)
+                .await?;
             let topics = response.results_by_topic_v3_and_below.iter();
             let mut codes = topics
                 .flat_map(|topic| &topic.results_by_partition)
@@ -113,10 +116,10 @@ impl Transactions {
             let refused = codes.find_map(|code| Refusal::check(code).err());
             match refused {
                 None => return Ok(()),
-                Some(refusal) if refusal.is_retriable() => pause().await,
+                Some(refusal) if refusal.is_retriable() => back_off().await,
                 Some(refusal) => {
-                    let doing = "adding partitions to a transaction";
-                    return Err(TransactionError::Refused { doing, refusal });
+                    let operation = "adding partitions to a transaction";
+                    return Err(TransactionError::Refused { operation, refusal });
                 }
             }
         }
@@ -135,12 +138,12 @@ impl Transactions {
             producer_epoch: identity.epoch,
             committed,
         };
-        let newest = if self.is_newer { i16::MAX } else { OLDER_END };
+        let newest = if self.is_v2 { i16::MAX } else { V1_END_TXN_MAX };
         loop {
             let response = coordinator.call_up_to(&request, newest).await?;
             match Refusal::check(response.error_code) {
                 Ok(()) => {
-                    if self.is_newer && response.producer_id >= 0 {
+                    if self.is_v2 && response.producer_id >= 0 {
                         self.identity.set(ProducerId {
                             id: response.producer_id,
                             epoch: response.producer_epoch,
@@ -148,77 +151,80 @@ impl Transactions {
                     }
                     return Ok(());
                 }
-                Err(refusal) if refusal.is_retriable() => pause().await,
+                Err(refusal) if refusal.is_retriable() => back_off().await,
                 Err(refusal) => {
-                    let doing = "ending a transaction";
-                    return Err(TransactionError::Refused { doing, refusal });
+                    let operation = "ending a transaction";
+                    return Err(TransactionError::Refused { operation, refusal });
                 }
             }
         }
     }
 }
 
-async fn pause() {
+async fn back_off() {
     tasks::sleep_until(Duration::from_nanos(now() + RETRY_BACKOFF_NANOS)).await;
 }
 
 /// Runs transactions until the producer is done.
-pub(crate) async fn run(own: &Producer) -> Result<(), TransactionError> {
-    let Some(transactions) = &own.transactions else {
+pub(crate) async fn run(producer: &Producer) -> Result<(), TransactionError> {
+    let Some(transactions) = &producer.transactions else {
         return Ok(());
     };
     let Some(mut coordinator) = transactions.coordinator.take() else {
         return Ok(());
     };
-    let workload = &own.here.setup.workload;
-    let mut random = fastrand::Rng::with_seed(workload.seed ^ u64::from(own.plan.number));
-    while !own.is_done() && !own.is_out_of_time(now()) {
+    let workload = &producer.context.setup.workload;
+    let mut random = fastrand::Rng::with_seed(workload.seed ^ u64::from(producer.plan.number));
+    while !producer.is_done() && !producer.is_out_of_time(now()) {
         let began = now();
-        own.accumulator.borrow_mut().held = true;
+        producer.accumulator.borrow_mut().held = true;
         let mut lanes = BTreeSet::new();
         for _ in 0..workload.transaction_records {
-            if own.is_done() {
+            if producer.is_done() {
                 break;
             }
-            lanes.insert(own.make(began, now()));
+            lanes.insert(producer.create_record(began, now()));
         }
-        own.accumulator.borrow_mut().next_lane();
-        let partition = |lane: usize| own.accumulator.borrow().lanes[lane].partition;
+        producer.accumulator.borrow_mut().next_lane();
+        let partition = |lane: usize| producer.accumulator.borrow().lanes[lane].partition;
         let partitions = lanes.into_iter().map(partition).collect();
-        let topic = &own.here.setup.topics[own.plan.topic].name;
+        let topic = &producer.context.setup.topics[producer.plan.topic].name;
         transactions
             .add(&mut coordinator, topic, partitions)
             .await?;
-        own.accumulator.borrow_mut().held = false;
-        own.set_flushing(true);
-        while !own.is_empty() {
-            if own.has_failed() {
+        producer.accumulator.borrow_mut().held = false;
+        producer.set_flushing(true);
+        while !producer.is_empty() {
+            if producer.has_failed() {
                 return Ok(());
             }
-            own.room.wait().await;
+            producer.room.wait().await;
         }
-        own.set_flushing(false);
+        producer.set_flushing(false);
         let committed = random.f64() >= workload.abort_ratio;
         transactions.end(&mut coordinator, committed).await?;
-        settle(own, committed, began);
-        if transactions.is_newer {
+        record_result(producer, committed, began);
+        if transactions.is_v2 {
             let identity = Some(transactions.identity());
-            own.accumulator.borrow_mut().identify(identity);
+            producer.accumulator.borrow_mut().set_producer_id(identity);
         }
     }
     Ok(())
 }
 
-fn settle(own: &Producer, committed: bool, began: u64) {
+fn record_result(producer: &Producer, committed: bool, began: u64) {
     let now = now();
-    for (lane, batch) in own.stored.take() {
+    for (lane, batch) in producer.stored.take() {
         if committed {
-            own.confirmed(lane, &batch, now);
+            producer.confirmed(lane, &batch, now);
         } else {
-            own.aborted(lane, &batch, now);
+            producer.aborted(lane, &batch, now);
         }
     }
-    own.here.count(now, |counts| counts.transactions += 1);
-    own.here
+    producer
+        .context
+        .count(now, |counts| counts.transactions += 1);
+    producer
+        .context
         .record(began, |series| series.transaction.record(now - began));
 }

@@ -1,4 +1,4 @@
-//! A worker thread, with its ring, its producers and consumers, and its messages to the conductor.
+//! A worker thread, with its ring, its producers and consumers, and its messages to the runner.
 //! Shell.
 
 use std::rc::Rc;
@@ -11,8 +11,8 @@ use std::time::Duration;
 use runtime::ring::{Ring, RingOptions};
 use runtime::tasks;
 
-use super::here::Here;
-use super::ledger::{Promises, Receipts};
+use super::context::Context;
+use super::ledger::{Consumed, Produced};
 use super::plan::{Control, Setup, Share};
 use super::producer::{self, Prepared};
 use super::{consumer, idle};
@@ -26,7 +26,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// Socket buffers that all connections of a thread share.
 const RECEIVE_BUFFERS: u16 = 512;
 
-/// A message from a worker thread to the conductor.
+/// A message from a worker thread to the runner.
 #[derive(Debug)]
 pub(crate) enum Message {
     /// Everything is connected; members of groups may still be settling.
@@ -43,21 +43,21 @@ pub(crate) enum Message {
         interval: Box<Interval>,
     },
     ProducersDone,
-    Done(Box<Account>),
+    Done(Box<WorkerResults>),
     /// The thread could not begin.
-    Broken(String),
+    Failed(String),
 }
 
 /// The final results of a thread.
 #[derive(Debug)]
-pub(crate) struct Account {
+pub(crate) struct WorkerResults {
     pub(crate) series: Series,
     pub(crate) counts: Counts,
     pub(crate) failures: Failures,
-    pub(crate) promises: Promises,
-    pub(crate) receipts: Receipts,
-    pub(crate) damaged: u64,
-    pub(crate) readers_failed: bool,
+    pub(crate) produced: Produced,
+    pub(crate) consumed: Consumed,
+    pub(crate) corrupt: u64,
+    pub(crate) consumers_failed: bool,
     /// When the last record was acknowledged or read, in nanoseconds of the monotonic clock.
     pub(crate) last: u64,
 }
@@ -75,15 +75,15 @@ pub(crate) fn spawn(
         };
         match Ring::new(&options) {
             Ok(ring) => {
-                let here = Here::new(ring.clone(), setup, control, out);
-                tasks::block_on(&ring, Box::pin(run(&here, share)));
+                let context = Context::new(ring.clone(), setup, control, out);
+                tasks::block_on(&ring, Box::pin(run(&context, share)));
             }
-            Err(error) => drop(out.send(Message::Broken(error.to_string()))),
+            Err(error) => drop(out.send(Message::Failed(error.to_string()))),
         }
     })
 }
 
-async fn run(here: &Rc<Here>, share: Share) {
+async fn run(context: &Rc<Context>, share: Share) {
     let Share {
         producers,
         consumers,
@@ -94,43 +94,46 @@ async fn run(here: &Rc<Here>, share: Share) {
     while plans.peek().is_some() {
         let wave = plans.by_ref().take(CONNECTING_MAX);
         let wave: Vec<_> = wave
-            .map(|plan| tasks::spawn(producer::prepare(Rc::clone(here), plan)))
+            .map(|plan| tasks::spawn(producer::prepare(Rc::clone(context), plan)))
             .collect();
         for producer in wave {
             match producer.await {
                 Ok(producer) => prepared.push(producer),
-                Err(error) => return tell(here, Message::Broken(error.to_string())),
+                Err(error) => return notify(context, Message::Failed(error.to_string())),
             }
         }
     }
-    let connections = match idle::open(here, idle).await {
+    let connections = match idle::open(context, idle).await {
         Ok(connections) => connections,
-        Err(error) => return tell(here, Message::Broken(error.to_string())),
+        Err(error) => return notify(context, Message::Failed(error.to_string())),
     };
-    let kept = connections.into_iter().enumerate();
-    let kept = kept.map(|(n, own)| tasks::spawn(idle::keep(Rc::clone(here), own, n)));
-    let kept: Vec<_> = kept.collect();
-    let reading = consumers.into_iter();
-    let reading = reading.map(|plan| tasks::spawn(consumer::run(Rc::clone(here), plan)));
-    let reading: Vec<_> = reading.collect();
-    tell(here, Message::Ready);
-    conduct(here, prepared).await;
-    for task in reading.into_iter().chain(kept) {
+    let idle_tasks = connections.into_iter().enumerate();
+    let idle_tasks = idle_tasks.map(|(number, connection)| {
+        tasks::spawn(idle::keep_alive(Rc::clone(context), connection, number))
+    });
+    let idle_tasks: Vec<_> = idle_tasks.collect();
+    let consumer_tasks = consumers.into_iter();
+    let consumer_tasks =
+        consumer_tasks.map(|plan| tasks::spawn(consumer::run(Rc::clone(context), plan)));
+    let consumer_tasks: Vec<_> = consumer_tasks.collect();
+    notify(context, Message::Ready);
+    run_producers(context, prepared).await;
+    for task in consumer_tasks.into_iter().chain(idle_tasks) {
         task.await;
     }
-    tell(here, Message::Done(Box::new(account(here))));
+    notify(context, Message::Done(Box::new(collect_results(context))));
 }
 
 /// Waits for the start signal, then runs the producers to their end.
-async fn conduct(here: &Rc<Here>, prepared: Vec<Prepared>) {
-    while here.control.begin.load(Ordering::Acquire) == 0 {
-        if here.producers_stop() {
-            return tell(here, Message::ProducersDone);
+async fn run_producers(context: &Rc<Context>, prepared: Vec<Prepared>) {
+    while context.control.begin.load(Ordering::Acquire) == 0 {
+        if context.producers_stop() {
+            return notify(context, Message::ProducersDone);
         }
         tasks::sleep_until(Duration::from_nanos(now()) + POLL_INTERVAL).await;
     }
-    let begin = here.control.begin.load(Ordering::Acquire);
-    tasks::spawn(report_intervals(Rc::clone(here), begin)).detach();
+    let begin = context.control.begin.load(Ordering::Acquire);
+    tasks::spawn(report_intervals(Rc::clone(context), begin)).detach();
     tasks::sleep_until(Duration::from_nanos(begin)).await;
     let running: Vec<_> = prepared
         .into_iter()
@@ -139,32 +142,32 @@ async fn conduct(here: &Rc<Here>, prepared: Vec<Prepared>) {
     for producer in running {
         producer.await;
     }
-    tell(here, Message::ProducersDone);
+    notify(context, Message::ProducersDone);
 }
 
-async fn report_intervals(here: Rc<Here>, begin: u64) {
+async fn report_intervals(context: Rc<Context>, begin: u64) {
     for number in 0.. {
         let end = begin + (number + 1) * INTERVAL_NANOS;
         tasks::sleep_until(Duration::from_nanos(end)).await;
-        let interval = Box::new(here.interval.take());
-        tell(&here, Message::Interval { number, interval });
+        let interval = Box::new(context.interval.take());
+        notify(&context, Message::Interval { number, interval });
     }
 }
 
-fn account(here: &Here) -> Account {
-    Account {
-        series: here.series.take(),
-        counts: here.counts.take(),
-        failures: here.failures.take(),
-        promises: here.promises.take(),
-        receipts: here.receipts.take(),
-        damaged: here.damaged.get(),
-        readers_failed: here.readers_failed.get(),
-        last: here.last.get(),
+fn collect_results(context: &Context) -> WorkerResults {
+    WorkerResults {
+        series: context.series.take(),
+        counts: context.counts.take(),
+        failures: context.failures.take(),
+        produced: context.produced.take(),
+        consumed: context.consumed.take(),
+        corrupt: context.corrupt.get(),
+        consumers_failed: context.consumers_failed.get(),
+        last: context.last.get(),
     }
 }
 
-fn tell(here: &Here, message: Message) {
-    // Sending fails only if the conductor has stopped listening.
-    drop(here.out.send(message));
+fn notify(context: &Context, message: Message) {
+    // Sending fails only if the runner has stopped listening.
+    drop(context.out.send(message));
 }

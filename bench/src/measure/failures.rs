@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 /// The number of distinct messages that are kept. Further ones only add to the total.
-const WORDS_MAX: usize = 20;
+const MESSAGES_MAX: usize = 20;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Failures {
-    pub(crate) words: BTreeMap<String, u64>,
+    pub(crate) by_message: BTreeMap<String, u64>,
     pub(crate) total: u64,
 }
 
@@ -18,17 +18,17 @@ impl Failures {
     }
 
     pub(crate) fn merge(&mut self, other: &Self) {
-        for (why, count) in &other.words {
+        for (why, count) in &other.by_message {
             self.count(why.clone(), *count);
         }
-        let spelled: u64 = other.words.values().sum();
-        self.total += other.total - spelled;
+        let listed: u64 = other.by_message.values().sum();
+        self.total += other.total - listed;
     }
 
     fn count(&mut self, why: String, count: u64) {
         self.total += count;
-        if self.words.len() < WORDS_MAX || self.words.contains_key(&why) {
-            *self.words.entry(why).or_insert(0) += count;
+        if self.by_message.len() < MESSAGES_MAX || self.by_message.contains_key(&why) {
+            *self.by_message.entry(why).or_insert(0) += count;
         }
     }
 }
@@ -46,7 +46,10 @@ mod tests {
         let mut merged = Failures::default();
         merged.merge(&failures);
         merged.merge(&failures);
-        assert_eq!((merged.total, merged.words.len()), (2000, WORDS_MAX));
-        assert_eq!(merged.words["failure 0"], 40);
+        assert_eq!(
+            (merged.total, merged.by_message.len()),
+            (2000, MESSAGES_MAX)
+        );
+        assert_eq!(merged.by_message["failure 0"], 40);
     }
 }

@@ -6,7 +6,7 @@ use std::io;
 use std::ops::Sub;
 
 /// What `sysconf(_SC_CLK_TCK)` is on every Linux.
-const TICKS_A_SECOND: f64 = 100.0;
+const TICKS_PER_SECOND: f64 = 100.0;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub(crate) struct Cost {
@@ -34,7 +34,7 @@ impl Cost {
     pub(crate) fn of(pid: u32) -> io::Result<Self> {
         let read = |name: &str| fs::read_to_string(format!("/proc/{pid}/{name}"));
         let mut cost = Self::default();
-        cost.take_stat(&read("stat")?);
+        cost.parse_stat(&read("stat")?);
         let status = read("status")?;
         cost.rss_bytes = field(&status, "VmRSS:") * 1024;
         cost.peak_rss_bytes = field(&status, "VmHWM:") * 1024;
@@ -50,14 +50,16 @@ impl Cost {
         Ok(cost)
     }
 
-    fn take_stat(&mut self, stat: &str) {
+    fn parse_stat(&mut self, stat: &str) {
         // After the name, which may contain any character, state is the first field, user time the
         // 12th.
-        let behind = stat.rsplit_once(')').map_or("", |(_, behind)| behind);
-        let mut times = behind.split_whitespace().skip(11);
+        let after_name = stat
+            .rsplit_once(')')
+            .map_or("", |(_, after_name)| after_name);
+        let mut times = after_name.split_whitespace().skip(11);
         let mut seconds = || {
             let ticks = times.next().and_then(|field| field.parse::<u32>().ok());
-            f64::from(ticks.unwrap_or(0)) / TICKS_A_SECOND
+            f64::from(ticks.unwrap_or(0)) / TICKS_PER_SECOND
         };
         self.user_seconds = seconds();
         self.system_seconds = seconds();
@@ -100,14 +102,14 @@ mod tests {
     #[test]
     fn a_stat_line_is_read_whatever_the_name_holds() {
         let mut cost = Cost::default();
-        cost.take_stat("7 (a) b) S 1 7 7 0 -1 4194304 1 2 3 4 250 150 0 0 20 0 3 0");
+        cost.parse_stat("7 (a) b) S 1 7 7 0 -1 4194304 1 2 3 4 250 150 0 0 20 0 3 0");
         assert_eq!((cost.user_seconds, cost.system_seconds), (2.5, 1.5));
-        cost.take_stat("nothing");
+        cost.parse_stat("nothing");
         assert_eq!(cost.cpu_seconds(), 0.0);
     }
 
     #[test]
-    fn this_process_has_a_cost_and_one_that_is_not_there_has_none() {
+    fn usage_is_read_for_this_process_and_fails_for_a_missing_one() {
         let cost = Cost::of(std::process::id()).unwrap();
         assert!(cost.rss_bytes > 0 && cost.peak_rss_bytes >= cost.rss_bytes);
         assert!(Cost::of(u32::MAX).is_err());

@@ -59,33 +59,33 @@ fn csv(report: &Report) -> String {
          end_to_end_p50_us,end_to_end_p99_us,slip_p99_us,broker_cores,broker_rss_bytes,\
          generator_cores\n",
     );
-    for s in &report.series {
-        let broker = s
+    for point in &report.series {
+        let broker = point
             .broker_cores
             .map_or(String::new(), |cores| format!("{cores:.3}"));
         // Writing to a string does not fail.
         let _ = writeln!(
             csv,
             "{},{},{},{},{},{},{},{},{},{},{},{},{},{},{},{},{},{broker},{},{:.3}",
-            s.second,
-            s.sent,
-            s.acked,
-            s.acked_bytes,
-            s.received,
-            s.received_bytes,
-            s.failed,
-            s.unacknowledged,
-            s.backlog,
-            s.response_p50_us,
-            s.response_p99_us,
-            s.response_p999_us,
-            s.response_max_us,
-            s.service_p99_us,
-            s.end_to_end_p50_us,
-            s.end_to_end_p99_us,
-            s.slip_p99_us,
-            s.broker_rss_bytes,
-            s.generator_cores
+            point.second,
+            point.sent,
+            point.acked,
+            point.acked_bytes,
+            point.received,
+            point.received_bytes,
+            point.failed,
+            point.unacknowledged,
+            point.backlog,
+            point.response_p50_us,
+            point.response_p99_us,
+            point.response_p999_us,
+            point.response_max_us,
+            point.service_p99_us,
+            point.end_to_end_p50_us,
+            point.end_to_end_p99_us,
+            point.slip_p99_us,
+            point.broker_rss_bytes,
+            point.generator_cores
         );
     }
     csv
@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn a_directory_that_cannot_be_is_refused() {
+    fn an_unwritable_directory_is_rejected() {
         let file = tempfile::NamedTempFile::new().unwrap();
         let error = prepare(&file.path().join("report")).unwrap_err();
         assert!(error.to_string().contains("cannot be written"), "{error}");

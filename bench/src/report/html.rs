@@ -71,22 +71,22 @@ pub(crate) fn whole_page(title: &str, body: &str) -> String {
 }
 
 fn load_line(report: &Report) -> String {
-    let own = &report.workload;
-    let load = if own.producers_per_topic == 0 {
+    let workload = &report.workload;
+    let load = if workload.producers_per_topic == 0 {
         "reading only".to_owned()
-    } else if own.is_closed() {
+    } else if workload.is_closed() {
         "closed load".to_owned()
     } else {
-        format!("open load of {} records/s", short(own.producer_rate))
+        format!("open load of {} records/s", short(workload.producer_rate))
     };
     format!(
         "{load}, {} topics of {} partitions, {} producers, {} subscriptions of {} consumers, values of {} B",
-        own.topics(),
-        own.partitions_per_topic,
-        own.producers(),
-        own.subscriptions_per_topic,
-        own.consumer_per_subscription,
-        own.sizes()
+        workload.topics(),
+        workload.partitions_per_topic,
+        workload.producers(),
+        workload.subscriptions_per_topic,
+        workload.consumer_per_subscription,
+        workload.sizes()
     )
 }
 
@@ -148,7 +148,9 @@ fn over_time(report: &Report, name: &str, value: impl Fn(&Second) -> f64) -> Lin
     let points = report.series.iter();
     Line {
         name: name.to_owned(),
-        points: points.map(|s| (s.second as f64, value(s))).collect(),
+        points: points
+            .map(|point| (point.second as f64, value(point)))
+            .collect(),
     }
 }
 
@@ -168,28 +170,30 @@ fn charts(report: &Report, series: &Series) -> Vec<String> {
     let writes = report.series.iter().any(|second| second.acked > 0);
     let mut rate = Vec::new();
     if writes {
-        rate.push(over_time(report, "sent", |s| s.sent as f64));
-        rate.push(over_time(report, "acknowledged", |s| s.acked as f64));
+        rate.push(over_time(report, "sent", |point| point.sent as f64));
+        rate.push(over_time(report, "acknowledged", |point| {
+            point.acked as f64
+        }));
     }
     if reads {
-        rate.push(over_time(report, "received", |s| s.received as f64));
+        rate.push(over_time(report, "received", |point| point.received as f64));
     }
     let (title, latency) = if writes {
         (
             "Response time",
             vec![
-                over_time(report, "p50", |s| ms(s.response_p50_us)),
-                over_time(report, "p99", |s| ms(s.response_p99_us)),
-                over_time(report, "p99.9", |s| ms(s.response_p999_us)),
-                over_time(report, "max", |s| ms(s.response_max_us)),
+                over_time(report, "p50", |point| ms(point.response_p50_us)),
+                over_time(report, "p99", |point| ms(point.response_p99_us)),
+                over_time(report, "p99.9", |point| ms(point.response_p999_us)),
+                over_time(report, "max", |point| ms(point.response_max_us)),
             ],
         )
     } else {
         (
             "End-to-end latency",
             vec![
-                over_time(report, "p50", |s| ms(s.end_to_end_p50_us)),
-                over_time(report, "p99", |s| ms(s.end_to_end_p99_us)),
+                over_time(report, "p50", |point| ms(point.end_to_end_p50_us)),
+                over_time(report, "p99", |point| ms(point.end_to_end_p99_us)),
             ],
         )
     };
@@ -197,19 +201,23 @@ fn charts(report: &Report, series: &Series) -> Vec<String> {
         .iter()
         .flat_map(|line| &line.points)
         .any(|(_, y)| *y > 0.0);
-    let mut cores = vec![over_time(report, "generator", |s| s.generator_cores)];
+    let mut cores = vec![over_time(report, "generator", |point| {
+        point.generator_cores
+    })];
     if report.broker.is_some() {
-        let broker = over_time(report, "broker", |s| s.broker_cores.unwrap_or(0.0));
+        let broker = over_time(report, "broker", |point| point.broker_cores.unwrap_or(0.0));
         cores.insert(0, broker);
     }
     let behind = [
-        over_time(report, "unacknowledged", |s| s.unacknowledged as f64),
-        over_time(report, "backlog of readers", |s| s.backlog as f64),
+        over_time(report, "unacknowledged", |point| {
+            point.unacknowledged as f64
+        }),
+        over_time(report, "backlog of readers", |point| point.backlog as f64),
     ];
     let columns: Vec<_> = report
         .series
         .iter()
-        .map(|s| (s.second, s.heat.clone()))
+        .map(|point| (point.second, point.heat.clone()))
         .collect();
     vec![
         svg::lines(&axes("Throughput", "records/s", Scale::Linear), &rate),

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::load::ledger::Verdict;
+use crate::load::ledger::DeliveryCheck;
 use crate::measure::interval::Series;
 use crate::measure::latencies::{Latencies, QUANTILES};
 use crate::measure::process::Cost;
 use crate::run::outcome::{Ended, Outcome};
-use crate::run::search::Found;
+use crate::run::search::SearchResult;
 use crate::workload::Workload;
 
 use super::environment::Environment;
@@ -167,9 +167,9 @@ impl Report {
             broker: outcome.broker.map(|cost| CostFigures::new(&cost, outcome)),
             generator: CostFigures::new(&outcome.generator, outcome),
             generator_share: outcome.generator_share(),
-            account: account(&outcome.verdict, outcome),
+            account: account(&outcome.delivery, outcome),
             errors: outcome.failures.total,
-            failures: outcome.failures.words.clone(),
+            failures: outcome.failures.by_message.clone(),
             complaints: outcome.complaints(),
             compressibility: outcome.compressibility,
             target: TargetFigures {
@@ -189,14 +189,14 @@ impl Report {
     }
 
     /// A search: the outcome of its best rate, or of its lowest, with the whole curve.
-    pub(crate) fn of_search(found: &Found) -> Option<Self> {
+    pub(crate) fn of_search(found: &SearchResult) -> Option<Self> {
         let step = found.steps.get(found.best.unwrap_or(0))?;
         let mut report = Self::new(&step.outcome);
         report.load_curve = found
             .steps
             .iter()
             .enumerate()
-            .map(|(place, step)| {
+            .map(|(index, step)| {
                 let (outcome, response) = (&step.outcome, &step.outcome.series.response);
                 CurvePoint {
                     offered: step.offered,
@@ -205,9 +205,11 @@ impl Report {
                     p99_us: response.at(0.99),
                     p999_us: response.at(0.999),
                     max_us: response.max(),
-                    broker_cores: outcome.broker.map(|b| outcome.per_second(b.cpu_seconds())),
+                    broker_cores: outcome
+                        .broker
+                        .map(|broker| outcome.per_second(broker.cpu_seconds())),
                     missed: step.missed.clone(),
-                    is_best: found.best == Some(place),
+                    is_best: found.best == Some(index),
                 }
             })
             .collect();
@@ -249,25 +251,25 @@ impl CostFigures {
 
 fn ended(ended: Ended) -> &'static str {
     match ended {
-        Ended::Whole => "whole",
+        Ended::Completed => "whole",
         Ended::Interrupted => "interrupted",
         Ended::Failed => "failed",
         Ended::NotDrained => "not drained",
     }
 }
 
-fn account(verdict: &Verdict, outcome: &Outcome) -> Account {
+fn account(delivery: &DeliveryCheck, outcome: &Outcome) -> Account {
     Account {
         is_complete: outcome.is_accounted,
-        acked: verdict.acked,
-        received: verdict.received,
+        acked: delivery.acked,
+        received: delivery.received,
         failed: outcome.counts.failed,
-        lost: verdict.lost,
-        duplicated: verdict.duplicated,
-        out_of_order: verdict.out_of_order,
-        damaged: verdict.damaged,
-        unconfirmed: verdict.unconfirmed,
-        aborted_seen: verdict.aborted_seen,
+        lost: delivery.lost,
+        duplicated: delivery.duplicated,
+        out_of_order: delivery.out_of_order,
+        damaged: delivery.corrupt,
+        unconfirmed: delivery.unconfirmed,
+        aborted_seen: delivery.aborted_seen,
     }
 }
 

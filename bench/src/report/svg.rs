@@ -73,11 +73,11 @@ impl Frame {
         Self { x, y, y_scale }
     }
 
-    fn place_x(&self, x: f64) -> f64 {
+    fn scale_x(&self, x: f64) -> f64 {
         LEFT + (x - self.x.0) / (self.x.1 - self.x.0) * (WIDTH - LEFT - RIGHT)
     }
 
-    fn place_y(&self, y: f64) -> f64 {
+    fn scale_y(&self, y: f64) -> f64 {
         let part = match self.y_scale {
             Scale::Linear => (y - self.y.0) / (self.y.1 - self.y.0),
             Scale::Log => {
@@ -132,7 +132,7 @@ fn begin(title: &str) -> String {
 fn draw_grid(svg: &mut String, axes: &Axes<'_>, frame: &Frame) {
     let (right, bottom) = (WIDTH - RIGHT, HEIGHT - BOTTOM);
     for tick in frame.y_ticks() {
-        let y = frame.place_y(tick);
+        let y = frame.scale_y(tick);
         // Writing to a string does not fail.
         let _ = write!(
             svg,
@@ -153,7 +153,7 @@ fn draw_grid(svg: &mut String, axes: &Axes<'_>, frame: &Frame) {
         if x < frame.x.0 || x > frame.x.1 * 1.0001 {
             continue;
         }
-        let x = frame.place_x(x);
+        let x = frame.scale_x(x);
         let _ = write!(
             svg,
             "<line class=\"grid\" x1=\"{x:.1}\" x2=\"{x:.1}\" y1=\"{TOP}\" y2=\"{bottom}\"/>\
@@ -175,13 +175,13 @@ fn draw_grid(svg: &mut String, axes: &Axes<'_>, frame: &Frame) {
 
 fn draw_line(svg: &mut String, frame: &Frame, number: usize, line: &Line) {
     let mut path = String::new();
-    for (place, (x, y)) in line.points.iter().enumerate() {
-        let command = if place == 0 { 'M' } else { 'L' };
+    for (index, (x, y)) in line.points.iter().enumerate() {
+        let command = if index == 0 { 'M' } else { 'L' };
         let _ = write!(
             path,
             "{command}{:.1} {:.1}",
-            frame.place_x(*x),
-            frame.place_y(*y)
+            frame.scale_x(*x),
+            frame.scale_y(*y)
         );
     }
     let _ = write!(svg, "<path class=\"line c{}\" d=\"{path}\"/>", number % 6);
@@ -193,8 +193,8 @@ fn draw_line(svg: &mut String, frame: &Frame, number: usize, line: &Line) {
             svg,
             "<circle class=\"dot f{}\" cx=\"{:.1}\" cy=\"{:.1}\" r=\"2.5\"><title>{}: {} at {}</title></circle>",
             number % 6,
-            frame.place_x(*x),
-            frame.place_y(*y),
+            frame.scale_x(*x),
+            frame.scale_y(*y),
             escaped(&line.name),
             short(*y),
             short(*x)
@@ -347,7 +347,7 @@ mod tests {
             };
             let frame = Frame::new(std::slice::from_ref(&line), scale);
             for (x, y) in &line.points {
-                let (x, y) = (frame.place_x(*x), frame.place_y(*y));
+                let (x, y) = (frame.scale_x(*x), frame.scale_y(*y));
                 assert!((LEFT..=WIDTH - RIGHT + 0.1).contains(&x), "{x}");
                 assert!((TOP - 0.1..=HEIGHT - BOTTOM + 0.1).contains(&y), "{y}");
             }
@@ -358,7 +358,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_flat_or_empty_is_drawn_too() {
+    fn flat_and_empty_series_are_drawn() {
         let flat = Line {
             name: String::new(),
             points: vec![(3.0, 0.0)],

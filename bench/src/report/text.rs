@@ -4,7 +4,7 @@ use std::fmt::{self, Write};
 
 use crate::measure::latencies::Latencies;
 use crate::run::outcome::{Ended, Outcome};
-use crate::run::search::Found;
+use crate::run::search::SearchResult;
 use crate::run::verify::Verified;
 
 /// The outcome of a run.
@@ -162,12 +162,12 @@ fn mebi(bytes: u64) -> f64 {
 }
 
 fn write_account(out: &mut String, outcome: &Outcome) -> fmt::Result {
-    let verdict = &outcome.verdict;
+    let delivery = &outcome.delivery;
     if !outcome.is_accounted {
         return writeln!(
             out,
             "account    {} acknowledged in all, {} failed{}",
-            verdict.acked,
+            delivery.acked,
             outcome.counts.failed,
             if outcome.workload.subscriptions_per_topic == 0 {
                 "; nobody read them"
@@ -179,13 +179,13 @@ fn write_account(out: &mut String, outcome: &Outcome) -> fmt::Result {
     writeln!(
         out,
         "account    {} acknowledged, {} received: {} lost, {} duplicated, {} out of order, {} damaged, {} unconfirmed",
-        verdict.acked,
-        verdict.received,
-        verdict.lost,
-        verdict.duplicated,
-        verdict.out_of_order,
-        verdict.damaged,
-        verdict.unconfirmed
+        delivery.acked,
+        delivery.received,
+        delivery.lost,
+        delivery.duplicated,
+        delivery.out_of_order,
+        delivery.corrupt,
+        delivery.unconfirmed
     )?;
     if outcome.has_unstamped {
         writeln!(
@@ -209,7 +209,7 @@ fn write_notes(out: &mut String, outcome: &Outcome) -> fmt::Result {
             "note: the run was interrupted; the figures are of its part"
         )?;
     }
-    for (why, count) in &outcome.failures.words {
+    for (why, count) in &outcome.failures.by_message {
         writeln!(out, "error, {count} times: {why}")?;
     }
     for complaint in outcome.complaints() {
@@ -219,20 +219,20 @@ fn write_notes(out: &mut String, outcome: &Outcome) -> fmt::Result {
 }
 
 /// What a search has found.
-pub(crate) fn of_search(found: &Found) -> String {
+pub(crate) fn of_search(found: &SearchResult) -> String {
     let mut text = String::new();
     // Writing to a string does not fail.
     let _ = write_search(&mut text, found);
     text
 }
 
-fn write_search(out: &mut String, found: &Found) -> fmt::Result {
+fn write_search(out: &mut String, found: &SearchResult) -> fmt::Result {
     writeln!(
         out,
         "offered/s    acked/s     MB/s   p50 ms   p99 ms  p99.9 ms   max ms  broker CPU  {}",
         found.slo
     )?;
-    for (place, step) in found.steps.iter().enumerate() {
+    for (index, step) in found.steps.iter().enumerate() {
         let outcome = &step.outcome;
         let response = &outcome.series.response;
         let ms = |micros: u64| micros as f64 / 1000.0;
@@ -240,15 +240,15 @@ fn write_search(out: &mut String, found: &Found) -> fmt::Result {
             || "-".to_owned(),
             |broker| format!("{:.0} %", outcome.per_second(broker.cpu_seconds()) * 100.0),
         );
-        let verdict = step.missed.as_deref().unwrap_or("good");
-        let mark = if found.best == Some(place) {
+        let status = step.missed.as_deref().unwrap_or("good");
+        let mark = if found.best == Some(index) {
             " <- the highest"
         } else {
             ""
         };
         writeln!(
             out,
-            "{:>9.0} {:>10.0} {:>8.2} {:>8.2} {:>8.2} {:>9.2} {:>8.2} {:>11}  {verdict}{mark}",
+            "{:>9.0} {:>10.0} {:>8.2} {:>8.2} {:>8.2} {:>9.2} {:>8.2} {:>11}  {status}{mark}",
             step.offered,
             outcome.records_rate(),
             outcome.bytes_rate() / 1e6,
@@ -272,10 +272,10 @@ fn write_search(out: &mut String, found: &Found) -> fmt::Result {
 /// What a verification has found.
 pub(crate) fn of_verification(verified: &Verified) -> String {
     let mut text = of_run(&verified.first);
-    if let Some(again) = &verified.again {
+    if let Some(reread) = &verified.reread {
         text.push_str(&format!(
             "read again {} received: {} lost, {} duplicated, {} out of order, {} damaged\n",
-            again.received, again.lost, again.duplicated, again.out_of_order, again.damaged
+            reread.received, reread.lost, reread.duplicated, reread.out_of_order, reread.corrupt
         ));
     }
     text.push_str(&format!(

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::timeline::Point;
-use crate::load::ledger::{Promises, Verdict};
+use crate::load::ledger::{DeliveryCheck, Produced};
 use crate::measure::failures::Failures;
 use crate::measure::interval::{Counts, Series};
 use crate::measure::process::Cost;
@@ -16,7 +16,7 @@ const BUSY_SHARE: f64 = 0.8;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Ended {
     /// The run completed.
-    Whole,
+    Completed,
     /// The user stopped it.
     Interrupted,
     /// No producer or no consumer was left.
@@ -52,8 +52,8 @@ pub(crate) struct Outcome {
     pub(crate) series: Series,
     pub(crate) failures: Failures,
     /// The acknowledged and aborted records, for verifying a later read.
-    pub(crate) promises: Promises,
-    pub(crate) verdict: Verdict,
+    pub(crate) produced: Produced,
+    pub(crate) delivery: DeliveryCheck,
     /// Whether consumers were expected to read everything, so that losses are detected.
     pub(crate) is_accounted: bool,
     /// Some values were too short to carry a stamp.
@@ -128,19 +128,19 @@ impl Outcome {
     }
 
     /// Describes each violated delivery guarantee.
-    pub(crate) fn broken_promises(&self) -> Vec<String> {
-        let verdict = &self.verdict;
+    pub(crate) fn violations(&self) -> Vec<String> {
+        let delivery = &self.delivery;
         let duplicated = if self.may_duplicate() {
             0
         } else {
-            verdict.duplicated
+            delivery.duplicated
         };
         let all = [
-            (verdict.lost, "records were acknowledged and lost"),
-            (verdict.out_of_order, "records came out of order"),
-            (verdict.damaged, "records were changed on the way"),
+            (delivery.lost, "records were acknowledged and lost"),
+            (delivery.out_of_order, "records came out of order"),
+            (delivery.corrupt, "records were changed on the way"),
             (
-                verdict.aborted_seen,
+                delivery.aborted_seen,
                 "records of aborted transactions were read",
             ),
             (duplicated, "records came more than once"),
@@ -153,7 +153,7 @@ impl Outcome {
 
     /// The reasons why the run failed; empty if it passed.
     pub(crate) fn complaints(&self) -> Vec<String> {
-        let mut complaints = self.broken_promises();
+        let mut complaints = self.violations();
         if self.counts.failed > 0 {
             let failed = self.counts.failed;
             complaints.push(format!("{failed} records were not acknowledged"));
@@ -163,7 +163,7 @@ impl Outcome {
             Ended::NotDrained => {
                 complaints.push("consumers did not come to the end of what was written".to_owned());
             }
-            Ended::Whole | Ended::Interrupted => {}
+            Ended::Completed | Ended::Interrupted => {}
         }
         if self.failures.total > 0 && complaints.is_empty() {
             complaints.push(format!("{} errors", self.failures.total));
@@ -175,8 +175,8 @@ impl Outcome {
     /// what was not committed.
     pub(crate) fn may_duplicate(&self) -> bool {
         let is_idempotent =
-            crate::workload::knobs::ProducerKnobs::new(&self.workload.producer_config)
-                .is_ok_and(|knobs| knobs.idempotent);
+            crate::workload::client_config::ProducerConfig::new(&self.workload.producer_config)
+                .is_ok_and(|config| config.idempotent);
         self.workload.groups || (self.counts.retries > 0 && !is_idempotent)
     }
 }

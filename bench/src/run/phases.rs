@@ -52,8 +52,8 @@ pub(crate) struct Drain {
 /// What draining has come to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Drained {
-    NotYet,
-    Everything,
+    InProgress,
+    Complete,
     /// Nothing came for too long.
     Stalled,
 }
@@ -67,26 +67,26 @@ impl Drain {
     }
 
     /// `expected` records are to be read in all; `uncertain` when there may be more.
-    pub(crate) fn look(
+    pub(crate) fn poll(
         &mut self,
         received: u64,
         expected: u64,
         uncertain: bool,
         now: u64,
-        patience: u64,
+        timeout: u64,
     ) -> Drained {
         if received != self.received {
             self.received = received;
             self.progressed = now;
         }
-        let quiet = now.saturating_sub(self.progressed);
-        if received >= expected && (!uncertain || quiet >= QUIET_NANOS) {
-            return Drained::Everything;
+        let idle_time = now.saturating_sub(self.progressed);
+        if received >= expected && (!uncertain || idle_time >= QUIET_NANOS) {
+            return Drained::Complete;
         }
-        if received < expected && quiet >= patience {
+        if received < expected && idle_time >= timeout {
             return Drained::Stalled;
         }
-        Drained::NotYet
+        Drained::InProgress
     }
 }
 
@@ -113,23 +113,26 @@ mod tests {
     #[test]
     fn draining_ends_with_everything_or_without_progress() {
         let mut drain = Drain::begin(0);
-        assert_eq!(drain.look(5, 10, false, 1, 10 * SECOND), Drained::NotYet);
         assert_eq!(
-            drain.look(10, 10, false, 2, 10 * SECOND),
-            Drained::Everything
+            drain.poll(5, 10, false, 1, 10 * SECOND),
+            Drained::InProgress
+        );
+        assert_eq!(drain.poll(10, 10, false, 2, 10 * SECOND), Drained::Complete);
+        assert_eq!(
+            drain.poll(11, 10, true, SECOND, 10 * SECOND),
+            Drained::InProgress
         );
         assert_eq!(
-            drain.look(11, 10, true, SECOND, 10 * SECOND),
-            Drained::NotYet
-        );
-        assert_eq!(
-            drain.look(11, 10, true, 3 * SECOND, 10 * SECOND),
-            Drained::Everything
+            drain.poll(11, 10, true, 3 * SECOND, 10 * SECOND),
+            Drained::Complete
         );
         let mut drain = Drain::begin(0);
-        assert_eq!(drain.look(5, 10, false, SECOND, SECOND), Drained::NotYet);
         assert_eq!(
-            drain.look(5, 10, false, 2 * SECOND, SECOND),
+            drain.poll(5, 10, false, SECOND, SECOND),
+            Drained::InProgress
+        );
+        assert_eq!(
+            drain.poll(5, 10, false, 2 * SECOND, SECOND),
             Drained::Stalled
         );
     }

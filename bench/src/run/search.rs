@@ -3,10 +3,10 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::conduct;
 use super::live::Live;
 use super::options::RunOptions;
 use super::outcome::Outcome;
+use super::runner;
 use super::setup::{self, SetupError};
 use super::slo::Slo;
 use crate::workload::Workload;
@@ -46,7 +46,7 @@ impl Search {
         (!closed && self.steps < STEPS_MAX).then_some(self.next)
     }
 
-    fn judge(&mut self, met: bool) {
+    fn record_result(&mut self, met: bool) {
         self.steps += 1;
         if met {
             self.met = Some(self.met.map_or(self.next, |rate| rate.max(self.next)));
@@ -74,7 +74,7 @@ pub(crate) struct Step {
 
 /// All rates that were tried, ascending, and which is the best.
 #[derive(Debug)]
-pub(crate) struct Found {
+pub(crate) struct SearchResult {
     pub(crate) slo: String,
     pub(crate) steps: Vec<Step>,
     pub(crate) best: Option<usize>,
@@ -82,7 +82,7 @@ pub(crate) struct Found {
 
 /// The SLO, the first rate, and how long each rate is held.
 #[derive(Debug)]
-pub(crate) struct Holding<'a> {
+pub(crate) struct SearchPlan<'a> {
     pub(crate) slo: &'a Slo,
     pub(crate) from: f64,
     pub(crate) hold_minutes: f64,
@@ -92,38 +92,38 @@ pub(crate) struct Holding<'a> {
 pub(crate) fn search(
     workload: &Workload,
     options: &RunOptions,
-    holding: &Holding<'_>,
+    plan: &SearchPlan<'_>,
     live: &mut Live,
     interrupted: &AtomicBool,
-) -> Result<Found, SetupError> {
-    let mut search = Search::new(holding.from.max(1.0));
-    let mut own = Workload {
+) -> Result<SearchResult, SetupError> {
+    let mut search = Search::new(plan.from.max(1.0));
+    let mut step_workload = Workload {
         records: None,
         arrivals: match workload.arrivals {
             Arrivals::Closed => Arrivals::Fixed,
             open @ (Arrivals::Fixed | Arrivals::Poisson) => open,
         },
-        test_duration_minutes: holding.hold_minutes,
-        warmup_duration_minutes: holding.settle_minutes,
+        test_duration_minutes: plan.hold_minutes,
+        warmup_duration_minutes: plan.settle_minutes,
         ..workload.clone()
     };
-    let mut made = Vec::new();
+    let mut created_topics = Vec::new();
     let mut steps: Vec<Step> = Vec::new();
     while let Some(offered) = search.next() {
-        own.producer_rate = offered;
-        let (setup, target, new) = setup::prepare(&own, options)?;
+        step_workload.producer_rate = offered;
+        let (setup, target, new) = setup::prepare(&step_workload, options)?;
         if !new.is_empty() {
-            own.existing_topics.clone_from(&new);
-            made = new;
+            step_workload.existing_topics.clone_from(&new);
+            created_topics = new;
         }
         live.say(&format!("{offered:.0} records/s:"));
-        let outcome = conduct::conduct(setup, target, options, live, interrupted)?;
-        let missed = holding.slo.missed_by(&outcome, offered);
+        let outcome = runner::run(setup, target, options, live, interrupted)?;
+        let missed = plan.slo.missed_by(&outcome, offered);
         let figures = &outcome.series.response;
         let (p50, p99) = (figures.at(0.5) as f64 / 1e3, figures.at(0.99) as f64 / 1e3);
-        let verdict = missed.clone().unwrap_or_else(|| "good".to_owned());
-        live.say(&format!("  p50 {p50:.2} ms, p99 {p99:.2} ms: {verdict}"));
-        search.judge(missed.is_none());
+        let summary = missed.clone().unwrap_or_else(|| "good".to_owned());
+        live.say(&format!("  p50 {p50:.2} ms, p99 {p99:.2} ms: {summary}"));
+        search.record_result(missed.is_none());
         steps.push(Step {
             offered,
             outcome,
@@ -133,11 +133,11 @@ pub(crate) fn search(
             break;
         }
     }
-    setup::clean_up(options, &made);
+    setup::clean_up(options, &created_topics);
     steps.sort_by(|one, other| one.offered.total_cmp(&other.offered));
     let best = steps.iter().rposition(|step| step.missed.is_none());
-    Ok(Found {
-        slo: holding.slo.to_string(),
+    Ok(SearchResult {
+        slo: plan.slo.to_string(),
         steps,
         best,
     })
@@ -150,7 +150,7 @@ mod tests {
     fn find(from: f64, limit: f64) -> (f64, u32) {
         let mut search = Search::new(from);
         while let Some(rate) = search.next() {
-            search.judge(rate <= limit);
+            search.record_result(rate <= limit);
         }
         (search.met.unwrap_or(0.0), search.steps)
     }

@@ -14,7 +14,7 @@ use crate::client::cluster::{self, ClusterError, EARLIEST, LATEST, NewTopics};
 use crate::load::plan::Setup;
 use crate::measure::now;
 use crate::workload::Workload;
-use crate::workload::knobs::{ConsumerKnobs, ProducerKnobs};
+use crate::workload::client_config::{ConsumerConfig, ProducerConfig};
 
 /// Why a run cannot begin.
 #[derive(Debug, thiserror::Error)]
@@ -44,28 +44,28 @@ async fn prepare_on(
     workload: &Workload,
     options: &RunOptions,
 ) -> Result<(Setup, Target, Vec<String>), SetupError> {
-    let producer = ProducerKnobs::new(&workload.producer_config).map_err(SetupError::Workload)?;
-    let consumer = ConsumerKnobs::new(&workload.consumer_config).map_err(SetupError::Workload)?;
+    let producer = ProducerConfig::new(&workload.producer_config).map_err(SetupError::Workload)?;
+    let consumer = ConsumerConfig::new(&workload.consumer_config).map_err(SetupError::Workload)?;
     let mut first = cluster::bootstrap(ring, &options.bootstrap).await?;
     let run = run_number();
-    let mut made = Vec::new();
+    let mut created_topics = Vec::new();
     let names = if workload.existing_topics.is_empty() {
-        made = (0..workload.topics)
+        created_topics = (0..workload.topics)
             .map(|number| format!("bench-{run:08x}-{number}"))
             .collect();
         let partitions = i32::try_from(workload.partitions_per_topic).unwrap_or(i32::MAX);
         let new = NewTopics {
-            names: made.clone(),
+            names: created_topics.clone(),
             partitions,
             replication_factor: workload.replication_factor.unwrap_or(-1),
             configs: workload.topic_config.clone(),
         };
         cluster::create(&mut first, &new).await?;
-        made.clone()
+        created_topics.clone()
     } else {
         workload.existing_topics.clone()
     };
-    let topics = cluster::find(&mut first, &names, !made.is_empty()).await?;
+    let topics = cluster::find(&mut first, &names, !created_topics.is_empty()).await?;
     let ends = cluster::offsets(ring, &topics, LATEST).await?;
     let reads_only = workload.producers_per_topic == 0;
     let starts = if reads_only || consumer.from_beginning {
@@ -87,7 +87,7 @@ async fn prepare_on(
         give_up: options.give_up,
         stop_at_ends: reads_only && workload.records.is_none(),
     };
-    Ok((setup, target, made))
+    Ok((setup, target, created_topics))
 }
 
 /// Describes the cluster. Errors are ignored, so that a broker without these APIs can still be
@@ -115,8 +115,8 @@ async fn describe(first: &mut Connection, options: &RunOptions, names: &[String]
 }
 
 /// Deletes the topics of a run; where that fails they stay.
-pub(crate) fn clean_up(options: &RunOptions, made: &[String]) {
-    if made.is_empty() || options.keep_topics {
+pub(crate) fn clean_up(options: &RunOptions, created_topics: &[String]) {
+    if created_topics.is_empty() || options.keep_topics {
         return;
     }
     let Ok(ring) = Ring::new(&RingOptions::default()) else {
@@ -124,7 +124,7 @@ pub(crate) fn clean_up(options: &RunOptions, made: &[String]) {
     };
     let deleting = async {
         let mut connection = cluster::bootstrap(&ring, &options.bootstrap).await?;
-        cluster::delete(&mut connection, made).await
+        cluster::delete(&mut connection, created_topics).await
     };
     drop(tasks::block_on(&ring, deleting));
 }

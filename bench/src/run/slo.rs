@@ -29,11 +29,11 @@ pub(crate) struct Slo {
 impl Slo {
     /// Why a run does not meet it; `None` when it does.
     pub(crate) fn missed_by(&self, outcome: &Outcome, offered: f64) -> Option<String> {
-        if outcome.ended != Ended::Whole {
+        if outcome.ended != Ended::Completed {
             return Some("the run did not come to its end".to_owned());
         }
-        if let Some(broken) = outcome.broken_promises().into_iter().next() {
-            return Some(broken);
+        if let Some(violation) = outcome.violations().into_iter().next() {
+            return Some(violation);
         }
         if outcome.records_rate() < offered * KEPT_UP {
             return Some(format!("only {:.0} records/s", outcome.records_rate()));
@@ -47,9 +47,9 @@ impl Slo {
 impl Limit {
     fn missed_by(self, outcome: &Outcome, offered: f64) -> Option<String> {
         let series = &outcome.series;
-        let above = |name: &str, quantile: f64, is: u64, limit: u64| {
-            let (percent, ms) = (quantile * 100.0, is as f64 / 1000.0);
-            (is > limit).then(|| format!("{name} p{percent:.4} is {ms:.1} ms"))
+        let above = |name: &str, quantile: f64, actual: u64, limit: u64| {
+            let (percent, ms) = (quantile * 100.0, actual as f64 / 1000.0);
+            (actual > limit).then(|| format!("{name} p{percent:.4} is {ms:.1} ms"))
         };
         match self {
             Self::Response(quantile, limit) => {
@@ -88,9 +88,9 @@ impl FromStr for Slo {
 }
 
 fn limit(text: &str) -> Result<Limit, String> {
-    let wrong =
+    let invalid =
         || format!("'{text}' is no limit such as p99<20ms, e2e.p99.9<1s, errors=0 or backlog<1s");
-    let (name, value) = text.split_once(['<', '=']).ok_or_else(wrong)?;
+    let (name, value) = text.split_once(['<', '=']).ok_or_else(invalid)?;
     let name = name.trim();
     if name == "errors" {
         return Ok(Limit::Errors(units::whole(value)?));
@@ -107,11 +107,11 @@ fn limit(text: &str) -> Result<Limit, String> {
     let quantile = if name == "max" {
         1.0
     } else {
-        let percent = name.strip_prefix('p').ok_or_else(wrong)?;
-        percent.parse::<f64>().map_err(|_| wrong())? / 100.0
+        let percent = name.strip_prefix('p').ok_or_else(invalid)?;
+        percent.parse::<f64>().map_err(|_| invalid())? / 100.0
     };
     if !(0.0..=1.0).contains(&quantile) {
-        return Err(wrong());
+        return Err(invalid());
     }
     Ok(if end_to_end {
         Limit::EndToEnd(quantile, micros)

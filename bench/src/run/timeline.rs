@@ -4,7 +4,7 @@ use crate::measure::interval::{Counts, Interval};
 use crate::measure::latencies::Latencies;
 
 /// Rows of the heat map a factor of ten.
-const ROWS_A_DECADE: f64 = 8.0;
+const ROWS_PER_DECADE: f64 = 8.0;
 
 /// What processes used in an interval.
 #[derive(Debug, Clone, Copy, Default)]
@@ -93,13 +93,13 @@ fn heat(latencies: &Latencies) -> Vec<(u32, u64)> {
 }
 
 fn row_of(micros: u64) -> u32 {
-    let row = (micros.max(1) as f64).log10() * ROWS_A_DECADE;
+    let row = (micros.max(1) as f64).log10() * ROWS_PER_DECADE;
     u32::try_from(crate::workload::units::to_whole(row)).unwrap_or(0)
 }
 
 /// The lower bound of a row, in microseconds.
 pub(crate) fn row_begin(row: u32) -> f64 {
-    10_f64.powf(f64::from(row) / ROWS_A_DECADE)
+    10_f64.powf(f64::from(row) / ROWS_PER_DECADE)
 }
 
 #[cfg(test)]

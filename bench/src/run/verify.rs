@@ -9,14 +9,14 @@ use protocol::messages::join_group_request::JoinGroupRequest;
 use runtime::ring::{Ring, RingOptions};
 use runtime::tasks;
 
-use super::conduct;
 use super::live::Live;
 use super::options::RunOptions;
 use super::outcome::Outcome;
+use super::runner;
 use super::setup::{self, SetupError};
 use crate::client::CLIENT_ID;
 use crate::client::cluster::{self, ClusterError, Topic};
-use crate::load::ledger::Verdict;
+use crate::load::ledger::DeliveryCheck;
 use crate::load::position::{PartitionCursor, Position};
 use crate::workload::Workload;
 
@@ -29,10 +29,10 @@ pub(crate) struct Verified {
     /// While it was written.
     pub(crate) first: Outcome,
     /// From the beginning, afterwards.
-    pub(crate) again: Option<Verdict>,
+    pub(crate) reread: Option<DeliveryCheck>,
     /// The number of reads at random offsets, and the errors found.
     pub(crate) random_reads: usize,
-    pub(crate) wrong: Vec<String>,
+    pub(crate) errors: Vec<String>,
     /// The broker has consumer groups, so that members of one read too.
     pub(crate) groups: bool,
 }
@@ -40,18 +40,18 @@ pub(crate) struct Verified {
 impl Verified {
     pub(crate) fn complaints(&self) -> Vec<String> {
         let mut complaints = self.first.complaints();
-        if let Some(again) = &self.again
-            && again.is_violated(self.first.may_duplicate())
+        if let Some(reread) = &self.reread
+            && reread.is_violated(self.first.may_duplicate())
         {
-            let (lost, twice) = (again.lost, again.duplicated);
-            let (order, damaged) = (again.out_of_order, again.damaged);
+            let (lost, duplicated) = (reread.lost, reread.duplicated);
+            let (out_of_order, corrupt) = (reread.out_of_order, reread.corrupt);
             complaints.push(format!(
-                "read again from the beginning: {lost} lost, {twice} twice, {order} out of order, \
-                 {damaged} changed, {} of aborted transactions",
-                again.aborted_seen
+                "read again from the beginning: {lost} lost, {duplicated} twice, {out_of_order} out of order, \
+                 {corrupt} changed, {} of aborted transactions",
+                reread.aborted_seen
             ));
         }
-        complaints.extend(self.wrong.iter().cloned());
+        complaints.extend(self.errors.iter().cloned());
         complaints
     }
 }
@@ -62,18 +62,18 @@ pub(crate) fn verify(
     live: &mut Live,
     interrupted: &AtomicBool,
 ) -> Result<Verified, SetupError> {
-    let mut own = workload.clone();
-    own.subscriptions_per_topic = own.subscriptions_per_topic.max(1);
+    let mut first_pass = workload.clone();
+    first_pass.subscriptions_per_topic = first_pass.subscriptions_per_topic.max(1);
     let groups = has_groups(options)?;
-    own.groups &= groups;
-    let (setup, target, made) = setup::prepare(&own, options)?;
+    first_pass.groups &= groups;
+    let (setup, target, created_topics) = setup::prepare(&first_pass, options)?;
     let (run, topics, starts) = (setup.run, setup.topics.clone(), setup.starts.clone());
-    let first = conduct::conduct(setup, target, options, live, interrupted)?;
+    let first = runner::run(setup, target, options, live, interrupted)?;
     let mut verified = Verified {
-        again: None,
+        reread: None,
         random_reads: 0,
-        wrong: Vec::new(),
-        groups: own.groups,
+        errors: Vec::new(),
+        groups: first_pass.groups,
         first,
     };
     let mut reading = Workload {
@@ -83,7 +83,7 @@ pub(crate) fn verify(
         idle_connections: 0,
         records: None,
         existing_topics: topics.iter().map(|topic| topic.name.clone()).collect(),
-        ..own
+        ..first_pass
     };
     reading
         .consumer_config
@@ -93,33 +93,35 @@ pub(crate) fn verify(
     setup.run = run;
     setup.starts.clone_from(&starts);
     let ends = setup.ends.clone();
-    let owed = verified.first.promises.clone();
-    let again = conduct::conduct_owing(setup, target, options, live, (interrupted, owed))?;
-    verified.wrong.extend(again.failures.words.keys().cloned());
-    verified.again = Some(again.verdict);
+    let expected = verified.first.produced.clone();
+    let reread = runner::run_expecting(setup, target, options, live, interrupted, expected)?;
+    verified
+        .errors
+        .extend(reread.failures.by_message.keys().cloned());
+    verified.reread = Some(reread.delivery);
     live.say("reading at random places");
-    match read_at_random(&topics, &starts, &ends, own_seed(workload)) {
-        Ok((reads, wrong)) => {
+    match read_at_random(&topics, &starts, &ends, read_seed(workload)) {
+        Ok((reads, errors)) => {
             verified.random_reads = reads;
-            verified.wrong.extend(wrong);
+            verified.errors.extend(errors);
         }
-        Err(error) => verified.wrong.push(error.to_string()),
+        Err(error) => verified.errors.push(error.to_string()),
     }
-    setup::clean_up(options, &made);
+    setup::clean_up(options, &created_topics);
     Ok(verified)
 }
 
-fn own_seed(workload: &Workload) -> u64 {
+fn read_seed(workload: &Workload) -> u64 {
     workload.seed ^ 0x5eed
 }
 
 fn has_groups(options: &RunOptions) -> Result<bool, SetupError> {
     let ring = Ring::new(&RingOptions::default())?;
-    let asking = async {
+    let query = async {
         let connection = cluster::bootstrap(&ring, &options.bootstrap).await?;
         Ok::<_, ClusterError>(connection.versions().newest::<JoinGroupRequest>().is_some())
     };
-    Ok(tasks::block_on(&ring, asking)?)
+    Ok(tasks::block_on(&ring, query)?)
 }
 
 fn read_at_random(
@@ -130,12 +132,12 @@ fn read_at_random(
 ) -> Result<(usize, Vec<String>), SetupError> {
     let ring = Ring::new(&RingOptions::default())?;
     let mut random = fastrand::Rng::with_seed(seed);
-    let mut wrong = Vec::new();
+    let mut errors = Vec::new();
     let mut reads = 0;
-    for (place, topic) in topics.iter().enumerate() {
+    for (topic_index, topic) in topics.iter().enumerate() {
         for _ in 0..RANDOM_READS {
             let partition = random.usize(..topic.leaders.len());
-            let (start, end) = (starts[place][partition], ends[place][partition]);
+            let (start, end) = (starts[topic_index][partition], ends[topic_index][partition]);
             if start >= end {
                 continue;
             }
@@ -143,13 +145,13 @@ fn read_at_random(
             reads += 1;
             let read = Box::pin(read_one(&ring, topic, partition, offset));
             if let Err(error) = tasks::block_on(&ring, read)
-                && wrong.len() < 10
+                && errors.len() < 10
             {
-                wrong.push(format!("read at random: {error}"));
+                errors.push(format!("read at random: {error}"));
             }
         }
     }
-    Ok((reads, wrong))
+    Ok((reads, errors))
 }
 
 /// Reads one batch at an offset and checks it.
@@ -158,7 +160,7 @@ async fn read_one(ring: &Ring, topic: &Topic, partition: usize, offset: i64) -> 
     let failed = |error: &dyn std::fmt::Display| format!("{} at {offset}: {error}", topic.name);
     let mut connection = Connection::open(ring.clone(), leader, CLIENT_ID)
         .await
-        .map_err(|e| failed(&e))?;
+        .map_err(|error| failed(&error))?;
     let partition = i32::try_from(partition).unwrap_or(i32::MAX);
     let request = FetchRequest {
         max_wait_ms: 500,
@@ -177,7 +179,10 @@ async fn read_one(ring: &Ring, topic: &Topic, partition: usize, offset: i64) -> 
         }],
         ..FetchRequest::default()
     };
-    let response = connection.call(&request).await.map_err(|e| failed(&e))?;
+    let response = connection
+        .call(&request)
+        .await
+        .map_err(|error| failed(&error))?;
     let mut data = response
         .responses
         .iter()

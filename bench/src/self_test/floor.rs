@@ -49,15 +49,15 @@ const LISTENER: u64 = u64::MAX;
 /// A request in the memory of a round, without its length.
 struct Request {
     connection: usize,
-    place: Range<usize>,
+    range: Range<usize>,
 }
 
 /// A delayed Fetch request.
-struct Waiting {
+struct DelayedFetch {
     connection: usize,
     fetch: Fetch,
     /// When it expires and gets an empty response.
-    due: Duration,
+    deadline: Duration,
 }
 
 struct Floor {
@@ -73,7 +73,7 @@ struct Floor {
     sink: Sink,
     /// The recent records of the most recently created topics.
     tail: Tail,
-    waiting: Vec<Waiting>,
+    delayed: Vec<DelayedFetch>,
 }
 
 /// Serves until the process is killed. Prints its address on standard output once it listens.
@@ -110,57 +110,57 @@ pub(crate) fn serve(listen: SocketAddr, path: &Path, logs: Option<&Path>) -> io:
         files: logs.map(PartitionFiles::new).transpose()?,
         sink: Sink::new(address.port(), None),
         tail: Tail::default(),
-        waiting: Vec::new(),
+        delayed: Vec::new(),
     };
     while floor.position < FILE_BYTES {
         floor.store(ROUND_BYTES)?;
     }
     loop {
-        floor.turn()?;
+        floor.serve_round()?;
     }
 }
 
 impl Floor {
     /// Serves one round of requests from all readable connections.
-    fn turn(&mut self) -> io::Result<()> {
+    fn serve_round(&mut self) -> io::Result<()> {
         let (mut requests, end) = self.receive_all()?;
-        let is_fetch = |request: &mut Request| self.begins(request, &FETCH);
+        let is_fetch = |request: &mut Request| self.has_api_key(request, &FETCH);
         let fetches: Vec<Request> = requests.extract_if(.., is_fetch).collect();
-        let answers: Vec<_> = requests
+        let responses: Vec<_> = requests
             .iter()
-            .map(|request| self.answer(request))
+            .map(|request| self.handle(request))
             .collect();
         if requests
             .iter()
-            .any(|request| self.begins(request, &PRODUCE))
+            .any(|request| self.has_api_key(request, &PRODUCE))
         {
             match &mut self.files {
                 Some(files) => files.store()?,
                 None => self.store(end)?,
             }
         }
-        for (request, answer) in requests.iter().zip(answers) {
-            let pieces = answer.map(|answer| vec![Bytes::from(answer)]);
+        for (request, response) in requests.iter().zip(responses) {
+            let pieces = response.map(|response| vec![Bytes::from(response)]);
             self.send(request.connection, pieces);
         }
         for request in fetches {
             match Fetch::parse(self.frame(&request)) {
-                Some(fetch) => self.waiting.push(Waiting {
+                Some(fetch) => self.delayed.push(DelayedFetch {
                     connection: request.connection,
-                    due: clock::monotonic() + fetch.patience,
+                    deadline: clock::monotonic() + fetch.max_wait,
                     fetch,
                 }),
                 None => self.send(request.connection, None),
             }
         }
-        self.serve_waiting();
+        self.complete_delayed();
         Ok(())
     }
 
     /// Waits for requests. Returns them, and the bytes of the round's buffer that they occupy.
     fn receive_all(&mut self) -> io::Result<(Vec<Request>, usize)> {
         let mut events: Vec<Event> = Vec::with_capacity(EVENTS_MAX);
-        let timeout = (!self.waiting.is_empty()).then_some(&POLL_INTERVAL);
+        let timeout = (!self.delayed.is_empty()).then_some(&POLL_INTERVAL);
         epoll::wait(&self.epoll, spare_capacity(&mut events), timeout)?;
         let mut requests = Vec::new();
         let mut end = 0;
@@ -179,44 +179,47 @@ impl Floor {
         Ok((requests, end))
     }
 
-    fn begins(&self, request: &Request, key: &[u8]) -> bool {
-        self.round.as_slice()[request.place.clone()].starts_with(key)
+    fn has_api_key(&self, request: &Request, key: &[u8]) -> bool {
+        self.round.as_slice()[request.range.clone()].starts_with(key)
     }
 
     fn frame(&self, request: &Request) -> Bytes {
-        self.round.slice(request.place.clone()).into_bytes()
+        self.round.slice(request.range.clone()).into_bytes()
     }
 
     /// Handles any request except Fetch. Produced records are appended to the tail.
-    fn answer(&mut self, request: &Request) -> Option<Vec<u8>> {
-        if self.begins(request, &CREATE_TOPICS) {
+    fn handle(&mut self, request: &Request) -> Option<Vec<u8>> {
+        if self.has_api_key(request, &CREATE_TOPICS) {
             self.tail = Tail::default();
         }
         let frame = self.frame(request);
-        let take = |topic: &_, partition, header: &_, batch: &_| {
+        let append = |topic: &_, partition, header: &_, batch: &_| {
             if let Some(files) = &mut self.files {
                 files.append(topic, partition, batch);
             }
             self.tail.append(topic, partition, header, batch)
         };
-        self.sink.answer(frame, take)
+        self.sink.handle(frame, append)
     }
 
     /// Completes the delayed fetches that have data or have expired.
-    fn serve_waiting(&mut self) {
+    fn complete_delayed(&mut self) {
         let now = clock::monotonic();
-        for waiting in std::mem::take(&mut self.waiting) {
-            match self.tail.answer(&waiting.fetch, waiting.due <= now) {
-                Some(answer) => self.send(waiting.connection, Some(answer)),
-                None => self.waiting.push(waiting),
+        for delayed in std::mem::take(&mut self.delayed) {
+            match self
+                .tail
+                .try_complete(&delayed.fetch, delayed.deadline <= now)
+            {
+                Some(response) => self.send(delayed.connection, Some(response)),
+                None => self.delayed.push(delayed),
             }
         }
     }
 
     /// Sends a response. Closes the connection if there is no response, or if the write fails.
-    fn send(&mut self, connection: usize, answer: Option<Vec<Bytes>>) {
+    fn send(&mut self, connection: usize, response: Option<Vec<Bytes>>) {
         let connection = &mut self.connections[connection];
-        let sent = match (answer, connection.as_mut()) {
+        let sent = match (response, connection.as_mut()) {
             (Some(pieces), Some(stream)) => write_pieces(stream, &pieces).is_ok(),
             (None, _) | (_, None) => false,
         };
@@ -258,7 +261,7 @@ impl Floor {
             received = fill(stream, room, received..at)?;
             requests.push(Request {
                 connection,
-                place: *end + begin..*end + at,
+                range: *end + begin..*end + at,
             });
         }
         *end += at;

@@ -11,10 +11,10 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use crate::run::conduct;
 use crate::run::live::Live;
 use crate::run::options::RunOptions;
 use crate::run::outcome::Outcome;
+use crate::run::runner;
 use crate::run::setup::{self, SetupError};
 use crate::workload::Workload;
 use sink::{Sink, Stall};
@@ -49,12 +49,7 @@ pub(crate) struct Line {
 }
 
 impl Line {
-    fn new(
-        what: &'static str,
-        (figure, unit): (f64, &'static str),
-        bar: f64,
-        detail: String,
-    ) -> Self {
+    fn new(what: &'static str, figure: f64, unit: &'static str, bar: f64, detail: String) -> Self {
         Self {
             what,
             figure,
@@ -66,10 +61,10 @@ impl Line {
     }
 
     pub(crate) fn to_text(&self) -> String {
-        let verdict = if self.passed { "ok  " } else { "FAIL" };
+        let status = if self.passed { "ok  " } else { "FAIL" };
         let (what, figure, unit) = (self.what, self.figure, self.unit);
         format!(
-            "{verdict} {what:<44} {figure:>12.0} {unit:<12} (bar {:.0})  {}",
+            "{status} {what:<44} {figure:>12.0} {unit:<12} (bar {:.0})  {}",
             self.bar, self.detail
         )
     }
@@ -92,13 +87,15 @@ pub(crate) fn run(
     let mut lines = vec![
         Line::new(
             "100 B records to a sink",
-            (small.records_rate(), "records/s"),
+            small.records_rate(),
+            "records/s",
             RECORDS_BAR,
             detail(&small),
         ),
         Line::new(
             "1 KiB records to a sink",
-            (large.bytes_rate(), "bytes/s"),
+            large.bytes_rate(),
+            "bytes/s",
             BYTES_BAR,
             detail(&large),
         ),
@@ -116,11 +113,12 @@ fn slip(hold: Duration, live: &mut Live, interrupted: &AtomicBool) -> Result<Lin
     let outcome = against_sink(steady, hold, None, live, interrupted)?;
     let slip = &outcome.series.slip;
     let (p50, p99) = (slip.at(0.5), slip.at(0.99));
-    let kept = outcome.records_rate();
+    let achieved = outcome.records_rate();
     let detail = format!("schedule slip p50 {p50} µs, p99 {p99} µs");
     Ok(Line::new(
         "20,000 records/s on schedule",
-        (kept, "records/s"),
+        achieved,
+        "records/s",
         19_800.0,
         detail,
     ))
@@ -149,7 +147,8 @@ fn stalled(
     let bar = stall.as_secs_f64() * 1000.0 * STALL_BAR;
     Ok(Line::new(
         "p99 of the response time with a stall",
-        (ms(response.at(0.99)), "ms"),
+        ms(response.at(0.99)),
+        "ms",
         bar,
         detail,
     ))
@@ -177,11 +176,5 @@ fn against_sink(
         faults: Vec::new(),
     };
     let (setup, target, _) = setup::prepare(&workload, &options)?;
-    Ok(conduct::conduct(
-        setup,
-        target,
-        &options,
-        live,
-        interrupted,
-    )?)
+    Ok(runner::run(setup, target, &options, live, interrupted)?)
 }

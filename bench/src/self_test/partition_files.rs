@@ -1,5 +1,5 @@
-//! The floor's files where it keeps one for each partition, as a log has them: what a round of requests brought
-//! goes to each past the page cache, then all of them are synced at once. Shell.
+//! The floor's storage with one file per partition, as in a real log. The batches of a round of requests are written
+//! with direct I/O, and then all files are synced at once. Shell.
 
 use std::fs::File;
 use std::io;
@@ -24,7 +24,7 @@ pub(crate) struct PartitionFiles {
     pool: ExtentPool,
     files: Vec<PartitionFile>,
     numbers: HashMap<(TopicRef, i32), usize>,
-    /// Those that this round has something for.
+    /// The files with new data in this round.
     written_to: Vec<usize>,
 }
 
@@ -39,8 +39,12 @@ struct PartitionFile {
     is_written_to: bool,
 }
 
-/// One write: where, and what.
-type PageWrite = (ring::File, u64, ExtentSlice);
+/// A write of whole pages to one file.
+struct PageWrite {
+    file: ring::File,
+    position: u64,
+    pages: ExtentSlice,
+}
 
 impl PartitionFiles {
     /// # Errors
@@ -60,7 +64,7 @@ impl PartitionFiles {
         })
     }
 
-    /// Takes a batch for the next [`Self::store`].
+    /// Buffers a batch for the next [`Self::store`].
     pub(crate) fn append(&mut self, topic: &TopicRef, partition: i32, batch: &[u8]) {
         let next = self.files.len();
         let number = *self
@@ -90,10 +94,14 @@ impl PartitionFiles {
         let mut writes = Vec::new();
         for number in std::mem::take(&mut self.written_to) {
             let path = self.directory.join(number.to_string());
-            writes.push(self.files[number].take(&self.ring, &self.pool, &path)?);
+            writes.push(self.files[number].next_write(&self.ring, &self.pool, &path)?);
         }
         let ring = self.ring.clone();
-        let write = move |(file, position, pages): PageWrite| {
+        let write = move |PageWrite {
+                              file,
+                              position,
+                              pages,
+                          }| {
             let ring = ring.clone();
             async move {
                 ring.write_at(&file, [pages], position, WriteSync::None)
@@ -121,7 +129,7 @@ impl PartitionFile {
     }
 
     /// Returns the next write. The last, partial page is kept, because more will be appended to it.
-    fn take(&mut self, ring: &Ring, pool: &ExtentPool, path: &Path) -> io::Result<PageWrite> {
+    fn next_write(&mut self, ring: &Ring, pool: &ExtentPool, path: &Path) -> io::Result<PageWrite> {
         self.is_written_to = false;
         let file = match &self.file {
             Some(file) => file.clone(),
@@ -147,7 +155,11 @@ impl PartitionFile {
         last_page.append(&self.block.as_slice()[full..]);
         self.block.zero_page_tail();
         let pages = self.block.padded_slice(0..self.block.len());
-        let write = (file, self.position, pages);
+        let write = PageWrite {
+            file,
+            position: self.position,
+            pages,
+        };
         self.position += full as u64;
         self.block = last_page;
         Ok(write)

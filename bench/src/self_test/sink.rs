@@ -108,21 +108,21 @@ impl Sink {
                 let count = i64::from(header.records_count);
                 self.next_offset.fetch_add(count, Ordering::Relaxed)
             };
-            let Some(answer) = self.answer(request.clone(), count) else {
+            let Some(response) = self.handle(request.clone(), count) else {
                 return Ok(());
             };
-            stream.write_all(&answer)?;
+            stream.write_all(&response)?;
             frame = request.try_into_mut().unwrap_or_default(); // the same memory for the next one
         }
     }
 
     /// Handles a request frame without its length prefix. Returns the response, or `None` to close
-    /// the connection. `take` receives each batch with its topic and partition, and returns its
+    /// the connection. `append` receives each batch with its topic and partition, and returns its
     /// base offset.
-    pub(crate) fn answer(
+    pub(crate) fn handle(
         &self,
         frame: Bytes,
-        take: impl FnMut(&TopicRef, i32, &BatchHeader, &[u8]) -> i64,
+        append: impl FnMut(&TopicRef, i32, &BatchHeader, &[u8]) -> i64,
     ) -> Option<Vec<u8>> {
         let mut reader = Reader::new(frame);
         let header = RequestHeader::decode(&mut reader).ok()?;
@@ -130,7 +130,7 @@ impl Sink {
         let body = reader.rest();
         #[expect(
             clippy::wildcard_enum_match_arm,
-            reason = "the generator asks for nothing else"
+            reason = "the generator sends no other request"
         )]
         match ApiKey::from_code(header.api_key)? {
             ApiKey::ApiVersions => encode::<ApiVersionsRequest>(&header, &api_versions()),
@@ -160,7 +160,7 @@ impl Sink {
             ApiKey::Produce => {
                 let request = ProduceRequest::parse(body, version).ok()?;
                 self.stall_once();
-                encode::<ProduceApi>(&header, &produce(&request, take))
+                encode::<ProduceApi>(&header, &produce(&request, append))
             }
             _ => None,
         }
@@ -220,7 +220,7 @@ impl Sink {
 
 fn produce(
     request: &ProduceRequest,
-    mut take: impl FnMut(&TopicRef, i32, &BatchHeader, &[u8]) -> i64,
+    mut append: impl FnMut(&TopicRef, i32, &BatchHeader, &[u8]) -> i64,
 ) -> ProduceResponse {
     let mut responses: Vec<TopicProduceResponse> = Vec::new();
     for topic in &request.topics {
@@ -238,8 +238,8 @@ fn produce(
         let header = BatchHeader::parse(records).ok();
         let header = header.filter(|header| check_crc(records, header).is_ok());
         let topic = request.topic_of(partition);
-        let taken = |header: &BatchHeader| take(topic, partition.index, header, records);
-        let base_offset = header.as_ref().map_or(-1, taken);
+        let append_batch = |header: &BatchHeader| append(topic, partition.index, header, records);
+        let base_offset = header.as_ref().map_or(-1, append_batch);
         let stored = PartitionProduceResponse {
             index: partition.index,
             error_code: if header.is_some() {

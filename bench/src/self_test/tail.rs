@@ -44,7 +44,7 @@ pub(crate) struct Fetch {
     version: i16,
     request: FetchRequest,
     /// How long it may wait.
-    pub(crate) patience: Duration,
+    pub(crate) max_wait: Duration,
 }
 
 impl Tail {
@@ -67,7 +67,7 @@ impl Tail {
     }
 
     /// The pieces of the response, or `None` if the fetch should keep waiting.
-    pub(crate) fn answer(&mut self, fetch: &Fetch, is_late: bool) -> Option<Vec<Bytes>> {
+    pub(crate) fn try_complete(&mut self, fetch: &Fetch, has_expired: bool) -> Option<Vec<Bytes>> {
         self.is_read = true;
         let mut response = FetchResponse::new(ErrorCode::None, 0);
         let mut records = Vec::new();
@@ -81,13 +81,13 @@ impl Tail {
                 }
             }
         }
-        if records.is_empty() && !is_late {
+        if records.is_empty() && !has_expired {
             return None;
         }
         let frame = response.to_frame(fetch.correlation_id, fetch.version);
         let pieces = frame.pieces.into_iter().flat_map(|piece| match piece {
             FetchPiece::Bytes(bytes) => vec![bytes],
-            FetchPiece::Records(place) => std::mem::take(&mut records[place]),
+            FetchPiece::Records(index) => std::mem::take(&mut records[index]),
         });
         Some(pieces.collect())
     }
@@ -148,7 +148,7 @@ impl Fetch {
             correlation_id: header.correlation_id,
             version: header.api_version,
             request,
-            patience: Duration::from_millis(millis),
+            max_wait: Duration::from_millis(millis),
         })
     }
 }

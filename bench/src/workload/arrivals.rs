@@ -58,9 +58,9 @@ impl Profile {
             Self::Constant => 1.0,
             Self::Ramp(from, to) => from + (to - from) * part,
             Self::Steps(steps) => {
-                let place = units::to_whole(part * steps.len() as f64);
-                let place = usize::try_from(place).unwrap_or(0).min(steps.len() - 1);
-                steps[place]
+                let index = units::to_whole(part * steps.len() as f64);
+                let index = usize::try_from(index).unwrap_or(0).min(steps.len() - 1);
+                steps[index]
             }
             Self::Sine(amplitude, period) => {
                 1.0 + amplitude * (std::f64::consts::TAU * seconds / period).sin()
@@ -239,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn texts_return_and_nonsense_does_not() {
+    fn valid_texts_round_trip_and_invalid_ones_are_rejected() {
         for text in ["constant", "ramp 0.5..2", "steps 1,2,3", "sine 0.5 10"] {
             assert_eq!(text.parse::<Profile>().unwrap().to_string(), text);
         }

@@ -1,7 +1,7 @@
 //! The rules between the fields of a workload. Pure.
 
 use super::Workload;
-use super::knobs::{ConsumerKnobs, ProducerKnobs};
+use super::client_config::{ConsumerConfig, ProducerConfig};
 
 const ACTORS_MAX: u64 = 50_000;
 const PARTITIONS_MAX: u64 = 1_000_000;
@@ -9,8 +9,8 @@ const PARTITIONS_MAX: u64 = 1_000_000;
 impl Workload {
     /// Validates the workload as a whole.
     pub(crate) fn check(&self) -> Result<(), String> {
-        let producer = ProducerKnobs::new(&self.producer_config)?;
-        ConsumerKnobs::new(&self.consumer_config)?;
+        let producer = ProducerConfig::new(&self.producer_config)?;
+        ConsumerConfig::new(&self.consumer_config)?;
         self.check_topology()?;
         if !self.producer_rate.is_finite() || self.producer_rate < 0.0 {
             return Err("the rate must not be negative".to_owned());
@@ -68,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_does_not_go_together_is_refused_with_the_reason() {
+    fn invalid_combinations_are_rejected_with_the_reason() {
         for (text, reason) in [
             ("topics: 0", "partitions in all"),
             ("producersPerTopic: 0", "neither producers nor consumers"),

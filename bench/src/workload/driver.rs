@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde::Deserialize;
 
-use super::{Settings, Workload, knobs};
+use super::{Settings, Workload, client_config};
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -29,17 +29,17 @@ fn merge(text: &str, workload: &mut Workload) -> Result<Option<String>, String> 
     if driver.replication_factor.is_some() {
         workload.replication_factor = driver.replication_factor;
     }
-    let mut common: Settings = knobs::properties(&driver.common_config)?;
+    let mut common: Settings = client_config::properties(&driver.common_config)?;
     let bootstrap = common.remove("bootstrap.servers");
     workload
         .topic_config
-        .extend(knobs::properties(&driver.topic_config)?);
-    for (own, settings) in [
+        .extend(client_config::properties(&driver.topic_config)?);
+    for (properties, settings) in [
         (&driver.producer_config, &mut workload.producer_config),
         (&driver.consumer_config, &mut workload.consumer_config),
     ] {
         settings.extend(common.clone());
-        settings.extend(knobs::properties(own)?);
+        settings.extend(client_config::properties(properties)?);
     }
     Ok(bootstrap)
 }

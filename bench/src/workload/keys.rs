@@ -63,8 +63,8 @@ impl KeySource {
             Keys::Uniform(count) => Some(random.u64(0..u64::from(count))),
             Keys::Zipf(..) => {
                 let sum = self.cumulative.last().copied().unwrap_or(0.0);
-                let place = random.f64() * sum;
-                Some(self.cumulative.partition_point(|below| *below < place) as u64)
+                let target = random.f64() * sum;
+                Some(self.cumulative.partition_point(|below| *below < target) as u64)
             }
             Keys::Sequential => {
                 self.next += 1;
@@ -138,7 +138,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn texts_return_and_nonsense_does_not() {
+    fn valid_texts_round_trip_and_invalid_ones_are_rejected() {
         for text in [
             "none",
             "round-robin 7",

@@ -4,10 +4,10 @@
 
 pub(crate) mod arrivals;
 mod check;
+pub(crate) mod client_config;
 pub(crate) mod content;
 pub(crate) mod driver;
 pub(crate) mod keys;
-pub(crate) mod knobs;
 pub(crate) mod presets;
 pub(crate) mod sizes;
 pub(crate) mod units;
@@ -48,7 +48,7 @@ pub(crate) struct Workload {
     /// Connections beside the load that do nothing.
     pub(crate) idle_connections: u32,
 
-    /// Records a second of all producers; 0 asks for the highest rate there is.
+    /// Records a second of all producers; 0 means a search for the highest rate.
     pub(crate) producer_rate: f64,
     pub(crate) arrivals: Arrivals,
     pub(crate) profile: Profile,
@@ -141,12 +141,13 @@ impl Workload {
         let text = text.map_err(|error| format!("{}: {error}", path.display()))?;
         let mut workload =
             Self::parse(&text).map_err(|error| format!("{}: {error}", path.display()))?;
-        let here = path.parent().unwrap_or_else(|| Path::new(""));
+        let directory = path.parent().unwrap_or_else(|| Path::new(""));
         if let Some(file) = &mut workload.payload_file
             && !file.exists()
         {
-            let mut places = [here.join(&file), here.join("..").join(&file)].into_iter();
-            if let Some(found) = places.find(|place| place.exists()) {
+            let mut candidates =
+                [directory.join(&file), directory.join("..").join(&file)].into_iter();
+            if let Some(found) = candidates.find(|candidate| candidate.exists()) {
                 *file = found;
             }
         }
@@ -240,7 +241,7 @@ warmupDurationMinutes: 1
     }
 
     #[test]
-    fn what_is_written_is_read_again() {
+    fn a_workload_round_trips_through_yaml() {
         let mut workload = Workload::parse(OPEN_MESSAGING).unwrap();
         workload.message_sizes = Some(Sizes::Uniform(10, 20));
         workload.profile = Profile::Steps(vec![1.0, 2.0]);

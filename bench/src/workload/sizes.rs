@@ -113,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn texts_return_and_nonsense_does_not() {
+    fn valid_texts_round_trip_and_invalid_ones_are_rejected() {
         for text in [
             "1024",
             "uniform 10..2000",

@@ -60,7 +60,7 @@ pub(crate) fn whole(text: &str) -> Result<u64, String> {
 
 /// `1.5k` and the like; not negative.
 pub(crate) fn quantity(text: &str) -> Result<f64, String> {
-    let wrong = || format!("'{text}' is no number such as 1000, 200k or 16KiB");
+    let invalid = || format!("'{text}' is no number such as 1000, 200k or 16KiB");
     let lower = text.trim().to_ascii_lowercase().replace('_', "");
     let mut suffixes = SUFFIXES.iter();
     let found = suffixes.find_map(|(suffix, factor)| {
@@ -68,16 +68,16 @@ pub(crate) fn quantity(text: &str) -> Result<f64, String> {
         Some((number.trim_end().to_owned(), *factor))
     });
     let (number, factor) = found.unwrap_or((lower, 1.0));
-    let number: f64 = number.parse().map_err(|_| wrong())?;
+    let number: f64 = number.parse().map_err(|_| invalid())?;
     if !number.is_finite() || number < 0.0 {
-        return Err(wrong());
+        return Err(invalid());
     }
     Ok(number * factor)
 }
 
 /// `20s`, `500ms`, `2m`, `1h`, or seconds.
 pub(crate) fn duration(text: &str) -> Result<Duration, String> {
-    let wrong = || format!("'{text}' is no time such as 500ms, 20s, 2m or 1h");
+    let invalid = || format!("'{text}' is no time such as 500ms, 20s, 2m or 1h");
     let text = text.trim();
     let unit_at = text.find(|c: char| c.is_ascii_alphabetic());
     let (number, unit) = text.split_at(unit_at.unwrap_or(text.len()));
@@ -87,10 +87,10 @@ pub(crate) fn duration(text: &str) -> Result<Duration, String> {
         "s" | "" => 1.0,
         "m" | "min" => 60.0,
         "h" => 3600.0,
-        _ => return Err(wrong()),
+        _ => return Err(invalid()),
     };
-    let number: f64 = number.trim().parse().map_err(|_| wrong())?;
-    Duration::try_from_secs_f64(number * factor).map_err(|_| wrong())
+    let number: f64 = number.trim().parse().map_err(|_| invalid())?;
+    Duration::try_from_secs_f64(number * factor).map_err(|_| invalid())
 }
 
 /// The whole part of a number that is not negative.

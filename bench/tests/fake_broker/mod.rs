@@ -1,9 +1,6 @@
-//! A broker of one topic that stores in memory: it answers just enough for the load generator, and
-//! lies on request. One thread a connection; it lives until the test process ends.
-#![expect(
-    clippy::unwrap_used,
-    reason = "a test ends where its broker is asked nonsense"
-)]
+//! A broker of one topic that stores in memory: it implements just enough for the load generator, and
+//! injects faults on request. One thread a connection; it lives until the test process ends.
+#![expect(clippy::unwrap_used, reason = "an invalid request fails the test")]
 #![allow(dead_code, reason = "each test program uses another part of it")]
 #![expect(
     clippy::disallowed_types,
@@ -46,37 +43,37 @@ pub(crate) const TOPIC: &str = "load";
 pub(crate) const PARTITIONS: i32 = 3;
 /// Records that each partition of a broker that is not empty has, in one batch.
 pub(crate) const STORED: i64 = 40;
-/// Every so many batches one is treated wrongly.
-const WRONG_EVERY: i64 = 7;
+/// One in this many batches is lost or stored twice.
+const FAULT_EVERY: i64 = 7;
 const TOPIC_ID: Uuid = Uuid::from_u128(77);
 
-/// What the broker does wrong.
+/// The fault that the broker injects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Lie {
-    Nothing,
+pub(crate) enum Fault {
+    None,
     /// Every batch gets this error.
-    Refuses(ErrorCode),
+    Rejects(ErrorCode),
     /// Every batch is stored at offset 0.
     StoresAtZero,
     /// The last byte of every batch that is fetched is wrong.
-    DamagesBatches,
-    /// It closes the connection instead of answering a Produce.
-    Closes,
+    CorruptsBatches,
+    /// It closes the connection instead of responding to a Produce.
+    Disconnects,
     /// Some batches are acknowledged and not stored.
-    Loses,
+    LosesBatches,
     /// Some batches are stored twice.
     StoresTwice,
 }
 
 pub(crate) struct FakeBroker {
     pub(crate) port: u16,
-    lie: Lie,
+    fault: Fault,
     /// The newest `ApiVersions` it knows, and the newest Produce.
     newest: (i16, i16),
     logs: [Mutex<Log>; PARTITIONS as usize],
     batches: AtomicI64,
     produced: AtomicI64,
-    gone: AtomicBool,
+    is_stopped: AtomicBool,
 }
 
 /// The batches of a partition.
@@ -97,26 +94,26 @@ impl Log {
         base_offset
     }
 
-    /// What lies at an offset and behind it.
+    /// The batches from an offset on.
     fn read(&self, offset: i64) -> Vec<u8> {
-        let is_behind =
+        let is_wanted =
             |batch: &&Vec<u8>| BatchHeader::parse(batch).unwrap().next_offset() > offset;
-        let wanted = self.batches.iter().filter(is_behind);
+        let wanted = self.batches.iter().filter(is_wanted);
         wanted.flatten().copied().collect()
     }
 }
 
 impl FakeBroker {
-    pub(crate) fn start(lie: Lie, newest: (i16, i16)) -> Arc<Self> {
+    pub(crate) fn start(fault: Fault, newest: (i16, i16)) -> Arc<Self> {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let broker = Arc::new(Self {
             port: listener.local_addr().unwrap().port(),
-            lie,
+            fault,
             newest,
             logs: Default::default(),
             batches: AtomicI64::new(0),
             produced: AtomicI64::new(0),
-            gone: AtomicBool::new(false),
+            is_stopped: AtomicBool::new(false),
         });
         let accepting = Arc::clone(&broker);
         thread::spawn(move || {
@@ -129,8 +126,8 @@ impl FakeBroker {
     }
 
     /// From now on every connection is closed.
-    pub(crate) fn go_away(&self) {
-        self.gone.store(true, Ordering::SeqCst);
+    pub(crate) fn stop(&self) {
+        self.is_stopped.store(true, Ordering::SeqCst);
     }
 
     /// Gives every partition records that consumers find there.
@@ -144,21 +141,21 @@ impl FakeBroker {
         }
     }
 
-    /// Records that producers got acknowledged.
+    /// The number of acknowledged records.
     pub(crate) fn produced(&self) -> i64 {
         self.produced.load(Ordering::SeqCst)
     }
 
     fn serve(&self, mut stream: TcpStream) {
         while let Ok(frame) = read_frame(&mut stream)
-            && !self.gone.load(Ordering::SeqCst)
+            && !self.is_stopped.load(Ordering::SeqCst)
         {
-            let Some(answer) = self.answer(frame) else {
+            let Some(response) = self.handle(frame) else {
                 return;
             };
-            let length = i32::try_from(answer.len()).unwrap().to_be_bytes();
+            let length = i32::try_from(response.len()).unwrap().to_be_bytes();
             if stream
-                .write_all(&[&length, answer.as_slice()].concat())
+                .write_all(&[&length, response.as_slice()].concat())
                 .is_err()
             {
                 return;
@@ -166,7 +163,7 @@ impl FakeBroker {
         }
     }
 
-    fn answer(&self, frame: Bytes) -> Option<Vec<u8>> {
+    fn handle(&self, frame: Bytes) -> Option<Vec<u8>> {
         let mut reader = Reader::new(frame);
         let header = RequestHeader::decode(&mut reader).unwrap();
         let key = ApiKey::from_code(header.api_key).unwrap();
@@ -176,7 +173,7 @@ impl FakeBroker {
         )]
         match key {
             ApiKey::ApiVersions if header.api_version > self.newest.0 => {
-                let refusal = ApiVersionsResponse {
+                let unsupported = ApiVersionsResponse {
                     error_code: ErrorCode::UnsupportedVersion.code(),
                     ..self.api_versions()
                 };
@@ -184,7 +181,7 @@ impl FakeBroker {
                     api_version: 0,
                     ..header
                 };
-                Some(encode::<ApiVersionsRequest>(&header, &refusal))
+                Some(encode::<ApiVersionsRequest>(&header, &unsupported))
             }
             ApiKey::ApiVersions => {
                 Some(encode::<ApiVersionsRequest>(&header, &self.api_versions()))
@@ -197,7 +194,7 @@ impl FakeBroker {
                     &self.list_offsets(&request),
                 ))
             }
-            ApiKey::Produce if self.lie == Lie::Closes => None,
+            ApiKey::Produce if self.fault == Fault::Disconnects => None,
             ApiKey::Produce => {
                 let request = ProduceRequest::decode(&mut reader, header.api_version).unwrap();
                 let by_id = header.api_version >= 13;
@@ -285,26 +282,26 @@ impl FakeBroker {
     fn store(&self, partition: i32, batch: &[u8]) -> (ErrorCode, i64) {
         let header = BatchHeader::parse(batch).unwrap();
         check_crc(batch, &header).unwrap();
-        if let Lie::Refuses(code) = self.lie {
+        if let Fault::Rejects(code) = self.fault {
             return (code, -1);
         }
         let records = i64::from(header.records_count);
         self.produced.fetch_add(records, Ordering::SeqCst);
         let number = self.batches.fetch_add(1, Ordering::SeqCst);
-        let is_wrong = number % WRONG_EVERY == WRONG_EVERY - 1;
+        let is_faulty = number % FAULT_EVERY == FAULT_EVERY - 1;
         let mut log = self.logs[usize::try_from(partition).unwrap()]
             .lock()
             .unwrap();
-        if self.lie == Lie::Loses && is_wrong {
+        if self.fault == Fault::LosesBatches && is_faulty {
             let base_offset = log.end;
             log.end += records;
             return (ErrorCode::None, base_offset);
         }
         let base_offset = log.append(batch);
-        if self.lie == Lie::StoresTwice && is_wrong {
+        if self.fault == Fault::StoresTwice && is_faulty {
             log.append(batch);
         }
-        if self.lie == Lie::StoresAtZero {
+        if self.fault == Fault::StoresAtZero {
             return (ErrorCode::None, 0);
         }
         (ErrorCode::None, base_offset)
@@ -319,7 +316,7 @@ impl FakeBroker {
                 .unwrap();
             let mut records = log.read(wanted.fetch_offset);
             any |= !records.is_empty();
-            if self.lie == Lie::DamagesBatches
+            if self.fault == Fault::CorruptsBatches
                 && let Some(last) = records.last_mut()
             {
                 *last ^= 1;

@@ -10,25 +10,25 @@ const STUDENT: [f64; 30] = [
 ];
 const STUDENT_LIMIT: f64 = 1.96;
 
-pub(crate) struct Figure {
+pub(crate) struct Metric {
     pub(crate) name: &'static str,
     pub(crate) unit: &'static str,
     pub(crate) more_is_better: bool,
     pub(crate) of: fn(&Report) -> Option<f64>,
 }
 
-impl std::fmt::Debug for Figure {
+impl std::fmt::Debug for Metric {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(self.name)
     }
 }
 
-const fn better_more(
+const fn higher_is_better(
     name: &'static str,
     unit: &'static str,
     of: fn(&Report) -> Option<f64>,
-) -> Figure {
-    Figure {
+) -> Metric {
+    Metric {
         name,
         unit,
         more_is_better: true,
@@ -36,12 +36,12 @@ const fn better_more(
     }
 }
 
-const fn better_less(
+const fn lower_is_better(
     name: &'static str,
     unit: &'static str,
     of: fn(&Report) -> Option<f64>,
-) -> Figure {
-    Figure {
+) -> Metric {
+    Metric {
         name,
         unit,
         more_is_better: false,
@@ -49,30 +49,32 @@ const fn better_less(
     }
 }
 
-pub(crate) const FIGURES: [Figure; 14] = [
-    better_more("throughput", "records/s", |r| Some(r.records_per_second)),
-    better_more("bytes", "MB/s", |r| Some(r.mb_per_second)),
-    better_more("consumed", "MB/s", |r| {
-        (r.consumed_mb_per_second > 0.0).then_some(r.consumed_mb_per_second)
+pub(crate) const METRICS: [Metric; 14] = [
+    higher_is_better("throughput", "records/s", |report| {
+        Some(report.records_per_second)
     }),
-    better_less("p50", "ms", |r| ms(r, "response", "p50")),
-    better_less("p99", "ms", |r| ms(r, "response", "p99")),
-    better_less("p99.9", "ms", |r| ms(r, "response", "p99.9")),
-    better_less("max", "ms", |r| ms(r, "response", "max")),
-    better_less("service.p99", "ms", |r| ms(r, "service", "p99")),
-    better_less("e2e.p50", "ms", |r| ms(r, "end_to_end", "p50")),
-    better_less("e2e.p99", "ms", |r| ms(r, "end_to_end", "p99")),
-    better_less("cpu.records", "CPU s/M records", |r| {
-        Some(r.broker.as_ref()?.cpu_seconds_per_million_records)
+    higher_is_better("bytes", "MB/s", |report| Some(report.mb_per_second)),
+    higher_is_better("consumed", "MB/s", |report| {
+        (report.consumed_mb_per_second > 0.0).then_some(report.consumed_mb_per_second)
     }),
-    better_less("cpu.bytes", "CPU s/GB", |r| {
-        Some(r.broker.as_ref()?.cpu_seconds_per_gb)
+    lower_is_better("p50", "ms", |report| ms(report, "response", "p50")),
+    lower_is_better("p99", "ms", |report| ms(report, "response", "p99")),
+    lower_is_better("p99.9", "ms", |report| ms(report, "response", "p99.9")),
+    lower_is_better("max", "ms", |report| ms(report, "response", "max")),
+    lower_is_better("service.p99", "ms", |report| ms(report, "service", "p99")),
+    lower_is_better("e2e.p50", "ms", |report| ms(report, "end_to_end", "p50")),
+    lower_is_better("e2e.p99", "ms", |report| ms(report, "end_to_end", "p99")),
+    lower_is_better("cpu.records", "CPU s/M records", |report| {
+        Some(report.broker.as_ref()?.cpu_seconds_per_million_records)
     }),
-    better_less("rss", "MiB", |r| {
-        Some(r.broker.as_ref()?.rss_bytes as f64 / 1_048_576.0)
+    lower_is_better("cpu.bytes", "CPU s/GB", |report| {
+        Some(report.broker.as_ref()?.cpu_seconds_per_gb)
     }),
-    better_less("disk", "bytes/byte", |r| {
-        Some(r.broker.as_ref()?.write_amplification)
+    lower_is_better("rss", "MiB", |report| {
+        Some(report.broker.as_ref()?.rss_bytes as f64 / 1_048_576.0)
+    }),
+    lower_is_better("disk", "bytes/byte", |report| {
+        Some(report.broker.as_ref()?.write_amplification)
     }),
 ];
 
@@ -95,7 +97,7 @@ pub(crate) struct Sample {
 /// The change of a side relative to the first side, as a fraction.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) struct Change {
-    pub(crate) part: f64,
+    pub(crate) fraction: f64,
     /// The 95 % confidence interval of the change, if the runs were repeated.
     pub(crate) interval: Option<(f64, f64)>,
 }
@@ -133,11 +135,10 @@ impl Sample {
         if first.median == 0.0 {
             return None;
         }
-        let part = self.median / first.median - 1.0;
-        let (own, other) = (
-            self.variance / self.count as f64,
-            first.variance / first.count as f64,
-        );
+        let fraction = self.median / first.median - 1.0;
+        // The squared standard errors of the two means.
+        let own = self.variance / self.count as f64;
+        let other = first.variance / first.count as f64;
         let repeated = self.count > 1 && first.count > 1;
         let interval = repeated.then(|| {
             let freedom = if own + other > 0.0 {
@@ -149,16 +150,16 @@ impl Sample {
             };
             let half = student(freedom) * (own + other).sqrt();
             let difference = self.mean - first.mean;
-            let part = |difference: f64| difference / first.mean;
-            (part(difference - half), part(difference + half))
+            let fraction = |difference: f64| difference / first.mean;
+            (fraction(difference - half), fraction(difference + half))
         });
-        Some(Change { part, interval })
+        Some(Change { fraction, interval })
     }
 }
 
 fn student(freedom: f64) -> f64 {
-    let place = usize::try_from(crate::workload::units::to_whole(freedom)).unwrap_or(usize::MAX);
-    let known = place.checked_sub(1).and_then(|place| STUDENT.get(place));
+    let index = usize::try_from(crate::workload::units::to_whole(freedom)).unwrap_or(usize::MAX);
+    let known = index.checked_sub(1).and_then(|index| STUDENT.get(index));
     known.copied().unwrap_or(STUDENT_LIMIT)
 }
 
@@ -171,12 +172,12 @@ mod tests {
     }
 
     #[test]
-    fn a_clear_change_is_told_from_noise() {
+    fn a_clear_change_is_distinguished_from_noise() {
         let first = sample(&[100.0, 101.0, 99.0, 100.0, 100.0]);
         let faster = sample(&[120.0, 121.0, 119.0, 120.0, 120.0]);
         let change = faster.change_from(&first).unwrap();
         let (low, high) = change.interval.unwrap();
-        assert!((change.part - 0.2).abs() < 1e-9 && low > 0.18 && high < 0.22);
+        assert!((change.fraction - 0.2).abs() < 1e-9 && low > 0.18 && high < 0.22);
         let noisy = sample(&[70.0, 150.0, 90.0, 130.0, 100.0]);
         let (low, high) = noisy.change_from(&first).unwrap().interval.unwrap();
         assert!(low < 0.0 && high > 0.0);
@@ -185,7 +186,7 @@ mod tests {
     #[test]
     fn one_run_has_a_change_but_no_interval() {
         let change = sample(&[50.0]).change_from(&sample(&[100.0])).unwrap();
-        assert_eq!((change.part, change.interval), (-0.5, None));
+        assert_eq!((change.fraction, change.interval), (-0.5, None));
         assert_eq!(sample(&[3.0, 1.0, 2.0, 10.0]).median, 2.5);
         assert!(Sample::new(std::iter::empty()).is_none());
         assert!(sample(&[1.0]).change_from(&sample(&[0.0])).is_none());

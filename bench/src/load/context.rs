@@ -10,14 +10,14 @@ use std::sync::mpsc::Sender;
 
 use runtime::ring::Ring;
 
-use super::ledger::{Promises, Receipts};
+use super::ledger::{Consumed, Produced};
 use super::plan::{Control, Setup};
 use super::pool::Pool;
 use super::worker::Message;
 use crate::measure::failures::Failures;
 use crate::measure::interval::{Counts, Interval, Series};
 
-pub(crate) struct Here {
+pub(crate) struct Context {
     pub(crate) ring: Ring,
     pub(crate) setup: Arc<Setup>,
     pub(crate) control: Arc<Control>,
@@ -27,28 +27,28 @@ pub(crate) struct Here {
     pub(crate) series: RefCell<Series>,
     pub(crate) counts: RefCell<Counts>,
     pub(crate) failures: RefCell<Failures>,
-    pub(crate) promises: RefCell<Promises>,
-    pub(crate) receipts: RefCell<Receipts>,
+    pub(crate) produced: RefCell<Produced>,
+    pub(crate) consumed: RefCell<Consumed>,
     /// Whether all values are long enough to carry a stamp.
     pub(crate) all_stamped: bool,
     /// Whether a consumer has failed.
-    pub(crate) readers_failed: Cell<bool>,
+    pub(crate) consumers_failed: Cell<bool>,
     /// The number of corrupt records received.
-    pub(crate) damaged: Cell<u64>,
+    pub(crate) corrupt: Cell<u64>,
     /// When the last record was acknowledged or read.
     pub(crate) last: Cell<u64>,
     pub(crate) out: Sender<Message>,
 }
 
-impl fmt::Debug for Here {
+impl fmt::Debug for Context {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Here")
+        f.debug_struct("Context")
             .field("ring", &self.ring)
             .finish_non_exhaustive()
     }
 }
 
-impl Here {
+impl Context {
     pub(crate) fn new(
         ring: Ring,
         setup: Arc<Setup>,
@@ -60,16 +60,16 @@ impl Here {
             ring,
             all_stamped: pool.all_stamped(),
             pool: pool.into(),
-            readers_failed: Cell::new(false),
+            consumers_failed: Cell::new(false),
             setup,
             control,
             interval: RefCell::default(),
             series: RefCell::default(),
             counts: RefCell::default(),
             failures: RefCell::default(),
-            promises: RefCell::default(),
-            receipts: RefCell::default(),
-            damaged: Cell::new(0),
+            produced: RefCell::default(),
+            consumed: RefCell::default(),
+            corrupt: Cell::new(0),
             last: Cell::new(0),
             out,
         })
@@ -93,12 +93,12 @@ impl Here {
 
     pub(crate) fn fail(&self, why: &impl fmt::Display) {
         self.failures.borrow_mut().add(why);
-        self.say(format!("error: {why}"));
+        self.note(format!("error: {why}"));
     }
 
     /// Shows a note to the user during the run.
-    pub(crate) fn say(&self, what: String) {
-        // Sending fails only if the conductor has stopped listening.
+    pub(crate) fn note(&self, what: String) {
+        // Sending fails only if the runner has stopped listening.
         drop(self.out.send(Message::Note(what)));
     }
 
@@ -111,12 +111,12 @@ impl Here {
     }
 
     /// Converts a monotonic time to nanoseconds since the Unix epoch.
-    pub(crate) fn on_wall(&self, at: u64) -> u64 {
+    pub(crate) fn to_wall_clock(&self, at: u64) -> u64 {
         self.setup.epoch + at
     }
 
     pub(crate) fn consumer_failed(&self, why: &impl fmt::Display) {
-        self.readers_failed.set(true);
+        self.consumers_failed.set(true);
         self.fail(&format!("a consumer: {why}"));
     }
 }

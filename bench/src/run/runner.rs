@@ -17,9 +17,9 @@ use super::outcome::{Ended, Outcome, Target};
 use super::phases::{Drain, Drained, Groups};
 use super::setup::SetupError;
 use super::timeline::{Point, Usage};
-use crate::load::ledger::{Promises, Receipts, Verdict};
+use crate::load::ledger::{Consumed, DeliveryCheck, Produced};
 use crate::load::plan::{self, Control, Reading, Setup};
-use crate::load::worker::{self, Account, Message};
+use crate::load::worker::{self, Message, WorkerResults};
 use crate::measure::failures::Failures;
 use crate::measure::interval::{Counts, INTERVAL_NANOS, Interval, Series};
 use crate::measure::now;
@@ -29,10 +29,10 @@ use crate::measure::process::Cost;
 const LEAD_NANOS: u64 = 20_000_000;
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// How long threads may take to connect, and to end.
-const CONNECT_LIMIT_NANOS: u64 = 120_000_000_000;
-const END_LIMIT_NANOS: u64 = 60_000_000_000;
+const CONNECT_TIMEOUT_NANOS: u64 = 120_000_000_000;
+const SHUTDOWN_TIMEOUT_NANOS: u64 = 60_000_000_000;
 
-/// How far the run is.
+/// The phase of a run.
 #[derive(Debug)]
 enum Phase {
     Connecting,
@@ -42,7 +42,7 @@ enum Phase {
 }
 
 #[derive(Debug)]
-pub(crate) struct Conductor<'a> {
+pub(crate) struct Runner<'a> {
     setup: Arc<Setup>,
     options: &'a RunOptions,
     control: Arc<Control>,
@@ -54,7 +54,7 @@ pub(crate) struct Conductor<'a> {
     threads: usize,
     ready: usize,
     producers_done: usize,
-    accounts: Vec<Account>,
+    worker_results: Vec<WorkerResults>,
     began: u64,
     phase_began: u64,
     ended: Ended,
@@ -66,66 +66,74 @@ pub(crate) struct Conductor<'a> {
     faults_done: usize,
 }
 
-/// What all threads have at the end.
+/// The merged results of all threads.
 #[derive(Debug, Default)]
 struct Total {
     series: Series,
     counts: Counts,
     failures: Failures,
-    promises: Promises,
-    receipts: Receipts,
-    damaged: u64,
-    readers_failed: bool,
+    produced: Produced,
+    consumed: Consumed,
+    corrupt: u64,
+    consumers_failed: bool,
     last: u64,
 }
 
 impl Total {
-    fn add(&mut self, account: Account) {
-        self.series.merge(&account.series);
-        self.counts.add(&account.counts);
-        self.failures.merge(&account.failures);
-        self.promises.extend(account.promises);
-        for (subscription, receipt) in account.receipts {
-            let merged = self.receipts.entry(subscription).or_default();
-            for (route, got) in receipt {
-                merged.entry(route).or_default().merge(&got);
+    fn add(&mut self, results: WorkerResults) {
+        self.series.merge(&results.series);
+        self.counts.add(&results.counts);
+        self.failures.merge(&results.failures);
+        self.produced.extend(results.produced);
+        for (subscription, by_route) in results.consumed {
+            let merged = self.consumed.entry(subscription).or_default();
+            for (route, records) in by_route {
+                merged.entry(route).or_default().merge(&records);
             }
         }
-        self.damaged += account.damaged;
-        self.readers_failed |= account.readers_failed;
-        self.last = self.last.max(account.last);
+        self.corrupt += results.corrupt;
+        self.consumers_failed |= results.consumers_failed;
+        self.last = self.last.max(results.last);
     }
+}
+
+/// The resource usage of both processes at one point in time.
+#[derive(Debug, Clone, Copy, Default)]
+struct Sample {
+    broker: Cost,
+    generator: Cost,
 }
 
 /// Samples of resource usage.
 #[derive(Debug, Default)]
 struct Costs {
-    /// The broker's and the generator's usage at the start and at the end of the measurement.
-    from: Option<(Cost, Cost)>,
-    until: Option<(Cost, Cost)>,
+    /// At the start and at the end of the measurement.
+    from: Option<Sample>,
+    until: Option<Sample>,
     /// At the last interval.
-    last: (Cost, Cost),
+    last: Sample,
     last_at: u64,
 }
 
 /// Runs a load to its outcome.
-pub(crate) fn conduct(
+pub(crate) fn run(
     setup: Setup,
     target: Target,
     options: &RunOptions,
     live: &mut Live,
     interrupted: &AtomicBool,
 ) -> Result<Outcome, SetupError> {
-    conduct_owing(setup, target, options, live, (interrupted, Promises::new()))
+    run_expecting(setup, target, options, live, interrupted, Produced::new())
 }
 
-/// Like [`conduct`], but consumers must also receive the records that were acknowledged earlier.
-pub(crate) fn conduct_owing(
+/// Like [`run`], but consumers must also receive the records that were acknowledged earlier.
+pub(crate) fn run_expecting(
     setup: Setup,
     target: Target,
     options: &RunOptions,
     live: &mut Live,
-    (interrupted, owed): (&AtomicBool, Promises),
+    interrupted: &AtomicBool,
+    expected: Produced,
 ) -> Result<Outcome, SetupError> {
     let setup = Arc::new(setup);
     let control = Arc::new(Control::default());
@@ -145,7 +153,7 @@ pub(crate) fn conduct_owing(
         .map(|share| worker::spawn(share, Arc::clone(&setup), Arc::clone(&control), out.clone()))
         .collect();
     drop(out);
-    let mut conductor = Conductor {
+    let mut runner = Runner {
         options,
         live,
         interrupted,
@@ -155,10 +163,10 @@ pub(crate) fn conduct_owing(
         threads: handles.len(),
         ready: 0,
         producers_done: 0,
-        accounts: Vec::new(),
+        worker_results: Vec::new(),
         began: 0,
         phase_began: now(),
-        ended: Ended::Whole,
+        ended: Ended::Completed,
         intervals: BTreeMap::new(),
         timeline: Vec::new(),
         costs: Costs::default(),
@@ -168,26 +176,26 @@ pub(crate) fn conduct_owing(
         setup,
         control,
     };
-    let conducted = conductor.run(&messages);
-    conductor.stop_everything();
+    let result = runner.run(&messages);
+    runner.stop_everything();
     for handle in handles {
-        if conducted.is_ok() {
+        if result.is_ok() {
             drop(handle.join());
         }
     }
-    conducted?;
-    Ok(conductor.outcome(target, began_ms, owed))
+    result?;
+    Ok(runner.outcome(target, began_ms, expected))
 }
 
-impl Conductor<'_> {
+impl Runner<'_> {
     fn run(&mut self, messages: &Receiver<Message>) -> Result<(), SetupError> {
         loop {
             match messages.recv_timeout(self.until_next_poll()) {
-                Ok(message) => self.take(message)?,
+                Ok(message) => self.handle_message(message)?,
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => return Ok(()),
             }
-            if self.look()? {
+            if self.poll()? {
                 return Ok(());
             }
         }
@@ -205,7 +213,7 @@ impl Conductor<'_> {
         })
     }
 
-    fn take(&mut self, message: Message) -> Result<(), SetupError> {
+    fn handle_message(&mut self, message: Message) -> Result<(), SetupError> {
         match message {
             Message::Ready => self.ready += 1,
             Message::Note(text) => {
@@ -219,16 +227,16 @@ impl Conductor<'_> {
             } => self.groups.assigned(group, member, partitions, now()),
             Message::Interval { number, interval } => self.add_interval(number, &interval),
             Message::ProducersDone => self.producers_done += 1,
-            Message::Done(account) => self.accounts.push(*account),
-            Message::Broken(why) => return Err(SetupError::Threads(why)),
+            Message::Done(results) => self.worker_results.push(*results),
+            Message::Failed(why) => return Err(SetupError::Threads(why)),
         }
         Ok(())
     }
 
     /// Advances the run's state machine. Returns true when the run is over.
-    fn look(&mut self) -> Result<bool, SetupError> {
+    fn poll(&mut self) -> Result<bool, SetupError> {
         let now = now();
-        if self.interrupted.load(Ordering::Relaxed) && self.ended == Ended::Whole {
+        if self.interrupted.load(Ordering::Relaxed) && self.ended == Ended::Completed {
             self.ended = Ended::Interrupted;
             self.live
                 .note("interrupted: ending the load and writing what was measured");
@@ -239,7 +247,7 @@ impl Conductor<'_> {
         }
         self.sample_costs(now);
         self.run_faults();
-        if self.accounts.len() == self.threads {
+        if self.worker_results.len() == self.threads {
             self.close_measurement(now);
             return Ok(true);
         }
@@ -248,7 +256,7 @@ impl Conductor<'_> {
             Phase::Running => self.check_produced(now),
             Phase::Draining(_) => self.check_drained(now),
             Phase::Ending => {
-                if now.saturating_sub(self.phase_began) > END_LIMIT_NANOS {
+                if now.saturating_sub(self.phase_began) > SHUTDOWN_TIMEOUT_NANOS {
                     let why = "the threads of the load do not end".to_owned();
                     return Err(SetupError::Threads(why));
                 }
@@ -259,7 +267,7 @@ impl Conductor<'_> {
 
     fn check_connected(&mut self, now: u64) -> Result<(), SetupError> {
         if self.ready < self.threads || !self.groups.are_settled(self.members, now) {
-            if now.saturating_sub(self.phase_began) > CONNECT_LIMIT_NANOS {
+            if now.saturating_sub(self.phase_began) > CONNECT_TIMEOUT_NANOS {
                 let why = "the connections are not up, or a group has not settled".to_owned();
                 return Err(SetupError::Threads(why));
             }
@@ -276,12 +284,11 @@ impl Conductor<'_> {
         };
         self.control.measure_from.store(from, Ordering::Relaxed);
         self.control.measure_until.store(until, Ordering::Relaxed);
-        // Readers of what is there already begin with the run, others wait for records.
+        // Consumers are held back until the backlog is written or, without producers, the run starts.
         let waits = workload.consumer_backlog_size_gb > 0.0 || self.has_no_producers();
         self.control.released.store(!waits, Ordering::Relaxed);
         self.control.begin.store(self.began, Ordering::Release);
-        let (broker, generator) = self.costs_now();
-        self.costs.last = (broker, generator);
+        self.costs.last = self.costs_now();
         self.costs.last_at = self.began;
         self.enter(Phase::Running, now);
         Ok(())
@@ -299,8 +306,8 @@ impl Conductor<'_> {
         if self.has_no_producers() {
             let received = self.control.received.load(Ordering::Relaxed);
             let enough = workload.records.is_some_and(|records| received >= records);
-            let over = now >= self.control.measure_until.load(Ordering::Relaxed);
-            if enough || over || self.ended == Ended::Interrupted {
+            let is_time_up = now >= self.control.measure_until.load(Ordering::Relaxed);
+            if enough || is_time_up || self.ended == Ended::Interrupted {
                 self.close_measurement(now);
                 self.control.consumers_stop.store(true, Ordering::Relaxed);
                 self.enter(Phase::Ending, now);
@@ -309,7 +316,7 @@ impl Conductor<'_> {
         }
         if self.producers_done == self.threads {
             let until = self.control.measure_until.load(Ordering::Relaxed);
-            if now < until && workload.records.is_none() && self.ended == Ended::Whole {
+            if now < until && workload.records.is_none() && self.ended == Ended::Completed {
                 self.ended = Ended::Failed;
             }
             self.close_measurement(now);
@@ -320,19 +327,19 @@ impl Conductor<'_> {
 
     fn check_drained(&mut self, now: u64) {
         let subscriptions = u64::from(self.setup.workload.subscriptions_per_topic);
-        let owed = self.control.owed.load(Ordering::Relaxed);
+        let expected = self.control.expected.load(Ordering::Relaxed);
         let received = self.control.received.load(Ordering::Relaxed);
-        let patience = u64::try_from(self.options.give_up.as_nanos()).unwrap_or(u64::MAX);
-        let uncertain = self.setup.workload.abort_ratio > 0.0 || self.ended != Ended::Whole;
+        let timeout = u64::try_from(self.options.give_up.as_nanos()).unwrap_or(u64::MAX);
+        let uncertain = self.setup.workload.abort_ratio > 0.0 || self.ended != Ended::Completed;
         let Phase::Draining(drain) = &mut self.phase else {
             return;
         };
-        let patience = patience.max(INTERVAL_NANOS);
-        let drained = drain.look(received, owed * subscriptions, uncertain, now, patience);
-        if drained == Drained::NotYet && subscriptions > 0 {
+        let timeout = timeout.max(INTERVAL_NANOS);
+        let drained = drain.poll(received, expected * subscriptions, uncertain, now, timeout);
+        if drained == Drained::InProgress && subscriptions > 0 {
             return;
         }
-        if drained == Drained::Stalled && subscriptions > 0 && self.ended == Ended::Whole {
+        if drained == Drained::Stalled && subscriptions > 0 && self.ended == Ended::Completed {
             self.ended = Ended::NotDrained;
         }
         self.control.consumers_stop.store(true, Ordering::Relaxed);
@@ -352,7 +359,7 @@ impl Conductor<'_> {
         self.control.producers_stop.store(true, Ordering::Relaxed);
         self.control.consumers_stop.store(true, Ordering::Relaxed);
         for fault in &mut self.faults {
-            // It has ended, or goes on without the run.
+            // Reap the command if it has exited. Otherwise it outlives the run.
             drop(fault.try_wait());
         }
     }
@@ -386,10 +393,13 @@ impl Conductor<'_> {
         }
     }
 
-    fn costs_now(&self) -> (Cost, Cost) {
+    fn costs_now(&self) -> Sample {
         let broker = self.options.broker_pid.and_then(|pid| Cost::of(pid).ok());
         let generator = Cost::of(std::process::id()).unwrap_or_default();
-        (broker.unwrap_or_default(), generator)
+        Sample {
+            broker: broker.unwrap_or_default(),
+            generator,
+        }
     }
 
     fn sample_costs(&mut self, now: u64) {
@@ -427,26 +437,27 @@ impl Conductor<'_> {
         let Some((_, merged)) = self.intervals.remove(&number) else {
             return;
         };
-        let (broker, generator) = self.costs_now();
+        let sample = self.costs_now();
         let at = now();
         let seconds = at.saturating_sub(self.costs.last_at) as f64 / 1e9;
         let cores = |cost: Cost, last: Cost| (cost - last).cpu_seconds() / seconds.max(1e-3);
         let usage = Usage {
             broker_cores: (self.options.broker_pid.is_some())
-                .then(|| cores(broker, self.costs.last.0)),
-            broker_rss_bytes: broker.rss_bytes,
-            generator_cores: cores(generator, self.costs.last.1),
+                .then(|| cores(sample.broker, self.costs.last.broker)),
+            broker_rss_bytes: sample.broker.rss_bytes,
+            generator_cores: cores(sample.generator, self.costs.last.generator),
         };
-        self.costs.last = (broker, generator);
+        self.costs.last = sample;
         self.costs.last_at = at;
         let mut point = Point::new(number, &merged, usage);
-        let before = self.timeline.last();
-        let before = before.map_or((0, 0), |point| (point.unacknowledged, point.backlog));
+        let previous = self.timeline.last();
+        let unacknowledged = previous.map_or(0, |point| point.unacknowledged);
+        let backlog = previous.map_or(0, |point| point.backlog);
         let counts = &point.counts;
-        let settled = counts.acked + counts.failed + counts.aborted;
-        point.unacknowledged = (before.0 + counts.sent).saturating_sub(settled);
+        let completed = counts.acked + counts.failed + counts.aborted;
+        point.unacknowledged = (unacknowledged + counts.sent).saturating_sub(completed);
         let subscriptions = u64::from(self.setup.workload.subscriptions_per_topic);
-        let to_read = before.1 + counts.acked * subscriptions;
+        let to_read = backlog + counts.acked * subscriptions;
         point.backlog = to_read.saturating_sub(counts.received);
         let phase = match self.phase {
             Phase::Connecting | Phase::Running => "",
@@ -472,33 +483,29 @@ impl Conductor<'_> {
         until.saturating_sub(from) as f64 / 1e9
     }
 
-    fn outcome(mut self, target: Target, began_ms: i64, owed: Promises) -> Outcome {
+    fn outcome(mut self, target: Target, began_ms: i64, expected: Produced) -> Outcome {
         self.live.finish();
         let mut total = Total {
-            promises: owed,
+            produced: expected,
             ..Total::default()
         };
-        for account in std::mem::take(&mut self.accounts) {
-            total.add(account);
+        for results in std::mem::take(&mut self.worker_results) {
+            total.add(results);
         }
         let workload = self.setup.workload.clone();
-        // Every subscription has a receipt, if only an empty one.
+        // Every subscription gets an entry, so that one that received nothing counts as loss.
         for subscription in 0..workload.subscriptions_per_topic {
-            total.receipts.entry(subscription).or_default();
+            total.consumed.entry(subscription).or_default();
         }
         let is_accounted = workload.subscriptions_per_topic > 0
-            && !total.promises.is_empty()
-            && !total.readers_failed;
-        let mut verdict = Verdict::new(&total.promises, &total.receipts, is_accounted);
-        verdict.damaged = total.damaged;
-        if self.ended == Ended::Whole && total.readers_failed {
+            && !total.produced.is_empty()
+            && !total.consumers_failed;
+        let mut delivery = DeliveryCheck::new(&total.produced, &total.consumed, is_accounted);
+        delivery.corrupt = total.corrupt;
+        if self.ended == Ended::Completed && total.consumers_failed {
             self.ended = Ended::Failed;
         }
-        let (from_costs, until_costs) = (self.costs.from, self.costs.until);
-        let cost = |of: fn(&(Cost, Cost)) -> Cost| match (&from_costs, &until_costs) {
-            (Some(from), Some(until)) => of(until) - of(from),
-            (Some(_) | None, _) => Cost::default(),
-        };
+        let (from, until) = self.costs.from.zip(self.costs.until).unwrap_or_default();
         let pool = crate::load::sample(&workload);
         Outcome {
             target,
@@ -509,13 +516,13 @@ impl Conductor<'_> {
             counts: total.counts,
             series: total.series,
             failures: total.failures,
-            promises: total.promises,
-            verdict,
+            produced: total.produced,
+            delivery,
             is_accounted,
             has_unstamped: pool.has_unstamped,
             timeline: self.timeline,
-            broker: self.options.broker_pid.map(|_| cost(|(broker, _)| *broker)),
-            generator: cost(|(_, generator)| *generator),
+            broker: self.options.broker_pid.map(|_| until.broker - from.broker),
+            generator: until.generator - from.generator,
             compressibility: pool.compressibility,
             events: self.events,
             workload,

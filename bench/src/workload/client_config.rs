@@ -1,5 +1,5 @@
 //! The settings of producers and consumers under the names and with the defaults that Kafka's
-//! Java clients have. Pure. A name that would have an effect there and has none here is refused.
+//! Java clients have. Pure. A name that would have an effect there and has none here is rejected.
 
 use std::collections::BTreeMap;
 
@@ -36,7 +36,7 @@ const WITHOUT_EFFECT: [&str; 22] = [
 ];
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct ProducerKnobs {
+pub(crate) struct ProducerConfig {
     pub(crate) batch_size: u64,
     pub(crate) linger_ms: f64,
     /// -1 all in-sync replicas, 1 the leader, 0 no acknowledgement.
@@ -53,7 +53,7 @@ pub(crate) struct ProducerKnobs {
     pub(crate) transactional_id: Option<String>,
 }
 
-impl ProducerKnobs {
+impl ProducerConfig {
     /// The batches that a saturated producer has in flight: the maximum number of requests, each
     /// with one batch per partition as far as they fit. Without batching, a request has one record.
     pub(crate) fn batches_in_flight(&self, partitions: usize) -> usize {
@@ -61,13 +61,13 @@ impl ProducerKnobs {
             .max_request_size
             .checked_div(self.batch_size)
             .unwrap_or(1);
-        let a_request = partitions.min(usize::try_from(fit).unwrap_or(usize::MAX));
-        self.in_flight as usize * a_request.max(1)
+        let per_request = partitions.min(usize::try_from(fit).unwrap_or(usize::MAX));
+        self.in_flight as usize * per_request.max(1)
     }
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct ConsumerKnobs {
+pub(crate) struct ConsumerConfig {
     pub(crate) fetch_min_bytes: i32,
     pub(crate) fetch_max_wait_ms: i32,
     pub(crate) fetch_max_bytes: i32,
@@ -93,7 +93,7 @@ impl Settings {
             .map_err(|_| format!("{name} cannot be '{text}'"))
     }
 
-    fn rest(&self, of: &str) -> Result<(), String> {
+    fn reject_unknown(&self, of: &str) -> Result<(), String> {
         if let Some(protocol) = self.0.get("security.protocol")
             && protocol != "PLAINTEXT"
         {
@@ -112,7 +112,7 @@ impl Settings {
     }
 }
 
-impl ProducerKnobs {
+impl ProducerConfig {
     /// # Errors
     /// A setting that is unknown, has no such value, or does not go with another one.
     pub(crate) fn new(settings: &BTreeMap<String, String>) -> Result<Self, String> {
@@ -127,12 +127,12 @@ impl ProducerKnobs {
         let transactional_id = settings.0.remove("transactional.id");
         let explicit = settings.0.contains_key("enable.idempotence");
         let in_flight = settings.take("max.in.flight.requests.per.connection", 5)?;
-        let may = acks == -1 && in_flight <= IDEMPOTENT_IN_FLIGHT_MAX;
-        let idempotent = settings.take("enable.idempotence", may)?;
+        let allows_idempotence = acks == -1 && in_flight <= IDEMPOTENT_IN_FLIGHT_MAX;
+        let idempotent = settings.take("enable.idempotence", allows_idempotence)?;
         if in_flight == 0 {
             return Err("max.in.flight.requests.per.connection must be 1 at least".to_owned());
         }
-        if idempotent && !may {
+        if idempotent && !allows_idempotence {
             return Err(format!(
                 "enable.idempotence needs acks=all and max.in.flight.requests.per.connection of \
                  {IDEMPOTENT_IN_FLIGHT_MAX} at most"
@@ -149,7 +149,7 @@ impl ProducerKnobs {
         let codec = settings.take("compression.type", "none".to_owned())?;
         let compression = compression(&codec)?;
         let level = settings.take(&format!("compression.{codec}.level"), i32::MIN)?;
-        let knobs = Self {
+        let config = Self {
             batch_size: settings.take("batch.size", 16_384)?,
             linger_ms: settings.take("linger.ms", 5.0)?,
             acks,
@@ -162,15 +162,15 @@ impl ProducerKnobs {
             request_timeout_ms: settings.take("request.timeout.ms", 30_000)?,
             transactional_id,
         };
-        settings.rest("producer")?;
-        if !(0.0..=3.6e6).contains(&knobs.linger_ms) {
+        settings.reject_unknown("producer")?;
+        if !(0.0..=3.6e6).contains(&config.linger_ms) {
             return Err("linger.ms must be between 0 and one hour".to_owned());
         }
-        Ok(knobs)
+        Ok(config)
     }
 }
 
-impl ConsumerKnobs {
+impl ConsumerConfig {
     /// # Errors
     /// A setting that is unknown or has no such value.
     pub(crate) fn new(settings: &BTreeMap<String, String>) -> Result<Self, String> {
@@ -187,7 +187,7 @@ impl ConsumerKnobs {
             "latest" => false,
             other => return Err(format!("auto.offset.reset cannot be '{other}'")),
         };
-        let knobs = Self {
+        let config = Self {
             fetch_min_bytes: settings.take("fetch.min.bytes", 1)?,
             fetch_max_wait_ms: settings.take("fetch.max.wait.ms", 500)?,
             fetch_max_bytes: settings.take("fetch.max.bytes", 50 << 20)?,
@@ -198,8 +198,8 @@ impl ConsumerKnobs {
             auto_commit: settings.take("enable.auto.commit", true)?,
             heartbeat_interval_ms: settings.take("heartbeat.interval.ms", 3000)?,
         };
-        settings.rest("consumer")?;
-        Ok(knobs)
+        settings.reject_unknown("consumer")?;
+        Ok(config)
     }
 }
 
@@ -231,20 +231,20 @@ pub(crate) fn properties(text: &str) -> Result<BTreeMap<String, String>, String>
 mod tests {
     use super::*;
 
-    fn producer(text: &str) -> Result<ProducerKnobs, String> {
-        ProducerKnobs::new(&properties(&text.replace(' ', "\n")).unwrap())
+    fn producer(text: &str) -> Result<ProducerConfig, String> {
+        ProducerConfig::new(&properties(&text.replace(' ', "\n")).unwrap())
     }
 
     #[test]
     fn the_defaults_are_the_java_clients() {
-        let knobs = producer("").unwrap();
-        assert_eq!((knobs.batch_size, knobs.linger_ms), (16_384, 5.0));
+        let config = producer("").unwrap();
+        assert_eq!((config.batch_size, config.linger_ms), (16_384, 5.0));
         assert_eq!(
-            (knobs.acks, knobs.idempotent, knobs.in_flight),
+            (config.acks, config.idempotent, config.in_flight),
             (-1, true, 5)
         );
-        let knobs = ConsumerKnobs::new(&BTreeMap::new()).unwrap();
-        assert_eq!((knobs.fetch_min_bytes, knobs.fetch_max_wait_ms), (1, 500));
+        let config = ConsumerConfig::new(&BTreeMap::new()).unwrap();
+        assert_eq!((config.fetch_min_bytes, config.fetch_max_wait_ms), (1, 500));
     }
 
     #[test]
@@ -258,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn idempotence_gives_way_unless_it_was_asked_for() {
+    fn a_conflict_disables_idempotence_unless_it_is_explicit() {
         assert!(!producer("acks=1").unwrap().idempotent);
         assert!(
             !producer("max.in.flight.requests.per.connection=9")
@@ -270,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_named() {
+    fn an_error_names_the_invalid_setting() {
         for (text, named) in [
             ("acks=2", "acks"),
             ("linger.ms=soon", "linger.ms"),
