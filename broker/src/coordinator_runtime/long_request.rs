@@ -16,7 +16,8 @@ use crate::shard::long_work::Pieces;
 /// The number of request entries that are processed together.
 pub(crate) const PART: usize = 500;
 
-/// Splits the items of a request into parts of about [`PART`] entries. Returns at least one part.
+/// Splits the items of a request into parts of about [`ENTRIES_PER_PART`] entries. Returns at
+/// least one part.
 pub(crate) fn parts<T>(items: Vec<T>, entries: impl Fn(&T) -> usize) -> Vec<Vec<T>> {
     let (mut parts, mut part, mut size) = (Vec::new(), Vec::new(), 0);
     for item in items {
