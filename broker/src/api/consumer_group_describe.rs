@@ -48,14 +48,14 @@ async fn describe(call: &Call, group_id: String) -> Result<DescribedGroup, Error
     if group_id.is_empty() {
         return Err(ErrorCode::InvalidGroupId);
     }
-    let place = coordinator_runtime::place_of::<Groups>(shard, &group_id)?;
+    let location = coordinator_runtime::place_of::<Groups>(shard, &group_id)?;
     let describe = move |shard: Rc<Shard>| async move {
-        let groups = coordinator_runtime::active::<Groups>(&shard, place.index).await?;
+        let groups = coordinator_runtime::active::<Groups>(&shard, location.index).await?;
         let image = shard.image();
         let described = groups.read(&shard, |groups| groups.describe_consumer(&group_id, &image));
         described.await
     };
-    let described = shard.ask(place.owner, describe).await?;
+    let described = shard.ask(location.owner, describe).await?;
     let assignments = described
         .members
         .iter()

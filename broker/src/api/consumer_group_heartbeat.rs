@@ -76,9 +76,9 @@ async fn send_to_coordinator(
     let shard = &call.connection.shard;
     let version = call.header.api_version;
     let caller = (*call.caller).clone();
-    let place = coordinator_runtime::place_of::<Groups>(shard, &request.group_id)?;
+    let location = coordinator_runtime::place_of::<Groups>(shard, &request.group_id)?;
     let heartbeat = move |shard: Rc<Shard>| async move {
-        let groups = coordinator_runtime::active::<Groups>(&shard, place.index).await?;
+        let groups = coordinator_runtime::active::<Groups>(&shard, location.index).await?;
         let topics = groups.look(|groups| groups.subscribed_count(&request.group_id));
         shard.long_work.pieces().spend(topics).await;
         let image = shard.image();
@@ -99,7 +99,7 @@ async fn send_to_coordinator(
         }
         Ok(result?.map(|Heard { response, .. }| response))
     };
-    shard.ask(place.owner, heartbeat).await
+    shard.ask(location.owner, heartbeat).await
 }
 
 /// Matches a group's regular expressions against the topics, and applies the result to the group.

@@ -58,9 +58,9 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
 }
 
 async fn delete(shard: &Rc<Shard>, group_id: String) -> Result<ErrorCode, ErrorCode> {
-    let place = coordinator_runtime::place_of::<Groups>(shard, &group_id)?;
+    let location = coordinator_runtime::place_of::<Groups>(shard, &group_id)?;
     let delete = move |shard: Rc<Shard>| async move {
-        let groups = coordinator_runtime::active::<Groups>(&shard, place.index).await?;
+        let groups = coordinator_runtime::active::<Groups>(&shard, location.index).await?;
         let (group_id, has_more) = (&group_id, &Cell::new(true));
         let has_states = &|groups: &Groups| {
             groups
@@ -88,5 +88,5 @@ async fn delete(shard: &Rc<Shard>, group_id: String) -> Result<ErrorCode, ErrorC
         let outcomes = request.written().await?;
         Ok(outcomes.last().copied().unwrap_or(ErrorCode::None))
     };
-    shard.ask(place.owner, delete).await
+    shard.ask(location.owner, delete).await
 }

@@ -137,28 +137,22 @@ async fn positions(
     .await;
     let ends = high_watermarks(shard, ids.into_iter()).await;
     let positions = states.into_iter().map(|(ShareKey { id, .. }, state)| {
-        (
-            id,
-            match state {
-                Ok(state) => {
-                    let end = ends
-                        .get(&id)
-                        .filter(|_| state.start_offset >= 0 && state.finished >= 0);
-                    let lag = end.map_or(-1, |end| {
-                        (end - state.start_offset)
-                            .saturating_sub(state.finished.into())
-                            .max(0)
-                    });
-                    Partition {
-                        start_offset: state.start_offset,
-                        leader_epoch: state.leader_epoch,
-                        lag,
-                        ..without_position(id.1, None)
-                    }
-                }
-                Err(error) => without_position(id.1, Some(error)),
-            },
-        )
+        let state = match state {
+            Ok(state) => state,
+            Err(error) => return (id, without_position(id.1, Some(error))),
+        };
+        let is_lag_known = state.start_offset >= 0 && state.finished >= 0;
+        let lag = ends.get(&id).filter(|_| is_lag_known).map_or(-1, |end| {
+            let records = end - state.start_offset;
+            records.saturating_sub(state.finished.into()).max(0)
+        });
+        let position = Partition {
+            start_offset: state.start_offset,
+            leader_epoch: state.leader_epoch,
+            lag,
+            ..without_position(id.1, None)
+        };
+        (id, position)
     });
     positions.collect()
 }

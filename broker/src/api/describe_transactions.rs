@@ -36,16 +36,16 @@ async fn describe(call: &Call, transactional_id: &str) -> Result<TransactionStat
     if transactional_id.is_empty() {
         return Err(ErrorCode::InvalidRequest);
     }
-    let place = place_of::<Transactions>(shard, transactional_id)?;
+    let location = place_of::<Transactions>(shard, transactional_id)?;
     let transactional_id = transactional_id.to_owned();
     let describe_on_owner = move |owner: Rc<Shard>| async move {
-        let running = active::<Transactions>(&owner, place.index).await?;
+        let running = active::<Transactions>(&owner, location.index).await?;
         let described = running.read(&owner, |transactions| {
             transactions.describe(&transactional_id)
         });
         described.await
     };
-    let mut described = shard.ask(place.owner, describe_on_owner).await?;
+    let mut described = shard.ask(location.owner, describe_on_owner).await?;
     described
         .topics
         .retain(|topic_data| authorizer.may_describe_topic(&topic_data.topic));

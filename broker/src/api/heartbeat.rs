@@ -34,14 +34,14 @@ async fn send_to_coordinator(
     shard: &Rc<Shard>,
     request: HeartbeatRequest,
 ) -> Result<ErrorCode, ErrorCode> {
-    let place = coordinator_runtime::place_of::<Groups>(shard, &request.group_id)?;
+    let location = coordinator_runtime::place_of::<Groups>(shard, &request.group_id)?;
     let on_owner = move |shard: Rc<Shard>| async move {
-        let groups = coordinator_runtime::active::<Groups>(&shard, place.index).await?;
+        let groups = coordinator_runtime::active::<Groups>(&shard, location.index).await?;
         let image = shard.image();
         let result = groups.write(&shard, |groups, now| {
             groups.heartbeat(&request, (now, &image))
         });
         result.await
     };
-    shard.ask(place.owner, on_owner).await
+    shard.ask(location.owner, on_owner).await
 }

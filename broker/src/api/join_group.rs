@@ -64,9 +64,9 @@ async fn send_to_coordinator(
     group_id: String,
     joining: Joining,
 ) -> Result<(), ErrorCode> {
-    let place = coordinator_runtime::place_of::<Groups>(shard, &group_id)?;
+    let location = coordinator_runtime::place_of::<Groups>(shard, &group_id)?;
     let join = move |shard: Rc<Shard>| async move {
-        let groups = coordinator_runtime::active::<Groups>(&shard, place.index).await?;
+        let groups = coordinator_runtime::active::<Groups>(&shard, location.index).await?;
         let image = shard.image();
         let mut is_decided = false;
         let joined = groups.write(&shard, |groups, now| {
@@ -81,7 +81,7 @@ async fn send_to_coordinator(
         }
         joined
     };
-    shard.ask(place.owner, join).await
+    shard.ask(location.owner, join).await
 }
 
 fn joining(call: &Call, shard: &Shard, request: JoinGroupRequest, parked: &Parked) -> Joining {

@@ -53,14 +53,14 @@ async fn send_to_coordinator(
     group_id: String,
     leaving: Vec<Leaving>,
 ) -> Result<Vec<MemberResponse>, ErrorCode> {
-    let place = coordinator_runtime::place_of::<Groups>(shard, &group_id)?;
+    let location = coordinator_runtime::place_of::<Groups>(shard, &group_id)?;
     let leave = move |shard: Rc<Shard>| async move {
-        let groups = coordinator_runtime::active::<Groups>(&shard, place.index).await?;
+        let groups = coordinator_runtime::active::<Groups>(&shard, location.index).await?;
         let image = shard.image();
         let left = groups.write(&shard, |groups, now| {
             groups.leave(&group_id, &leaving, (now, &image))
         });
         left.await
     };
-    shard.ask(place.owner, leave).await
+    shard.ask(location.owner, leave).await
 }

@@ -162,7 +162,8 @@ pub(crate) async fn high_watermarks(
     shard: &Rc<Shard>,
     ids: impl Iterator<Item = PartitionId>,
 ) -> BTreeMap<PartitionId, i64> {
-    let (image, mut watermarks) = (shard.image(), BTreeMap::new());
+    let image = shard.image();
+    let mut watermarks = BTreeMap::new();
     let mut by_leader: BTreeMap<i32, Vec<PartitionId>> = BTreeMap::new();
     for id in ids {
         if let Some(partition) = image
@@ -180,14 +181,10 @@ pub(crate) async fn high_watermarks(
     let own = by_leader
         .remove(&shard.settings.node_id)
         .unwrap_or_default();
-    let found = query_owners(
-        shard,
-        own.iter()
-            .map(|id| (*id, (latest(id), Isolation::ReadUncommitted)))
-            .collect(),
-        lookup_local,
-    )
-    .await;
+    let queries = own
+        .iter()
+        .map(|id| (*id, (latest(id), Isolation::ReadUncommitted)));
+    let found = query_owners(shard, queries.collect(), lookup_local).await;
     watermarks.extend(
         own.into_iter()
             .zip(found)
@@ -292,14 +289,13 @@ async fn lookup_remote(
         .unwrap_or_else(|| partition.leader_epoch());
     let is_readable =
         (log.earliest_offset()..partition.readable_end(isolation).get()).contains(&offset);
-    Ok(if !is_readable && timestamp != EARLIEST_LOCAL {
-        NOT_FOUND
-    } else {
-        TimestampOffset {
-            offset,
-            leader_epoch,
-            ..NOT_FOUND
-        }
+    if !is_readable && timestamp != EARLIEST_LOCAL {
+        return Ok(NOT_FOUND);
+    }
+    Ok(TimestampOffset {
+        offset,
+        leader_epoch,
+        ..NOT_FOUND
     })
 }
 

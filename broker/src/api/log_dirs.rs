@@ -61,21 +61,21 @@ fn requested<'a>(
             .topic(topic)
             .map_or(0, |topic| topic.partition_count())
     };
-    let wanted: BTreeMap<&str, BTreeSet<i32>> = match &request.topics {
+    let selected: BTreeMap<&str, BTreeSet<i32>> = match &request.topics {
         None => (image.topics.iter())
             .map(|topic| (&*topic.name, all_of(&topic.name).collect()))
             .collect(),
         Some(topics) => {
-            let mut wanted: BTreeMap<&str, BTreeSet<i32>> = BTreeMap::new();
+            let mut selected: BTreeMap<&str, BTreeSet<i32>> = BTreeMap::new();
             for topic in topics {
-                let partitions = wanted.entry(&topic.topic).or_default();
+                let partitions = selected.entry(&topic.topic).or_default();
                 partitions.extend(&topic.partitions);
             }
-            wanted
+            selected
         }
     };
     let mut requested = Vec::new();
-    for (name, partitions) in wanted {
+    for (name, partitions) in selected {
         let Some(topic) = image.topic(name) else {
             continue;
         };
@@ -111,13 +111,9 @@ async fn describe_replica(
         .filter(|moving| moving.target.get() != logs[0].0)
     {
         let until = moving.copied_until.get();
-        logs.push((
-            moving.target.get(),
-            described(
-                log.size_bytes() - log.bytes_from(until).0,
-                Some(log.end_offset() - until),
-            ),
-        ));
+        let copied_bytes = log.size_bytes() - log.bytes_from(until).0;
+        let lag = log.end_offset() - until;
+        logs.push((moving.target.get(), described(copied_bytes, Some(lag))));
     }
     logs
 }
@@ -157,7 +153,7 @@ fn result(
 pub(crate) async fn alter(call: Call) -> Result<Outcome, CloseReason> {
     let request: AlterReplicaLogDirsRequest = call.request()?;
     let shard = &call.connection.shard;
-    let (image, mut wanted) = (shard.image(), BTreeMap::new());
+    let (image, mut selected) = (shard.image(), BTreeMap::new());
     for dir in &request.dirs {
         let target = shard
             .disks
@@ -165,7 +161,7 @@ pub(crate) async fn alter(call: Call) -> Result<Outcome, CloseReason> {
             .iter()
             .position(|disk| disk.dir.path == Path::new(&dir.path));
         for topic in &dir.topics {
-            wanted.extend(
+            selected.extend(
                 topic
                     .partitions
                     .iter()
@@ -174,7 +170,7 @@ pub(crate) async fn alter(call: Call) -> Result<Outcome, CloseReason> {
         }
     }
     let mut codes: BTreeMap<&str, BTreeMap<i32, ErrorCode>> = BTreeMap::new();
-    for ((name, index), target) in wanted {
+    for ((name, index), target) in selected {
         let id = image
             .topic(name)
             .filter(|topic| topic.partition(index).is_some())

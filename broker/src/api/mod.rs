@@ -1,7 +1,7 @@
 //! Request dispatch: decodes the header of a frame and calls the handler of its API. Shell.
 //!
 //! This is the second step of the produce and fetch paths. Most APIs have a file of their own; admin requests that
-//! only go to the controller share `forwarding::forward`. As in Kafka, a malformed header or body closes the connection,
+//! only go to the controller share `common::forwarding`. As in Kafka, a malformed header or body closes the connection,
 //! but an unsupported `ApiVersions` version gets a response.
 
 pub(crate) mod acls;

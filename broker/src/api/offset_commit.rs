@@ -110,16 +110,16 @@ async fn commit(
     retention_ms: i64,
     (offsets, image_offset): (Vec<OffsetToCommit>, i64),
 ) -> Result<Vec<ErrorCode>, ErrorCode> {
-    let place = coordinator_runtime::place_of::<Groups>(shard, &committer.group_id)?;
+    let location = coordinator_runtime::place_of::<Groups>(shard, &committer.group_id)?;
     let commit = move |shard: Rc<Shard>| async move {
-        let groups = coordinator_runtime::active::<Groups>(&shard, place.index).await?;
+        let groups = coordinator_runtime::active::<Groups>(&shard, location.index).await?;
         let image = coordinator_runtime::image_since(&shard, image_offset).await;
         let commit = |groups: &mut Groups, now, offsets| {
             groups.commit(&committer, retention_ms, offsets, (now, &image))
         };
         commit_in_parts((&groups, &shard), offsets, &commit).await
     };
-    shard.ask(place.owner, commit).await
+    shard.ask(location.owner, commit).await
 }
 
 /// Commits the offsets in parts of `PART`, and returns an error code for each offset.

@@ -91,9 +91,9 @@ async fn delete(
     if group_id.is_empty() {
         return Err(ErrorCode::InvalidGroupId);
     }
-    let place = coordinator_runtime::place_of::<Groups>(shard, &group_id)?;
+    let location = coordinator_runtime::place_of::<Groups>(shard, &group_id)?;
     let delete = move |shard: Rc<Shard>| async move {
-        let groups = coordinator_runtime::active::<Groups>(&shard, place.index).await?;
+        let groups = coordinator_runtime::active::<Groups>(&shard, location.index).await?;
         let group_id = &group_id;
         let mut request = LongRequest::new(&groups, &shard);
         // There is always at least one part, because the group is validated with it.
@@ -105,5 +105,5 @@ async fn delete(
         let outcomes: Result<Vec<_>, _> = request.written().await?.into_iter().collect();
         Ok(outcomes?.concat())
     };
-    shard.ask(place.owner, delete).await
+    shard.ask(location.owner, delete).await
 }

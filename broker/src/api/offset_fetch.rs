@@ -92,7 +92,7 @@ async fn fetch_group(
     let (shard, authorizer) = (&call.connection.shard, call.authorizer());
     let image = shard.image();
     let mut unknown = Vec::new();
-    let wanted = group.topics.as_ref().map(|topics| {
+    let queried = group.topics.as_ref().map(|topics| {
         let topics = topics.iter();
         let named = topics
             .filter_map(|topic| resolve_topic(authorizer, &image, topic, version, &mut unknown));
@@ -110,7 +110,7 @@ async fn fetch_group(
         ..Default::default()
     };
     let found = match authorizer.authorize_group(Describe, &fetcher.group_id) {
-        Ok(()) => fetch(shard, fetcher, wanted, image.applied.offset).await,
+        Ok(()) => fetch(shard, fetcher, queried, image.applied.offset).await,
         Err(error) => Err(error),
     };
     match found {
@@ -143,16 +143,16 @@ async fn fetch_group(
 async fn fetch(
     shard: &Rc<Shard>,
     fetcher: Fetcher,
-    wanted: Option<Vec<RequestedOffsets>>,
+    queried: Option<Vec<RequestedOffsets>>,
     image_offset: i64,
 ) -> Result<Vec<TopicOffsetsResult>, ErrorCode> {
-    let place = coordinator_runtime::place_of::<Groups>(shard, &fetcher.group_id)?;
+    let location = coordinator_runtime::place_of::<Groups>(shard, &fetcher.group_id)?;
     let fetch = move |shard: Rc<Shard>| async move {
-        let groups = coordinator_runtime::active::<Groups>(&shard, place.index).await?;
+        let groups = coordinator_runtime::active::<Groups>(&shard, location.index).await?;
         let image = coordinator_runtime::image_since(&shard, image_offset).await;
-        let is_all = wanted.is_none();
-        let wanted = match wanted {
-            Some(wanted) => wanted,
+        let is_all = queried.is_none();
+        let queried = match queried {
+            Some(queried) => queried,
             None => {
                 let with_offsets = groups.read(&shard, |groups| {
                     groups.topics_with_offsets(&fetcher, &image)
@@ -160,10 +160,10 @@ async fn fetch(
                 with_offsets.await??
             }
         };
-        let mut found = Vec::with_capacity(wanted.len());
+        let mut found = Vec::with_capacity(queried.len());
         let mut pieces = shard.long_work.pieces();
         // There is always at least one part, because the member is validated with it.
-        for part in parts(wanted, entries) {
+        for part in parts(queried, entries) {
             pieces.spend(part.iter().map(entries).sum()).await;
             let fetched = groups.read(&shard, |groups| groups.fetch(&fetcher, part, &image));
             found.extend(fetched.await??);
@@ -176,7 +176,7 @@ async fn fetch(
         }
         Ok(found)
     };
-    shard.ask(place.owner, fetch).await
+    shard.ask(location.owner, fetch).await
 }
 
 fn entries(topic: &RequestedOffsets) -> usize {
@@ -200,7 +200,7 @@ fn resolve_topic(
             .ok_or(ErrorCode::UnknownTopicId);
         known.map(|known| (Arc::clone(&known.name), Some(known.id)))
     };
-    let wanted = known.and_then(|(name, id)| {
+    let queried = known.and_then(|(name, id)| {
         authorizer.authorize_topic(Describe, &name)?;
         Ok(RequestedOffsets {
             name,
@@ -208,7 +208,7 @@ fn resolve_topic(
             partitions: topic.partition_indexes.clone(),
         })
     });
-    wanted
+    queried
         .map_err(|error| unknown.push(without_offsets(topic, error)))
         .ok()
 }

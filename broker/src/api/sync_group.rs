@@ -67,16 +67,16 @@ async fn send_to_coordinator(
             .map(|assigned| (assigned.member_id, assigned.assignment))
             .collect(),
     };
-    let place = coordinator_runtime::place_of::<Groups>(shard, &group_id)?;
+    let location = coordinator_runtime::place_of::<Groups>(shard, &group_id)?;
     let sync = move |shard: Rc<Shard>| async move {
-        let groups = coordinator_runtime::active::<Groups>(&shard, place.index).await?;
+        let groups = coordinator_runtime::active::<Groups>(&shard, location.index).await?;
         let image = shard.image();
         let synced = groups.write(&shard, |groups, now| {
             groups.sync(&group_id, syncing, (now, &image))
         });
         synced.await
     };
-    shard.ask(place.owner, sync).await
+    shard.ask(location.owner, sync).await
 }
 
 fn error_response(call: &Call, error: ErrorCode) -> HandlerResult {

@@ -122,8 +122,8 @@ async fn commit(
     if committer.group_id.is_empty() {
         return Err(ErrorCode::InvalidGroupId);
     }
-    let place = place_of::<Groups>(shard, &committer.group_id)?;
-    let admission = admit_offsets(shard, place, &txn_context).await;
+    let location = place_of::<Groups>(shard, &committer.group_id)?;
+    let admission = admit_offsets(shard, location, &txn_context).await;
     let admission = admission.map_err(to_commit_error)?;
     let transaction = Transaction {
         producer_id: txn_context.producer.id,
@@ -133,9 +133,9 @@ async fn commit(
         .image()
         .topic(GROUP_OFFSETS_TOPIC)
         .map(|topic| topic.id);
-    let id = (topic.ok_or(ErrorCode::NotCoordinator)?, place.index);
+    let id = (topic.ok_or(ErrorCode::NotCoordinator)?, location.index);
     let commit = move |owner: Rc<Shard>| async move {
-        let groups = active::<Groups>(&owner, place.index).await?;
+        let groups = active::<Groups>(&owner, location.index).await?;
         let partition = owner.partition(id).await?;
         let image = image_since(&owner, image_offset).await;
         let commit = |groups: &mut Groups, now, offsets| {
@@ -150,13 +150,13 @@ async fn commit(
         };
         commit_in_parts((&groups, &owner), offsets, &commit).await
     };
-    shard.ask(place.owner, commit).await
+    shard.ask(location.owner, commit).await
 }
 
 /// Verifies that the transaction includes the group's partition of the offsets topic, or adds it.
 async fn admit_offsets(
     shard: &Rc<Shard>,
-    place: Place,
+    location: Place,
     txn_context: &TransactionContext,
 ) -> Result<Admission, ErrorCode> {
     let image = shard.image();
@@ -164,7 +164,7 @@ async fn admit_offsets(
         .topic(GROUP_OFFSETS_TOPIC)
         .ok_or(ErrorCode::NotCoordinator)?;
     let partition = Entrance {
-        id: (topic.id, place.index),
+        id: (topic.id, location.index),
         topic: GROUP_OFFSETS_TOPIC.into(),
         producer: txn_context.producer,
     };

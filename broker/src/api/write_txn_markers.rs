@@ -24,7 +24,7 @@ pub(crate) async fn handle(mut call: Call) -> Result<Outcome, CloseReason> {
     let request: WriteTxnMarkersRequest = call.request()?;
     let shard = &call.connection.shard;
     let image = shard.image();
-    let (mut positions, mut wanted) = (Vec::new(), Vec::new());
+    let (mut positions, mut to_write) = (Vec::new(), Vec::new());
     let mut response = WriteTxnMarkersResponse::default();
     for (result, requested) in request.markers.iter().enumerate() {
         let mut topics = Vec::with_capacity(requested.topics.len());
@@ -41,7 +41,7 @@ pub(crate) async fn handle(mut call: Call) -> Result<Outcome, CloseReason> {
                     partition_result.error_code = ErrorCode::UnknownServerError.into();
                     if requested.producer_id >= 0 && requested.producer_epoch >= 0 {
                         positions.push((result, topic, partitions.len()));
-                        wanted.push((id, marker(requested)));
+                        to_write.push((id, marker(requested)));
                     }
                 }
                 partitions.push(partition_result);
@@ -56,7 +56,7 @@ pub(crate) async fn handle(mut call: Call) -> Result<Outcome, CloseReason> {
             topics,
         });
     }
-    let written = markers::write(shard, wanted).await;
+    let written = markers::write(shard, to_write).await;
     for ((result, topic, partition), written) in positions.into_iter().zip(written) {
         let partition_result = &mut response.markers[result].topics[topic].partitions[partition];
         partition_result.error_code = written.err().unwrap_or(ErrorCode::None).into();

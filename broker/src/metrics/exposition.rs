@@ -65,17 +65,14 @@ impl Exposition {
         fill(&mut family);
         for name in names.split(' ').filter(|_| !family.values.is_empty()) {
             // Names derived from JMX follow the naming rules of no Prometheus type.
-            self.head(
-                name,
-                help,
-                if name.ends_with("_total") {
-                    "counter"
-                } else if name.starts_with("kafka_") {
-                    "untyped"
-                } else {
-                    "gauge"
-                },
-            );
+            let kind = if name.ends_with("_total") {
+                "counter"
+            } else if name.starts_with("kafka_") {
+                "untyped"
+            } else {
+                "gauge"
+            };
+            self.head(name, help, kind);
             for (labels, value) in &family.values {
                 self.line(name, labels, *value);
             }
@@ -101,7 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn labels_stay_text_and_what_is_beyond_the_bound_is_added_up() {
+    fn labels_are_escaped_and_series_beyond_the_limit_are_summed() {
         let mut out = Exposition {
             text: String::new(),
             series_max: 1,

@@ -48,10 +48,10 @@ where
     if group_id.is_empty() {
         return Err(ErrorCode::InvalidGroupId.into());
     }
-    let place = coordinator_runtime::place_of::<Groups>(shard, group_id)?;
+    let location = coordinator_runtime::place_of::<Groups>(shard, group_id)?;
     let group_id = group_id.into();
     let on_owner = move |shard: Rc<Shard>| async move {
-        let groups = coordinator_runtime::active::<Groups>(&shard, place.index).await?;
+        let groups = coordinator_runtime::active::<Groups>(&shard, location.index).await?;
         // Detached, so that a share state change completes even if the client disconnects.
         Detached::run(operation(GroupCoordinator {
             shard,
@@ -60,7 +60,7 @@ where
         }))
         .await
     };
-    shard.ask(place.owner, on_owner).await
+    shard.ask(location.owner, on_owner).await
 }
 
 /// Reads the group's durable state.

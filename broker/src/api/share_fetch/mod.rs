@@ -243,7 +243,9 @@ fn update(
     session: &mut Session,
     request: &ShareFetchRequest,
 ) -> (Vec<PartitionId>, Deliveries) {
-    let (mut partitions, mut reported, mut unknown) = (Vec::new(), Deliveries::new(), 0);
+    let mut partitions = Vec::new();
+    let mut reported = Deliveries::new();
+    let mut unknown = 0;
     let named = request.topics.iter().flat_map(|topic| {
         topic
             .partitions
