@@ -15,6 +15,13 @@ impl VersionRange {
     pub const fn contains(self, version: i16) -> bool {
         self.min <= version && version <= self.max
     }
+
+    /// The precondition of every `encode`. Not inlined, so that the panic is compiled once.
+    #[inline(never)]
+    #[track_caller]
+    pub(crate) fn assert_contains(self, version: i16) {
+        assert!(self.contains(version), "version {version}");
+    }
 }
 
 /// Which kinds of listener serve an API.

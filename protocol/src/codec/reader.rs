@@ -327,14 +327,25 @@ impl Reader {
         let mut elements = Vec::new();
         for read in 0..count {
             if elements.len() == elements.capacity() {
-                // Double the capacity, but never beyond the remaining count.
-                let more = (count - read).min(read.max(RESERVED_ELEMENTS_MAX));
-                self.allocates(more * size_of::<T>())?;
-                elements.reserve_exact(more);
+                elements.reserve_exact(self.array_growth(count, read, size_of::<T>())?);
             }
             elements.push(element(self)?);
         }
         Ok(Some(elements))
+    }
+
+    /// By how many elements a full array grows: it doubles, but never beyond `count`. Kept out of
+    /// [`Self::nullable_array`], which is compiled for each of some 300 element types.
+    #[inline(never)]
+    fn array_growth(
+        &mut self,
+        count: usize,
+        read: usize,
+        element_bytes: usize,
+    ) -> Result<usize, DecodeError> {
+        let more = (count - read).min(read.max(RESERVED_ELEMENTS_MAX));
+        self.allocates(more * element_bytes)?;
+        Ok(more)
     }
 
     /// A structure that may be null: a negative byte, or another byte and the structure.
@@ -373,7 +384,19 @@ impl Reader {
         &mut self,
         mut field: impl FnMut(&mut Self, u32) -> Result<bool, DecodeError>,
     ) -> Result<(), DecodeError> {
-        let count = self.unsigned_varint()?;
+        match self.unsigned_varint()? {
+            0 => Ok(()),
+            count => self.read_tagged_fields(count, &mut field),
+        }
+    }
+
+    /// Most sections are empty, so this is compiled once and not for each message.
+    #[inline(never)]
+    fn read_tagged_fields(
+        &mut self,
+        count: u32,
+        field: &mut dyn FnMut(&mut Self, u32) -> Result<bool, DecodeError>,
+    ) -> Result<(), DecodeError> {
         if count > TAGGED_FIELDS_MAX {
             return Err(DecodeError::TooManyTaggedFields(count));
         }

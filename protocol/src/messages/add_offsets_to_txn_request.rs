@@ -31,7 +31,7 @@ impl Message for AddOffsetsToTxnRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 3;
         writer.flex_string(flexible, &self.transactional_id);
         writer.i64(self.producer_id);

@@ -41,7 +41,7 @@ impl Message for AddPartitionsToTxnRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 3;
         if version >= 4 {
             writer.array(flexible, &self.transactions, |writer, value| {

@@ -39,7 +39,7 @@ impl Message for AddPartitionsToTxnResponse {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 3;
         writer.i32(self.throttle_time_ms);
         if version >= 4 {

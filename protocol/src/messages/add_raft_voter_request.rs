@@ -48,7 +48,7 @@ impl Message for AddRaftVoterRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.compact_nullable_string(self.cluster_id.as_deref());
         writer.i32(self.timeout_ms);
         writer.i32(self.voter_id);

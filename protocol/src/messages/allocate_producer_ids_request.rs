@@ -33,7 +33,7 @@ impl Message for AllocateProducerIdsRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i32(self.broker_id);
         writer.i64(self.broker_epoch);
         writer.empty_tagged_fields();

@@ -46,7 +46,7 @@ impl Message for AlterPartitionReassignmentsResponse {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i32(self.throttle_time_ms);
         if version >= 1 {
             writer.bool(self.allow_replication_factor_change);

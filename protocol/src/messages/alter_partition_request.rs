@@ -37,7 +37,7 @@ impl Message for AlterPartitionRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i32(self.broker_id);
         writer.i64(self.broker_epoch);
         writer.array(true, &self.topics, |writer, value| {

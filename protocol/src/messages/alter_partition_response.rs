@@ -27,7 +27,7 @@ impl Message for AlterPartitionResponse {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i32(self.throttle_time_ms);
         writer.i16(self.error_code);
         writer.array(true, &self.topics, |writer, value| {

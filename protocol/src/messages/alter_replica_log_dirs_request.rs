@@ -27,7 +27,7 @@ impl Message for AlterReplicaLogDirsRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 2;
         writer.array(flexible, &self.dirs, |writer, value| {
             value.encode(writer, version)

@@ -26,7 +26,7 @@ impl Message for AlterShareGroupOffsetsRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.compact_string(&self.group_id);
         writer.array(true, &self.topics, |writer, value| {
             value.encode(writer, version)

@@ -30,7 +30,7 @@ impl Message for AlterUserScramCredentialsRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.array(true, &self.deletions, |writer, value| {
             value.encode(writer, version)
         });

@@ -29,7 +29,7 @@ impl Message for ApiVersionsRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 3;
         if version >= 3 {
             writer.flex_string(flexible, &self.client_software_name);

@@ -67,7 +67,7 @@ impl Message for ApiVersionsResponse {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 3;
         writer.i16(self.error_code);
         writer.array(flexible, &self.api_keys, |writer, value| {

@@ -49,7 +49,7 @@ impl Message for BeginQuorumEpochRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 1;
         writer.flex_nullable_string(flexible, self.cluster_id.as_deref());
         if version >= 1 {

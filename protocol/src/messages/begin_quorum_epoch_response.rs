@@ -37,7 +37,7 @@ impl Message for BeginQuorumEpochResponse {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 1;
         writer.i16(self.error_code);
         writer.array(flexible, &self.topics, |writer, value| {

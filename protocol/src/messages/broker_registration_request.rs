@@ -61,7 +61,7 @@ impl Message for BrokerRegistrationRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i32(self.broker_id);
         writer.compact_string(&self.cluster_id);
         writer.uuid(self.incarnation_id);

@@ -61,7 +61,7 @@ impl Message for ConsumerGroupHeartbeatRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.compact_string(&self.group_id);
         writer.compact_string(&self.member_id);
         writer.i32(self.member_epoch);

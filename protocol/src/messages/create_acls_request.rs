@@ -26,7 +26,7 @@ impl Message for CreateAclsRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 2;
         writer.array(flexible, &self.creations, |writer, value| {
             value.encode(writer, version)

@@ -46,7 +46,7 @@ impl Message for CreateDelegationTokenRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 2;
         if version >= 3 {
             writer.flex_nullable_string(flexible, self.owner_principal_type.as_deref());

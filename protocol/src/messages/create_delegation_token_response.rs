@@ -49,7 +49,7 @@ impl Message for CreateDelegationTokenResponse {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 2;
         writer.i16(self.error_code);
         writer.flex_string(flexible, &self.principal_type);

@@ -41,7 +41,7 @@ impl Message for CreateTopicsRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 5;
         writer.array(flexible, &self.topics, |writer, value| {
             value.encode(writer, version)

@@ -25,7 +25,7 @@ impl Message for DeleteGroupsRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 2;
         writer.array(flexible, &self.groups_names, |writer, value| {
             writer.flex_string(flexible, value)

@@ -37,7 +37,7 @@ impl Message for DeleteTopicsRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 4;
         if version >= 6 {
             writer.array(flexible, &self.topics, |writer, value| {

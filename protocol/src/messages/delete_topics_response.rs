@@ -30,7 +30,7 @@ impl Message for DeleteTopicsResponse {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 4;
         writer.i32(self.throttle_time_ms);
         writer.array(flexible, &self.responses, |writer, value| {

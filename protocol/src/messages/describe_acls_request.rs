@@ -51,7 +51,7 @@ impl Message for DescribeAclsRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 2;
         writer.i8(self.resource_type_filter);
         writer.flex_nullable_string(flexible, self.resource_name_filter.as_deref());

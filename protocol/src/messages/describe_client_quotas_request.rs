@@ -28,7 +28,7 @@ impl Message for DescribeClientQuotasRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 1;
         writer.array(flexible, &self.components, |writer, value| {
             value.encode(writer, version)

@@ -40,7 +40,7 @@ impl Message for DescribeClusterRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.bool(self.include_cluster_authorized_operations);
         if version >= 1 {
             writer.i8(self.endpoint_type);

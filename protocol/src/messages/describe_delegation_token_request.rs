@@ -35,7 +35,7 @@ impl Message for DescribeDelegationTokenRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 2;
         writer.nullable_array(flexible, self.owners.as_deref(), |writer, value| {
             value.encode(writer, version)

@@ -29,7 +29,7 @@ impl Message for DescribeGroupsRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 5;
         writer.array(flexible, &self.groups, |writer, value| {
             writer.flex_string(flexible, value)

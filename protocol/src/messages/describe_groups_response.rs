@@ -33,7 +33,7 @@ impl Message for DescribeGroupsResponse {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 5;
         if version >= 1 {
             writer.i32(self.throttle_time_ms);

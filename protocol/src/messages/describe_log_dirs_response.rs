@@ -33,7 +33,7 @@ impl Message for DescribeLogDirsResponse {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 2;
         writer.i32(self.throttle_time_ms);
         if version >= 3 {

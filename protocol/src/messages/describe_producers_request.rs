@@ -22,7 +22,7 @@ impl Message for DescribeProducersRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.array(true, &self.topics, |writer, value| {
             value.encode(writer, version)
         });

@@ -24,7 +24,7 @@ impl Message for DescribeProducersResponse {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i32(self.throttle_time_ms);
         writer.array(true, &self.topics, |writer, value| {
             value.encode(writer, version)

@@ -44,7 +44,7 @@ impl Message for DescribeQuorumResponse {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i16(self.error_code);
         if version >= 2 {
             writer.compact_nullable_string(self.error_message.as_deref());

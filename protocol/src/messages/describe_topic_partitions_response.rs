@@ -29,7 +29,7 @@ impl Message for DescribeTopicPartitionsResponse {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i32(self.throttle_time_ms);
         writer.array(true, &self.topics, |writer, value| {
             value.encode(writer, version)

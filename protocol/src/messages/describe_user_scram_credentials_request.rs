@@ -31,7 +31,7 @@ impl Message for DescribeUserScramCredentialsRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.nullable_array(true, self.users.as_deref(), |writer, value| {
             value.encode(writer, version)
         });

@@ -41,7 +41,7 @@ impl Message for DescribeUserScramCredentialsResponse {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i32(self.throttle_time_ms);
         writer.i16(self.error_code);
         writer.compact_nullable_string(self.error_message.as_deref());

@@ -43,7 +43,7 @@ impl Message for ElectLeadersRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 2;
         if version >= 1 {
             writer.i8(self.election_type);

@@ -38,7 +38,7 @@ impl Message for EnvelopeRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.compact_bytes(&self.request_data);
         writer.compact_nullable_bytes(self.request_principal.as_deref());
         writer.compact_bytes(&self.client_host_address);

@@ -26,7 +26,7 @@ impl Message for EnvelopeResponse {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.compact_nullable_bytes(self.response_data.as_deref());
         writer.i16(self.error_code);
         writer.empty_tagged_fields();

@@ -84,7 +84,7 @@ impl Message for FetchRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 12;
         if version <= 14 {
             writer.i32(self.replica_id);

@@ -45,7 +45,7 @@ impl Message for FetchSnapshotRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i32(self.replica_id);
         writer.i32(self.max_bytes);
         writer.array(true, &self.topics, |writer, value| {

@@ -62,7 +62,7 @@ impl Message for FindCoordinatorResponse {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 3;
         if version >= 1 {
             writer.i32(self.throttle_time_ms);

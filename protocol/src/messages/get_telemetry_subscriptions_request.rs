@@ -23,7 +23,7 @@ impl Message for GetTelemetrySubscriptionsRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.uuid(self.client_instance_id);
         writer.empty_tagged_fields();
     }

@@ -29,7 +29,7 @@ impl Message for IncrementalAlterConfigsRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 1;
         writer.array(flexible, &self.resources, |writer, value| {
             value.encode(writer, version)

@@ -52,7 +52,7 @@ impl Message for InitProducerIdRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 2;
         writer.flex_nullable_string(flexible, self.transactional_id.as_deref());
         writer.i32(self.transaction_timeout_ms);

@@ -50,7 +50,7 @@ impl Message for InitProducerIdResponse {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 2;
         writer.i32(self.throttle_time_ms);
         writer.i16(self.error_code);

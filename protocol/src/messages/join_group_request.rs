@@ -64,7 +64,7 @@ impl Message for JoinGroupRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 6;
         writer.flex_string(flexible, &self.group_id);
         writer.i32(self.session_timeout_ms);

@@ -35,7 +35,7 @@ impl Message for LeaveGroupRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 4;
         writer.flex_string(flexible, &self.group_id);
         if version <= 2 {

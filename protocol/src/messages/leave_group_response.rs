@@ -35,7 +35,7 @@ impl Message for LeaveGroupResponse {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 4;
         if version >= 1 {
             writer.i32(self.throttle_time_ms);

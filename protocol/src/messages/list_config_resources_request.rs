@@ -24,7 +24,7 @@ impl Message for ListConfigResourcesRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         if version >= 1 {
             writer.array(true, &self.resource_types, |writer, value| {
                 writer.i8(*value)

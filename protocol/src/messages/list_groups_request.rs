@@ -33,7 +33,7 @@ impl Message for ListGroupsRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 3;
         if version >= 4 {
             writer.array(flexible, &self.states_filter, |writer, value| {

@@ -37,7 +37,7 @@ impl Message for ListOffsetsRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 6;
         writer.i32(self.replica_id);
         if version >= 2 {

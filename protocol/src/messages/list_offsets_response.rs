@@ -31,7 +31,7 @@ impl Message for ListOffsetsResponse {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 6;
         if version >= 2 {
             writer.i32(self.throttle_time_ms);

@@ -35,7 +35,7 @@ impl Message for ListPartitionReassignmentsRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i32(self.timeout_ms);
         writer.nullable_array(true, self.topics.as_deref(), |writer, value| {
             value.encode(writer, version)

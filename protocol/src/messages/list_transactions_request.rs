@@ -43,7 +43,7 @@ impl Message for ListTransactionsRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.array(true, &self.state_filters, |writer, value| {
             writer.compact_string(value)
         });

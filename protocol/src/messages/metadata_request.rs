@@ -57,7 +57,7 @@ impl Message for MetadataRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 9;
         if version >= 1 {
             writer.nullable_array(flexible, self.topics.as_deref(), |writer, value| {

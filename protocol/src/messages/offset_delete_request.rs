@@ -25,7 +25,7 @@ impl Message for OffsetDeleteRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.string(&self.group_id);
         writer.array(false, &self.topics, |writer, value| {
             value.encode(writer, version)

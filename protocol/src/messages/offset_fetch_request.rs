@@ -59,7 +59,7 @@ impl Message for OffsetFetchRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 6;
         if version <= 7 {
             writer.flex_string(flexible, &self.group_id);

@@ -44,7 +44,7 @@ impl Message for OffsetFetchResponse {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 6;
         if version >= 3 {
             writer.i32(self.throttle_time_ms);

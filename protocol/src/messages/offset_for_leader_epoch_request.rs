@@ -40,7 +40,7 @@ impl Message for OffsetForLeaderEpochRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 4;
         if version >= 3 {
             writer.i32(self.replica_id);

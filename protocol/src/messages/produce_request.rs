@@ -36,7 +36,7 @@ impl Message for ProduceRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 9;
         writer.flex_nullable_string(flexible, self.transactional_id.as_deref());
         writer.i16(self.acks);

@@ -40,7 +40,7 @@ impl Message for ProduceResponse {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 9;
         writer.array(flexible, &self.responses, |writer, value| {
             value.encode(writer, version)

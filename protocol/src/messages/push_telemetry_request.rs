@@ -33,7 +33,7 @@ impl Message for PushTelemetryRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.uuid(self.client_instance_id);
         writer.i32(self.subscription_id);
         writer.bool(self.terminating);

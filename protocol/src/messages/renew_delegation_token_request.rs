@@ -29,7 +29,7 @@ impl Message for RenewDelegationTokenRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 2;
         writer.flex_bytes(flexible, &self.hmac);
         writer.i64(self.renew_period_ms);

@@ -29,7 +29,7 @@ impl Message for RenewDelegationTokenResponse {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 2;
         writer.i16(self.error_code);
         writer.i64(self.expiry_timestamp_ms);

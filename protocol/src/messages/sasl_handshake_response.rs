@@ -23,7 +23,7 @@ impl Message for SaslHandshakeResponse {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i16(self.error_code);
         writer.array(false, &self.mechanisms, |writer, value| {
             writer.string(value)

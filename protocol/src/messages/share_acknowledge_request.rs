@@ -46,7 +46,7 @@ impl Message for ShareAcknowledgeRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.compact_nullable_string(self.group_id.as_deref());
         writer.compact_nullable_string(self.member_id.as_deref());
         writer.i32(self.share_session_epoch);

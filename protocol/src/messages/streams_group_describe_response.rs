@@ -25,7 +25,7 @@ impl Message for StreamsGroupDescribeResponse {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i32(self.throttle_time_ms);
         writer.array(true, &self.groups, |writer, value| {
             value.encode(writer, version)

@@ -45,7 +45,7 @@ impl Message for SyncGroupRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 4;
         writer.flex_string(flexible, &self.group_id);
         writer.i32(self.generation_id);

@@ -58,7 +58,7 @@ impl Message for TxnOffsetCommitRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 3;
         writer.flex_string(flexible, &self.transactional_id);
         writer.flex_string(flexible, &self.group_id);

@@ -22,7 +22,7 @@ impl Message for UnregisterBrokerRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i32(self.broker_id);
         writer.empty_tagged_fields();
     }

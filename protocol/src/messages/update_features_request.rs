@@ -39,7 +39,7 @@ impl Message for UpdateFeaturesRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i32(self.timeout_ms);
         writer.array(true, &self.feature_updates, |writer, value| {
             value.encode(writer, version)

@@ -46,7 +46,7 @@ impl Message for UpdateRaftVoterRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.compact_nullable_string(self.cluster_id.as_deref());
         writer.i32(self.current_leader_epoch);
         writer.i32(self.voter_id);

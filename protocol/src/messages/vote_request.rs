@@ -39,7 +39,7 @@ impl Message for VoteRequest {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.compact_nullable_string(self.cluster_id.as_deref());
         if version >= 1 {
             writer.i32(self.voter_id);

@@ -34,7 +34,7 @@ impl Message for VoteResponse {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i16(self.error_code);
         writer.array(true, &self.topics, |writer, value| {
             value.encode(writer, version)

@@ -24,7 +24,7 @@ impl Message for WriteShareGroupStateResponse {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.array(true, &self.results, |writer, value| {
             value.encode(writer, version)
         });

@@ -485,11 +485,6 @@ impl ExtentSlice {
         self.len + self.pad
     }
 
-    /// Capacity of the whole extent that this slice keeps in memory.
-    pub fn extent_capacity(&self) -> usize {
-        self.block.capacity
-    }
-
     /// A part of this slice, without its pad.
     ///
     /// # Panics

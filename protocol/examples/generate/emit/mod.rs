@@ -166,20 +166,18 @@ fn identity(message: &Message) -> String {
 fn implementation(scope: &Scope<'_>) -> String {
     let name = &scope.structure.name;
     let Versions { first, last } = scope.reach;
-    let (head, visible, refuse, insist) = if scope.is_message() {
-        (
-            format!(
-                "impl Message for {name} {{\n\
-                 const VERSIONS: VersionRange = VersionRange {{ min: {first}, max: {last} }};\n\n"
-            ),
-            "",
-            "if !Self::VERSIONS.contains(version) {\n\
-             return Err(DecodeError::UnsupportedVersion(version));\n}\n",
-            "assert!(Self::VERSIONS.contains(version), \"version {version}\");\n",
-        )
-    } else {
-        (format!("impl {name} {{\n"), "", "", "")
-    };
+    let mut head = format!("impl {name} {{\n");
+    let mut decode_check = "";
+    let mut encode_check = "";
+    if scope.is_message() {
+        head = format!(
+            "impl Message for {name} {{\n\
+             const VERSIONS: VersionRange = VersionRange {{ min: {first}, max: {last} }};\n\n"
+        );
+        decode_check = "if !Self::VERSIONS.contains(version) {\n\
+                        return Err(DecodeError::UnsupportedVersion(version));\n}\n";
+        encode_check = "Self::VERSIONS.assert_contains(version);\n";
+    }
     let flexible = match scope.flexible {
         When::Sometimes => format!(
             "let flexible = {};\n",
@@ -187,8 +185,8 @@ fn implementation(scope: &Scope<'_>) -> String {
         ),
         When::Always | When::Never => String::new(),
     };
-    let mut decode = refuse.to_owned() + &flexible + &decode::decode(scope);
-    let mut encode = insist.to_owned() + &flexible + &encode::encode(scope);
+    let mut decode = decode_check.to_owned() + &flexible + &decode::decode(scope);
+    let mut encode = encode_check.to_owned() + &flexible + &encode::encode(scope);
     if scope.flexible == When::Sometimes {
         // the flag may be needed by neither, when there are only fixed fields and no tags
         for body in [&mut decode, &mut encode] {
@@ -197,15 +195,26 @@ fn implementation(scope: &Scope<'_>) -> String {
             }
         }
     }
-    let unused = |body: &str, name: &str| if mentions(body, name) { "" } else { "_" };
-    let (v, w) = (unused(&decode, "version"), unused(&encode, "version"));
-    let (r, o) = (unused(&decode, "reader"), unused(&encode, "writer"));
+    let reader = parameter("reader", &decode);
+    let writer = parameter("writer", &encode);
+    let decode_version = parameter("version", &decode);
+    let encode_version = parameter("version", &encode);
     let throttle_time = throttle_time(scope);
     format!(
-        "\n{head}{visible}fn decode({r}reader: &mut Reader, {v}version: i16) -> \
+        "\n{head}fn decode({reader}: &mut Reader, {decode_version}: i16) -> \
          Result<Self, DecodeError> {{\n{decode}}}\n\n\
-         {visible}fn encode(&self, {o}writer: &mut Writer, {w}version: i16) {{\n{encode}}}\n{throttle_time}}}\n"
+         fn encode(&self, {writer}: &mut Writer, {encode_version}: i16) {{\n{encode}}}\n\
+         {throttle_time}}}\n"
     )
+}
+
+/// The name of a parameter, with a leading underscore if `body` does not use it.
+fn parameter(name: &str, body: &str) -> String {
+    if mentions(body, name) {
+        name.to_owned()
+    } else {
+        format!("_{name}")
+    }
 }
 
 /// The accessor of the throttle time field, which quotas fill in for any API.

@@ -29,7 +29,7 @@ impl Message for ConsumerGroupMetadataValue {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i32(self.epoch);
         let mut tags = writer.tagged_fields();
         if self.metadata_hash != 0 {

@@ -23,7 +23,7 @@ impl Message for ConsumerGroupRegularExpressionKey {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.string(&self.group_id);
         writer.string(&self.regular_expression);
     }

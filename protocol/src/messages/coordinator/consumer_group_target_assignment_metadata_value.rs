@@ -29,7 +29,7 @@ impl Message for ConsumerGroupTargetAssignmentMetadataValue {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i32(self.assignment_epoch);
         let mut tags = writer.tagged_fields();
         if self.assignment_timestamp != 0 {

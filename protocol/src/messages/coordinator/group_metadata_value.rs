@@ -54,7 +54,7 @@ impl Message for GroupMetadataValue {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 4;
         writer.flex_string(flexible, &self.protocol_type);
         writer.i32(self.generation);

@@ -25,7 +25,7 @@ impl Message for LegacyOffsetCommitValue {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i64(self.offset);
         writer.string(&self.metadata);
         writer.i64(self.commit_timestamp);

@@ -25,7 +25,7 @@ impl Message for OffsetCommitKey {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.string(&self.group);
         writer.string(&self.topic);
         writer.i32(self.partition);

@@ -58,7 +58,7 @@ impl Message for OffsetCommitValue {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 4;
         writer.i64(self.offset);
         if version >= 3 {

@@ -24,7 +24,7 @@ impl Message for ShareGroupMetadataValue {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i32(self.epoch);
         writer.i64(self.metadata_hash);
         writer.empty_tagged_fields();

@@ -32,7 +32,7 @@ impl Message for ShareGroupStatePartitionMetadataValue {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.array(true, &self.initializing_topics, |writer, value| {
             value.encode(writer, version)
         });

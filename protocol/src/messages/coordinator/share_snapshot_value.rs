@@ -57,7 +57,7 @@ impl Message for ShareSnapshotValue {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i32(self.snapshot_epoch);
         writer.i32(self.state_epoch);
         writer.i32(self.leader_epoch);

@@ -26,7 +26,7 @@ impl Message for ShareUpdateKey {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.string(&self.group_id);
         writer.uuid(self.topic_id);
         writer.i32(self.partition);

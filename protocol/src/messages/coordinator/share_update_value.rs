@@ -48,7 +48,7 @@ impl Message for ShareUpdateValue {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i32(self.snapshot_epoch);
         writer.i32(self.leader_epoch);
         writer.i64(self.start_offset);

@@ -55,7 +55,7 @@ impl Message for StreamsGroupMemberMetadataValue {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.compact_nullable_string(self.instance_id.as_deref());
         writer.compact_nullable_string(self.rack_id.as_deref());
         writer.compact_string(&self.client_id);

@@ -48,7 +48,7 @@ impl Message for StreamsGroupMetadataValue {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i32(self.epoch);
         writer.i64(self.metadata_hash);
         let mut tags = writer.tagged_fields();

@@ -25,7 +25,7 @@ impl Message for StreamsGroupTopologyValue {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i32(self.epoch);
         writer.array(true, &self.subtopologies, |writer, value| {
             value.encode(writer, version)

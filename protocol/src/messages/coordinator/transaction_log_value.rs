@@ -70,7 +70,7 @@ impl Message for TransactionLogValue {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let flexible = version >= 1;
         writer.i64(self.producer_id);
         writer.i16(self.producer_epoch);

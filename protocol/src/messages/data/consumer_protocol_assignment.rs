@@ -26,7 +26,7 @@ impl Message for ConsumerProtocolAssignment {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.array(false, &self.assigned_partitions, |writer, value| {
             value.encode(writer, version)
         });

@@ -50,7 +50,7 @@ impl Message for ConsumerProtocolSubscription {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.array(false, &self.topics, |writer, value| writer.string(value));
         writer.nullable_bytes(self.user_data.as_deref());
         if version >= 1 {

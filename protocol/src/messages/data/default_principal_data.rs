@@ -26,7 +26,7 @@ impl Message for DefaultPrincipalData {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.compact_string(&self.r#type);
         writer.compact_string(&self.name);
         writer.bool(self.token_authenticated);

@@ -21,7 +21,7 @@ impl Message for EndTxnMarker {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i32(self.coordinator_epoch);
     }
 }

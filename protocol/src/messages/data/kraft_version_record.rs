@@ -24,7 +24,7 @@ impl Message for KRaftVersionRecord {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i16(self.version);
         writer.i16(self.kraft_version);
         writer.empty_tagged_fields();

@@ -29,7 +29,7 @@ impl Message for LeaderChangeMessage {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i16(self.version);
         writer.i32(self.leader_id);
         writer.array(true, &self.voters, |writer, value| {

@@ -52,7 +52,7 @@ impl Message for RemoteLogSegmentMetadataRecord {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         self.remote_log_segment_id.encode(writer, version);
         writer.i64(self.start_offset);
         writer.i64(self.end_offset);

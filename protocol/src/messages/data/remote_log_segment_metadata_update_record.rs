@@ -33,7 +33,7 @@ impl Message for RemoteLogSegmentMetadataUpdateRecord {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         self.remote_log_segment_id.encode(writer, version);
         writer.i32(self.broker_id);
         writer.i64(self.event_timestamp_ms);

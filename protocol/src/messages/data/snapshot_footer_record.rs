@@ -22,7 +22,7 @@ impl Message for SnapshotFooterRecord {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i16(self.version);
         writer.empty_tagged_fields();
     }

@@ -24,7 +24,7 @@ impl Message for SnapshotHeaderRecord {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i16(self.version);
         writer.i64(self.last_contained_log_timestamp);
         writer.empty_tagged_fields();

@@ -25,7 +25,7 @@ impl Message for VotersRecord {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i16(self.version);
         writer.array(true, &self.voters, |writer, value| {
             value.encode(writer, version)

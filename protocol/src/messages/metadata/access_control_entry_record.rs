@@ -37,7 +37,7 @@ impl Message for AccessControlEntryRecord {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.uuid(self.id);
         writer.i8(self.resource_type);
         writer.compact_string(&self.resource_name);

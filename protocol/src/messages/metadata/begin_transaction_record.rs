@@ -27,7 +27,7 @@ impl Message for BeginTransactionRecord {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         let mut tags = writer.tagged_fields();
         if self.name.is_some() {
             tags.field(0, |writer| {

@@ -40,7 +40,7 @@ impl Message for BrokerRegistrationChangeRecord {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i32(self.broker_id);
         writer.i64(self.broker_epoch);
         let mut tags = writer.tagged_fields();

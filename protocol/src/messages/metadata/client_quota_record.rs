@@ -28,7 +28,7 @@ impl Message for ClientQuotaRecord {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.array(true, &self.entity, |writer, value| {
             value.encode(writer, version)
         });

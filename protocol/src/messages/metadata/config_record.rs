@@ -39,7 +39,7 @@ impl Message for ConfigRecord {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i8(self.resource_type);
         writer.compact_string(&self.resource_name);
         writer.compact_string(&self.name);

@@ -34,7 +34,7 @@ impl Message for DelegationTokenRecord {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.compact_string(&self.owner);
         writer.compact_string(&self.requester);
         writer.array(true, &self.renewers, |writer, value| {

@@ -18,7 +18,7 @@ impl Message for EndTransactionRecord {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.empty_tagged_fields();
     }
 }

@@ -24,7 +24,7 @@ impl Message for FeatureLevelRecord {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.compact_string(&self.name);
         writer.i16(self.feature_level);
         writer.empty_tagged_fields();

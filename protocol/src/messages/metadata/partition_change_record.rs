@@ -73,7 +73,7 @@ impl Message for PartitionChangeRecord {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i32(self.partition_id);
         writer.uuid(self.topic_id);
         let mut tags = writer.tagged_fields();

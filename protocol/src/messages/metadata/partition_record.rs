@@ -79,7 +79,7 @@ impl Message for PartitionRecord {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i32(self.partition_id);
         writer.uuid(self.topic_id);
         writer.array(true, &self.replicas, |writer, value| writer.i32(*value));

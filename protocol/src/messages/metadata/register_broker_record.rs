@@ -74,7 +74,7 @@ impl Message for RegisterBrokerRecord {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i32(self.broker_id);
         if version >= 2 {
             writer.bool(self.is_migrating_zk_broker);

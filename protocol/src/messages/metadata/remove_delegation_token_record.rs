@@ -22,7 +22,7 @@ impl Message for RemoveDelegationTokenRecord {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.compact_string(&self.token_id);
         writer.empty_tagged_fields();
     }

@@ -25,7 +25,7 @@ impl Message for TopicRecord {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.compact_string(&self.name);
         writer.uuid(self.topic_id);
         writer.empty_tagged_fields();

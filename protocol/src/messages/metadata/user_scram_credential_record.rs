@@ -34,7 +34,7 @@ impl Message for UserScramCredentialRecord {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.compact_string(&self.name);
         writer.i8(self.mechanism);
         writer.compact_bytes(&self.salt);

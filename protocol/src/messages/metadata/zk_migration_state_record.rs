@@ -22,7 +22,7 @@ impl Message for ZkMigrationStateRecord {
     }
 
     fn encode(&self, writer: &mut Writer, version: i16) {
-        assert!(Self::VERSIONS.contains(version), "version {version}");
+        Self::VERSIONS.assert_contains(version);
         writer.i8(self.zk_migration_state);
         writer.empty_tagged_fields();
     }

@@ -99,12 +99,23 @@ thread_local! {
 }
 
 /// Starts a task on this thread. Dropping the [`Task`] cancels it, unless it is detached.
+///
+/// The future is boxed, so that the task machinery of `async_task` (about 20 KB of unoptimized
+/// code) is compiled once for each output type and not for each caller.
 pub fn spawn<T: 'static>(future: impl Future<Output = T> + 'static) -> Task<T> {
+    let boxed: Pin<Box<dyn Future<Output = T>>> = Box::pin(future);
+    spawn_unboxed(boxed)
+}
+
+/// Like [`spawn`], but stores the future in the task itself, where the scheduler prefetches it. For
+/// tasks that exist in large numbers and run for every request, such as those of connections.
+pub fn spawn_unboxed<T: 'static>(future: impl Future<Output = T> + 'static) -> Task<T> {
     spawn_into(|local| &local.ready, future)
 }
 
 /// Starts a task that finishes work, such as sending responses. In every turn it runs before the
-/// other tasks, which bring in new work. Each of its polls must be short.
+/// other tasks, which bring in new work. Each of its polls must be short. The future is stored as
+/// by [`spawn_unboxed`].
 pub fn spawn_finisher<T: 'static>(future: impl Future<Output = T> + 'static) -> Task<T> {
     spawn_into(|local| &local.finishers, future)
 }
@@ -348,6 +359,19 @@ impl Scheduler {
     pub fn run_until<F: Future>(&self, future: F) -> F::Output {
         let _running = Running::begin();
         let mut future = pin!(future);
+        let mut output = None;
+        self.run_turns(&mut |context| {
+            let poll = future.as_mut().poll(context);
+            poll.map(|value| output = Some(value))
+        });
+        let Some(output) = output else {
+            unreachable!("the turns end only when the future is ready");
+        };
+        output
+    }
+
+    /// Runs turns until `poll_root` is ready. Not generic, so that the loop is compiled once.
+    fn run_turns(&self, poll_root: &mut dyn FnMut(&mut Context<'_>) -> Poll<()>) {
         let home = LOCAL.with(|local| Arc::clone(&local.home));
         let root = Arc::new(Root {
             home,
@@ -361,11 +385,9 @@ impl Scheduler {
         loop {
             self.ring.reap();
             let more = self.take_outside_work();
-            if root.woken.swap(false, Ordering::AcqRel)
-                && let Poll::Ready(output) = future.as_mut().poll(&mut context)
-            {
+            if root.woken.swap(false, Ordering::AcqRel) && poll_root(&mut context).is_ready() {
                 self.settle();
-                return output;
+                return;
             }
             let mut tasks = run_finishers();
             let now = clock::monotonic();
