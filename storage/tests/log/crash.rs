@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,6 +13,7 @@ use runtime::tasks::spawn;
 use storage::log::Log;
 use storage::store::{Durability, Store, StoreOptions};
 
+use crate::child;
 use crate::harness::{
     Broker, JOURNAL_BYTES, Setup, append_durably, batch, id, lock, numbers, read_all, run,
     small_segments,
@@ -20,28 +21,22 @@ use crate::harness::{
 
 const ROUNDS: u64 = 40;
 const PARTITIONS: i32 = 12;
-const DIRECTORY: &str = "MILLRACE_CRASH_TEST_DIRECTORY";
 const ROUND: &str = "MILLRACE_CRASH_TEST_ROUND";
 
-/// Not a test: what the killed process runs.
-#[test]
-#[ignore = "run by killed_processes_lose_nothing_that_was_acknowledged"]
-fn child() {
-    let (Ok(dir), Ok(round)) = (std::env::var(DIRECTORY), std::env::var(ROUND)) else {
-        return;
-    };
-    let round: u64 = round.parse().unwrap();
+/// The child process: recovers, then appends until it is killed.
+fn append_until_killed(dir: &Path) {
+    let round: u64 = std::env::var(ROUND).unwrap().parse().unwrap();
     let shards = u32::try_from(round % 3 + 1).unwrap();
     let setup = Setup {
         locked: true,
         ..Setup::default()
     };
-    run(Path::new(&dir), setup, async |Broker { store, report }| {
+    run(dir, setup, async |Broker { store, report }| {
         assert!(report.refused.is_empty(), "{:?}", report.refused);
         let mut stores = vec![store];
         for shard in 1..shards {
             let options = StoreOptions {
-                data_dir: dir.clone().into(),
+                data_dir: dir.to_owned(),
                 journal_bytes: JOURNAL_BYTES,
                 tail_bytes_max: 1 << 20,
                 late_tail_bytes_max: 1 << 20,
@@ -103,6 +98,9 @@ impl Random {
 
 #[test]
 fn killed_processes_lose_nothing_that_was_acknowledged() {
+    if let Some(dir) = child::directory() {
+        return append_until_killed(&dir);
+    }
     let dir = tempfile::tempdir().unwrap();
     let mut random = Random(0);
     let mut acknowledged: BTreeMap<(i32, i64), (u64, u64)> = BTreeMap::new();
@@ -124,9 +122,8 @@ fn killed_processes_lose_nothing_that_was_acknowledged() {
 /// Starts a child, kills it `life` after its first acknowledgement, returns what it acknowledged.
 /// In every fourth round `life` counts from its start, and some die while they recover.
 fn live_and_die(dir: &Path, round: u64, life: Duration) -> Vec<((i32, i64), (u64, u64))> {
-    let mut child = Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "crash::child", "--ignored", "--nocapture"])
-        .env(DIRECTORY, dir)
+    let test = "crash::killed_processes_lose_nothing_that_was_acknowledged";
+    let mut child = child::command(&[], test, dir)
         .env(ROUND, round.to_string())
         .stdout(Stdio::piped())
         .spawn()

@@ -9,7 +9,6 @@
 use std::fs::{File, OpenOptions};
 use std::os::fd::AsRawFd as _;
 use std::path::Path;
-use std::process::Command;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -17,13 +16,13 @@ use runtime::tasks::{sleep, spawn, timeout};
 use storage::log::{AppendError, Log, LogConfig};
 use storage::store::{Store, StoreError};
 
+use crate::child;
 use crate::faults::journal;
 use crate::harness::{
     Broker, JOURNAL_BYTES, Setup, append, append_durably, batch, id, numbers, read_all, run, sent,
     valid,
 };
 
-const CHILD: &str = "MILLRACE_FAILING_TEST";
 const SEGMENT: &str = "00000000000000000000.log";
 
 /// Makes every open descriptor of `path` lead to `to`.
@@ -254,31 +253,10 @@ fn salvaged(dir: &Path) -> usize {
 
 #[test]
 fn a_process_out_of_descriptors_waits_for_them() {
-    let dir = tempfile::tempdir().unwrap();
-    let program = std::env::current_exe().unwrap();
-    let output = Command::new("sh")
-        .args([
-            "-c",
-            "ulimit -n 64 && exec \"$0\" --exact failing::child_out_of_descriptors --ignored",
-        ])
-        .arg(program)
-        .env(CHILD, dir.path())
-        .output()
-        .unwrap();
-    let printed = String::from_utf8_lossy(&output.stdout);
-    assert!(
-        output.status.success() && printed.contains("1 passed"),
-        "{printed}"
-    );
-}
-
-#[test]
-#[ignore = "run by a_process_out_of_descriptors_waits_for_them"]
-fn child_out_of_descriptors() {
-    let Some(dir) = std::env::var_os(CHILD) else {
-        return;
+    let Some(dir) = &child::directory() else {
+        let test = "failing::a_process_out_of_descriptors_waits_for_them";
+        return child::assert_passes_with_descriptors(64, test);
     };
-    let dir = Path::new(&dir);
     run(dir, Setup::default(), async |Broker { store, .. }| {
         let log = open(&store, 0);
         let mut held = Vec::new();

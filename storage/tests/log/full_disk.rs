@@ -1,10 +1,10 @@
 //! A disk that is full for a while. The file system is a small one in memory, mounted by a child
-//! process in a mount namespace of its own; where that is not allowed the tests say so.
+//! process in a mount namespace of its own. The tests fail where that is not allowed, so they run
+//! only with `--ignored`.
 
 use std::fs::File;
 use std::io::Write as _;
 use std::path::Path;
-use std::process::Command;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -12,56 +12,21 @@ use runtime::tasks::{sleep, timeout};
 use storage::log::{AppendError, Log, LogConfig};
 use storage::store::Store;
 
+use crate::child;
 use crate::harness::{
     Broker, Setup, append, append_durably, batch, id, numbers, read_all, run, sent, valid,
 };
 
-const CHILD: &str = "MILLRACE_FULL_DISK_TEST";
 const RECORD_BYTES: usize = 2_000;
 const RECORDS: u64 = 100;
 
-/// Runs a test of this file again where `directory` is a file system of its own.
-fn in_small_file_system(test: &str) {
-    let unshare = |arguments: &[&str]| {
-        let mut command = Command::new("unshare");
-        command
-            .args(["--user", "--map-root-user", "--mount"])
-            .args(arguments);
-        command
-    };
-    let allowed = unshare(&["mount", "-t", "tmpfs", "tmpfs", "/mnt"]).output();
-    if !allowed.is_ok_and(|output| output.status.success()) {
-        let mut stderr = std::io::stderr();
-        writeln!(stderr, "SKIPPED {test}: no mount namespaces here").unwrap();
-        return;
-    }
+/// Runs `test` in a child process whose data directory is a small file system.
+fn run_in_small_file_system(test: &str) {
     let dir = tempfile::tempdir().unwrap();
-    let program = std::env::current_exe().unwrap();
-    let script = format!(
-        "mount -t tmpfs -o size=40m tmpfs {dir} && exec {program} --exact {test} --ignored --nocapture",
-        dir = dir.path().display(),
-        program = program.display(),
-    );
-    let output = unshare(&["sh", "-c", &script])
-        .env(CHILD, dir.path())
-        .output();
-    let output = output.unwrap();
-    let printed = String::from_utf8_lossy(&output.stdout);
-    assert!(
-        output.status.success() && printed.contains("1 passed"),
-        "{printed}\n{}",
-        String::from_utf8_lossy(&output.stderr)
-    );
-}
-
-#[test]
-fn appends_are_refused_while_the_disk_is_full_and_go_on_afterwards() {
-    in_small_file_system("full_disk::child_full_for_a_while");
-}
-
-#[test]
-fn a_full_disk_does_not_keep_a_store_from_being_closed() {
-    in_small_file_system("full_disk::child_closed_while_full");
+    let script = "mount -t tmpfs -o size=40m tmpfs \"$0\" && exec \"$@\"";
+    let unshare = ["unshare", "--user", "--map-root-user", "--mount"];
+    let mount = ["sh", "-c", script, dir.path().to_str().unwrap()];
+    child::assert_passes(&[unshare, mount].concat(), test, dir.path());
 }
 
 /// Takes all the space that there is.
@@ -120,12 +85,13 @@ async fn reads(store: &Rc<Store>, log: &Rc<Log>, upto: u64) {
 }
 
 #[test]
-#[ignore = "run by appends_are_refused_while_the_disk_is_full_and_go_on_afterwards"]
-fn child_full_for_a_while() {
-    let Some(dir) = std::env::var_os(CHILD) else {
-        return;
+#[ignore = "needs root to mount a tmpfs, or unprivileged user namespaces"]
+fn appends_are_rejected_while_the_disk_is_full_and_resume_afterwards() {
+    let Some(dir) = &child::directory() else {
+        return run_in_small_file_system(
+            "full_disk::appends_are_rejected_while_the_disk_is_full_and_resume_afterwards",
+        );
     };
-    let dir = Path::new(&dir);
     let setup = Setup {
         tail_bytes_max: 1 << 20,
         ..Setup::default()
@@ -193,12 +159,11 @@ fn child_full_for_a_while() {
 }
 
 #[test]
-#[ignore = "run by a_full_disk_does_not_keep_a_store_from_being_closed"]
-fn child_closed_while_full() {
-    let Some(dir) = std::env::var_os(CHILD) else {
-        return;
+#[ignore = "needs root to mount a tmpfs, or unprivileged user namespaces"]
+fn a_store_closes_while_the_disk_is_full() {
+    let Some(dir) = &child::directory() else {
+        return run_in_small_file_system("full_disk::a_store_closes_while_the_disk_is_full");
     };
-    let dir = Path::new(&dir);
     let acknowledged = run(dir, Setup::default(), async |Broker { store, .. }| {
         let small = Log::create(&store, id(1), LogConfig::default());
         for number in 0..50 {

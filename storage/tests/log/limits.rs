@@ -1,20 +1,18 @@
 //! Resource use of a shard: few file descriptors suffice for many logs, and deleted logs free their
 //! memory.
 
-use std::path::Path;
-use std::process::Command;
 use std::rc::{Rc, Weak};
 
 use storage::log::Log;
 
+use crate::child;
 use crate::harness::{
     Broker, Setup, append, append_durably, batch, id, numbers, read_all, run, settle,
     small_segments,
 };
 
-const DIRECTORY: &str = "MILLRACE_DESCRIPTORS_TEST_DIRECTORY";
 /// The ring, the journal and the tests' own take some of them.
-const DESCRIPTORS: &str = "48";
+const DESCRIPTORS: usize = 48;
 const LOGS: i32 = 80;
 /// One segment and a part of the next.
 const BATCHES: u64 = 3;
@@ -28,14 +26,12 @@ async fn open_all(broker: &Broker) -> Vec<Rc<Log>> {
     logs
 }
 
-/// Not a test: what the process with few descriptors runs.
 #[test]
-#[ignore = "run by few_descriptors_are_enough_for_many_logs"]
-fn child() {
-    let Ok(dir) = std::env::var(DIRECTORY) else {
-        return;
+fn few_descriptors_are_enough_for_many_logs() {
+    let Some(dir) = &child::directory() else {
+        let test = "limits::few_descriptors_are_enough_for_many_logs";
+        return child::assert_passes_with_descriptors(DESCRIPTORS, test);
     };
-    let dir = Path::new(&dir);
     run(dir, Setup::default(), async |broker| {
         let logs = open_all(&broker).await;
         for number in 0..BATCHES {
@@ -60,20 +56,6 @@ fn child() {
             assert_eq!(numbers(&read), (0..BATCHES).collect::<Vec<_>>());
         }
     });
-}
-
-#[test]
-fn few_descriptors_are_enough_for_many_logs() {
-    let dir = tempfile::tempdir().unwrap();
-    let child = Command::new("sh")
-        .args(["-c", "ulimit -n $0 && exec \"$@\"", DESCRIPTORS])
-        .arg(std::env::current_exe().unwrap())
-        .args(["--exact", "limits::child", "--ignored", "--nocapture"])
-        .env(DIRECTORY, dir.path())
-        .output()
-        .unwrap();
-    let said = String::from_utf8_lossy(&child.stdout) + String::from_utf8_lossy(&child.stderr);
-    assert!(child.status.success(), "{said}");
 }
 
 #[test]
