@@ -73,7 +73,8 @@ impl TopicSpan {
     /// The range is beyond what fits into a message.
     #[must_use]
     pub fn new(topic: TopicRef, partitions: Range<usize>) -> Self {
-        let (start, end) = (index(partitions.start), index(partitions.end));
+        let start = index(partitions.start);
+        let end = index(partitions.end);
         Self { topic, start, end }
     }
 
@@ -94,8 +95,8 @@ impl TopicSpan {
 }
 
 /// Narrows the index of a topic or partition in a decoded list to 32 bits.
-pub(crate) fn index(place: usize) -> u32 {
-    let index = u32::try_from(place);
+pub(crate) fn index(position: usize) -> u32 {
+    let index = u32::try_from(position);
     assert!(index.is_ok(), "lists in a message are limited");
     index.unwrap_or(u32::MAX)
 }

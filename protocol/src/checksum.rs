@@ -21,8 +21,8 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_is_the_checksum_that_others_compute(bytes in prop::collection::vec(any::<u8>(), 0..3_000), cut: prop::sample::Index) {
-            let (front, rest) = bytes.split_at(cut.index(bytes.len() + 1));
+        fn checksum_matches_the_crc32c_crate(bytes in prop::collection::vec(any::<u8>(), 0..3_000), split: prop::sample::Index) {
+            let (front, rest) = bytes.split_at(split.index(bytes.len() + 1));
             let in_parts = crc32c_append(crc32c_append(0, front), rest);
             prop_assert_eq!(in_parts, crc32c::crc32c(&bytes));
         }

@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn lengths_outside_the_limits_are_refused() {
+    fn lengths_outside_the_limits_are_rejected() {
         for length in [i32::MIN, -1, 0, 3, 9] {
             assert_eq!(
                 request_length(length.to_be_bytes(), LIMIT),
@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn header_of_unknown_api_is_refused() {
+    fn header_of_unknown_api_is_rejected() {
         let mut writer = Writer::new();
         let unknown = RequestHeader {
             api_key: 9999,

@@ -35,11 +35,11 @@ pub struct ProducePartition {
     pub topic: u32,
     pub index: i32,
     /// Where the records are in the body; `None` is null.
-    records: Option<RecordsPlace>,
+    records: Option<RecordsSpan>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct RecordsPlace {
+struct RecordsSpan {
     start: u32,
     bytes: u32,
 }
@@ -80,7 +80,7 @@ impl ProduceRequest {
         };
         let (topics, partitions) = read_topics(&mut reader, &form, |reader, topic| {
             let index = reader.i32()?;
-            let records = RecordsPlace::read(reader, flexible)?;
+            let records = RecordsSpan::read(reader, flexible)?;
             if flexible {
                 reader.skip_tagged_fields()?;
             }
@@ -106,17 +106,17 @@ impl ProduceRequest {
     /// A partition's records, as a slice of the body that keeps the body alive.
     #[must_use]
     pub fn records(&self, partition: &ProducePartition) -> Option<Bytes> {
-        let place = partition.records?;
-        let start = place.start as usize;
-        Some(self.body.slice(start..start + place.bytes as usize))
+        let span = partition.records?;
+        let start = span.start as usize;
+        Some(self.body.slice(start..start + span.bytes as usize))
     }
 
     /// A partition's records, borrowed.
     #[must_use]
     pub fn records_slice(&self, partition: &ProducePartition) -> Option<&[u8]> {
-        let place = partition.records?;
-        let start = place.start as usize;
-        self.body.get(start..start + place.bytes as usize)
+        let span = partition.records?;
+        let start = span.start as usize;
+        self.body.get(start..start + span.bytes as usize)
     }
 
     /// Releases the received body, and with it all records. Keeps what the response needs.
@@ -159,9 +159,9 @@ impl ProduceRequest {
         );
         let flexible = version >= FLEXIBLE_SINCE;
         let named = self.topics.iter();
-        let answered = named.filter(|topic| !topic.of(outcomes).is_empty());
-        writer.array_count(flexible, Some(answered.clone().count()));
-        for topic in answered {
+        let with_outcomes = named.filter(|topic| !topic.of(outcomes).is_empty());
+        writer.array_count(flexible, Some(with_outcomes.clone().count()));
+        for topic in with_outcomes {
             topic
                 .topic
                 .write(writer, version >= TOPIC_ID_SINCE, flexible);
@@ -185,7 +185,7 @@ impl ProduceRequest {
     }
 }
 
-impl RecordsPlace {
+impl RecordsSpan {
     fn read(reader: &mut Reader, flexible: bool) -> Result<Option<Self>, DecodeError> {
         let bytes = if flexible {
             reader.unsigned_varint()?.checked_sub(1)

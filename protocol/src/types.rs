@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn wrong_text_is_refused() {
+    fn wrong_text_is_rejected() {
         assert_eq!("".parse::<Uuid>(), Err(UuidError::Length(0)));
         assert_eq!(
             "AAAAAAAAAAAAAAAAAAAAA/".parse::<Uuid>(),

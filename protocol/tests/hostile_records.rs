@@ -1,4 +1,4 @@
-//! Damaged and invented bytes for everything that reads batches, Produce and Fetch: no panic, and
+//! Corrupt and random bytes for everything that reads batches, Produce and Fetch: no panic, and
 //! no more memory than the bytes received justify. Seeded; `MILLRACE_FUZZ_SECONDS` sets how long.
 //! One test only: the allocator counts for the whole process.
 
@@ -72,8 +72,8 @@ impl Dice {
         self.next().to_le_bytes()[0]
     }
 
-    /// Damages the bytes in one to four places.
-    fn damage(&mut self, bytes: &mut Vec<u8>) {
+    /// Corrupts the bytes at one to four positions.
+    fn corrupt(&mut self, bytes: &mut Vec<u8>) {
         const NUMBERS: [i32; 8] = [-1, -2, 0, 1, i32::MIN, i32::MAX, 0x00ff_ffff, 1_000_000];
         for _ in 0..=self.below(4) {
             let at = self.below(bytes.len());
@@ -156,9 +156,9 @@ fn fuzz_batch(dice: &mut Dice) {
     if dice.below(4) == 0 {
         bytes.extend(batch(dice));
     }
-    dice.damage(&mut bytes);
+    dice.corrupt(&mut bytes);
     if let (Ok(header), true) = (BatchHeader::parse(&bytes), dice.below(4) > 0) {
-        // with a right CRC the damage reaches the deeper checks
+        // with a right CRC the corruption reaches the deeper checks
         set_max_timestamp(&mut bytes, header.timestamp_type(), header.max_timestamp);
     }
     let peak = peak_of(|| read_batch(&bytes));
@@ -171,7 +171,7 @@ fn fuzz_batch(dice: &mut Dice) {
 
 fn fuzz_codec(dice: &mut Dice) {
     let mut bytes = batch(dice);
-    dice.damage(&mut bytes);
+    dice.corrupt(&mut bytes);
     for codec in Compression::ALL {
         let peak = peak_of(|| decompress(codec, bytes.get(61..).unwrap_or_default(), CAP));
         assert!(
@@ -207,7 +207,7 @@ fn fuzz_produce(dice: &mut Dice) {
         topic_data: vec![topic; dice.below(4)],
     };
     let mut bytes = encoded(&request, version);
-    dice.damage(&mut bytes);
+    dice.corrupt(&mut bytes);
     let body = Bytes::from(bytes);
     let peak = peak_of(|| ProduceRequest::parse(body.clone(), version));
     assert!(
@@ -251,7 +251,7 @@ fn fuzz_fetch(dice: &mut Dice) {
         ..Default::default()
     };
     let mut bytes = encoded(&request, version);
-    dice.damage(&mut bytes);
+    dice.corrupt(&mut bytes);
     let body = Bytes::from(bytes);
     let peak = peak_of(|| FetchRequest::parse(body.clone(), version));
     assert!(

@@ -135,7 +135,7 @@ fn one_partition(records: Option<Bytes>) -> produce_request::ProduceRequest {
 }
 
 #[test]
-fn produce_requests_of_every_version_are_walked_alike() {
+fn produce_requests_of_every_version_are_parsed_alike() {
     for version in 3..=13 {
         for seed in 0..SEEDS {
             let sent = random_produce(&mut Dice(seed));
@@ -181,7 +181,7 @@ fn records_of_a_produce_request_are_not_copied() {
 }
 
 #[test]
-fn bytes_behind_a_request_are_ignored() {
+fn trailing_bytes_of_a_request_are_ignored() {
     let body = encoded(&one_partition(None), 13);
     let longer = Bytes::from([body.as_ref(), &[9; 5]].concat());
     let partitions = |body| ProduceRequest::parse(body, 13).unwrap().partitions;
@@ -195,7 +195,7 @@ fn bytes_behind_a_request_are_ignored() {
 }
 
 #[test]
-fn unserved_versions_are_refused() {
+fn unserved_versions_are_rejected() {
     for version in [-1, 0, 2, 14, i16::MAX] {
         assert!(ProduceRequest::parse(Bytes::from(vec![0; 100]), version).is_err());
     }
@@ -298,12 +298,12 @@ fn produce_responses_of_every_version_are_read_alike() {
             assert_eq!(got.node_endpoints.len(), endpoints_expected);
             let mut outcomes = outcomes.iter();
             // a topic without requested partitions is left out of the response
-            let asked = sent.topic_data.iter();
-            let asked: Vec<_> = asked
+            let requested = sent.topic_data.iter();
+            let requested: Vec<_> = requested
                 .filter(|topic| !topic.partition_data.is_empty())
                 .collect();
-            assert_eq!(got.responses.len(), asked.len());
-            for (topic, sent) in got.responses.iter().zip(asked) {
+            assert_eq!(got.responses.len(), requested.len());
+            for (topic, sent) in got.responses.iter().zip(requested) {
                 if version >= 13 {
                     assert_eq!(topic.topic_id, sent.topic_id);
                 } else {
@@ -454,9 +454,9 @@ fn fetch_requests_of_every_version_are_read_alike() {
                 expected,
                 "version {version}"
             );
-            for (place, topic) in request.topics.iter().enumerate() {
+            for (position, topic) in request.topics.iter().enumerate() {
                 for partition in &request.partitions[topic.partitions()] {
-                    assert_eq!(partition.topic as usize, place);
+                    assert_eq!(partition.topic as usize, position);
                     assert_eq!(request.topic_of(partition), &topic.topic);
                 }
             }
@@ -578,7 +578,7 @@ fn random_fetch_response(
 }
 
 #[test]
-fn fetch_responses_of_every_version_are_what_the_message_is() {
+fn fetch_responses_of_every_version_match_the_generated_message() {
     for version in 4..=18 {
         for seed in 0..SEEDS {
             let (response, records, expected) = random_fetch_response(&mut Dice(seed), version);
@@ -590,9 +590,9 @@ fn fetch_responses_of_every_version_are_what_the_message_is() {
                         assert!(!ours.is_empty());
                         bytes.extend_from_slice(ours);
                     }
-                    FetchPiece::Records(place) => {
-                        assert!(!records[*place].is_empty());
-                        bytes.extend_from_slice(&records[*place]);
+                    FetchPiece::Records(position) => {
+                        assert!(!records[*position].is_empty());
+                        bytes.extend_from_slice(&records[*position]);
                     }
                 }
             }

@@ -139,15 +139,15 @@ proptest! {
     }
 
     #[test]
-    fn a_changed_byte_is_refused_or_outside_the_crc(
+    fn a_changed_byte_is_rejected_or_outside_the_crc(
         records in records(),
         options in options(),
-        place: prop::sample::Index,
+        position: prop::sample::Index,
         change in 1..=u8::MAX,
     ) {
         let good = build(options, &records);
         let mut batch = good.to_vec();
-        let at = place.index(batch.len());
+        let at = position.index(batch.len());
         batch[at] ^= change;
         match validate_produced(&batch, &rules()) {
             Err(error) => prop_assert!(!(12..16).contains(&at), "{error}"),
@@ -162,7 +162,7 @@ proptest! {
     }
 
     #[test]
-    fn a_log_of_batches_is_walked_whole(parts in vec((records(), options()), 1..5)) {
+    fn iteration_returns_every_batch_of_a_log(parts in vec((records(), options()), 1..5)) {
         let mut log = Vec::new();
         let mut next = 0;
         let mut expected = Vec::new();

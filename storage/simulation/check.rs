@@ -1,4 +1,4 @@
-//! The log against its model: what a start finds, and what reads return.
+//! Checks a log against its model: its state after startup, and the results of reads.
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -9,45 +9,49 @@ use protocol::records::{
 use storage::log::{Log, ReadError};
 use storage::store::Store;
 
+use super::faults::Class;
 use super::invariants::Violation;
-use super::life::{Checked, Life, Trouble, data_dir};
 use super::model::{Keyed, LogModel};
-use super::weather::Class;
+use super::process::{CheckError, Checked, Process, data_dir};
 
 pub(crate) const LEADER_EPOCH: i32 = 3;
 
-/// A start has opened a log.
-pub(crate) async fn opened(life: &Life, at: usize, store: &Store, log: &Rc<Log>) -> Checked {
+/// Checks a log that was just opened.
+pub(crate) async fn opened(process: &Process, at: usize, store: &Store, log: &Rc<Log>) -> Checked {
     {
-        let model = &mut life.history.models.borrow_mut()[at];
+        let model = &mut process.history.models.borrow_mut()[at];
         let acknowledged = model.acknowledged;
-        model.cut(log.end_offset())?;
-        if life.history.class == Class::Damage {
+        model.truncate(log.end_offset())?;
+        if process.history.class == Class::Corruption {
             model.start = log.start_offset();
         } else {
             model.begins(log.start_offset(), acknowledged)?;
         }
-        model.start_asked = model.start;
-        nothing_cut_off_returns(life, model, log.end_offset())?;
+        model.start_requested = model.start;
+        truncated_data_stays_away(process, model, log.end_offset())?;
     }
-    whole(life, at, store, log).await?;
-    if life.history.class == Class::Damage {
-        // Without a recovery point, what deleted segments told of producers is gone.
+    whole(process, at, store, log).await?;
+    if process.history.class == Class::Corruption {
+        // Without a recovery point, the producer state from deleted segments is lost.
         return Ok(());
     }
-    transactions(life, at, log).await?;
-    let models = life.history.models.borrow();
+    transactions(process, at, log).await?;
+    let models = process.history.models.borrow();
     producers(&models[at], log)
 }
 
-/// What was in a segment behind the end must not be there again, after another power cut, behind what is
+/// Data that was truncated from a segment must not reappear, after another power failure, after what is
 /// appended from now on.
-fn nothing_cut_off_returns(life: &Life, model: &LogModel, end_offset: i64) -> Checked {
+fn truncated_data_stays_away(process: &Process, model: &LogModel, end_offset: i64) -> Checked {
     let dir = data_dir().join(format!("{}-{}", model.topic(), model.partition));
-    let bases = life.world.may_return(&dir).into_iter().filter_map(|name| {
-        let base = name.strip_suffix(".log")?;
-        base.parse::<i64>().ok()
-    });
+    let bases = process
+        .world
+        .may_return(&dir)
+        .into_iter()
+        .filter_map(|name| {
+            let base = name.strip_suffix(".log")?;
+            base.parse::<i64>().ok()
+        });
     match bases.max() {
         // An empty log may be that of a topic made again, whose directory is synced with its first record.
         Some(base) if end_offset > 0 && base >= end_offset => {
@@ -59,18 +63,18 @@ fn nothing_cut_off_returns(life: &Life, model: &LogModel, end_offset: i64) -> Ch
 }
 
 /// Reads all of a log that is durable.
-pub(crate) async fn whole(life: &Life, at: usize, store: &Store, log: &Log) -> Checked {
+pub(crate) async fn whole(process: &Process, at: usize, store: &Store, log: &Log) -> Checked {
     let upto = log.durable().get();
     let mut offset = log.start_offset();
     let mut found = BTreeSet::new();
     while offset < upto {
-        match piece(life, at, store, log, (offset, 40_000, upto)).await? {
+        match piece(process, at, store, log, (offset, 40_000, upto)).await? {
             Some(read) if read.next_offset > offset => {
                 found.extend(read.offsets);
                 offset = read.next_offset;
             }
             // Nothing but gaps is left.
-            Some(_) if life.history.models.borrow()[at].compacted => break,
+            Some(_) if process.history.models.borrow()[at].compacted => break,
             Some(_) => {
                 let detail = format!("nothing is at {offset}, {upto} are durable");
                 return Err(Violation::new("NothingAcknowledgedIsLost", detail).into());
@@ -78,14 +82,14 @@ pub(crate) async fn whole(life: &Life, at: usize, store: &Store, log: &Log) -> C
             None => return Ok(()),
         }
     }
-    let model = &life.history.models.borrow()[at];
+    let model = &process.history.models.borrow()[at];
     if model.compacted {
         latest_of_each_key(model, &found, upto)?;
     }
     Ok(())
 }
 
-/// What a read returned, when it was as it must be.
+/// The result of a read that matched the model.
 pub(crate) struct Piece {
     pub(crate) next_offset: i64,
     offsets: Vec<i64>,
@@ -93,40 +97,40 @@ pub(crate) struct Piece {
 
 /// Reads from an offset; `None` when the log moved on, so that nothing can be said.
 pub(crate) async fn piece(
-    life: &Life,
+    process: &Process,
     at: usize,
     store: &Store,
     log: &Log,
     (offset, bytes_max, upto): (i64, usize, i64),
-) -> Result<Option<Piece>, Trouble> {
-    let generation = life.history.models.borrow()[at].generation;
+) -> Result<Option<Piece>, CheckError> {
+    let generation = process.history.models.borrow()[at].generation;
     let read = async {
         let slice = log.read(offset, bytes_max, upto, true).await?;
         let bytes = slice.to_vec(store.ring(), store.pool()).await?;
         Ok(bytes)
     };
     let bytes: Result<Vec<u8>, ReadError> = read.await;
-    let model = &life.history.models.borrow()[at];
-    if model.generation != generation || life.world.is_over() {
+    let model = &process.history.models.borrow()[at];
+    if model.generation != generation || process.world.is_over() {
         return Ok(None);
     }
-    life.history.counts.borrow_mut().reads += 1;
+    process.history.counts.borrow_mut().reads += 1;
     match bytes {
-        Ok(bytes) => match judge(model, &bytes, offset, upto) {
-            Err(violation) => Err(judge_damage(life, &bytes, violation)),
+        Ok(bytes) => match check_bytes(model, &bytes, offset, upto) {
+            Err(violation) => Err(check_corruption(process, &bytes, violation)),
             Ok(piece) => Ok(Some(piece)),
         },
         Err(ReadError::OutOfRange { start, .. }) if offset < start => Ok(None),
-        Err(error) => Err(trouble(life, log, at, &error)),
+        Err(error) => Err(check_error(process, log, at, &error)),
     }
 }
 
-/// A read that failed: may that be?
-fn trouble(life: &Life, log: &Log, at: usize, error: &ReadError) -> Trouble {
-    let allowed = match life.history.class {
+/// Checks whether a read was allowed to fail.
+fn check_error(process: &Process, log: &Log, at: usize, error: &ReadError) -> CheckError {
+    let allowed = match process.history.class {
         Class::Stops => false,
         Class::Failures => matches!(error, ReadError::Io(_)),
-        Class::Damage => true,
+        Class::Corruption => true,
     };
     let detail = format!(
         "read of log {at}, {}..{}: {error}",
@@ -134,7 +138,7 @@ fn trouble(life: &Life, log: &Log, at: usize, error: &ReadError) -> Trouble {
         log.end_offset()
     );
     if allowed {
-        Trouble::Failed(detail)
+        CheckError::Failed(detail)
     } else {
         Violation::new("NothingAcknowledgedIsLost", detail).into()
     }
@@ -144,8 +148,8 @@ fn trouble(life: &Life, log: &Log, at: usize, error: &ReadError) -> Trouble {
 /// checks the batches must see it. Sealed segments go out unread, and Kafka's checksum does not
 /// cover a batch's offset, which does not follow the one before then, or is in a gap that compaction
 /// made, nor its leader epoch.
-fn judge_damage(life: &Life, bytes: &[u8], violation: Violation) -> Trouble {
-    if life.history.class != Class::Damage {
+fn check_corruption(process: &Process, bytes: &[u8], violation: Violation) -> CheckError {
+    if process.history.class != Class::Corruption {
         return violation.into();
     }
     let mut batches = BatchIter::new(bytes);
@@ -162,12 +166,12 @@ fn judge_damage(life: &Life, bytes: &[u8], violation: Violation) -> Trouble {
         let detail = format!("{}: {}", violation.name, violation.detail);
         Violation::new("DamageIsNamedNotServed", detail).into()
     } else {
-        Trouble::Failed("a batch fails its checksum, or does not follow".into())
+        CheckError::Failed("a batch fails its checksum, or does not follow".into())
     }
 }
 
 /// Whether bytes are what the log must hold from `offset` on, below `upto`.
-fn judge(model: &LogModel, bytes: &[u8], offset: i64, upto: i64) -> Result<Piece, Violation> {
+fn check_bytes(model: &LogModel, bytes: &[u8], offset: i64, upto: i64) -> Result<Piece, Violation> {
     let broken =
         |name, detail: String| Err(Violation::new(name, format!("{}: {detail}", model.topic())));
     let mut piece = Piece {
@@ -283,10 +287,10 @@ fn latest_of_each_key(model: &LogModel, found: &BTreeSet<i64>, upto: i64) -> Res
 }
 
 /// The last stable offset and the aborted transactions.
-pub(crate) async fn transactions(life: &Life, at: usize, log: &Log) -> Checked {
+pub(crate) async fn transactions(process: &Process, at: usize, log: &Log) -> Checked {
     let (from, upto) = (log.start_offset(), log.durable().get());
-    let generation = life.history.models.borrow()[at].generation;
-    let (stable, aborted) = life.history.models.borrow()[at].decided(upto);
+    let generation = process.history.models.borrow()[at].generation;
+    let (stable, aborted) = process.history.models.borrow()[at].decided(upto);
     // Records of an open transaction may have been deleted.
     let stable = stable.max(from);
     if log.durable().get() == upto && log.last_stable().get() != stable {
@@ -294,11 +298,11 @@ pub(crate) async fn transactions(life: &Life, at: usize, log: &Log) -> Checked {
         return Err(Violation::new("StableOffsetIsRight", detail).into());
     }
     let listed = log.aborted_transactions(from, upto).await;
-    let model = &life.history.models.borrow()[at];
-    if model.generation != generation || model.compacted || life.world.is_over() {
+    let model = &process.history.models.borrow()[at];
+    if model.generation != generation || model.compacted || process.world.is_over() {
         return Ok(());
     }
-    let listed = listed.map_err(|error| trouble(life, log, at, &error))?;
+    let listed = listed.map_err(|error| check_error(process, log, at, &error))?;
     let first = log.start_offset();
     let touches = |first_offset: i64, marker: i64| marker >= first && first_offset < upto;
     let listed: BTreeSet<_> = listed
@@ -309,14 +313,14 @@ pub(crate) async fn transactions(life: &Life, at: usize, log: &Log) -> Checked {
         .collect();
     let mut expected: BTreeSet<_> = aborted.into_iter().collect();
     expected.retain(|(_, begin, marker)| touches(*begin, *marker));
-    if listed != expected && life.history.class != Class::Damage {
+    if listed != expected && process.history.class != Class::Corruption {
         let detail = format!("log {at}: {listed:?} instead of {expected:?}");
         return Err(Violation::new("AbortedAreListed", detail).into());
     }
     Ok(())
 }
 
-/// What is known of the producers.
+/// Checks the producer state.
 fn producers(model: &LogModel, log: &Log) -> Checked {
     for (id, producer) in &model.producers {
         if producer.last.is_none() {

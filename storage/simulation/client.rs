@@ -16,11 +16,11 @@ use storage::log::{
 };
 
 use super::check::{self, LEADER_EPOCH};
+use super::faults::Class;
 use super::invariants::Violation;
-use super::life::{Checked, Life, Trouble};
 use super::model::{Batch, Keyed, Kind, build};
+use super::process::{CheckError, Checked, Process};
 use super::random::Random;
-use super::weather::Class;
 
 const PRODUCERS: u64 = 3;
 /// Producers from here on write transactions.
@@ -28,19 +28,19 @@ const TRANSACTIONAL: i64 = 100;
 const KEYS: u64 = 20;
 
 /// Takes steps until there are enough, or something has failed.
-pub(crate) async fn run(life: Rc<Life>, mut random: Random, steps: u64) {
+pub(crate) async fn run(process: Rc<Process>, mut random: Random, steps: u64) {
     for _ in 0..steps {
-        if life.fenced.get() || life.world.is_over() {
+        if process.has_failed.get() || process.world.is_over() {
             return;
         }
-        match step(&life, &mut random).await {
+        match step(&process, &mut random).await {
             Ok(()) => {}
-            Err(Trouble::Broken(violation)) => return life.world.report(violation),
-            // What a failed operation left is seen by the next life.
-            Err(Trouble::Failed(why)) => {
+            Err(CheckError::Broken(violation)) => return process.world.report(violation),
+            // The next process checks what a failed operation left.
+            Err(CheckError::Failed(why)) => {
                 tracing::info!("a client meets a failure: {why}");
-                if life.history.class == Class::Damage {
-                    life.fenced.set(true);
+                if process.history.class == Class::Corruption {
+                    process.has_failed.set(true);
                 }
             }
         }
@@ -51,36 +51,38 @@ pub(crate) async fn run(life: Rc<Life>, mut random: Random, steps: u64) {
 }
 
 /// Appends while the stores close, as a transaction coordinator does.
-pub(crate) async fn append_until_closed(life: Rc<Life>, mut random: Random) {
-    while !life.closed.get() && !life.fenced.get() && !life.world.is_over() {
-        let at = draw_log(&life, &mut random);
-        if let Err(Trouble::Broken(violation)) = append(&life, at, &mut random).await {
-            return life.world.report(violation);
+pub(crate) async fn append_until_closed(process: Rc<Process>, mut random: Random) {
+    while !process.closed.get() && !process.has_failed.get() && !process.world.is_over() {
+        let at = draw_log(&process, &mut random);
+        if let Err(CheckError::Broken(violation)) = append(&process, at, &mut random).await {
+            return process.world.report(violation);
         }
         tasks::sleep(Duration::from_micros(random.between((1, 2_000)))).await;
     }
 }
 
-fn draw_log(life: &Life, random: &mut Random) -> usize {
-    let count = life.history.configs.len() as u64;
+fn draw_log(process: &Process, random: &mut Random) -> usize {
+    let count = process.history.configs.len() as u64;
     usize::try_from(random.below(count)).unwrap()
 }
 
-async fn step(life: &Rc<Life>, random: &mut Random) -> Checked {
-    let at = draw_log(life, random);
-    let Some(log) = life.log(at) else {
+async fn step(process: &Rc<Process>, random: &mut Random) -> Checked {
+    let at = draw_log(process, random);
+    let Some(log) = process.log(at) else {
         return Ok(());
     };
     match random.below(100) {
-        0..55 => append(life, at, random).await,
-        55..62 => end_transaction(life, at, random),
-        62..68 => send_again(life, at, &log, random),
-        68..84 => read(life, at, &log, random).await,
-        84..88 => delete_records(life, at, &log, random).await,
-        88..92 => retain(life, at, &log).await,
-        92..96 => compact(life, at, &log, random).await,
-        96..97 => make_again(life, at, log).await,
-        97..98 if life.history.class != Class::Damage => check::transactions(life, at, &log).await,
+        0..55 => append(process, at, random).await,
+        55..62 => end_transaction(process, at, random),
+        62..68 => send_again(process, at, &log, random),
+        68..84 => read(process, at, &log, random).await,
+        84..88 => delete_records(process, at, &log, random).await,
+        88..92 => retain(process, at, &log).await,
+        92..96 => compact(process, at, &log, random).await,
+        96..97 => make_again(process, at, log).await,
+        97..98 if process.history.class != Class::Corruption => {
+            check::transactions(process, at, &log).await
+        }
         _ => {
             tasks::sleep(Duration::from_millis(random.between((50, 1_500)))).await;
             Ok(())
@@ -89,8 +91,8 @@ async fn step(life: &Rc<Life>, random: &mut Random) -> Checked {
 }
 
 /// Appends a batch, as soon as the journal has room; waits for it sometimes.
-async fn append(life: &Rc<Life>, at: usize, random: &mut Random) -> Checked {
-    let kind = draw_kind(life, at, random);
+async fn append(process: &Rc<Process>, at: usize, random: &mut Random) -> Checked {
+    let kind = draw_kind(process, at, random);
     let count = random.between((1, 5));
     let value_bytes = match random.below(20) {
         0 => random.between((20_000, 60_000)),
@@ -98,13 +100,13 @@ async fn append(life: &Rc<Life>, at: usize, random: &mut Random) -> Checked {
         _ => random.between((8, 400)),
     };
     let value_bytes = usize::try_from(value_bytes).unwrap();
-    let records: Vec<Keyed> = (0..count).map(|_| draw_record(life, random)).collect();
+    let records: Vec<Keyed> = (0..count).map(|_| draw_record(process, random)).collect();
     loop {
-        let Some(log) = life.log(at) else {
+        let Some(log) = process.log(at) else {
             return Ok(());
         };
         let bytes = build(
-            options(life, at, kind),
+            options(process, at, kind),
             &records,
             value_bytes,
             clock::now_ms(),
@@ -125,30 +127,30 @@ async fn append(life: &Rc<Life>, at: usize, random: &mut Random) -> Checked {
                     kind,
                     records,
                 };
-                note(life, at, appended, batch)?;
+                note(process, at, appended, batch)?;
                 if random.chance(500) {
                     return Ok(());
                 }
                 let waited = log.durable().wait_for(appended.last_offset + 1).await;
                 return match waited {
                     Ok(()) => Ok(()),
-                    Err(_) => fenced(life, Some((at, &log))),
+                    Err(_) => check_offline(process, Some((at, &log))),
                 };
             }
             Err(AppendError::JournalFull) => {
-                let store = life.store(at);
+                let store = process.store(at);
                 if store.admit(bytes_count).await.is_err() {
-                    return fenced(life, None);
+                    return check_offline(process, None);
                 }
             }
-            Err(error) => return refused(life, at, &log, &error),
+            Err(error) => return check_rejected_append(process, at, &log, &error),
         }
     }
 }
 
-fn draw_kind(life: &Life, at: usize, random: &mut Random) -> Kind {
+fn draw_kind(process: &Process, at: usize, random: &mut Random) -> Kind {
     let producer = i64::try_from(random.below(PRODUCERS)).unwrap();
-    let compacted = life.history.models.borrow()[at].compacted;
+    let compacted = process.history.models.borrow()[at].compacted;
     match random.below(10) {
         0..4 => Kind::Plain,
         4..8 => Kind::Sequenced {
@@ -163,16 +165,16 @@ fn draw_kind(life: &Life, at: usize, random: &mut Random) -> Kind {
     }
 }
 
-fn draw_record(life: &Life, random: &mut Random) -> Keyed {
-    let number = life.history.number.get() + 1;
-    life.history.number.set(number);
+fn draw_record(process: &Process, random: &mut Random) -> Keyed {
+    let number = process.history.number.get() + 1;
+    process.history.number.set(number);
     Keyed {
         key: random.below(KEYS),
         value: (!random.chance(100)).then_some(number),
     }
 }
 
-fn options(life: &Life, at: usize, kind: Kind) -> BatchOptions {
+fn options(process: &Process, at: usize, kind: Kind) -> BatchOptions {
     let Kind::Sequenced {
         producer,
         transactional,
@@ -180,7 +182,7 @@ fn options(life: &Life, at: usize, kind: Kind) -> BatchOptions {
     else {
         return BatchOptions::default();
     };
-    let models = life.history.models.borrow();
+    let models = process.history.models.borrow();
     let known = models[at].producers.get(&producer);
     BatchOptions {
         producer_id: producer,
@@ -198,11 +200,11 @@ fn valid(bytes: &[u8]) -> ValidBatch {
     }
 }
 
-fn note(life: &Life, at: usize, appended: Appended, batch: Batch) -> Checked {
-    life.history.counts.borrow_mut().batches += 1;
+fn note(process: &Process, at: usize, appended: Appended, batch: Batch) -> Checked {
+    process.history.counts.borrow_mut().batches += 1;
     let (base, last) = (appended.base_offset, appended.last_offset);
     tracing::debug!("log {at} takes {base}..={last}, {:?}", batch.kind);
-    let model = &mut life.history.models.borrow_mut()[at];
+    let model = &mut process.history.models.borrow_mut()[at];
     if appended.duplicate {
         let detail = format!("{}: a new batch counts as sent again", model.topic());
         return Err(Violation::new("DuplicatesStayFound", detail).into());
@@ -210,17 +212,22 @@ fn note(life: &Life, at: usize, appended: Appended, batch: Batch) -> Checked {
     Ok(model.appended(appended.base_offset, batch)?)
 }
 
-/// An append that was not taken: may that be?
-fn refused(life: &Life, at: usize, log: &Rc<Log>, error: &AppendError) -> Checked {
+/// Checks whether an append was allowed to be rejected.
+fn check_rejected_append(
+    process: &Process,
+    at: usize,
+    log: &Rc<Log>,
+    error: &AppendError,
+) -> Checked {
     if matches!(error, AppendError::StorageFailed) {
-        return fenced(life, Some((at, log)));
+        return check_offline(process, Some((at, log)));
     }
-    let allowed = match life.history.class {
-        _ if life.closing.get() && matches!(error, AppendError::Closing) => true,
+    let allowed = match process.history.class {
+        _ if process.closing.get() && matches!(error, AppendError::Closing) => true,
         Class::Stops => false,
         Class::Failures => matches!(error, AppendError::DiskFull),
-        // What a damaged recovery point told of producers is gone.
-        Class::Damage => matches!(
+        // The producer state of a corrupt recovery point is lost.
+        Class::Corruption => matches!(
             error,
             AppendError::Sequence(SequenceError::OutOfOrder { .. })
         ),
@@ -232,17 +239,17 @@ fn refused(life: &Life, at: usize, log: &Rc<Log>, error: &AppendError) -> Checke
     Err(Violation::new("DuplicatesStayFound", detail).into())
 }
 
-/// A log, or a store, does not work any more: nothing stops without a reason.
-fn fenced(life: &Life, log: Option<(usize, &Rc<Log>)>) -> Checked {
+/// Checks that a log or a store went offline only because of an injected fault.
+fn check_offline(process: &Process, log: Option<(usize, &Rc<Log>)>) -> Checked {
     let is_deleted = |(at, log): (usize, &Rc<Log>)| {
-        let now = life.log(at);
+        let now = process.log(at);
         now.is_none_or(|now| !Rc::ptr_eq(&now, log))
     };
     if log.is_some_and(is_deleted) {
         return Ok(());
     }
-    life.fenced.set(true);
-    if life.history.class == Class::Stops && !life.world.is_over() {
+    process.has_failed.set(true);
+    if process.history.class == Class::Stops && !process.world.is_over() {
         let detail = format!(
             "{:?} is fenced, and nothing has failed",
             log.map(|(at, _)| at)
@@ -252,14 +259,14 @@ fn fenced(life: &Life, log: Option<(usize, &Rc<Log>)>) -> Checked {
     Ok(())
 }
 
-fn end_transaction(life: &Life, at: usize, random: &mut Random) -> Checked {
+fn end_transaction(process: &Process, at: usize, random: &mut Random) -> Checked {
     let producer = TRANSACTIONAL + i64::try_from(random.below(PRODUCERS)).unwrap();
     let is_open = {
-        let models = life.history.models.borrow();
+        let models = process.history.models.borrow();
         let known = models[at].producers.get(&producer);
         known.is_some_and(|known| known.open.is_some())
     };
-    let Some(log) = life.log(at).filter(|_| is_open) else {
+    let Some(log) = process.log(at).filter(|_| is_open) else {
         return Ok(());
     };
     let committed = random.chance(500);
@@ -290,24 +297,24 @@ fn end_transaction(life: &Life, at: usize, random: &mut Random) -> Checked {
                 },
                 records: Vec::new(),
             };
-            note(life, at, appended, batch)
+            note(process, at, appended, batch)
         }
         Err(AppendError::JournalFull) => Ok(()),
-        Err(error) => refused(life, at, &log, &error),
+        Err(error) => check_rejected_append(process, at, &log, &error),
     }
 }
 
 /// Sends the last batch of a producer once more.
-fn send_again(life: &Life, at: usize, log: &Rc<Log>, random: &mut Random) -> Checked {
+fn send_again(process: &Process, at: usize, log: &Rc<Log>, random: &mut Random) -> Checked {
     let producer = i64::try_from(random.below(PRODUCERS)).unwrap();
-    let models = life.history.models.borrow();
+    let models = process.history.models.borrow();
     let model = &models[at];
     let last = model.producers.get(&producer).and_then(|known| known.last);
     let Some(base) = last else {
         return Ok(());
     };
     let batch = &model.batches[&base];
-    if life.history.class == Class::Damage {
+    if process.history.class == Class::Corruption {
         return Ok(());
     }
     match log.append(
@@ -327,52 +334,52 @@ fn send_again(life: &Life, at: usize, log: &Rc<Log>, random: &mut Random) -> Che
     }
 }
 
-async fn read(life: &Life, at: usize, log: &Log, random: &mut Random) -> Checked {
+async fn read(process: &Process, at: usize, log: &Log, random: &mut Random) -> Checked {
     let (start, upto) = (log.start_offset(), log.durable().get());
     if upto <= start {
         return Ok(());
     }
     let offset = start + i64::try_from(random.below((upto - start).unsigned_abs())).unwrap();
     let bytes_max = usize::try_from(random.between((1, 50_000))).unwrap();
-    let store = life.store(at);
-    check::piece(life, at, &store, log, (offset, bytes_max, upto))
+    let store = process.store(at);
+    check::piece(process, at, &store, log, (offset, bytes_max, upto))
         .await
         .map(drop)
 }
 
-async fn delete_records(life: &Life, at: usize, log: &Log, random: &mut Random) -> Checked {
+async fn delete_records(process: &Process, at: usize, log: &Log, random: &mut Random) -> Checked {
     let (start, durable) = (log.start_offset(), log.durable().get());
     let offset = start + i64::try_from(random.below((durable - start).unsigned_abs() + 1)).unwrap();
     let generation = {
-        let model = &mut life.history.models.borrow_mut()[at];
+        let model = &mut process.history.models.borrow_mut()[at];
         if model.compacted {
             return Ok(());
         }
-        model.start_asked = model.start_asked.max(offset);
+        model.start_requested = model.start_requested.max(offset);
         model.generation
     };
     let advanced = log.advance_start_offset(offset).await;
-    moved(life, at, generation, advanced)
+    moved(process, at, generation, advanced)
 }
 
 /// The start of a log was moved, or could not be.
 fn moved(
-    life: &Life,
+    process: &Process,
     at: usize,
     generation: u8,
     advanced: Result<i64, StartOffsetError>,
 ) -> Checked {
-    let model = &mut life.history.models.borrow_mut()[at];
+    let model = &mut process.history.models.borrow_mut()[at];
     if model.generation != generation {
         return Ok(());
     }
     match advanced {
         Ok(start) => {
             model.start = model.start.max(start);
-            model.start_asked = model.start_asked.max(start);
+            model.start_requested = model.start_requested.max(start);
             Ok(())
         }
-        Err(error) if life.history.class == Class::Stops && !life.world.is_over() => {
+        Err(error) if process.history.class == Class::Stops && !process.world.is_over() => {
             let detail = format!("{}: {error}", model.topic());
             Err(Violation::new("StartOffsetNeverFallsBack", detail).into())
         }
@@ -380,11 +387,11 @@ fn moved(
     }
 }
 
-async fn retain(life: &Life, at: usize, log: &Rc<Log>) -> Checked {
+async fn retain(process: &Process, at: usize, log: &Rc<Log>) -> Checked {
     let generation = {
-        let model = &mut life.history.models.borrow_mut()[at];
+        let model = &mut process.history.models.borrow_mut()[at];
         // It decides itself how far it goes, meanwhile.
-        model.start_asked = model.start_asked.max(model.end);
+        model.start_requested = model.start_requested.max(model.end);
         model.generation
     };
     let retained = log.enforce_retention(clock::now_ms()).await;
@@ -394,49 +401,49 @@ async fn retain(life: &Life, at: usize, log: &Rc<Log>) -> Checked {
         Err(RetentionError::Seal(error)) => Err(StartOffsetError::Io(error)),
         Err(RetentionError::Read(_)) if log.durable().is_failed() => return Ok(()),
         Err(RetentionError::Read(error)) => {
-            return Err(Trouble::Failed(error.to_string()));
+            return Err(CheckError::Failed(error.to_string()));
         }
     };
-    moved(life, at, generation, advanced)
+    moved(process, at, generation, advanced)
 }
 
-async fn compact(life: &Life, at: usize, log: &Rc<Log>, random: &mut Random) -> Checked {
-    let generation = life.history.models.borrow()[at].generation;
-    let is_compacted = life.history.models.borrow()[at].compacted;
-    if !is_compacted || !life.compacting.borrow_mut().insert(at) {
+async fn compact(process: &Process, at: usize, log: &Rc<Log>, random: &mut Random) -> Checked {
+    let generation = process.history.models.borrow()[at].generation;
+    let is_compacted = process.history.models.borrow()[at].compacted;
+    if !is_compacted || !process.compacting.borrow_mut().insert(at) {
         return Ok(());
     }
-    let done = round(&life.ring, &life.pool, log, random).await;
-    let checked = compacted(life, at, log, generation, done).await;
-    // Another round would remove what the check still looks for.
-    life.compacting.borrow_mut().remove(&at);
+    let done = round(&process.ring, &process.pool, log, random).await;
+    let checked = compacted(process, at, log, generation, done).await;
+    // Another round would remove what the check still expects.
+    process.compacting.borrow_mut().remove(&at);
     checked
 }
 
 /// After a round everything that it must keep is there.
 async fn compacted(
-    life: &Life,
+    process: &Process,
     at: usize,
     log: &Rc<Log>,
     generation: u8,
     done: Result<(), CleanError>,
 ) -> Checked {
-    let again = life.history.models.borrow()[at].generation != generation;
-    if again || life.world.is_over() {
+    let again = process.history.models.borrow()[at].generation != generation;
+    if again || process.world.is_over() {
         return Ok(());
     }
     match done {
         Ok(()) => {
-            life.history.counts.borrow_mut().rounds += 1;
-            let store = life.store(at);
-            check::whole(life, at, &store, log).await
+            process.history.counts.borrow_mut().rounds += 1;
+            let store = process.store(at);
+            check::whole(process, at, &store, log).await
         }
         Err(CleanError::Superseded) => Ok(()),
-        Err(error) if life.history.class == Class::Stops => {
+        Err(error) if process.history.class == Class::Stops => {
             let detail = format!("log {at}: {error}");
             Err(Violation::new("LogsOpen", detail).into())
         }
-        Err(error) => Err(Trouble::Failed(error.to_string())),
+        Err(error) => Err(CheckError::Failed(error.to_string())),
     }
 }
 
@@ -480,35 +487,35 @@ pub(super) async fn round(
 }
 
 /// The topic is deleted and made again.
-async fn make_again(life: &Life, at: usize, log: Rc<Log>) -> Checked {
-    life.history.models.borrow_mut()[at].made_again();
-    life.logs.borrow_mut()[at] = None;
-    let generation = life.history.models.borrow()[at].generation;
+async fn make_again(process: &Process, at: usize, log: Rc<Log>) -> Checked {
+    process.history.models.borrow_mut()[at].made_again();
+    process.logs.borrow_mut()[at] = None;
+    let generation = process.history.models.borrow()[at].generation;
     let deleted = log.delete().await;
-    if life.world.is_over() {
+    if process.world.is_over() {
         return Ok(());
     }
     if let Err(error) = deleted {
-        life.fenced.set(true);
-        if life.history.class == Class::Stops {
+        process.has_failed.set(true);
+        if process.history.class == Class::Stops {
             return Err(Violation::new("DeletedStaysDeleted", error.to_string()).into());
         }
         return Ok(());
     }
-    let id = life.history.models.borrow()[at].id();
-    assert_eq!(generation, life.history.models.borrow()[at].generation);
-    let log = Log::create(&life.store(at), id, life.history.configs[at]);
-    life.logs.borrow_mut()[at] = Some(log);
+    let id = process.history.models.borrow()[at].id();
+    assert_eq!(generation, process.history.models.borrow()[at].generation);
+    let log = Log::create(&process.store(at), id, process.history.configs[at]);
+    process.logs.borrow_mut()[at] = Some(log);
     Ok(())
 }
 
 /// A disk that has space again takes records again.
-pub(crate) async fn space_returns(life: &Rc<Life>) -> Checked {
-    life.world.no_more_failures();
+pub(crate) async fn space_returns(process: &Rc<Process>) -> Checked {
+    process.world.no_more_failures();
     tasks::sleep(Duration::from_secs(5)).await;
-    for at in 0..life.history.configs.len() {
-        let Some(log) = life.log(at) else { continue };
-        if life.store(at).is_disk_full() && !log.durable().is_failed() {
+    for at in 0..process.history.configs.len() {
+        let Some(log) = process.log(at) else { continue };
+        if process.store(at).is_disk_full() && !log.durable().is_failed() {
             let detail = format!("log {at} refuses records");
             return Err(Violation::new("SpaceReturns", detail).into());
         }

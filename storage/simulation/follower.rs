@@ -21,19 +21,19 @@ use storage::recovery::{Topics, recover};
 use storage::store::{Durability, Store, StoreOptions};
 
 use super::client::round;
+use super::faults::{Class, Faults};
 use super::follower_model::{FollowerModel, Taken};
 use super::invariants::Violation;
-use super::life::{data_dir, draw_stop};
+use super::process::{data_dir, draw_stop};
 use super::random::Random;
-use super::weather::{Class, Weather};
 pub(crate) use super::world::Stop;
 use super::world::World;
 
-/// How long what is left of a life may take to go away.
-const AFTERLIFE: Duration = Duration::from_secs(600);
+/// How long the tasks of a stopped process may take to end.
+const DRAIN_TIME: Duration = Duration::from_secs(600);
 const PRODUCERS: u64 = 3;
 
-/// What outlives a life.
+/// The state that is kept from one process to the next.
 #[derive(Debug, Default)]
 struct History {
     model: RefCell<FollowerModel>,
@@ -41,9 +41,9 @@ struct History {
     number: Cell<u64>,
 }
 
-/// How a life goes.
+/// The plan of one process.
 #[derive(Clone, Debug)]
-pub(crate) struct FollowerLife {
+pub(crate) struct FollowerPlan {
     /// It ends at this operation; none: when its steps are done.
     pub(crate) operations: Option<u64>,
     pub(crate) stop: Stop,
@@ -55,7 +55,7 @@ pub(crate) struct FollowerLife {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Step {
-    /// So many batches, as one answer of the leader has them.
+    /// So many batches, as in one fetch response.
     Take(u64),
     /// To this part of the log, in thousandths.
     Truncate(i64),
@@ -63,7 +63,7 @@ pub(crate) enum Step {
     RestartAt(i64),
     MoveStart,
     Compact,
-    Rest,
+    Idle,
 }
 
 impl Step {
@@ -74,15 +74,15 @@ impl Step {
             70..75 => Self::RestartAt(i64::try_from(random.below(400)).unwrap() - 200),
             75..82 => Self::MoveStart,
             82..90 => Self::Compact,
-            _ => Self::Rest,
+            _ => Self::Idle,
         }
     }
 }
 
-fn draw_life(random: &mut Random) -> FollowerLife {
+fn draw_plan(random: &mut Random) -> FollowerPlan {
     let longest = random.choose(&[100, 400, 1_500]);
     let operations = random.between((1, longest));
-    FollowerLife {
+    FollowerPlan {
         operations: random.chance(700).then_some(operations),
         stop: draw_stop(random),
         steps: (0..random.between((1, 30)))
@@ -96,26 +96,26 @@ fn draw_life(random: &mut Random) -> FollowerLife {
 /// Runs what a seed says.
 pub(crate) fn run_seed(seed: u64, pool: &ExtentPool) -> Result<(), Violation> {
     let random = &mut Random::new(seed);
-    let lives: Vec<_> = (0..random.between((2, 7)))
-        .map(|_| draw_life(random))
+    let processes: Vec<_> = (0..random.between((2, 7)))
+        .map(|_| draw_plan(random))
         .collect();
-    run(&lives, random.below(u64::MAX), pool).map(drop)
+    run(&processes, random.below(u64::MAX), pool).map(drop)
 }
 
-/// Runs lives one after the other, and one that only looks; returns the operations of each.
+/// Runs processes one after the other, and a last one that only checks; returns the operations of each.
 pub(crate) fn run(
-    lives: &[FollowerLife],
+    processes: &[FollowerPlan],
     seed: u64,
     pool: &ExtentPool,
 ) -> Result<Vec<u64>, Violation> {
     let random = &mut Random::new(seed);
-    let mut weather = Weather::draw(random);
-    weather.class = Class::Stops;
-    weather.clear();
-    weather.flips = false;
-    let world = World::new(weather, random.fork());
+    let mut faults = Faults::draw(random);
+    faults.class = Class::Stops;
+    faults.clear();
+    faults.flips = false;
+    let world = World::new(faults, random.fork());
     let history = Rc::new(History::default());
-    let last = FollowerLife {
+    let last = FollowerPlan {
         operations: None,
         stop: Stop::Power,
         steps: vec![Step::Take(3)],
@@ -123,9 +123,9 @@ pub(crate) fn run(
         closes: true,
     };
     let mut counts = Vec::new();
-    for life in lives.iter().chain([&last]) {
+    for process in processes.iter().chain([&last]) {
         let before = world.operations();
-        live(&world, &history, pool, life, random.fork());
+        run_process(&world, &history, pool, process, random.fork());
         counts.push(world.operations() - before);
         if let Some(violation) = world.violation() {
             return Err(violation);
@@ -143,15 +143,15 @@ struct Engine {
     store: RefCell<Option<Rc<Store>>>,
 }
 
-fn live(
+fn run_process(
     world: &Rc<World>,
     history: &Rc<History>,
     pool: &ExtentPool,
-    life: &FollowerLife,
+    process: &FollowerPlan,
     random: Random,
 ) {
-    tracing::info!("a life begins: {life:?}");
-    world.begin_life(life.operations);
+    tracing::info!("process starts: {process:?}");
+    world.begin_process(process.operations);
     let ring = Ring::simulated(Rc::clone(world) as Rc<_>).unwrap();
     let scheduler = Scheduler::new(ring.clone());
     let engine = Rc::new(Engine {
@@ -161,7 +161,7 @@ fn live(
         pool: pool.clone(),
         store: RefCell::default(),
     });
-    let mut work = tasks::spawn(Rc::clone(&engine).work(life.clone(), random));
+    let mut work = tasks::spawn(Rc::clone(&engine).work(process.clone(), random));
     scheduler.run_until(async {
         let mut over = pin!(world.over());
         poll_fn(|context| {
@@ -178,8 +178,8 @@ fn live(
         store.abandon();
     }
     drop(engine);
-    scheduler.run_until(tasks::sleep(AFTERLIFE));
-    world.settle(life.stop);
+    scheduler.run_until(tasks::sleep(DRAIN_TIME));
+    world.settle(process.stop);
 }
 
 fn id(partition: i32) -> LogId {
@@ -200,14 +200,14 @@ fn config() -> LogConfig {
 }
 
 impl Engine {
-    async fn work(self: Rc<Self>, life: FollowerLife, mut random: Random) {
-        let worked = self.try_work(&life, &mut random).await;
+    async fn work(self: Rc<Self>, process: FollowerPlan, mut random: Random) {
+        let worked = self.try_work(&process, &mut random).await;
         if let Err(what) = worked {
             self.world.report(what);
         }
     }
 
-    async fn try_work(&self, life: &FollowerLife, random: &mut Random) -> Result<(), Violation> {
+    async fn try_work(&self, process: &FollowerPlan, random: &mut Random) -> Result<(), Violation> {
         let failed = |what: String| Violation::new("LogsOpen", what);
         let topics = Topics {
             name_of: &|_| Some("topic".to_owned()),
@@ -230,7 +230,7 @@ impl Engine {
         let store = Store::open(self.ring.clone(), self.pool.clone(), options, listed).await;
         let store = store.map_err(|error| failed(error.to_string()))?;
         *self.store.borrow_mut() = Some(Rc::clone(&store));
-        if life.has_neighbour {
+        if process.has_neighbour {
             let neighbour = Log::open(&store, id(1), config()).await;
             let neighbour = neighbour.map_err(|error| failed(error.to_string()))?;
             tasks::spawn(fill_journal(Rc::clone(&store), neighbour, random.fork())).detach();
@@ -240,12 +240,12 @@ impl Engine {
         let (start, end) = (log.start_offset(), log.end_offset());
         self.history.model.borrow_mut().opened(start, end)?;
         self.check(&store, &log).await?;
-        for step in &life.steps {
+        for step in &process.steps {
             tracing::info!("{step:?}");
             self.step(*step, &store, &log, random).await?;
             self.check(&store, &log).await?;
         }
-        if life.closes {
+        if process.closes {
             let closed = store.close().await;
             closed.map_err(|error| failed(error.to_string()))?;
         }
@@ -275,21 +275,24 @@ impl Engine {
             }
             Step::Truncate(part) => {
                 let end_offset = start + (end - start) * part / 1_000;
-                let least = model.borrow().cut_place(end_offset);
+                let least = model.borrow().truncation_offset(end_offset);
                 let least_end = model.borrow().least_end.min(least);
                 model.borrow_mut().least_end = least_end;
-                let cut = log.truncate(end_offset).await;
-                let cut = cut.map_err(|error| failed(error.to_string()))?;
-                if cut > end_offset || cut < least.max(start) || cut != log.end_offset() {
+                let truncated = log.truncate(end_offset).await;
+                let truncated = truncated.map_err(|error| failed(error.to_string()))?;
+                if truncated > end_offset
+                    || truncated < least.max(start)
+                    || truncated != log.end_offset()
+                {
                     return Err(failed(format!(
-                        "cut at {cut} for {end_offset}, not {least}"
+                        "cut at {truncated} for {end_offset}, not {least}"
                     )));
                 }
-                model.borrow_mut().cut(cut);
+                model.borrow_mut().truncate(truncated);
             }
             Step::RestartAt(behind) => {
                 let offset = (end + behind).max(0);
-                model.borrow_mut().restart_asked = Some(offset);
+                model.borrow_mut().restart_requested = Some(offset);
                 model.borrow_mut().least_end = start;
                 let restarted = log.restart_at(offset).await;
                 restarted.map_err(|error| failed(error.to_string()))?;
@@ -297,7 +300,7 @@ impl Engine {
             }
             Step::MoveStart => {
                 let offset = start + (log.high_watermark().get() - start) / 2;
-                model.borrow_mut().start_asked = offset;
+                model.borrow_mut().start_requested = offset;
                 let moved = log.advance_start_offset(offset).await;
                 model.borrow_mut().start = moved.map_err(|error| failed(error.to_string()))?;
                 let retained = log.enforce_retention(clock::now_ms()).await;
@@ -308,7 +311,7 @@ impl Engine {
                 let cleaned = round(&self.ring, &self.pool, log, random).await;
                 cleaned.map_err(|error| failed(error.to_string()))?;
             }
-            Step::Rest => tasks::sleep(Duration::from_millis(random.between((1, 3_000)))).await,
+            Step::Idle => tasks::sleep(Duration::from_millis(random.between((1, 3_000)))).await,
         }
         Ok(())
     }
@@ -417,7 +420,7 @@ impl Engine {
     }
 }
 
-/// Appends to another log until the life is over.
+/// Appends to another log until the process is over.
 async fn fill_journal(store: Rc<Store>, log: Rc<Log>, mut random: Random) {
     loop {
         let mut builder = BatchBuilder::new(BatchOptions {

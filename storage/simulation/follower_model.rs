@@ -23,10 +23,10 @@ pub(crate) struct FollowerModel {
     /// A stop leaves the log at least to here.
     pub(crate) least_end: i64,
     /// And no further deleted than this.
-    pub(crate) start_asked: i64,
+    pub(crate) start_requested: i64,
     /// The log is about to begin anew.
-    pub(crate) restart_asked: Option<i64>,
-    /// A segment may have been compacted: it is cut off as a whole.
+    pub(crate) restart_requested: Option<i64>,
+    /// A segment may have been compacted: it can only be truncated as a whole.
     pub(crate) is_compacted: bool,
 }
 
@@ -36,8 +36,8 @@ impl FollowerModel {
         self.end = taken.last_offset + 1;
     }
 
-    /// Where the log may be cut for an offset, at the earliest.
-    pub(crate) fn cut_place(&self, end_offset: i64) -> i64 {
+    /// The lowest offset at which a truncation to `end_offset` may end the log.
+    pub(crate) fn truncation_offset(&self, end_offset: i64) -> i64 {
         if self.is_compacted {
             return self.start.min(end_offset);
         }
@@ -51,7 +51,7 @@ impl FollowerModel {
     }
 
     /// The log ends here from now on.
-    pub(crate) fn cut(&mut self, end: i64) {
+    pub(crate) fn truncate(&mut self, end: i64) {
         self.batches.retain(|_, batch| batch.last_offset < end);
         self.end = end;
         self.least_end = end;
@@ -62,18 +62,18 @@ impl FollowerModel {
             start: offset,
             end: offset,
             least_end: offset,
-            start_asked: offset,
+            start_requested: offset,
             ..Self::default()
         };
     }
 
-    /// A start has found the log from one offset to another: may that be? It is so from now on.
+    /// Checks the start and end offsets found at startup, and adopts them.
     pub(crate) fn opened(&mut self, start: i64, end: i64) -> Result<(), Violation> {
-        if self.restart_asked.take() == Some(start) && start == end {
+        if self.restart_requested.take() == Some(start) && start == end {
             self.restart(start);
             return Ok(());
         }
-        let is_start = (self.start..=self.start_asked).contains(&start);
+        let is_start = (self.start..=self.start_requested).contains(&start);
         let is_end = (self.least_end.max(start)..=self.end.max(start)).contains(&end);
         let last = self.batches.range(..end).next_back();
         let is_whole = end == start || last.is_none_or(|(_, last)| last.last_offset < end);
@@ -81,8 +81,8 @@ impl FollowerModel {
             let detail = format!("a log of {start}..{end}, {self:?}");
             return Err(Violation::new("FollowersKeepWhatTheyMust", detail));
         }
-        self.cut(end);
-        (self.start, self.start_asked) = (start, start);
+        self.truncate(end);
+        (self.start, self.start_requested) = (start, start);
         Ok(())
     }
 

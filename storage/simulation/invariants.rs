@@ -8,20 +8,20 @@
 //! | LeaderEpochsStay | a batch has the leader epoch that it was appended with |
 //! | ReadersSeeWholeBatches | a read returns whole batches, from the one that has the offset |
 //! | ReadersSeeOnlyDurable | a read of what is durable returns nothing above it |
-//! | StartOffsetNeverFallsBack | a log begins where it was moved to, and nowhere that nobody asked for; only one without any acknowledged record may lose its first segment |
+//! | StartOffsetNeverFallsBack | a log begins where it was moved to, and never beyond the requested offset; only one without any acknowledged record may lose its first segment |
 //! | DuplicatesStayFound | a batch that is sent again is found, and the next one of its producer is taken |
 //! | StableOffsetIsRight | the last stable offset is where the oldest undecided transaction begins |
 //! | AbortedAreListed | the aborted transactions of a range are those of the markers |
 //! | LatestOfEachKeyStays | compaction keeps the latest record of each key |
 //! | DeletedStaysDeleted | a topic that was made again has nothing of the one before |
-//! | CutOffStaysAway | after a start no power cut brings back what was in a segment behind the end of the log |
-//! | RecoveryIsIdempotent | a start after a start finds the same |
+//! | CutOffStaysAway | after startup no power failure brings back what was in a segment beyond the end of the log |
+//! | RecoveryIsIdempotent | a second recovery finds the same |
 //! | DamageIsNamedNotServed | bytes that the medium changed or lost are an error, fail their checksum, or do not follow |
 //! | FollowersKeepWhatTheyMust | a log that follows a leader has its records, and after a stop the front of them; one that begins anew is empty, or still the old one |
 //! | FollowersGoOn | a truncation, a new beginning or an append of a leader's batch only fails with the disk |
-//! | LogsOpen | without damage every log opens; without failures at the first try; with some its entries are kept |
+//! | LogsOpen | without corruption every log opens; without failures at the first try; with some its entries are kept |
 //! | SpaceReturns | a disk that is no longer full takes records again |
-//! | NothingIsStuck | every life goes on to its end |
+//! | NothingIsStuck | every process runs to its end |
 //! | NothingPanics | the engine's own assertions hold |
 //! | NothingIsLeaked | the store and its tasks end with their owners |
 

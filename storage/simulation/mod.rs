@@ -10,8 +10,8 @@
 //!
 //! What is simulated:
 //! * time, and how long every operation takes, so in which order they end;
-//! * the page cache and the medium (`disk`): a power cut leaves any sectors of unsynced pages, the
-//!   old or the new length, any part of unsynced names, any sectors of a durable write under way;
+//! * the page cache and the medium (`disk`): a power failure leaves any sectors of unsynced pages, the
+//!   old or the new length, any part of unsynced names, any sectors of a durable write in flight;
 //! * a kill between any two operations, or in the middle of some;
 //! * short reads and writes, `EINTR` and `EAGAIN`; `EIO` of every operation, with any part of it done;
 //!   a sync that fails and takes its pages with it; a disk that is full for a while;
@@ -19,8 +19,8 @@
 //!
 //! What is not: the kernel itself and io_uring (the ring's own tests), sockets, the offline tools,
 //! several threads, a file system that loses what it has synced, a write misplaced into another
-//! file, and damage of the last large append of a log, which is known to have been durable only by
-//! what follows it: nothing tells it from one that a power cut tore.
+//! file, and corruption of the last large append of a log, which is known to have been durable only by
+//! what follows it: it cannot be distinguished from a torn write.
 
 #![expect(
     clippy::unwrap_used,
@@ -30,18 +30,18 @@
 mod check;
 mod client;
 mod disk;
+mod faults;
 pub(crate) mod follower;
 mod follower_model;
 mod invariants;
-mod life;
 mod model;
 mod plan;
+mod process;
 #[path = "../../raft/simulation/random.rs"]
 mod random;
 #[path = "../../raft/simulation/seeds.rs"]
 pub(crate) mod seeds;
 mod trace;
-mod weather;
 mod world;
 
 use std::cell::{Cell, RefCell};
@@ -52,11 +52,11 @@ use std::rc::Rc;
 
 use runtime::extent::ExtentPool;
 
+use self::faults::Class;
 pub(crate) use self::invariants::Violation;
-use self::life::History;
 use self::model::LogModel;
 pub(crate) use self::plan::Plan;
-use self::weather::Class;
+use self::process::History;
 use self::world::World;
 
 /// What came of a seed.
@@ -78,8 +78,8 @@ pub(crate) struct Counts {
     pub(crate) reads: u64,
     /// Of compaction.
     pub(crate) rounds: u64,
-    /// Logs that were refused, and named, because the medium changed them.
-    pub(crate) refusals: u64,
+    /// Logs that were reported as corrupt and failed to open.
+    pub(crate) corrupt_logs: u64,
 }
 
 impl AddAssign for Counts {
@@ -89,7 +89,7 @@ impl AddAssign for Counts {
         self.batches += other.batches;
         self.reads += other.reads;
         self.rounds += other.rounds;
-        self.refusals += other.refusals;
+        self.corrupt_logs += other.corrupt_logs;
     }
 }
 
@@ -98,7 +98,7 @@ impl fmt::Display for Counts {
         write!(
             to,
             "{} disk operations, {} starts, {} batches, {} reads, {} rounds of compaction, {} damaged logs named",
-            self.operations, self.starts, self.batches, self.reads, self.rounds, self.refusals
+            self.operations, self.starts, self.batches, self.reads, self.rounds, self.corrupt_logs
         )
     }
 }
@@ -106,41 +106,41 @@ impl fmt::Display for Counts {
 /// Runs a plan to its end, or to the first broken invariant.
 pub(crate) fn run(plan: &Plan, pool: &ExtentPool) -> Report {
     let mut random = plan.random.clone();
-    let world = World::new(plan.weather.clone(), random.fork());
+    let world = World::new(plan.faults.clone(), random.fork());
     let models = (0..)
         .zip(&plan.logs)
         .map(|(at, (_, compacted))| LogModel::new(at, *compacted));
     let history = Rc::new(History {
         models: RefCell::new(models.collect()),
         number: Cell::default(),
-        class: plan.weather.class,
+        class: plan.faults.class,
         configs: plan.logs.iter().map(|(config, _)| *config).collect(),
         journal_bytes: plan.journal_bytes,
         tail_bytes_max: plan.tail_bytes_max,
         counts: RefCell::default(),
     });
-    for life in &plan.lives {
-        let closed = life::live(&world, &history, pool, life);
+    for process in &plan.processes {
+        let closed = process::run_process(&world, &history, pool, process);
         if world.violation().is_some() {
             break;
         }
-        // After a crash a changed bit in the last large append cannot be told from a torn write.
-        if closed && plan.weather.flips && random.chance(800) {
+        // After a crash a changed bit in the last large append cannot be distinguished from a torn write.
+        if closed && plan.faults.flips && random.chance(800) {
             world.flip();
-        } else if closed && plan.weather.flips {
+        } else if closed && plan.faults.flips {
             world.lose_directory();
         }
     }
     if world.violation().is_none() {
         // What is left must be there, without any failure.
-        life::live(&world, &history, pool, &plan::last_life(&mut random));
+        process::run_process(&world, &history, pool, &plan::last_process(&mut random));
     }
     let counts = Counts {
         operations: world.operations(),
         ..*history.counts.borrow()
     };
     Report {
-        class: plan.weather.class,
+        class: plan.faults.class,
         violation: world.violation(),
         counts,
         digest: world.digest(),
@@ -151,12 +151,12 @@ thread_local! {
     static SEED: Cell<Option<u64>> = const { Cell::new(None) };
 }
 
-/// Makes a panic of the engine tell the seed.
+/// Makes a panic of the engine print the seed.
 pub(crate) fn name_seeds_of_panics() {
     let usual = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
         if let Some(seed) = SEED.get() {
-            let _told = writeln!(std::io::stderr(), "seed {seed}: NothingPanics broken");
+            let _written = writeln!(std::io::stderr(), "seed {seed}: NothingPanics broken");
         }
         usual(panic);
     }));

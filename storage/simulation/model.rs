@@ -56,12 +56,12 @@ pub(crate) struct LogModel {
     pub(crate) end: i64,
     /// Everything below is acknowledged.
     pub(crate) acknowledged: i64,
-    /// Where the log begins: what was confirmed, and what was asked for.
+    /// Where the log begins: what was confirmed, and what was requested.
     pub(crate) start: i64,
-    pub(crate) start_asked: i64,
+    pub(crate) start_requested: i64,
     pub(crate) producers: BTreeMap<i64, Producer>,
-    /// The medium changed bytes of it: damage has been named.
-    pub(crate) refused: bool,
+    /// The medium changed bytes of it, and the corruption was reported.
+    pub(crate) is_corrupt: bool,
 }
 
 impl LogModel {
@@ -74,9 +74,9 @@ impl LogModel {
             end: 0,
             acknowledged: 0,
             start: 0,
-            start_asked: 0,
+            start_requested: 0,
             producers: BTreeMap::new(),
-            refused: false,
+            is_corrupt: false,
         }
     }
 
@@ -146,8 +146,8 @@ impl LogModel {
         self.acknowledged = self.acknowledged.max(durable);
     }
 
-    /// A start has found the log to end here: what was not acknowledged may be gone.
-    pub(crate) fn cut(&mut self, end: i64) -> Result<(), Violation> {
+    /// Adopts the end offset found at startup. Unacknowledged records may be lost.
+    pub(crate) fn truncate(&mut self, end: i64) -> Result<(), Violation> {
         let broken = |name, detail| Err(Violation::new(name, detail));
         let topic = self.topic();
         if end < self.acknowledged {
@@ -189,14 +189,14 @@ impl LogModel {
     /// Whether the log may begin here; it does from now on. When nothing was acknowledged before the
     /// start, its first segment may have been lost without a trace.
     pub(crate) fn begins(&mut self, start: i64, acknowledged: i64) -> Result<(), Violation> {
-        if start > self.start_asked && acknowledged <= self.start {
+        if start > self.start_requested && acknowledged <= self.start {
             self.batches = self.batches.split_off(&start);
             self.note_producers_again();
-        } else if start < self.start || start > self.start_asked {
+        } else if start < self.start || start > self.start_requested {
             let topic = self.topic();
             let detail = format!(
                 "{topic} begins at {start}: {} is confirmed, {} was asked for",
-                self.start, self.start_asked
+                self.start, self.start_requested
             );
             return Err(Violation::new("StartOffsetNeverFallsBack", detail));
         }

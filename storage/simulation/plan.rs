@@ -1,17 +1,17 @@
-//! What a seed makes happen: the lives one after the other, and what the logs are like. Pure.
+//! The plan of a seed: the sequence of processes, and the configuration of the logs. Pure.
 
 use storage::journal::JOURNAL_BYTES_MIN;
 use storage::log::LogConfig;
 use storage::log::retention::Retention;
 
-use super::life::draw_stop;
+use super::faults::Faults;
+use super::process::draw_stop;
 use super::random::Random;
-use super::weather::Weather;
 use super::world::Stop;
 
 #[derive(Clone, Debug)]
-pub(crate) struct LifePlan {
-    /// The life ends at this operation; none: when its clients are done.
+pub(crate) struct ProcessPlan {
+    /// The process ends at this operation; none: when its clients are done.
     pub(crate) operations: Option<u64>,
     pub(crate) stop: Stop,
     /// The store is closed at the end.
@@ -26,9 +26,9 @@ pub(crate) struct LifePlan {
     pub(crate) random: Random,
 }
 
-impl LifePlan {
+impl ProcessPlan {
     fn draw(random: &mut Random) -> Self {
-        // Many lives end in their start, or soon after it.
+        // Many processes end during startup, or soon after it.
         let longest = random.choose(&[60, 300, 1_000, 3_000]);
         let operations = random.between((1, longest));
         Self {
@@ -45,21 +45,21 @@ impl LifePlan {
     }
 }
 
-/// A life that starts, checks everything and closes.
-pub(crate) fn last_life(random: &mut Random) -> LifePlan {
-    LifePlan {
+/// A process that starts, checks everything and closes.
+pub(crate) fn last_process(random: &mut Random) -> ProcessPlan {
+    ProcessPlan {
         operations: None,
         closes: true,
         calm: true,
         clients: 0,
-        ..LifePlan::draw(random)
+        ..ProcessPlan::draw(random)
     }
 }
 
 #[derive(Clone, Debug)]
 pub(crate) struct Plan {
-    pub(crate) weather: Weather,
-    pub(crate) lives: Vec<LifePlan>,
+    pub(crate) faults: Faults,
+    pub(crate) processes: Vec<ProcessPlan>,
     /// One a log, with whether it is compacted.
     pub(crate) logs: Vec<(LogConfig, bool)>,
     pub(crate) journal_bytes: u64,
@@ -70,15 +70,15 @@ pub(crate) struct Plan {
 impl Plan {
     pub(crate) fn from_seed(seed: u64) -> Self {
         let random = &mut Random::new(seed);
-        let weather = Weather::draw(random);
-        let lives = (0..random.between((2, 6))).map(|_| LifePlan::draw(random));
-        let lives = lives.collect();
+        let faults = Faults::draw(random);
+        let processes = (0..random.between((2, 6))).map(|_| ProcessPlan::draw(random));
+        let processes = processes.collect();
         // With many the journal gets longer.
         let logs_count = if random.chance(100) { (10, 24) } else { (1, 4) };
         let logs = (0..random.between(logs_count)).map(|_| draw_log(random));
         Self {
-            weather,
-            lives,
+            faults,
+            processes,
             logs: logs.collect(),
             journal_bytes: JOURNAL_BYTES_MIN + random.between((0, 64)) * 4096,
             tail_bytes_max: random.choose(&[64 << 10, 256 << 10, 4 << 20]),

@@ -1,4 +1,4 @@
-//! The world that the engine runs in: the disk, the operations under way, the time. It takes the
+//! The world that the engine runs in: the disk, the operations in flight, the time. It takes the
 //! kernel's place under a ring, and stops the process or cuts the power when it is time.
 
 use std::cell::RefCell;
@@ -14,17 +14,17 @@ use runtime::clock;
 use runtime::ring::{DirEntry, FileInfo, Request, Simulator};
 
 use super::disk::{Disk, Errno, node, result};
+use super::faults::Faults;
 use super::invariants::Violation;
 use super::random::Random;
 use super::trace::{describe, kind};
-use super::weather::Weather;
 
-/// Simulated time that one life may take.
-const LIFE_MAX: Duration = Duration::from_secs(3_600);
+/// Simulated time that one process may take.
+const PROCESS_TIME_MAX: Duration = Duration::from_secs(3_600);
 /// Turns of the engine without any time passing.
 const TURNS_MAX: u64 = 2_000_000;
 
-/// How a life ends.
+/// How a process ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stop {
     /// The process is killed.
@@ -33,31 +33,31 @@ pub(crate) enum Stop {
     Power,
 }
 
-/// See the module's documentation.
+/// The simulated kernel, disk and clock.
 #[derive(Debug)]
 pub(crate) struct World(RefCell<State>);
 
 #[derive(Debug)]
 struct State {
     disk: Disk,
-    /// Of the present life.
-    weather: Weather,
-    usual_weather: Weather,
+    /// Of the present process.
+    faults: Faults,
+    usual_faults: Faults,
     random: Random,
     now: Duration,
-    /// Operations under way, by the time at which they are done.
+    /// Operations in flight, by the time at which they are done.
     queue: BTreeMap<(Duration, u64), u64>,
     /// The disk's moment at which each began.
     begun: HashMap<u64, u64>,
     operations: u64,
-    /// The number of the operation at which the life ends.
+    /// The number of the operation at which the process ends.
     stop_at: Option<u64>,
-    life_began: Duration,
+    process_began: Duration,
     turns: u64,
     /// Nothing that happens counts any more.
     over: bool,
-    /// Those that were under way when it ended.
-    cut: BTreeSet<u64>,
+    /// Those that were in flight when it ended.
+    interrupted: BTreeSet<u64>,
     violation: Option<Violation>,
     waker: Option<Waker>,
     /// Of everything that happened.
@@ -65,23 +65,23 @@ struct State {
 }
 
 impl World {
-    pub(crate) fn new(weather: Weather, random: Random) -> Rc<Self> {
+    pub(crate) fn new(faults: Faults, random: Random) -> Rc<Self> {
         let mut disk = Disk::new();
         let _made = disk.make_dir(Path::new("/data"));
         let mut state = State {
             disk,
-            weather: weather.clone(),
-            usual_weather: weather,
+            faults: faults.clone(),
+            usual_faults: faults,
             random,
             now: Duration::ZERO,
             queue: BTreeMap::new(),
             begun: HashMap::new(),
             operations: 0,
             stop_at: None,
-            life_began: Duration::ZERO,
+            process_began: Duration::ZERO,
             turns: 0,
             over: false,
-            cut: BTreeSet::new(),
+            interrupted: BTreeSet::new(),
             violation: None,
             waker: None,
             digest: 0,
@@ -91,18 +91,18 @@ impl World {
         Rc::new(Self(RefCell::new(state)))
     }
 
-    /// A new life, which ends after so many operations.
-    pub(crate) fn begin_life(&self, operations: Option<u64>) {
+    /// A new process, which ends after so many operations.
+    pub(crate) fn begin_process(&self, operations: Option<u64>) {
         let mut state = self.0.borrow_mut();
         state.over = false;
-        state.weather = state.usual_weather.clone();
+        state.faults = state.usual_faults.clone();
         state.stop_at = operations.map(|count| state.operations + count);
-        state.life_began = state.now;
+        state.process_began = state.now;
         state.turns = 0;
-        assert!(state.queue.is_empty(), "operations of a life before");
+        assert!(state.queue.is_empty(), "operations of an earlier process");
     }
 
-    /// Resolves when the life is over.
+    /// Resolves when the process is over.
     pub(crate) async fn over(&self) {
         poll_fn(|context| {
             let mut state = self.0.borrow_mut();
@@ -119,7 +119,7 @@ impl World {
         self.0.borrow().over
     }
 
-    /// Ends the life now.
+    /// Ends the process now.
     pub(crate) fn stop(&self) {
         self.0.borrow_mut().end();
     }
@@ -132,25 +132,25 @@ impl World {
         }
     }
 
-    /// Notes a broken invariant of a life that is over.
+    /// Notes a broken invariant of a process that is over.
     pub(crate) fn note(&self, violation: Violation) {
         self.0.borrow_mut().violation.get_or_insert(violation);
     }
 
-    /// From now on everything works in this life.
+    /// From now on everything works in this process.
     pub(crate) fn no_more_failures(&self) {
-        self.0.borrow_mut().weather.clear();
+        self.0.borrow_mut().faults.clear();
     }
 
     pub(crate) fn violation(&self) -> Option<Violation> {
         self.0.borrow().violation.clone()
     }
 
-    /// What the stop leaves of the disk. Nothing may be under way any more.
+    /// What the stop leaves of the disk. Nothing may be in flight any more.
     pub(crate) fn settle(&self, stop: Stop) {
         let state = &mut *self.0.borrow_mut();
         assert!(state.queue.is_empty(), "operations that nobody waits for");
-        state.cut.clear();
+        state.interrupted.clear();
         state.begun.clear();
         match stop {
             Stop::Process => state.disk.lose_process(),
@@ -195,7 +195,7 @@ impl World {
         state.disk.keep_all();
     }
 
-    /// Names of files that a directory no longer has, and that a power cut could bring back with bytes.
+    /// Names of files that a directory no longer has, and that a power failure could bring back with bytes.
     pub(crate) fn may_return(&self, dir: &Path) -> Vec<String> {
         self.0.borrow().disk.may_return(dir).unwrap_or_default()
     }
@@ -212,7 +212,7 @@ impl World {
 impl State {
     fn end(&mut self) {
         if !std::mem::replace(&mut self.over, true) {
-            self.cut = self.queue.values().copied().collect();
+            self.interrupted = self.queue.values().copied().collect();
         }
         if let Some(waker) = self.waker.take() {
             waker.wake();
@@ -244,19 +244,19 @@ impl State {
     }
 
     fn fails(&mut self, request: &Request<'_>) -> Option<Errno> {
-        let weather = &self.weather;
+        let faults = &self.faults;
         let (fails, may_be_short) = match request {
-            Request::Read { .. } => (weather.read_fails, true),
-            Request::Write { .. } => (weather.write_fails, true),
-            Request::Sync { .. } => (weather.sync_fails, false),
+            Request::Read { .. } => (faults.read_fails, true),
+            Request::Write { .. } => (faults.write_fails, true),
+            Request::Sync { .. } => (faults.sync_fails, false),
             Request::Open { .. }
             | Request::MakeDir { .. }
             | Request::Rename { .. }
             | Request::Unlink { .. }
             | Request::Allocate { .. }
-            | Request::Truncate { .. } => (weather.name_fails, false),
+            | Request::Truncate { .. } => (faults.name_fails, false),
         };
-        let (again, full) = (weather.again, weather.is_full(self.now));
+        let (again, full) = (faults.again, faults.is_full(self.now));
         if may_be_short && self.random.chance(again) {
             return Some(self.random.choose(&[libc::EINTR, libc::EAGAIN]));
         }
@@ -334,8 +334,8 @@ impl State {
         self.disk.carry_out(request, moment, &mut self.random)
     }
 
-    /// An operation that a stop came upon: it is done, or not, or in part.
-    fn cut_short(&mut self, request: Request<'_>, moment: u64) {
+    /// An operation that a stop interrupted: it is done, or not, or in part.
+    fn interrupt(&mut self, request: Request<'_>, moment: u64) {
         let is_sync = matches!(request, Request::Sync { .. });
         if !is_sync && self.random.chance(500) {
             self.disk.half_done(request, &mut self.random);
@@ -345,7 +345,7 @@ impl State {
     }
 
     fn shortened(&mut self, bytes: usize) -> usize {
-        if bytes <= 4096 || !self.random.chance(self.weather.short) {
+        if bytes <= 4096 || !self.random.chance(self.faults.short) {
             return bytes;
         }
         let pages = self.random.between((1, bytes as u64 / 4096));
@@ -354,7 +354,7 @@ impl State {
 
     /// Where a write really goes.
     fn misplaced(&mut self, file: i32, position: u64) -> (i32, u64) {
-        if !self.random.chance(self.weather.misplaced) {
+        if !self.random.chance(self.faults.misplaced) {
             return (file, position);
         }
         let files = self.disk.files();
@@ -381,7 +381,7 @@ impl Simulator for World {
     fn begin(&self, id: u64, request: &Request<'_>) {
         let state = &mut *self.0.borrow_mut();
         let began = state.step(kind(request));
-        let slow = state.random.chance(state.weather.slow);
+        let slow = state.random.chance(state.faults.slow);
         let micros = if slow { (1_000, 200_000) } else { (20, 600) };
         let takes = Duration::from_micros(state.random.between(micros));
         let done = if began { state.now + takes } else { state.now };
@@ -390,7 +390,7 @@ impl Simulator for World {
             .queue
             .insert((done, state.begun.len() as u64 ^ id), id);
         if state.over && began {
-            state.cut.insert(id);
+            state.interrupted.insert(id);
         }
     }
 
@@ -410,9 +410,9 @@ impl Simulator for World {
             }
         };
         state.turns += 1;
-        let late = state.now > state.life_began + LIFE_MAX || state.turns > TURNS_MAX;
+        let late = state.now > state.process_began + PROCESS_TIME_MAX || state.turns > TURNS_MAX;
         if late && !state.over {
-            let detail = format!("at {:?} a life is not over", state.now);
+            let detail = format!("at {:?} a process has not ended", state.now);
             state.violation = Some(Violation::new("NothingIsStuck", detail));
             state.end();
         }
@@ -432,8 +432,8 @@ impl Simulator for World {
         let moment = state.begun.remove(&id).unwrap_or_default();
         if !state.step(kind(&request) + 16) {
             state.end();
-            if state.cut.remove(&id) {
-                state.cut_short(request, moment);
+            if state.interrupted.remove(&id) {
+                state.interrupt(request, moment);
             }
             return -libc::EIO;
         }
@@ -447,19 +447,19 @@ impl Simulator for World {
         }
         // A plain call goes on by itself after a part. It is recovery's, and is not misplaced: it
         // could hit the last large append, which nothing else knows of.
-        let usual = state.weather.clone();
-        (state.weather.short, state.weather.again) = (0, 0);
-        state.weather.misplaced = 0;
+        let usual = state.faults.clone();
+        (state.faults.short, state.faults.again) = (0, 0);
+        state.faults.misplaced = 0;
         let moment = state.disk.moment();
         let done = state.perform(request, moment);
-        state.weather = usual;
+        state.faults = usual;
         result(done)
     }
 
     fn read_file(&self, path: &Path) -> io::Result<Vec<u8>> {
         tracing::debug!("read {}", path.display());
         let state = &mut *self.0.borrow_mut();
-        if !state.step(64) || state.random.chance(state.weather.read_fails) {
+        if !state.step(64) || state.random.chance(state.faults.read_fails) {
             return Err(io::Error::from_raw_os_error(libc::EIO));
         }
         let node = state

@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_that_is_not_whole_is_told_and_the_others_count() {
+    fn a_corrupt_line_is_reported_and_the_others_are_used() {
         let text = [line(Change::Listed, &id(0)), line(Change::Listed, &id(1))].concat();
         for at in 0..text.len() {
             let mut changed = text.clone().into_bytes();

@@ -67,7 +67,7 @@ pub async fn scrub(
             Ok(None) => return ScrubResult::Sound,
             Ok(Some((header, batch))) => {
                 if header.base_offset < next_offset {
-                    return damaged(job, position);
+                    return locate_corruption(job, position);
                 }
                 next_offset = header.next_offset();
                 budget.spend(batch.len()).await;
@@ -86,12 +86,12 @@ fn failed(job: &ScrubJob, position: u64, error: ScanError) -> ScrubResult {
             Ok(holes) if !holes.is_empty() => ScrubResult::Damaged(holes),
             Ok(_) | Err(_) => ScrubResult::Unreadable { position, error },
         },
-        ScanError::Damaged { .. } => damaged(job, position),
+        ScanError::Corrupt { .. } => locate_corruption(job, position),
     }
 }
 
 /// Locates every corrupt range of a segment. This is rare, so it may be slow.
-fn damaged(job: &ScrubJob, position: u64) -> ScrubResult {
+fn locate_corruption(job: &ScrubJob, position: u64) -> ScrubResult {
     match holes_of(job) {
         Ok(holes) => ScrubResult::Damaged(holes),
         Err(error) => ScrubResult::Unreadable { position, error },

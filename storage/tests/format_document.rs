@@ -49,7 +49,7 @@ fn the_superblock_is_as_described() {
 fn the_commit_carries_the_batch() {
     let commit = bytes("commit");
     let header = CommitHeader::parse(&commit, INCARNATION).unwrap();
-    assert!(header.is_whole(&commit));
+    assert!(header.has_valid_crc(&commit));
     assert_eq!((header.sequence, header.bytes as usize), (42, commit.len()));
     let entries = entries(&commit, &header).unwrap();
     let [(entry, carried)] = &entries[..] else {
@@ -61,7 +61,7 @@ fn the_commit_carries_the_batch() {
     assert_eq!((entry.segment_base, entry.byte_position), (1000, 700));
     assert_eq!((entry.append_offset, entry.end_offset), (1010, 1011));
     assert_eq!(entry.durable_offset, 1010);
-    assert!(entry.is_whole());
+    assert!(entry.has_whole_append());
 }
 
 #[test]
@@ -129,7 +129,7 @@ fn the_high_watermark_has_its_epoch_and_purge_offset() {
 }
 
 #[test]
-fn the_inventory_lists_a_partition_until_it_is_taken_off() {
+fn the_inventory_lists_a_partition_until_it_is_removed() {
     let dir = tempfile::tempdir().unwrap();
     let text = block("text inventory");
     let first = text.find('\n').unwrap() + 1;

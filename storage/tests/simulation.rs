@@ -11,7 +11,7 @@ mod simulation;
 
 use runtime::extent::{ExtentPool, PoolOptions};
 
-use simulation::follower::{self, FollowerLife, Step, Stop};
+use simulation::follower::{self, FollowerPlan, Step, Stop};
 use simulation::{Counts, Violation};
 
 const SAMPLE: u64 = 300;
@@ -106,47 +106,49 @@ fn followers_keep_what_they_must() {
 }
 
 #[test]
-fn an_append_that_waits_for_room_goes_on_when_the_journal_grows() {
+fn an_append_that_waits_for_room_continues_when_the_journal_grows() {
     follower::run_seed(2076, &pool()).unwrap();
 }
 
-/// Cuts a log that has records in its journal, in notes of the last start, and in several segments.
+/// Truncates a log that has records in its journal, in notes of the last startup, and in several segments.
 #[test]
 fn a_log_opens_after_a_stop_at_any_operation_of_a_truncation() {
     let pool = pool();
-    let life = |steps: &[Step], operations, stop| FollowerLife {
+    let process = |steps: &[Step], operations, stop| FollowerPlan {
         operations,
         stop,
         steps: steps.to_vec(),
         has_neighbour: false,
         closes: false,
     };
-    let cuts = [
+    let truncations = [
         Step::Truncate(900),
         Step::Truncate(300),
         Step::Truncate(0),
         Step::RestartAt(50),
         Step::RestartAt(-20),
     ];
-    for cut in cuts {
+    for truncation in truncations {
         let run = |steps: &[Step], operations, stop| {
             let before = [Step::Take(8), Step::Take(4), Step::Take(2)];
-            let lives = [
-                life(&before, None, Stop::Process),
-                life(steps, operations, stop),
+            let processes = [
+                process(&before, None, Stop::Process),
+                process(steps, operations, stop),
             ];
-            let run = follower::run(&lives, 7, &pool);
-            run.unwrap_or_else(|broken| panic!("{cut:?}, {stop:?} at {operations:?}: {broken:?}"))
+            let run = follower::run(&processes, 7, &pool);
+            run.unwrap_or_else(|broken| {
+                panic!("{truncation:?}, {stop:?} at {operations:?}: {broken:?}")
+            })
         };
         let opened = run(&[], None, Stop::Process)[1];
-        let all = run(&[cut], None, Stop::Process)[1];
+        let all = run(&[truncation], None, Stop::Process)[1];
         for operation in opened..all {
             let stop = if operation % 2 == 0 {
                 Stop::Power
             } else {
                 Stop::Process
             };
-            run(&[cut], Some(operation), stop);
+            run(&[truncation], Some(operation), stop);
         }
     }
 }

@@ -21,7 +21,7 @@ use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use tls::Handshake;
 
-use super::login::{Credentials, Renewal, authenticate};
+use super::authentication::{Credentials, Reauthentication, authenticate};
 use super::versions::{self, Versions};
 use super::wire::{Incoming, NoFrame, Outgoing, Wire};
 
@@ -43,16 +43,19 @@ pub enum ConnectionError {
         address: SocketAddr,
         source: io::Error,
     },
-    #[error("{address} closed the connection{}", if *cut { " in the middle of a response" } else { "" })]
-    Closed { address: SocketAddr, cut: bool },
+    #[error("{address} closed the connection{}", if *mid_frame { " in the middle of a response" } else { "" })]
+    Closed {
+        address: SocketAddr,
+        mid_frame: bool,
+    },
     #[error("no answer within {} s", REQUEST_TIMEOUT.as_secs())]
     Timeout(#[from] Elapsed),
     #[error("the response to {api} would take more than {bytes_max} bytes of memory")]
     TooLarge { api: ApiKey, bytes_max: usize },
     #[error("the length of an answer is {0}")]
     Length(i32),
-    #[error("response has correlation id {answered}, expected {expected}")]
-    Correlation { answered: i32, expected: i32 },
+    #[error("response has correlation id {received}, expected {expected}")]
+    Correlation { received: i32, expected: i32 },
     #[error("the {api} response cannot be read: {source}")]
     Decode { api: ApiKey, source: DecodeError },
     #[error("the broker has no version of {0} that this client knows")]
@@ -89,7 +92,7 @@ pub struct Connection {
     pub outlet: Outlet,
     pub inlet: Inlet,
     host: Box<str>,
-    renewal: Option<Renewal>,
+    reauthentication: Option<Reauthentication>,
 }
 
 /// The half of a connection that sends requests.
@@ -179,11 +182,12 @@ impl Connection {
             outlet,
             inlet,
             host: host.into(),
-            renewal: None,
+            reauthentication: None,
         };
         connection.outlet.versions = Rc::new(versions::negotiate(&mut connection).await?);
         if let Some(credentials) = security.credentials.clone() {
-            connection.renewal = Box::pin(authenticate(&mut connection, credentials)).await?;
+            connection.reauthentication =
+                Box::pin(authenticate(&mut connection, credentials)).await?;
         }
         Ok(connection)
     }
@@ -215,11 +219,12 @@ impl Connection {
     /// # Errors
     /// The connection has failed and cannot be reused.
     pub async fn reauthenticate_if_due(&mut self) -> Result<(), ConnectionError> {
-        if let Some(renewal) = self
-            .renewal
+        if let Some(reauthentication) = self
+            .reauthentication
             .take_if(|pending| pending.due <= clock::monotonic())
         {
-            self.renewal = Box::pin(authenticate(self, renewal.credentials)).await?;
+            self.reauthentication =
+                Box::pin(authenticate(self, reauthentication.credentials)).await?;
         }
         Ok(())
     }
@@ -377,7 +382,7 @@ impl Inlet {
         let header = ResponseHeader::decode(&mut reader, R::KEY, version).map_err(unreadable)?;
         if header.correlation_id != self.next_response {
             return Err(ConnectionError::Correlation {
-                answered: header.correlation_id,
+                received: header.correlation_id,
                 expected: self.next_response,
             });
         }
@@ -407,7 +412,7 @@ impl Inlet {
             .frame(bytes_max)
             .await
             .map_err(|missing| match missing {
-                NoFrame::Closed { cut } => ConnectionError::Closed { address, cut },
+                NoFrame::Closed { mid_frame } => ConnectionError::Closed { address, mid_frame },
                 NoFrame::Length(length) => ConnectionError::Length(length),
                 NoFrame::Io(source) => ConnectionError::Io { address, source },
             })

@@ -2,13 +2,13 @@
 //! version that both sides support. The load generator uses it, and so does the broker when it
 //! connects to other brokers and to controllers. Shell.
 
+mod authentication;
 mod connection;
-mod login;
 mod refusal;
 mod versions;
 pub mod wire;
 
+pub use self::authentication::Credentials;
 pub use self::connection::{Connection, ConnectionError, Inlet, Outlet, Security, set_length};
-pub use self::login::Credentials;
 pub use self::refusal::Refusal;
 pub use self::versions::Versions;

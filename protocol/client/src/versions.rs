@@ -26,7 +26,8 @@ impl Versions {
     /// The highest version of an API that both sides support.
     #[must_use]
     pub fn newest<R: Request>(&self) -> Option<i16> {
-        let (schema, served) = (R::VERSIONS, R::KEY.versions());
+        let schema = R::VERSIONS;
+        let served = R::KEY.versions();
         let offered = self.ranges.get(&R::KEY.code())?;
         let newest = schema.max.min(served.max).min(offered.max);
         (newest >= schema.min.max(offered.min)).then_some(newest)
@@ -59,13 +60,13 @@ pub(super) async fn negotiate(connection: &mut Connection) -> Result<Versions, C
     loop {
         connection.outlet.send(&request, version).await?;
         let frame = connection.inlet.frame().await?;
-        let refused = is_refused(&frame);
-        let read_as = if refused { 0 } else { version };
+        let rejected = is_rejected(&frame);
+        let read_as = if rejected { 0 } else { version };
         let response = connection
             .inlet
             .decode::<ApiVersionsRequest>(frame, read_as)?;
         let versions = Versions::from(&response);
-        if !refused && response.error_code == ErrorCode::None.code() {
+        if !rejected && response.error_code == ErrorCode::None.code() {
             return Ok(versions);
         }
         let older = versions.newest::<ApiVersionsRequest>().unwrap_or(0);
@@ -78,7 +79,7 @@ pub(super) async fn negotiate(connection: &mut Connection) -> Result<Versions, C
 
 /// Whether the response is `UNSUPPORTED_VERSION`. In every version, the error code is the first
 /// field after the header.
-fn is_refused(frame: &[u8]) -> bool {
+fn is_rejected(frame: &[u8]) -> bool {
     let code = ErrorCode::UnsupportedVersion.code().to_be_bytes();
     frame
         .get(size_of::<i32>()..)

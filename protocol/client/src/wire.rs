@@ -38,9 +38,9 @@ pub struct Incoming {
 /// The reason why no frame could be received.
 #[derive(Debug)]
 pub enum NoFrame {
-    /// The peer closed the connection; `cut` is true if it did so in the middle of a frame.
+    /// The peer closed the connection; `mid_frame` is true if it did so in the middle of a frame.
     Closed {
-        cut: bool,
+        mid_frame: bool,
     },
     Length(i32),
     Io(io::Error),
@@ -106,7 +106,7 @@ impl Wire {
         let established = handshake.finish().map_err(io::Error::other)?;
         self.outgoing.sealer = Some(Box::new(established.sealer));
         self.incoming.opener = Some(Box::new(established.opener));
-        self.incoming.take_in(&received)?;
+        self.incoming.push_chunk(&received)?;
         Ok(established.certificates)
     }
 }
@@ -146,21 +146,21 @@ impl Incoming {
                     .ok()
                     .filter(|bytes| *bytes <= bytes_max);
                 let bytes = bytes.ok_or(NoFrame::Length(length))?;
-                let whole = prefix.len() + bytes;
-                if self.received.len() >= whole {
+                let frame_bytes = prefix.len() + bytes;
+                if self.received.len() >= frame_bytes {
                     self.received.advance(size_of::<i32>());
                     return Ok(self.received.split_to(bytes).freeze());
                 }
-                if whole > LARGE_BYTES {
-                    self.received.reserve(whole - self.received.len());
+                if frame_bytes > LARGE_BYTES {
+                    self.received.reserve(frame_bytes - self.received.len());
                 }
             }
             let Some(chunk) = self.receiver.chunk().await.map_err(NoFrame::Io)? else {
                 return Err(NoFrame::Closed {
-                    cut: !self.received.is_empty(),
+                    mid_frame: !self.received.is_empty(),
                 });
             };
-            self.take_in(&chunk).map_err(NoFrame::Io)?;
+            self.push_chunk(&chunk).map_err(NoFrame::Io)?;
             in_a_row += chunk.len();
             if in_a_row >= AT_ONCE_BYTES {
                 in_a_row = 0;
@@ -169,7 +169,7 @@ impl Incoming {
         }
     }
 
-    fn take_in(&mut self, chunk: &[u8]) -> io::Result<()> {
+    fn push_chunk(&mut self, chunk: &[u8]) -> io::Result<()> {
         let Some(opener) = &mut self.opener else {
             self.received.extend_from_slice(chunk);
             return Ok(());

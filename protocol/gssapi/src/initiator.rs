@@ -65,7 +65,8 @@ impl Initiator {
     /// # Errors
     /// There are no valid credentials, or the KDC is unreachable or does not know the service.
     pub async fn start(&self, host: &str) -> Result<(Vec<u8>, ClientExchange), Error> {
-        let (identity, host) = (Arc::clone(&self.identity), host.to_owned());
+        let identity = Arc::clone(&self.identity);
+        let host = host.to_owned();
         self.worker.run(move || identity.start(&host)).await
     }
 

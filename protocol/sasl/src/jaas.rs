@@ -62,10 +62,10 @@ pub fn setting(text: &str) -> Result<Module, JaasError> {
         is_file: false,
     };
     let module = reader.module()?;
-    match reader.is_at_end() {
-        true => Ok(module),
-        false => Err(reader.expected("the end: a setting has one module")),
+    if !reader.is_at_end() {
+        return Err(reader.expected("the end: a setting has one module"));
     }
+    Ok(module)
 }
 
 /// Parses a JAAS file into the login modules of each section.
@@ -170,7 +170,7 @@ impl Reader<'_> {
     /// Skips white space and comments. A single slash starts a comment too.
     fn skip(&mut self) {
         loop {
-            self.rest = self.rest.trim_start_matches(|c| c <= ' ');
+            self.rest = self.rest.trim_start_matches(|character| character <= ' ');
             let end = match self.rest.strip_prefix("/*") {
                 Some(comment) => comment.split_once("*/"),
                 None if self.rest.starts_with('/') => self.rest.split_once(LINE_ENDS),
@@ -211,16 +211,22 @@ impl Reader<'_> {
 
     fn token(&mut self) -> Token {
         self.skip();
-        let (start, is_file) = (self.rest, self.is_file);
-        let is_letter = |c: char| {
-            c.is_ascii_alphabetic() || "_$".contains(c) || c >= '\u{a0}' || (is_file && c == '*')
+        let start = self.rest;
+        let is_file = self.is_file;
+        let is_letter = |character: char| {
+            character.is_ascii_alphabetic()
+                || "_$".contains(character)
+                || character >= '\u{a0}'
+                || (is_file && character == '*')
         };
-        let is_digit = |c: char| c.is_ascii_digit() || c == '.';
+        let is_digit = |character: char| character.is_ascii_digit() || character == '.';
         match self.next() {
             Some('"') => Token::Text(self.quoted('"')),
             Some('\'') => Token::SingleQuoted(self.quoted('\'')),
             Some(first) if is_letter(first) => {
-                self.rest = start.trim_start_matches(|c| is_letter(c) || is_digit(c) || c == '-');
+                self.rest = start.trim_start_matches(|character| {
+                    is_letter(character) || is_digit(character) || character == '-'
+                });
                 Token::Text(start[..start.len() - self.rest.len()].to_owned())
             }
             Some(first) if is_digit(first) || first == '-' => {
@@ -237,7 +243,9 @@ impl Reader<'_> {
         loop {
             match self.next() {
                 Some('\\') => text.extend(self.escaped()),
-                Some(c) if c != quote && !LINE_ENDS.contains(&c) => text.push(c),
+                Some(character) if character != quote && !LINE_ENDS.contains(&character) => {
+                    text.push(character)
+                }
                 Some(_) | None => return text,
             }
         }
@@ -256,7 +264,10 @@ impl Reader<'_> {
             first @ '0'..='7' => {
                 let mut code = first.to_digit(8)?;
                 for _ in 0..if first <= '3' { 2 } else { 1 } {
-                    if self.rest.starts_with(|c: char| c.is_digit(8)) {
+                    if self
+                        .rest
+                        .starts_with(|character: char| character.is_digit(8))
+                    {
                         code = code * 8 + self.next()?.to_digit(8)?;
                     }
                 }

@@ -49,7 +49,8 @@ impl Users {
         if password.is_empty() {
             return failed("password not specified", "malformed");
         }
-        let (given, known) = (digest(&SHA256, password.as_bytes()), self.0.get(user));
+        let given = digest(&SHA256, password.as_bytes());
+        let known = self.0.get(user);
         let compared = verify_slices_are_equal(given.as_ref(), known.unwrap_or(&given).as_ref());
         match (known, compared) {
             (None, _) => failed("Invalid username or password", "no such user"),

@@ -96,7 +96,7 @@ fn varints_have_the_wire_form_of_kafka() {
 }
 
 #[test]
-fn varints_that_are_too_long_are_refused() {
+fn varints_that_are_too_long_are_rejected() {
     assert_eq!(
         reader(&[0x80; 6]).unsigned_varint(),
         Err(DecodeError::VarintTooLong)
@@ -114,7 +114,7 @@ fn varints_that_are_too_long_are_refused() {
 }
 
 #[test]
-fn what_comes_out_stays_within_the_memory_given() {
+fn decoded_values_stay_within_the_memory_limit() {
     let mut writer = Writer::new();
     writer.i32(100);
     for _ in 0..100 {
@@ -130,7 +130,7 @@ fn what_comes_out_stays_within_the_memory_given() {
 }
 
 #[test]
-fn counts_beyond_the_bytes_or_the_limit_are_refused() {
+fn counts_beyond_the_bytes_or_the_limit_are_rejected() {
     let error = |count, remaining| Err(DecodeError::TooManyElements { count, remaining });
     assert_eq!(
         reader(&[0x7f, 0xff, 0xff, 0xff]).array_count(false, 1),
@@ -154,7 +154,7 @@ fn counts_beyond_the_bytes_or_the_limit_are_refused() {
 }
 
 #[test]
-fn null_is_refused_where_it_has_no_place() {
+fn null_is_rejected_in_non_nullable_fields() {
     assert_eq!(
         reader(&[0xff; 2]).string(),
         Err(DecodeError::UnexpectedNull)
@@ -171,7 +171,7 @@ fn null_is_refused_where_it_has_no_place() {
 }
 
 #[test]
-fn bad_text_is_replaced_and_long_text_refused() {
+fn bad_text_is_replaced_and_long_text_rejected() {
     assert_eq!(
         reader(&[0, 2, 0xff, b'a']).string(),
         Ok("\u{fffd}a".to_owned())
@@ -190,7 +190,7 @@ fn bad_text_is_replaced_and_long_text_refused() {
 }
 
 #[test]
-fn text_of_our_own_is_cut_at_a_character() {
+fn long_strings_are_truncated_at_a_character_boundary() {
     let text = "é".repeat(20_000);
     let read = written(|writer| writer.string(&text)).string();
     assert_eq!(read.map(|read| read.len()), Ok(32_766));
@@ -216,7 +216,7 @@ fn tagged_fields_are_read_by_tag_and_unknown_ones_skipped() {
 }
 
 #[test]
-fn tagged_field_of_another_size_is_refused() {
+fn tagged_field_of_another_size_is_rejected() {
     let mut reader = reader(&[1, 0, 3, 0, 7, 9]);
     let result = reader.tagged_fields(|reader, _| reader.i16().map(|_| true));
     assert_eq!(
@@ -230,7 +230,7 @@ fn tagged_field_of_another_size_is_refused() {
 }
 
 #[test]
-fn ten_thousand_tags_are_skipped_and_one_more_refused() {
+fn ten_thousand_tags_are_skipped_and_one_more_rejected() {
     let section = |count: u32| {
         written(|writer| {
             writer.unsigned_varint(count);

@@ -115,7 +115,7 @@ impl Writer {
     }
 
     pub fn string(&mut self, value: &str) {
-        let text = sendable(value);
+        let text = truncate_to_limit(value);
         self.bytes
             .put_u16(u16::try_from(text.len()).unwrap_or_default());
         self.raw(text.as_bytes());
@@ -129,7 +129,7 @@ impl Writer {
     }
 
     pub fn compact_string(&mut self, value: &str) {
-        let text = sendable(value);
+        let text = truncate_to_limit(value);
         self.compact_length(Some(text.len()));
         self.raw(text.as_bytes());
     }
@@ -306,6 +306,6 @@ impl TaggedFields<'_> {
 
 /// Truncates the text to the maximum string length, at a character boundary. Only our own strings,
 /// such as error messages, can be longer, since the reader rejects such strings.
-fn sendable(text: &str) -> &str {
+fn truncate_to_limit(text: &str) -> &str {
     &text[..text.floor_char_boundary(STRING_BYTES_MAX)]
 }

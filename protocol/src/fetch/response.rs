@@ -143,10 +143,10 @@ impl FetchResponse {
     pub fn to_frame(&self, correlation_id: i32, version: i16) -> FetchFrame {
         assert!(VERSIONS.contains(&version), "version {version}");
         let mut writer = Writer::with_capacity(64 + 80 * self.partitions.len());
-        let mut cuts = Vec::new();
+        let mut slots = Vec::new();
         writer.i32(0);
         ResponseHeader { correlation_id }.encode(&mut writer, ApiKey::Fetch, version);
-        self.write_body(&mut writer, version, &mut cuts);
+        self.write_body(&mut writer, version, &mut slots);
         let size_bytes = writer.len() + self.records_bytes();
         let size = i32::try_from(size_bytes - 4);
         assert!(
@@ -155,12 +155,12 @@ impl FetchResponse {
         );
         writer.patch_i32(0, size.unwrap_or(i32::MAX));
         FetchFrame {
-            pieces: pieces(&writer.freeze(), &cuts),
+            pieces: pieces(&writer.freeze(), &slots),
             size_bytes,
         }
     }
 
-    fn write_body(&self, writer: &mut Writer, version: i16, cuts: &mut Vec<Cut>) {
+    fn write_body(&self, writer: &mut Writer, version: i16, slots: &mut Vec<RecordsSlot>) {
         let flexible = version >= FLEXIBLE_SINCE;
         writer.i32(self.throttle_time_ms);
         if version >= 7 {
@@ -177,7 +177,7 @@ impl FetchResponse {
                 partition.write_front(writer, version);
                 if partition.records_bytes > 0 {
                     let position = writer.len();
-                    cuts.push(Cut { position, index });
+                    slots.push(RecordsSlot { position, index });
                 }
                 if flexible {
                     partition.write_tags(writer);
@@ -263,18 +263,18 @@ impl FetchOutcome {
 }
 
 /// A position in the encoded bytes at which a partition's records are inserted.
-struct Cut {
+struct RecordsSlot {
     position: usize,
     index: usize,
 }
 
-fn pieces(bytes: &Bytes, cuts: &[Cut]) -> Vec<FetchPiece> {
-    let mut pieces = Vec::with_capacity(2 * cuts.len() + 1);
+fn pieces(bytes: &Bytes, slots: &[RecordsSlot]) -> Vec<FetchPiece> {
+    let mut pieces = Vec::with_capacity(2 * slots.len() + 1);
     let mut start = 0;
-    for cut in cuts {
-        pieces.push(FetchPiece::Bytes(bytes.slice(start..cut.position)));
-        pieces.push(FetchPiece::Records(cut.index));
-        start = cut.position;
+    for slot in slots {
+        pieces.push(FetchPiece::Bytes(bytes.slice(start..slot.position)));
+        pieces.push(FetchPiece::Records(slot.index));
+        start = slot.position;
     }
     if start < bytes.len() {
         pieces.push(FetchPiece::Bytes(bytes.slice(start..)));

@@ -361,7 +361,7 @@ mod tests {
     }
 
     #[test]
-    fn a_header_returns_as_it_was_written() {
+    fn a_header_round_trips() {
         let bytes = batch();
         let header = BatchHeader::parse(&bytes).unwrap();
         assert_eq!(header.to_bytes(), bytes[..BATCH_HEADER_BYTES]);
@@ -399,7 +399,7 @@ mod tests {
     }
 
     #[test]
-    fn the_walk_stops_at_a_partial_batch() {
+    fn iteration_stops_at_a_partial_batch() {
         let one = batch();
         let mut log = [one.clone(), one.clone(), one.clone()].concat();
         log.truncate(log.len() - 1);
@@ -410,7 +410,7 @@ mod tests {
     }
 
     #[test]
-    fn the_walk_stops_at_bytes_that_are_no_batch() {
+    fn iteration_stops_at_invalid_bytes() {
         let log = [batch(), vec![0; 100]].concat();
         assert_eq!(BatchIter::new(&log).count(), 1);
         let mut negative = batch();

@@ -119,7 +119,10 @@ impl BatchBuilder {
         put_varlong(&mut self.body, timestamp.wrapping_sub(base_timestamp));
         put_varint(&mut self.body, offset_delta);
         put_nullable(&mut self.body, key);
-        put_varint(&mut self.body, value.map_or(-1, |v| length_of(v.len())));
+        put_varint(
+            &mut self.body,
+            value.map_or(-1, |value| length_of(value.len())),
+        );
         let value = value.unwrap_or_default();
         let value_at = self.body.len();
         put_varint(&mut self.body, length_of(headers.len()));
@@ -167,7 +170,8 @@ impl BatchBuilder {
 
     fn compress_records(&mut self) {
         let plain = self.batch.split_off(BATCH_HEADER_BYTES);
-        let (codec, level) = (self.options.compression, self.options.compression_level);
+        let codec = self.options.compression;
+        let level = self.options.compression_level;
         if let Err(error) = compress(codec, level, &plain, &mut self.batch) {
             panic!("compression into memory does not fail: {error}");
         }

@@ -167,7 +167,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn kept_records_are_what_they_were(
+        fn retained_records_are_unchanged(
             timestamps in prop::collection::vec(0..1_000_000_i64, 1..40),
             keep: u64,
             codec in prop::sample::select(Compression::ALL.to_vec()),

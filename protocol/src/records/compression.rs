@@ -111,15 +111,15 @@ pub fn decompress(
     Ok(out.bytes)
 }
 
-/// Passes `look` an iterator over the payload's records, which decompresses one window at a time.
+/// Passes `visit` an iterator over the payload's records, which decompresses one window at a time.
 ///
 /// # Errors
-/// `look` fails, or the payload cannot be decompressed at all.
+/// `visit` fails, or the payload cannot be decompressed at all.
 pub(super) fn with_decompressed<T>(
     codec: Compression,
     payload: &[u8],
     bytes_max: usize,
-    look: impl FnOnce(
+    visit: impl FnOnce(
         &mut dyn Iterator<Item = Result<RecordFacts, BatchError>>,
     ) -> Result<T, BatchError>,
 ) -> Result<T, BatchError> {
@@ -128,22 +128,22 @@ pub(super) fn with_decompressed<T>(
         reason: error.to_string(),
     };
     match codec {
-        Compression::None => look(&mut RecordStream::new(payload, codec, bytes_max)),
+        Compression::None => visit(&mut RecordStream::new(payload, codec, bytes_max)),
         Compression::Gzip => {
             let reader = windowed(MultiGzDecoder::new(payload));
-            look(&mut RecordStream::new(reader, codec, bytes_max))
+            visit(&mut RecordStream::new(reader, codec, bytes_max))
         }
         Compression::Snappy => {
             let blocks = SnappyBlocks::new(payload, bytes_max);
-            look(&mut RecordStream::new(blocks, codec, bytes_max))
+            visit(&mut RecordStream::new(blocks, codec, bytes_max))
         }
         Compression::Lz4 => {
             let reader = windowed(Lz4Frames::new(payload));
-            look(&mut RecordStream::new(reader, codec, bytes_max))
+            visit(&mut RecordStream::new(reader, codec, bytes_max))
         }
         Compression::Zstd => {
             let reader = windowed(zstd_reader(payload).map_err(malformed)?);
-            look(&mut RecordStream::new(reader, codec, bytes_max))
+            visit(&mut RecordStream::new(reader, codec, bytes_max))
         }
     }
 }
@@ -522,7 +522,7 @@ mod tests {
     }
 
     #[test]
-    fn one_byte_over_the_cap_is_refused() {
+    fn one_byte_over_the_cap_is_rejected() {
         for codec in Compression::ALL {
             let small = compressed(codec, &text());
             let bytes_max = text().len() - 1;
@@ -535,7 +535,7 @@ mod tests {
     }
 
     #[test]
-    fn every_truncation_is_refused() {
+    fn every_truncation_is_rejected() {
         for codec in Compression::ALL.into_iter().skip(1) {
             let small = compressed(codec, &text()[..5_000]);
             for length in 0..small.len() {
@@ -573,7 +573,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hostile_snappy_length_is_refused() {
+    fn a_hostile_snappy_length_is_rejected() {
         let mut framed = XERIAL_HEADER.to_vec();
         framed.extend((-1_i32).to_be_bytes());
         assert!(decompress(Compression::Snappy, &framed, CAP).is_err());
@@ -622,7 +622,7 @@ mod tests {
     }
 
     #[test]
-    fn a_zstd_window_of_two_gib_is_refused() {
+    fn a_zstd_window_of_two_gib_is_rejected() {
         // Magic, a descriptor without content size, window log 31, one empty last block.
         let frame = [0x28, 0xb5, 0x2f, 0xfd, 0x00, (31 - 10) << 3, 1, 0, 0];
         assert!(decompress(Compression::Zstd, &frame, CAP).is_err());

@@ -193,7 +193,8 @@ impl ControlRecord {
             is_control: true,
             ..options
         });
-        let (key, value) = (self.control_type().to_key(), self.to_value());
+        let key = self.control_type().to_key();
+        let value = self.to_value();
         builder.append(timestamp, Some(&key), Some(&value), &[]);
         builder.build()
     }
@@ -234,7 +235,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_control_record_returns_from_its_batch() {
+    fn every_control_record_round_trips() {
         for control in [
             ControlRecord::Abort {
                 coordinator_epoch: 7,
@@ -282,7 +283,7 @@ mod tests {
     }
 
     #[test]
-    fn newer_types_are_passed_over_and_short_keys_refused() {
+    fn newer_types_are_skipped_and_short_keys_rejected() {
         assert_eq!(ControlType::from_key(&[0, 0, 0, 99]), Ok(None));
         assert_eq!(
             ControlType::from_key(&[0, 9, 0, 0, 1, 2]),

@@ -60,7 +60,7 @@ pub enum BatchError {
     #[error("the records do not decompress: {0}")]
     Compression(#[from] CompressionError),
     #[error("{} of the records are not acceptable, first: {}", faults.len(), first_of(faults))]
-    Refused { faults: Vec<RecordFault> },
+    InvalidRecords { faults: Vec<RecordFault> },
 }
 
 /// An invalid record. Its whole batch is rejected.
@@ -87,7 +87,7 @@ pub enum RecordFaultKind {
 }
 
 impl RecordFaultKind {
-    fn is_about_time(self) -> bool {
+    fn is_timestamp_error(self) -> bool {
         match self {
             Self::NoKey => false,
             Self::TimestampOutOfRange { .. } | Self::LogAppendTimeFromClient => true,
@@ -105,7 +105,9 @@ impl From<&BatchError> for ErrorCode {
             | BatchError::Compression(CompressionError::TooLarge { .. }) => Self::MessageTooLarge,
             BatchError::ZstdNotAllowed { .. } => Self::UnsupportedCompressionType,
             BatchError::BadProducerEpoch { .. } => Self::InvalidProducerEpoch,
-            BatchError::Refused { .. } if error.is_about_time() => Self::InvalidTimestamp,
+            BatchError::InvalidRecords { .. } if error.is_timestamp_error() => {
+                Self::InvalidTimestamp
+            }
             // Kafka treats a partial batch as no batch, and requires exactly one.
             BatchError::Truncated { .. }
             | BatchError::Empty
@@ -122,7 +124,7 @@ impl From<&BatchError> for ErrorCode {
             | BatchError::RecordsMissing { .. }
             | BatchError::RecordsLeftOver { .. }
             | BatchError::Compression(CompressionError::Malformed { .. })
-            | BatchError::Refused { .. } => Self::InvalidRecord,
+            | BatchError::InvalidRecords { .. } => Self::InvalidRecord,
         }
     }
 }
@@ -137,7 +139,7 @@ impl BatchError {
     /// The records to name in the response (Produce v8+): empty unless single records are bad.
     #[must_use]
     pub fn faults(&self) -> &[RecordFault] {
-        if let Self::Refused { faults } = self {
+        if let Self::InvalidRecords { faults } = self {
             return faults;
         }
         &[]
@@ -145,8 +147,10 @@ impl BatchError {
 
     /// Whether the batch was rejected because of a record's timestamp.
     #[must_use]
-    pub fn is_about_time(&self) -> bool {
-        self.faults().iter().any(|fault| fault.kind.is_about_time())
+    pub fn is_timestamp_error(&self) -> bool {
+        self.faults()
+            .iter()
+            .any(|fault| fault.kind.is_timestamp_error())
     }
 }
 

@@ -11,12 +11,12 @@ use super::varint::{short_varint, unzigzag32};
 
 /// The count and max timestamp of the records that the fast path has accepted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Passed {
+pub(super) struct Validated {
     pub(super) records: i32,
     pub(super) max_timestamp: i64,
 }
 
-impl Default for Passed {
+impl Default for Validated {
     /// No records.
     fn default() -> Self {
         Self {
@@ -28,32 +28,32 @@ impl Default for Passed {
 
 /// Validates records from the start of the payload, up to the first that is not plain or not valid.
 /// Returns the rest of the payload too.
-pub(super) fn pass_over<'a>(
+pub(super) fn validate_plain<'a>(
     payload: &'a [u8],
     header: &BatchHeader,
     needs_keys: bool,
     allowed: &RangeInclusive<i64>,
-) -> (Passed, &'a [u8]) {
-    let mut passed = Passed::default();
+) -> (Validated, &'a [u8]) {
+    let mut validated = Validated::default();
     let mut rest = payload;
     while let Some(form) = Form::of(rest)
         && (form.has_key || !needs_keys)
     {
-        let before = passed.records;
-        while passed.records < header.records_count
-            && let Some((timestamp_delta, after)) = form.take(rest, passed.records)
+        let before = validated.records;
+        while validated.records < header.records_count
+            && let Some((timestamp_delta, after)) = form.take(rest, validated.records)
             && let Some(timestamp) = header.base_timestamp.checked_add(timestamp_delta)
             && allowed.contains(&timestamp)
         {
-            passed.max_timestamp = passed.max_timestamp.max(timestamp);
-            passed.records += 1;
+            validated.max_timestamp = validated.max_timestamp.max(timestamp);
+            validated.records += 1;
             rest = after;
         }
-        if passed.records == before {
+        if validated.records == before {
             break;
         }
     }
-    (passed, rest)
+    (validated, rest)
 }
 
 /// The layout that consecutive records share: every length, and the width of every varint. A record
@@ -212,11 +212,12 @@ mod tests {
     }
 
     /// The fast path must accept only what the general path accepts, and leave it exactly the rest.
-    fn check(payload: &[u8], records_count: i32, needs_keys: bool) -> Passed {
-        let (passed, rest) = pass_over(payload, &header(records_count), needs_keys, &ALLOWED);
+    fn check(payload: &[u8], records_count: i32, needs_keys: bool) -> Validated {
+        let (validated, rest) =
+            validate_plain(payload, &header(records_count), needs_keys, &ALLOWED);
         let mut careful = RecordIter::new(payload);
         let mut max_timestamp = NO_TIMESTAMP;
-        for index in 0..passed.records {
+        for index in 0..validated.records {
             let record = careful.next().unwrap().unwrap();
             let timestamp = BASE_TIMESTAMP + record.timestamp_delta;
             assert_eq!(record.offset_delta, index);
@@ -225,33 +226,33 @@ mod tests {
             assert!(record.headers.is_empty());
             max_timestamp = max_timestamp.max(timestamp);
         }
-        assert!(passed.records <= records_count);
-        assert_eq!(passed.max_timestamp, max_timestamp);
+        assert!(validated.records <= records_count);
+        assert_eq!(validated.max_timestamp, max_timestamp);
         assert!(RecordIter::new(rest).eq(careful));
-        passed
+        validated
     }
 
     proptest! {
         #[test]
-        fn only_right_records_are_passed_over(
+        fn the_fast_path_accepts_only_valid_records(
             records in (0..6).prop_flat_map(|count| (0..count).map(record).collect::<Vec<_>>()),
-            cut in 0..40_usize,
+            shortened_by in 0..40_usize,
             count in 0..7,
             needs_keys: bool,
         ) {
             let mut payload = records.concat();
-            payload.truncate(payload.len().saturating_sub(cut.saturating_sub(30)));
+            payload.truncate(payload.len().saturating_sub(shortened_by.saturating_sub(30)));
             check(&payload, count, needs_keys);
         }
 
         #[test]
-        fn any_bytes_will_do(payload in prop::collection::vec(prop::sample::select(vec![0, 1, 2, 4, 8, 12, 14, 30, 32, 0x80, 0x81, 0xff]), 0..60)) {
+        fn the_fast_path_handles_arbitrary_bytes(payload in prop::collection::vec(prop::sample::select(vec![0, 1, 2, 4, 8, 12, 14, 30, 32, 0x80, 0x81, 0xff]), 0..60)) {
             check(&payload, 3, false);
         }
     }
 
     #[test]
-    fn a_usual_batch_is_passed_over_up_to_a_record_with_a_header() {
+    fn the_fast_path_stops_at_a_record_with_a_header() {
         let mut batch = BatchBuilder::new(BatchOptions::default());
         for number in 0..200 {
             let key = (number % 2 == 0).then_some(b"key".as_slice());
@@ -263,7 +264,7 @@ mod tests {
         };
         batch.append(BASE_TIMESTAMP, None, Some(b"x"), &[header]);
         let batch = batch.build();
-        let passed = check(&batch[crate::records::BATCH_HEADER_BYTES..], 201, false);
-        assert_eq!((passed.records, passed.max_timestamp), (200, 1_699));
+        let validated = check(&batch[crate::records::BATCH_HEADER_BYTES..], 201, false);
+        assert_eq!((validated.records, validated.max_timestamp), (200, 1_699));
     }
 }

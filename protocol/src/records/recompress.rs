@@ -33,24 +33,24 @@ pub fn recompress(
     to: StoredForm,
 ) -> Result<Vec<u8>, BatchError> {
     let payload = batch.get(BATCH_HEADER_BYTES..).unwrap_or_default();
-    let mut kept = Kept {
+    let mut output = BoundedBatch {
         batch: Vec::with_capacity(batch.len().min(to.bytes_max)),
         bytes: BATCH_HEADER_BYTES,
         bytes_max: to.bytes_max,
     };
-    kept.batch.extend_from_slice(&[0; BATCH_HEADER_BYTES]);
+    output.batch.extend_from_slice(&[0; BATCH_HEADER_BYTES]);
     let from = (header.compression()?, payload);
     convert(
         from,
         decompressed_bytes_max,
         (to.codec, to.level),
-        &mut kept,
+        &mut output,
     )?;
-    let Kept {
+    let BoundedBatch {
         mut batch,
         bytes,
         bytes_max,
-    } = kept;
+    } = output;
     let too_large = BatchError::TooLarge { bytes, bytes_max };
     if bytes > bytes_max {
         return Err(too_large);
@@ -68,13 +68,13 @@ pub fn recompress(
 }
 
 /// The output batch. Bytes beyond `bytes_max` are counted but not stored.
-struct Kept {
+struct BoundedBatch {
     batch: Vec<u8>,
     bytes: usize,
     bytes_max: usize,
 }
 
-impl Write for Kept {
+impl Write for BoundedBatch {
     fn write(&mut self, data: &[u8]) -> io::Result<usize> {
         self.bytes += data.len();
         if self.bytes <= self.bytes_max {
@@ -135,7 +135,7 @@ mod tests {
         }
     }
     #[test]
-    fn a_batch_that_unpacks_to_very_many_bytes_holds_only_what_is_stored() {
+    fn a_highly_compressed_batch_takes_only_the_memory_of_its_output() {
         let value = vec![0; 8 << 20];
         let mut builder = BatchBuilder::new(BatchOptions {
             compression: Compression::Zstd,
@@ -151,9 +151,9 @@ mod tests {
             panic!("{plain:?}")
         };
         assert!(bytes > value.len() && bytes_max == 1 << 20);
-        let refused = recompress(&batch, &header, value.len(), form(Compression::Gzip));
+        let rejected = recompress(&batch, &header, value.len(), form(Compression::Gzip));
         let bytes_max = value.len();
         let expected = BatchError::from(CompressionError::TooLarge { bytes_max });
-        assert_eq!(refused, Err(expected));
+        assert_eq!(rejected, Err(expected));
     }
 }

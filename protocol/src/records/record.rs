@@ -259,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_that_does_not_fill_its_length_is_refused() {
+    fn a_record_that_does_not_fill_its_length_is_rejected() {
         assert_eq!(
             only(&[14, 0, 0, 0, 1, 1, 0, 0]),
             Err(RecordError::LeftOver(1))
@@ -271,14 +271,14 @@ mod tests {
     }
 
     #[test]
-    fn a_record_length_outside_the_payload_is_refused() {
+    fn a_record_length_outside_the_payload_is_rejected() {
         assert_eq!(only(&[0]), Err(RecordError::Truncated));
         assert_eq!(only(&[1, 0]), Err(RecordError::Length(-1)));
         assert_eq!(only(&[12, 0, 0, 0, 1, 1]), Err(RecordError::Length(6)));
     }
 
     #[test]
-    fn impossible_headers_are_refused() {
+    fn impossible_headers_are_rejected() {
         assert_eq!(
             only(&[12, 0, 0, 0, 1, 1, 1]),
             Err(RecordError::HeaderCount(-1))
@@ -294,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn the_walk_ends_after_an_error() {
+    fn iteration_ends_after_an_error() {
         let mut walk = RecordIter::new(&[1, 1, 1]);
         assert!(walk.next().unwrap().is_err());
         assert!(walk.next().is_none());

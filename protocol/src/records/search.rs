@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn with_log_append_time_every_record_has_the_batch_s() {
+    fn with_log_append_time_every_record_has_the_batch_timestamp() {
         let mut batch = batch(Compression::Lz4);
         set_max_timestamp(&mut batch, TimestampType::LogAppendTime, 1_000);
         assert_eq!(
@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_that_opens_too_wide_is_refused() {
+    fn a_batch_above_the_decompression_limit_is_rejected() {
         assert!(first_at_or_after(&batch(Compression::Zstd), 0, 0, 10).is_err());
     }
 }

@@ -239,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stream_tells_what_the_records_say() {
+    fn a_stream_returns_the_fields_of_the_records() {
         let batch = records(200);
         let payload = &batch[BATCH_HEADER_BYTES..];
         let expected: Vec<RecordFacts> = RecordIter::new(payload)
@@ -264,17 +264,17 @@ mod tests {
     }
 
     #[test]
-    fn a_stream_and_an_iterator_refuse_the_same_bytes() {
+    fn a_stream_and_an_iterator_reject_the_same_bytes() {
         let batch = records(6);
         let header = BatchHeader::parse(&batch).unwrap();
         let payload = records_of(&batch, &header, 1 << 20).unwrap().to_vec();
-        for place in 0..payload.len() {
+        for position in 0..payload.len() {
             for byte in [0, 1, 0x7f, 0x80, 0xff] {
                 let mut changed = payload.clone();
-                changed[place] = byte;
+                changed[position] = byte;
                 let whole: Result<Vec<_>, _> = RecordIter::new(&changed).collect();
                 let streamed = facts(Compression::Lz4, &changed, 1 << 20);
-                assert_eq!(whole.is_ok(), streamed.is_ok(), "{byte:#x} at {place}");
+                assert_eq!(whole.is_ok(), streamed.is_ok(), "{byte:#x} at {position}");
             }
         }
         for length in 0..payload.len() {

@@ -11,7 +11,7 @@ use super::batch::{
 };
 use super::compression::{Compression, DECOMPRESSED_BYTES_MAX, with_decompressed};
 use super::error::{BatchError, RecordFault, RecordFaultKind};
-use super::plain::{self, Passed};
+use super::plain::{self, Validated};
 use super::record::{RecordFacts, RecordIter};
 
 /// At most this many invalid records are reported to the client. The whole batch is rejected
@@ -115,20 +115,20 @@ pub fn validate_produced(records: &[u8], rules: &ProduceRules) -> Result<ValidBa
     }
     check_crc(records, &header)?;
     check_header(&header)?;
-    refuse_log_append_time(&header)?;
+    reject_log_append_time(&header)?;
     let payload = records.get(BATCH_HEADER_BYTES..).unwrap_or_default();
     let needs_keys = rules.is_compacted;
     let allowed = allowed_timestamps(rules);
     let max_timestamp = if compression == Compression::None {
-        let (passed, rest) = plain::pass_over(payload, &header, needs_keys, &allowed);
-        let mut facts = facts_of(rest, passed.records);
-        check_records(&mut facts, passed, &header, needs_keys, &allowed)?
+        let (validated, rest) = plain::validate_plain(payload, &header, needs_keys, &allowed);
+        let mut facts = facts_of(rest, validated.records);
+        check_records(&mut facts, validated, &header, needs_keys, &allowed)?
     } else {
         with_decompressed(
             compression,
             payload,
             rules.decompressed_bytes_max,
-            |facts| check_records(facts, Passed::default(), &header, needs_keys, &allowed),
+            |facts| check_records(facts, Validated::default(), &header, needs_keys, &allowed),
         )?
     };
     Ok(ValidBatch {
@@ -196,14 +196,14 @@ fn check_header(header: &BatchHeader) -> Result<(), BatchError> {
 }
 
 /// Only the broker may set `LogAppendTime`. Kafka reports an error for each record of such a batch.
-fn refuse_log_append_time(header: &BatchHeader) -> Result<(), BatchError> {
+fn reject_log_append_time(header: &BatchHeader) -> Result<(), BatchError> {
     if header.timestamp_type() == TimestampType::CreateTime {
         return Ok(());
     }
     let kind = RecordFaultKind::LogAppendTimeFromClient;
     let indexes = (0..header.records_count).take(FAULTS_MAX);
     let faults = indexes.map(|index| RecordFault { index, kind }).collect();
-    Err(BatchError::Refused { faults })
+    Err(BatchError::InvalidRecords { faults })
 }
 
 /// Iterates over the records in the rest of a payload; `first` is the index of the first of them.
@@ -219,7 +219,7 @@ fn facts_of(payload: &[u8], first: i32) -> impl Iterator<Item = Result<RecordFac
 /// batch.
 fn check_records<I>(
     facts: &mut I,
-    passed: Passed,
+    validated: Validated,
     header: &BatchHeader,
     needs_keys: bool,
     allowed: &RangeInclusive<i64>,
@@ -229,8 +229,8 @@ where
 {
     let records_count = header.records_count;
     let mut faults = Vec::new();
-    let mut max_timestamp = passed.max_timestamp;
-    let mut index = passed.records;
+    let mut max_timestamp = validated.max_timestamp;
+    let mut index = validated.records;
     for record in facts {
         let record = record?;
         if index == records_count {
@@ -264,7 +264,7 @@ where
         });
     }
     if !faults.is_empty() {
-        return Err(BatchError::Refused { faults });
+        return Err(BatchError::InvalidRecords { faults });
     }
     Ok(max_timestamp)
 }
@@ -348,14 +348,14 @@ mod tests {
         batch
     }
 
-    fn refused(records: &[u8], rules: &ProduceRules) -> (BatchError, ErrorCode) {
+    fn rejected(records: &[u8], rules: &ProduceRules) -> (BatchError, ErrorCode) {
         let error = validate_produced(records, rules).unwrap_err();
         let code = error.code();
         (error, code)
     }
 
     fn code(records: &[u8]) -> ErrorCode {
-        refused(records, &rules()).1
+        rejected(records, &rules()).1
     }
 
     #[test]
@@ -382,7 +382,7 @@ mod tests {
         assert_eq!(header.max_timestamp, NOW);
         check_crc(&bytes, &header).unwrap();
         // and it is not a producer's to set
-        let (error, code) = refused(&bytes, &rules);
+        let (error, code) = rejected(&bytes, &rules);
         assert_eq!(
             (error.faults().len(), code),
             (3, ErrorCode::InvalidTimestamp)
@@ -438,14 +438,14 @@ mod tests {
         let mut bytes = plain();
         bytes[70] ^= 1;
         assert!(matches!(
-            refused(&bytes, &rules()).0,
+            rejected(&bytes, &rules()).0,
             BatchError::WrongCrc { .. }
         ));
         assert_eq!(code(&bytes), ErrorCode::CorruptMessage);
     }
 
     #[test]
-    fn other_formats_are_refused() {
+    fn other_formats_are_rejected() {
         for (magic, expected) in [
             (0, ErrorCode::InvalidRecord),
             (1, ErrorCode::InvalidRecord),
@@ -473,7 +473,7 @@ mod tests {
             let mut bytes = changed(57, &count.to_be_bytes());
             bytes[23..27].copy_from_slice(&(count - 1).to_be_bytes());
             seal(&mut bytes);
-            let (error, code) = refused(&bytes, &rules());
+            let (error, code) = rejected(&bytes, &rules());
             assert_eq!(code, ErrorCode::InvalidRecord);
             assert!(matches!(
                 error,
@@ -483,8 +483,8 @@ mod tests {
     }
 
     #[test]
-    fn malformed_records_are_refused() {
-        let (error, code) = refused(&changed(61, &[0]), &rules());
+    fn malformed_records_are_rejected() {
+        let (error, code) = rejected(&changed(61, &[0]), &rules());
         assert_eq!(
             error,
             BatchError::BadRecord {
@@ -494,7 +494,7 @@ mod tests {
         );
         assert_eq!(code, ErrorCode::InvalidRecord);
         // the first record's offset delta
-        let (error, code) = refused(&changed(64, &[2]), &rules());
+        let (error, code) = rejected(&changed(64, &[2]), &rules());
         assert_eq!(
             error,
             BatchError::OffsetDelta {
@@ -506,7 +506,7 @@ mod tests {
     }
 
     #[test]
-    fn producers_must_identify_themselves_wholly() {
+    fn producer_id_epoch_and_sequence_must_be_consistent() {
         let of = |producer_id, producer_epoch, base_sequence, is_transactional| {
             let options = BatchOptions {
                 producer_id,
@@ -524,7 +524,7 @@ mod tests {
     }
 
     #[test]
-    fn control_batches_and_other_base_offsets_are_refused() {
+    fn control_batches_and_other_base_offsets_are_rejected() {
         let control = BatchOptions {
             is_control: true,
             ..BatchOptions::default()
@@ -550,7 +550,7 @@ mod tests {
         };
         let zstd = batch(with(Compression::Zstd), &[NOW]);
         assert_eq!(
-            refused(&zstd, &old).1,
+            rejected(&zstd, &old).1,
             ErrorCode::UnsupportedCompressionType
         );
         let lz4 = batch(with(Compression::Lz4), &[NOW]);
@@ -566,7 +566,7 @@ mod tests {
         };
         assert!(validate_produced(&bytes, &of(bytes.len())).is_ok());
         assert_eq!(
-            refused(&bytes, &of(bytes.len() - 1)).1,
+            rejected(&bytes, &of(bytes.len() - 1)).1,
             ErrorCode::MessageTooLarge
         );
     }
@@ -576,7 +576,7 @@ mod tests {
         let hour = 3_600_000;
         for compression in Compression::ALL {
             let times = [NOW, NOW + hour, NOW + hour + 1, -1, -2, 0, i64::MAX];
-            let (error, code) = refused(&batch(with(compression), &times), &rules());
+            let (error, code) = rejected(&batch(with(compression), &times), &rules());
             let indexes: Vec<i32> = error.faults().iter().map(|fault| fault.index).collect();
             assert_eq!(
                 (indexes.as_slice(), code),
@@ -587,7 +587,7 @@ mod tests {
             timestamp_before_max_ms: 1_000,
             ..rules()
         };
-        let (error, _) = refused(
+        let (error, _) = rejected(
             &batch(BatchOptions::default(), &[NOW, NOW - 1_001]),
             &strict,
         );
@@ -605,7 +605,7 @@ mod tests {
             builder.append(NOW, Some(b""), None, &[]);
             builder.append(NOW, None, Some(b"value"), &[]);
             let bytes = builder.build();
-            let (error, code) = refused(&bytes, &compacted);
+            let (error, code) = rejected(&bytes, &compacted);
             assert_eq!(
                 error.faults(),
                 [RecordFault {
@@ -619,7 +619,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bomb_is_refused_before_it_has_gone_off() {
+    fn a_decompression_bomb_is_rejected_early() {
         let mut builder = BatchBuilder::new(with(Compression::Zstd));
         builder.append(NOW, Some(b"key"), Some(&vec![0; 64 << 20]), &[]);
         let bomb = builder.build();
@@ -629,6 +629,6 @@ mod tests {
             decompressed_bytes_max: 1 << 20,
             ..rules()
         };
-        assert_eq!(refused(&bomb, &careful).1, ErrorCode::MessageTooLarge);
+        assert_eq!(rejected(&bomb, &careful).1, ErrorCode::MessageTooLarge);
     }
 }

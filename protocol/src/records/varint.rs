@@ -88,7 +88,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn every_varint_returns_as_it_was_written(value: i32) {
+        fn every_varint_round_trips(value: i32) {
             let mut bytes = Vec::new();
             put_varint(&mut bytes, value);
             let mut input = bytes.as_slice();
@@ -97,7 +97,7 @@ mod tests {
         }
 
         #[test]
-        fn every_varlong_returns_as_it_was_written(value: i64) {
+        fn every_varlong_round_trips(value: i64) {
             let mut bytes = Vec::new();
             put_varlong(&mut bytes, value);
             let mut input = bytes.as_slice();
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn a_varint_that_does_not_fit_or_does_not_end_is_refused() {
+    fn a_varint_that_does_not_fit_or_does_not_end_is_rejected() {
         assert_eq!(
             take_varint(&mut [0xff, 0xff, 0xff, 0xff, 0x1f].as_slice()),
             None

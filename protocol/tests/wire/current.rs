@@ -27,7 +27,7 @@ fn files(root: &Path, folder: &str) -> BTreeMap<PathBuf, String> {
 }
 
 #[test]
-fn committed_code_is_what_the_schemas_give() {
+fn generated_code_is_up_to_date() {
     let committed = Path::new(env!("CARGO_MANIFEST_DIR"));
     let made = Path::new(env!("CARGO_TARGET_TMPDIR")).join("generated");
     tree::write_all(&committed.join("schemas"), &made).expect("the generator runs");

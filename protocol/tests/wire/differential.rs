@@ -14,7 +14,7 @@ use crate::subjects;
 
 const CASES: u64 = 24;
 
-/// Requests whose newest version Kafka 4.1 called unstable, so that the crate refuses it.
+/// Requests whose newest version Kafka 4.1 called unstable, so that the crate rejects it.
 const UNSTABLE_IN_THEIRS: [(&str, i16); 3] = [
     ("InitProducerIdRequest", 6),
     ("OffsetCommitRequest", 10),

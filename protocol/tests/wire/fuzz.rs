@@ -56,7 +56,7 @@ fn probe_header(input: &Bytes) {
     clippy::disallowed_methods,
     reason = "the time bound is the machine's own time"
 )]
-fn hostile_bytes_are_refused_or_understood() {
+fn hostile_bytes_are_rejected_or_decoded() {
     let seconds = number("MILLRACE_FUZZ_SECONDS", 5);
     let seed = number("MILLRACE_FUZZ_SEED", 1);
     println!("fuzz: seed {seed}, {seconds} s");
@@ -83,13 +83,13 @@ fn hostile_bytes_are_refused_or_understood() {
 }
 
 #[test]
-fn corpus_is_refused_or_understood_as_noted() {
+fn corpus_is_rejected_or_decoded_as_expected() {
     for line in CORPUS
         .lines()
         .filter(|line| !line.is_empty() && !line.starts_with('#'))
     {
         let words: Vec<&str> = line.split_whitespace().collect();
-        let [name, version, verdict, hex, ..] = words[..] else {
+        let [name, version, expectation, hex, ..] = words[..] else {
             panic!("bad line: {line}")
         };
         let version = version.parse().expect("a version");
@@ -105,6 +105,6 @@ fn corpus_is_refused_or_understood_as_noted() {
                 .expect("a message");
             probe(codec, version, &input, line)
         };
-        assert_eq!(result.is_ok(), verdict == "ok", "{line}: {result:?}");
+        assert_eq!(result.is_ok(), expectation == "ok", "{line}: {result:?}");
     }
 }

@@ -96,10 +96,10 @@ fn floods_of_smallest_elements_take_bounded_memory() {
                     for size in INPUT_BYTES {
                         let input = flood(size / (two - one));
                         let multiple = check(&subject, version, input, &field.name);
-                        let place = &mut worst[usize::from(schema.kind == Kind::Request)];
-                        if multiple > place.0 {
+                        let worst_of_kind = &mut worst[usize::from(schema.kind == Kind::Request)];
+                        if multiple > worst_of_kind.0 {
                             let what = format!("{} v{version} {}", schema.name(), field.name);
-                            *place = (multiple, what);
+                            *worst_of_kind = (multiple, what);
                         }
                     }
                 }

@@ -22,7 +22,7 @@ pub type PeerCertificates = Vec<CertificateDer<'static>>;
 #[derive(Debug, thiserror::Error)]
 pub enum HandshakeError {
     #[error("{}", describe(.0))]
-    Refused(#[from] rustls::Error),
+    Rejected(#[from] rustls::Error),
     #[error("{0}")]
     Record(#[from] RecordError),
     #[error("a message of more than {RECEIVED_BYTES_MAX} bytes")]
@@ -98,7 +98,7 @@ macro_rules! step {
             Ok(ConnectionState::WriteTraffic(_)) => Ok(Step::Done),
             // rustls never gets application data, and early data is not offered.
             Ok(_) => Err(RecordError::Unexpected.into()),
-            Err(error) => Err(HandshakeError::Refused(error)),
+            Err(error) => Err(HandshakeError::Rejected(error)),
         };
         (discard, step)
     }};

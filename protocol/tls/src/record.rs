@@ -28,7 +28,7 @@ pub(crate) const DATA: u8 = 23;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RecordError {
     #[error("cannot decrypt a TLS record")]
-    Forged,
+    BadRecordMac,
     #[error("a record that is longer than TLS allows")]
     TooLong,
     #[error("unexpected TLS message after the handshake")]
@@ -36,7 +36,7 @@ pub enum RecordError {
     #[error("the peer sent alert {0}")]
     Alert(u8),
     #[error("the TLS key has reached its usage limit")]
-    WornOut,
+    SequenceExhausted,
     #[error("cannot derive the next TLS key")]
     NoNextKey,
 }
@@ -45,11 +45,11 @@ impl RecordError {
     /// The alert description to send to the peer, or `None` if no alert is sent.
     pub(crate) fn alert(self) -> Option<u8> {
         match self {
-            Self::Forged => Some(20),
+            Self::BadRecordMac => Some(20),
             Self::TooLong => Some(22),
             Self::Unexpected => Some(10),
             Self::NoNextKey => Some(80),
-            Self::Alert(_) | Self::WornOut => None,
+            Self::Alert(_) | Self::SequenceExhausted => None,
         }
     }
 }
@@ -154,7 +154,7 @@ impl Cipher {
         let header = Aad::from(header);
         self.key
             .seal_out_of_place_append(nonce, header, plain, kind, out)
-            .map_err(|_| RecordError::WornOut)
+            .map_err(|_| RecordError::SequenceExhausted)
     }
 
     /// Decrypts a complete record in place. Returns its content type and the range of the
@@ -162,19 +162,19 @@ impl Cipher {
     pub(crate) fn open(&mut self, record: &mut [u8]) -> Result<(u8, Range<usize>), RecordError> {
         let (header, body) = record
             .split_first_chunk_mut::<HEADER_BYTES>()
-            .ok_or(RecordError::Forged)?;
+            .ok_or(RecordError::BadRecordMac)?;
         let mut nonce = self.next_nonce();
         let mut begin = 0;
         if self.form == Form::Tls12Gcm {
             begin = EXPLICIT_BYTES;
-            let explicit = body.get(..begin).ok_or(RecordError::Forged)?;
+            let explicit = body.get(..begin).ok_or(RecordError::BadRecordMac)?;
             nonce[NONCE_LEN - EXPLICIT_BYTES..].copy_from_slice(explicit);
         }
         let sealed = &mut body[begin..];
         let plain_bytes = sealed
             .len()
             .checked_sub(TAG_BYTES)
-            .ok_or(RecordError::Forged)?;
+            .ok_or(RecordError::BadRecordMac)?;
         let nonce = Nonce::assume_unique_for_key(nonce);
         let opened = if self.is_tls13() {
             self.key.open_in_place(nonce, Aad::from(*header), sealed)
@@ -182,7 +182,7 @@ impl Cipher {
             let header = self.authenticated(header[0], plain_bytes);
             self.key.open_in_place(nonce, Aad::from(header), sealed)
         };
-        let plain = opened.map_err(|_| RecordError::Forged)?;
+        let plain = opened.map_err(|_| RecordError::BadRecordMac)?;
         self.sequence += 1;
         let (kind, plain_bytes) = if self.form == Form::Tls13 {
             // The content type is the last non-zero byte; the zeros after it are padding.

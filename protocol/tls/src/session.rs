@@ -138,9 +138,10 @@ impl Sealer {
     fn renew_key(&mut self, out: &mut Vec<u8>) -> Result<(), RecordError> {
         let used = self.cipher.sequence();
         if !self.cipher.is_tls13() {
-            return match used < CONNECTION_RECORDS_MAX {
-                true => Ok(()),
-                false => Err(RecordError::WornOut),
+            return if used < CONNECTION_RECORDS_MAX {
+                Ok(())
+            } else {
+                Err(RecordError::SequenceExhausted)
             };
         }
         if used < KEY_RECORDS_MAX && !self.shared.is_update_due.get() {
@@ -265,10 +266,10 @@ impl Opener {
         Ok(())
     }
 
-    fn update_key(&mut self, is_asked_back: bool) -> Result<(), RecordError> {
+    fn update_key(&mut self, is_update_requested: bool) -> Result<(), RecordError> {
         let next = self.shared.schedule.borrow_mut().next_to_open();
         self.cipher = next.ok_or(RecordError::NoNextKey)?;
-        if is_asked_back {
+        if is_update_requested {
             self.shared.is_update_due.set(true);
         }
         Ok(())

@@ -130,8 +130,8 @@ fn data_goes_both_ways_in_every_suite() {
             let data = give(&mut client, &sealed);
             assert_eq!(data, [b"small and long ", &long[..]].concat(), "{round}");
             client.writer().write_all(&long).unwrap();
-            let answer = open(&mut server.opener, &mut sent_by(&mut client)).unwrap();
-            assert_eq!(answer, (long.clone(), false));
+            let response = open(&mut server.opener, &mut sent_by(&mut client)).unwrap();
+            assert_eq!(response, (long.clone(), false));
         }
         client.send_close_notify();
         let end = open(&mut server.opener, &mut sent_by(&mut client)).unwrap();
@@ -155,7 +155,7 @@ fn both_directions_follow_a_change_of_keys() {
     };
     server_says(&mut client, b"before");
     for text in [b"first", b"again"] {
-        client.refresh_traffic_keys().unwrap(); // asks for ours too
+        client.refresh_traffic_keys().unwrap(); // requests an update of ours too
         client.writer().write_all(text).unwrap();
         let (data, _) = open(&mut server.opener, &mut sent_by(&mut client)).unwrap();
         assert_eq!(data, text);
@@ -164,7 +164,7 @@ fn both_directions_follow_a_change_of_keys() {
 }
 
 #[test]
-fn a_changed_record_is_refused_and_the_client_hears_of_it() {
+fn a_modified_record_is_rejected_with_an_alert() {
     for (suite, version) in suites() {
         let (mut client, mut server, mut received) = established(configs(suite, version));
         open(&mut server.opener, &mut received).unwrap();
@@ -172,10 +172,10 @@ fn a_changed_record_is_refused_and_the_client_hears_of_it() {
         let mut sent = sent_by(&mut client);
         let middle = sent.len() / 2;
         sent[middle] ^= 1;
-        let refused = open(&mut server.opener, &mut sent).unwrap_err();
-        assert_eq!(refused, RecordError::Forged);
+        let rejected = open(&mut server.opener, &mut sent).unwrap_err();
+        assert_eq!(rejected, RecordError::BadRecordMac);
         let mut sealed = Vec::new();
-        server.sealer.end(Some(refused), &mut sealed);
+        server.sealer.end(Some(rejected), &mut sealed);
         client.read_tls(&mut &sealed[..]).unwrap();
         let heard = client.process_new_packets().unwrap_err().to_string();
         assert!(heard.contains("BadRecordMac"), "{heard}");
@@ -187,15 +187,15 @@ fn a_client_that_sends_no_data_is_not_served_for_ever() {
     let (suite, version) = (aws_lc_rs::cipher_suite::TLS13_AES_128_GCM_SHA256, &TLS13);
     let (mut client, mut server, mut received) = established(configs(suite, version));
     open(&mut server.opener, &mut received).unwrap();
-    let refused = (0..100).find_map(|_| {
+    let rejected = (0..100).find_map(|_| {
         client.refresh_traffic_keys().unwrap();
         open(&mut server.opener, &mut sent_by(&mut client)).err()
     });
-    assert_eq!(refused, Some(RecordError::Unexpected));
+    assert_eq!(rejected, Some(RecordError::Unexpected));
 }
 
 #[test]
-fn both_sides_may_be_ours_and_tickets_are_passed_over() {
+fn our_client_talks_to_our_server_and_ignores_tickets() {
     for (suite, version) in suites() {
         let (client, server) = configs(suite, version);
         let name = ServerName::try_from("localhost").unwrap();
@@ -219,7 +219,7 @@ fn both_sides_may_be_ours_and_tickets_are_passed_over() {
 }
 
 #[test]
-fn what_is_no_handshake_gets_an_alert() {
+fn non_tls_input_gets_an_alert() {
     let (_, config) = configs(aws_lc_rs::cipher_suite::TLS13_AES_128_GCM_SHA256, &TLS13);
     let mut server = Handshake::server(config).unwrap();
     let mut request = b"\0\0\0\x11\0\x12\0\x03\0\0\0\0\0\x05hello\0\0".to_vec();
@@ -229,7 +229,7 @@ fn what_is_no_handshake_gets_an_alert() {
 }
 
 #[test]
-fn a_refused_certificate_with_more_in_its_record_gets_an_alert() {
+fn a_rejected_certificate_with_more_in_its_record_gets_an_alert() {
     let strangers = || configs(aws_lc_rs::cipher_suite::TLS13_AES_256_GCM_SHA384, &TLS13);
     let name = ServerName::try_from("localhost").unwrap();
     let mut client = Handshake::client(strangers().0, name).unwrap();
@@ -237,8 +237,8 @@ fn a_refused_certificate_with_more_in_its_record_gets_an_alert() {
     let (mut up, mut down) = (Vec::new(), Vec::new());
     client.advance(&mut down, &mut up).unwrap();
     server.advance(&mut up, &mut down).unwrap();
-    let refused = client.advance(&mut down, &mut up).unwrap_err();
-    assert!(refused.to_string().contains("certificate"), "{refused}");
-    let told = server.advance(&mut up, &mut down).unwrap_err();
-    assert!(told.to_string().contains("alert"), "{told}");
+    let rejected = client.advance(&mut down, &mut up).unwrap_err();
+    assert!(rejected.to_string().contains("certificate"), "{rejected}");
+    let alert_text = server.advance(&mut up, &mut down).unwrap_err();
+    assert!(alert_text.to_string().contains("alert"), "{alert_text}");
 }

@@ -105,17 +105,17 @@ struct Shared {
 }
 
 impl Shared {
-    fn give_back(&self, block: Free) {
+    fn release(&self, block: Free) {
         let Some(class) = class_of(block.capacity) else {
             return;
         };
         let idle = self.idle_bytes.fetch_add(block.capacity, Ordering::Relaxed);
-        let refused = if idle + block.capacity > self.idle_bytes_max {
+        let not_kept = if idle + block.capacity > self.idle_bytes_max {
             Some(block)
         } else {
             self.returned[class].push(block).err()
         };
-        if let Some(block) = refused {
+        if let Some(block) = not_kept {
             self.idle_bytes.fetch_sub(block.capacity, Ordering::Relaxed);
         }
     }
@@ -137,7 +137,7 @@ impl Drop for Block {
     fn drop(&mut self) {
         if let Some(chunk) = self.chunk.take() {
             let shared = Arc::clone(&chunk.shared);
-            shared.give_back(Free {
+            shared.release(Free {
                 start: self.start,
                 capacity: self.capacity,
                 chunk,
@@ -232,7 +232,7 @@ impl ExtentPool {
         }
         if free[class].is_empty() {
             self.make_room(free);
-            self.cut_chunk(PAGE_BYTES << class, &mut free[class]);
+            self.split_chunk(PAGE_BYTES << class, &mut free[class]);
         }
         #[expect(clippy::expect_used, reason = "cut_chunk pushes at least one block")]
         let block = free[class].pop().expect("a free block");
@@ -267,9 +267,9 @@ impl ExtentPool {
         }
     }
 
-    fn cut_chunk(&self, capacity: usize, into: &mut Vec<Free>) {
-        let cut = capacity >= CHUNKED_BYTES_MIN && self.shared.idle_bytes_max >= CHUNK_BYTES;
-        let bytes = if cut { CHUNK_BYTES } else { capacity };
+    fn split_chunk(&self, capacity: usize, into: &mut Vec<Free>) {
+        let is_chunked = capacity >= CHUNKED_BYTES_MIN && self.shared.idle_bytes_max >= CHUNK_BYTES;
+        let bytes = if is_chunked { CHUNK_BYTES } else { capacity };
         let chunk = Chunk::new(bytes, &self.shared);
         self.shared.idle_bytes.fetch_add(bytes, Ordering::Relaxed);
         for offset in (0..bytes).step_by(capacity).rev() {
@@ -586,7 +586,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "the extent has slices")]
-    fn changing_bytes_that_a_slice_shows_is_refused() {
+    fn changing_bytes_that_a_slice_shows_is_rejected() {
         let mut extent = pool(0).allocate(10);
         extent.append(b"abc");
         let _slice = extent.slice(0..1);
@@ -608,7 +608,7 @@ mod tests {
     }
 
     #[test]
-    fn large_blocks_are_cut_from_one_chunk() {
+    fn large_blocks_share_one_chunk() {
         let pool = pool(4 << 20);
         let first = pool.allocate(1 << 20);
         let second = pool.allocate(1 << 20);

@@ -83,7 +83,7 @@ pub(crate) fn pages_of(position: u64, bytes: u64) -> std::ops::Range<u64> {
     position / PAGE_BYTES..(position + bytes).div_ceil(PAGE_BYTES)
 }
 
-/// A range cut at the pages: page, range of the bytes, place in the page.
+/// Splits a range at page boundaries: page, range of the bytes, offset in the page.
 fn pieces(
     position: u64,
     bytes: usize,

@@ -10,7 +10,7 @@ use crate::simulation::random::Random;
 pub(crate) struct File {
     /// What reads see.
     pub(crate) now: Content,
-    /// What is left after a power cut.
+    /// What is left after a power failure.
     durable: Content,
     /// Pages that the medium lacks, with the moment from which it does.
     dirty: BTreeMap<u64, u64>,
@@ -96,7 +96,7 @@ impl File {
         }
     }
 
-    /// What a power cut in the middle of a durable write leaves: any of its sectors.
+    /// What a power failure in the middle of a durable write leaves: any of its sectors.
     pub(crate) fn tear(&mut self, position: u64, bytes: &[u8], random: &mut Random) {
         let kept = random.choose(&[0, 300, 700, 1000]);
         for (at, sector) in bytes.chunks(SECTOR).enumerate() {
@@ -149,7 +149,7 @@ impl File {
         }
     }
 
-    /// Whether a power cut could leave anything of it.
+    /// Whether a power failure could leave anything of it.
     pub(crate) fn may_have_bytes(&self) -> bool {
         self.now.len().max(self.durable.len()) > 0
     }

@@ -1,7 +1,7 @@
 //! The simulated disk: a file system with directories, a page cache, and a medium that has only
-//! what was synced. Pure: it changes when it is told to, and chance is a parameter.
+//! what was synced. Pure: it changes only when called, and randomness is a parameter.
 //!
-//! What a power cut may leave: of unsynced pages any sectors, of a changed length the old or the
+//! What a power failure may leave: of unsynced pages any sectors, of a changed length the old or the
 //! new one, of unsynced names (made, renamed, removed) any part. What was synced is there.
 
 pub(crate) mod content;
@@ -198,7 +198,7 @@ impl Disk {
         }
     }
 
-    /// Names of files that a directory no longer has, and that a power cut could bring back with bytes.
+    /// Names of files that a directory no longer has, and that a power failure could bring back with bytes.
     pub(crate) fn may_return(&self, path: &Path) -> Result<Vec<String>, Errno> {
         let at = self.find(path)?;
         let Node::Directory { now, durable } = &self.nodes[at] else {

@@ -1,4 +1,4 @@
-//! What a ring asks of the disk: operations that are done, and those that a failure or a stop came upon. Pure.
+//! The disk operations of a ring: complete ones, and those that a failure or a stop interrupted. Pure.
 
 use std::borrow::Cow;
 
@@ -21,7 +21,7 @@ pub(crate) fn result(result: Result<usize, Errno>) -> i32 {
 }
 
 impl Disk {
-    /// Whether a full disk refuses the operation.
+    /// Whether a full disk rejects the operation.
     pub(crate) fn needs_space(&self, request: &Request<'_>) -> bool {
         match request {
             Request::Open { path, flags } => flags & libc::O_CREAT != 0 && self.find(path).is_err(),
@@ -72,9 +72,10 @@ impl Disk {
                 };
                 let moment = self.moment();
                 let file = self.file_mut(node(file))?;
-                match durable {
-                    true => file.write_durably(position, &bytes, moment),
-                    false => file.write(position, &bytes, moment),
+                if durable {
+                    file.write_durably(position, &bytes, moment);
+                } else {
+                    file.write(position, &bytes, moment);
                 }
                 Ok(bytes.len())
             }
@@ -100,7 +101,7 @@ impl Disk {
         }
     }
 
-    /// What is left of an operation that failed, or that a stop came upon.
+    /// What is left of an operation that failed, or that a stop interrupted.
     pub(crate) fn half_done(&mut self, request: Request<'_>, random: &mut Random) {
         let moment = self.moment();
         match request {

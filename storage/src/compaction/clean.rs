@@ -14,7 +14,7 @@ use thiserror::Error;
 use super::cleaned_transactions::CleanedTransactions;
 use super::key_map::KeyMap;
 use super::output::Output;
-use super::plan::{Candidate, Made};
+use super::plan::{Candidate, OutputSegment};
 use super::remains::{Parts, Remains};
 use super::retain::{LastWritten, Left, RetainRules};
 use crate::budget::Budget;
@@ -166,7 +166,8 @@ struct Cleaner<'a> {
 impl Cleaner<'_> {
     async fn scan(&self, segment: &Candidate) -> Result<SegmentScan, ScanError> {
         let path = directory::segment_path(&self.job.dir, segment.base_offset);
-        let (base_offset, bytes) = (segment.base_offset, segment.bytes);
+        let base_offset = segment.base_offset;
+        let bytes = segment.bytes;
         SegmentScan::open(self.ring, self.pool, &path, base_offset, bytes).await
     }
 
@@ -174,10 +175,12 @@ impl Cleaner<'_> {
     /// parts of the range that have retained records.
     async fn build_offset_map(&mut self) -> Result<(KeyMap, Remains), CleanError> {
         let job = self.job;
-        let (limits, first_dirty) = (&job.limits, job.first_dirty);
+        let limits = &job.limits;
+        let first_dirty = job.first_dirty;
         let end_offset = job.segments.last().map_or(0, |last| last.end_offset);
         let records_max = (end_offset - first_dirty).unsigned_abs();
-        let (bytes, load_factor) = (limits.key_bytes_max, limits.key_load_factor);
+        let bytes = limits.key_bytes_max;
+        let load_factor = limits.key_load_factor;
         let mut keys = KeyMap::new(bytes, load_factor, records_max, random_seed());
         let is_dirty = |segment: &&Candidate| segment.end_offset > first_dirty;
         let dirty = job.segments.iter().filter(is_dirty);
@@ -223,17 +226,20 @@ impl Cleaner<'_> {
         rules: &RetainRules<'_>,
         transactions: &mut CleanedTransactions,
     ) -> Result<CleanedGroup, CleanError> {
-        let (dir, limits) = (&self.job.dir, &self.job.limits);
-        let (base_offset, interval) = (segments[0].base_offset, limits.index_interval_bytes);
+        let dir = &self.job.dir;
+        let limits = &self.job.limits;
+        let base_offset = segments[0].base_offset;
+        let interval = limits.index_interval_bytes;
         let mut output = Output::create(self.ring, self.pool, dir, base_offset, interval).await?;
-        let (mut bases, mut end_offset) = (Vec::new(), base_offset);
+        let mut bases = Vec::new();
+        let mut end_offset = base_offset;
         for segment in segments {
             let parts = remains.parts_of(segment);
-            let made = Made {
+            let so_far = OutputSegment {
                 base_offset,
                 bytes: output.bytes(),
             };
-            if !bases.is_empty() && !made.takes(segment, parts.bytes, limits) {
+            if !bases.is_empty() && !so_far.takes(segment, parts.bytes, limits) {
                 break;
             }
             self.copy_parts(segment, &parts, rules, transactions, &mut output)
@@ -241,7 +247,8 @@ impl Cleaner<'_> {
             bases.push(segment.base_offset);
             end_offset = segment.end_offset;
         }
-        let (bytes, max_timestamp) = (output.bytes(), output.max_timestamp());
+        let bytes = output.bytes();
+        let max_timestamp = output.max_timestamp();
         output.finish(end_offset).await?;
         Ok(CleanedGroup {
             bases,

@@ -139,7 +139,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_is_a_map_until_it_is_full(keys in prop::collection::vec(prop::collection::vec(0..4_u8, 0..5), 1..200), slots in 4..100_usize) {
+        fn behaves_as_a_map_until_full(keys in prop::collection::vec(prop::collection::vec(0..4_u8, 0..5), 1..200), slots in 4..100_usize) {
             let mut map = KeyMap::new(slots * ENTRY_BYTES, 0.9, u64::MAX, [3, 4]);
             let mut model: BTreeMap<Vec<u8>, i64> = BTreeMap::new();
             for (offset, key) in (0..).zip(&keys) {
@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn it_takes_what_is_needed_and_never_more_than_allowed() {
+    fn allocates_what_is_needed_up_to_the_limit() {
         let small = KeyMap::new(1 << 30, 0.9, 100, [0; 2]);
         assert!(small.slots.len() < 130 && small.keys_max >= 100);
         let bounded = KeyMap::new(24_000, 0.5, u64::MAX, [0; 2]);

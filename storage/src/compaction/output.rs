@@ -8,7 +8,7 @@ use protocol::records::BatchHeader;
 
 use crate::log::aborted::{AbortedIndex, AbortedTransaction};
 use crate::log::directory;
-use crate::log::index::{BatchPlace, Index};
+use crate::log::index::{BatchLocation, Index};
 use crate::log::units::{page_ceil, to_usize};
 use runtime::extent::{ExtentPool, PAGE_BYTES};
 use runtime::ring::{File, FileOptions, Ring, WriteSync};
@@ -74,13 +74,13 @@ impl Output {
     /// Notes the batch that was appended to the buffer.
     pub(super) async fn appended(&mut self, header: &BatchHeader) -> io::Result<()> {
         let bytes = header.size_bytes() as u64;
-        let place = BatchPlace {
+        let location = BatchLocation {
             offset_delta: (header.base_offset - self.base_offset).unsigned_abs(),
             position: self.bytes() - bytes,
             bytes,
             max_timestamp: header.max_timestamp,
         };
-        self.index.note(place, self.index_interval_bytes);
+        self.index.note(location, self.index_interval_bytes);
         if self.pending.len() >= WRITE_BYTES {
             let whole = self.pending.len() / PAGE_BYTES * PAGE_BYTES;
             self.write(whole).await?;
@@ -120,7 +120,9 @@ impl Output {
         block.zero_page_tail();
         let slice = block.padded_slice(0..block.len());
         self.finish_write().await?;
-        let (ring, file, position) = (self.ring.clone(), self.file.clone(), self.written);
+        let ring = self.ring.clone();
+        let file = self.file.clone();
+        let position = self.written;
         let write = async move {
             let slices = vec![slice];
             ring.write_at(&file, slices, position, WriteSync::None)

@@ -93,12 +93,12 @@ fn ratio(part: u64, whole: u64) -> f64 {
 
 /// The output segment so far.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Made {
+pub struct OutputSegment {
     pub base_offset: i64,
     pub bytes: u64,
 }
 
-impl Made {
+impl OutputSegment {
     /// Whether a segment that retains at most `bytes` still fits into this one, given the limits on
     /// segment size, index size and relative offset.
     #[must_use]
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn the_dirty_part_is_weighed_against_the_whole() {
+    fn the_dirty_ratio_is_relative_to_all_segments() {
         let found = cleanable(&log(&[100, 100, 200]), 10, 99, &LAGS, 1_000).unwrap();
         assert_eq!(
             (found.first_dirty, found.end_offset, found.segments_count),
@@ -147,14 +147,14 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_decided_yet_is_left_alone() {
+    fn undecided_transactions_are_not_compacted() {
         let found = cleanable(&log(&[100, 100, 200]), 0, 29, &LAGS, 1_000).unwrap();
         assert_eq!((found.end_offset, found.segments_count), (20, 2));
         assert!(cleanable(&log(&[100]), 0, 9, &LAGS, 1_000).is_none());
     }
 
     #[test]
-    fn young_records_are_left_alone() {
+    fn records_within_the_minimum_lag_are_not_compacted() {
         let lags = Lags {
             min_compaction_lag_ms: 980,
             ..LAGS
@@ -192,15 +192,15 @@ mod tests {
             bytes_per_second: f64::MAX,
         };
         let next = log(&[40, 40])[1];
-        let made = |base_offset, bytes| Made { base_offset, bytes };
-        assert!(made(0, 40).takes(&next, 40, &limits));
-        assert!(!made(0, 50).takes(&next, 40, &limits), "too many entries");
+        let output = |base_offset, bytes| OutputSegment { base_offset, bytes };
+        assert!(output(0, 40).takes(&next, 40, &limits));
+        assert!(!output(0, 50).takes(&next, 40, &limits), "too many entries");
         let wide = CleanLimits {
             index_bytes_max: u64::MAX,
             ..limits
         };
-        assert!(made(0, 60).takes(&next, 40, &wide));
-        assert!(!made(0, 61).takes(&next, 40, &wide), "too many bytes");
-        assert!(!made(-i64::from(i32::MAX), 0).takes(&next, 0, &wide));
+        assert!(output(0, 60).takes(&next, 40, &wide));
+        assert!(!output(0, 61).takes(&next, 40, &wide), "too many bytes");
+        assert!(!output(-i64::from(i32::MAX), 0).takes(&next, 0, &wide));
     }
 }

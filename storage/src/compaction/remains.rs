@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn what_has_nothing_that_stays_is_not_read() {
+    fn spans_without_retained_records_are_not_read() {
         let mut remains = Remains::new(0);
         note(&mut remains, 100, 6);
         note(&mut remains, 112, 3);
@@ -193,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_not_noted_is_read() {
+    fn untracked_ranges_are_read() {
         let mut remains = Remains::new(0);
         note(&mut remains, 100, 2);
         assert_eq!(batches(&remains.parts_of(&segment(100, 5))), [(2, 5)]);

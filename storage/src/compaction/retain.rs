@@ -234,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn records_without_a_key_go_and_keys_not_seen_stay() {
+    fn keyless_records_are_removed_and_unmapped_keys_retained() {
         let round = Round::new(&[("z", 100)]);
         let records = [(None, Some("1")), (Some("other"), Some("1"))];
         assert_eq!(
@@ -244,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_round_has_not_looked_at_stays() {
+    fn records_beyond_the_round_are_retained() {
         let round = Round::new(&[("a", 11)]);
         let records = [(Some("a"), Some("1")), (Some("a"), Some("2")), (None, None)];
         let (kept, horizon, _) = round.left(&batch(10, -1, &records), false);
@@ -252,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn a_tombstone_goes_once_its_horizon_has_passed() {
+    fn a_tombstone_is_removed_after_its_delete_horizon() {
         let mut round = Round::new(&[("a", 10), ("b", 11)]);
         let records = [(Some("a"), None), (Some("b"), Some("1"))];
         let before = batch(10, -1, &records);
@@ -275,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn aborted_records_go() {
+    fn aborted_records_are_removed() {
         let round = Round::new(&[("a", 5)]);
         assert_eq!(
             round.left(&batch(10, 1, &[(Some("a"), Some("1"))]), true),
@@ -284,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn a_marker_goes_when_nobody_needs_it_and_its_horizon_has_passed() {
+    fn an_unneeded_marker_is_removed_after_its_delete_horizon() {
         let mut round = Round::new(&[("a", 50)]);
         let options = BatchOptions {
             base_offset: 10,

@@ -201,7 +201,7 @@ impl CommitHeader {
 
     /// Whether `commit`, of at least [`Self::bytes`], has the right checksum.
     #[must_use]
-    pub fn is_whole(&self, commit: &[u8]) -> bool {
+    pub fn has_valid_crc(&self, commit: &[u8]) -> bool {
         let Some(covered) = commit.get(COMMIT_CRC_COVERS_FROM..self.bytes as usize) else {
             return false;
         };
@@ -284,7 +284,7 @@ impl EntryHeader {
 
     /// The whole append is in the entry.
     #[must_use]
-    pub fn is_whole(&self) -> bool {
+    pub fn has_whole_append(&self) -> bool {
         self.append_position == self.byte_position
     }
 
@@ -387,7 +387,7 @@ mod tests {
     }
 
     #[test]
-    fn the_newer_superblock_counts() {
+    fn the_newer_superblock_wins() {
         let pages = [superblock(4).encode(), superblock(5).encode()].concat();
         assert_eq!(Superblock::newest(&pages), Ok(superblock(5)));
         let pages = [superblock(6).encode(), superblock(5).encode()].concat();
@@ -424,7 +424,7 @@ mod tests {
             let carried: Vec<&[u8]> = carried.iter().map(Vec::as_slice).collect();
             let bytes = commit(sequence, &carried);
             let header = CommitHeader::parse(&bytes, 77).unwrap();
-            prop_assert!(header.is_whole(&bytes));
+            prop_assert!(header.has_valid_crc(&bytes));
             prop_assert_eq!(header.sequence, sequence);
             let found: Vec<&[u8]> = entries(&bytes, &header).unwrap().into_iter().map(|(_, carried)| &bytes[carried]).collect();
             prop_assert_eq!(found, carried);
@@ -435,7 +435,7 @@ mod tests {
             let mut bytes = commit(5, &[&body]);
             let at = at.index(bytes.len());
             bytes[at] ^= 1_u8 << bit;
-            let whole = CommitHeader::parse(&bytes, 77).is_some_and(|header| header.is_whole(&bytes));
+            let whole = CommitHeader::parse(&bytes, 77).is_some_and(|header| header.has_valid_crc(&bytes));
             prop_assert!(!whole);
         }
 
@@ -443,7 +443,7 @@ mod tests {
         fn no_bytes_make_the_parser_panic(bytes in prop::collection::vec(any::<u8>(), 0..400), entries_count: u32) {
             let _superblock = Superblock::newest(&bytes);
             let header = CommitHeader { incarnation: 0, sequence: 0, bytes: u32::try_from(bytes.len()).unwrap(), entries_count };
-            let _whole = header.is_whole(&bytes);
+            let _whole = header.has_valid_crc(&bytes);
             let _entries = entries(&bytes, &header);
         }
     }

@@ -60,14 +60,14 @@ pub(crate) struct JournalMark {
 
 /// A commit that has been assigned its position and only needs to be written.
 #[derive(Debug)]
-pub(crate) struct PlacedCommit {
+pub(crate) struct AllocatedCommit {
     slices: Vec<ExtentSlice>,
     /// The byte offset in the region.
-    place: u64,
+    region_offset: u64,
     bytes: u64,
 }
 
-impl PlacedCommit {
+impl AllocatedCommit {
     pub(crate) fn bytes(&self) -> u64 {
         self.bytes
     }
@@ -166,29 +166,29 @@ impl Journal {
     }
 
     /// Assigns a commit its sequence and position.
-    pub(crate) fn place(&self, staging: Staging) -> PlacedCommit {
+    pub(crate) fn allocate(&self, staging: Staging) -> AllocatedCommit {
         let bytes = staging.padded_bytes();
-        let place = {
+        let region_offset = {
             let mut space = self.space.borrow_mut();
-            let position = space.place(bytes);
-            space.place_of(position)
+            let position = space.allocate(bytes);
+            space.region_offset_of(position)
         };
-        self.prewriter.reached(place + bytes);
+        self.prewriter.reached(region_offset + bytes);
         let sequence = self.next_sequence.replace(self.next_sequence.get() + 1);
         let slices = staging.finish(self.superblock.get().incarnation, sequence);
-        PlacedCommit {
+        AllocatedCommit {
             slices,
-            place,
+            region_offset,
             bytes,
         }
     }
 
     /// Writes a commit, which is durable on return. Only one write may be in flight.
-    pub(crate) async fn write(&self, commit: &PlacedCommit) -> io::Result<()> {
+    pub(crate) async fn write(&self, commit: &AllocatedCommit) -> io::Result<()> {
         self.prewriter
-            .stay_out_of(commit.place..commit.place + commit.bytes)
+            .stay_out_of(commit.region_offset..commit.region_offset + commit.bytes)
             .await;
-        let position = SUPERBLOCKS_BYTES + commit.place;
+        let position = SUPERBLOCKS_BYTES + commit.region_offset;
         let slices = commit.slices.iter().cloned();
         let written = self.ring.write_at(&self.file, slices, position, self.sync);
         written.await?;
@@ -308,7 +308,7 @@ impl Journal {
     /// The region offset of the next commit, and the length of a lap.
     fn head_in_lap(&self) -> (u64, u64) {
         let space = self.space.borrow();
-        (space.place_of(space.head()), space.lap_bytes())
+        (space.region_offset_of(space.head()), space.lap_bytes())
     }
 
     async fn write_superblock(&self, next: Superblock) -> io::Result<()> {

@@ -79,7 +79,7 @@ impl JournalSpace {
     ///
     /// # Panics
     /// There is no room: the caller promised more than [`Self::fits`] allowed.
-    pub fn place(&mut self, bytes: u64) -> u64 {
+    pub fn allocate(&mut self, bytes: u64) -> u64 {
         assert!(bytes <= self.commit_bytes_max(), "a commit is bounded");
         let position = self.next_position(bytes);
         self.head = position + bytes;
@@ -93,7 +93,7 @@ impl JournalSpace {
     /// Where a commit of `bytes` would begin.
     #[must_use]
     pub fn next_position(&self, bytes: u64) -> u64 {
-        if self.place_of(self.head) + bytes > self.lap_bytes {
+        if self.region_offset_of(self.head) + bytes > self.lap_bytes {
             self.head.next_multiple_of(self.region_bytes)
         } else {
             self.head
@@ -102,7 +102,7 @@ impl JournalSpace {
 
     /// The offset in the region of a logical position.
     #[must_use]
-    pub fn place_of(&self, position: u64) -> u64 {
+    pub fn region_offset_of(&self, position: u64) -> u64 {
         position % self.region_bytes
     }
 
@@ -174,8 +174,8 @@ impl JournalSpace {
         }
         let left = self
             .lap_bytes
-            .saturating_sub(self.place_of(self.live_start));
-        left + self.place_of(self.head)
+            .saturating_sub(self.region_offset_of(self.live_start));
+        left + self.region_offset_of(self.head)
     }
 
     #[must_use]
@@ -225,7 +225,7 @@ mod tests {
     #[test]
     fn a_commit_that_does_not_fit_begins_the_next_lap() {
         let mut space = JournalSpace::new(REGION, REGION, REGION - PAGE_BYTES);
-        assert_eq!(space.place(2 * PAGE_BYTES), REGION);
+        assert_eq!(space.allocate(2 * PAGE_BYTES), REGION);
         assert_eq!(space.head(), REGION + 2 * PAGE_BYTES);
         assert_eq!(space.live_bytes(), 3 * PAGE_BYTES);
     }
@@ -233,8 +233,8 @@ mod tests {
     #[test]
     fn a_commit_that_just_fits_ends_the_lap() {
         let mut space = JournalSpace::new(REGION, REGION, REGION - PAGE_BYTES);
-        assert_eq!(space.place(PAGE_BYTES), REGION - PAGE_BYTES);
-        assert_eq!(space.place(PAGE_BYTES), REGION);
+        assert_eq!(space.allocate(PAGE_BYTES), REGION - PAGE_BYTES);
+        assert_eq!(space.allocate(PAGE_BYTES), REGION);
     }
 
     #[test]
@@ -249,7 +249,7 @@ mod tests {
         /// What `fits` admitted is always placed, and never on a live commit, however the pending bytes are cut
         /// (each commit but the last at least half full) and whenever the laps get longer.
         #[test]
-        fn what_was_admitted_finds_a_place(
+        fn admitted_appends_always_fit(
             start_pages in 0_u64..400,
             steps in prop::collection::vec(
                 (1_u64..300_000, any::<prop::sample::Index>(), any::<bool>(), prop::option::weighted(0.1, 0..40_u64)),
@@ -259,7 +259,7 @@ mod tests {
             const LONGEST: u64 = 4 * REGION;
             let mut space = JournalSpace::new(LONGEST, REGION, start_pages * PAGE_BYTES);
             let mut live: Vec<Range<u64>> = Vec::new();
-            for (pending, cut, release, longer_by) in steps {
+            for (pending, split, release, longer_by) in steps {
                 let fits = space.fits(pending);
                 if let Some(pages) = longer_by {
                     space.lengthen(LONGEST.min(space.lap_bytes() + pages * PAGE_BYTES));
@@ -270,13 +270,13 @@ mod tests {
                     while left > 0 {
                         let least = (max / 2).min(left);
                         let most = max.min(left);
-                        let take = least + cut.index(usize::try_from(most - least + 1).unwrap()) as u64;
+                        let take = least + split.index(usize::try_from(most - least + 1).unwrap()) as u64;
                         let padded = (take + COMMIT_HEADER_BYTES as u64).next_multiple_of(PAGE_BYTES);
-                        let place = space.place(padded) % LONGEST;
-                        prop_assert!(place + padded <= space.lap_bytes());
-                        let placed = place..place + padded;
-                        prop_assert!(live.iter().all(|other| other.end <= placed.start || placed.end <= other.start));
-                        live.push(placed);
+                        let region_offset = space.allocate(padded) % LONGEST;
+                        prop_assert!(region_offset + padded <= space.lap_bytes());
+                        let allocated = region_offset..region_offset + padded;
+                        prop_assert!(live.iter().all(|other| other.end <= allocated.start || allocated.end <= other.start));
+                        live.push(allocated);
                         left -= take;
                     }
                 }

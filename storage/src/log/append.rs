@@ -73,7 +73,7 @@ pub enum AppendError {
 struct Entry<'a> {
     batch: &'a [u8],
     /// The header as it will be stored.
-    placed: BatchHeader,
+    stored_header: BatchHeader,
     /// The transaction result, if the batch is a marker.
     end: Option<TransactionEnd>,
     now_ms: i64,
@@ -136,7 +136,13 @@ impl Log {
         let rewrite = writer::rewrite_of(valid, config, now_ms);
         let entry = Entry {
             batch,
-            placed: writer::place(batch, &valid.header, &state, leader_epoch, rewrite),
+            stored_header: writer::assign_offsets(
+                batch,
+                &valid.header,
+                &state,
+                leader_epoch,
+                rewrite,
+            ),
             end: None,
             now_ms,
         };
@@ -157,14 +163,14 @@ impl Log {
         let batch = marker.to_batch(now_ms);
         check_size(batch.len(), config)?;
         self.check_room(batch.len())?;
-        let placed = BatchHeader {
+        let stored_header = BatchHeader {
             base_offset: state.end_offset,
             partition_leader_epoch: leader_epoch,
             ..writer::header_of(&batch)
         };
         let entry = Entry {
             batch: &batch,
-            placed,
+            stored_header,
             end: Some(marker.end),
             now_ms,
         };
@@ -180,35 +186,36 @@ impl Log {
         batch: &[u8],
         now_ms: i64,
     ) -> Result<Appended, AppendError> {
-        let placed = BatchHeader::parse(batch)?;
-        check_crc(batch, &placed)?;
-        let (end, got) = (state.end_offset, placed.base_offset);
-        if !gap::may_follow(end, &placed) {
+        let stored_header = BatchHeader::parse(batch)?;
+        check_crc(batch, &stored_header)?;
+        let end = state.end_offset;
+        let got = stored_header.base_offset;
+        if !gap::may_follow(end, &stored_header) {
             return Err(AppendError::NotNext { end, got });
         }
         let epoch = state.epochs.latest();
         drop(state);
-        let epoch = epoch.unwrap_or(placed.partition_leader_epoch);
+        let epoch = epoch.unwrap_or(stored_header.partition_leader_epoch);
         while let Some(filler) = gap::filler(self.end_offset(), got, epoch) {
             self.append_unchanged(config, (&filler, writer::header_of(&filler)), now_ms)?;
         }
-        self.append_unchanged(config, (batch, placed), now_ms)
+        self.append_unchanged(config, (batch, stored_header), now_ms)
     }
 
     fn append_unchanged(
         self: &Rc<Self>,
         config: &LogConfig,
-        (batch, placed): (&[u8], BatchHeader),
+        (batch, stored_header): (&[u8], BatchHeader),
         now_ms: i64,
     ) -> Result<Appended, AppendError> {
         let state = self.state.borrow_mut();
         self.check_room(batch.len())?;
-        let is_marker = placed.is_control();
+        let is_marker = stored_header.is_control();
         let entry = Entry {
             batch,
-            placed,
+            stored_header,
             end: is_marker
-                .then(|| TransactionEnd::of_batch(batch, &placed))
+                .then(|| TransactionEnd::of_batch(batch, &stored_header))
                 .flatten(),
             now_ms,
         };
@@ -235,26 +242,32 @@ impl Log {
         entry: &Entry<'_>,
         config: &LogConfig,
     ) -> Appended {
-        let placed = &entry.placed;
+        let stored_header = &entry.stored_header;
         let log_start_offset = state.earliest_offset();
-        let rolled = writer::roll_if_due(&mut state, placed, config, entry.now_ms);
+        let rolled = writer::roll_if_due(&mut state, stored_header, config, entry.now_ms);
         let before = state.active().pending();
-        let taken = writer::write(&mut state, &self.store.pool, placed, entry.batch, config);
-        state.note_producer(placed, entry.end, entry.now_ms, config.producers_max);
+        let taken = writer::write(
+            &mut state,
+            &self.store.pool,
+            stored_header,
+            entry.batch,
+            config,
+        );
+        state.note_producer(stored_header, entry.end, entry.now_ms, config.producers_max);
         let after = state.active().pending();
         self.store.appended(self, &mut state.listed, before..after);
         if rolled && !std::mem::replace(&mut state.listed.sealing, true) {
             self.start_sealing();
         }
         drop(state);
-        self.appended.advance(placed.next_offset());
+        self.appended.advance(stored_header.next_offset());
         self.store.memory_taken(self, taken);
         if self.store.is_relaxed() {
-            self.advance_durable(placed.next_offset());
+            self.advance_durable(stored_header.next_offset());
         }
         Appended {
-            base_offset: placed.base_offset,
-            last_offset: placed.last_offset(),
+            base_offset: stored_header.base_offset,
+            last_offset: stored_header.last_offset(),
             log_append_time_ms: -1,
             log_start_offset,
             duplicate: false,

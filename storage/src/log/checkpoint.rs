@@ -89,7 +89,7 @@ impl Log {
             return if self.deleted.get() {
                 Ok(())
             } else {
-                Err(fenced())
+                Err(offline_error())
             };
         };
         let saved = self.save(*captured, writes).await;
@@ -266,7 +266,8 @@ impl Log {
             state.epochs.to_text()
         };
         let path = self.dir.path.join(directory::EPOCHS_FILE);
-        let (ring, pool) = (&self.store.ring, &self.store.pool);
+        let ring = &self.store.ring;
+        let pool = &self.store.pool;
         let written = write_file(ring, pool, &path, text.as_bytes()).await;
         if written.is_err() {
             self.state.borrow_mut().epochs_saved = false;
@@ -299,7 +300,7 @@ impl Log {
         };
         self.changed.until(written).await;
         if self.state.borrow().failed {
-            return Err(fenced());
+            return Err(offline_error());
         }
         Ok(())
     }
@@ -359,7 +360,8 @@ impl Log {
         point: &RecoveryPoint,
         bytes: &[u8],
     ) -> io::Result<()> {
-        let (ring, dir) = (&self.store.ring, &self.dir.path);
+        let ring = &self.store.ring;
+        let dir = &self.dir.path;
         let path = directory::snapshot_path(dir, point.end_offset);
         let spare = dir.join(directory::SPARE_SNAPSHOT);
         write_file_over(ring, &self.store.pool, &spare, &path, bytes).await?;
@@ -393,6 +395,6 @@ impl PointFiles {
 }
 
 /// The error for a log that is offline after an earlier failure.
-pub(super) fn fenced() -> io::Error {
+pub(super) fn offline_error() -> io::Error {
     io::Error::other("the log is offline")
 }

@@ -61,7 +61,8 @@ impl Log {
         // Gather in offset order: after a crash, the log ends at the first missing commit.
         for at in first..state.segments.len() {
             let end_offset = state.end_of(at);
-            let (append_offset, durable_offset) = (state.gathered_offset, state.committed_offset);
+            let append_offset = state.gathered_offset;
+            let durable_offset = state.committed_offset;
             let segment = &mut state.segments[at];
             if segment.pending() == 0 {
                 continue;
@@ -264,7 +265,7 @@ impl Log {
 
     /// Whether the log is offline after a failed write or sync. Data that its segments lack stays
     /// in the journal.
-    pub(crate) fn is_fenced(&self) -> bool {
+    pub(crate) fn is_offline(&self) -> bool {
         self.state.borrow().failed && !self.deleted.get()
     }
 

@@ -6,13 +6,13 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use crate::log::Log;
-use crate::log::partition_dir::{DirectoryTopic, take_name, topic_of};
+use crate::log::partition_dir::{DirectoryTopic, rename_for_deletion, topic_of};
 use crate::store::Store;
 use runtime::ring::is_shortage;
 use runtime::tasks;
 
 /// The retry backoff when no file descriptor is available to list the directory.
-const TRY_AGAIN_AFTER: Duration = Duration::from_millis(200);
+const RETRY_AFTER: Duration = Duration::from_millis(200);
 
 impl Log {
     /// Takes the log offline because its topic was deleted. [`Self::delete`] does the rest,
@@ -46,7 +46,7 @@ impl Log {
         if found != DirectoryTopic::Is(self.id.topic_id) {
             return Ok(()); // a new topic of this name has taken it, or it was replaced externally
         }
-        let renamed = take_name(&store.ring, &self.dir.path).await?;
+        let renamed = rename_for_deletion(&store.ring, &self.dir.path).await?;
         // Close the files now: the journal may hold this log for a long time, and closing the last
         // descriptor of an unlinked file would free all of a large file at once.
         self.state.borrow_mut().close_files();
@@ -78,7 +78,7 @@ pub(super) fn remove_in_background(store: Rc<Store>, renamed: PathBuf) {
                 tracing::warn!("cannot remove {}: {error}", renamed.display());
                 return; // the next startup removes it
             }
-            tasks::sleep(TRY_AGAIN_AFTER).await;
+            tasks::sleep(RETRY_AFTER).await;
         }
     })
     .detach();

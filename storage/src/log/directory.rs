@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn files_of_a_log_are_told_from_others() {
+    fn log_files_are_distinguished_from_other_files() {
         let dir = Path::new("");
         let mut own: Vec<PathBuf> = segment_files(dir, 7).into();
         own.extend([snapshot_path(dir, 7), cleaned(&own[0]), swap(&own[1])]);
@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn the_topic_id_returns_from_its_file() {
+    fn the_topic_id_round_trips() {
         let id = Uuid::from_bytes([9; 16]);
         assert_eq!(topic_id_in(&metadata_text(id)), Some(id));
         assert_eq!(topic_id_in("version: 1\ntopic_id: x"), None);

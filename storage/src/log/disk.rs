@@ -94,7 +94,8 @@ impl PartitionDir {
         if self.exists.get() {
             return Ok(());
         }
-        let (ring, topic_id) = (&store.ring, self.id.topic_id);
+        let ring = &store.ring;
+        let topic_id = self.id.topic_id;
         let is_deleted = |topic_id| store.is_deleted_topic(topic_id);
         make_dir(ring, &store.pool, &self.path, topic_id, &is_deleted).await?;
         ring.sync_dir(&store.options.data_dir).await?;

@@ -13,7 +13,7 @@ use thiserror::Error;
 
 use crate::log::partition_dir::retire;
 use crate::log::retention::Retention;
-use crate::log::retention::{OldSegment, RetentionCheck, Verdict};
+use crate::log::retention::{OldSegment, RetentionCheck, RetentionDecision};
 use crate::log::segment::{Segment, Stage};
 use crate::log::start_offset::StartOffsetError;
 use crate::log::state::State;
@@ -90,10 +90,12 @@ impl Log {
             let Some((base, segment)) = self.old_segment(end_offset) else {
                 break;
             };
-            let deleted = match check.judge(segment) {
-                Verdict::Delete => true,
-                Verdict::DeleteIfBefore(oldest) => self.last_written(base).await? < oldest,
-                Verdict::Keep => false,
+            let deleted = match check.classify(segment) {
+                RetentionDecision::Delete => true,
+                RetentionDecision::DeleteIfBefore(oldest) => {
+                    self.last_written(base).await? < oldest
+                }
+                RetentionDecision::Keep => false,
             };
             if !deleted {
                 break;
@@ -161,7 +163,7 @@ impl Log {
         let _saving = self.saving_offsets.acquire().await;
         let dropped = take_deleted(&mut self.state.borrow_mut());
         let held = dropped.iter().map(|segment| segment.tail.memory_bytes());
-        self.store.memory_given_back(held.sum());
+        self.store.memory_freed(held.sum());
         let mut files = Vec::new();
         let Ok(_using) = self.dir.enter() else {
             return dropped.len();

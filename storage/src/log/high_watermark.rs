@@ -79,7 +79,8 @@ impl Log {
     /// Resets the watermarks after a truncation, when the whole log is durable. A task that waits
     /// for a truncated offset keeps waiting until the log reaches it again.
     pub(super) fn reset_watermarks(&self) {
-        let (start, end) = (self.start_offset(), self.end_offset());
+        let start = self.start_offset();
+        let end = self.end_offset();
         self.appended.reset(end);
         self.durable.reset(end);
         if self.replicated.get() < i64::MAX {

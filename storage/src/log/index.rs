@@ -69,7 +69,7 @@ impl Index {
     ///
     /// # Panics
     /// The batch does not begin where the one before it ends.
-    pub fn note(&mut self, batch: BatchPlace, interval_bytes: u64) {
+    pub fn note(&mut self, batch: BatchLocation, interval_bytes: u64) {
         assert_eq!(
             batch.position, self.end_position,
             "batches are noted in order"
@@ -228,7 +228,7 @@ impl Index {
 
 /// The position of a batch and the fields that the index needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct BatchPlace {
+pub struct BatchLocation {
     /// Base offset relative to the segment's.
     pub offset_delta: u64,
     pub position: u64,
@@ -242,23 +242,23 @@ mod tests {
 
     use super::*;
 
-    fn filled(batches: &[(u64, u64, i64)], interval_bytes: u64) -> (Index, Vec<BatchPlace>) {
+    fn filled(batches: &[(u64, u64, i64)], interval_bytes: u64) -> (Index, Vec<BatchLocation>) {
         let mut index = Index::default();
-        let mut places = Vec::new();
+        let mut locations = Vec::new();
         let (mut offset_delta, mut position) = (0, 0);
         for (records, bytes, max_timestamp) in batches {
-            let place = BatchPlace {
+            let location = BatchLocation {
                 offset_delta,
                 position,
                 bytes: *bytes,
                 max_timestamp: *max_timestamp,
             };
-            index.note(place, interval_bytes);
-            places.push(place);
+            index.note(location, interval_bytes);
+            locations.push(location);
             offset_delta += records;
             position += bytes;
         }
-        (index, places)
+        (index, locations)
     }
 
     fn some_batches() -> impl Strategy<Value = Vec<(u64, u64, i64)>> {
@@ -268,32 +268,32 @@ mod tests {
     proptest! {
         #[test]
         fn lookup_by_offset_never_passes_the_batch(batches in some_batches(), interval in 0..8_000_u64) {
-            let (index, places) = filled(&batches, interval);
-            for place in &places {
-                let entry = index.by_offset(place.offset_delta);
-                prop_assert!(u64::from(entry.position) <= place.position);
-                prop_assert!(place.position - u64::from(entry.position) <= interval + 3_000);
-                prop_assert!(places.iter().any(|other| other.position == u64::from(entry.position)));
+            let (index, locations) = filled(&batches, interval);
+            for location in &locations {
+                let entry = index.by_offset(location.offset_delta);
+                prop_assert!(u64::from(entry.position) <= location.position);
+                prop_assert!(location.position - u64::from(entry.position) <= interval + 3_000);
+                prop_assert!(locations.iter().any(|other| other.position == u64::from(entry.position)));
             }
         }
 
         #[test]
         fn lookup_by_timestamp_skips_nothing(batches in some_batches(), timestamp in 0..1_000_i64) {
-            let (index, places) = filled(&batches, 4_096);
+            let (index, locations) = filled(&batches, 4_096);
             let from = u64::from(index.by_timestamp(timestamp).position);
-            prop_assert!(places.iter().all(|place| place.position >= from || place.max_timestamp < timestamp));
+            prop_assert!(locations.iter().all(|location| location.position >= from || location.max_timestamp < timestamp));
         }
 
         #[test]
-        fn stored_entries_return(batches in some_batches(), base_offset: u32) {
-            let (index, places) = filled(&batches, 4_096);
+        fn stored_entries_round_trip(batches in some_batches(), base_offset: u32) {
+            let (index, locations) = filled(&batches, 4_096);
             let base_offset = i64::from(base_offset);
             let mut bytes = index.encode_from(0, base_offset);
             let read = Index::decode(&bytes, base_offset, index.end_position());
             prop_assert_eq!(&read.entries, &index.entries);
             prop_assert!(Index::decode(&bytes, base_offset + 1, index.end_position()).entries.is_empty());
             prop_assert!(Index::decode_sealed(&bytes, base_offset, index.end_position()).is_none());
-            let last = places.last().unwrap();
+            let last = locations.last().unwrap();
             bytes.extend(index.encode_end(base_offset + i64::try_from(last.offset_delta).unwrap() + 1, base_offset));
             let sealed = Index::decode_sealed(&bytes, base_offset, index.end_position()).unwrap();
             prop_assert_eq!(&sealed.entries, &index.entries);
@@ -301,7 +301,7 @@ mod tests {
         }
 
         #[test]
-        fn a_damaged_entry_ends_the_index(batches in some_batches(), at: prop::sample::Index) {
+        fn a_corrupt_entry_ends_the_index(batches in some_batches(), at: prop::sample::Index) {
             let (index, _) = filled(&batches, 1_000);
             let mut bytes = index.encode_from(0, 9);
             if bytes.is_empty() {
@@ -314,13 +314,13 @@ mod tests {
         }
 
         #[test]
-        fn a_decoded_index_goes_on_like_the_original(batches in some_batches(), cut: prop::sample::Index) {
-            let (index, places) = filled(&batches, 2_000);
-            let cut = places[cut.index(places.len())].position;
-            let mut again = Index::decode(&index.encode_from(0, 0), 0, cut);
+        fn a_decoded_index_continues_like_the_original(batches in some_batches(), split: prop::sample::Index) {
+            let (index, locations) = filled(&batches, 2_000);
+            let split = locations[split.index(locations.len())].position;
+            let mut again = Index::decode(&index.encode_from(0, 0), 0, split);
             let end = again.end_position();
-            for place in places.iter().filter(|place| place.position >= end) {
-                again.note(*place, 2_000);
+            for location in locations.iter().filter(|location| location.position >= end) {
+                again.note(*location, 2_000);
             }
             // The entry at the end of the decoded part exists already.
             prop_assert_eq!(&again.entries, &index.entries);

@@ -19,7 +19,7 @@ pub enum EpochFileError {
     #[error("leader epoch checkpoint of version other than 0")]
     UnknownVersion,
     #[error("leader epoch checkpoint is damaged at line {line}")]
-    Damaged { line: usize },
+    Corrupt { line: usize },
 }
 
 /// The epochs of one partition.
@@ -122,23 +122,23 @@ impl LeaderEpochs {
         }
         let count: Option<usize> = lines.next().and_then(|line| line.trim().parse().ok());
         let Some(count) = count else {
-            return Err(EpochFileError::Damaged { line: 2 });
+            return Err(EpochFileError::Corrupt { line: 2 });
         };
         let mut epochs = Self::default();
         for (index, line) in lines.enumerate() {
-            let damaged = EpochFileError::Damaged { line: index + 3 };
-            let start = parse_line(line).ok_or(damaged)?;
+            let corrupt = EpochFileError::Corrupt { line: index + 3 };
+            let start = parse_line(line).ok_or(corrupt)?;
             if let Some(last) = epochs.starts.last()
                 && (start.epoch <= last.epoch || start.start_offset <= last.start_offset)
             {
-                return Err(damaged);
+                return Err(corrupt);
             }
             epochs.starts.push(start);
         }
         if epochs.starts.len() == count {
             Ok(epochs)
         } else {
-            Err(EpochFileError::Damaged { line: 2 })
+            Err(EpochFileError::Corrupt { line: 2 })
         }
     }
 }
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn an_epoch_without_records_gives_way() {
+    fn an_epoch_without_records_is_replaced() {
         let mut epochs = epochs(&[(1, 0), (2, 10)]);
         assert!(epochs.assign(3, 10));
         assert_eq!(epochs.end_offset_for(1, 20), Some((1, 10)));
@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_file_is_refused() {
+    fn a_corrupt_file_is_rejected() {
         for text in [
             "",
             "1\n0\n",

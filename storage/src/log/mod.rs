@@ -10,7 +10,7 @@ mod checkpoint;
 mod cleanable;
 mod commit;
 mod config;
-mod damage;
+mod corruption;
 mod delete;
 pub(crate) mod directory;
 pub(crate) mod disk;
@@ -233,15 +233,15 @@ impl Log {
         upto: i64,
         at_least_one: bool,
     ) -> Result<LogSlice, ReadError> {
-        let want = reader::Want {
+        let request = reader::ReadRequest {
             offset,
             bytes_max,
             upto,
             at_least_one,
         };
-        match self.read_tail(&want)? {
+        match self.read_tail(&request)? {
             Some(slice) => Ok(slice),
-            None => self.read_files(want).await,
+            None => self.read_files(request).await,
         }
     }
 
@@ -256,16 +256,17 @@ impl Log {
     }
 
     /// Reads from memory only. Returns `None` if the data must be read from disk.
-    fn read_tail(&self, want: &reader::Want) -> Result<Option<LogSlice>, ReadError> {
+    fn read_tail(&self, request: &reader::ReadRequest) -> Result<Option<LogSlice>, ReadError> {
         let state = self.state.borrow();
-        let (start, end) = (state.start_offset, state.end_offset);
-        if want.offset < start || want.offset > end {
+        let start = state.start_offset;
+        let end = state.end_offset;
+        if request.offset < start || request.offset > end {
             return Err(ReadError::OutOfRange { start, end });
         }
-        if want.offset >= want.upto.min(end) {
+        if request.offset >= request.upto.min(end) {
             return Ok(Some(LogSlice::default()));
         }
-        let Some(found) = reader::from_memory(&state, want) else {
+        let Some(found) = reader::from_memory(&state, request) else {
             return Ok(None);
         };
         if found.is_late {
@@ -422,6 +423,6 @@ impl Log {
 impl Drop for Log {
     fn drop(&mut self) {
         let held = self.state.get_mut().memory_bytes();
-        self.store.memory_given_back(held);
+        self.store.memory_freed(held);
     }
 }

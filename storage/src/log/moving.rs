@@ -40,12 +40,12 @@ pub struct Move {
     swaps: u64,
 }
 
-fn place(store: &Store, id: &LogId) -> PathBuf {
+fn target_path(store: &Store, id: &LogId) -> PathBuf {
     directory::partition_path(&store.options.data_dir, &id.topic, id.partition)
 }
 
 fn future(store: &Store, id: &LogId) -> PathBuf {
-    directory::displaced_path(&place(store, id), 0, FUTURE_SUFFIX)
+    directory::displaced_path(&target_path(store, id), 0, FUTURE_SUFFIX)
 }
 
 impl Move {
@@ -58,7 +58,8 @@ impl Move {
     /// # Errors
     /// The target cannot be written.
     pub async fn begin(log: Rc<Log>, target: Rc<Store>) -> io::Result<Self> {
-        let (ring, future) = (&target.ring, future(&target, &log.id));
+        let ring = &target.ring;
+        let future = future(&target, &log.id);
         // An older copy must not be found in the target once the metadata assigns the log to it.
         if target.is_listed(&log.id) || Log::exists(&target, &log.id) {
             return Err(io::Error::other(
@@ -152,7 +153,8 @@ impl Move {
         log.leave_journal().await.map_err(io::Error::other)?;
         let _maintenance = log.maintenance.acquire().await;
         let _saving = log.saving_offsets.acquire().await;
-        let (source, old) = (Rc::clone(&log.store), Rc::clone(&log.dir));
+        let source = Rc::clone(&log.store);
+        let old = Rc::clone(&log.dir);
         let _using = old.enter()?;
         if log.has_failed() {
             return Err(io::Error::other("the log is offline"));
@@ -162,29 +164,28 @@ impl Move {
         }
         old.ensure(&source).await?;
         self.copy_rest().await?;
-        let (ring, place, was_listed) = (
-            &source.ring,
-            place(&self.target, &log.id),
-            source.is_listed(&log.id),
-        );
+        let ring = &source.ring;
+        let target_dir = target_path(&self.target, &log.id);
+        let was_listed = source.is_listed(&log.id);
 
-        if ring.exists(&place) {
-            set_aside(ring, &place).await?;
+        if ring.exists(&target_dir) {
+            set_aside(ring, &target_dir).await?;
         }
         source.unlist(&log.id).await;
         let named = async {
-            ring.rename(&self.future, &place).await?;
+            ring.rename(&self.future, &target_dir).await?;
             ring.sync_dir(&self.target.options.data_dir).await?;
 
-            match was_listed {
-                true => self.target.list(&log.id).await,
-                false => Ok(()),
+            if was_listed {
+                self.target.list(&log.id).await
+            } else {
+                Ok(())
             }
         };
         named
             .await
-            .inspect_err(|error| log.fail(&format!("move to {}: {error}", place.display())))?;
-        self.switch(place);
+            .inspect_err(|error| log.fail(&format!("move to {}: {error}", target_dir.display())))?;
+        self.switch(target_dir);
         old.note_removed();
         match displace(ring, &old.path, directory::MOVED_SUFFIX).await {
             Ok(renamed) => remove_in_background(source, renamed),
@@ -198,7 +199,8 @@ impl Move {
 
     /// Durably brings the copy's set of files in line with the log's.
     async fn copy_rest(&self) -> io::Result<()> {
-        let (ring, dir) = (&self.target.ring, &self.log.dir.path);
+        let ring = &self.target.ring;
+        let dir = &self.log.dir.path;
         let counts = |file: &PathBuf| {
             file.extension()
                 .is_none_or(|extension| extension != "deleted" && extension != "cleaned")
@@ -237,13 +239,11 @@ impl Move {
         bytes_max: u64,
         pace: impl AsyncFn(usize) -> io::Result<()>,
     ) -> io::Result<()> {
-        let (ring, direct) = (
-            &self.target.ring,
-            FileOptions {
-                direct: true,
-                ..FileOptions::default()
-            },
-        );
+        let ring = &self.target.ring;
+        let direct = FileOptions {
+            direct: true,
+            ..FileOptions::default()
+        };
         let from = ring
             .open(
                 &file,
@@ -293,15 +293,15 @@ impl Move {
     }
 
     /// Switches the log to the target store.
-    fn switch(&self, place: PathBuf) {
+    fn switch(&self, target_dir: PathBuf) {
         let log = &self.log;
         let before = log.state.borrow().memory_bytes();
         while log.release_oldest().is_some() {}
-        log.store.memory_given_back(before);
-        log.store.let_go(log);
+        log.store.memory_freed(before);
+        log.store.unregister(log);
         log.store.replace(Rc::clone(&self.target));
         log.dir
-            .replace(Rc::new(PartitionDir::new(place, log.id.clone(), true)));
+            .replace(Rc::new(PartitionDir::new(target_dir, log.id.clone(), true)));
         let memory = {
             let state = &mut *log.state.borrow_mut();
             state.close_files();

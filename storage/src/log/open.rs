@@ -10,11 +10,11 @@ use protocol::records::{BATCH_HEADER_BYTES, BatchHeader};
 
 use crate::log::aborted::{self, AbortedIndex};
 use crate::log::disk::write_file;
-use crate::log::index::{self, BatchPlace, Index};
+use crate::log::index::{self, BatchLocation, Index};
 use crate::log::leader_epochs::LeaderEpochs;
 use crate::log::partition_dir::{
-    DirectoryTopic, Snapshots, has_log, list, of_unknown_topic, read_epochs, read_offsets, refused,
-    remove_deleted, topic_of, unlink_segment,
+    DirectoryTopic, Snapshots, has_log, list, of_unknown_topic, read_epochs, read_offsets,
+    remove_deleted, repair_in_progress, topic_of, unlink_segment,
 };
 use crate::log::partition_offsets::PartitionOffsets;
 use crate::log::producers::Producers;
@@ -143,7 +143,8 @@ pub(super) async fn load_state(
         path: dir.to_owned(),
         source,
     };
-    let (ring, pool) = (&store.ring, &store.pool);
+    let ring = &store.ring;
+    let pool = &store.pool;
     let loaded = load(ring, pool, dir, rules).await?;
     let loaded = loaded.settle(ring, pool, dir).await.map_err(io)?;
     loaded.into_state(store, dir).await.map_err(io)
@@ -160,8 +161,8 @@ async fn load(
         path: dir.to_owned(),
         source,
     };
-    if let Some(refused) = refused(ring, dir).map_err(io)? {
-        return Err(refused);
+    if let Some(repair_error) = repair_in_progress(ring, dir).map_err(io)? {
+        return Err(repair_error);
     }
     swap::complete(ring, dir).await.map_err(io)?;
     let offsets = read_offsets(ring, dir).map_err(io)?;
@@ -185,7 +186,7 @@ async fn load(
     let epochs = read_epochs(ring, dir).map_err(io)?;
     let mut durable = rules.durable;
     durable.note_offset(synced);
-    check_log_start(first_kept, offsets, durable).map_err(|source| OpenError::Damaged {
+    check_log_start(first_kept, offsets, durable).map_err(|source| OpenError::Corrupt {
         path: dir.to_owned(),
         source,
     })?;
@@ -255,7 +256,7 @@ impl Loaded {
         // Records before the log start offset need not exist.
         if self.durable.offset() > self.offsets.log_start {
             check_truncation(base, &scan, self.durable, reason).map_err(|source| {
-                OpenError::Damaged {
+                OpenError::Corrupt {
                     path: dir.to_owned(),
                     source,
                 }
@@ -339,7 +340,7 @@ impl Loaded {
                 }
                 Found::Batch(header) => {
                     index.note(
-                        place_of(&header, base, position),
+                        location_of(&header, base, position),
                         rules.index_interval_bytes,
                     );
                     if position >= covered {
@@ -376,7 +377,8 @@ impl Loaded {
         rules: &LoadRules,
         aborted: &mut AbortedIndex,
     ) {
-        let (now_ms, producers_max) = (runtime::clock::now_ms(), rules.producers_max);
+        let now_ms = runtime::clock::now_ms();
+        let producers_max = rules.producers_max;
         if !header.is_control() {
             self.producers.record(header, now_ms, producers_max);
             return;
@@ -590,7 +592,8 @@ impl Scanned {
 }
 /// Reads the timestamp of the first batch, and the partial last page that appends will fill.
 async fn read_ends(store: &Store, dir: &Path, segment: &mut Segment) -> io::Result<()> {
-    let (ring, pool) = (&store.ring, &store.pool);
+    let ring = &store.ring;
+    let pool = &store.pool;
     let file = open_direct(ring, dir, segment.base_offset).await?;
     let first = ring
         .read_at(&file, pool.allocate(PAGE_BYTES), PAGE_BYTES, 0)
@@ -615,8 +618,8 @@ async fn read_ends(store: &Store, dir: &Path, segment: &mut Segment) -> io::Resu
     Ok(())
 }
 
-fn place_of(header: &BatchHeader, base: i64, position: u64) -> BatchPlace {
-    BatchPlace {
+fn location_of(header: &BatchHeader, base: i64, position: u64) -> BatchLocation {
+    BatchLocation {
         offset_delta: (header.base_offset - base).unsigned_abs(),
         position,
         bytes: header.size_bytes() as u64,

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use thiserror::Error;
 
 use crate::log::is_full;
-use crate::log::tail_scan::Damaged;
+use crate::log::tail_scan::DurableDataLost;
 use runtime::ring::is_shortage;
 
 /// Why a partition cannot be opened.
@@ -20,10 +20,10 @@ pub enum OpenError {
     },
     /// Corruption found by this open.
     #[error("{path}: {source}")]
-    Damaged {
+    Corrupt {
         path: PathBuf,
         #[source]
-        source: Damaged,
+        source: DurableDataLost,
     },
     /// The inventory lists the partition, but its files are missing.
     #[error(
@@ -32,7 +32,7 @@ pub enum OpenError {
     Missing { path: PathBuf },
     /// A repair is in progress; the next `millrace log repair` finishes it.
     #[error("{path}: refused since {marker} was written: {reason}")]
-    Refused {
+    RepairInProgress {
         path: PathBuf,
         marker: &'static str,
         reason: String,
@@ -48,7 +48,7 @@ impl OpenError {
             Self::Io { source, .. } => {
                 matches!(source.kind(), InvalidData | NotFound | UnexpectedEof)
             }
-            Self::Damaged { .. } | Self::Missing { .. } | Self::Refused { .. } => true,
+            Self::Corrupt { .. } | Self::Missing { .. } | Self::RepairInProgress { .. } => true,
         }
     }
 
@@ -57,7 +57,7 @@ impl OpenError {
     pub fn is_shortage(&self) -> bool {
         match self {
             Self::Io { source, .. } => is_shortage(source) || is_full(source),
-            Self::Damaged { .. } | Self::Missing { .. } | Self::Refused { .. } => false,
+            Self::Corrupt { .. } | Self::Missing { .. } | Self::RepairInProgress { .. } => false,
         }
     }
 }

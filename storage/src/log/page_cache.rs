@@ -7,7 +7,7 @@ use runtime::ring::File;
 
 /// Disables readahead for this file. The kernel reads ahead up to 8 MiB per file, and the next
 /// journal write would queue behind all of it.
-pub(super) fn never_ahead(file: &File) {
+pub(super) fn disable_readahead(file: &File) {
     advise(file, 0, 0, libc::POSIX_FADV_RANDOM);
 }
 

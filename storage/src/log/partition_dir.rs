@@ -74,9 +74,9 @@ pub(crate) fn of_unknown_topic() -> io::Error {
 }
 
 /// Returns an error if an interrupted repair has left its marker, which keeps the partition closed.
-pub(crate) fn refused(ring: &Ring, dir: &Path) -> io::Result<Option<OpenError>> {
+pub(crate) fn repair_in_progress(ring: &Ring, dir: &Path) -> io::Result<Option<OpenError>> {
     let reason = ring.read_file_if_there(&dir.join(DAMAGED_FILE))?;
-    Ok(reason.map(|reason| OpenError::Refused {
+    Ok(reason.map(|reason| OpenError::RepairInProgress {
         path: dir.to_owned(),
         marker: DAMAGED_FILE,
         reason: String::from_utf8_lossy(&reason).into_owned(),
@@ -122,7 +122,7 @@ pub(crate) async fn unlink_segment(ring: &Ring, dir: &Path, base: i64) -> io::Re
 
 /// Durably renames a directory for deletion and returns its new path. This way a power failure
 /// during the removal cannot leave some of its files under the partition's name.
-pub(crate) async fn take_name(ring: &Ring, dir: &Path) -> io::Result<PathBuf> {
+pub(crate) async fn rename_for_deletion(ring: &Ring, dir: &Path) -> io::Result<PathBuf> {
     displace(ring, dir, directory::DELETED_SUFFIX).await
 }
 
@@ -213,7 +213,7 @@ pub(crate) async fn make_dir(
                 return Err(io::ErrorKind::AlreadyExists.into());
             }
             DirectoryTopic::Is(found) if is_deleted(found) => {
-                let stale = take_name(ring, dir).await?;
+                let stale = rename_for_deletion(ring, dir).await?;
                 if let Err(error) = remove_own(ring, &stale).await {
                     tracing::warn!("cannot remove {}: {error}", stale.display());
                 }
@@ -242,7 +242,8 @@ fn is_unfinished(ring: &Ring, dir: &Path, topic_id: Uuid) -> io::Result<bool> {
 
 /// The base offsets of the segments and the offsets of the snapshots, sorted.
 pub(crate) fn list(ring: &Ring, dir: &Path) -> io::Result<(Vec<i64>, Vec<i64>)> {
-    let (mut bases, mut snapshots) = (Vec::new(), Vec::new());
+    let mut bases = Vec::new();
+    let mut snapshots = Vec::new();
     for entry in ring.list_dir(dir)? {
         bases.extend(directory::offset_in(entry.name(), "log"));
         snapshots.extend(directory::offset_in(entry.name(), "snapshot"));

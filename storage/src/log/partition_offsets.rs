@@ -26,7 +26,7 @@ pub enum OffsetsFileError {
     #[error("partition offsets of version other than 0 and 1")]
     UnknownVersion,
     #[error("partition offsets are damaged")]
-    Damaged,
+    Corrupt,
 }
 
 const CHECKSUM: &str = "crc32c: ";
@@ -64,13 +64,13 @@ impl PartitionOffsets {
             Some(version) if version.parse::<u32>().is_ok() => {
                 return Err(OffsetsFileError::UnknownVersion);
             }
-            Some(_) | None => return Err(OffsetsFileError::Damaged),
+            Some(_) | None => return Err(OffsetsFileError::Corrupt),
         }
         let mut field =
             |name: &str| -> Option<i64> { lines.next()?.strip_prefix(name)?.parse().ok() };
-        let log_start = field("log_start_offset: ").ok_or(OffsetsFileError::Damaged)?;
-        let first_dirty = field("first_dirty_offset: ").ok_or(OffsetsFileError::Damaged)?;
-        let gaps_below = field("gaps_below_offset: ").ok_or(OffsetsFileError::Damaged)?;
+        let log_start = field("log_start_offset: ").ok_or(OffsetsFileError::Corrupt)?;
+        let first_dirty = field("first_dirty_offset: ").ok_or(OffsetsFileError::Corrupt)?;
+        let gaps_below = field("gaps_below_offset: ").ok_or(OffsetsFileError::Corrupt)?;
         let read = Self {
             log_start,
             first_dirty,
@@ -81,7 +81,7 @@ impl PartitionOffsets {
         if read.to_text() == text && least >= 0 {
             Ok(read)
         } else {
-            Err(OffsetsFileError::Damaged)
+            Err(OffsetsFileError::Corrupt)
         }
     }
 }

@@ -108,7 +108,8 @@ impl Producers {
         let expected = if header.producer_epoch > producer.epoch {
             0
         } else {
-            let (first, last) = (got, header.last_sequence());
+            let first = got;
+            let last = header.last_sequence();
             let same =
                 |mark: &&BatchMark| mark.first_sequence == first && mark.last_sequence == last;
             if let Some(mark) = producer.marks().iter().find(same) {
@@ -142,7 +143,8 @@ impl Producers {
         let Some(producer) = self.by_id.get(&producer_id) else {
             return Ok(());
         };
-        let (current, got) = (producer.epoch, marker.producer_epoch);
+        let current = producer.epoch;
+        let got = marker.producer_epoch;
         // With no open transaction, the same epoch means that the marker is a retry.
         let same_is_stale = marker.bumps_epoch && producer.txn_first_offset.is_some();
         if got < current || (got == current && same_is_stale) {
@@ -152,7 +154,8 @@ impl Producers {
                 got,
             });
         }
-        let (current, got) = (producer.coordinator_epoch, marker.end.coordinator_epoch);
+        let current = producer.coordinator_epoch;
+        let got = marker.end.coordinator_epoch;
         if got < current {
             return Err(SequenceError::StaleCoordinator {
                 producer_id,
@@ -383,7 +386,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stale_epoch_is_refused_and_a_new_one_begins_at_zero() {
+    fn a_stale_epoch_is_rejected_and_a_new_one_begins_at_zero() {
         let mut producers = known(&[batch(2, 0, 3, 0)]);
         assert_eq!(
             producers.check(&batch(1, 3, 1, -1), EXPIRY),
@@ -417,7 +420,7 @@ mod tests {
     }
 
     #[test]
-    fn a_silent_producer_expires() {
+    fn an_idle_producer_expires() {
         let mut producers = known(&[batch(0, 0, 1, 0)]);
         let later = Expiry {
             now_ms: 900 + 60_000,
@@ -447,7 +450,7 @@ mod tests {
     }
 
     #[test]
-    fn the_longest_silent_producers_make_room() {
+    fn the_longest_idle_producers_are_evicted() {
         let mut producers = Producers::default();
         for id in 0..100 {
             let mut header = batch(0, 0, 1, id);
@@ -505,7 +508,7 @@ mod tests {
     }
 
     #[test]
-    fn a_marker_that_bumps_the_epoch_begins_sequences_anew() {
+    fn a_marker_that_bumps_the_epoch_resets_sequences() {
         let mut producers = known(&[transactional(0, 0, 10)]);
         let bumped = marker(1, 3, true);
         assert_eq!(producers.check_marker(&bumped), Ok(()));
@@ -524,7 +527,7 @@ mod tests {
     }
 
     #[test]
-    fn markers_of_stale_coordinators_and_producers_are_refused() {
+    fn markers_of_stale_coordinators_and_producers_are_rejected() {
         let mut producers = known(&[transactional(4, 0, 10)]);
         end(&mut producers, &marker(4, 3, false), 11);
         assert_eq!(
@@ -540,7 +543,7 @@ mod tests {
     }
 
     #[test]
-    fn an_open_transaction_neither_expires_nor_makes_room() {
+    fn a_producer_with_an_open_transaction_is_neither_expired_nor_evicted() {
         let mut producers = known(&[transactional(0, 0, 0)]);
         let later = Expiry {
             now_ms: i64::MAX,
@@ -560,7 +563,7 @@ mod tests {
         /// A producer that resends any of its last five batches at any moment never gets one in
         /// twice, and its own order is always accepted.
         #[test]
-        fn retries_never_enter_twice(start in 0..=i32::MAX, sizes in prop::collection::vec(1..20_i32, 1..40), back in 0..5_usize) {
+        fn retries_are_never_appended_twice(start in 0..=i32::MAX, sizes in prop::collection::vec(1..20_i32, 1..40), back in 0..5_usize) {
             let mut producers = Producers::default();
             let mut sent: Vec<BatchHeader> = Vec::new();
             let (mut sequence, mut offset) = (start, 0);

@@ -21,7 +21,7 @@ const WINDOW_BYTES: u64 = 16 * 1024;
 
 /// The parameters of a read.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Want {
+pub(super) struct ReadRequest {
     pub(super) offset: i64,
     pub(super) bytes_max: usize,
     /// Exclusive.
@@ -83,19 +83,19 @@ pub(super) struct InMemory {
 }
 
 /// Serves a read from the tail, if all of the data is there.
-pub(super) fn from_memory(state: &State, want: &Want) -> Option<InMemory> {
-    let at = state.segment_of(want.offset);
+pub(super) fn from_memory(state: &State, request: &ReadRequest) -> Option<InMemory> {
+    let at = state.segment_of(request.offset);
     let segment = &state.segments[at];
-    let (start, entry) = entry_in_memory(segment, want.offset)?;
+    let (start, entry) = entry_in_memory(segment, request.offset)?;
     let header_at = |position| header_in_tail(segment, position);
-    let first = find_first(u64::from(entry.position), want.offset, header_at)?;
+    let first = find_first(u64::from(entry.position), request.offset, header_at)?;
     let bounds = bounds_of(state, at);
     if !bounds.holds(&first.header) {
         // The last page was loaded from the file at startup. Let the file path report the
         // corruption.
         return None;
     }
-    let end = find_end(&segment.index, &first, want, bounds, header_at);
+    let end = find_end(&segment.index, &first, request, bounds, header_at);
     let range = first.position..end.position;
     let is_newest = at == state.segments.len() - 1;
     let is_late = !is_newest || (first.position - start) < (segment.appended - start) / 2;
@@ -159,19 +159,19 @@ struct End {
 fn find_end(
     index: &Index,
     first: &First,
-    want: &Want,
+    request: &ReadRequest,
     bounds: Bounds,
     header_at: impl Fn(u64) -> Option<BatchHeader>,
 ) -> End {
     let end_at = |position, offset| End { position, offset };
-    let limit = first.position.saturating_add(want.bytes_max as u64);
-    if first.header.next_offset() > want.upto {
+    let limit = first.position.saturating_add(request.bytes_max as u64);
+    if first.header.next_offset() > request.upto {
         return end_at(first.position, first.header.base_offset);
     }
-    if bounds.bytes <= limit && bounds.end_offset <= want.upto {
+    if bounds.bytes <= limit && bounds.end_offset <= request.upto {
         return end_at(bounds.bytes, bounds.end_offset);
     }
-    let offsets = want.upto.min(bounds.end_offset) - bounds.base_offset;
+    let offsets = request.upto.min(bounds.end_offset) - bounds.base_offset;
     let entry: IndexEntry = index.by_position(limit, offsets.unsigned_abs());
     let mut end = if u64::from(entry.position) > first.position {
         let offset = bounds.base_offset + i64::from(entry.offset_delta);
@@ -181,12 +181,12 @@ fn find_end(
     };
     while let Some(header) = header_at(end.position) {
         let next = end.position + header.size_bytes() as u64;
-        if next > limit || header.next_offset() > want.upto {
+        if next > limit || header.next_offset() > request.upto {
             break;
         }
         end = end_at(next, header.next_offset());
     }
-    if end.position == first.position && (want.at_least_one || first.end() <= limit) {
+    if end.position == first.position && (request.at_least_one || first.end() <= limit) {
         return end_at(first.end(), first.header.next_offset());
     }
     end
@@ -211,39 +211,39 @@ impl Segment {
 
 impl Log {
     /// Serves a read whose data is not all in memory.
-    pub(super) async fn read_files(&self, mut want: Want) -> Result<LogSlice, ReadError> {
+    pub(super) async fn read_files(&self, mut request: ReadRequest) -> Result<LogSlice, ReadError> {
         loop {
             self.not_swapping().await;
             let truncations = self.truncations.get();
-            let is_cut = || self.truncations.get() != truncations;
+            let is_truncated = || self.truncations.get() != truncations;
             let (bounds, sealed) = {
                 let state = self.state.borrow();
-                if want.offset < state.start_offset {
+                if request.offset < state.start_offset {
                     return Err(out_of_range(&state));
                 }
-                if want.offset >= want.upto.min(state.end_offset) {
+                if request.offset >= request.upto.min(state.end_offset) {
                     return Ok(LogSlice::default());
                 }
-                let at = state.segment_of(want.offset);
+                let at = state.segment_of(request.offset);
                 (bounds_of(&state, at), state.segments[at].is_sealed())
             };
             if !sealed {
-                let read = self.read_unsealed(bounds, want).await;
-                if self.is_unsealed(bounds.base_offset) && !is_cut() {
+                let read = self.read_unsealed(bounds, request).await;
+                if self.is_unsealed(bounds.base_offset) && !is_truncated() {
                     return read;
                 }
                 // The segment was sealed meanwhile and may have been compacted, so the data may mix
                 // both versions. Retry.
                 continue;
             }
-            let read = self.read_sealed(bounds.base_offset, want).await;
-            if is_cut() {
+            let read = self.read_sealed(bounds.base_offset, request).await;
+            if is_truncated() {
                 continue;
             }
             match read? {
                 Sealed::Read(slice) => return Ok(slice),
                 // Compaction removed the rest of this segment, so continue in the next one.
-                Sealed::NothingBefore(offset) => want.offset = offset,
+                Sealed::NothingBefore(offset) => request.offset = offset,
                 Sealed::Replaced => {}
             }
         }
@@ -255,25 +255,25 @@ impl Log {
         segment.is_some_and(|segment| !segment.is_sealed())
     }
 
-    async fn read_sealed(&self, base: i64, want: Want) -> Result<Sealed, ReadError> {
+    async fn read_sealed(&self, base: i64, request: ReadRequest) -> Result<Sealed, ReadError> {
         let Some((bounds, file, index)) = self.sealed_parts(base).await? else {
             return Ok(Sealed::Replaced);
         };
         let start = index
-            .by_offset((want.offset - base).unsigned_abs())
+            .by_offset((request.offset - base).unsigned_abs())
             .position;
         let from = u64::from(start)..bounds.bytes;
         let first = self
-            .find_in_file(bounds, Source::Sealed(file.direct()), from, want.offset)
+            .find_in_file(bounds, Source::Sealed(file.direct()), from, request.offset)
             .await?;
         let Some(first) = first else {
             self.check_gap(base, bounds.bytes, bounds.end_offset)?;
             return Ok(Sealed::NothingBefore(bounds.end_offset));
         };
-        let mut end = find_end(&index, &first, &want, bounds, |_| None);
-        if let Some(place) = self.damage_within(base, &(first.position..end.position))? {
-            end.position = place.positions.start;
-            end.offset = place.first_offset;
+        let mut end = find_end(&index, &first, &request, bounds, |_| None);
+        if let Some(corrupt) = self.corruption_within(base, &(first.position..end.position))? {
+            end.position = corrupt.positions.start;
+            end.offset = corrupt.first_offset;
         }
         let bytes = end.position - first.position;
         if bytes == 0 {
@@ -291,26 +291,35 @@ impl Log {
         }))
     }
 
-    async fn read_unsealed(&self, bounds: Bounds, want: Want) -> Result<LogSlice, ReadError> {
+    async fn read_unsealed(
+        &self,
+        bounds: Bounds,
+        request: ReadRequest,
+    ) -> Result<LogSlice, ReadError> {
         let base = bounds.base_offset;
         self.store.note_late_read();
         let writer = self.writer(base);
         let file = writer.file(&self.store).await?;
         let start = self.with_index(base, |index| {
             index
-                .by_offset((want.offset - base).unsigned_abs())
+                .by_offset((request.offset - base).unsigned_abs())
                 .position
         });
         let from = u64::from(start)..bounds.bytes;
         let first = self
-            .find_in_file(bounds, Source::Unsealed(&file), from.clone(), want.offset)
+            .find_in_file(
+                bounds,
+                Source::Unsealed(&file),
+                from.clone(),
+                request.offset,
+            )
             .await?;
         let first = first.ok_or(ReadError::Damaged {
             segment_base: base,
             position: from.end,
         })?;
         let end = self.with_index(base, |index| {
-            find_end(index, &first, &want, bounds, |_| None)
+            find_end(index, &first, &request, bounds, |_| None)
         });
         let range = first.position..end.position;
         let slices = self.load(base, &file, range).await?;
@@ -337,7 +346,8 @@ impl Log {
             let memory: Vec<ExtentSlice> = segment.tail.slices(from..range.end).collect();
             (memory, range.start..from)
         };
-        let (ring, pool) = (&self.store.ring, &self.store.pool);
+        let ring = &self.store.ring;
+        let pool = &self.store.pool;
         let mut slices = read_pieces(ring, pool, file, in_file).await?;
         slices.extend(memory);
         Ok(slices)
@@ -357,7 +367,7 @@ impl Log {
         let may_be_missing = offset < self.state.borrow().gaps_below;
         let mut position = within.start;
         loop {
-            let damaged = |position| ReadError::Damaged {
+            let corrupt = |position| ReadError::Damaged {
                 segment_base: base,
                 position,
             };
@@ -365,17 +375,18 @@ impl Log {
                 return if may_be_missing {
                     Ok(None)
                 } else {
-                    Err(damaged(position))
+                    Err(corrupt(position))
                 };
             }
             let end = within.end.min(position + WINDOW_BYTES);
             if end < position + BATCH_HEADER_BYTES as u64 {
-                return Err(damaged(position));
+                return Err(corrupt(position));
             }
             let start = position;
             let pieces = match source {
                 Source::Sealed(file) => {
-                    let (ring, pool) = (&self.store.ring, &self.store.pool);
+                    let ring = &self.store.ring;
+                    let pool = &self.store.pool;
                     vec![read_pages(ring, pool, file, start..end).await?]
                 }
                 Source::Unsealed(file) => self.load(base, file, start..end).await?,
@@ -388,17 +399,17 @@ impl Log {
             while let Some(front) = window.get(to_usize(position - start)..)
                 && front.len() >= BATCH_HEADER_BYTES
             {
-                let header = BatchHeader::parse(front).map_err(|_| damaged(position))?;
+                let header = BatchHeader::parse(front).map_err(|_| corrupt(position))?;
                 let first = First { position, header };
                 if !bounds.holds(&header) {
-                    return Err(damaged(position));
+                    return Err(corrupt(position));
                 }
                 if header.last_offset() >= offset {
                     let is_there = header.base_offset <= offset || may_be_missing;
                     return if is_there {
                         Ok(Some(first))
                     } else {
-                        Err(damaged(position))
+                        Err(corrupt(position))
                     };
                 }
                 position = first.end();

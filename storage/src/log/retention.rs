@@ -30,7 +30,7 @@ pub struct RetentionCheck {
 
 /// The retention decision for a segment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Verdict {
+pub enum RetentionDecision {
     Delete,
     /// Delete it if its largest timestamp is before this time.
     DeleteIfBefore(i64),
@@ -58,9 +58,9 @@ impl RetentionCheck {
 
     /// Decides on the next segment, given that all earlier ones are deleted.
     #[must_use]
-    pub fn judge(&self, segment: OldSegment) -> Verdict {
+    pub fn classify(&self, segment: OldSegment) -> RetentionDecision {
         if segment.end_offset > self.high_watermark || segment.bytes == 0 {
-            return Verdict::Keep;
+            return RetentionDecision::Keep;
         }
         let breached = segment.end_offset <= self.log_start_offset;
         let too_large = self
@@ -68,11 +68,11 @@ impl RetentionCheck {
             .bytes
             .is_some_and(|bytes| self.bytes_left.saturating_sub(bytes) >= segment.bytes);
         if breached || too_large {
-            return Verdict::Delete;
+            return RetentionDecision::Delete;
         }
         match self.retention.ms {
-            Some(ms) => Verdict::DeleteIfBefore(self.now_ms.saturating_sub(ms)),
-            None => Verdict::Keep,
+            Some(ms) => RetentionDecision::DeleteIfBefore(self.now_ms.saturating_sub(ms)),
+            None => RetentionDecision::Keep,
         }
     }
 
@@ -102,10 +102,10 @@ mod tests {
                 end_offset,
                 bytes: *bytes,
             };
-            let goes = match check.judge(segment) {
-                Verdict::Delete => true,
-                Verdict::DeleteIfBefore(oldest) => *timestamp < oldest,
-                Verdict::Keep => false,
+            let goes = match check.classify(segment) {
+                RetentionDecision::Delete => true,
+                RetentionDecision::DeleteIfBefore(oldest) => *timestamp < oldest,
+                RetentionDecision::Keep => false,
             };
             if !goes {
                 return count;
@@ -123,7 +123,7 @@ mod tests {
     ];
 
     #[test]
-    fn nothing_goes_without_a_reason() {
+    fn nothing_is_deleted_without_a_limit() {
         assert_eq!(deleted(FOR_EVER, 0, 40, &LOG), 0);
     }
 
@@ -155,13 +155,13 @@ mod tests {
     }
 
     #[test]
-    fn what_lies_before_the_start_goes_whatever_the_retention() {
+    fn segments_before_the_log_start_are_deleted_regardless_of_retention() {
         assert_eq!(deleted(FOR_EVER, 19, 40, &LOG), 1);
         assert_eq!(deleted(FOR_EVER, 20, 40, &LOG), 2);
     }
 
     #[test]
-    fn what_is_not_committed_stays() {
+    fn segments_above_the_high_watermark_are_kept() {
         let all = Retention {
             ms: Some(0),
             bytes: Some(0),

@@ -15,7 +15,7 @@ use thiserror::Error;
 #[derive(Debug, Error)]
 pub enum ScanError {
     #[error("segment {segment_base} is damaged at byte {position}: {reason}")]
-    Damaged {
+    Corrupt {
         segment_base: i64,
         position: u64,
         reason: String,
@@ -27,7 +27,7 @@ pub enum ScanError {
 impl From<ScanError> for ReadError {
     fn from(error: ScanError) -> Self {
         match error {
-            ScanError::Damaged {
+            ScanError::Corrupt {
                 segment_base,
                 position,
                 ..
@@ -86,22 +86,22 @@ impl SegmentScan {
         if position == self.bytes {
             return Ok(None);
         }
-        let damaged = |reason: String| ScanError::Damaged {
+        let corrupt = |reason: String| ScanError::Corrupt {
             segment_base: self.base_offset,
             position,
             reason,
         };
         let front = self.window.at(position, BATCH_HEADER_BYTES).await?;
-        let header = BatchHeader::parse(front).map_err(|error| damaged(error.to_string()))?;
+        let header = BatchHeader::parse(front).map_err(|error| corrupt(error.to_string()))?;
         let bytes = header.size_bytes();
         if position + bytes as u64 > self.bytes {
-            return Err(damaged("the batch is longer than the segment".into()));
+            return Err(corrupt("the batch is longer than the segment".into()));
         }
         let batch = self.window.at(position, bytes).await?;
         let batch = batch
             .get(..bytes)
-            .ok_or_else(|| damaged("the file is shorter than the segment".into()))?;
-        check_crc(batch, &header).map_err(|error| damaged(error.to_string()))?;
+            .ok_or_else(|| corrupt("the file is shorter than the segment".into()))?;
+        check_crc(batch, &header).map_err(|error| corrupt(error.to_string()))?;
         self.position += bytes as u64;
         Ok(Some((header, batch)))
     }

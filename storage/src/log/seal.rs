@@ -5,7 +5,7 @@ use std::io;
 use std::rc::Rc;
 
 use crate::log::Log;
-use crate::log::checkpoint::{IndexPart, fenced};
+use crate::log::checkpoint::{IndexPart, offline_error};
 
 use crate::log::producers::Producers;
 use crate::log::segment::{PageWrite, Stage};
@@ -69,7 +69,7 @@ impl Log {
         };
         self.changed.until(gathered).await;
         let Some(complete) = self.take_complete(base) else {
-            return Err(fenced());
+            return Err(offline_error());
         };
         let Complete {
             writer,

@@ -2,7 +2,7 @@
 //! Shell.
 
 use crate::log::aborted::AbortedIndex;
-use crate::log::index::{BatchPlace, Index};
+use crate::log::index::{BatchLocation, Index};
 use crate::log::reader::{Bounds, bounds_of};
 use crate::log::scan::SegmentScan;
 use crate::log::segment::Stage;
@@ -108,7 +108,8 @@ impl Log {
         tracing::error!("{}: the index of segment {base} is damaged", self.id);
         let path = directory::segment_path(&self.dir.path, base);
         let _using = self.dir.enter()?;
-        let (ring, pool) = (&self.store.ring, &self.store.pool);
+        let ring = &self.store.ring;
+        let pool = &self.store.pool;
         let mut scan = SegmentScan::open(ring, pool, &path, base, bytes).await?;
         let mut index = Index::default();
         let interval_bytes = self.config.get().index_interval_bytes;
@@ -116,13 +117,13 @@ impl Log {
             let Some((header, _)) = scan.next().await? else {
                 return Ok(index);
             };
-            let place = BatchPlace {
+            let location = BatchLocation {
                 offset_delta: (header.base_offset - base).unsigned_abs(),
                 position: index.end_position(),
                 bytes: header.size_bytes() as u64,
                 max_timestamp: header.max_timestamp,
             };
-            index.note(place, interval_bytes);
+            index.note(location, interval_bytes);
         }
     }
 
@@ -159,10 +160,10 @@ impl Log {
         }
         let path = directory::txn_index_path(&self.dir.path, base);
         let stored = self.read_small(&path).await?;
-        let damaged = "damaged list of aborted transactions";
+        let reason = "damaged list of aborted transactions";
         AbortedIndex::decode(&stored)
             .map(Some)
-            .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, damaged))
+            .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, reason))
     }
 
     /// Opens the file of a sealed segment when it is not open.

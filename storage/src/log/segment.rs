@@ -10,7 +10,7 @@ use std::sync::Arc;
 use crate::journal::space::DIRECT_BYTES_MIN;
 use crate::log::aborted::{self, AbortedIndex};
 use crate::log::checkpoint::IndexPart;
-use crate::log::damage::CorruptRange;
+use crate::log::corruption::CorruptRange;
 use crate::log::disk::SegmentWriter;
 use crate::log::index::{ENTRY_BYTES, Index};
 use crate::log::producers::Producers;
@@ -46,7 +46,7 @@ pub(crate) struct Segment {
     pub(crate) aborted_saved: usize,
     pub(crate) tail: Tail,
     /// Corrupt ranges that the scrubber found, in file order.
-    pub(crate) damaged: Vec<CorruptRange>,
+    pub(crate) corrupt_ranges: Vec<CorruptRange>,
     pub(crate) stage: Stage,
 }
 
@@ -93,7 +93,7 @@ impl Segment {
             aborted: AbortedIndex::default(),
             aborted_saved: 0,
             tail: Tail::default(),
-            damaged: Vec::new(),
+            corrupt_ranges: Vec::new(),
             stage: Stage::Open(None),
         }
     }

@@ -19,22 +19,22 @@ pub(super) async fn settle_segment(
     segment: &Scanned,
     is_covered: bool,
 ) -> io::Result<bool> {
-    let is_cut = segment.file_bytes != segment.bytes;
-    if !is_cut && (is_covered || segment.bytes == 0) {
+    let is_truncated = segment.file_bytes != segment.bytes;
+    if !is_truncated && (is_covered || segment.bytes == 0) {
         return Ok(false);
     }
-    let cut_at = is_cut.then_some(segment.bytes);
-    make_durable(ring, dir, segment.base_offset, cut_at).await?;
-    Ok(is_cut)
+    let truncate_at = is_truncated.then_some(segment.bytes);
+    make_durable(ring, dir, segment.base_offset, truncate_at).await?;
+    Ok(is_truncated)
 }
 
-/// Syncs a segment, after truncating it to `cut_at` if given. A hard-linked backup keeps all its
+/// Syncs a segment, after truncating it to `truncate_at` if given. A hard-linked backup keeps all its
 /// data.
 pub(super) async fn make_durable(
     ring: &Ring,
     dir: &Path,
     base_offset: i64,
-    cut_at: Option<u64>,
+    truncate_at: Option<u64>,
 ) -> io::Result<()> {
     let path = directory::segment_path(dir, base_offset);
     let options = FileOptions {
@@ -42,7 +42,7 @@ pub(super) async fn make_durable(
         ..Default::default()
     };
     let file = ring.open(&path, options).await?;
-    if let Some(bytes) = cut_at {
+    if let Some(bytes) = truncate_at {
         if ring.has_other_name(&file) {
             return durable_file::replace_by_part(&path, bytes);
         }

@@ -30,7 +30,7 @@ pub struct SegmentFile {
 
 impl SegmentFile {
     pub(super) fn new(direct: File, cached: File, path: PathBuf) -> Arc<Self> {
-        page_cache::never_ahead(&cached);
+        page_cache::disable_readahead(&cached);
         Arc::new(Self {
             direct,
             cached,
@@ -110,7 +110,8 @@ impl FileRange {
     }
 
     fn log_unreadable(&self, error: &io::Error) {
-        let (path, position) = (self.file.path.display(), self.position);
+        let path = self.file.path.display();
+        let position = self.position;
         tracing::error!(
             position,
             bytes = self.bytes,

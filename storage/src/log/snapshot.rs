@@ -27,7 +27,7 @@ const NO_OFFSET: i64 = -1;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum SnapshotError {
     #[error("not a snapshot, or a damaged one")]
-    Damaged,
+    Corrupt,
     #[error("snapshot of format {version}, this version reads {VERSION}")]
     UnknownVersion { version: u32 },
 }
@@ -123,7 +123,7 @@ pub fn decode(bytes: &[u8]) -> Result<(RecoveryPoint, Producers), SnapshotError>
     let magic = u32::from_be_bytes(fields.take()?);
     let crc = u32::from_be_bytes(fields.take()?);
     if magic != MAGIC || crc != crc32c::crc32c(fields.rest) {
-        return Err(SnapshotError::Damaged);
+        return Err(SnapshotError::Corrupt);
     }
     let version = u32::from_be_bytes(fields.take()?);
     if version != VERSION {
@@ -146,7 +146,7 @@ pub fn decode(bytes: &[u8]) -> Result<(RecoveryPoint, Producers), SnapshotError>
         producer.txn_first_offset = (txn_first_offset != NO_OFFSET).then_some(txn_first_offset);
         let [marks_count] = fields.take()?;
         if usize::from(marks_count) > BATCHES_PER_PRODUCER {
-            return Err(SnapshotError::Damaged);
+            return Err(SnapshotError::Corrupt);
         }
         for _ in 0..marks_count {
             producer.push(BatchMark {
@@ -160,7 +160,7 @@ pub fn decode(bytes: &[u8]) -> Result<(RecoveryPoint, Producers), SnapshotError>
         producers.restore(producer_id, producer);
     }
     if point.end_offset < point.segment_base || point.segment_base < 0 {
-        return Err(SnapshotError::Damaged);
+        return Err(SnapshotError::Corrupt);
     }
     Ok((point, producers))
 }
@@ -174,7 +174,7 @@ impl Fields<'_> {
         let (field, rest) = self
             .rest
             .split_first_chunk()
-            .ok_or(SnapshotError::Damaged)?;
+            .ok_or(SnapshotError::Corrupt)?;
         self.rest = rest;
         Ok(*field)
     }
@@ -236,7 +236,7 @@ mod tests {
         }
 
         #[test]
-        fn a_damaged_snapshot_does_not_count(marks in prop::collection::vec((0..1_000_i64, 0..=5_usize), 0..5), at: prop::sample::Index, flip in 1..=255_u8) {
+        fn a_corrupt_snapshot_does_not_count(marks in prop::collection::vec((0..1_000_i64, 0..=5_usize), 0..5), at: prop::sample::Index, flip in 1..=255_u8) {
             let point = RecoveryPoint { end_offset: 10, segment_base: 0, position: 700 };
             let mut bytes = encode(&point, &producers(&marks));
             let at = at.index(bytes.len());

@@ -46,12 +46,14 @@ impl Log {
         offset: i64,
     ) -> Result<i64, StartOffsetError> {
         let _saving = self.saving_offsets.acquire().await;
-        let (start, end) = (self.earliest_offset(), self.high_watermark.get());
+        let start = self.earliest_offset();
+        let end = self.high_watermark.get();
         self.check_may_start_later()?;
         if offset < 0 || offset > end {
             return Err(StartOffsetError::OutOfRange { start, end });
         }
-        let (earliest, offset) = (earliest.max(start), offset.max(self.start_offset()));
+        let earliest = earliest.max(start);
+        let offset = offset.max(self.start_offset());
         let offsets = PartitionOffsets {
             log_start: offset,
             tier_start: (earliest < offset).then_some(earliest),
@@ -126,7 +128,8 @@ impl Log {
         let _using = self.dir.enter()?;
         self.dir.ensure(&self.store).await?;
         let path = self.dir.path.join(directory::OFFSETS_FILE);
-        let (ring, pool) = (&self.store.ring, &self.store.pool);
+        let ring = &self.store.ring;
+        let pool = &self.store.pool;
         write_file(ring, pool, &path, offsets.to_text().as_bytes()).await?;
         ring.sync_dir(&self.dir.path).await?;
         // Sync the file too. Just after a file system failure, xfs reports a directory sync as

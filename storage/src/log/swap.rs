@@ -50,7 +50,7 @@ impl Log {
         if completed.is_ok() {
             let replaced = replace(&mut self.state.borrow_mut(), &group);
             let held = replaced.iter().map(|segment| segment.tail.memory_bytes());
-            self.store.memory_given_back(held.sum());
+            self.store.memory_freed(held.sum());
         }
         self.swaps.set(self.swaps.get() + 1);
         self.swapping.set(false);
@@ -176,8 +176,8 @@ fn end_of_swap(ring: &Ring, index: &Path, base: i64, bytes: u64) -> io::Result<i
             return Ok(end_offset);
         }
     }
-    let damaged = "the index of a compacted segment is damaged";
-    Err(io::Error::new(io::ErrorKind::InvalidData, damaged))
+    let reason = "the index of a compacted segment is damaged";
+    Err(io::Error::new(io::ErrorKind::InvalidData, reason))
 }
 
 /// The base offsets of all segments that have any file.

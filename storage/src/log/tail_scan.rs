@@ -144,7 +144,7 @@ impl DurableEnd {
         self.note_offset(entry.durable_offset);
         // If the entry holds the whole append and everything before it is durable, so is the
         // append.
-        if entry.is_whole() && entry.append_offset <= self.0 {
+        if entry.has_whole_append() && entry.append_offset <= self.0 {
             self.note_offset(entry.end_offset);
         }
     }
@@ -166,7 +166,7 @@ impl DurableEnd {
 #[error(
     "acknowledged records are damaged: those before offset {durable_offset} were durable, valid batches end at offset {end_offset}, byte {position} of segment {segment_base} ({reason})"
 )]
-pub struct Damaged {
+pub struct DurableDataLost {
     pub segment_base: i64,
     pub position: u64,
     pub end_offset: i64,
@@ -184,13 +184,13 @@ pub fn check_log_start(
     first_segment: Option<i64>,
     offsets: PartitionOffsets,
     durable: DurableEnd,
-) -> Result<(), Damaged> {
+) -> Result<(), DurableDataLost> {
     let log_start = offsets.log_start;
     let explained = log_start.max(offsets.gaps_below);
     if durable.offset() <= log_start || first_segment.is_none_or(|first| first <= explained) {
         return Ok(());
     }
-    Err(Damaged {
+    Err(DurableDataLost {
         segment_base: log_start,
         position: 0,
         end_offset: log_start,
@@ -208,11 +208,11 @@ pub fn check_truncation(
     scan: &TailScan,
     durable: DurableEnd,
     reason: EndReason,
-) -> Result<(), Damaged> {
+) -> Result<(), DurableDataLost> {
     if scan.next_offset() >= durable.offset() {
         return Ok(());
     }
-    Err(Damaged {
+    Err(DurableDataLost {
         segment_base,
         position: scan.position(),
         end_offset: scan.next_offset(),
@@ -231,8 +231,8 @@ pub(crate) mod tests {
     use crate::log::units::to_usize;
 
     #[test]
-    fn a_log_begins_later_only_where_something_tells_why() {
-        let judge = |first, log_start, gaps_below, durable| {
+    fn a_later_first_segment_needs_a_recorded_reason() {
+        let classify = |first, log_start, gaps_below, durable| {
             let offsets = PartitionOffsets {
                 tier_start: None,
                 log_start,
@@ -241,14 +241,14 @@ pub(crate) mod tests {
             };
             check_log_start(first, offsets, DurableEnd(durable)).is_ok()
         };
-        assert!(judge(Some(0), 0, 0, 90));
-        assert!(!judge(Some(40), 0, 0, 90), "the first segment is gone");
-        assert!(judge(Some(40), 40, 0, 90), "records were deleted");
-        assert!(judge(Some(0), 40, 0, 90), "their segment is still there");
-        assert!(!judge(Some(60), 40, 0, 90));
-        assert!(judge(Some(40), 0, 40, 90), "a repair left it out");
-        assert!(judge(Some(40), 0, 0, 0), "nothing was acknowledged");
-        assert!(judge(None, 0, 0, 90), "judged where it ends");
+        assert!(classify(Some(0), 0, 0, 90));
+        assert!(!classify(Some(40), 0, 0, 90), "the first segment is gone");
+        assert!(classify(Some(40), 40, 0, 90), "records were deleted");
+        assert!(classify(Some(0), 40, 0, 90), "their segment is still there");
+        assert!(!classify(Some(60), 40, 0, 90));
+        assert!(classify(Some(40), 0, 40, 90), "a repair left it out");
+        assert!(classify(Some(40), 0, 0, 0), "nothing was acknowledged");
+        assert!(classify(None, 0, 0, 90), "judged where it ends");
     }
 
     pub(crate) fn batch(base_offset: i64, value: &[u8]) -> Vec<u8> {
@@ -314,7 +314,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_short_window_asks_for_more() {
+    fn a_short_window_requests_more_bytes() {
         let log = batch(0, &[7; 300]);
         let mut scan = TailScan::new(0, 0, 0);
         assert_eq!(
@@ -344,7 +344,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_large_append_counts_as_durable_only_when_a_later_entry_says_so() {
+    fn a_large_append_is_durable_only_when_a_later_entry_confirms_it() {
         let mut durable = DurableEnd::default();
         durable.note(&entry(100, 100, false));
         assert_eq!(durable.offset(), 110);
@@ -358,7 +358,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn damage_below_the_durable_end_is_not_cut() {
+    fn corruption_below_the_durable_end_is_not_truncated() {
         let mut durable = DurableEnd::default();
         durable.note_offset(5);
         assert!(check_truncation(0, &TailScan::new(999, 4, 0), durable, EndReason::Zeros).is_err());
@@ -368,20 +368,20 @@ pub(crate) mod tests {
     proptest! {
         /// Whatever happens to the bytes, what counts is a prefix of what was written.
         #[test]
-        fn a_damaged_log_keeps_a_prefix(count in 1..8_i64, at: prop::sample::Index, flip in 1..=255_u8, cut: prop::sample::Index) {
+        fn a_corrupt_log_keeps_a_prefix(count in 1..8_i64, at: prop::sample::Index, flip in 1..=255_u8, split: prop::sample::Index) {
             let batches: Vec<Vec<u8>> = (0..count).map(|offset| batch(offset, &[b'v'; 40])).collect();
             let whole = batches.concat();
             let mut log = whole.clone();
             let at = at.index(log.len());
             log[at] ^= flip;
-            log.truncate(cut.index(log.len() + 1));
+            log.truncate(split.index(log.len() + 1));
             let (scan, _) = scan(&log);
             let end = usize::try_from(scan.position()).unwrap();
             // The leader epoch is outside the checksum, so it may differ.
             let intact = |bytes: &[u8]| bytes.chunks(batches[0].len()).map(|one| [&one[..12], &one[16..]].concat()).collect::<Vec<_>>();
             prop_assert_eq!(intact(&log[..end]), intact(&whole[..end]));
-            let before_damage = at.min(log.len()) / batches[0].len();
-            prop_assert!(end >= before_damage * batches[0].len());
+            let before_corruption = at.min(log.len()) / batches[0].len();
+            prop_assert!(end >= before_corruption * batches[0].len());
         }
     }
 }

@@ -78,7 +78,8 @@ impl Log {
     /// # Errors
     /// Its indexes cannot be read.
     pub async fn copyable(&self, offset: i64) -> Result<Option<Copyable>, ReadError> {
-        let (base_offset, swaps) = (self.segment_base(offset), self.swaps.get());
+        let base_offset = self.segment_base(offset);
+        let swaps = self.swaps.get();
         let (end_offset, bytes) = {
             let state = self.state.borrow();
             let at = state.segment_of(offset);
@@ -120,8 +121,10 @@ impl Log {
 
     /// Moves an empty log to the end of the remote tier. Writing the offsets commits the move,
     /// together with the producer state and the leader epochs.
-    pub(super) async fn begin_behind(&self, tier: &TierEnd) -> io::Result<()> {
-        let (ring, pool, dir) = (&self.store.ring, &self.store.pool, &self.dir.path);
+    pub(super) async fn start_after_tier(&self, tier: &TierEnd) -> io::Result<()> {
+        let ring = &self.store.ring;
+        let pool = &self.store.pool;
+        let dir = &self.dir.path;
         let end_offset = tier.end_offset;
         let point = RecoveryPoint {
             end_offset,

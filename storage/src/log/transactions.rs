@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn a_marker_returns_from_its_batch() {
+    fn a_marker_round_trips() {
         for committed in [true, false] {
             let end = TransactionEnd {
                 committed,

@@ -48,7 +48,7 @@ enum Truncation {
     /// Remove everything, and restart the log at this offset.
     BeginAt(i64),
     /// Remove everything, and continue after the end of the remote tier.
-    Behind(Box<TierEnd>),
+    AfterTier(Box<TierEnd>),
 }
 
 impl Log {
@@ -66,7 +66,8 @@ impl Log {
             self.forget_epochs_without_records();
             return Ok(self.end_offset());
         }
-        self.cut(Truncation::EndBefore(end_offset.max(0))).await?;
+        self.run_truncation(Truncation::EndBefore(end_offset.max(0)))
+            .await?;
         Ok(self.end_offset())
     }
 
@@ -76,7 +77,8 @@ impl Log {
     /// # Errors
     /// As [`Self::truncate`].
     pub async fn restart_at(self: &Rc<Self>, start_offset: i64) -> Result<(), TruncateError> {
-        self.cut(Truncation::BeginAt(start_offset.max(0))).await
+        self.run_truncation(Truncation::BeginAt(start_offset.max(0)))
+            .await
     }
 
     /// Like [`Self::restart_at`], when the leader has the older records only in the remote tier.
@@ -85,7 +87,8 @@ impl Log {
     /// # Errors
     /// As [`Self::truncate`].
     pub async fn restart_behind(self: &Rc<Self>, tier: TierEnd) -> Result<(), TruncateError> {
-        self.cut(Truncation::Behind(Box::new(tier))).await
+        self.run_truncation(Truncation::AfterTier(Box::new(tier)))
+            .await
     }
 
     /// Whether a truncation is in progress.
@@ -108,15 +111,15 @@ impl Log {
 
     /// Runs the truncation in its own task, so that cancellation cannot expose a half-truncated log
     /// to appends.
-    async fn cut(self: &Rc<Self>, cut: Truncation) -> Result<(), TruncateError> {
+    async fn run_truncation(self: &Rc<Self>, truncation: Truncation) -> Result<(), TruncateError> {
         let (done, result) = async_channel::bounded(1);
         let log = Rc::clone(self);
         self.truncating.set(self.truncating.get() + 1);
         tasks::spawn(async move {
-            let cut = log.write_out_and_cut(cut).await;
+            let result = log.flush_and_truncate(truncation).await;
             log.truncating.set(log.truncating.get() - 1);
             log.changed.notify();
-            let _caller_gone = done.send(cut).await;
+            let _caller_gone = done.send(result).await;
         })
         .detach();
         result
@@ -125,7 +128,10 @@ impl Log {
             .unwrap_or(Err(TruncateError::StorageFailed))
     }
 
-    async fn write_out_and_cut(self: &Rc<Self>, cut: Truncation) -> Result<(), TruncateError> {
+    async fn flush_and_truncate(
+        self: &Rc<Self>,
+        truncation: Truncation,
+    ) -> Result<(), TruncateError> {
         self.leave_journal().await?;
         let _maintenance = self.maintenance.acquire().await;
         let _saving = self.saving_offsets.acquire().await;
@@ -135,7 +141,7 @@ impl Log {
         }
         self.swapping.set(true);
         self.truncations.set(self.truncations.get() + 1);
-        let state = self.cut_files_when_there_is_space(cut).await;
+        let state = self.truncate_files_when_there_is_space(truncation).await;
         let done = match state {
             Ok(state) => {
                 self.replace_state(state);
@@ -170,44 +176,49 @@ impl Log {
     }
 
     /// Retries on a full disk. The steps can safely be repeated from the first.
-    async fn cut_files_when_there_is_space(&self, cut: Truncation) -> Result<State, OpenError> {
+    async fn truncate_files_when_there_is_space(
+        &self,
+        truncation: Truncation,
+    ) -> Result<State, OpenError> {
         loop {
-            match self.cut_files(&cut).await {
+            match self.truncate_files(&truncation).await {
                 Err(OpenError::Io { path, source }) if is_full(&source) => {
                     let waited = self.store.wait_for_space().await;
                     waited.map_err(|source| OpenError::Io { path, source })?;
                 }
-                cut => return cut,
+                result => return result,
             }
         }
     }
 
     /// Steps 2 to 5.
-    async fn cut_files(&self, cut: &Truncation) -> Result<State, OpenError> {
+    async fn truncate_files(&self, truncation: &Truncation) -> Result<State, OpenError> {
         let dir = &self.dir.path;
         let io = |source| OpenError::Io {
             path: dir.clone(),
             source,
         };
         self.store.forget_noted(&self.id).await.map_err(io)?;
-        if let Truncation::EndBefore(end_offset) = *cut
+        if let Truncation::EndBefore(end_offset) = *truncation
             && end_offset >= self.start_offset()
         {
-            return self.cut_segments(self.cut_place(end_offset)).await;
+            return self
+                .truncate_segments(self.truncation_offset(end_offset))
+                .await;
         }
         self.dir.ensure(&self.store).await.map_err(io)?;
         let (bases, _) = list(&self.store.ring, dir).map_err(io)?;
         if !bases.is_empty() {
-            self.cut_segments(i64::MIN).await?;
+            self.truncate_segments(i64::MIN).await?;
         }
-        let begun = match cut {
+        let begun = match truncation {
             // For an offset within the remote tier, restart at the tier's start so that the tier is
             // not lost.
             Truncation::EndBefore(offset) => {
                 self.begin_at(self.earliest_offset().min(*offset)).await
             }
             Truncation::BeginAt(offset) => self.begin_at(*offset).await,
-            Truncation::Behind(tier) => self.begin_behind(tier).await,
+            Truncation::AfterTier(tier) => self.start_after_tier(tier).await,
         };
         begun.map_err(io)?;
         self.load_before(i64::MAX).await
@@ -215,7 +226,7 @@ impl Log {
 
     /// The offset at which the log can be truncated. A compacted segment is removed entirely: the
     /// journal is not replayed into it, so it cannot be appended to.
-    fn cut_place(&self, end_offset: i64) -> i64 {
+    fn truncation_offset(&self, end_offset: i64) -> i64 {
         let state = self.state.borrow();
         let segment = &state.segments[state.segment_of(end_offset)];
         if segment.base_offset < state.gaps_below {
@@ -226,7 +237,7 @@ impl Log {
     }
 
     /// Steps 3 to 5, for the batches that contain `end_offset` or a later offset.
-    async fn cut_segments(&self, end_offset: i64) -> Result<State, OpenError> {
+    async fn truncate_segments(&self, end_offset: i64) -> Result<State, OpenError> {
         let io = |source| OpenError::Io {
             path: self.dir.path.clone(),
             source,
@@ -249,7 +260,8 @@ impl Log {
 
     /// Removes recovery points, durably.
     async fn remove_points(&self, stays: impl Fn(i64) -> bool) -> io::Result<()> {
-        let (ring, dir) = (&self.store.ring, &self.dir.path);
+        let ring = &self.store.ring;
+        let dir = &self.dir.path;
         let (_, points) = list(ring, dir)?;
         for point in points.into_iter().filter(|point| !stays(*point)) {
             ring.unlink(&directory::snapshot_path(dir, point)).await?;
@@ -273,7 +285,9 @@ impl Log {
             segment_base: start_offset,
             position: 0,
         };
-        let (ring, pool, dir) = (&self.store.ring, &self.store.pool, &self.dir.path);
+        let ring = &self.store.ring;
+        let pool = &self.store.pool;
+        let dir = &self.dir.path;
         let path = directory::snapshot_path(dir, start_offset);
         let snapshot = snapshot::encode(&point, &Producers::default());
         write_file(ring, pool, &path, &snapshot).await?;
@@ -311,7 +325,7 @@ impl Log {
             state.unsettled.truncate(state.end_offset);
             std::mem::replace(current, state)
         };
-        self.store.memory_given_back(before.memory_bytes());
+        self.store.memory_freed(before.memory_bytes());
         self.store.memory_taken(self, memory);
         self.reset_watermarks();
     }

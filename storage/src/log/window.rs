@@ -65,24 +65,26 @@ impl Window {
     }
 
     async fn read_more(&mut self) -> io::Result<()> {
-        let asked = self.next_bytes;
+        let requested = self.next_bytes;
         let block = match self.ahead.take() {
             Some(ahead) => ahead.await?,
             None => self.next_read().await?,
         };
-        self.ended = block.len() < asked;
+        self.ended = block.len() < requested;
         self.bytes.extend_from_slice(block.as_slice());
-        self.next_bytes = (asked * 4).min(BYTES_MAX);
-        if asked == BYTES_MAX && !self.ended {
+        self.next_bytes = (requested * 4).min(BYTES_MAX);
+        if requested == BYTES_MAX && !self.ended {
             self.ahead = Some(tasks::start(&self.ring, self.next_read()).await);
         }
         Ok(())
     }
 
     fn next_read(&self) -> impl Future<Output = io::Result<ExtentWriter>> + 'static {
-        let (ring, file) = (self.ring.clone(), self.file.clone());
+        let ring = self.ring.clone();
+        let file = self.file.clone();
         let position = self.end();
-        let (into, bytes) = (self.pool.allocate(self.next_bytes), self.next_bytes);
+        let into = self.pool.allocate(self.next_bytes);
+        let bytes = self.next_bytes;
         async move { ring.read_at(&file, into, bytes, position).await }
     }
 }

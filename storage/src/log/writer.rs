@@ -9,7 +9,7 @@ use protocol::records::{
 };
 
 use crate::log::config::LogConfig;
-use crate::log::index::BatchPlace;
+use crate::log::index::BatchLocation;
 use crate::log::roll::{Arrival, RollLimits, SegmentAge, must_roll};
 use crate::log::segment::{Segment, Stage};
 use crate::log::state::State;
@@ -21,29 +21,29 @@ const LOG_APPEND_TIME_BIT: i16 = 1 << 3;
 const CRC_COVERS_FROM: usize = 21;
 
 /// Builds the header that a batch is stored with.
-pub(crate) fn place(
+pub(crate) fn assign_offsets(
     batch: &[u8],
     header: &BatchHeader,
     state: &State,
     leader_epoch: i32,
     rewrite: Option<TimestampRewrite>,
 ) -> BatchHeader {
-    let mut placed = BatchHeader {
+    let mut stored_header = BatchHeader {
         base_offset: state.end_offset,
         partition_leader_epoch: leader_epoch,
         ..*header
     };
     if let Some(rewrite) = rewrite {
         match rewrite.timestamp_type {
-            TimestampType::CreateTime => placed.attributes &= !LOG_APPEND_TIME_BIT,
-            TimestampType::LogAppendTime => placed.attributes |= LOG_APPEND_TIME_BIT,
+            TimestampType::CreateTime => stored_header.attributes &= !LOG_APPEND_TIME_BIT,
+            TimestampType::LogAppendTime => stored_header.attributes |= LOG_APPEND_TIME_BIT,
         }
-        placed.max_timestamp = rewrite.max_timestamp;
-        let front = placed.to_bytes();
+        stored_header.max_timestamp = rewrite.max_timestamp;
+        let front = stored_header.to_bytes();
         let crc = crc32c_append(0, &front[CRC_COVERS_FROM..]);
-        placed.crc = crc32c_append(crc, &batch[BATCH_HEADER_BYTES..]);
+        stored_header.crc = crc32c_append(crc, &batch[BATCH_HEADER_BYTES..]);
     }
-    placed
+    stored_header
 }
 
 /// The header of a batch that the broker made itself.
@@ -85,14 +85,14 @@ pub(crate) fn log_append_time_of(rewrite: Option<TimestampRewrite>) -> i64 {
 /// Rolls a new segment if the batch must not go into the active one. Returns whether it did.
 pub(crate) fn roll_if_due(
     state: &mut State,
-    placed: &BatchHeader,
+    stored_header: &BatchHeader,
     config: &LogConfig,
     now_ms: i64,
 ) -> bool {
     let arrival = Arrival {
-        bytes: placed.size_bytes() as u64,
-        last_offset: placed.last_offset(),
-        max_timestamp: placed.max_timestamp,
+        bytes: stored_header.size_bytes() as u64,
+        last_offset: stored_header.last_offset(),
+        max_timestamp: stored_header.max_timestamp,
         now_ms,
     };
     let limits = RollLimits {
@@ -111,7 +111,7 @@ pub(crate) fn roll_if_due(
     if !must_roll(&age, &arrival, &limits) {
         return false;
     }
-    roll(state, placed.base_offset, now_ms);
+    roll(state, stored_header.base_offset, now_ms);
     true
 }
 
@@ -128,38 +128,38 @@ pub(crate) fn roll(state: &mut State, base_offset: i64, now_ms: i64) {
 pub(crate) fn write(
     state: &mut State,
     pool: &ExtentPool,
-    placed: &BatchHeader,
+    stored_header: &BatchHeader,
     batch: &[u8],
     config: &LogConfig,
 ) -> usize {
     let segment = state.active();
     if segment.appended == 0 {
-        let timestamp = placed.max_timestamp;
+        let timestamp = stored_header.max_timestamp;
         segment.first_timestamp = (timestamp != NO_TIMESTAMP).then_some(timestamp);
     }
-    let offset_delta = (placed.base_offset - segment.base_offset).unsigned_abs();
-    let place = BatchPlace {
+    let offset_delta = (stored_header.base_offset - segment.base_offset).unsigned_abs();
+    let location = BatchLocation {
         offset_delta,
         position: segment.appended,
         bytes: batch.len() as u64,
-        max_timestamp: placed.max_timestamp,
+        max_timestamp: stored_header.max_timestamp,
     };
     let (front, records) = batch.split_at(BATCH_HEADER_BYTES);
     // Reserve for the whole batch, so that the header does not take a small block of its own.
     let mut taken = segment.tail.reserve(pool, segment.appended, batch.len());
     taken += segment
         .tail
-        .append(pool, segment.appended, &placed.to_bytes());
+        .append(pool, segment.appended, &stored_header.to_bytes());
     taken += segment
         .tail
         .append(pool, segment.appended + front.len() as u64, records);
     segment.appended += batch.len() as u64;
-    Rc::make_mut(&mut segment.index).note(place, config.index_interval_bytes);
-    state.end_offset = placed.next_offset();
-    if state
-        .epochs
-        .assign(placed.partition_leader_epoch, placed.base_offset)
-    {
+    Rc::make_mut(&mut segment.index).note(location, config.index_interval_bytes);
+    state.end_offset = stored_header.next_offset();
+    if state.epochs.assign(
+        stored_header.partition_leader_epoch,
+        stored_header.base_offset,
+    ) {
         state.epochs_saved = false;
     }
     taken
@@ -180,35 +180,41 @@ mod tests {
         let mut state = State::new(Segment::new(40, 0));
         state.end_offset = 42;
         let rewrite = rewrite_of(&ValidBatch { header, rewrite }, config, 7_777);
-        let placed = place(&batch, &header, &state, 3, rewrite);
-        let bytes = [&placed.to_bytes()[..], &batch[BATCH_HEADER_BYTES..]].concat();
+        let stored_header = assign_offsets(&batch, &header, &state, 3, rewrite);
+        let bytes = [&stored_header.to_bytes()[..], &batch[BATCH_HEADER_BYTES..]].concat();
         check_crc(&bytes, &BatchHeader::parse(&bytes).unwrap()).unwrap();
-        assert_eq!((placed.base_offset, placed.partition_leader_epoch), (42, 3));
-        placed
+        assert_eq!(
+            (
+                stored_header.base_offset,
+                stored_header.partition_leader_epoch
+            ),
+            (42, 3)
+        );
+        stored_header
     }
 
     #[test]
-    fn log_append_time_enters_with_a_right_checksum() {
+    fn log_append_time_is_stored_with_a_valid_checksum() {
         let config = LogConfig {
             timestamp_type: TimestampType::LogAppendTime,
             ..LogConfig::default()
         };
-        let placed = stored(&config, None);
+        let stored_header = stored(&config, None);
         assert_eq!(
-            (placed.max_timestamp, placed.timestamp_type()),
+            (stored_header.max_timestamp, stored_header.timestamp_type()),
             (7_777, TimestampType::LogAppendTime)
         );
     }
 
     #[test]
-    fn a_corrected_max_timestamp_enters_with_a_right_checksum() {
+    fn a_corrected_max_timestamp_is_stored_with_a_valid_checksum() {
         let corrected = TimestampRewrite {
             timestamp_type: TimestampType::CreateTime,
             max_timestamp: 1_234,
         };
-        let placed = stored(&LogConfig::default(), Some(corrected));
+        let stored_header = stored(&LogConfig::default(), Some(corrected));
         assert_eq!(
-            (placed.max_timestamp, placed.timestamp_type()),
+            (stored_header.max_timestamp, stored_header.timestamp_type()),
             (1_234, TimestampType::CreateTime)
         );
         assert_eq!(log_append_time_of(Some(corrected)), -1);

@@ -1,14 +1,14 @@
 //! Verifies one partition: every batch, the order of the offsets, and the auxiliary files. Shell;
-//! `judge` decides.
+//! `classify` decides.
 
 use std::io;
 use std::path::Path;
 
 use protocol::types::Uuid;
 
+use super::classify::{AbortedCheck, IndexCheck, SegmentContext, cost_of, missing_between};
 use super::finding::{Effect, Finding};
 use super::journal::{Journals, Patch};
-use super::judge::{AbortedCheck, Around, IndexCheck, cost_of, missing_between};
 use super::partition_files::PartitionFiles;
 use super::segment_bytes::SegmentBytes;
 use super::segment_walk::{Hole, Piece, SegmentWalk};
@@ -46,9 +46,9 @@ pub struct SegmentReport {
     pub end_offset: i64,
     pub holes: Vec<Hole>,
     /// Whether its index must be rebuilt.
-    pub index_damaged: bool,
+    pub index_corrupt: bool,
     /// Whether its transaction index must be rebuilt.
-    pub aborted_damaged: bool,
+    pub aborted_corrupt: bool,
     /// Whether a journal has data that recovery would write to its file.
     pub in_journal: bool,
 }
@@ -216,12 +216,12 @@ impl<'a> Segments<'a> {
         }
         for (at, (base, patches)) in segments.into_iter().enumerate() {
             self.check_between(end, base);
-            let around = Around {
+            let context = SegmentContext {
                 next_base: bases.get(at + 1).copied(),
                 durable: self.report.durable,
                 is_sealed: self.is_sealed(base),
             };
-            end = self.check_segment(base, patches, around, progress)?;
+            end = self.check_segment(base, patches, context, progress)?;
         }
         self.check_between(end, self.report.durable.max(end));
         self.report.end_offset = end.max(self.offsets.log_start);
@@ -259,29 +259,30 @@ impl<'a> Segments<'a> {
         &mut self,
         base: i64,
         patches: Vec<Patch<'a>>,
-        around: Around,
+        context: SegmentContext,
         progress: &mut dyn FnMut(u64),
     ) -> io::Result<i64> {
         let path = directory::segment_path(&self.report.files.dir, base);
         let bytes = match SegmentBytes::with_patches(&path, patches) {
             Ok(bytes) => bytes,
             Err(error) => {
-                let lost = Effect::Lost(base..around.next_base.unwrap_or(around.durable).max(base));
+                let lost =
+                    Effect::Lost(base..context.next_base.unwrap_or(context.durable).max(base));
                 self.report.note(&path, None, error.to_string(), lost);
-                return Ok(around.next_base.unwrap_or(base));
+                return Ok(context.next_base.unwrap_or(base));
             }
         };
         let in_journal = bytes.is_patched();
-        let (mut index, index_damaged) = self.stored_index(base, &bytes);
-        let below = around.next_base.unwrap_or(i64::MAX);
+        let (mut index, index_corrupt) = self.stored_index(base, &bytes);
+        let below = context.next_base.unwrap_or(i64::MAX);
         let mut walk = SegmentWalk::new(bytes, base, self.offsets.gaps_below, below);
         let mut segment = SegmentReport {
             base_offset: base,
             bytes: walk.segment().bytes(),
             end_offset: base,
             holes: Vec::new(),
-            index_damaged,
-            aborted_damaged: false,
+            index_corrupt,
+            aborted_corrupt: false,
             in_journal,
         };
         loop {
@@ -304,7 +305,7 @@ impl<'a> Segments<'a> {
                 }
                 Piece::Hole(hole) => {
                     index.note_hole(hole.position..hole.position + hole.bytes);
-                    self.note_hole(&path, &hole, around);
+                    self.note_hole(&path, &hole, context);
                     segment.holes.push(hole);
                 }
             }
@@ -315,16 +316,17 @@ impl<'a> Segments<'a> {
             self.report
                 .note(&path, Some(*page), what, Effect::Lost(0..0));
         }
-        segment.index_damaged |= self.check_index(base, index);
-        segment.aborted_damaged = self.check_aborted(base);
+        segment.index_corrupt |= self.check_index(base, index);
+        segment.aborted_corrupt = self.check_aborted(base);
         let end_offset = segment.end_offset;
         self.report.segments.push(segment);
         Ok(end_offset)
     }
 
-    fn note_hole(&mut self, path: &Path, hole: &Hole, around: Around) {
-        let effect = cost_of(hole, around);
-        let (bytes, reason) = (hole.bytes, &hole.reason);
+    fn note_hole(&mut self, path: &Path, hole: &Hole, context: SegmentContext) {
+        let effect = cost_of(hole, context);
+        let bytes = hole.bytes;
+        let reason = &hole.reason;
         let what = if effect.is_damage() {
             format!("{bytes} bytes are no valid batch: {reason}")
         } else {

@@ -43,7 +43,8 @@ impl fmt::Display for Effect {
             Self::OutOfService => f.write_str("out of service until it is repaired"),
             Self::Lost(offsets) if offsets.is_empty() => f.write_str("no record is lost"),
             Self::Lost(offsets) => {
-                let (first, last) = (offsets.start, offsets.end - 1);
+                let first = offsets.start;
+                let last = offsets.end - 1;
                 write!(f, "records are lost, offsets {first} to {last}")
             }
         }

@@ -25,7 +25,7 @@ impl Listed {
     /// The directory or a file of the inventory cannot be read.
     pub fn read(data_dir: &Path) -> io::Result<Self> {
         let mut found = Self::default();
-        let inventory = read(data_dir, |path| found.findings.push(damaged(path)))?;
+        let inventory = read(data_dir, |path| found.findings.push(corrupt(path)))?;
         for id in inventory.ids() {
             let dir = directory::partition_path(data_dir, &id.topic, id.partition);
             found.topics.insert(dir, id.topic_id);
@@ -51,7 +51,7 @@ pub(super) fn removed(data_dir: &Path) -> io::Result<BTreeSet<PartitionId>> {
     Ok(read(data_dir, drop)?.removed)
 }
 
-fn read(data_dir: &Path, mut damaged: impl FnMut(PathBuf)) -> io::Result<Inventory> {
+fn read(data_dir: &Path, mut corrupt: impl FnMut(PathBuf)) -> io::Result<Inventory> {
     let mut paths = vec![data_dir.join(FILE)];
     for entry in std::fs::read_dir(data_dir)? {
         let entry = entry?;
@@ -63,7 +63,7 @@ fn read(data_dir: &Path, mut damaged: impl FnMut(PathBuf)) -> io::Result<Invento
     for path in paths {
         match std::fs::read(&path) {
             Ok(file) if inventory.add_lines(&file) => {}
-            Ok(_) => damaged(path),
+            Ok(_) => corrupt(path),
             // The directory was last used by a version without an inventory.
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => return Err(error),
@@ -72,7 +72,7 @@ fn read(data_dir: &Path, mut damaged: impl FnMut(PathBuf)) -> io::Result<Invento
     Ok(inventory)
 }
 
-fn damaged(file: PathBuf) -> Finding {
+fn corrupt(file: PathBuf) -> Finding {
     Finding {
         file,
         position: None,

@@ -108,15 +108,18 @@ impl JournalFile {
     }
 
     fn read_commits(&mut self) -> io::Result<()> {
-        let (region, start) = (self.superblock.region_bytes, self.superblock.live_start);
-        let (mut position, mut sequence) = (start, self.superblock.next_sequence);
+        let region = self.superblock.region_bytes;
+        let start = self.superblock.live_start;
+        let mut position = start;
+        let mut sequence = self.superblock.next_sequence;
         loop {
             let lap_end = (position + 1).next_multiple_of(region);
             let mut next = None;
-            for place in [position, lap_end] {
-                if next.is_none() && place - start < region {
-                    let commit = self.commit_at(place % region, |found| found == sequence)?;
-                    next = commit.map(|commit| (place, commit));
+            for region_offset in [position, lap_end] {
+                if next.is_none() && region_offset - start < region {
+                    let commit =
+                        self.commit_at(region_offset % region, |found| found == sequence)?;
+                    next = commit.map(|commit| (region_offset, commit));
                 }
             }
             if next.is_none() && !self.superblock.relaxed {
@@ -130,10 +133,10 @@ impl JournalFile {
                     });
                 }
             }
-            let Some((place, commit)) = next else {
+            let Some((region_offset, commit)) = next else {
                 return Ok(());
             };
-            position = place + commit.header.padded_bytes();
+            position = region_offset + commit.header.padded_bytes();
             sequence = commit.header.sequence + 1;
             self.commits.push(commit);
         }
@@ -177,12 +180,12 @@ impl JournalFile {
     }
 
     /// The entries of a corrupt commit, if its headers are still consistent.
-    fn held_at(&self, place: u64) -> io::Result<Vec<EntryHeader>> {
+    fn held_at(&self, region_offset: u64) -> io::Result<Vec<EntryHeader>> {
         // An unreadable position counts as having no commit.
-        let Ok(Some(header)) = self.header_at(place) else {
+        let Ok(Some(header)) = self.header_at(region_offset) else {
             return Ok(Vec::new());
         };
-        let bytes = self.read_at(SUPERBLOCKS_BYTES + place, header.bytes)?;
+        let bytes = self.read_at(SUPERBLOCKS_BYTES + region_offset, header.bytes)?;
         let entries = format::entries(&bytes, &header).unwrap_or_default();
         Ok(entries.into_iter().map(|(entry, _)| entry).collect())
     }
@@ -195,17 +198,21 @@ impl JournalFile {
         self.read_at(commit.position, commit.header.bytes)
     }
 
-    fn commit_at(&self, place: u64, wanted: impl Fn(u64) -> bool) -> io::Result<Option<Commit>> {
-        let position = SUPERBLOCKS_BYTES + place;
+    fn commit_at(
+        &self,
+        region_offset: u64,
+        wanted: impl Fn(u64) -> bool,
+    ) -> io::Result<Option<Commit>> {
+        let position = SUPERBLOCKS_BYTES + region_offset;
         // An unreadable position counts as having no commit.
-        let Ok(Some(header)) = self.header_at(place) else {
+        let Ok(Some(header)) = self.header_at(region_offset) else {
             return Ok(None);
         };
         if !wanted(header.sequence) {
             return Ok(None);
         }
         let bytes = self.read_at(position, header.bytes)?;
-        if !header.is_whole(&bytes) {
+        if !header.has_valid_crc(&bytes) {
             return Ok(None);
         }
         let Ok(carried) = format::entries(&bytes, &header) else {
@@ -224,13 +231,14 @@ impl JournalFile {
     }
 
     /// The header of a commit that ends inside the region; its checksum may be wrong.
-    fn header_at(&self, place: u64) -> io::Result<Option<CommitHeader>> {
+    fn header_at(&self, region_offset: u64) -> io::Result<Option<CommitHeader>> {
         let mut front = [0; COMMIT_HEADER_BYTES];
         self.file
-            .read_exact_at(&mut front, SUPERBLOCKS_BYTES + place)?;
+            .read_exact_at(&mut front, SUPERBLOCKS_BYTES + region_offset)?;
         let header = CommitHeader::parse(&front, self.superblock.incarnation);
-        let inside =
-            |header: &CommitHeader| place + header.padded_bytes() <= self.superblock.region_bytes;
+        let inside = |header: &CommitHeader| {
+            region_offset + header.padded_bytes() <= self.superblock.region_bytes
+        };
         Ok(header.filter(inside))
     }
 

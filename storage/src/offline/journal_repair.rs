@@ -40,13 +40,13 @@ impl JournalRepair {
             path: path.clone(),
             commits: None,
         });
-        let damaged = journals.journals.iter();
-        let damaged = damaged.filter(|journal| !journal.damage.is_empty());
-        let damaged = damaged.map(|journal| Self {
+        let with_corruption = journals.journals.iter();
+        let with_corruption = with_corruption.filter(|journal| !journal.damage.is_empty());
+        let with_corruption = with_corruption.map(|journal| Self {
             path: journal.path.clone(),
             commits: Some(journal.commits.len()),
         });
-        unreadable.chain(damaged).collect()
+        unreadable.chain(with_corruption).collect()
     }
 
     /// The directories of the partitions that may lose records. The entries of a corrupt commit cannot be trusted, so these

@@ -2,16 +2,16 @@
 //! and journals, classifies the findings, and repairs a partition on request.
 //!
 //! It uses blocking system calls and no ring, so it works where a broker cannot start. The formats
-//! and rules are those of `journal`, `log` and `recovery`; `judge` adds the effect of each corrupt
+//! and rules are those of `journal`, `log` and `recovery`; `classify` adds the effect of each corrupt
 //! file.
 
 mod check;
+mod classify;
 mod finding;
 mod incomplete;
 mod inventory;
 mod journal;
 mod journal_repair;
-mod judge;
 mod partition_files;
 mod repair;
 mod rewrite;

@@ -21,7 +21,7 @@ use super::check::{PartitionReport, SegmentReport};
 use super::finding::Effect;
 use super::incomplete;
 use super::journal::Journals;
-use super::rewrite::{place_of, write_index, write_segment, write_small};
+use super::rewrite::{final_path, write_index, write_segment, write_small};
 use super::segment_bytes::SegmentBytes;
 use super::segment_walk::SegmentWalk;
 use crate::durable_file::{self, sync_directory};
@@ -61,7 +61,7 @@ pub enum RepairError {
     #[error(
         "the log had acknowledged records up to offset {least}: give --log-start-offset {least} or more, or offsets are given out again"
     )]
-    GivenOutBefore { least: i64 },
+    OffsetAlreadyUsed { least: i64 },
     #[error("a compaction was interrupted here: a start of the broker completes it")]
     InCompaction,
     #[error("partition.offsets is of a newer version of Millrace: use that one")]
@@ -130,7 +130,7 @@ impl RepairPlan {
             return Ok(plan);
         }
         if let Some(topic_id) = files.missing {
-            plan.steps = Self::begin_again(topic_id, report.durable, options)?;
+            plan.steps = Self::plan_empty_log(topic_id, report.durable, options)?;
             return Ok(plan);
         }
         if !files.swaps.is_empty() {
@@ -147,7 +147,7 @@ impl RepairPlan {
 
     /// Plans an empty log in place of a missing one, at the offset that the operator gives. Its
     /// journal entries belong to segments before that offset, and are no longer replayed.
-    fn begin_again(
+    fn plan_empty_log(
         topic_id: Uuid,
         durable: i64,
         options: RepairOptions,
@@ -155,7 +155,7 @@ impl RepairPlan {
         let log_start = options.log_start_offset;
         let offset = log_start.ok_or(RepairError::NeedsOffsetOfMissing)?;
         if offset < durable {
-            return Err(RepairError::GivenOutBefore { least: durable });
+            return Err(RepairError::OffsetAlreadyUsed { least: durable });
         }
         Ok(vec![
             RepairStep::WriteTopicId(topic_id),
@@ -190,19 +190,19 @@ impl RepairPlan {
             || report
                 .segments
                 .iter()
-                .any(|segment| segment.aborted_damaged);
+                .any(|segment| segment.aborted_corrupt);
         for segment in &report.segments {
             let base = segment.base_offset;
             if rewritten.iter().any(|other| other.base_offset == base) {
                 let holes = segment.holes.len();
                 self.steps.push(RepairStep::Rewrite { base, holes });
                 self.remove(directory::index_path(&self.dir, base));
-            } else if segment.index_damaged && from_log {
+            } else if segment.index_corrupt && from_log {
                 self.remove(directory::index_path(&self.dir, base));
-            } else if segment.index_damaged {
+            } else if segment.index_corrupt {
                 self.steps.push(RepairStep::RebuildIndex { base });
             }
-            if segment.aborted_damaged {
+            if segment.aborted_corrupt {
                 self.remove(directory::txn_index_path(&self.dir, base));
             }
         }
@@ -230,13 +230,13 @@ impl RepairPlan {
     }
 
     fn plan_other_files(&mut self, report: &PartitionReport, from_log: bool) {
-        let damaged = |path: &Path| {
+        let is_corrupt = |path: &Path| {
             let mut findings = report.findings.iter();
             findings.any(|finding| finding.file == path && finding.effect.is_damage())
         };
         for offset in &report.files.snapshots {
             let path = directory::snapshot_path(&self.dir, *offset);
-            if from_log || damaged(&path) {
+            if from_log || is_corrupt(&path) {
                 self.remove(path);
             }
         }
@@ -356,11 +356,11 @@ impl RepairPlan {
         }
         for entry in std::fs::read_dir(&self.dir)? {
             let prepared = entry?.path();
-            let Some(place) = place_of(&prepared) else {
+            let Some(destination) = final_path(&prepared) else {
                 continue;
             };
-            keep(&place, kept)?;
-            std::fs::rename(&prepared, &place)?;
+            keep(&destination, kept)?;
+            std::fs::rename(&prepared, &destination)?;
         }
         sync_directory(&self.dir)?;
         remove_if_there(&self.dir.join(DAMAGED_FILE))?;
@@ -410,7 +410,7 @@ fn offsets_of(
     match report.files.offsets {
         Ok(offsets) => Ok(offsets),
         Err(OffsetsFileError::UnknownVersion) => Err(RepairError::NewerOffsets),
-        Err(OffsetsFileError::Damaged) => {
+        Err(OffsetsFileError::Corrupt) => {
             let first = report.start_offset;
             let log_start = options.log_start_offset;
             Ok(PartitionOffsets {
@@ -481,9 +481,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_prepared_knows_its_place() {
+    fn a_repaired_file_maps_to_its_final_path() {
         let path = Path::new("/d/t-0/00000000000000000000.log");
-        assert_eq!(place_of(&repaired(path)).as_deref(), Some(path));
-        assert_eq!(place_of(path), None);
+        assert_eq!(final_path(&repaired(path)).as_deref(), Some(path));
+        assert_eq!(final_path(path), None);
     }
 }

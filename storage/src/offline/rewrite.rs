@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use super::segment_walk::{Piece, SegmentWalk};
 use crate::log::directory::{self, REPAIRED_SUFFIX};
-use crate::log::index::{BatchPlace, Index};
+use crate::log::index::{BatchLocation, Index};
 use crate::recovery::INDEX_INTERVAL_BYTES;
 
 /// The temporary name of a repaired file.
@@ -19,7 +19,7 @@ pub(super) fn repaired(path: &Path) -> PathBuf {
 }
 
 /// The final name of a repaired file.
-pub(super) fn place_of(repaired: &Path) -> Option<PathBuf> {
+pub(super) fn final_path(repaired: &Path) -> Option<PathBuf> {
     let name = repaired.to_str()?.strip_suffix(REPAIRED_SUFFIX)?;
     Some(PathBuf::from(name))
 }
@@ -49,13 +49,13 @@ pub(super) fn write_index(
         let Piece::Batch { position, header } = piece else {
             continue;
         };
-        let place = BatchPlace {
+        let location = BatchLocation {
             offset_delta: (header.base_offset - base).unsigned_abs(),
             position,
             bytes: header.size_bytes() as u64,
             max_timestamp: header.max_timestamp,
         };
-        index.note(place, INDEX_INTERVAL_BYTES);
+        index.note(location, INDEX_INTERVAL_BYTES);
     }
     let mut bytes = index.encode_from(0, base);
     bytes.extend(index.encode_end(end_offset, base));

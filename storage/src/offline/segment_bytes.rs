@@ -82,7 +82,8 @@ impl<'a> SegmentBytes<'a> {
         self.read_file(position, &mut read[..from_file]);
         let range = position..position + read.len() as u64;
         for patch in &self.patches {
-            let (start, end) = (patch.at.max(range.start), patch.end().min(range.end));
+            let start = patch.at.max(range.start);
+            let end = patch.end().min(range.end);
             if start < end {
                 let into = to_usize(start - position)..to_usize(end - position);
                 patch.read(start, &mut read[into])?;

@@ -82,7 +82,8 @@ impl<'a> SegmentWalk<'a> {
         }
         let mut needed = BATCH_HEADER_BYTES;
         loop {
-            let (position, end) = (self.scan.position(), self.end);
+            let position = self.scan.position();
+            let end = self.end;
             self.load(position, needed)?;
             let window = self.window.get(to_usize(position - self.window_start)..);
             let found = self.scan.step(window.unwrap_or_default(), end);
@@ -136,7 +137,7 @@ impl<'a> SegmentWalk<'a> {
 
     fn hole(&mut self, position: u64, reason: EndReason) -> io::Result<Piece> {
         let first_offset = self.scan.next_offset();
-        let behind = self.batch_behind(position)?;
+        let behind = self.next_valid_batch(position)?;
         let end = behind.map_or(self.end, |(position, _)| position);
         match behind {
             Some((position, header)) => {
@@ -155,7 +156,7 @@ impl<'a> SegmentWalk<'a> {
     }
 
     /// Finds the first valid batch after a corrupt position.
-    fn batch_behind(&mut self, position: u64) -> io::Result<Option<(u64, BatchHeader)>> {
+    fn next_valid_batch(&mut self, position: u64) -> io::Result<Option<(u64, BatchHeader)>> {
         self.load(position, BATCH_HEADER_BYTES)?;
         let front = self.window.get(to_usize(position - self.window_start)..);
         if let Ok(header) = BatchHeader::parse(front.unwrap_or_default()) {
@@ -227,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn what_lies_behind_a_damaged_batch_is_found() {
+    fn batches_after_a_corrupt_batch_are_found() {
         let whole: Vec<Vec<u8>> = (0..10).map(|offset| batch(offset, b"value")).collect();
         let bytes = whole[0].len();
         // a payload, a length, the format, the checksum, a base offset
@@ -255,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_inside_a_damaged_value_does_not_count() {
+    fn a_batch_inside_a_corrupt_value_does_not_count() {
         let inner = batch(0, b"of another log");
         let mut log = [batch(0, &inner), batch(1, b"b")].concat();
         log[70] ^= 1;
@@ -273,9 +274,9 @@ mod tests {
             let at = at.index(log.len());
             log[at] ^= flip;
             let (found, _) = walk(&log);
-            let damaged = i64::try_from(at / batches[0].len()).unwrap();
+            let corrupt_offset = i64::try_from(at / batches[0].len()).unwrap();
             for offset in 0..count {
-                prop_assert!(offset == damaged || found.contains(&offset));
+                prop_assert!(offset == corrupt_offset || found.contains(&offset));
             }
         }
     }

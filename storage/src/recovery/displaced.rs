@@ -11,18 +11,19 @@ use std::path::{Path, PathBuf};
 use super::Topics;
 use crate::log::DirectoryTopic;
 use crate::log::directory::{self, DELETED_SUFFIX, STRAY_SUFFIX};
-use crate::log::partition_dir::{remove_own, set_aside, take_name, topic_of};
+use crate::log::partition_dir::{remove_own, rename_for_deletion, set_aside, topic_of};
 use runtime::ring::Ring;
 
 /// Resumes interrupted deletions, and restores the `-stray` directories of known topics.
-pub(super) async fn sort_out_displaced(
+pub(super) async fn resolve_displaced(
     ring: &Ring,
     data_dir: &Path,
     topics: &Topics<'_>,
 ) -> io::Result<()> {
     let mut is_synced = false;
     for entry in ring.list_dir(data_dir)? {
-        let (name, path) = (entry.name(), data_dir.join(&entry.name));
+        let name = entry.name();
+        let path = data_dir.join(&entry.name);
         if let Some(before) = directory::name_before(name, STRAY_SUFFIX) {
             if is_of_known_topic(ring, &path, &before, topics)? {
                 restore_stray(ring, &path, &data_dir.join(before), topics).await?;
@@ -56,7 +57,7 @@ pub(super) async fn sort_out_displaced(
 
 /// Checks the directories that the inventory does not list. Removes those of deleted topics, and
 /// logs those of unknown topics.
-pub(super) async fn sort_out_unlisted(
+pub(super) async fn check_unlisted(
     ring: &Ring,
     unlisted: impl Iterator<Item = PathBuf>,
     topics: &Topics<'_>,
@@ -70,7 +71,7 @@ pub(super) async fn sort_out_unlisted(
             continue;
         }
         if (topics.is_deleted)(topic_id) {
-            let stale = take_name(ring, &path).await?;
+            let stale = rename_for_deletion(ring, &path).await?;
             remove_own(ring, &stale).await?;
         } else {
             unknown.push(path);
@@ -94,38 +95,38 @@ fn is_of_known_topic(ring: &Ring, dir: &Path, name: &str, topics: &Topics<'_>) -
     };
     let topic = (topics.name_of)(topic_id);
     let partition = directory::partition_in(name);
-    let place = topic
+    let original = topic
         .zip(partition)
         .map(|(topic, partition)| directory::partition_path(Path::new(""), &topic, partition));
-    Ok(place.is_some_and(|place| place == Path::new(name)))
+    Ok(original.is_some_and(|original| original == Path::new(name)))
 }
 
 async fn restore_stray(
     ring: &Ring,
     stray: &Path,
-    place: &Path,
+    original: &Path,
     topics: &Topics<'_>,
 ) -> io::Result<()> {
-    if ring.exists(place) {
-        match topic_of(ring, place)? {
+    if ring.exists(original) {
+        match topic_of(ring, original)? {
             DirectoryTopic::Is(other) if (topics.name_of)(other).is_none() => {
-                set_aside(ring, place).await?;
+                set_aside(ring, original).await?;
             }
             DirectoryTopic::Is(_) | DirectoryTopic::Nothing | DirectoryTopic::Unreadable => {
                 tracing::warn!(
                     "cannot restore stray directory {} of a known topic, because {} exists",
                     stray.display(),
-                    place.display()
+                    original.display()
                 );
                 return Ok(());
             }
         }
     }
-    ring.rename(stray, place).await?;
-    ring.sync_dir(place.parent().unwrap_or(place)).await?;
+    ring.rename(stray, original).await?;
+    ring.sync_dir(original.parent().unwrap_or(original)).await?;
     tracing::warn!(
         "restored {} from a stray directory: the metadata knows its topic again",
-        place.display()
+        original.display()
     );
     Ok(())
 }

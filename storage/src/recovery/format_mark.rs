@@ -33,7 +33,7 @@ pub enum FormatMarkError {
     #[error(
         "{path} is damaged; when no newer Millrace has written the directory, remove that file and start again"
     )]
-    Damaged { path: PathBuf },
+    Corrupt { path: PathBuf },
     #[error("{path}: {source}")]
     Io {
         path: PathBuf,
@@ -64,7 +64,7 @@ pub fn check_format(data_dir: &Path) -> Result<(), FormatMarkError> {
     match format_in(&String::from_utf8_lossy(&text)) {
         Some(found) if found <= FORMAT => Ok(()),
         Some(found) => Err(FormatMarkError::Newer { path, found }),
-        None => Err(FormatMarkError::Damaged { path }),
+        None => Err(FormatMarkError::Corrupt { path }),
     }
 }
 
@@ -109,7 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_new_directory_is_marked_and_a_newer_one_refused() {
+    fn a_new_directory_is_marked_and_a_newer_one_rejected() {
         let dir = tempfile::tempdir().unwrap();
         check_format(dir.path()).unwrap();
         check_format(dir.path()).unwrap();
@@ -126,7 +126,7 @@ mod tests {
         assert_eq!(text, text_of(IN_CLUSTER));
         check_format(dir.path()).unwrap();
         std::fs::write(dir.path().join(FILE), "garbage").unwrap();
-        let damaged = check_format(dir.path());
-        assert!(matches!(damaged, Err(FormatMarkError::Damaged { .. })));
+        let corrupt = check_format(dir.path());
+        assert!(matches!(corrupt, Err(FormatMarkError::Corrupt { .. })));
     }
 }

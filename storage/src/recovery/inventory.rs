@@ -38,7 +38,7 @@ impl<'a> RecoveryInventory<'a> {
         data_dir: &'a Path,
         topics: Topics<'a>,
     ) -> io::Result<Self> {
-        let mut stock = Self {
+        let mut recovery_inventory = Self {
             ring,
             data_dir,
             topics,
@@ -50,20 +50,20 @@ impl<'a> RecoveryInventory<'a> {
         for entry in ring.list_dir(data_dir)? {
             let name = entry.name();
             if entry.is_dir {
-                stock.directories.insert(name.to_owned());
+                recovery_inventory.directories.insert(name.to_owned());
             } else if inventory::is_of_shard(name) {
-                stock.folded.push(name.to_owned());
+                recovery_inventory.folded.push(name.to_owned());
             }
         }
-        if !stock.read()? {
-            stock.add_directories().await?;
+        if !recovery_inventory.read()? {
+            recovery_inventory.add_directories().await?;
         }
-        let before = stock.inventory.listed.len();
-        let listed = &mut stock.inventory.listed;
+        let before = recovery_inventory.inventory.listed.len();
+        let listed = &mut recovery_inventory.inventory.listed;
         listed.retain(|(topic_id, _), _| !(topics.is_deleted)(*topic_id));
-        stock.changed |= listed.len() < before;
-        displaced::sort_out_unlisted(ring, stock.unlisted().into_iter(), &topics).await?;
-        Ok(stock)
+        recovery_inventory.changed |= listed.len() < before;
+        displaced::check_unlisted(ring, recovery_inventory.unlisted().into_iter(), &topics).await?;
+        Ok(recovery_inventory)
     }
 
     /// Reads the inventory files. Returns whether all were present and valid.

@@ -132,14 +132,17 @@ impl JournalScan {
             })?;
         // The file may be shorter than its region.
         for page in 0..file_bytes.saturating_sub(SUPERBLOCKS_BYTES) / PAGE_BYTES {
-            let place = page * PAGE_BYTES;
-            let Some(header) = self.header_at(place).await? else {
+            let region_offset = page * PAGE_BYTES;
+            let Some(header) = self.header_at(region_offset).await? else {
                 continue;
             };
             if header.sequence > self.sequence
-                && self.commit_at(place, header.sequence).await?.is_some()
+                && self
+                    .commit_at(region_offset, header.sequence)
+                    .await?
+                    .is_some()
             {
-                return Err(RecoveryError::DamagedJournal {
+                return Err(RecoveryError::CorruptJournal {
                     path: self.path.clone(),
                     sequence: self.sequence,
                     later: header.sequence,
@@ -168,50 +171,56 @@ impl JournalScan {
         })
     }
 
-    /// Reads the commit at region offset `place`, if it is valid and has this sequence.
+    /// Reads the commit at region offset `region_offset`, if it is valid and has this sequence.
     async fn commit_at(
         &mut self,
-        place: u64,
+        region_offset: u64,
         sequence: u64,
     ) -> Result<Option<ScannedCommit>, RecoveryError> {
-        let Some(header) = self.header_at(place).await? else {
+        let Some(header) = self.header_at(region_offset).await? else {
             return Ok(None);
         };
-        let inside = place + header.padded_bytes() <= self.superblock.region_bytes;
+        let inside = region_offset + header.padded_bytes() <= self.superblock.region_bytes;
         if header.sequence != sequence || !inside {
             return Ok(None);
         }
-        let bytes = self.at(place, header.padded_bytes()).await?;
+        let bytes = self.at(region_offset, header.padded_bytes()).await?;
         Ok(header
-            .is_whole(&bytes)
+            .has_valid_crc(&bytes)
             .then_some(ScannedCommit { header, bytes }))
     }
 
-    async fn header_at(&mut self, place: u64) -> Result<Option<CommitHeader>, RecoveryError> {
-        let page = self.at(place, PAGE_BYTES).await?;
+    async fn header_at(
+        &mut self,
+        region_offset: u64,
+    ) -> Result<Option<CommitHeader>, RecoveryError> {
+        let page = self.at(region_offset, PAGE_BYTES).await?;
         Ok(CommitHeader::parse(&page, self.superblock.incarnation))
     }
 
     /// Reads bytes of the region, with readahead.
-    async fn at(&mut self, place: u64, bytes: u64) -> Result<ExtentSlice, RecoveryError> {
+    async fn at(&mut self, region_offset: u64, bytes: u64) -> Result<ExtentSlice, RecoveryError> {
         let (start, window) = &self.window;
-        if place < *start || place + bytes > start + window.len() as u64 {
-            let ahead = WINDOW_BYTES.min(self.superblock.region_bytes - place);
-            self.window = (place, self.read(place, bytes.max(ahead)).await?);
+        if region_offset < *start || region_offset + bytes > start + window.len() as u64 {
+            let ahead = WINDOW_BYTES.min(self.superblock.region_bytes - region_offset);
+            self.window = (
+                region_offset,
+                self.read(region_offset, bytes.max(ahead)).await?,
+            );
         }
         let (start, window) = &self.window;
-        let from = to_usize(place - start);
+        let from = to_usize(region_offset - start);
         // Shorter where the file ends before its region does.
         let upto = window.len().min(from + to_usize(bytes));
         Ok(window.slice(from..upto))
     }
 
-    async fn read(&self, place: u64, bytes: u64) -> Result<ExtentSlice, RecoveryError> {
+    async fn read(&self, region_offset: u64, bytes: u64) -> Result<ExtentSlice, RecoveryError> {
         let bytes = to_usize(bytes);
         let block = self.pool.allocate(bytes);
         let read = self
             .ring
-            .read_at(&self.file, block, bytes, SUPERBLOCKS_BYTES + place)
+            .read_at(&self.file, block, bytes, SUPERBLOCKS_BYTES + region_offset)
             .await;
         let read = read.map_err(|source| RecoveryError::Io {
             path: self.path.clone(),

@@ -56,7 +56,7 @@ pub enum RecoveryError {
     #[error(
         "{path}: commit {sequence} is damaged, but commit {later} after it is not: acknowledged records are lost; `millrace log verify` lists them, and `millrace log repair` keeps the rest"
     )]
-    DamagedJournal {
+    CorruptJournal {
         path: PathBuf,
         sequence: u64,
         later: u64,
@@ -122,13 +122,13 @@ pub async fn recover(
     };
     let mut report = RecoveryReport::default();
     let paths = list_journals(ring, data_dir).await.map_err(io)?;
-    displaced::sort_out_displaced(ring, data_dir, &topics)
+    displaced::resolve_displaced(ring, data_dir, &topics)
         .await
         .map_err(io)?;
-    let stock = RecoveryInventory::take(ring, data_dir, topics).await;
-    let mut stock = stock.map_err(io)?;
-    let missing = stock.missing();
-    let mut redo = Redo::new(ring, pool, data_dir, topics, &stock);
+    let recovery_inventory = RecoveryInventory::take(ring, data_dir, topics).await;
+    let mut recovery_inventory = recovery_inventory.map_err(io)?;
+    let missing = recovery_inventory.missing();
+    let mut redo = Redo::new(ring, pool, data_dir, topics, &recovery_inventory);
     let mut journals = Vec::new();
     for path in paths {
         let mut scan = JournalScan::open(ring, pool, &path).await?;
@@ -141,10 +141,10 @@ pub async fn recover(
         journals.push(scan);
     }
     report.journals = journals.len();
-    let Outcome { touched, fenced } = redo.finish(&mut report).await.map_err(io)?;
+    let Outcome { touched, offline } = redo.finish(&mut report).await.map_err(io)?;
     report.partitions = touched.len();
     for (key, _) in &touched {
-        stock.list(key); // its names are durable
+        recovery_inventory.list(key); // its names are durable
     }
     let notes = touched
         .iter()
@@ -152,16 +152,16 @@ pub async fn recover(
     let notes: Vec<EntryHeader> = notes.collect();
     // A crash may follow any step below. The journals are emptied last, when everything in them is
     // durable elsewhere, so a restart before that replays them again.
-    keep_entries(ring, pool, &stock, &journals, &fenced).await?;
+    keep_entries(ring, pool, &recovery_inventory, &journals, &offline).await?;
     let replaced = salvage::replace_notes(ring, pool, data_dir, &notes).await;
     replaced.map_err(io)?;
-    for (key, error) in fenced.into_iter().chain(missing) {
-        report.refuse(&key, error);
+    for (key, error) in offline.into_iter().chain(missing) {
+        report.take_offline(&key, error);
     }
     // The inventory must not list a partition whose directory a power failure could lose.
     ring.sync_dir(data_dir).await.map_err(io)?;
-    stock.save(pool).await.map_err(io)?;
-    report.listed = stock.into_listed(&notes);
+    recovery_inventory.save(pool).await.map_err(io)?;
+    report.listed = recovery_inventory.into_listed(&notes);
     for scan in journals.iter().filter(|scan| !is_notes(scan.path())) {
         if scan.is_in_backup() {
             // Leave the backup's file unchanged; the store creates a new journal.
@@ -189,23 +189,25 @@ pub async fn recover(
 async fn keep_entries(
     ring: &Ring,
     pool: &ExtentPool,
-    stock: &RecoveryInventory<'_>,
+    recovery_inventory: &RecoveryInventory<'_>,
     journals: &[JournalScan],
-    fenced: &[(PartitionKey, OpenError)],
+    offline: &[(PartitionKey, OpenError)],
 ) -> Result<(), RecoveryError> {
-    if fenced.is_empty() {
+    if offline.is_empty() {
         return Ok(());
     }
-    let data_dir = stock.data_dir();
-    let is_fenced = |entry: &EntryHeader| {
-        let mut keys = fenced.iter().map(|(key, _)| key);
+    let data_dir = recovery_inventory.data_dir();
+    let is_offline = |entry: &EntryHeader| {
+        let mut keys = offline.iter().map(|(key, _)| key);
         keys.any(|key| entry.is_of(key.topic_id, key.partition))
     };
     let mut number = salvage::next_number(ring, data_dir, SALVAGE_SHARD);
     for scan in journals {
         let to = salvage::path(data_dir, SALVAGE_SHARD, number);
-        let (journal, before) = (scan.path(), scan.sequence());
-        let wanted = |entry: &EntryHeader| is_fenced(entry) && stock.counts(journal, entry);
+        let journal = scan.path();
+        let before = scan.sequence();
+        let wanted =
+            |entry: &EntryHeader| is_offline(entry) && recovery_inventory.counts(journal, entry);
         number += salvage::copy(ring, pool, journal, &to, before, wanted)
             .await?
             .min(1);
@@ -214,7 +216,7 @@ async fn keep_entries(
 }
 
 impl RecoveryReport {
-    fn refuse(&mut self, key: &PartitionKey, error: OpenError) {
+    fn take_offline(&mut self, key: &PartitionKey, error: OpenError) {
         if self.fenced.contains(&(key.topic_id, key.partition)) {
             return;
         }
@@ -222,9 +224,9 @@ impl RecoveryReport {
         self.fenced.push((key.topic_id, key.partition));
         let name = match &error {
             OpenError::Io { path, .. }
-            | OpenError::Damaged { path, .. }
+            | OpenError::Corrupt { path, .. }
             | OpenError::Missing { path }
-            | OpenError::Refused { path, .. } => path,
+            | OpenError::RepairInProgress { path, .. } => path,
         };
         self.refused.push((name.display().to_string(), error));
     }

@@ -12,7 +12,7 @@ use super::inventory::RecoveryInventory;
 use super::journal_scan::{JournalScan, ScannedCommit};
 use super::{PartitionKey, RecoveryReport, Topics};
 use crate::journal::format::EntryHeader;
-use crate::log::partition_dir::{has_log, refused};
+use crate::log::partition_dir::{has_log, repair_in_progress};
 use crate::log::snapshot::RecoveryPoint;
 use crate::log::tail_scan::DurableEnd;
 use crate::log::{Covered, OpenError, adopt_dir, covered, directory, is_full};
@@ -36,7 +36,7 @@ pub(super) struct Redo<'a> {
     pool: &'a ExtentPool,
     data_dir: &'a Path,
     topics: Topics<'a>,
-    stock: &'a RecoveryInventory<'a>,
+    recovery_inventory: &'a RecoveryInventory<'a>,
     targets: BTreeMap<PartitionKey, Target>,
     /// What was read and is not written yet.
     held: BTreeMap<PartitionKey, Held>,
@@ -78,7 +78,7 @@ enum Target {
     Touched(Touched),
     /// Its files are unusable or its topic is unknown, so the entries are kept for the next
     /// startup.
-    Fenced(OpenError),
+    Offline(OpenError),
 }
 
 impl<'a> Redo<'a> {
@@ -87,10 +87,10 @@ impl<'a> Redo<'a> {
         pool: &'a ExtentPool,
         data_dir: &'a Path,
         topics: Topics<'a>,
-        stock: &'a RecoveryInventory<'a>,
+        recovery_inventory: &'a RecoveryInventory<'a>,
     ) -> Self {
         ring.allow_threads(THREADS);
-        if let Err(error) = ring.sync_together(data_dir) {
+        if let Err(error) = ring.enable_sync_batching(data_dir) {
             tracing::debug!("cannot batch syncs; syncing files individually: {error}");
         }
         Self {
@@ -98,7 +98,7 @@ impl<'a> Redo<'a> {
             pool,
             data_dir,
             topics,
-            stock,
+            recovery_inventory,
             targets: BTreeMap::default(),
             held: BTreeMap::default(),
             held_bytes: 0,
@@ -118,7 +118,7 @@ impl<'a> Redo<'a> {
             .entries()
             .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
         for (header, bytes) in entries {
-            if self.stock.counts(journal.path(), &header) {
+            if self.recovery_inventory.counts(journal.path(), &header) {
                 self.entry(&header, bytes, journal.is_relaxed()).await?;
             }
         }
@@ -146,7 +146,7 @@ impl<'a> Redo<'a> {
         }
         let touched = match self.targets.get_mut(&key) {
             Some(Target::Touched(touched)) => touched,
-            Some(Target::Fenced(_)) => return Ok(()),
+            Some(Target::Offline(_)) => return Ok(()),
             Some(Target::Deleted) | None => {
                 self.skipped += 1;
                 return Ok(());
@@ -171,11 +171,11 @@ impl<'a> Redo<'a> {
     async fn touch(&self, key: &PartitionKey) -> io::Result<Target> {
         let Some(topic) = (self.topics.name_of)(key.topic_id) else {
             // Deleting a partition removes it from the inventory.
-            if (self.topics.is_deleted)(key.topic_id) || !self.stock.lists(key) {
+            if (self.topics.is_deleted)(key.topic_id) || !self.recovery_inventory.lists(key) {
                 return Ok(Target::Deleted);
             }
             let what = format!("the metadata does not know the topic {}", key.topic_id);
-            return Ok(Target::Fenced(OpenError::Io {
+            return Ok(Target::Offline(OpenError::Io {
                 path: self.data_dir.to_owned(),
                 source: io::Error::new(io::ErrorKind::NotFound, what),
             }));
@@ -183,9 +183,9 @@ impl<'a> Redo<'a> {
         let dir = directory::partition_path(self.data_dir, &topic, key.partition);
         match self.reason_to_skip(key, &dir) {
             Ok(None) => {}
-            Ok(Some(refused)) => return Ok(Target::Fenced(refused)),
+            Ok(Some(repair_error)) => return Ok(Target::Offline(repair_error)),
             Err(source) if affects_all_partitions(&source) => return Err(source),
-            Err(source) => return Ok(Target::Fenced(OpenError::Io { path: dir, source })),
+            Err(source) => return Ok(Target::Offline(OpenError::Io { path: dir, source })),
         }
         let adopted = match adopt_dir(self.ring, self.pool, &dir, key.topic_id).await {
             Ok(()) => covered(self.ring, &dir).await,
@@ -199,15 +199,18 @@ impl<'a> Redo<'a> {
                 durable: DurableEnd::default(),
             })),
             Err(source) if affects_all_partitions(&source) => Err(source),
-            Err(source) => Ok(Target::Fenced(OpenError::Io { path: dir, source })),
+            Err(source) => Ok(Target::Offline(OpenError::Io { path: dir, source })),
         }
     }
 
     /// Returns the reason, if any, why the journals must not be replayed into this directory.
     fn reason_to_skip(&self, key: &PartitionKey, dir: &Path) -> io::Result<Option<OpenError>> {
-        let refused = refused(self.ring, dir)?;
-        if refused.is_some() || !self.stock.lists(key) || has_log(self.ring, dir, key.topic_id)? {
-            return Ok(refused);
+        let repair_error = repair_in_progress(self.ring, dir)?;
+        if repair_error.is_some()
+            || !self.recovery_inventory.lists(key)
+            || has_log(self.ring, dir, key.topic_id)?
+        {
+            return Ok(repair_error);
         }
         let path = dir.to_owned();
         Ok(Some(OpenError::Missing { path }))
@@ -233,8 +236,8 @@ impl<'a> Redo<'a> {
                 Err((_, source)) if affects_all_partitions(&source) => return Err(source),
                 // The other partitions go on without this one.
                 Err((path, source)) => {
-                    let fenced = Target::Fenced(OpenError::Io { path, source });
-                    self.targets.insert(key, fenced);
+                    let offline = Target::Offline(OpenError::Io { path, source });
+                    self.targets.insert(key, offline);
                 }
             }
         }
@@ -252,7 +255,7 @@ impl<'a> Redo<'a> {
             match target {
                 Target::Deleted => {}
                 Target::Touched(touched) => outcome.touched.push((key, touched)),
-                Target::Fenced(error) => outcome.fenced.push((key, error)),
+                Target::Offline(error) => outcome.offline.push((key, error)),
             }
         }
         Ok(outcome)
@@ -295,7 +298,7 @@ async fn write_segment(
 #[derive(Debug, Default)]
 pub(super) struct Outcome {
     pub(super) touched: Vec<(PartitionKey, Touched)>,
-    pub(super) fenced: Vec<(PartitionKey, OpenError)>,
+    pub(super) offline: Vec<(PartitionKey, OpenError)>,
 }
 
 /// Whether an error affects all partitions: a lack of space, quota, descriptors or memory.

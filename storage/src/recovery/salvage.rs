@@ -82,7 +82,7 @@ pub(crate) async fn copy(
     while scan.sequence() < before {
         let sequence = scan.sequence();
         let Some(commit) = scan.next().await? else {
-            return Err(RecoveryError::DamagedJournal {
+            return Err(RecoveryError::CorruptJournal {
                 path: journal.to_owned(),
                 sequence,
                 later: before,

@@ -39,24 +39,24 @@ pub(super) async fn run(store: Weak<Store>, events: Rc<Events>) {
         let Some(store) = store.upgrade().filter(|store| !store.stopping.get()) else {
             return;
         };
-        store.checkpoint_asked.set(false);
+        store.checkpoint_requested.set(false);
         if let Err(error) = store.checkpoint().await {
             // Nothing is lost, because the journal keeps what the segments lack, but it fills up.
             tracing::error!("shard {}: checkpoint failed: {error}", store.options.shard);
             tasks::sleep(RETRY_AFTER).await;
-            store.ask_for_checkpoint();
+            store.request_checkpoint();
         }
     }
 }
 
 impl Store {
     fn wants_checkpoint(&self) -> bool {
-        let asked = self.checkpoint_asked.get() && !self.journal.is_empty();
-        !self.failed.get() && (asked || self.journal.wants_checkpoint())
+        let requested = self.checkpoint_requested.get() && !self.journal.is_empty();
+        !self.failed.get() && (requested || self.journal.wants_checkpoint())
     }
 
-    pub(super) fn ask_for_checkpoint(&self) {
-        self.checkpoint_asked.set(true);
+    pub(super) fn request_checkpoint(&self) {
+        self.checkpoint_requested.set(true);
         self.events.checkpoint.notify();
     }
 
@@ -76,20 +76,20 @@ impl Store {
         })
         .await;
         self.note_all(&logs).await;
-        let (fenced, others): (Vec<_>, Vec<_>) = unfinished
+        let (offline, others): (Vec<_>, Vec<_>) = unfinished
             .into_iter()
-            .partition(|(log, _)| log.is_fenced() && !self.failed.get());
-        let salvaged = self.salvage(&fenced, mark).await;
+            .partition(|(log, _)| log.is_offline() && !self.failed.get());
+        let salvaged = self.salvage(&offline, mark).await;
         let unfinished = match &salvaged {
             Ok(done) if *done => others,
             Ok(_) => {
                 // A commit in flight may hold more of their entries, so check them again next time.
-                for (log, _) in fenced {
+                for (log, _) in offline {
                     self.list_dirty(log);
                 }
                 others
             }
-            Err(_) => others.into_iter().chain(fenced).collect(),
+            Err(_) => others.into_iter().chain(offline).collect(),
         };
         let error = self.list_again(unfinished);
         salvaged?;
@@ -122,10 +122,10 @@ impl Store {
     /// logs can follow the copied ones.
     async fn salvage(
         &self,
-        fenced: &[(Rc<Log>, io::Error)],
+        offline: &[(Rc<Log>, io::Error)],
         mark: JournalMark,
     ) -> io::Result<bool> {
-        if fenced.is_empty() {
+        if offline.is_empty() {
             return Ok(true);
         }
         let reached = || self.failed.get() || self.journal.written_sequence() >= mark.sequence;
@@ -135,18 +135,18 @@ impl Store {
         }
         let before = self.journal.written_sequence();
         let done = before == self.journal.mark().sequence
-            && !fenced.iter().any(|(log, _)| log.has_pending());
+            && !offline.iter().any(|(log, _)| log.has_pending());
         let data_dir = &self.options.data_dir;
         let journal = data_dir.join(journal::file_name(self.options.shard));
         let to = salvage::path(data_dir, self.options.shard, self.salvaged.get());
         let wanted = |entry: &EntryHeader| {
-            let mut ids = fenced.iter().map(|(log, _)| log.id());
+            let mut ids = offline.iter().map(|(log, _)| log.id());
             ids.any(|id| entry.is_of(id.topic_id, id.partition))
         };
         let copied = salvage::copy(&self.ring, &self.pool, &journal, &to, before, wanted).await;
         let entries = copied.map_err(io::Error::other)?;
         self.salvaged.set(self.salvaged.get() + 1);
-        for (log, _) in fenced {
+        for (log, _) in offline {
             tracing::error!(
                 "{}: partition offline; the next startup replays its journal entries from {}",
                 log.id(),

@@ -20,7 +20,7 @@ use std::time::Duration;
 use futures_lite::future;
 
 use super::{Events, Store, pace};
-use crate::journal::PlacedCommit;
+use crate::journal::AllocatedCommit;
 use crate::journal::space::entry_bytes;
 use crate::log::{Log, QueuedFor, is_full};
 use runtime::clock;
@@ -30,7 +30,7 @@ const RETRY_AFTER: Duration = Duration::from_millis(500);
 
 /// A commit and the logs that it covers.
 struct Gathered {
-    commit: PlacedCommit,
+    commit: AllocatedCommit,
     covered: Vec<(Rc<Log>, Range<u64>)>,
     notes_count: usize,
 }
@@ -155,7 +155,7 @@ impl Store {
 
     /// Writes a commit, retrying while the disk is full: a copy-on-write file system needs space
     /// even to overwrite.
-    async fn write_commit(&self, commit: &PlacedCommit) -> io::Result<()> {
+    async fn write_commit(&self, commit: &AllocatedCommit) -> io::Result<()> {
         loop {
             match self.journal.write(commit).await {
                 Err(error) if is_full(&error) => self.wait_for_space().await?,
@@ -188,7 +188,7 @@ impl Store {
             return None;
         }
         Some(Gathered {
-            commit: self.journal.place(staging),
+            commit: self.journal.allocate(staging),
             covered,
             notes_count,
         })

@@ -11,7 +11,7 @@ const PURGE_ONE_IN: usize = 16;
 
 impl Store {
     /// Unregisters a log that moves to another store. The journal must have no entries of it.
-    pub(crate) fn let_go(&self, log: &Rc<Log>) {
+    pub(crate) fn unregister(&self, log: &Rc<Log>) {
         let is_kept = |other: &Weak<Log>| other.as_ptr() != Rc::as_ptr(log);
         self.logs.borrow_mut().retain(is_kept);
         self.memory.retain(is_kept);

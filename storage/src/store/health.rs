@@ -12,10 +12,10 @@ impl Store {
         if self.failed.get() || !self.has_offline_log.get() {
             return self.failed.get();
         }
-        let mut fenced = self.open_logs();
-        fenced.retain(|log| log.is_fenced());
-        self.has_offline_log.set(!fenced.is_empty());
-        fenced.iter().any(|log| !log.is_directory_missing())
+        let mut offline = self.open_logs();
+        offline.retain(|log| log.is_offline());
+        self.has_offline_log.set(!offline.is_empty());
+        offline.iter().any(|log| !log.is_directory_missing())
     }
 
     /// The sequence of the commit that is being written, if any. One that waits for free space does not count.
@@ -31,7 +31,7 @@ impl Store {
     }
 
     /// Whether the data directory still is where it was.
-    pub(crate) fn is_in_place(&self) -> bool {
+    pub(crate) fn is_data_dir_present(&self) -> bool {
         let journal = journal::file_name(self.options.shard);
         self.ring.exists(&self.options.data_dir.join(journal))
     }

@@ -71,7 +71,7 @@ impl Store {
     }
 
     /// Records memory that a log's tail freed.
-    pub(crate) fn memory_given_back(&self, bytes: usize) {
+    pub(crate) fn memory_freed(&self, bytes: usize) {
         self.memory
             .bytes
             .set(self.memory.bytes.get().saturating_sub(bytes));
@@ -138,7 +138,7 @@ impl Store {
                 continue;
             };
             match log.release_oldest() {
-                Some(bytes) => self.memory_given_back(bytes),
+                Some(bytes) => self.memory_freed(bytes),
                 None => log.want_flush(),
             }
         }

@@ -115,7 +115,7 @@ pub struct Store {
     removing: Semaphore,
     /// Recently deleted topics, oldest first.
     deleted_topics: RefCell<VecDeque<Uuid>>,
-    checkpoint_asked: Cell<bool>,
+    checkpoint_requested: Cell<bool>,
     /// The number for the next salvage file, which holds the journal entries of offline logs.
     salvaged: Cell<u64>,
     rewriting_salvage: Semaphore,
@@ -177,7 +177,7 @@ impl Store {
         listed: Arc<[ListedPartition]>,
     ) -> Result<Rc<Self>, StoreError> {
         ring.make_dirs(&options.data_dir)?;
-        if let Err(error) = ring.sync_together(&options.data_dir) {
+        if let Err(error) = ring.enable_sync_batching(&options.data_dir) {
             tracing::debug!("cannot batch syncs; syncing files individually: {error}");
         }
         let path = options.data_dir.join(journal::file_name(options.shard));
@@ -210,7 +210,7 @@ impl Store {
             checkpointing: Semaphore::new(1),
             removing: Semaphore::new(1),
             deleted_topics: RefCell::default(),
-            checkpoint_asked: Cell::default(),
+            checkpoint_requested: Cell::default(),
             salvaged: Cell::new(salvaged),
             rewriting_salvage: Semaphore::new(1),
             corrupt: RefCell::default(),
@@ -221,7 +221,8 @@ impl Store {
             events: Rc::default(),
         });
         store.close_files_when_short();
-        let (weak, events) = (Rc::downgrade(&store), &store.events);
+        let weak = Rc::downgrade(&store);
+        let events = &store.events;
         tasks::spawn(commit::run(Weak::clone(&weak), Rc::clone(events))).detach();
         tasks::spawn(commit::run_prewrite(Weak::clone(&weak), Rc::clone(events))).detach();
         tasks::spawn(flush::run(Weak::clone(&weak), Rc::clone(events))).detach();
@@ -269,7 +270,7 @@ impl Store {
         let room = room.min(self.journal.admitted_bytes_max());
         let decided = || self.failed.get() || self.is_disk_full() || self.has_room_for(room);
         if !decided() {
-            self.ask_for_checkpoint();
+            self.request_checkpoint();
             self.events.room.until(decided).await;
         }
         if self.failed.get() {

@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn a_commit_waits_for_all_whom_the_last_one_answered() {
+    fn a_commit_waits_for_as_many_appends_as_the_last_one_acknowledged() {
         let mut pace = after(20, 5);
         assert_eq!(pace.waits_until(), Duration::from_millis(1_002));
         for _ in 0..20 {

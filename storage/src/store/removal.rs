@@ -126,20 +126,24 @@ mod tests {
 
     fn bytes_after_shortening(path: &Path) -> u64 {
         let ring = Ring::new(&RingOptions::default()).unwrap();
-        let cut = async { shorten(&ring, path).await };
-        tasks::block_on(&ring, cut).unwrap();
+        let shortening = async { shorten(&ring, path).await };
+        tasks::block_on(&ring, shortening).unwrap();
         std::fs::metadata(path).unwrap().len()
     }
 
     /// All, where the ring cannot truncate.
     fn bytes_left() -> u64 {
         let ring = Ring::new(&RingOptions::default()).unwrap();
-        let cut = ring.features().has(Feature::Truncate);
-        if cut { STEP_BYTES } else { BYTES as u64 }
+        let can_truncate = ring.features().has(Feature::Truncate);
+        if can_truncate {
+            STEP_BYTES
+        } else {
+            BYTES as u64
+        }
     }
 
     #[test]
-    fn only_a_file_that_nobody_has_open_is_cut() {
+    fn only_a_file_that_is_not_open_is_truncated() {
         let dir = tempfile::tempdir().unwrap();
         let path = file(dir.path());
         let reader = std::fs::File::open(&path).unwrap();
@@ -149,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_with_another_name_is_not_cut() {
+    fn a_file_with_another_name_is_not_truncated() {
         let dir = tempfile::tempdir().unwrap();
         let path = file(dir.path());
         std::fs::hard_link(&path, dir.path().join("backup")).unwrap();
@@ -158,7 +162,7 @@ mod tests {
 
     /// Of a client that reads slowly: the file is closed, and the socket still has its pages.
     #[test]
-    fn what_a_socket_has_of_a_file_stays_as_it_is() {
+    fn file_pages_queued_in_a_socket_are_unchanged() {
         let dir = tempfile::tempdir().unwrap();
         let path = file(dir.path());
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();

@@ -57,7 +57,7 @@ fn an_empty_partition_touches_no_disk() {
 }
 
 #[test]
-fn appends_that_are_admitted_together_all_enter() {
+fn appends_that_are_admitted_together_all_succeed() {
     const LOGS: i32 = 40;
     let setup = Setup {
         journal_bytes: 4 << 20,
@@ -80,7 +80,7 @@ fn appends_that_are_admitted_together_all_enter() {
 
 /// Each log that has an entry may want a note of the next checkpoint, and that takes room too.
 #[test]
-fn appends_to_new_logs_enter_when_the_journal_has_just_enough_room() {
+fn appends_to_new_logs_succeed_when_the_journal_has_just_enough_room() {
     let setup = Setup {
         journal_bytes: 4 << 20,
         ..Setup::default()
@@ -108,7 +108,7 @@ fn appends_to_new_logs_enter_when_the_journal_has_just_enough_room() {
     });
 }
 
-/// Its records go with it, and nobody waits for them.
+/// Its records are deleted with it, and no task waits for them.
 #[test]
 fn a_log_that_is_deleted_while_it_is_written_out_does_not_fail_the_stop() {
     for micros in (0..4_000).step_by(100) {
@@ -337,7 +337,7 @@ fn a_deleted_log_frees_its_name() {
 
 /// Whatever a deletion comes upon: the first append of a log makes its directory.
 #[test]
-fn a_deletion_waits_for_who_uses_the_name() {
+fn a_deletion_waits_for_users_of_the_directory() {
     let dir = tempfile::tempdir().unwrap();
     run(dir.path(), Setup::default(), async |broker| {
         for micros in (0..4_000).step_by(100) {
@@ -356,7 +356,7 @@ fn a_deletion_waits_for_who_uses_the_name() {
 }
 
 #[test]
-fn a_log_that_nobody_holds_any_more_is_closed_with_its_store() {
+fn an_unreferenced_log_is_closed_with_its_store() {
     let dir = tempfile::tempdir().unwrap();
     run(
         dir.path(),
@@ -400,8 +400,8 @@ fn memory_is_used_again_once_the_tails_are_full() {
     });
 }
 
-/// Whoever still appends when the store closes, such as a coordinator that ends a transaction, is refused or
-/// finds it again.
+/// An append while the store closes, such as that of a coordinator that ends a transaction, is either
+/// rejected or kept.
 #[test]
 fn what_is_acknowledged_while_the_store_closes_is_kept() {
     const LOGS: i32 = 24;
@@ -461,7 +461,7 @@ fn a_journal_that_has_grown_for_many_logs_is_replayed() {
     let dir = tempfile::tempdir().unwrap();
     let length = || dir.path().join("journal-0").metadata().unwrap().len();
     let rounds = 60;
-    for life in 0..3 {
+    for run_once in 0..3 {
         run(dir.path(), Setup::default(), async |broker| {
             assert_eq!(length(), JOURNAL_BYTES, "as long as asked for");
             let mut logs = Vec::new();
@@ -471,9 +471,9 @@ fn a_journal_that_has_grown_for_many_logs_is_replayed() {
             }
             for log in &logs {
                 let bytes = read_all(&broker.store, log, 0, 1 << 20).await;
-                assert_eq!(numbers(&bytes), (0..life * rounds).collect::<Vec<_>>());
+                assert_eq!(numbers(&bytes), (0..run_once * rounds).collect::<Vec<_>>());
             }
-            for number in life * rounds..(life + 1) * rounds {
+            for number in run_once * rounds..(run_once + 1) * rounds {
                 for log in &logs {
                     append(&broker.store, log, &batch(number, 1, 3_000)).await;
                 }

@@ -223,7 +223,7 @@ fn the_latest_record_of_each_key_stays_at_its_offset() {
 fn the_table_never_changes() {
     let dir = tempfile::tempdir().unwrap();
     let mut written = Vec::new();
-    for life in 0..12_u64 {
+    for run_once in 0..12_u64 {
         run(
             dir.path(),
             Setup::default(),
@@ -233,24 +233,24 @@ fn the_table_never_changes() {
                 assert_eq!(
                     table(&records(&store, &log, 0).await),
                     table(&written),
-                    "{life}"
+                    "{run_once}"
                 );
-                written.extend(fill(&store, &log, life, 30 + life * 5).await);
+                written.extend(fill(&store, &log, run_once, 30 + run_once * 5).await);
                 settle().await;
                 let limits = CleanLimits {
-                    key_bytes_max: if life % 3 == 0 { 24 * 12 } else { 1 << 20 },
+                    key_bytes_max: if run_once % 3 == 0 { 24 * 12 } else { 1 << 20 },
                     ..LIMITS
                 };
-                let now = NOW + i64::try_from(life).unwrap() * 300;
-                for _ in 0..=life % 3 {
+                let now = NOW + i64::try_from(run_once).unwrap() * 300;
+                for _ in 0..=run_once % 3 {
                     round(&store, &log, now, limits).await;
                     assert_eq!(
                         table(&records(&store, &log, 0).await),
                         table(&written),
-                        "{life}"
+                        "{run_once}"
                     );
                 }
-                if life % 2 == 0 {
+                if run_once % 2 == 0 {
                     store.close().await.unwrap();
                 }
             },
@@ -286,7 +286,7 @@ fn a_map_that_is_too_small_takes_several_rounds() {
 }
 
 #[test]
-fn tombstones_go_after_their_time() {
+fn tombstones_are_removed_after_their_retention() {
     let dir = tempfile::tempdir().unwrap();
     run(
         dir.path(),
@@ -324,7 +324,7 @@ fn transactional(producer_id: i64, base_sequence: i32) -> BatchOptions {
 }
 
 #[test]
-fn aborted_records_go_and_the_last_sequence_of_a_producer_stays() {
+fn aborted_records_are_removed_and_the_last_sequence_of_a_producer_is_kept() {
     let dir = tempfile::tempdir().unwrap();
     let end = |committed| Marker {
         producer_id: if committed { 5 } else { 6 },
@@ -551,7 +551,7 @@ fn readers_never_see_a_half_cleaned_log() {
 }
 
 #[test]
-fn a_read_goes_on_where_its_segment_is_compacted_meanwhile() {
+fn a_read_continues_where_its_segment_is_compacted_meanwhile() {
     let dir = tempfile::tempdir().unwrap();
     let config = LogConfig {
         segment_bytes: 16_384,

@@ -106,8 +106,8 @@ fn killed_processes_lose_nothing_that_was_acknowledged() {
     let mut acknowledged: BTreeMap<(i32, i64), (u64, u64)> = BTreeMap::new();
     let mut lengths = vec![0; usize::try_from(PARTITIONS).unwrap()];
     for round in 1..=ROUNDS {
-        let life = Duration::from_millis(30 + random.next(200));
-        for (key, value) in live_and_die(dir.path(), round, life) {
+        let lifetime = Duration::from_millis(30 + random.next(200));
+        for (key, value) in run_and_kill(dir.path(), round, lifetime) {
             acknowledged.insert(key, value);
         }
         verify(dir.path(), &acknowledged, &mut lengths);
@@ -119,9 +119,9 @@ fn killed_processes_lose_nothing_that_was_acknowledged() {
     );
 }
 
-/// Starts a child, kills it `life` after its first acknowledgement, returns what it acknowledged.
-/// In every fourth round `life` counts from its start, and some die while they recover.
-fn live_and_die(dir: &Path, round: u64, life: Duration) -> Vec<((i32, i64), (u64, u64))> {
+/// Starts a child, kills it `lifetime` after its first acknowledgement, returns what it acknowledged.
+/// In every fourth round `lifetime` counts from its start, and some die while they recover.
+fn run_and_kill(dir: &Path, round: u64, lifetime: Duration) -> Vec<((i32, i64), (u64, u64))> {
     let test = "crash::killed_processes_lose_nothing_that_was_acknowledged";
     let mut child = child::command(&[], test, dir)
         .env(ROUND, round.to_string())
@@ -142,7 +142,7 @@ fn live_and_die(dir: &Path, round: u64, life: Duration) -> Vec<((i32, i64), (u64
                 .map_while(|field| field.parse().ok())
                 .collect();
             if let [partition, offset, number, count] = fields[..] {
-                let _ = acknowledges.send(()); // nobody listens after the first
+                let _ = acknowledges.send(()); // only the first is received
                 let key = (
                     i32::try_from(partition).unwrap(),
                     i64::try_from(offset).unwrap(),
@@ -156,14 +156,14 @@ fn live_and_die(dir: &Path, round: u64, life: Duration) -> Vec<((i32, i64), (u64
         acknowledgements.recv().unwrap();
     }
     #[expect(clippy::disallowed_methods, reason = "no tasks on this thread")]
-    std::thread::sleep(life);
-    let lives = child.try_wait().unwrap();
-    assert_eq!(lives, None, "the child ended by itself");
+    std::thread::sleep(lifetime);
+    let exit_status = child.try_wait().unwrap();
+    assert_eq!(exit_status, None, "the child ended by itself");
     child.kill().unwrap();
     child.wait().unwrap();
     drop(lock(dir)); // its last writes have landed
     let mut acknowledged = reader.join().unwrap();
-    // The last line may have been cut in its middle.
+    // The last line may be incomplete.
     acknowledged.pop();
     acknowledged
 }

@@ -1,5 +1,5 @@
 //! Writes and syncs that fail while the store runs: the descriptor of a file is replaced by one
-//! that refuses writes, or that takes them, forgets them and fails to sync.
+//! that rejects writes, or that takes them, forgets them and fails to sync.
 
 #![expect(
     unsafe_code,
@@ -39,7 +39,7 @@ fn replace(path: &Path, to: &File) {
                 .unwrap()
                 .parse()
                 .unwrap();
-            // SAFETY: the descriptor goes on being open, as whoever owns it expects.
+            // SAFETY: the descriptor stays open, as its owner expects.
             assert_eq!(unsafe { libc::dup2(to.as_raw_fd(), fd) }, fd);
             replaced += 1;
         }
@@ -47,7 +47,7 @@ fn replace(path: &Path, to: &File) {
     assert!(replaced > 0, "{} is not open", path.display());
 }
 
-fn refuse_writes(path: &Path) {
+fn reject_writes(path: &Path) {
     replace(path, &File::open(path).unwrap());
 }
 
@@ -79,7 +79,7 @@ async fn fill_the_journal(store: &Rc<Store>, log: &Rc<Log>) -> u64 {
 }
 
 #[test]
-fn a_failed_write_of_the_journal_fences_the_whole_shard() {
+fn a_failed_journal_write_takes_the_whole_shard_offline() {
     let dir = tempfile::tempdir().unwrap();
     run(
         dir.path(),
@@ -90,15 +90,15 @@ fn a_failed_write_of_the_journal_fences_the_whole_shard() {
                 append_durably(&store, &first, &batch(number, 1, 500)).await;
                 append_durably(&store, &second, &batch(number, 1, 500)).await;
             }
-            refuse_writes(&journal(dir.path()));
+            reject_writes(&journal(dir.path()));
             let lost = append(&store, &first, &batch(20, 1, 500)).await;
             let waited = first.durable().wait_for(lost.last_offset + 1).await;
             waited.unwrap_err();
             assert!(store.is_failed() && second.durable().is_failed());
             let batch = batch(21, 1, 500);
             for log in [&first, &second] {
-                let refused = log.append(sent(&batch, &valid(&batch), 0), 5_000);
-                assert_eq!(refused, Err(AppendError::StorageFailed));
+                let rejected = log.append(sent(&batch, &valid(&batch), 0), 5_000);
+                assert_eq!(rejected, Err(AppendError::StorageFailed));
                 assert_eq!(log.durable().get(), 20);
             }
             store.admit(100).await.unwrap_err();
@@ -130,7 +130,7 @@ fn a_journal_that_cannot_be_released_fails_the_close_and_loses_nothing() {
             for number in 0..20 {
                 append_durably(&store, &log, &batch(number, 1, 500)).await;
             }
-            refuse_writes(&journal(dir.path()));
+            reject_writes(&journal(dir.path()));
             store.close().await.unwrap_err();
             assert!(store.is_failed());
         },
@@ -145,7 +145,7 @@ fn a_journal_that_cannot_be_released_fails_the_close_and_loses_nothing() {
 }
 
 #[test]
-fn a_failed_write_of_a_segment_fences_its_log_and_no_other() {
+fn a_failed_segment_write_takes_only_its_log_offline() {
     let dir = tempfile::tempdir().unwrap();
     let others = run(
         dir.path(),
@@ -156,13 +156,13 @@ fn a_failed_write_of_a_segment_fences_its_log_and_no_other() {
             for number in 100..110 {
                 append_durably(&store, &bad, &batch(number, 1, 500)).await;
             }
-            refuse_writes(&dir.path().join("topic7-0").join(SEGMENT));
+            reject_writes(&dir.path().join("topic7-0").join(SEGMENT));
             let lost = append(&store, &bad, &batch(110, 100, 2_000)).await;
             let waited = bad.durable().wait_for(lost.last_offset + 1).await;
             waited.unwrap_err();
             let one = batch(300, 1, 500);
-            let refused = bad.append(sent(&one, &valid(&one), 0), 5_000);
-            assert_eq!(refused, Err(AppendError::StorageFailed));
+            let rejected = bad.append(sent(&one, &valid(&one), 0), 5_000);
+            assert_eq!(rejected, Err(AppendError::StorageFailed));
             assert!(!store.is_failed());
             let batches = fill_the_journal(&store, &good).await;
             store.close().await.unwrap_err();
@@ -182,7 +182,7 @@ fn a_failed_write_of_a_segment_fences_its_log_and_no_other() {
 }
 
 #[test]
-fn a_copy_of_a_fenced_log_that_fails_is_made_by_a_later_checkpoint() {
+fn a_failed_salvage_of_an_offline_log_is_retried_by_a_later_checkpoint() {
     let dir = tempfile::tempdir().unwrap();
     run(
         dir.path(),
@@ -190,7 +190,7 @@ fn a_copy_of_a_fenced_log_that_fails_is_made_by_a_later_checkpoint() {
         async |Broker { store, .. }| {
             let (bad, good) = (open(&store, 0), open(&store, 1));
             append_durably(&store, &bad, &batch(0, 100, 2_000)).await;
-            refuse_writes(&dir.path().join("topic7-0").join(SEGMENT));
+            reject_writes(&dir.path().join("topic7-0").join(SEGMENT));
             let lost = append(&store, &bad, &batch(100, 100, 2_000)).await;
             let waited = bad.durable().wait_for(lost.last_offset + 1).await;
             waited.unwrap_err();

@@ -47,7 +47,7 @@ pub(crate) fn commits(path: &Path) -> Vec<(u64, u64)> {
     found
 }
 
-pub(crate) fn damage(path: &Path, at: u64) {
+pub(crate) fn corrupt_byte(path: &Path, at: u64) {
     let file = OpenOptions::new()
         .read(true)
         .write(true)
@@ -88,11 +88,11 @@ fn records(dir: &Path) -> Vec<u64> {
 }
 
 #[test]
-fn a_torn_last_commit_is_cut() {
+fn a_torn_last_commit_is_truncated() {
     let dir = tempfile::tempdir().unwrap();
     crash_after(dir.path(), 10);
     let (last, _) = *commits(&journal(dir.path())).last().unwrap();
-    damage(&journal(dir.path()), last + 300);
+    corrupt_byte(&journal(dir.path()), last + 300);
     assert_eq!(records(dir.path()), (0..9).collect::<Vec<_>>());
     // What follows takes its place.
     crash_after(dir.path(), 3);
@@ -100,20 +100,20 @@ fn a_torn_last_commit_is_cut() {
 }
 
 #[test]
-fn a_damaged_commit_in_the_middle_stops_the_start() {
+fn a_corrupt_commit_in_the_middle_fails_startup() {
     let dir = tempfile::tempdir().unwrap();
     crash_after(dir.path(), 10);
-    let (middle, damaged) = commits(&journal(dir.path()))[4];
-    damage(&journal(dir.path()), middle + 300);
+    let (middle, corrupt) = commits(&journal(dir.path()))[4];
+    corrupt_byte(&journal(dir.path()), middle + 300);
     for _ in 0..2 {
         match recover_only(dir.path()) {
-            Err(RecoveryError::DamagedJournal { sequence, .. }) => assert_eq!(sequence, damaged),
+            Err(RecoveryError::CorruptJournal { sequence, .. }) => assert_eq!(sequence, corrupt),
             other => panic!("{other:?}"),
         }
     }
 }
 
-/// A log whose records are in its segment, while only a note in the journal tells that they are durable.
+/// A log whose records are in its segment, while only a note in the journal records that they are durable.
 fn leave_a_note(dir: &Path) {
     run(dir, Setup::default(), async |broker| {
         let open = |partition| Log::open(&broker.store, id(partition), LogConfig::default());
@@ -133,37 +133,37 @@ fn leave_a_note(dir: &Path) {
 }
 
 #[test]
-fn what_only_a_note_tells_to_be_durable_is_not_cut() {
+fn records_that_only_a_note_marks_durable_are_not_truncated() {
     for starts_between in 0..3 {
         let dir = tempfile::tempdir().unwrap();
         leave_a_note(dir.path());
         for _ in 0..starts_between {
-            run(dir.path(), Setup::default(), async |_| {}); // and nobody opens the log
+            run(dir.path(), Setup::default(), async |_| {}); // without opening the log
         }
-        damage(&dir.path().join("topic7-0/00000000000000000000.log"), 1_300);
+        corrupt_byte(&dir.path().join("topic7-0/00000000000000000000.log"), 1_300);
         for _ in 0..2 {
-            let refused = run(dir.path(), Setup::default(), async |broker| {
+            let rejected = run(dir.path(), Setup::default(), async |broker| {
                 let opened = Log::open(&broker.store, id(0), LogConfig::default()).await;
                 opened.unwrap_err()
             });
-            assert!(matches!(refused, OpenError::Damaged { .. }), "{refused}");
+            assert!(matches!(rejected, OpenError::Corrupt { .. }), "{rejected}");
         }
     }
 }
 
 #[test]
-fn a_torn_superblock_leaves_the_older_one_in_charge() {
+fn recovery_uses_the_older_superblock_if_the_newer_is_torn() {
     let dir = tempfile::tempdir().unwrap();
     crash_after(dir.path(), 10);
     assert_eq!(records(dir.path()).len(), 10);
     let bytes = std::fs::read(journal(dir.path())).unwrap();
     let newest = Superblock::newest(&bytes[..8192]).unwrap();
-    damage(&journal(dir.path()), newest.file_position() + 40);
+    corrupt_byte(&journal(dir.path()), newest.file_position() + 40);
     assert_eq!(records(dir.path()), (0..10).collect::<Vec<_>>());
 }
 
 #[test]
-fn damage_to_acknowledged_records_refuses_the_partition() {
+fn a_partition_with_corrupt_acknowledged_records_fails_to_open() {
     let dir = tempfile::tempdir().unwrap();
     run(dir.path(), Setup::default(), async |broker| {
         let log = Log::create(&broker.store, id(0), LogConfig::default());
@@ -175,25 +175,25 @@ fn damage_to_acknowledged_records_refuses_the_partition() {
     crash_after(dir.path(), 5);
     // Below what the journal has, so that replaying it does not repair it.
     std::fs::remove_file(dir.path().join("topic7-0/00000000000000000000.index")).unwrap();
-    damage(&dir.path().join("topic7-0/00000000000000000000.log"), 2_000);
+    corrupt_byte(&dir.path().join("topic7-0/00000000000000000000.log"), 2_000);
     for _ in 0..3 {
-        let refused = run(dir.path(), Setup::default(), async |broker| {
+        let rejected = run(dir.path(), Setup::default(), async |broker| {
             let opened = Log::open(&broker.store, id(0), LogConfig::default()).await;
             opened.map(|_| "opened")
         });
         assert!(
-            matches!(refused, Err(OpenError::Damaged { .. })),
-            "{refused:?}"
+            matches!(rejected, Err(OpenError::Corrupt { .. })),
+            "{rejected:?}"
         );
     }
     let length = std::fs::metadata(dir.path().join("topic7-0/00000000000000000000.log"));
     assert!(length.unwrap().len() > 5_000, "nothing was cut");
 }
 
-/// The scan of a start begins at the last batch that the index knows; what precedes it in the last
+/// The scan at startup begins at the last batch that the index knows; what precedes it in the last
 /// page is taken into memory as it is.
 #[test]
-fn a_read_names_a_batch_of_the_last_page_that_seems_to_go_on_behind_the_end() {
+fn a_read_reports_a_batch_in_the_last_page_that_extends_past_the_end() {
     const LAST_OFFSET_DELTA: u64 = 23;
     let dir = tempfile::tempdir().unwrap();
     let config = LogConfig {
@@ -208,7 +208,7 @@ fn a_read_names_a_batch_of_the_last_page_that_seems_to_go_on_behind_the_end() {
         broker.store.close().await.unwrap();
     });
     let segment = dir.path().join("topic7-0/00000000000000000000.log");
-    damage(&segment, LAST_OFFSET_DELTA + 2);
+    corrupt_byte(&segment, LAST_OFFSET_DELTA + 2);
     let read = run(dir.path(), Setup::default(), async |broker| {
         let log = Log::open(&broker.store, id(0), config).await.unwrap();
         log.read(0, 1 << 20, log.end_offset(), true).await

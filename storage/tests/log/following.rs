@@ -84,7 +84,7 @@ fn a_follower_has_the_leaders_bytes_producers_and_transactions() {
 }
 
 #[test]
-fn a_batch_that_does_not_follow_or_came_damaged_is_refused() {
+fn an_out_of_order_or_corrupt_batch_is_rejected() {
     let dir = tempfile::tempdir().unwrap();
     run(dir.path(), Setup::default(), async |broker| {
         let store = &broker.store;
@@ -93,16 +93,16 @@ fn a_batch_that_does_not_follow_or_came_damaged_is_refused() {
         append_durably(store, &leader, &batch(0, 3, 10)).await;
         let mut first = read_all(store, &leader, 0, 1).await;
         first[..8].copy_from_slice(&i64::MAX.to_be_bytes());
-        let refused = follower.append(Origin::Leader { batch: &first }, 0);
+        let rejected = follower.append(Origin::Leader { batch: &first }, 0);
         let far = AppendError::NotNext {
             end: 0,
             got: i64::MAX,
         };
-        assert_eq!(refused, Err(far));
+        assert_eq!(rejected, Err(far));
         first[..8].fill(0);
         *first.last_mut().unwrap() ^= 1;
-        let refused = follower.append(Origin::Leader { batch: &first }, 0);
-        assert!(matches!(refused, Err(AppendError::Damaged(_))));
+        let rejected = follower.append(Origin::Leader { batch: &first }, 0);
+        assert!(matches!(rejected, Err(AppendError::Damaged(_))));
         let short = follower.append(
             Origin::Leader {
                 batch: &first[..70],

@@ -21,7 +21,7 @@ use crate::harness::{
 };
 
 const SEEDS: u64 = 8;
-const LIVES: u64 = 5;
+const RUNS: u64 = 5;
 
 /// Xorshift: the same numbers for the same seed.
 struct Random(u64);
@@ -125,7 +125,7 @@ fn config() -> LogConfig {
     }
 }
 
-/// A start, some work, and a stop; says whether that was clean.
+/// Starts, does some work and stops; returns whether that was clean.
 fn live(dir: &Path, metadata: &Mutex<Metadata>, random: &mut Random) -> bool {
     let name_of = |id: Uuid| metadata.lock().unwrap().topics.get(&id).cloned();
     let is_deleted = |id: Uuid| metadata.lock().unwrap().deleted.contains(&id);
@@ -142,7 +142,7 @@ fn live(dir: &Path, metadata: &Mutex<Metadata>, random: &mut Random) -> bool {
     })
 }
 
-/// A step, which may be refused: what stands in the way of a log stays there.
+/// One step. It may fail, because a foreign file that blocks a log is never removed.
 async fn work(
     broker: &Broker,
     metadata: &Mutex<Metadata>,
@@ -178,7 +178,7 @@ async fn work(
             metadata.lock().unwrap().deleted.insert(id.topic_id);
             store.note_deleted_topic(id.topic_id);
             logs.remove(&id.topic_id);
-            let _refused = log.delete().await;
+            let _rejected = log.delete().await;
         }
         1 => drop(log.enforce_retention(i64::MAX / 2).await),
         _ => append(&log, random).await,
@@ -189,7 +189,7 @@ async fn append(log: &Rc<Log>, random: &mut Random) {
     for _ in 0..random.below(4) {
         let batch = batch(random.below(1_000), 1, 1_500);
         if let Ok(appended) = log.append(sent(&batch, &valid(&batch), 0), 5_000) {
-            let _refused = log.durable().wait_for(appended.last_offset + 1).await;
+            let _rejected = log.durable().wait_for(appended.last_offset + 1).await;
         }
     }
 }
@@ -217,13 +217,13 @@ fn whatever_the_store_does_nothing_foreign_is_changed() {
         let mut random = Random(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15));
         let (metadata, mut foreign) = (Mutex::new(Metadata::default()), BTreeSet::new());
         let mut backups = BTreeMap::new();
-        for life in 0..LIVES {
+        for run_once in 0..RUNS {
             for _ in 0..random.below(3) {
                 foreign.extend(scatter(&dir, &mut random));
             }
             let was_clean = live(&dir, &metadata, &mut random);
             if was_clean && random.below(2) == 0 {
-                let backup = folder.path().join(format!("backup {life}"));
+                let backup = folder.path().join(format!("backup {run_once}"));
                 back_up(&dir, &backup);
                 backups.extend(files_below(&backup));
             }
@@ -257,7 +257,7 @@ fn whatever_the_store_does_nothing_foreign_is_changed() {
     }
 }
 
-/// The metadata disk is away for a start, and the name of a topic is used meanwhile.
+/// The metadata disk is missing at one startup, and the name of a topic is used meanwhile.
 #[test]
 fn records_are_served_again_with_the_metadata_that_knows_them() {
     let dir = tempfile::tempdir().unwrap();
@@ -310,14 +310,17 @@ fn what_an_interrupted_deletion_left_is_removed() {
         append_durably(&broker.store, &log.unwrap(), &batch(1, 1, 100)).await;
         broker.store.close().await.unwrap();
     });
-    let place = dir.path().join("t-0");
-    assert!(place.exists());
+    let partition_dir = dir.path().join("t-0");
+    assert!(partition_dir.exists());
     let unknown = || Topics {
         name_of: &|_| None,
         is_deleted: &|_| false,
     };
     run_with(dir.path(), Setup::default(), unknown, async |_| ());
-    assert!(place.exists(), "nothing says that the topic is deleted");
+    assert!(
+        partition_dir.exists(),
+        "nothing says that the topic is deleted"
+    );
     let deleted = || Topics {
         name_of: &|_| None,
         is_deleted: &|_| true,

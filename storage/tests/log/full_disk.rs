@@ -124,8 +124,8 @@ fn appends_are_rejected_while_the_disk_is_full_and_resume_afterwards() {
             sleep(Duration::from_millis(1_200)).await;
             assert!(store.is_disk_full());
             let one = batch(0, 1, 100);
-            let refused = log.append(sent(&one, &valid(&one), 0), 5_000);
-            assert_eq!(refused, Err(AppendError::DiskFull));
+            let rejected = log.append(sent(&one, &valid(&one), 0), 5_000);
+            assert_eq!(rejected, Err(AppendError::DiskFull));
             append_durably(&store, &internal, &batch(round, 1, 100)).await;
             reads(&store, &log, acknowledged).await;
             free(dir);

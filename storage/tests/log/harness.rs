@@ -126,7 +126,7 @@ pub(crate) async fn settle() {
     sleep(Duration::from_millis(500)).await;
 }
 
-/// Waits for the writes under way, whose results nobody gets any more. A broker that starts after a
+/// Waits for the writes in flight, whose results are discarded. A broker that starts after a
 /// real crash does so too: the lock on the data directory is held as long as they last. Recovery
 /// writes through the page cache, which a direct write to the same file would find dirty.
 fn end_writes(ring: &Ring) {
@@ -158,7 +158,7 @@ pub(crate) fn small_segments(segment_bytes: u64) -> LogConfig {
     }
 }
 
-/// A batch of `count` records whose values tell their number.
+/// A batch of `count` records whose values hold their number.
 pub(crate) fn batch(first: u64, count: u64, value_bytes: usize) -> Vec<u8> {
     let mut builder = BatchBuilder::new(BatchOptions::default());
     for number in first..first + count {

@@ -40,46 +40,46 @@ fn is_missing<T>(opened: &Result<T, OpenError>) -> bool {
     matches!(opened, Err(OpenError::Missing { .. }))
 }
 
-fn fenced(data_dir: &Path) -> Vec<i32> {
+fn offline_partitions(data_dir: &Path) -> Vec<i32> {
     run(data_dir, Setup::default(), async |broker| {
         broker.report.fenced.iter().map(|(_, at)| *at).collect()
     })
 }
 
 #[test]
-fn a_lost_directory_is_missed_until_it_is_given_back() {
+fn a_lost_directory_is_reported_until_it_is_restored() {
     let dir = tempfile::tempdir().unwrap();
     fill(dir.path(), 0, 0..5, true);
     fill(dir.path(), 1, 0..5, true);
     let (lost, away) = (dir_of(dir.path(), 0), dir.path().join("away"));
     fs::rename(&lost, &away).unwrap();
     for _ in 0..2 {
-        assert_eq!(fenced(dir.path()), [0]);
+        assert_eq!(offline_partitions(dir.path()), [0]);
         assert!(is_missing(&records(dir.path(), 0)));
         assert_eq!(records(dir.path(), 1).unwrap(), [0, 1, 2, 3, 4]);
     }
     assert!(!lost.exists());
     fs::rename(&away, &lost).unwrap();
-    assert_eq!(fenced(dir.path()), []);
+    assert_eq!(offline_partitions(dir.path()), []);
     assert_eq!(records(dir.path(), 0).unwrap(), [0, 1, 2, 3, 4]);
 }
 
 #[test]
-fn what_the_journal_has_of_it_is_kept() {
+fn journal_entries_of_a_lost_directory_are_kept() {
     let dir = tempfile::tempdir().unwrap();
     fill(dir.path(), 0, 0..5, true);
     fill(dir.path(), 0, 5..9, false);
     let (lost, away) = (dir_of(dir.path(), 0), dir.path().join("away"));
     fs::rename(&lost, &away).unwrap();
     for _ in 0..2 {
-        assert_eq!(fenced(dir.path()), [0]);
+        assert_eq!(offline_partitions(dir.path()), [0]);
     }
     fs::rename(&away, &lost).unwrap();
     assert_eq!(records(dir.path(), 0).unwrap(), (0..9).collect::<Vec<_>>());
 }
 
 #[test]
-fn a_directory_that_is_emptied_or_of_another_topic_is_missed_too() {
+fn an_emptied_or_foreign_directory_is_reported_as_lost() {
     let dir = tempfile::tempdir().unwrap();
     fill(dir.path(), 0, 0..5, true);
     let lost = dir_of(dir.path(), 0);
@@ -103,15 +103,15 @@ fn the_journal_is_not_replayed_into_the_directory_of_another_topic() {
     let (dir, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     fill(dir.path(), 0, 0..5, false);
     fill(other.path(), 0, 100..103, true);
-    let place = dir_of(dir.path(), 0);
-    if place.exists() {
-        fs::remove_dir_all(&place).unwrap();
+    let partition_dir = dir_of(dir.path(), 0);
+    if partition_dir.exists() {
+        fs::remove_dir_all(&partition_dir).unwrap();
     }
-    fs::rename(dir_of(other.path(), 0), &place).unwrap();
+    fs::rename(dir_of(other.path(), 0), &partition_dir).unwrap();
     let metadata = "version: 0\ntopic_id: AQEBAQEBAQEBAQEBAQEBAQ";
-    fs::write(place.join("partition.metadata"), metadata).unwrap();
+    fs::write(partition_dir.join("partition.metadata"), metadata).unwrap();
     let segment = |dir: &Path| fs::read(dir.join("00000000000000000000.log")).unwrap();
-    let before = segment(&place);
+    let before = segment(&partition_dir);
 
     assert_eq!(records(dir.path(), 0).unwrap(), [0, 1, 2, 3, 4]);
     let stray = fs::read_dir(dir.path())
@@ -122,7 +122,7 @@ fn the_journal_is_not_replayed_into_the_directory_of_another_topic() {
 }
 
 #[test]
-fn one_that_goes_while_the_log_is_not_open_is_missed() {
+fn a_directory_lost_while_its_log_is_closed_is_reported() {
     let dir = tempfile::tempdir().unwrap();
     fill(dir.path(), 0, 0..5, true);
     run(dir.path(), Setup::default(), async |broker| {
@@ -139,38 +139,38 @@ fn one_that_goes_while_the_log_is_not_open_is_missed() {
 }
 
 #[test]
-fn an_older_directory_and_a_damaged_list_are_taken_up_as_they_are() {
+fn a_missing_or_corrupt_inventory_is_rebuilt_from_the_directories() {
     let dir = tempfile::tempdir().unwrap();
     fill(dir.path(), 0, 0..5, true);
-    assert_eq!(fenced(dir.path()), []);
+    assert_eq!(offline_partitions(dir.path()), []);
     let list = dir.path().join("inventory");
-    for damage in [None, Some("+ nonsense\n")] {
-        match damage {
+    for corrupt_byte in [None, Some("+ nonsense\n")] {
+        match corrupt_byte {
             None => fs::remove_file(&list).unwrap(),
             Some(text) => fs::write(&list, text).unwrap(),
         }
-        assert_eq!(fenced(dir.path()), []);
+        assert_eq!(offline_partitions(dir.path()), []);
         let (lost, away) = (dir_of(dir.path(), 0), dir.path().join("away"));
         fs::rename(&lost, &away).unwrap();
-        assert_eq!(fenced(dir.path()), [0]);
+        assert_eq!(offline_partitions(dir.path()), [0]);
         fs::rename(&away, &lost).unwrap();
     }
 }
 
 #[test]
-fn a_deleted_partition_is_not_missed() {
+fn a_deleted_partition_is_not_reported_as_lost() {
     let dir = tempfile::tempdir().unwrap();
     fill(dir.path(), 0, 0..5, true);
     run(dir.path(), Setup::default(), async |broker| {
         let log = open(&broker, 0).await.unwrap();
         log.delete().await.unwrap();
     });
-    assert_eq!(fenced(dir.path()), []);
+    assert_eq!(offline_partitions(dir.path()), []);
     assert_eq!(records(dir.path(), 0).unwrap(), Vec::<u64>::new());
 }
 
 #[test]
-fn a_deleted_replica_that_comes_back_begins_anew() {
+fn a_deleted_replica_that_is_reassigned_starts_empty() {
     let dir = tempfile::tempdir().unwrap();
     fill(dir.path(), 0, 0..5, true);
     run(dir.path(), Setup::default(), async |broker| {
@@ -186,12 +186,12 @@ fn a_deleted_replica_that_comes_back_begins_anew() {
         assert_eq!(log.end_offset(), 0);
         append_durably(&broker.store, &log, &batch(30, 1, 500)).await;
     });
-    assert_eq!(fenced(dir.path()), []);
+    assert_eq!(offline_partitions(dir.path()), []);
     assert_eq!(records(dir.path(), 0).unwrap(), [30]);
 }
 
 #[test]
-fn a_lost_first_segment_is_missed() {
+fn a_lost_first_segment_is_reported() {
     let dir = tempfile::tempdir().unwrap();
     let config = LogConfig {
         segment_bytes: 4_000,
@@ -207,7 +207,7 @@ fn a_lost_first_segment_is_missed() {
     fs::remove_file(dir_of(dir.path(), 0).join(format!("{:020}.log", 0))).unwrap();
     let opened = records(dir.path(), 0);
     assert!(
-        matches!(opened, Err(OpenError::Damaged { .. })),
+        matches!(opened, Err(OpenError::Corrupt { .. })),
         "{opened:?}"
     );
 }

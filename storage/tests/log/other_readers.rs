@@ -14,7 +14,7 @@ const FRONT_BYTES: usize = 17;
 /// The bytes that a batch's length does not count.
 const BEFORE_LENGTH_ENDS: usize = 12;
 
-/// The offset after the last batch that `FileLogInputStream` returns, or what it says of damage.
+/// The offset after the last batch that `FileLogInputStream` returns, or its error for corrupt data.
 fn end_for_kafka(path: &Path) -> Result<i64, String> {
     let file = std::fs::read(path).map_err(|error| error.to_string())?;
     let (mut position, mut end_offset) = (0, 0);

@@ -9,7 +9,7 @@ use storage::journal::format::Superblock;
 use storage::log::{Log, LogConfig};
 use storage::store::Durability;
 
-use crate::faults::{commits, damage, journal};
+use crate::faults::{commits, corrupt_byte, journal};
 use crate::harness::{Broker, Setup, append, batch, id, numbers, read_all, run};
 
 fn relaxed() -> Setup {
@@ -100,7 +100,7 @@ fn what_follows_a_lost_commit_never_returns() {
         append_slowly(dir.path(), relaxed(), 1..10);
         let written = commits(&journal(dir.path()));
         assert!(written.len() == 9, "{written:?}");
-        damage(&journal(dir.path()), written[3].0 + 300);
+        corrupt_byte(&journal(dir.path()), written[3].0 + 300);
         let setup = Setup {
             durability: after,
             ..Setup::default()
@@ -119,7 +119,7 @@ fn a_lost_first_commit_leaves_the_others_behind() {
     finish_first_lap(dir.path());
     append_slowly(dir.path(), relaxed(), 1..5);
     let first = commits(&journal(dir.path()))[0].0;
-    damage(&journal(dir.path()), first + 300);
+    corrupt_byte(&journal(dir.path()), first + 300);
     append_slowly(dir.path(), Setup::default(), 100..101);
     assert_eq!(records(dir.path(), Setup::default()), [0, 100]);
 }

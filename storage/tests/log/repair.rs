@@ -9,7 +9,7 @@ use storage::offline::{
     RepairPlan, RepairStep, check_partition,
 };
 
-use crate::faults::{commits, damage, journal};
+use crate::faults::{commits, corrupt_byte, journal};
 use crate::harness::{Setup, append_durably, batch, id, numbers, run, small_segments};
 
 const RECORDS: u64 = 60;
@@ -93,7 +93,7 @@ fn records(dir: &Path) -> (Vec<u64>, i64) {
 }
 
 #[test]
-fn a_sound_partition_has_nothing_to_tell() {
+fn an_intact_partition_has_no_findings() {
     for cleanly in [true, false] {
         let dir = tempfile::tempdir().unwrap();
         fill(dir.path(), RECORDS, cleanly);
@@ -107,11 +107,11 @@ fn a_sound_partition_has_nothing_to_tell() {
 }
 
 #[test]
-fn a_rotten_batch_of_a_sealed_segment_costs_itself_alone() {
+fn a_repair_of_a_sealed_segment_loses_only_the_corrupt_batch() {
     let dir = tempfile::tempdir().unwrap();
     fill(dir.path(), RECORDS, true);
     let base = bases(dir.path())[1];
-    damage(&segment(dir.path(), base), 1_000);
+    corrupt_byte(&segment(dir.path(), base), 1_000);
     let (_, report) = check(dir.path());
     assert_eq!(lost(&report), vec![base + 1..base + 2]);
     let clean_shutdown = dir.path().join("clean-shutdown");
@@ -131,7 +131,7 @@ fn what_only_the_journal_has_survives_a_repair() {
     fill(dir.path(), 20, true);
     fill(dir.path(), 20, false);
     let base = *bases(dir.path()).last().unwrap();
-    damage(&segment(dir.path(), base), 700);
+    corrupt_byte(&segment(dir.path(), base), 700);
     let (_, report) = check(dir.path());
     assert_eq!(lost(&report), vec![base + 1..base + 2]);
     assert_eq!(report.end_offset, 40);
@@ -143,7 +143,7 @@ fn what_only_the_journal_has_survives_a_repair() {
 }
 
 #[test]
-fn a_cut_log_goes_on_behind_what_was_lost() {
+fn a_truncated_log_continues_after_the_lost_offsets() {
     let dir = tempfile::tempdir().unwrap();
     fill(dir.path(), RECORDS, true);
     let base = *bases(dir.path()).last().unwrap();
@@ -151,12 +151,12 @@ fn a_cut_log_goes_on_behind_what_was_lost() {
         .write(true)
         .open(segment(dir.path(), base));
     file.unwrap().set_len(600).unwrap();
-    let refused = run(dir.path(), Setup::default(), async |broker| {
+    let rejected = run(dir.path(), Setup::default(), async |broker| {
         Log::open(&broker.store, id(0), config()).await.map(drop)
     });
     assert!(
-        matches!(refused, Err(OpenError::Damaged { .. })),
-        "{refused:?}"
+        matches!(rejected, Err(OpenError::Corrupt { .. })),
+        "{rejected:?}"
     );
     let (_, report) = check(dir.path());
     assert_eq!(lost(&report).last(), Some(&(base + 1..60)));
@@ -176,13 +176,13 @@ fn a_partition_that_stayed_closed_is_opened_again() {
     fill(dir.path(), 10, true);
     fill(dir.path(), 3, false);
     std::fs::remove_file(partition(dir.path()).join("00000000000000000000.index")).ok();
-    damage(&segment(dir.path(), 0), 1_500);
-    let refused = run(dir.path(), Setup::default(), async |broker| {
+    corrupt_byte(&segment(dir.path(), 0), 1_500);
+    let rejected = run(dir.path(), Setup::default(), async |broker| {
         Log::open(&broker.store, id(0), config()).await.map(drop)
     });
     assert!(
-        matches!(refused, Err(OpenError::Damaged { .. })),
-        "{refused:?}"
+        matches!(rejected, Err(OpenError::Corrupt { .. })),
+        "{rejected:?}"
     );
     repair(dir.path(), RepairOptions::default());
     let left: Vec<u64> = (0..13).filter(|number| *number != 2).collect();
@@ -190,19 +190,19 @@ fn a_partition_that_stayed_closed_is_opened_again() {
 }
 
 #[test]
-fn indexes_and_snapshots_are_made_again() {
+fn indexes_and_snapshots_are_rebuilt() {
     let dir = tempfile::tempdir().unwrap();
     fill(dir.path(), RECORDS, true);
     let all = bases(dir.path());
     let index = |base: i64| partition(dir.path()).join(format!("{base:020}.index"));
-    damage(&index(all[0]), 5);
+    corrupt_byte(&index(all[0]), 5);
     std::fs::write(index(all[1]), b"").unwrap();
     let snapshot = partition(dir.path()).join(format!("{:020}.snapshot", 60));
-    damage(&snapshot, 20);
+    corrupt_byte(&snapshot, 20);
     let (_, report) = check(dir.path());
-    let damaged = report.findings.iter().filter(|one| one.effect.is_damage());
-    assert!(damaged.clone().count() >= 2, "{:?}", report.findings);
-    assert!(damaged.clone().all(|one| one.effect == Effect::Rebuildable));
+    let corrupt = report.findings.iter().filter(|one| one.effect.is_damage());
+    assert!(corrupt.clone().count() >= 2, "{:?}", report.findings);
+    assert!(corrupt.clone().all(|one| one.effect == Effect::Rebuildable));
     repair(dir.path(), RepairOptions::default());
     assert!(!is_marked(dir.path()), "no record was dropped");
     assert_eq!(records(dir.path()), ((0..RECORDS).collect(), 60));
@@ -211,7 +211,7 @@ fn indexes_and_snapshots_are_made_again() {
 }
 
 #[test]
-fn damaged_offsets_need_the_operators_word() {
+fn corrupt_offsets_need_a_log_start_offset_from_the_operator() {
     let dir = tempfile::tempdir().unwrap();
     fill(dir.path(), RECORDS, true);
     run(dir.path(), Setup::default(), async |broker| {
@@ -219,11 +219,11 @@ fn damaged_offsets_need_the_operators_word() {
         log.advance_start_offset(25).await.unwrap();
         broker.store.close().await.unwrap();
     });
-    damage(&partition(dir.path()).join("partition.offsets"), 30);
+    corrupt_byte(&partition(dir.path()).join("partition.offsets"), 30);
     let (_, report) = check(dir.path());
     let first = report.start_offset;
-    let refused = RepairPlan::new(&report, RepairOptions::default());
-    assert!(matches!(refused, Err(RepairError::NeedsLogStart { first: found }) if found == first));
+    let rejected = RepairPlan::new(&report, RepairOptions::default());
+    assert!(matches!(rejected, Err(RepairError::NeedsLogStart { first: found }) if found == first));
     let options = RepairOptions {
         log_start_offset: Some(25),
         ..RepairOptions::default()
@@ -239,7 +239,7 @@ fn an_interrupted_repair_is_finished() {
     let dir = tempfile::tempdir().unwrap();
     fill(dir.path(), RECORDS, true);
     let base = bases(dir.path())[1];
-    damage(&segment(dir.path(), base), 1_000);
+    corrupt_byte(&segment(dir.path(), base), 1_000);
     let before = std::fs::read(segment(dir.path(), base)).unwrap();
     repair(dir.path(), RepairOptions::default());
     // as it is after the note was written and before the segment took its place
@@ -248,10 +248,10 @@ fn an_interrupted_repair_is_finished() {
     std::fs::write(&path, before).unwrap();
     let note = "a repair is under way: run `millrace log repair` again\nremove nothing.snapshot\n";
     std::fs::write(partition(dir.path()).join("damaged.txt"), note).unwrap();
-    let refused = run(dir.path(), Setup::default(), async |broker| {
+    let rejected = run(dir.path(), Setup::default(), async |broker| {
         Log::open(&broker.store, id(0), config()).await.map(drop)
     });
-    assert!(matches!(refused, Err(OpenError::Refused { .. })));
+    assert!(matches!(rejected, Err(OpenError::RepairInProgress { .. })));
     let plan = repair(dir.path(), RepairOptions::default());
     assert_eq!(plan.steps, [RepairStep::Finish]);
     let gone = (base + 1).unsigned_abs();
@@ -260,13 +260,13 @@ fn an_interrupted_repair_is_finished() {
 }
 
 #[test]
-fn a_damaged_topic_id_needs_the_operators_word() {
+fn a_corrupt_topic_id_must_be_given_by_the_operator() {
     let dir = tempfile::tempdir().unwrap();
     fill(dir.path(), RECORDS, true);
-    damage(&partition(dir.path()).join("partition.metadata"), 30);
+    corrupt_byte(&partition(dir.path()).join("partition.metadata"), 30);
     let (_, report) = check(dir.path());
-    let refused = RepairPlan::new(&report, RepairOptions::default());
-    assert!(matches!(refused, Err(RepairError::NeedsTopicId)));
+    let rejected = RepairPlan::new(&report, RepairOptions::default());
+    assert!(matches!(rejected, Err(RepairError::NeedsTopicId)));
     let topic_id = id(0).topic_id;
     let options = RepairOptions {
         topic_id: Some(topic_id),
@@ -296,7 +296,7 @@ fn a_journal_without_superblocks_is_moved_aside() {
     let dir = tempfile::tempdir().unwrap();
     fill(dir.path(), RECORDS, true);
     for page in [0, 4096] {
-        damage(&journal(dir.path()), page + 10);
+        corrupt_byte(&journal(dir.path()), page + 10);
     }
     let journals = Journals::read(dir.path()).unwrap();
     let repairs = JournalRepair::all(&journals);
@@ -307,12 +307,12 @@ fn a_journal_without_superblocks_is_moved_aside() {
 }
 
 #[test]
-fn a_damaged_journal_costs_the_damaged_commit_alone() {
+fn a_journal_repair_loses_only_the_corrupt_commit() {
     let dir = tempfile::tempdir().unwrap();
     fill_two(dir.path(), 10);
     let (journal_path, commits) = (journal(dir.path()), commits(&journal(dir.path())));
     // the sixth commit of the first partition's ten
-    damage(&journal_path, commits[10].0 + 300);
+    corrupt_byte(&journal_path, commits[10].0 + 300);
     let journals = Journals::read(dir.path()).unwrap();
     let repairs = JournalRepair::all(&journals);
     assert_eq!(repairs.len(), 1, "{repairs:?}");
@@ -320,8 +320,8 @@ fn a_damaged_journal_costs_the_damaged_commit_alone() {
     assert!(kept.exists() && !journal_path.exists());
     assert!(JournalRepair::all(&Journals::read(dir.path()).unwrap()).is_empty());
     run(dir.path(), Setup::default(), async |broker| {
-        let refused = Log::open(&broker.store, id(0), config()).await.unwrap_err();
-        assert!(matches!(refused, OpenError::Damaged { .. }), "{refused}");
+        let rejected = Log::open(&broker.store, id(0), config()).await.unwrap_err();
+        assert!(matches!(rejected, OpenError::Corrupt { .. }), "{rejected}");
         broker.store.close().await.unwrap();
     });
     // the journal that knew what was durable is empty now
@@ -344,7 +344,7 @@ fn a_journal_repair_marks_only_the_partitions_that_the_journal_mentions() {
     fill(dir.path(), 5, false);
     let journal_path = journal(dir.path());
     let commits = commits(&journal_path);
-    damage(&journal_path, commits[commits.len() - 2].0 + 300);
+    corrupt_byte(&journal_path, commits[commits.len() - 2].0 + 300);
     let journals = Journals::read(dir.path()).unwrap();
     let repairs = JournalRepair::all(&journals);
     repairs[0].apply(dir.path(), &journals, 1).unwrap();
@@ -354,22 +354,22 @@ fn a_journal_repair_marks_only_the_partitions_that_the_journal_mentions() {
 }
 
 #[test]
-fn a_log_of_which_nothing_is_left_goes_on_where_the_operator_says() {
+fn a_lost_log_continues_at_the_offset_from_the_operator() {
     let dir = tempfile::tempdir().unwrap();
     fill(dir.path(), RECORDS, true);
     fill(dir.path(), 3, false);
     std::fs::remove_dir_all(partition(dir.path())).unwrap();
     let (_, report) = check(dir.path());
     assert!(report.is_damaged());
-    let refused = RepairPlan::new(&report, RepairOptions::default());
-    assert!(matches!(refused, Err(RepairError::NeedsOffsetOfMissing)));
+    let rejected = RepairPlan::new(&report, RepairOptions::default());
+    assert!(matches!(rejected, Err(RepairError::NeedsOffsetOfMissing)));
     let from = |offset| RepairOptions {
         log_start_offset: Some(offset),
         ..RepairOptions::default()
     };
     let known = i64::try_from(RECORDS).unwrap() + 3;
-    let refused = RepairPlan::new(&report, from(known - 1));
-    assert!(matches!(refused, Err(RepairError::GivenOutBefore { least }) if least == known));
+    let rejected = RepairPlan::new(&report, from(known - 1));
+    assert!(matches!(rejected, Err(RepairError::OffsetAlreadyUsed { least }) if least == known));
     repair(dir.path(), from(100));
     assert!(is_marked(dir.path()));
     assert!(!check(dir.path()).1.is_damaged());
@@ -398,7 +398,7 @@ fn what_is_appended_to_a_repaired_segment_outlives_a_crash() {
     let dir = tempfile::tempdir().unwrap();
     fill(dir.path(), 20, true);
     let base = *bases(dir.path()).last().unwrap();
-    damage(&segment(dir.path(), base), 700);
+    corrupt_byte(&segment(dir.path(), base), 700);
     repair(dir.path(), RepairOptions::default());
     fill(dir.path(), 5, false);
     let gone = (base + 1).unsigned_abs();

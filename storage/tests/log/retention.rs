@@ -59,7 +59,7 @@ fn files(dir: &Path) -> Vec<String> {
 }
 
 #[test]
-fn old_segments_go_and_stay_gone() {
+fn expired_segments_are_deleted_durably() {
     let dir = tempfile::tempdir().unwrap();
     let start = run(
         dir.path(),
@@ -135,7 +135,7 @@ fn an_active_segment_that_is_due_is_rolled_and_deleted() {
 }
 
 #[test]
-fn a_log_is_cut_back_to_its_size() {
+fn retention_by_size_deletes_the_oldest_segments() {
     let dir = tempfile::tempdir().unwrap();
     run(
         dir.path(),
@@ -158,7 +158,7 @@ fn a_log_is_cut_back_to_its_size() {
 }
 
 #[test]
-fn what_delete_records_left_behind_goes_too() {
+fn segments_before_the_start_offset_are_deleted() {
     let dir = tempfile::tempdir().unwrap();
     run(
         dir.path(),
@@ -243,7 +243,7 @@ fn files_wait_for_their_delay_or_for_the_next_open() {
 }
 
 #[test]
-fn a_damaged_index_is_made_again() {
+fn a_corrupt_index_is_rebuilt() {
     let dir = tempfile::tempdir().unwrap();
     run(
         dir.path(),

@@ -70,7 +70,7 @@ fn flip(path: &Path, position: u64) {
 }
 
 #[test]
-fn sound_segments_are_found_sound() {
+fn intact_segments_pass() {
     in_filled_log(async |store, log| {
         let found = check_all(&store, &log).await;
         assert!(
@@ -84,7 +84,7 @@ fn sound_segments_are_found_sound() {
 }
 
 #[test]
-fn what_is_damaged_is_not_read_and_all_the_rest_is() {
+fn reads_fail_only_for_corrupt_ranges() {
     let dir = tempfile::tempdir().unwrap();
     run(
         dir.path(),
@@ -103,14 +103,14 @@ fn what_is_damaged_is_not_read_and_all_the_rest_is() {
             let size = batch(0, 10, 100).len() as u64;
             // the second batch of the second segment
             flip(&jobs[1].path, size + 200);
-            let damaged = jobs[1].base_offset + 10;
+            let corrupt = jobs[1].base_offset + 10;
             let found = check_all(&store, &log).await;
             let ScrubResult::Damaged(holes) = &found[1] else {
                 panic!("{found:?}");
             };
             assert_eq!(holes.len(), 1);
             assert_eq!((holes[0].position, holes[0].bytes), (size, size));
-            assert_eq!(holes[0].first_offset, damaged);
+            assert_eq!(holes[0].first_offset, corrupt);
             let others = found.iter().enumerate().filter(|(at, _)| *at != 1);
             assert!(
                 others
@@ -119,16 +119,19 @@ fn what_is_damaged_is_not_read_and_all_the_rest_is() {
             );
             let before = log.read(jobs[1].base_offset, 1 << 20, i64::MAX, true).await;
             let before = before.unwrap();
-            assert_eq!(before.end_offset, damaged, "a read ends before the damage");
+            assert_eq!(
+                before.end_offset, corrupt,
+                "a read ends before the corruption"
+            );
             assert_eq!(before.bytes as u64, size);
-            for offset in [damaged, damaged + 9] {
+            for offset in [corrupt, corrupt + 9] {
                 let read = log.read(offset, 1 << 20, i64::MAX, true).await;
                 assert!(
                     matches!(read, Err(ReadError::Damaged { position, .. }) if position == size)
                 );
             }
-            let behind = read_all(&store, &log, damaged + 10, 1 << 20).await;
-            let first = damaged.unsigned_abs() + 10;
+            let behind = read_all(&store, &log, corrupt + 10, 1 << 20).await;
+            let first = corrupt.unsigned_abs() + 10;
             assert_eq!(numbers(&behind), (first..BATCHES * 10).collect::<Vec<_>>());
             store.close().await.unwrap();
         },
@@ -136,7 +139,7 @@ fn what_is_damaged_is_not_read_and_all_the_rest_is() {
 }
 
 #[test]
-fn a_segment_that_was_cut_is_damaged_at_its_end() {
+fn a_segment_that_was_truncated_is_corrupt_at_its_end() {
     in_filled_log(async |store, log| {
         let job = log.scrub_jobs().remove(0);
         let size = batch(0, 10, 100).len() as u64;
@@ -164,7 +167,7 @@ fn a_segment_that_was_deleted_meanwhile_is_gone() {
 }
 
 #[test]
-fn offsets_of_a_segment_that_is_missing_are_not_passed_over() {
+fn offsets_of_a_missing_segment_are_not_skipped() {
     let dir = tempfile::tempdir().unwrap();
     let missing = run(
         dir.path(),

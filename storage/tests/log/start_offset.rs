@@ -132,9 +132,9 @@ fn the_start_is_never_beyond_what_is_durable() {
             fill(&store, &log, 30).await;
             append(&store, &log, &batch(30, 10, 100)).await;
             for offset in [-1, 31, 40, i64::MAX] {
-                let refused = log.advance_start_offset(offset).await;
+                let rejected = log.advance_start_offset(offset).await;
                 let expected = StartOffsetError::OutOfRange { start: 0, end: 30 };
-                assert_eq!(refused.unwrap_err().to_string(), expected.to_string());
+                assert_eq!(rejected.unwrap_err().to_string(), expected.to_string());
             }
         },
     );
@@ -171,7 +171,7 @@ fn leader_epochs_before_the_start_are_forgotten() {
     );
 }
 
-/// Relaxed durability may lose the last records at a power cut, but not the start offset.
+/// Relaxed durability may lose the last records at a power failure, but not the start offset.
 #[test]
 fn a_log_that_ends_before_its_start_begins_again() {
     let dir = tempfile::tempdir().unwrap();
@@ -208,7 +208,7 @@ fn a_log_that_ends_before_its_start_begins_again() {
 }
 
 #[test]
-fn a_damaged_offsets_file_brings_no_deleted_records_back() {
+fn a_corrupt_offsets_file_brings_no_deleted_records_back() {
     let dir = tempfile::tempdir().unwrap();
     run(
         dir.path(),
@@ -221,15 +221,15 @@ fn a_damaged_offsets_file_brings_no_deleted_records_back() {
     );
     let path = dir.path().join("topic7-0/partition.offsets");
     let text = std::fs::read_to_string(&path).unwrap();
-    for (found, damaged) in [("55", "95"), ("version: 0", "version: 9")] {
-        std::fs::write(&path, text.replace(found, damaged)).unwrap();
+    for (found, corrupt) in [("55", "95"), ("version: 0", "version: 9")] {
+        std::fs::write(&path, text.replace(found, corrupt)).unwrap();
         run(
             dir.path(),
             Setup::default(),
             async |Broker { store, .. }| {
-                let refused = Log::open(&store, id(0), small_segments(SEGMENT_BYTES)).await;
-                let refused = refused.unwrap_err().to_string();
-                assert!(refused.contains("partition offsets"), "{refused}");
+                let rejected = Log::open(&store, id(0), small_segments(SEGMENT_BYTES)).await;
+                let rejected = rejected.unwrap_err().to_string();
+                assert!(rejected.contains("partition offsets"), "{rejected}");
             },
         );
     }

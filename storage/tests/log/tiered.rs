@@ -49,7 +49,7 @@ fn what_leaves_the_disk_stays_in_the_log_until_its_start_moves() {
 }
 
 #[test]
-fn a_follower_that_begins_behind_the_tier_knows_its_open_transactions() {
+fn a_follower_that_starts_after_the_remote_tier_knows_its_open_transactions() {
     let dir = tempfile::tempdir().unwrap();
     with_log(&dir, async |log| {
         let (mut producers, mut open) = (Producers::default(), Producer::new(0, 0));

@@ -21,7 +21,7 @@ enum Step {
     Records { producer: i64, value_bytes: usize },
     Marker { producer: i64, committed: bool },
     NotTransactional,
-    Look { from: u8, length: u8 },
+    Read { from: u8, length: u8 },
     Stop { clean: bool },
 }
 
@@ -40,7 +40,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
         4 => (0..PRODUCERS, any::<bool>())
             .prop_map(|(producer, committed)| Step::Marker { producer, committed }),
         2 => Just(Step::NotTransactional),
-        4 => (any::<u8>(), any::<u8>()).prop_map(|(from, length)| Step::Look { from, length }),
+        4 => (any::<u8>(), any::<u8>()).prop_map(|(from, length)| Step::Read { from, length }),
         1 => any::<bool>().prop_map(|clean| Step::Stop { clean }),
     ];
     prop::collection::vec(step, 1..150)
@@ -123,7 +123,7 @@ fn truth(events: &[Event]) -> (i64, Vec<(i64, i64, i64)>) {
     (open.values().min().copied().unwrap_or(end), aborted)
 }
 
-async fn look(log: &Log, events: &[Event], from: u8, length: u8) {
+async fn check_read(log: &Log, events: &[Event], from: u8, length: u8) {
     let (stable, aborted) = truth(events);
     assert_eq!(log.last_stable().get(), stable);
     let from = i64::from(from).min(stable);
@@ -152,7 +152,7 @@ fn run_until_stop(dir: &Path, config: LogConfig, events: &mut Vec<Event>, steps:
     run(dir, Setup::default(), async |Broker { store, report }| {
         assert!(report.refused.is_empty(), "{:?}", report.refused);
         let log = Log::open(&store, id(0), config).await.unwrap();
-        look(&log, events, 0, u8::MAX).await;
+        check_read(&log, events, 0, u8::MAX).await;
         for (at, step) in steps.iter().enumerate() {
             match *step {
                 Step::Records {
@@ -184,7 +184,7 @@ fn run_until_stop(dir: &Path, config: LogConfig, events: &mut Vec<Event>, steps:
                     durably(&store, &log, append).await;
                     events.push(Event::NotTransactional);
                 }
-                Step::Look { from, length } => look(&log, events, from, length).await,
+                Step::Read { from, length } => check_read(&log, events, from, length).await,
                 Step::Stop { clean } => {
                     if clean {
                         store.close().await.unwrap();
@@ -201,7 +201,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 40, max_shrink_iters: 200, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn readers_of_committed_records_see_what_the_model_says(steps in steps(), segment_kib in 4..60_u64) {
+    fn read_committed_matches_the_model(steps in steps(), segment_kib in 4..60_u64) {
         let dir = tempfile::tempdir().unwrap();
         let config = small_segments(segment_kib << 10);
         let mut events = Vec::new();
@@ -252,9 +252,9 @@ fn epochs_and_open_transactions_survive_a_crash() {
             producer_epoch: 0,
             ..bumped
         };
-        let refused = log.append(ended(&not_bumped), 5_000);
+        let rejected = log.append(ended(&not_bumped), 5_000);
         assert!(matches!(
-            refused,
+            rejected,
             Err(AppendError::Sequence(SequenceError::StaleEpoch { .. }))
         ));
         durably(&broker.store, &log, || log.append(ended(&bumped), 5_000)).await;
@@ -269,9 +269,9 @@ fn epochs_and_open_transactions_survive_a_crash() {
             (1, None)
         );
         let stale = records_of(5, 1, 10);
-        let refused = log.append(sent(&stale, &valid(&stale), 0), 5_000);
+        let rejected = log.append(sent(&stale, &valid(&stale), 0), 5_000);
         assert!(matches!(
-            refused,
+            rejected,
             Err(AppendError::Sequence(SequenceError::StaleEpoch { .. }))
         ));
         assert_eq!(log.aborted_transactions(0, 1).await.unwrap().len(), 1);

@@ -158,7 +158,7 @@ async fn assert_same(store: &Rc<Store>, log: &Rc<Log>, other: &Rc<Log>) {
     assert_eq!(facts(store, log).await, facts(store, other).await);
 }
 
-/// Cuts a log of all batches at an offset and compares it.
+/// Truncates a log of all batches at an offset and compares it.
 fn truncated_at(end_offset: i64, crash_before: bool, close_after: bool) {
     let dir = tempfile::tempdir().unwrap();
     let batches = leaders_batches(0, BATCHES, 0);
@@ -208,7 +208,7 @@ fn truncated_at(end_offset: i64, crash_before: bool, close_after: bool) {
 }
 
 #[test]
-fn a_truncated_log_is_one_that_never_had_more() {
+fn a_truncated_log_equals_one_without_the_truncated_records() {
     let batches = leaders_batches(0, BATCHES, 0);
     let end = header(&batches[59]).next_offset();
     for (number, end_offset) in (0..end).step_by(11).chain([end - 1]).enumerate() {
@@ -217,7 +217,7 @@ fn a_truncated_log_is_one_that_never_had_more() {
 }
 
 #[test]
-fn a_log_that_begins_anew_is_empty_there_and_goes_on() {
+fn a_log_restarted_at_an_offset_is_empty_and_accepts_appends() {
     let batches = leaders_batches(0, BATCHES, 0);
     let end = header(&batches[59]).next_offset();
     for (start_offset, crash) in [(0, true), (70, false), (end, true), (end + 1_000, false)] {
@@ -273,7 +273,7 @@ fn a_new_follower_begins_where_its_leader_does() {
 }
 
 #[test]
-fn a_truncation_behind_the_end_only_forgets_an_epoch_without_records() {
+fn a_truncation_beyond_the_end_only_removes_an_epoch_without_records() {
     let dir = tempfile::tempdir().unwrap();
     run(dir.path(), Setup::default(), async |broker| {
         let log = open(&broker.store, 0).await;
@@ -290,23 +290,23 @@ fn a_truncation_behind_the_end_only_forgets_an_epoch_without_records() {
 }
 
 #[test]
-fn nobody_appends_to_a_log_that_is_being_truncated() {
+fn appends_are_rejected_during_a_truncation() {
     let dir = tempfile::tempdir().unwrap();
     let batches = leaders_batches(0, BATCHES, 0);
     run(dir.path(), Setup::default(), async |broker| {
         let log = open(&broker.store, 0).await;
         follow(&broker.store, &log, &batches[..50]).await;
         let end = log.end_offset();
-        let cut = timeout(Duration::ZERO, log.truncate(30)).await;
-        assert!(cut.is_err(), "it takes more than a moment");
-        let refused = log.append(
+        let truncated = timeout(Duration::ZERO, log.truncate(30)).await;
+        assert!(truncated.is_err(), "it takes more than a moment");
+        let rejected = log.append(
             Origin::Leader {
                 batch: &batches[50],
             },
             0,
         );
-        assert_eq!(refused, Err(AppendError::Truncating));
-        // it goes on although nobody waits for it any more
+        assert_eq!(rejected, Err(AppendError::Truncating));
+        // it continues although its caller was cancelled
         assert!(log.is_truncating() && log.end_offset() == end);
         log.until_truncated().await;
         assert_eq!(log.end_offset(), header(&batches[9]).next_offset());
@@ -315,7 +315,7 @@ fn nobody_appends_to_a_log_that_is_being_truncated() {
 }
 
 #[test]
-fn verification_finds_no_damage_in_a_truncated_log() {
+fn verification_finds_no_corruption_in_a_truncated_log() {
     let dir = tempfile::tempdir().unwrap();
     let batches = leaders_batches(0, BATCHES, 0);
     run(dir.path(), Setup::default(), async |broker| {
@@ -335,7 +335,7 @@ fn verification_finds_no_damage_in_a_truncated_log() {
 }
 
 #[test]
-fn offsets_that_the_leader_has_left_out_are_passed_over() {
+fn gaps_in_the_leaders_log_are_skipped() {
     let dir = tempfile::tempdir().unwrap();
     let mut batches = leaders_batches(0, BATCHES, 0);
     batches.retain(|batch| header(batch).base_offset % 4 != 0);
@@ -392,7 +392,7 @@ fn a_checkpoint_raises_the_high_watermark_only_over_records_that_it_describes() 
 }
 
 #[test]
-fn what_other_replicas_lack_is_not_committed() {
+fn unreplicated_records_are_not_committed() {
     let dir = tempfile::tempdir().unwrap();
     let batches = leaders_batches(0, 30, 0);
     run(dir.path(), Setup::default(), async |broker| {

@@ -23,15 +23,15 @@ const CHUNKS_MAX: usize = 2048;
 const REMEMBERED_MAX: usize = 50_000;
 
 #[derive(Debug, Default)]
-struct Held {
+struct CachedChunk {
     bytes: Arc<OnceCell<Bytes>>,
     used: u64,
-    is_done_with: bool,
+    is_consumed: bool,
 }
 
 #[derive(Debug, Default)]
 struct Memory {
-    held: HashMap<ChunkId, Held>,
+    held: HashMap<ChunkId, CachedChunk>,
     uses: u64,
     dropped: HashSet<ChunkId>,
 }
@@ -56,12 +56,12 @@ impl Cache {
         }
     }
 
-    /// Returns a chunk. Concurrent callers share one download. `is_done_with` means that the reader
+    /// Returns a chunk. Concurrent callers share one download. `is_consumed` means that the reader
     /// will not need the chunk again.
     pub(crate) async fn get(
         &self,
         id: ChunkId,
-        is_done_with: bool,
+        is_consumed: bool,
         download: impl Future<Output = Result<Bytes>>,
     ) -> Result<Bytes> {
         let cell = {
@@ -69,7 +69,7 @@ impl Cache {
             memory.uses += 1;
             let held = memory.held.entry(id).or_default();
             held.used = memory.uses;
-            held.is_done_with |= is_done_with;
+            held.is_consumed |= is_consumed;
             Arc::clone(&held.bytes)
         };
         let load = async || {
@@ -106,7 +106,7 @@ impl Cache {
                 dropped.clear();
             }
             if let Some(chunk) = oldest.bytes.get()
-                && (!dropped.insert(id) || !oldest.is_done_with)
+                && (!dropped.insert(id) || !oldest.is_consumed)
             {
                 return Some((id, chunk.clone()));
             }

@@ -10,7 +10,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use protocol::types::Uuid;
-use storage::log::retention::{OldSegment, Retention, RetentionCheck, Verdict};
+use storage::log::retention::{OldSegment, Retention, RetentionCheck, RetentionDecision};
 
 use crate::segment::{Event, Lineage, Segment, State};
 
@@ -198,10 +198,10 @@ impl Catalog {
         let bytes = uncopied_bytes + chain.iter().map(|(_, segment)| segment.bytes).sum::<u64>();
         let mut check = RetentionCheck::new(retention, bytes, start, i64::MAX, now_ms);
         for (max_timestamp, segment) in chain {
-            match check.judge(segment) {
-                Verdict::Delete => {}
-                Verdict::DeleteIfBefore(oldest) if max_timestamp < oldest => {}
-                Verdict::DeleteIfBefore(_) | Verdict::Keep => break,
+            match check.classify(segment) {
+                RetentionDecision::Delete => {}
+                RetentionDecision::DeleteIfBefore(oldest) if max_timestamp < oldest => {}
+                RetentionDecision::DeleteIfBefore(_) | RetentionDecision::Keep => break,
             }
             check.note_deleted(segment);
             start = segment.end_offset;
@@ -229,14 +229,14 @@ impl Catalog {
     }
 
     /// The segments whose objects can be deleted now. An unfinished copy may still be uploading, so
-    /// it must have been abandoned by `given_up_before_ms`.
-    pub fn doomed(&self, given_up_before_ms: i64) -> impl Iterator<Item = Arc<Segment>> {
+    /// it must have been abandoned by `abandoned_before_ms`.
+    pub fn doomed(&self, abandoned_before_ms: i64) -> impl Iterator<Item = Arc<Segment>> {
         let deleting = self
             .entries
             .values()
             .filter(|entry| entry.state == State::DeleteStarted);
         deleting
-            .filter(move |entry| entry.was_finished || entry.since_ms <= given_up_before_ms)
+            .filter(move |entry| entry.was_finished || entry.since_ms <= abandoned_before_ms)
             .map(|entry| Arc::clone(&entry.segment))
     }
 }
@@ -256,7 +256,7 @@ mod tests {
 
     use super::*;
 
-    fn tell(catalog: &mut Catalog, segment: &Segment, state: State) {
+    fn apply_state(catalog: &mut Catalog, segment: &Segment, state: State) {
         catalog.apply(Event::decode(segment.record(state, 1, 500)).unwrap());
     }
 
@@ -276,13 +276,13 @@ mod tests {
             bytes: 100,
             ..Segment::default()
         };
-        tell(catalog, &segment, State::CopyStarted);
+        apply_state(catalog, &segment, State::CopyStarted);
         segment
     }
 
     fn copy(catalog: &mut Catalog, offsets: Range<i64>, epochs: &[(i32, i64)]) -> Segment {
         let segment = begin(catalog, offsets, epochs);
-        tell(catalog, &segment, State::CopyFinished);
+        apply_state(catalog, &segment, State::CopyFinished);
         segment
     }
 
@@ -316,8 +316,8 @@ mod tests {
                 .map(|segment| segment.id)
                 .eq([torn.id])
         );
-        tell(&mut catalog, &torn, State::DeleteStarted);
-        tell(&mut catalog, &torn, State::CopyFinished);
+        apply_state(&mut catalog, &torn, State::DeleteStarted);
+        apply_state(&mut catalog, &torn, State::CopyFinished);
         assert_eq!([499, 500].map(|time| catalog.doomed(time).count()), [0, 1]);
     }
 
@@ -337,7 +337,7 @@ mod tests {
             [0, 100]
         );
         assert_eq!(kept(&catalog, Some(750), None), 200);
-        tell(&mut catalog, &first, State::DeleteStarted);
+        apply_state(&mut catalog, &first, State::DeleteStarted);
         assert_eq!(kept(&catalog, None, None), 100);
     }
 
@@ -353,7 +353,7 @@ mod tests {
                 segment.custom_metadata.extend([*tag, length, length]);
                 segment.custom_metadata.extend(text.bytes());
             }
-            tell(&mut catalog, &segment, State::CopyFinished);
+            apply_state(&mut catalog, &segment, State::CopyFinished);
             crate::layout::key("new/", &catalog.at(0, ONE_EPOCH).unwrap().segment, "log")
         };
         let usual = key_with(&[]).unwrap();
@@ -370,18 +370,18 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_record_is_refused_or_harmless() {
+    fn a_corrupt_record_is_rejected_or_harmless() {
         let record =
             begin(&mut Catalog::default(), 0..100, &[(0, 0)]).record(State::CopyStarted, 1, 0);
         for (at, byte) in (0..record.len()).flat_map(|at| [(at, 0x7f), (at, 0xff)]) {
-            let mut damaged = record.to_vec();
-            damaged[at] = byte;
-            let Ok(event) = Event::decode(damaged.into()) else {
+            let mut corrupt = record.to_vec();
+            corrupt[at] = byte;
+            let Ok(event) = Event::decode(corrupt.into()) else {
                 continue;
             };
             let (mut catalog, segment) = (Catalog::default(), event.segment.clone());
             catalog.apply(event);
-            tell(&mut catalog, &segment, State::CopyFinished);
+            apply_state(&mut catalog, &segment, State::CopyFinished);
             assert_eq!(
                 catalog.kept_from(0..100, ONE_EPOCH, Retention::default(), 0, 0),
                 0

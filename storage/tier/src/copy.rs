@@ -31,11 +31,9 @@ impl Bucket {
     ) -> Result<()> {
         let _turn = self.copying.acquire().await?;
         let mut scan = Scan::new(segment, self.producers_after(before).await?, expiry);
-        let (file, key, bytes) = (
-            DirectFile::new(fs::File::open(&local.path)?),
-            self.key(segment, LOG)?,
-            segment.bytes as usize,
-        );
+        let file = DirectFile::new(fs::File::open(&local.path)?);
+        let key = self.key(segment, LOG)?;
+        let bytes = segment.bytes as usize;
         if bytes <= PART_BYTES {
             self.store
                 .put(&key, self.part(&file, 0..bytes, &mut scan).await?.into())

@@ -27,7 +27,8 @@ impl DirectFile {
     pub(crate) async fn read(&self, position: u64, bytes: usize) -> io::Result<Bytes> {
         let file = Arc::clone(&self.0);
         spawn_blocking(move || {
-            let (mut pages, mut done) = (pages(bytes), 0);
+            let mut pages = pages(bytes);
+            let mut done = 0;
             while done < bytes {
                 let end = pages.len().min(done + PIECE_BYTES);
                 match file.read_at(&mut pages[done..end], position + done as u64)? {

@@ -45,13 +45,13 @@ const NAMES: [&str; 5] = [
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Manifest {
-    segment_indexes: BTreeMap<String, Option<Place>>,
+    segment_indexes: BTreeMap<String, Option<IndexLocation>>,
     compression: bool,
     encryption: Option<serde::de::IgnoredAny>,
 }
 
 #[derive(Deserialize)]
-struct Place {
+struct IndexLocation {
     position: u32,
     size: u32,
 }
@@ -85,31 +85,36 @@ pub(crate) fn key(prefix: &str, segment: &Segment, suffix: &str) -> Result<Strin
 }
 
 pub(crate) fn manifest(segment: &Segment, indexes: &[Vec<u8>; 5]) -> String {
-    let (mut places, mut position) = (serde_json::Map::new(), 0);
+    let mut locations = serde_json::Map::new();
+    let mut position = 0;
     for (name, index) in NAMES.into_iter().zip(indexes) {
-        let place = json!({"position": position, "size": index.len()});
-        places.insert(name.to_owned(), (!index.is_empty()).then_some(place).into());
+        let location = json!({"position": position, "size": index.len()});
+        locations.insert(
+            name.to_owned(),
+            (!index.is_empty()).then_some(location).into(),
+        );
         position += index.len();
     }
     let chunks = json!({
         "type": "fixed", "originalChunkSize": CHUNK_BYTES, "transformedChunkSize": CHUNK_BYTES, "originalFileSize": segment.bytes,
         "finalTransformedChunkSize": (segment.bytes as usize).saturating_sub(1) % CHUNK_BYTES + 1,
     });
-    json!({"version": "1", "chunkIndex": chunks, "segmentIndexes": places, "compression": false})
+    json!({"version": "1", "chunkIndex": chunks, "segmentIndexes": locations, "compression": false})
         .to_string()
 }
 
 /// The byte range of an index within the indexes object.
-pub(crate) fn place(manifest: &[u8], index: Index) -> Result<Range<usize>> {
+pub(crate) fn index_range(manifest: &[u8], index: Index) -> Result<Range<usize>> {
     let manifest: Manifest = serde_json::from_slice(manifest).context("its manifest is corrupt")?;
     ensure!(
         !manifest.compression && manifest.encryption.is_none(),
         "the plugin has compressed or encrypted it"
     );
-    let Some(Some(place)) = manifest.segment_indexes.get(NAMES[index as usize]) else {
+    let Some(Some(location)) = manifest.segment_indexes.get(NAMES[index as usize]) else {
         return Ok(0..0);
     };
-    let (position, size) = (place.position as usize, place.size as usize);
+    let position = location.position as usize;
+    let size = location.size as usize;
     ensure!(size <= INDEX_BYTES_MAX, "it has an index of {size} bytes");
     Ok(position..position + size)
 }

@@ -74,8 +74,9 @@ impl Bucket {
     }
 
     pub(crate) async fn index(&self, segment: &Segment, index: Index) -> Result<Bytes> {
-        let place = layout::place(&self.chunk(segment, MANIFEST, 0, true).await?, index)?;
-        self.range(segment, INDEXES, place).await
+        let index_range =
+            layout::index_range(&self.chunk(segment, MANIFEST, 0, true).await?, index)?;
+        self.range(segment, INDEXES, index_range).await
     }
 
     /// The byte range of the first batch whose last offset is at least `offset`.
@@ -93,7 +94,8 @@ impl Bucket {
             let head = self
                 .range(segment, LOG, position..position + BATCH_HEADER_BYTES)
                 .await?;
-            let (header, end) = (BatchHeader::parse(&head)?, position + bytes_needed(&head)?);
+            let header = BatchHeader::parse(&head)?;
+            let end = position + bytes_needed(&head)?;
             let is_behind = position == indexed && indexed > 0 && header.base_offset > offset;
             ensure!(
                 segment.offsets.contains(&header.base_offset) && !is_behind,
@@ -120,21 +122,19 @@ impl Bucket {
         let end = (first.start + bytes_max)
             .min(segment.bytes as usize)
             .max(first.end);
-        let (read, mut whole, mut next) = (
-            self.range(segment, LOG, first.start..end).await?,
-            0,
-            segment.offsets.start,
-        );
+        let read = self.range(segment, LOG, first.start..end).await?;
+        let mut complete_bytes = 0;
+        let mut next = segment.offsets.start;
         for (_, header, batch) in
             BatchIter::new(&read).take_while(|(_, header, _)| header.base_offset < offsets.end)
         {
             if header.base_offset < next || check_crc(batch, &header).is_err() {
-                ensure!(whole > 0, "it is corrupt at byte {}", first.start);
+                ensure!(complete_bytes > 0, "it is corrupt at byte {}", first.start);
                 break;
             }
-            (whole, next) = (whole + batch.len(), header.next_offset());
+            (complete_bytes, next) = (complete_bytes + batch.len(), header.next_offset());
         }
-        Ok((read.slice(..whole), first.start + whole))
+        Ok((read.slice(..complete_bytes), first.start + complete_bytes))
     }
 
     pub(crate) async fn read(
@@ -161,7 +161,8 @@ impl Bucket {
 
     async fn read_ahead(self: &Arc<Self>, segment: &Arc<Segment>, number: usize) {
         if self.cache.may_read_ahead((segment.id, LOG, number)).await {
-            let (bucket, segment) = (Arc::clone(self), Arc::clone(segment));
+            let bucket = Arc::clone(self);
+            let segment = Arc::clone(segment);
             // Errors are ignored here. A reader that needs the chunk gets the error itself.
             tokio::spawn(async move {
                 bucket.chunk(&segment, LOG, number, false).await?;

@@ -126,11 +126,9 @@ impl Remote {
         segment: &Arc<Segment>,
         call: impl FnOnce(Arc<Bucket>, Arc<Segment>) -> F,
     ) -> Result<T> {
-        let (bucket, id, called) = (
-            Arc::clone(&self.bucket),
-            segment.id,
-            Box::pin(call(Arc::clone(&self.bucket), Arc::clone(segment))),
-        );
+        let bucket = Arc::clone(&self.bucket);
+        let id = segment.id;
+        let called = Box::pin(call(Arc::clone(&self.bucket), Arc::clone(segment)));
         let done = self.threads.spawn(async move {
             let done = called.await;
             if done

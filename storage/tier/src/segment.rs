@@ -5,7 +5,7 @@ use std::ops::Range;
 use bytes::Bytes;
 use protocol::codec::{DecodeError, Message, Reader, Writer};
 use protocol::messages::data::{
-    remote_log_segment_metadata_record as whole,
+    remote_log_segment_metadata_record as segment_record,
     remote_log_segment_metadata_update_record as update,
 };
 use protocol::types::Uuid;
@@ -92,13 +92,13 @@ impl Segment {
         let mut writer = Writer::new();
         writer.raw(&[FRAME_VERSION, u8::from(state != State::CopyStarted), 0]);
         if state == State::CopyStarted {
-            let epoch = |run: &EpochStart| whole::SegmentLeaderEpochEntry {
+            let epoch = |run: &EpochStart| segment_record::SegmentLeaderEpochEntry {
                 leader_epoch: run.epoch,
                 offset: run.start_offset,
             };
-            let record = whole::RemoteLogSegmentMetadataRecord {
-                remote_log_segment_id: whole::RemoteLogSegmentIdEntry {
-                    topic_id_partition: whole::TopicIdPartitionEntry {
+            let record = segment_record::RemoteLogSegmentMetadataRecord {
+                remote_log_segment_id: segment_record::RemoteLogSegmentIdEntry {
+                    topic_id_partition: segment_record::TopicIdPartitionEntry {
                         name,
                         id,
                         partition,
@@ -153,13 +153,11 @@ impl Event {
                     3 => State::DeleteFinished,
                     other => return Err(DecodeError::UnknownRecordType(other.into())),
                 };
-                let (id, place) = (
-                    record.remote_log_segment_id.id,
-                    record.remote_log_segment_id.topic_id_partition,
-                );
+                let id = record.remote_log_segment_id.id;
+                let topic_partition = record.remote_log_segment_id.topic_id_partition;
                 Ok(Self {
                     segment: Segment {
-                        partition: (place.id, place.partition),
+                        partition: (topic_partition.id, topic_partition.partition),
                         id,
                         custom_metadata: record.custom_metadata.unwrap_or_default().to_vec(),
                         ..Segment::default()
@@ -172,15 +170,15 @@ impl Event {
         }
     }
 
-    fn started(record: whole::RemoteLogSegmentMetadataRecord) -> Result<Self, DecodeError> {
+    fn started(
+        record: segment_record::RemoteLogSegmentMetadataRecord,
+    ) -> Result<Self, DecodeError> {
         let offsets = record.start_offset..record.end_offset.saturating_add(1);
         if offsets.start < 0 || offsets.is_empty() || record.segment_size_in_bytes < 0 {
             return Err(DecodeError::InvalidLength(record.end_offset));
         }
-        let (id, place) = (
-            record.remote_log_segment_id.id,
-            record.remote_log_segment_id.topic_id_partition,
-        );
+        let id = record.remote_log_segment_id.id;
+        let topic_partition = record.remote_log_segment_id.topic_id_partition;
         let mut epochs: Vec<_> = record
             .segment_leader_epochs
             .iter()
@@ -191,8 +189,8 @@ impl Event {
             .collect();
         epochs.sort_unstable_by_key(|run| run.epoch);
         let segment = Segment {
-            topic: place.name,
-            partition: (place.id, place.partition),
+            topic: topic_partition.name,
+            partition: (topic_partition.id, topic_partition.partition),
             id,
             offsets,
             max_timestamp: record.max_timestamp_ms,

@@ -35,20 +35,19 @@ pub(crate) fn encode(producers: &Producers) -> Vec<u8> {
 }
 
 pub(crate) fn decode(bytes: Bytes) -> anyhow::Result<Producers> {
-    let (mut read, mut producers) = (Reader::new(bytes), Producers::default());
+    let mut read = Reader::new(bytes);
+    let mut producers = Producers::default();
     ensure!(
         read.i16()? == VERSION && read.u32()? == crc32c::crc32c(&read.rest()),
         "its producer snapshot is corrupt"
     );
     for _ in 0..read.i32()? {
-        let (id, epoch, last_sequence, last_offset, delta, timestamp) = (
-            read.i64()?,
-            read.i16()?,
-            read.i32()?,
-            read.i64()?,
-            read.i32()?,
-            read.i64()?,
-        );
+        let id = read.i64()?;
+        let epoch = read.i16()?;
+        let last_sequence = read.i32()?;
+        let last_offset = read.i64()?;
+        let delta = read.i32()?;
+        let timestamp = read.i64()?;
         let mut producer = Producer::new(epoch, timestamp);
         producer.coordinator_epoch = read.i32()?;
         producer.txn_first_offset = Some(read.i64()?).filter(|offset| *offset >= 0);

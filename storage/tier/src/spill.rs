@@ -56,10 +56,8 @@ impl Spill {
     }
 
     pub(crate) async fn put(&self, id: ChunkId, chunk: Bytes) {
-        let (room, crc) = (
-            chunk.len().next_multiple_of(PAGE_BYTES) as u64,
-            crc32c::crc32c(&chunk),
-        );
+        let room = chunk.len().next_multiple_of(PAGE_BYTES) as u64;
+        let crc = crc32c::crc32c(&chunk);
         let mut contents = self.contents.lock().await;
         if room == 0 || room > self.capacity || contents.slots.contains_key(&id) {
             return;

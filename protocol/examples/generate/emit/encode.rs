@@ -12,11 +12,11 @@ pub(super) fn encode(scope: &Scope<'_>) -> String {
     let mut plain = Statements::default();
     let mut tags = BTreeMap::new();
     for field in scope.fields() {
-        let place = format!("self.{}", ident(field));
+        let expression = format!("self.{}", ident(field));
         let tagged = field.tagged.intersect(scope.reach);
         let untagged = untagged(scope, field);
         if !untagged.is_empty() {
-            let statement = write_field(scope, field, &place, untagged);
+            let statement = write_field(scope, field, &expression, untagged);
             plain.push(&format!("{statement}\n"), untagged, scope.reach);
         }
         if let (Some(tag), false) = (field.tag, tagged.is_empty()) {
@@ -24,9 +24,9 @@ pub(super) fn encode(scope: &Scope<'_>) -> String {
                 When::Always | When::Never => String::new(),
                 When::Sometimes => format!("{} && ", condition(tagged, scope.reach)),
             };
-            let write = write_field(&scope.in_tag(), field, &place, tagged);
+            let write = write_field(&scope.in_tag(), field, &expression, tagged);
             let write = write.trim_end_matches(';');
-            let set = is_set(field, &place, nullable(scope, field) != When::Never);
+            let set = is_set(field, &expression, nullable(scope, field) != When::Never);
             let statement =
                 format!("if {guard}{set} {{\ntags.field({tag}, |writer| {write});\n}}\n");
             tags.insert(tag, statement);
@@ -42,34 +42,34 @@ pub(super) fn encode(scope: &Scope<'_>) -> String {
 }
 
 /// True when the field differs from its default, so that a tagged one is sent.
-fn is_set(field: &Field, place: &str, nullable: bool) -> String {
+fn is_set(field: &Field, expression: &str, nullable: bool) -> String {
     let (value, is_rusts) = default(field, nullable);
     match &field.ty {
-        _ if nullable && is_rusts => format!("{place}.is_some()"),
+        _ if nullable && is_rusts => format!("{expression}.is_some()"),
         Type::Array(_) | Type::Primitive(Primitive::String | Primitive::Bytes) if nullable => {
-            format!("{place}.as_ref().is_none_or(|value| !value.is_empty())")
+            format!("{expression}.as_ref().is_none_or(|value| !value.is_empty())")
         }
         Type::Array(_) | Type::Primitive(Primitive::String | Primitive::Bytes) => {
-            format!("!{place}.is_empty()")
+            format!("!{expression}.is_empty()")
         }
-        Type::Primitive(Primitive::Bool) if value == "true" => format!("!{place}"),
-        Type::Primitive(Primitive::Bool) => place.to_owned(),
-        Type::Primitive(_) | Type::Struct(_) => format!("{place} != {value}"),
+        Type::Primitive(Primitive::Bool) if value == "true" => format!("!{expression}"),
+        Type::Primitive(Primitive::Bool) => expression.to_owned(),
+        Type::Primitive(_) | Type::Struct(_) => format!("{expression} != {value}"),
     }
 }
 
-fn write_field(scope: &Scope<'_>, field: &Field, place: &str, versions: Versions) -> String {
+fn write_field(scope: &Scope<'_>, field: &Field, expression: &str, versions: Versions) -> String {
     match When::of(field.nullable, versions) {
-        When::Always => write(scope, &field.ty, place, Form::Nullable),
+        When::Always => write(scope, &field.ty, expression, Form::Nullable),
         When::Never if nullable(scope, field) == When::Never => {
-            write(scope, &field.ty, place, Form::Plain)
+            write(scope, &field.ty, expression, Form::Plain)
         }
-        When::Never => write(scope, &field.ty, place, Form::Emptied),
+        When::Never => write(scope, &field.ty, expression, Form::Emptied),
         When::Sometimes => format!(
             "if {} {{\n{}\n}} else {{\n{}\n}}",
             condition(field.nullable, scope.reach),
-            write(scope, &field.ty, place, Form::Nullable),
-            write(scope, &field.ty, place, Form::Emptied),
+            write(scope, &field.ty, expression, Form::Nullable),
+            write(scope, &field.ty, expression, Form::Emptied),
         ),
     }
 }
@@ -83,7 +83,7 @@ enum Form {
     Emptied,
 }
 
-fn write(scope: &Scope<'_>, ty: &Type, place: &str, form: Form) -> String {
+fn write(scope: &Scope<'_>, ty: &Type, expression: &str, form: Form) -> String {
     let flexible = scope.flexible_argument();
     let null = if form == Form::Nullable {
         "nullable_"
@@ -91,15 +91,15 @@ fn write(scope: &Scope<'_>, ty: &Type, place: &str, form: Form) -> String {
         ""
     };
     let slice = match form {
-        Form::Plain => format!("&{place}"),
-        Form::Nullable => format!("{place}.as_deref()"),
-        Form::Emptied => format!("{place}.as_deref().unwrap_or_default()"),
+        Form::Plain => format!("&{expression}"),
+        Form::Nullable => format!("{expression}.as_deref()"),
+        Form::Emptied => format!("{expression}.as_deref().unwrap_or_default()"),
     };
     match ty {
         Type::Struct(_) => match form {
-            Form::Plain => format!("{place}.encode(writer, version);"),
+            Form::Plain => format!("{expression}.encode(writer, version);"),
             Form::Nullable => format!(
-                "writer.{}({place}.as_ref(), \
+                "writer.{}({expression}.as_ref(), \
                  |writer, value| value.encode(writer, version));",
                 scope.nullable_struct()
             ),
@@ -130,6 +130,6 @@ fn write(scope: &Scope<'_>, ty: &Type, place: &str, form: Form) -> String {
                 When::Sometimes => format!("writer.flex_{null}{kind}(flexible, {slice});"),
             }
         }
-        Type::Primitive(_) => format!("writer.{}({place});", rust_type(ty).to_lowercase()),
+        Type::Primitive(_) => format!("writer.{}({expression});", rust_type(ty).to_lowercase()),
     }
 }

@@ -33,7 +33,8 @@ const INTEGRITY_FLAG: u32 = 32;
 /// The library is not installed, or the file is malformed.
 pub fn default_realm() -> Result<Option<String>, Error> {
     let api = api()?;
-    let (mut context, mut realm) = (null_mut(), null_mut());
+    let mut context = null_mut();
+    let mut realm = null_mut();
     // SAFETY: it only writes the handle
     let code = unsafe { (api.krb5_init_context)(&mut context) };
     if code != 0 {
@@ -88,7 +89,8 @@ impl Drop for Owned {
         if self.handle.is_null() {
             return;
         }
-        let (api, handle) = (self.api, &mut self.handle);
+        let api = self.api;
+        let handle = &mut self.handle;
         match self.kind {
             // SAFETY: a live name, which is not used again
             Kind::Name => unsafe { (api.gss_release_name)(&mut 0, handle) },
@@ -117,7 +119,8 @@ impl Name {
     fn import(text: &str, form: &'static Oid) -> Result<Self, Error> {
         let text = c_string(text)?;
         let input = Input::new(text.as_bytes());
-        let (mut name, mut minor) = (Owned::null(Kind::Name)?, 0);
+        let mut name = Owned::null(Kind::Name)?;
+        let mut minor = 0;
         let api = name.api;
         // SAFETY: the library copies the text
         let major = unsafe { (api.gss_import_name)(&mut minor, &input, form, &mut name.handle) };
@@ -126,7 +129,8 @@ impl Name {
 
     pub(crate) fn text(&self) -> Result<String, Error> {
         let Owned { api, handle, .. } = self.0;
-        let (mut text, mut minor) = (Output::EMPTY, 0);
+        let mut text = Output::EMPTY;
+        let mut minor = 0;
         // SAFETY: the name is live, and its type is an optional output
         let major = unsafe { (api.gss_display_name)(&mut minor, handle, &mut text, null_mut()) };
         let text = text.into_vec(api);
@@ -175,7 +179,8 @@ impl Credential {
             count: 1,
             elements: &raw const KERBEROS,
         };
-        let (mut credential, mut minor) = (Owned::null(Kind::Credential)?, 0);
+        let mut credential = Owned::null(Kind::Credential)?;
+        let mut minor = 0;
         let api = credential.api;
         // SAFETY: the name is live or null; the store's entries and strings outlive the call, which copies what it keeps; a
         // null store means the defaults; the last two outputs are optional
@@ -214,8 +219,10 @@ impl Context {
         credential: &Credential,
         token: &[u8],
     ) -> Result<(Self, Name, Vec<u8>), Error> {
-        let (mut context, mut client) = (Self::new()?, Owned::null(Kind::Name)?);
-        let (mut response, mut minor) = (Output::EMPTY, 0);
+        let mut context = Self::new()?;
+        let mut client = Owned::null(Kind::Name)?;
+        let mut response = Output::EMPTY;
+        let mut minor = 0;
         let api = client.api;
         // SAFETY: the credential is live and a null context starts a new one; channel bindings and the outputs that are null
         // here are optional
@@ -249,7 +256,8 @@ impl Context {
     /// Whether the key that decrypted the client's ticket belongs to this principal.
     pub(crate) fn is_accepted_by(&self, principal: &Name) -> Result<bool, Error> {
         let Owned { api, handle, .. } = self.0;
-        let (mut acceptor, mut minor) = (Owned::null(Kind::Name)?, 0);
+        let mut acceptor = Owned::null(Kind::Name)?;
+        let mut minor = 0;
         // SAFETY: the context is live, or null, which the library reports; the null outputs are optional
         let major = unsafe {
             (api.gss_inquire_context)(
@@ -280,7 +288,8 @@ impl Context {
         target: &Name,
         token: &[u8],
     ) -> Result<Option<Vec<u8>>, Error> {
-        let (mut request, mut minor) = (Output::EMPTY, 0);
+        let mut request = Output::EMPTY;
+        let mut minor = 0;
         let api = self.0.api;
         // SAFETY: the credential and the name are live, and the context is live or null; channel bindings and the outputs
         // that are null here are optional
@@ -309,7 +318,8 @@ impl Context {
     /// Adds a checksum.
     pub(crate) fn wrap_message(&mut self, message: &[u8]) -> Result<Vec<u8>, Error> {
         let Owned { api, handle, .. } = self.0;
-        let (mut token, mut minor) = (Output::EMPTY, 0);
+        let mut token = Output::EMPTY;
+        let mut minor = 0;
         // SAFETY: the context is live, or null, which the library reports; the null output is optional
         let major = unsafe {
             (api.gss_wrap)(
@@ -329,7 +339,8 @@ impl Context {
     /// Verifies the peer's checksum.
     pub(crate) fn unwrap_message(&mut self, token: &[u8]) -> Result<Vec<u8>, Error> {
         let Owned { api, handle, .. } = self.0;
-        let (mut message, mut minor) = (Output::EMPTY, 0);
+        let mut message = Output::EMPTY;
+        let mut minor = 0;
         // a copy, because the library undoes the rotation of RFC 4121 in place
         let mut token = token.to_vec();
         let input = Input::writable(&mut token);

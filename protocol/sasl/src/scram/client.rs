@@ -38,7 +38,8 @@ impl Client {
     /// has the wrong nonce, or has an iteration count outside [`ITERATIONS`] (a low count would
     /// make the password cheap to guess).
     pub fn prove(&self, challenge: &[u8], password: &Secret) -> Option<Proof> {
-        let (scram, challenge) = (self.scram, str::from_utf8(challenge).ok()?);
+        let scram = self.scram;
+        let challenge = str::from_utf8(challenge).ok()?;
         let mut fields = challenge.split(',');
         let mut field = |name| fields.next()?.strip_prefix(name);
         let nonce = field("r=").filter(|nonce| nonce.starts_with(&self.nonce))?;

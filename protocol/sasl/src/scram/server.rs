@@ -58,9 +58,10 @@ impl<'a> Greeting<'a> {
             is_whole.then_some((unescaped(identity)?, greeting))
         });
         let (identity, greeting) = read.ok_or_else(|| denied("malformed"))?;
-        match identity.is_empty() || identity == greeting.user {
-            true => Ok(greeting),
-            false => Err(Denied::other_identity()),
+        if identity.is_empty() || identity == greeting.user {
+            Ok(greeting)
+        } else {
+            Err(Denied::other_identity())
         }
     }
 
@@ -103,20 +104,24 @@ impl Challenge {
         });
         let (covered, nonce, proof) = read.ok_or_else(|| denied("malformed"))?;
         if nonce != self.nonce {
-            return Err(denied(match nonce.ends_with(&self.nonce) {
-                true => "the client sent its nonce twice: librdkafka older than 2.6.1",
-                false => "wrong nonce",
-            }));
+            let cause = if nonce.ends_with(&self.nonce) {
+                "the client sent its nonce twice: librdkafka older than 2.6.1"
+            } else {
+                "wrong nonce"
+            };
+            return Err(denied(cause));
         }
         let transcript = format!("{},{covered}", self.transcript);
         let signature = scram.hmac(&credential.stored_key, transcript.as_bytes());
         let stored_key = scram.hash(&xor(&proof, &signature));
         let fits = verify_slices_are_equal(&stored_key, &credential.stored_key).is_ok();
         if !fits || proof.len() != signature.len() {
-            return Err(denied(match credential.stored_key.is_empty() {
-                true => "no such user or token for this mechanism",
-                false => "wrong password",
-            }));
+            let cause = if credential.stored_key.is_empty() {
+                "no such user or token for this mechanism"
+            } else {
+                "wrong password"
+            };
+            return Err(denied(cause));
         }
         let own_proof = scram.hmac(&credential.server_key, transcript.as_bytes());
         Ok(format!("v={}", STANDARD.encode(own_proof)))

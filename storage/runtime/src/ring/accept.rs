@@ -27,7 +27,8 @@ pub struct AcceptStream {
 impl Ring {
     /// Accepts connections, in non-blocking mode.
     pub fn accept_multi(&self, listener: &Listener) -> AcceptStream {
-        let (ring, listener) = (self.clone(), listener.clone());
+        let ring = self.clone();
+        let listener = listener.clone();
         AcceptStream {
             ring,
             listener,

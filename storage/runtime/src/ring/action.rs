@@ -249,8 +249,8 @@ impl SocketAction {
                 listener,
                 many: false,
             } => {
-                let nobody = (std::ptr::null_mut(), std::ptr::null_mut());
-                opcode::Accept::new(listener.raw(), nobody.0, nobody.1)
+                let no_address = (std::ptr::null_mut(), std::ptr::null_mut());
+                opcode::Accept::new(listener.raw(), no_address.0, no_address.1)
                     .flags(ACCEPT_FLAGS)
                     .build()
             }

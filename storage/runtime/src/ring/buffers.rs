@@ -32,7 +32,8 @@ impl Buffers {
     /// [`Self::unregister`] before it drops this.
     pub(super) fn register(uring: &IoUring, count: u16) -> io::Result<Self> {
         let count = count.clamp(1, COUNT_MAX).next_power_of_two();
-        let (entries, memory) = (zeroed(entries_layout(count)), zeroed(memory_layout(count)));
+        let entries = zeroed(entries_layout(count));
+        let memory = zeroed(memory_layout(count));
         let buffers = Self {
             entries: entries.cast(),
             memory,

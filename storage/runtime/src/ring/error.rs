@@ -35,7 +35,7 @@ pub enum RingError {
 
 impl RingError {
     /// Whether io_uring is unavailable to this process with any parameters.
-    pub(super) fn is_refusal(&self) -> bool {
+    pub(super) fn is_unavailable(&self) -> bool {
         matches!(
             self,
             Self::Missing | Self::Hidden { .. } | Self::TooOld { .. } | Self::Forbidden { .. }
@@ -80,7 +80,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_setup_error_names_its_cause_and_its_cure() {
+    fn each_setup_error_names_its_cause_and_remedy() {
         for (errno, words) in [
             (libc::ENOSYS, ["ENOSYS", "5.10"]),
             (libc::EPERM, ["kernel.io_uring_disabled", "seccomp"]),

@@ -113,8 +113,8 @@ impl Ring {
     /// As open(2).
     pub async fn open(&self, path: &Path, options: FileOptions) -> io::Result<File> {
         let opened = self.open_flags(path, options.flags()).await;
-        let refused = opened.as_ref().err().and_then(io::Error::raw_os_error);
-        if !options.direct || refused != Some(libc::EINVAL) {
+        let errno = opened.as_ref().err().and_then(io::Error::raw_os_error);
+        if !options.direct || errno != Some(libc::EINVAL) {
             return opened;
         }
         // The failed call has already created the file.
@@ -210,7 +210,8 @@ impl Ring {
         if file.direct {
             assert_pages(position, [(into.spare().cast_const(), len)].into_iter());
         }
-        let (start, end) = (into.len(), into.len() + len);
+        let start = into.len();
+        let end = into.len() + len;
         while into.len() < end {
             let at = position + (into.len() - start) as u64;
             let (result, filled) = self.read_once(file, into, end, at).await;
@@ -269,10 +270,10 @@ impl Ring {
     }
 
     async fn sync(&self, file: &File, data_only: bool) -> io::Result<()> {
-        self.0.syncs.run(self.sync_alone(file, data_only)).await
+        self.0.syncs.run(self.sync_unbatched(file, data_only)).await
     }
 
-    async fn sync_alone(&self, file: &File, data_only: bool) -> io::Result<()> {
+    async fn sync_unbatched(&self, file: &File, data_only: bool) -> io::Result<()> {
         let file = file.clone();
         self.file_action(Action::File(FileAction::Sync { file, data_only }))
             .await
@@ -334,7 +335,8 @@ impl Ring {
     /// As rename(2).
     pub async fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         if self.features().has(Feature::PathOps) {
-            let (from, to) = (c_path(from)?, c_path(to)?);
+            let from = c_path(from)?;
+            let to = c_path(to)?;
             return self
                 .file_action(Action::Path(PathAction::Rename { from, to }))
                 .await;
@@ -393,7 +395,7 @@ impl Ring {
         let flags = libc::O_RDONLY | libc::O_DIRECTORY | libc::O_CLOEXEC;
         let alone = async {
             let directory = self.open_flags(path, flags).await?;
-            self.sync_alone(&directory, false).await
+            self.sync_unbatched(&directory, false).await
         };
         self.0.syncs.run(alone).await
     }

@@ -19,10 +19,10 @@ mod shortage;
 mod simulator;
 mod slots;
 mod sockets;
+mod sync_batching;
 mod sys;
 #[cfg(test)]
 mod tests;
-mod together;
 mod vectors;
 
 use std::cell::{Cell, RefCell};
@@ -58,7 +58,7 @@ use self::kernel::Kernel;
 use self::polled::Polled;
 use self::shortage::Shortage;
 use self::slots::{Completion, Effect, OpId, Slots};
-use self::together::Syncs;
+use self::sync_batching::Syncs;
 use self::vectors::Outgoing;
 
 #[derive(Debug, Clone)]
@@ -127,7 +127,7 @@ impl Ring {
             return Self::polled(None);
         }
         let (kernel, features, buffers) = match Kernel::new(options) {
-            Err(error) if error.is_refusal() => return Self::polled(Some(error)),
+            Err(error) if error.is_unavailable() => return Self::polled(Some(error)),
             made => made?,
         };
         let notifier = kernel.with_fd(Notifier::new);
@@ -218,9 +218,9 @@ impl Ring {
     ///
     /// # Errors
     /// The directory cannot be opened, or there can be no more threads.
-    pub fn sync_together(&self, directory: &Path) -> io::Result<()> {
+    pub fn enable_sync_batching(&self, directory: &Path) -> io::Result<()> {
         match &self.0.driver {
-            Driver::Kernel(_) | Driver::Polled(_) => self.0.syncs.make_together(directory),
+            Driver::Kernel(_) | Driver::Polled(_) => self.0.syncs.enable_batching(directory),
             Driver::Simulated(_) => Ok(()),
         }
     }
@@ -493,12 +493,12 @@ fn is_transient(error: &io::Error) -> bool {
     matches!(error.raw_os_error(), Some(libc::EINTR | libc::EAGAIN))
 }
 
-/// Extends the extent by the `count` bytes that the kernel wrote after its end, of `asked`
+/// Extends the extent by the `count` bytes that the kernel wrote after its end, of `requested`
 /// requested.
 #[expect(unsafe_code, reason = "the length of memory that the kernel fills")]
-fn grow(extent: &mut crate::extent::ExtentWriter, count: usize, asked: u32) {
+fn grow(extent: &mut crate::extent::ExtentWriter, count: usize, requested: u32) {
     assert!(
-        count <= asked as usize,
+        count <= requested as usize,
         "the kernel gave more than was asked for"
     );
     let len = extent.len() + count;

@@ -78,7 +78,8 @@ impl Ring {
     }
 
     fn warn_of_shortage(&self, error: &io::Error) {
-        let (warned, now) = (&self.0.shortage.warned, clock::monotonic());
+        let warned = &self.0.shortage.warned;
+        let now = clock::monotonic();
         if warned.get().is_none_or(|at| now >= at + WARN_EVERY) {
             warned.set(Some(now));
             tracing::warn!(

@@ -78,7 +78,8 @@ pub(super) fn stream_socket(family: i32) -> io::Result<OwnedFd> {
 
 /// Receives what is there, without waiting.
 pub(super) fn receive_now(fd: BorrowedFd<'_>, into: &mut [u8]) -> io::Result<usize> {
-    let (start, len) = (into.as_mut_ptr().cast(), into.len());
+    let start = into.as_mut_ptr().cast();
+    let len = into.len();
     // SAFETY: `into` is writable for `len` bytes.
     check(unsafe { libc::recv(fd.as_raw_fd(), start, len, libc::MSG_DONTWAIT) })
 }
@@ -91,7 +92,8 @@ pub(super) fn send_file(
     bytes: usize,
 ) -> io::Result<usize> {
     let mut offset = i64::try_from(position).map_err(io::Error::other)?;
-    let (to, from) = (socket.as_raw_fd(), file.as_raw_fd());
+    let to = socket.as_raw_fd();
+    let from = file.as_raw_fd();
     // SAFETY: `offset` is a valid place to read and write.
     check(unsafe { libc::sendfile(to, from, &raw mut offset, bytes) })
 }
@@ -197,11 +199,9 @@ pub(super) fn epoll_wait(
 /// Resets what this thread inherited from a shard: its affinity to one core, and the batch
 /// scheduling policy, under which a waking thread waits for its turn. A failure only makes it
 /// slower.
-pub(super) fn run_anywhere_at_once() {
-    let (mut cores, bytes) = (
-        MaybeUninit::<libc::cpu_set_t>::zeroed(),
-        size_of::<libc::cpu_set_t>(),
-    );
+pub(super) fn reset_thread_scheduling() {
+    let mut cores = MaybeUninit::<libc::cpu_set_t>::zeroed();
+    let bytes = size_of::<libc::cpu_set_t>();
     // SAFETY: `cores` has so many bytes.
     if unsafe {
         libc::sched_getaffinity(std::process::id().cast_signed(), bytes, cores.as_mut_ptr())

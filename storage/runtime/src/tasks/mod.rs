@@ -2,11 +2,11 @@
 //! turns. A turn handles the ring's completions, polls the sources (the mailbox), fires timers,
 //! runs the finishers ([`spawn_finisher`]), runs the other ready tasks for about as long, runs the
 //! tasks that wait for the end of the turn (the journal's commit), and submits. The thread sleeps
-//! only when nothing is runnable, and may yield its core first (`giving_way`). Shell.
+//! only when nothing is runnable, and may yield its core first (`yield_policy`). Shell.
 
-mod giving_way;
-mod several;
+mod concurrent;
 mod simulated;
+mod yield_policy;
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -23,9 +23,9 @@ use async_task::Runnable;
 pub use async_task::Task;
 use crossbeam_queue::SegQueue;
 
-use self::giving_way::GivingWay;
-pub use self::several::for_each;
+pub use self::concurrent::for_each;
 pub use self::simulated::SimulatedThread;
+use self::yield_policy::YieldPolicy;
 use crate::clock;
 use crate::event::Event;
 use crate::prefetch::prefetch;
@@ -42,8 +42,8 @@ const TURN_TIME: Duration = Duration::from_micros(500);
 const STATE_BYTES: usize = 640;
 
 /// The part of a thread's scheduler that wakers on other threads can reach.
-struct Home {
-    woken_elsewhere: SegQueue<Runnable>,
+struct SharedState {
+    remote_wakeups: SegQueue<Runnable>,
     #[expect(
         clippy::disallowed_types,
         reason = "locked only by wake-ups from other threads"
@@ -51,7 +51,7 @@ struct Home {
     notifier: std::sync::Mutex<Option<Notifier>>,
 }
 
-impl Home {
+impl SharedState {
     fn notify(&self) {
         let notifier = self.notifier.lock().map(|notifier| notifier.clone());
         if let Ok(Some(notifier)) = notifier {
@@ -61,7 +61,7 @@ impl Home {
 }
 
 struct Local {
-    home: Arc<Home>,
+    shared: Arc<SharedState>,
     /// Ready tasks that finish work: they run before the others.
     finishers: RefCell<VecDeque<Runnable>>,
     ready: RefCell<VecDeque<Runnable>>,
@@ -86,7 +86,7 @@ impl Local {
 
 thread_local! {
     static LOCAL: Local = Local {
-        home: Arc::new(Home { woken_elsewhere: SegQueue::new(), notifier: None.into() }),
+        shared: Arc::new(SharedState { remote_wakeups: SegQueue::new(), notifier: None.into() }),
         finishers: RefCell::default(),
         ready: RefCell::default(),
         turn_end: RefCell::default(),
@@ -124,9 +124,9 @@ pub fn spawn_finisher<T: 'static>(future: impl Future<Output = T> + 'static) -> 
 type Queue = fn(&Local) -> &RefCell<VecDeque<Runnable>>;
 
 fn spawn_into<T: 'static>(queue: Queue, future: impl Future<Output = T> + 'static) -> Task<T> {
-    let home = LOCAL.with(|local| Arc::clone(&local.home));
+    let shared = LOCAL.with(|local| Arc::clone(&local.shared));
     let (runnable, task) =
-        async_task::spawn_local(future, move |runnable| schedule(&home, queue, runnable));
+        async_task::spawn_local(future, move |runnable| schedule(&shared, queue, runnable));
     note_spawned(&runnable);
     runnable.schedule();
     task
@@ -141,16 +141,16 @@ fn note_spawned(runnable: &Runnable) {
 }
 
 // In a function of its own: it runs on every wake-up, and on whatever thread wakes.
-fn schedule(home: &Arc<Home>, queue: Queue, runnable: Runnable) {
+fn schedule(shared: &Arc<SharedState>, queue: Queue, runnable: Runnable) {
     let mut runnable = Some(runnable);
     let pushed = LOCAL.try_with(|local| {
-        if Arc::ptr_eq(&local.home, home) {
+        if Arc::ptr_eq(&local.shared, shared) {
             queue(local).borrow_mut().extend(runnable.take());
         }
     });
     if let (Some(runnable), Ok(()) | Err(_)) = (runnable, pushed) {
-        home.woken_elsewhere.push(runnable);
-        home.notify();
+        shared.remote_wakeups.push(runnable);
+        shared.notify();
     }
 }
 
@@ -197,7 +197,8 @@ pub async fn turn_end() {
 /// Resolves when this thread has nothing left to do, just before it sleeps.
 pub async fn idle() {
     let times = || LOCAL.with(|local| local.idle_times.get());
-    let (before, idle) = (times(), LOCAL.with(|local| Rc::clone(&local.idle)));
+    let before = times();
+    let idle = LOCAL.with(|local| Rc::clone(&local.idle));
     idle.until(|| times() != before).await;
 }
 
@@ -296,7 +297,7 @@ async fn before<F: Future>(mut over: Sleep, future: F) -> Result<F::Output, Elap
 
 /// The root future's waker.
 struct Root {
-    home: Arc<Home>,
+    shared: Arc<SharedState>,
     woken: AtomicBool,
 }
 
@@ -309,9 +310,9 @@ impl Wake for Root {
         if self.woken.swap(true, Ordering::AcqRel) {
             return;
         }
-        let here = LOCAL.try_with(|local| Arc::ptr_eq(&local.home, &self.home));
+        let here = LOCAL.try_with(|local| Arc::ptr_eq(&local.shared, &self.shared));
         if here != Ok(true) {
-            self.home.notify();
+            self.shared.notify();
         }
     }
 }
@@ -335,7 +336,7 @@ impl fmt::Debug for Scheduler {
 impl Scheduler {
     pub fn new(ring: Ring) -> Self {
         LOCAL.with(|local| {
-            if let Ok(mut notifier) = local.home.notifier.lock() {
+            if let Ok(mut notifier) = local.shared.notifier.lock() {
                 *notifier = Some(ring.notifier());
             }
         });
@@ -372,14 +373,14 @@ impl Scheduler {
 
     /// Runs turns until `poll_root` is ready. Not generic, so that the loop is compiled once.
     fn run_turns(&self, poll_root: &mut dyn FnMut(&mut Context<'_>) -> Poll<()>) {
-        let home = LOCAL.with(|local| Arc::clone(&local.home));
+        let shared = LOCAL.with(|local| Arc::clone(&local.shared));
         let root = Arc::new(Root {
-            home,
+            shared,
             woken: AtomicBool::new(true),
         });
         let waker = Waker::from(Arc::clone(&root));
         let mut context = Context::from_waker(&waker);
-        let mut giving_way = GivingWay::default();
+        let mut yield_policy = YieldPolicy::default();
         // When the ready tasks of the last turn stopped, if the thread has not slept since.
         let mut stopped_at = None;
         loop {
@@ -398,9 +399,9 @@ impl Scheduler {
             let busy = more || root.woken.load(Ordering::Acquire) || LOCAL.with(Local::has_work);
             if busy {
                 self.ring.submit();
-            } else if giving_way.after_turn(tasks) {
+            } else if yield_policy.after_turn(tasks) {
                 self.ring.submit();
-                giving_way.came_back(yield_core());
+                yield_policy.record_yield(yield_core());
                 self.ring.submit(); // takes in what has come meanwhile
             } else if wake_idle() {
                 self.ring.submit();
@@ -421,7 +422,7 @@ impl Scheduler {
 
     fn take_outside_work(&self) -> bool {
         LOCAL.with(|local| {
-            while let Some(runnable) = local.home.woken_elsewhere.pop() {
+            while let Some(runnable) = local.shared.remote_wakeups.pop() {
                 local.ready.borrow_mut().push_back(runnable);
             }
         });

@@ -20,7 +20,7 @@ pub(super) struct Call {
 }
 
 /// How an operation is carried out.
-pub(super) enum Way {
+pub(super) enum Strategy {
     /// On a worker thread, because it blocks.
     Blocking(Call),
     /// At once, and again when the descriptor is ready.
@@ -70,7 +70,7 @@ impl Awaited {
     }
 }
 
-impl Way {
+impl Strategy {
     pub(super) fn of(action: &mut Action) -> Self {
         match action {
             Action::Path(action) => Self::Blocking(of_path(action)),
@@ -135,7 +135,8 @@ fn of_file(action: &mut FileAction) -> Call {
             position,
             flags,
         } => {
-            let (fd, left) = (int(file.raw().0), from.left());
+            let fd = int(file.raw().0);
+            let left = from.left();
             Call::new(
                 libc::SYS_pwritev2,
                 &[
@@ -170,10 +171,10 @@ fn of_file(action: &mut FileAction) -> Call {
     }
 }
 
-fn of_socket(action: &mut SocketAction) -> Way {
+fn of_socket(action: &mut SocketAction) -> Strategy {
     let tried = |fd: RawFd, events, number, [b, c, d]: [usize; 3]| {
         let call = Some(Call::new(number, &[int(fd), b, c, d]));
-        Way::Try(Awaited { fd, events, call })
+        Strategy::Try(Awaited { fd, events, call })
     };
     match action {
         SocketAction::Accept { listener, .. } => {
@@ -197,7 +198,7 @@ fn of_socket(action: &mut SocketAction) -> Way {
             let message = [at(&raw const from.header), int(flags), 0];
             tried(socket.raw().0, WRITABLE, libc::SYS_sendmsg, message)
         }
-        SocketAction::Poll { socket, events } => Way::Wait(Awaited {
+        SocketAction::Poll { socket, events } => Strategy::Wait(Awaited {
             fd: socket.raw().0,
             events: *events,
             call: None,

@@ -11,14 +11,14 @@ use std::time::Duration;
 
 use foldhash::HashMap;
 
-use self::calls::{Awaited, READABLE, Way};
+use self::calls::{Awaited, READABLE, Strategy};
 use self::workers::Workers;
 use super::action::Action;
 use super::slots::Completion;
 use super::{Notifier, RingError, sys};
 
 /// Events that concern every operation on the descriptor.
-const OVER: u32 = (libc::EPOLLERR | libc::EPOLLHUP) as u32;
+const HANGUP_EVENTS: u32 = (libc::EPOLLERR | libc::EPOLLHUP) as u32;
 
 pub(super) struct Polled {
     epoll: OwnedFd,
@@ -70,18 +70,18 @@ impl Polled {
     }
 
     pub(super) fn begin(&self, user_data: u64, action: &mut Action) {
-        match Way::of(action) {
-            Way::Blocking(call) => self.workers.begin(user_data, call),
-            Way::Try(awaited) => self.begun.borrow_mut().push((user_data, awaited)),
-            Way::Wait(awaited) => self.wait_for(user_data, awaited),
+        match Strategy::of(action) {
+            Strategy::Blocking(call) => self.workers.begin(user_data, call),
+            Strategy::Try(awaited) => self.begun.borrow_mut().push((user_data, awaited)),
+            Strategy::Wait(awaited) => self.wait_for(user_data, awaited),
         }
     }
 
     /// Cancels a socket operation. Operations on worker threads are not cancelled.
     pub(super) fn cancel(&self, user_data: u64) {
-        self.try_begun();
-        let place = self.descriptors.borrow().get(&user_data).copied();
-        let Some(fd) = place else { return };
+        self.attempt_begun();
+        let descriptor = self.descriptors.borrow().get(&user_data).copied();
+        let Some(fd) = descriptor else { return };
         if !self.settle(fd, |id, _| (id == user_data).then_some(-libc::ECANCELED)) {
             // Deregister the socket: it may move to another thread, and its number may be reused.
             drop(sys::epoll_change(self.fd(), libc::EPOLL_CTL_DEL, fd, 0));
@@ -90,7 +90,7 @@ impl Polled {
 
     /// Carries out what can be, and sleeps when completions are wanted and none is there.
     pub(super) fn submit(&self, want: usize, timeout: Option<Duration>) {
-        self.try_begun();
+        self.attempt_begun();
         let has_any = !self.done.borrow().is_empty() || self.workers.has_result();
         let sleeps = want > 0 && !has_any && self.workers.finished.fall_asleep();
         let timeout = if sleeps {
@@ -100,7 +100,7 @@ impl Polled {
         };
         sys::epoll_wait(self.fd(), timeout, |fd, events| {
             let attempt = |_, awaited: &Awaited| {
-                (events & (awaited.events | OVER) != 0)
+                (events & (awaited.events | HANGUP_EVENTS) != 0)
                     .then(|| awaited.attempt())
                     .flatten()
             };
@@ -117,7 +117,7 @@ impl Polled {
         batch.extend(all.map(|(user_data, result)| (user_data, Completion { result, flags: 0 })));
     }
 
-    fn try_begun(&self) {
+    fn attempt_begun(&self) {
         for (user_data, awaited) in self.begun.borrow_mut().drain(..) {
             match awaited.attempt() {
                 Some(result) => self.done.borrow_mut().push((user_data, result)),

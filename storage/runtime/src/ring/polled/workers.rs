@@ -48,13 +48,11 @@ impl Workers {
 
     /// Starts a worker. If the process cannot have more threads, the existing ones do the work.
     fn add_thread(&self) {
-        let (calls, results, finished) = (
-            self.calls.1.clone(),
-            Arc::clone(&self.results),
-            self.finished.clone(),
-        );
+        let calls = self.calls.1.clone();
+        let results = Arc::clone(&self.results);
+        let finished = self.finished.clone();
         let work = move || {
-            sys::run_anywhere_at_once();
+            sys::reset_thread_scheduling();
             while let Ok((user_data, call)) = calls.recv_blocking() {
                 results.push((user_data, call.make()));
                 finished.notify();

@@ -24,7 +24,7 @@ async fn pair(ring: &Ring) -> (Socket, Socket) {
     (incoming.next().await.unwrap(), client)
 }
 
-/// Polls a future once, so that its operation is under way, and drops it.
+/// Polls a future once, so that its operation is in flight, and drops it.
 async fn start_and_drop<F: Future>(future: F) {
     let mut future = Box::pin(future);
     std::future::poll_fn(|context| {
@@ -158,7 +158,7 @@ fn receivers_dropped_under_load_lose_no_buffer() {
 }
 
 #[test]
-fn a_ring_that_is_dropped_cancels_what_is_under_way_and_closes_everything() {
+fn a_dropped_ring_cancels_operations_in_flight_and_closes_everything() {
     with_every_fallback(|first| {
         drop(first);
     });

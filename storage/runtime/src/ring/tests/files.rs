@@ -157,7 +157,7 @@ fn names_are_made_changed_and_removed() {
 
 #[test]
 #[should_panic(expected = "direct I/O of 100 bytes")]
-fn direct_writes_of_part_of_a_page_are_refused() {
+fn direct_writes_of_part_of_a_page_are_rejected() {
     let directory = directory();
     let (ring, pool) = (ring(Fallback::NONE), pool());
     block_on(&ring, async {

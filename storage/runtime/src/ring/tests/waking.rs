@@ -63,7 +63,7 @@ fn tasks_run_in_the_order_in_which_they_become_ready_and_the_turn_ends_after_the
 }
 
 #[test]
-fn a_turn_ends_in_time_and_the_next_one_begins_with_what_finishes_work() {
+fn a_turn_ends_in_time_and_the_next_one_runs_finishers_first() {
     const SLOW: Duration = Duration::from_micros(300);
     clock::simulate(Duration::from_secs(1));
     let order = Rc::new(RefCell::new(Vec::new()));
@@ -72,7 +72,7 @@ fn a_turn_ends_in_time_and_the_next_one_begins_with_what_finishes_work() {
         move || order.borrow_mut().push(what)
     };
     block_on(&ring(Fallback::NONE), async {
-        let (request, answer, commit) = (note("request"), note("answer"), note("commit"));
+        let (request, response, commit) = (note("request"), note("answer"), note("commit"));
         let requests: Vec<_> = (0..4)
             .map(|_| {
                 let request = request.clone();
@@ -82,9 +82,9 @@ fn a_turn_ends_in_time_and_the_next_one_begins_with_what_finishes_work() {
                 })
             })
             .collect();
-        let answers = spawn_finisher(async move {
+        let responses = spawn_finisher(async move {
             for _ in 0..2 {
-                answer();
+                response();
                 yield_now().await;
             }
         });
@@ -93,7 +93,7 @@ fn a_turn_ends_in_time_and_the_next_one_begins_with_what_finishes_work() {
             commit();
         });
         commits.await;
-        answers.await;
+        responses.await;
         for request in requests {
             request.await;
         }
@@ -107,7 +107,7 @@ fn a_turn_ends_in_time_and_the_next_one_begins_with_what_finishes_work() {
 }
 
 #[test]
-fn who_waits_for_the_ends_of_several_turns_does_not_wait_for_an_event() {
+fn consecutive_turn_ends_need_no_event() {
     const LONG: Duration = Duration::from_secs(10);
     let start = clock::monotonic();
     let turns = async {
@@ -123,7 +123,7 @@ fn who_waits_for_the_ends_of_several_turns_does_not_wait_for_an_event() {
 }
 
 #[test]
-fn who_waits_for_an_idle_thread_goes_on_when_nothing_else_is_left_to_do() {
+fn idle_resolves_when_no_other_task_is_ready() {
     let order = Rc::new(RefCell::new(Vec::new()));
     block_on(&ring(Fallback::NONE), async {
         let waiting = {
@@ -218,7 +218,7 @@ fn jitter(state: &mut u64) {
     }
 }
 
-/// Answers every number on `inbox` with the same number on `outbox`, until `rounds`.
+/// Echoes every number from `inbox` to `outbox`, until `rounds`.
 fn ping_pong(
     ring: &Ring,
     peer: &Notifier,

@@ -17,7 +17,7 @@ use async_channel::{Receiver, Sender};
 use super::sys;
 
 /// Fewer concurrent syncs are made individually, because `syncfs` also waits for unrelated writes.
-const TOGETHER_MIN: usize = 8;
+const BATCH_SYNCS_MIN: usize = 8;
 
 /// The syncs of one ring.
 #[derive(Debug, Default)]
@@ -39,7 +39,7 @@ impl Drop for InFlight<'_> {
 
 impl Syncs {
     /// Enables batching on the file system of this directory.
-    pub(super) fn make_together(&self, directory: &Path) -> io::Result<()> {
+    pub(super) fn enable_batching(&self, directory: &Path) -> io::Result<()> {
         let device = directory.metadata()?.dev();
         if *self.device.get_or_init(|| device) != device {
             // Disable batching permanently: a sync of one file system does not cover files on
@@ -68,17 +68,20 @@ impl Syncs {
     }
 
     /// If many syncs are in flight, waits for a `syncfs` that begins after this call. Otherwise, or
-    /// if that fails, runs `alone`, which reports the result for its own file.
-    pub(super) async fn run(&self, alone: impl Future<Output = io::Result<()>>) -> io::Result<()> {
+    /// if that fails, runs `individual_sync`, which reports the result for its own file.
+    pub(super) async fn run(
+        &self,
+        individual_sync: impl Future<Output = io::Result<()>>,
+    ) -> io::Result<()> {
         self.in_flight.set(self.in_flight.get() + 1);
         let _in_flight = InFlight(&self.in_flight);
-        if self.in_flight.get() >= TOGETHER_MIN && self.together().await {
+        if self.in_flight.get() >= BATCH_SYNCS_MIN && self.sync_in_batch().await {
             return Ok(());
         }
-        alone.await
+        individual_sync.await
     }
 
-    async fn together(&self) -> bool {
+    async fn sync_in_batch(&self) -> bool {
         let Some(thread) = self.thread.get() else {
             return false;
         };
@@ -102,7 +105,7 @@ fn run(sync: impl Fn() -> io::Result<()>, requests: &Receiver<Sender<bool>>) {
         }
         for done in waiting {
             // The caller may have stopped waiting.
-            let _answered = done.try_send(synced.is_ok());
+            let _sent = done.try_send(synced.is_ok());
         }
     }
 }
@@ -126,14 +129,14 @@ mod tests {
 
     /// How many of so many syncs at once are made alone.
     fn alone_of(count: usize, syncs: &Rc<Syncs>) -> usize {
-        let alone = Rc::new(Cell::new(0));
-        let (syncs, counted) = (Rc::clone(syncs), Rc::clone(&alone));
+        let individual_sync = Rc::new(Cell::new(0));
+        let (syncs, counted) = (Rc::clone(syncs), Rc::clone(&individual_sync));
         let sync = move |()| {
-            let (syncs, alone) = (Rc::clone(&syncs), Rc::clone(&counted));
+            let (syncs, individual_sync) = (Rc::clone(&syncs), Rc::clone(&counted));
             async move {
                 let counting = async {
                     tasks::yield_now().await;
-                    alone.set(alone.get() + 1);
+                    individual_sync.set(individual_sync.get() + 1);
                     Ok(())
                 };
                 syncs.run(counting).await.unwrap();
@@ -143,28 +146,28 @@ mod tests {
         tasks::block_on(&ring, async {
             tasks::for_each(vec![(); count], count, sync).await;
         });
-        alone.get()
+        individual_sync.get()
     }
 
     #[test]
-    fn many_syncs_at_once_are_made_together() {
+    fn many_concurrent_syncs_are_batched() {
         let directory = tempfile::tempdir().unwrap();
         let syncs = Rc::<Syncs>::default();
-        syncs.make_together(directory.path()).unwrap();
-        assert_eq!(alone_of(200, &syncs), TOGETHER_MIN - 1);
+        syncs.enable_batching(directory.path()).unwrap();
+        assert_eq!(alone_of(200, &syncs), BATCH_SYNCS_MIN - 1);
     }
 
     #[test]
-    fn few_syncs_are_made_alone() {
+    fn few_syncs_are_not_batched() {
         let directory = tempfile::tempdir().unwrap();
         let syncs = Rc::<Syncs>::default();
-        syncs.make_together(directory.path()).unwrap();
-        assert_eq!(alone_of(TOGETHER_MIN - 1, &syncs), TOGETHER_MIN - 1);
+        syncs.enable_batching(directory.path()).unwrap();
+        assert_eq!(alone_of(BATCH_SYNCS_MIN - 1, &syncs), BATCH_SYNCS_MIN - 1);
     }
 
     /// The next sync of the file system would succeed, whatever was lost with this one.
     #[test]
-    fn after_one_that_failed_all_are_made_alone() {
+    fn a_failure_disables_batching() {
         let syncs = Rc::<Syncs>::default();
         let calls = AtomicUsize::new(0);
         let fails_once = move || match calls.fetch_add(1, Ordering::Relaxed) {
@@ -177,10 +180,10 @@ mod tests {
     }
 
     #[test]
-    fn who_cannot_sync_a_file_system_makes_them_alone() {
+    fn syncs_are_not_batched_without_syncfs() {
         assert_eq!(alone_of(200, &Rc::default()), 200);
         let syncs = Rc::<Syncs>::default();
         let missing = tempfile::tempdir().unwrap().path().join("missing");
-        assert!(syncs.make_together(&missing).is_err());
+        assert!(syncs.enable_batching(&missing).is_err());
     }
 }

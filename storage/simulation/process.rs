@@ -1,4 +1,4 @@
-//! One life of the engine: it starts on what the disk has, is checked against the model, is used
+//! One simulated process of the engine: it starts on what the disk has, is checked against the model, is used
 //! by several clients at once, and ends by itself or at any operation.
 
 use std::cell::{Cell, RefCell};
@@ -22,17 +22,17 @@ use storage::store::{Durability, Store, StoreError, StoreOptions};
 use super::Counts;
 use super::check;
 use super::client;
+use super::faults::Class;
 use super::invariants::Violation;
 use super::model::LogModel;
-use super::plan::LifePlan;
+use super::plan::ProcessPlan;
 use super::random::Random;
-use super::weather::Class;
 use super::world::{Stop, World};
 
-/// How long what is left of a life may take to go away.
-const AFTERLIFE: Duration = Duration::from_secs(600);
+/// How long the tasks of a stopped process may take to end.
+const DRAIN_TIME: Duration = Duration::from_secs(600);
 
-/// What outlives a life.
+/// The state that is kept from one process to the next.
 pub(crate) struct History {
     pub(crate) models: RefCell<Vec<LogModel>>,
     /// Of the next record.
@@ -45,56 +45,56 @@ pub(crate) struct History {
 }
 
 /// A running engine.
-pub(crate) struct Life {
+pub(crate) struct Process {
     pub(crate) world: Rc<World>,
     pub(crate) history: Rc<History>,
     pub(crate) ring: Ring,
     pub(crate) pool: ExtentPool,
     pub(crate) stores: RefCell<Vec<Rc<Store>>>,
-    /// By partition; none while a topic is made again, or when recovery or the open refused it.
+    /// By partition; none while a topic is made again, or when it failed to recover or to open.
     pub(crate) logs: RefCell<Vec<Option<Rc<Log>>>>,
-    /// Partitions that recovery keeps closed until the next start.
+    /// Partitions that recovery keeps closed until the next restart.
     closed_by_recovery: RefCell<BTreeSet<(Uuid, i32)>>,
     /// Partitions that must have files, as recovery found them.
     listed: RefCell<Arc<[ListedPartition]>>,
     /// Logs that are being compacted: one round of each at a time, as the broker does it.
     pub(crate) compacting: RefCell<BTreeSet<usize>>,
     /// Something has failed: a restart is due.
-    pub(crate) fenced: Cell<bool>,
+    pub(crate) has_failed: Cell<bool>,
     /// The stores are being closed.
     pub(crate) closing: Cell<bool>,
     /// Every store was closed.
     pub(crate) closed: Cell<bool>,
 }
 
-/// What a check finds: nothing, a broken invariant, or that it could not look.
-pub(crate) type Checked = Result<(), Trouble>;
+/// The result of a check: passed, a broken invariant, or a failed operation that prevented it.
+pub(crate) type Checked = Result<(), CheckError>;
 
 #[derive(Debug)]
-pub(crate) enum Trouble {
+pub(crate) enum CheckError {
     Broken(Violation),
     /// An operation failed, as it may in this world.
     Failed(String),
 }
 
-impl From<Violation> for Trouble {
+impl From<Violation> for CheckError {
     fn from(violation: Violation) -> Self {
         Self::Broken(violation)
     }
 }
 
-/// Lives one life; says whether it ended with a clean stop.
-pub(crate) fn live(
+/// Runs one process; returns whether it ended with a clean stop.
+pub(crate) fn run_process(
     world: &Rc<World>,
     history: &Rc<History>,
     pool: &ExtentPool,
-    plan: &LifePlan,
+    plan: &ProcessPlan,
 ) -> bool {
-    tracing::info!("a life begins: {plan:?}, {:?}", history.class);
-    world.begin_life(plan.operations);
+    tracing::info!("process starts: {plan:?}, {:?}", history.class);
+    world.begin_process(plan.operations);
     let ring = Ring::simulated(Rc::clone(world) as Rc<_>).unwrap();
     let scheduler = Scheduler::new(ring.clone());
-    let life = Rc::new(Life {
+    let process = Rc::new(Process {
         world: Rc::clone(world),
         history: Rc::clone(history),
         ring,
@@ -104,31 +104,32 @@ pub(crate) fn live(
         closed_by_recovery: RefCell::default(),
         listed: RefCell::default(),
         compacting: RefCell::default(),
-        fenced: Cell::default(),
+        has_failed: Cell::default(),
         closing: Cell::default(),
         closed: Cell::default(),
     });
-    let watched = Rc::downgrade(&life);
+    let watched = Rc::downgrade(&process);
     scheduler.add_source(move || {
-        if let Some(life) = watched.upgrade() {
-            life.note_acknowledged();
+        if let Some(process) = watched.upgrade() {
+            process.note_acknowledged();
         }
         false
     });
-    let lived = run(&scheduler, &life, plan);
-    let closed = matches!(lived, Some(Ok(()))) && life.closed.get();
-    if let Some(Err(Trouble::Broken(violation))) = lived {
+    let outcome = run(&scheduler, &process, plan);
+    let closed = matches!(outcome, Some(Ok(()))) && process.closed.get();
+    if let Some(Err(CheckError::Broken(violation))) = outcome {
         world.report(violation);
     }
     world.stop();
-    let stores: Vec<Weak<Store>> = life.stores.borrow().iter().map(Rc::downgrade).collect();
-    life.stores
+    let stores: Vec<Weak<Store>> = process.stores.borrow().iter().map(Rc::downgrade).collect();
+    process
+        .stores
         .borrow()
         .iter()
         .for_each(|store| store.abandon());
-    drop(life);
+    drop(process);
     // What is left runs into errors, and ends.
-    scheduler.run_until(tasks::sleep(AFTERLIFE));
+    scheduler.run_until(tasks::sleep(DRAIN_TIME));
     world.settle(plan.stop);
     if stores.iter().any(|store| store.strong_count() > 0) {
         world.note(Violation::new(
@@ -139,10 +140,10 @@ pub(crate) fn live(
     closed
 }
 
-fn run(scheduler: &Scheduler, life: &Rc<Life>, plan: &LifePlan) -> Option<Checked> {
-    let world = Rc::clone(&life.world);
-    let mut work = tasks::spawn(Rc::clone(life).work(plan.clone()));
-    let lived = scheduler.run_until(async {
+fn run(scheduler: &Scheduler, process: &Rc<Process>, plan: &ProcessPlan) -> Option<Checked> {
+    let world = Rc::clone(&process.world);
+    let mut work = tasks::spawn(Rc::clone(process).work(plan.clone()));
+    let outcome = scheduler.run_until(async {
         let mut over = pin!(world.over());
         poll_fn(|context| {
             if over.as_mut().poll(context).is_ready() {
@@ -154,11 +155,11 @@ fn run(scheduler: &Scheduler, life: &Rc<Life>, plan: &LifePlan) -> Option<Checke
     });
     // Nothing is cancelled: it runs into errors.
     work.detach();
-    lived
+    outcome
 }
 
-impl Life {
-    async fn work(self: Rc<Self>, plan: LifePlan) -> Checked {
+impl Process {
+    async fn work(self: Rc<Self>, plan: ProcessPlan) -> Checked {
         if plan.calm {
             self.world.no_more_failures();
         }
@@ -174,7 +175,7 @@ impl Life {
         for client in clients {
             client.await;
         }
-        if self.fenced.get() {
+        if self.has_failed.get() {
             return Ok(());
         }
         client::space_returns(&self).await?;
@@ -190,7 +191,7 @@ impl Life {
     }
 
     /// Recovers and opens everything, and checks all of it.
-    async fn start(&self, plan: &LifePlan) -> Checked {
+    async fn start(&self, plan: &ProcessPlan) -> Checked {
         self.recover().await?;
         if plan.recovers_twice {
             // What recovery keeps closed keeps its entries, for another try.
@@ -212,7 +213,8 @@ impl Life {
             };
             let listed = self.listed.borrow().clone();
             let store = Store::open(self.ring.clone(), self.pool.clone(), options, listed).await;
-            let store = store.map_err(|error| self.failed("a store", &error, is_damage(&error)))?;
+            let store = store
+                .map_err(|error| self.failed("a store", &error, is_journal_corrupt(&error)))?;
             self.stores.borrow_mut().push(store);
         }
         let count = self.history.models.borrow().len();
@@ -224,7 +226,7 @@ impl Life {
     }
 
     /// Returns how many commits were replayed.
-    async fn recover(&self) -> Result<u64, Trouble> {
+    async fn recover(&self) -> Result<u64, CheckError> {
         let known = |id: Uuid| {
             let models = self.history.models.borrow();
             let model = models.iter().find(|model| model.topic_id() == id);
@@ -236,12 +238,12 @@ impl Life {
         };
         let recovered = recover(&self.ring, &self.pool, &data_dir(), topics).await;
         let report = recovered.map_err(|error| {
-            let damage = !matches!(error, RecoveryError::Io { .. });
-            self.failed("recovery", &error, damage)
+            let is_corruption = !matches!(error, RecoveryError::Io { .. });
+            self.failed("recovery", &error, is_corruption)
         })?;
         for (_, error) in &report.refused {
-            let trouble = self.failed("recovery of a log", error, is_damaged(error));
-            if let broken @ Trouble::Broken(_) = trouble {
+            let check_error = self.failed("recovery of a log", error, is_log_corrupt(error));
+            if let broken @ CheckError::Broken(_) = check_error {
                 return Err(broken);
             }
         }
@@ -253,15 +255,15 @@ impl Life {
     async fn open(&self, at: usize) -> Checked {
         let (id, config) = {
             let models = self.history.models.borrow();
-            if models[at].refused {
+            if models[at].is_corrupt {
                 return Ok(());
             }
             (models[at].id(), self.history.configs[at])
         };
         let closed = &self.closed_by_recovery;
         if closed.borrow().contains(&(id.topic_id, id.partition)) {
-            if self.history.class == Class::Damage {
-                self.refuse(at);
+            if self.history.class == Class::Corruption {
+                self.mark_corrupt(at);
             }
             return Ok(());
         }
@@ -274,39 +276,41 @@ impl Life {
                     self.logs.borrow_mut()[at] = None;
                 }
                 match checked {
-                    Err(Trouble::Failed(_)) if self.history.class == Class::Damage => {
-                        self.refuse(at);
+                    Err(CheckError::Failed(_)) if self.history.class == Class::Corruption => {
+                        self.mark_corrupt(at);
                         Ok(())
                     }
                     other => other,
                 }
             }
             Err(error) => {
-                let trouble = self.failed("a log", &error, is_damaged(&error));
-                if self.history.class == Class::Damage && matches!(trouble, Trouble::Failed(_)) {
-                    self.refuse(at);
+                let check_error = self.failed("a log", &error, is_log_corrupt(&error));
+                if self.history.class == Class::Corruption
+                    && matches!(check_error, CheckError::Failed(_))
+                {
+                    self.mark_corrupt(at);
                     return Ok(());
                 }
-                Err(trouble)
+                Err(check_error)
             }
         }
     }
 
-    fn refuse(&self, at: usize) {
-        self.history.counts.borrow_mut().refusals += 1;
-        self.history.models.borrow_mut()[at].refused = true;
+    fn mark_corrupt(&self, at: usize) {
+        self.history.counts.borrow_mut().corrupt_logs += 1;
+        self.history.models.borrow_mut()[at].is_corrupt = true;
     }
 
-    /// Something could not be opened: may that be?
-    fn failed(&self, what: &str, error: &dyn std::fmt::Display, damage: bool) -> Trouble {
+    /// Classifies a failure to open something: allowed by the injected faults, or a violation.
+    fn failed(&self, what: &str, error: &dyn std::fmt::Display, is_corruption: bool) -> CheckError {
         let allowed = match self.history.class {
             Class::Stops => false,
-            Class::Failures => !damage,
-            Class::Damage => true,
+            Class::Failures => !is_corruption,
+            Class::Corruption => true,
         };
         let detail = format!("{what}: {error}");
         if allowed || self.world.is_over() {
-            Trouble::Failed(detail)
+            CheckError::Failed(detail)
         } else {
             Violation::new("LogsOpen", detail).into()
         }
@@ -349,15 +353,17 @@ pub(crate) fn data_dir() -> PathBuf {
     Path::new("/data").to_owned()
 }
 
-/// Whether a log is refused for what its files hold, not for an operation that failed.
-fn is_damaged(error: &OpenError) -> bool {
+/// Whether a log failed to open because of its files' content, not because of an I/O error.
+fn is_log_corrupt(error: &OpenError) -> bool {
     match error {
         OpenError::Io { source, .. } => source.kind() == std::io::ErrorKind::InvalidData,
-        OpenError::Damaged { .. } | OpenError::Missing { .. } | OpenError::Refused { .. } => true,
+        OpenError::Corrupt { .. }
+        | OpenError::Missing { .. }
+        | OpenError::RepairInProgress { .. } => true,
     }
 }
 
-fn is_damage(error: &StoreError) -> bool {
+fn is_journal_corrupt(error: &StoreError) -> bool {
     matches!(
         error,
         StoreError::Journal(storage::journal::JournalError::Format { .. })

@@ -6,17 +6,19 @@ use std::rc::Rc;
 
 use super::spawn;
 
-/// Runs `work` for each item, at most `at_once` concurrently. The results are in completion order.
+/// Runs `work` for each item, at most `concurrency` concurrently. The results are in completion order.
 pub async fn for_each<I: 'static, T: 'static, W: Future<Output = T> + 'static>(
     items: impl IntoIterator<Item = I>,
-    at_once: usize,
+    concurrency: usize,
     work: impl Fn(I) -> W + Clone + 'static,
 ) -> Vec<T> {
     let queue: Rc<RefCell<VecDeque<I>>> = Rc::new(RefCell::new(items.into_iter().collect()));
     let outcomes = Rc::new(RefCell::new(Vec::new()));
-    let workers: Vec<_> = (0..at_once.min(queue.borrow().len()))
+    let workers: Vec<_> = (0..concurrency.min(queue.borrow().len()))
         .map(|_| {
-            let (queue, outcomes, work) = (Rc::clone(&queue), Rc::clone(&outcomes), work.clone());
+            let queue = Rc::clone(&queue);
+            let outcomes = Rc::clone(&outcomes);
+            let work = work.clone();
             spawn(async move {
                 loop {
                     let next = queue.borrow_mut().pop_front();

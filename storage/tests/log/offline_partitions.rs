@@ -45,7 +45,7 @@ fn unblock(dir: &Path, partition: i32) {
 }
 
 #[test]
-fn the_others_are_served_and_the_entries_wait_for_a_start_that_can_use_them() {
+fn other_partitions_are_served_and_entries_are_kept_for_a_later_startup() {
     let dir = tempfile::tempdir().unwrap();
     run(dir.path(), Setup::default(), async |broker| {
         for partition in 0..3 {
@@ -83,7 +83,7 @@ fn the_others_are_served_and_the_entries_wait_for_a_start_that_can_use_them() {
 }
 
 #[test]
-fn damaged_partition_offsets_fence_the_partition() {
+fn corrupt_partition_offsets_take_the_partition_offline() {
     let dir = tempfile::tempdir().unwrap();
     run(dir.path(), Setup::default(), async |broker| {
         fill(&broker.store, 0, 10).await;
@@ -110,7 +110,7 @@ fn damaged_partition_offsets_fence_the_partition() {
 }
 
 #[test]
-fn a_directory_that_does_not_say_whose_it_is_is_not_removed() {
+fn a_directory_without_a_valid_topic_id_is_not_removed() {
     let dir = tempfile::tempdir().unwrap();
     run(dir.path(), Setup::default(), async |broker| {
         fill(&broker.store, 0, 10).await;
@@ -149,6 +149,9 @@ fn a_directory_of_a_newer_format_is_not_touched() {
     let mark = dir.path().join("format.version");
     assert!(mark.exists());
     std::fs::write(&mark, "Millrace data directory\nformat: 99\n").unwrap();
-    let refused = storage::recovery::check_format(dir.path()).unwrap_err();
-    assert!(refused.to_string().contains("newer Millrace"), "{refused}");
+    let rejected = storage::recovery::check_format(dir.path()).unwrap_err();
+    assert!(
+        rejected.to_string().contains("newer Millrace"),
+        "{rejected}"
+    );
 }

@@ -21,7 +21,7 @@ const LONGEST_PAUSE: u32 = 4096;
 
 /// The yield policy of one thread, based on the result of the last yield.
 #[derive(Debug)]
-pub(super) struct GivingWay {
+pub(super) struct YieldPolicy {
     /// The number of turns that sleep immediately before the next yield.
     pause: u32,
     next_pause: u32,
@@ -29,7 +29,7 @@ pub(super) struct GivingWay {
     away: Option<Duration>,
 }
 
-impl Default for GivingWay {
+impl Default for YieldPolicy {
     fn default() -> Self {
         Self {
             pause: 0,
@@ -39,7 +39,7 @@ impl Default for GivingWay {
     }
 }
 
-impl GivingWay {
+impl YieldPolicy {
     /// Called after a turn that ran `tasks` tasks and left nothing runnable. Returns true to yield
     /// and poll again, or false to sleep.
     pub(super) fn after_turn(&mut self, tasks: usize) -> bool {
@@ -55,7 +55,7 @@ impl GivingWay {
     }
 
     /// Records the duration of a yield.
-    pub(super) fn came_back(&mut self, away: Duration) {
+    pub(super) fn record_yield(&mut self, away: Duration) {
         self.away = Some(away);
     }
 
@@ -83,50 +83,50 @@ mod tests {
 
     /// Gives the core away for so long, finds so many tasks, and says after how many turns of one
     /// task it is tried again.
-    fn turns_until_next(giving_way: &mut GivingWay, away: Duration, found: usize) -> usize {
-        giving_way.came_back(away);
-        if giving_way.after_turn(found) {
+    fn turns_until_next(yield_policy: &mut YieldPolicy, away: Duration, found: usize) -> usize {
+        yield_policy.record_yield(away);
+        if yield_policy.after_turn(found) {
             return 0;
         }
-        1 + (0..).take_while(|_| !giving_way.after_turn(1)).count()
+        1 + (0..).take_while(|_| !yield_policy.after_turn(1)).count()
     }
 
     #[test]
-    fn a_core_that_comes_back_to_many_requests_is_given_away_after_every_turn() {
-        let mut giving_way = GivingWay::default();
-        assert!(giving_way.after_turn(1));
+    fn a_thread_yields_every_turn_while_yields_gather_many_requests() {
+        let mut yield_policy = YieldPolicy::default();
+        assert!(yield_policy.after_turn(1));
         for _ in 0..100 {
-            assert_eq!(turns_until_next(&mut giving_way, AWAY, MANY), 0);
+            assert_eq!(turns_until_next(&mut yield_policy, AWAY, MANY), 0);
         }
     }
 
     #[test]
-    fn a_core_that_comes_back_to_few_is_kept_for_longer_each_time() {
-        let mut giving_way = GivingWay::default();
+    fn a_thread_backs_off_while_yields_gather_few_requests() {
+        let mut yield_policy = YieldPolicy::default();
         let pauses: Vec<_> = (0..11)
-            .map(|_| turns_until_next(&mut giving_way, AWAY, MANY - 1))
+            .map(|_| turns_until_next(&mut yield_policy, AWAY, MANY - 1))
             .collect();
         assert_eq!(
             pauses,
             [16, 32, 64, 128, 256, 512, 1024, 2048, 4096, 4096, 4096]
         );
-        assert_eq!(turns_until_next(&mut giving_way, AWAY, MANY), 0);
-        assert_eq!(turns_until_next(&mut giving_way, AWAY, 1), 16);
+        assert_eq!(turns_until_next(&mut yield_policy, AWAY, MANY), 0);
+        assert_eq!(turns_until_next(&mut yield_policy, AWAY, 1), 16);
     }
 
     #[test]
-    fn a_core_of_its_own_is_offered_now_and_then() {
-        let mut giving_way = GivingWay::default();
+    fn a_thread_alone_on_its_core_yields_rarely() {
+        let mut yield_policy = YieldPolicy::default();
         let brief = Duration::from_micros(1);
-        giving_way.came_back(brief);
-        assert!(!giving_way.after_turn(0), "nothing came: it sleeps");
-        let turns = (0..).take_while(|_| !giving_way.after_turn(1)).count();
+        yield_policy.record_yield(brief);
+        assert!(!yield_policy.after_turn(0), "nothing came: it sleeps");
+        let turns = (0..).take_while(|_| !yield_policy.after_turn(1)).count();
         assert_eq!(turns, 8);
-        assert_eq!(turns_until_next(&mut giving_way, brief, 1), 0);
+        assert_eq!(turns_until_next(&mut yield_policy, brief, 1), 0);
     }
 
     #[test]
     fn a_turn_without_a_task_sleeps() {
-        assert!(!GivingWay::default().after_turn(0));
+        assert!(!YieldPolicy::default().after_turn(0));
     }
 }

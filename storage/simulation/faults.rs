@@ -1,4 +1,4 @@
-//! What goes wrong under a seed, and how often. Pure.
+//! The faults that a seed injects, and their rates. Pure.
 
 use std::time::Duration;
 
@@ -9,15 +9,15 @@ use super::random::Random;
 pub(crate) enum Class {
     /// Only stops, slow and short operations: everything acknowledged is there, at once.
     Stops,
-    /// Also operations that fail, and a full disk: a start may fail and be repeated.
+    /// Also operations that fail, and a full disk: startup may fail and be repeated.
     Failures,
-    /// Also a medium that changes, misplaces or loses bytes: damage must be named, and never served.
-    Damage,
+    /// Also a medium that changes, misplaces or loses bytes: corruption must be reported, and never served.
+    Corruption,
 }
 
 /// Chances are per mille of the operations.
 #[derive(Clone, Debug)]
-pub(crate) struct Weather {
+pub(crate) struct Faults {
     pub(crate) class: Class,
     pub(crate) slow: u64,
     pub(crate) short: u64,
@@ -28,15 +28,20 @@ pub(crate) struct Weather {
     pub(crate) name_fails: u64,
     /// The disk is full for so long, so often.
     pub(crate) full: Option<(Duration, Duration)>,
-    /// Writes that land in another place of the disk.
+    /// Writes that land at another position on the disk.
     pub(crate) misplaced: u64,
     /// A bit changes, or a partition's directory is lost, after a clean stop.
     pub(crate) flips: bool,
 }
 
-impl Weather {
+impl Faults {
     pub(crate) fn draw(random: &mut Random) -> Self {
-        let class = random.choose(&[Class::Stops, Class::Stops, Class::Failures, Class::Damage]);
+        let class = random.choose(&[
+            Class::Stops,
+            Class::Stops,
+            Class::Failures,
+            Class::Corruption,
+        ]);
         let mut calm = Self {
             class,
             slow: random.choose(&[0, 10, 100]),
@@ -63,7 +68,7 @@ impl Weather {
                     calm.full = Some((lasts, lasts + every));
                 }
             }
-            Class::Damage => {
+            Class::Corruption => {
                 calm.flips = random.chance(600);
                 calm.misplaced = if calm.flips { 0 } else { 5 };
             }

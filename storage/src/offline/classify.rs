@@ -14,7 +14,7 @@ use crate::log::transactions::TransactionEnd;
 
 /// What the rest of the log says about a segment.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Around {
+pub(super) struct SegmentContext {
     /// The base offset of the next segment.
     pub(super) next_base: Option<i64>,
     /// Everything before this offset was durable.
@@ -25,14 +25,14 @@ pub(super) struct Around {
 
 /// Classifies a hole. A crash may leave anything after the durable end of the log, or at the end of
 /// a segment that was being sealed, and recovery truncates it. Any other hole is a lost batch.
-pub(super) fn cost_of(hole: &Hole, around: Around) -> Effect {
-    let behind = hole.next_offset.or(around.next_base);
-    let end = behind.unwrap_or(around.durable);
-    let is_cut = match around.next_base {
-        None => hole.first_offset >= around.durable,
-        Some(_) => !around.is_sealed && hole.next_offset.is_none() && hole.first_offset >= end,
+pub(super) fn cost_of(hole: &Hole, context: SegmentContext) -> Effect {
+    let behind = hole.next_offset.or(context.next_base);
+    let end = behind.unwrap_or(context.durable);
+    let is_truncated = match context.next_base {
+        None => hole.first_offset >= context.durable,
+        Some(_) => !context.is_sealed && hole.next_offset.is_none() && hole.first_offset >= end,
     };
-    if is_cut {
+    if is_truncated {
         return Effect::Ordinary;
     }
     Effect::Lost(hole.first_offset..end.max(hole.first_offset))
@@ -152,8 +152,8 @@ mod tests {
     }
 
     #[test]
-    fn only_what_lies_behind_the_durable_end_is_ordinary() {
-        let last = |durable| Around {
+    fn only_holes_after_the_durable_end_are_harmless() {
+        let last = |durable| SegmentContext {
             next_base: None,
             durable,
             is_sealed: false,
@@ -162,14 +162,14 @@ mod tests {
         assert_eq!(cost_of(&hole(10, Some(12)), last(10)), Effect::Ordinary);
         assert_eq!(cost_of(&hole(10, None), last(15)), Effect::Lost(10..15));
         assert_eq!(cost_of(&hole(10, Some(12)), last(15)), Effect::Lost(10..12));
-        let middle = Around {
+        let middle = SegmentContext {
             next_base: Some(20),
             durable: 0,
             is_sealed: true,
         };
         assert_eq!(cost_of(&hole(10, None), middle), Effect::Lost(10..20));
         assert_eq!(cost_of(&hole(20, None), middle), Effect::Lost(20..20));
-        let being_completed = Around {
+        let being_completed = SegmentContext {
             is_sealed: false,
             ..middle
         };

@@ -48,7 +48,7 @@ fn scram_gives_the_example_of_rfc_7677() {
 }
 
 #[test]
-fn scram_takes_the_right_proof_alone() {
+fn scram_accepts_only_the_right_proof() {
     let scram = Scram::Sha512;
     let cause = |password, known, change: fn(String) -> String| {
         let (challenge, proof) = exchange(scram, "a,=2C=b", password, known);
@@ -80,7 +80,7 @@ fn scram_takes_the_right_proof_alone() {
 }
 
 #[test]
-fn plain_takes_the_right_password_alone() {
+fn plain_accepts_only_the_right_password() {
     let users = plain::Users::new([("a", "x"), ("b", "y"), ("c", "")].into_iter());
     assert_eq!(users.check(b"\0a\0x"), Ok("a"));
     assert_eq!(users.check(b"a\0a\0x"), Ok("a"));
@@ -131,7 +131,7 @@ fn jaas_has_quotes_escapes_and_comments() {
 }
 
 #[test]
-fn random_pieces_of_messages_log_nobody_in() {
+fn random_message_fragments_never_authenticate() {
     let pieces =
         "n,|,|n=|r=|c=|,p=|a=|=|=2|\0|\x01|auth=|Bearer |ä|\"|'|\\|7|/*|*/|//|;|{|}| required |a";
     let pieces: Vec<_> = pieces.split('|').collect();

@@ -18,9 +18,9 @@ use sasl::{Mechanism, Secret, bearer, plain};
 use crate::{Connection, ConnectionError};
 
 /// The fraction of the session lifetime after which the client re-authenticates.
-const RENEWED_AFTER: f64 = 0.8;
+const REAUTHENTICATE_AFTER: f64 = 0.8;
 /// Brokers treat a re-authentication that follows the previous one sooner than this as an error.
-const RENEWED_AFTER_MIN: Duration = Duration::from_secs(1);
+const REAUTHENTICATE_AFTER_MIN: Duration = Duration::from_secs(1);
 /// The timeout for getting a ticket from the KDC. Brokers close a connection that takes much longer
 /// to authenticate.
 const TICKET_TIMEOUT: Duration = Duration::from_secs(20);
@@ -60,7 +60,7 @@ impl Credentials {
 
 /// The pending re-authentication of a connection whose session expires.
 #[derive(Debug)]
-pub(crate) struct Renewal {
+pub(crate) struct Reauthentication {
     pub(crate) credentials: Arc<Credentials>,
     pub(crate) due: Duration,
 }
@@ -70,7 +70,7 @@ pub(crate) struct Renewal {
 pub(crate) async fn authenticate(
     connection: &mut Connection,
     credentials: Arc<Credentials>,
-) -> Result<Option<Renewal>, ConnectionError> {
+) -> Result<Option<Reauthentication>, ConnectionError> {
     let mechanism = credentials.mechanism().name().to_owned();
     let offered = connection
         .exchange(&SaslHandshakeRequest { mechanism }, i16::MAX)
@@ -80,7 +80,7 @@ pub(crate) async fn authenticate(
             "{credentials:?} is not among the enabled mechanisms {:?}",
             offered.mechanisms
         );
-        return Err(refused(connection.address(), &reason));
+        return Err(authentication_error(connection.address(), &reason));
     }
     let (last, expected) = match &*credentials {
         Credentials::Plain { user, password } => {
@@ -99,14 +99,15 @@ pub(crate) async fn authenticate(
             let client = scram::Client::new(*scram, user, scram::nonce());
             let challenge = send(connection, client.greeting()).await?;
             let proof = client.prove(&challenge.auth_bytes, password);
-            let proof =
-                proof.ok_or_else(|| refused(connection.address(), "invalid SCRAM challenge"))?;
+            let proof = proof.ok_or_else(|| {
+                authentication_error(connection.address(), "invalid SCRAM challenge")
+            })?;
             (proof.message.into_bytes(), proof.expected)
         }
     };
     let response = send(connection, last).await?;
     if response.auth_bytes != expected {
-        return Err(refused(
+        return Err(authentication_error(
             connection.address(),
             "the server's final SASL message is invalid",
         ));
@@ -116,9 +117,9 @@ pub(crate) async fn authenticate(
         .filter(|ms| *ms > 0);
     Ok(lifetime.map(|ms| {
         let after = Duration::from_millis(ms)
-            .mul_f64(RENEWED_AFTER)
-            .max(RENEWED_AFTER_MIN);
-        Renewal {
+            .mul_f64(REAUTHENTICATE_AFTER)
+            .max(REAUTHENTICATE_AFTER_MIN);
+        Reauthentication {
             credentials,
             due: clock::monotonic() + after,
         }
@@ -130,9 +131,11 @@ async fn exchange_tickets(
     connection: &mut Connection,
     initiator: &Initiator,
 ) -> Result<Vec<u8>, ConnectionError> {
-    let (address, host) = (connection.address(), connection.host().to_owned());
-    let failed = |error: gssapi::Error| refused(address, &format!("Kerberos: {error}"));
-    let late = |_| refused(address, "Kerberos: timed out waiting for the KDC");
+    let address = connection.address();
+    let host = connection.host().to_owned();
+    let failed =
+        |error: gssapi::Error| authentication_error(address, &format!("Kerberos: {error}"));
+    let late = |_| authentication_error(address, "Kerberos: timed out waiting for the KDC");
     let started = tasks::timeout(TICKET_TIMEOUT, initiator.start(&host)).await;
     let (ticket, exchange) = started.map_err(late)?.map_err(failed)?;
     let proof = send(connection, ticket).await?.auth_bytes;
@@ -153,14 +156,14 @@ async fn send(
     let response = connection.exchange(&request, i16::MAX).await?;
     match response.error_code {
         0 => Ok(response),
-        _ => Err(refused(
+        _ => Err(authentication_error(
             connection.address(),
             &response.error_message.unwrap_or_default(),
         )),
     }
 }
 
-fn refused(address: SocketAddr, reason: &str) -> ConnectionError {
+fn authentication_error(address: SocketAddr, reason: &str) -> ConnectionError {
     ConnectionError::Login {
         address,
         reason: reason.replace(char::is_control, " "),

@@ -74,7 +74,7 @@ impl Log {
         self.dir.exists()
             && !self.deleted.get()
             && self.store.ring.file_info(&metadata).is_err_and(is_gone)
-            && self.store.is_in_place()
+            && self.store.is_data_dir_present()
     }
 
     /// Whether a read from this offset returns a corrupt batch. Reads of sealed segments do not verify checksums themselves.
@@ -127,29 +127,29 @@ impl Log {
         let Some(segment) = state.by_base_mut(job.base_offset) else {
             return false;
         };
-        let places = holes.iter().map(|hole| CorruptRange {
+        let corrupt_ranges = holes.iter().map(|hole| CorruptRange {
             positions: hole.position..hole.position + hole.bytes,
             first_offset: hole.first_offset,
         });
-        segment.damaged = places.collect();
+        segment.corrupt_ranges = corrupt_ranges.collect();
         true
     }
 
     /// Returns the first corrupt range within `range`, or an error if `range` starts inside one.
-    pub(super) fn damage_within(
+    pub(super) fn corruption_within(
         &self,
         base: i64,
         range: &Range<u64>,
     ) -> Result<Option<CorruptRange>, ReadError> {
         let state = self.state.borrow();
         let segment = state.by_base(base);
-        let place = segment.and_then(|segment| first_within(&segment.damaged, range));
-        match place {
-            Some(place) if place.positions.start <= range.start => Err(ReadError::Damaged {
+        let corrupt = segment.and_then(|segment| first_within(&segment.corrupt_ranges, range));
+        match corrupt {
+            Some(corrupt) if corrupt.positions.start <= range.start => Err(ReadError::Damaged {
                 segment_base: base,
-                position: place.positions.start,
+                position: corrupt.positions.start,
             }),
-            place => Ok(place.cloned()),
+            corrupt => Ok(corrupt.cloned()),
         }
     }
 
@@ -171,10 +171,13 @@ impl Log {
     }
 }
 
-fn first_within<'a>(places: &'a [CorruptRange], range: &Range<u64>) -> Option<&'a CorruptRange> {
-    places
+fn first_within<'a>(
+    corrupt_ranges: &'a [CorruptRange],
+    range: &Range<u64>,
+) -> Option<&'a CorruptRange> {
+    corrupt_ranges
         .iter()
-        .find(|place| place.positions.start < range.end && range.start < place.positions.end)
+        .find(|corrupt| corrupt.positions.start < range.end && range.start < corrupt.positions.end)
 }
 
 #[cfg(test)]
@@ -182,13 +185,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_read_meets_the_first_place_that_it_touches() {
-        let place = |positions| CorruptRange {
+    fn a_read_finds_the_first_corrupt_range_that_it_overlaps() {
+        let corrupt = |positions| CorruptRange {
             positions,
             first_offset: 7,
         };
-        let places = [place(100..200), place(500..600)];
-        let start = |range| first_within(&places, &range).map(|place| place.positions.start);
+        let corrupt_ranges = [corrupt(100..200), corrupt(500..600)];
+        let start =
+            |range| first_within(&corrupt_ranges, &range).map(|corrupt| corrupt.positions.start);
         assert_eq!(start(0..1_000), Some(100));
         assert_eq!(start(200..1_000), Some(500));
         assert_eq!(start(200..500), None);
