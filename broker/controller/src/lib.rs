@@ -64,7 +64,7 @@ pub struct ControllerSettings {
 impl ControllerSettings {
     /// `broker.session.timeout.ms`: a broker that sends no heartbeat for this long is fenced.
     pub fn session_timeout(&self) -> Duration {
-        let setting = self.catalog.own_value("broker.session.timeout.ms");
+        let setting = self.catalog.static_value("broker.session.timeout.ms");
         let millis = setting.and_then(|text| text.trim().parse().ok());
         Duration::from_millis(millis.unwrap_or(9_000))
     }

@@ -32,7 +32,7 @@ pub struct Upkeep {
 
 impl Upkeep {
     pub fn new(settings: &ControllerSettings, now: Duration) -> Self {
-        let value = |name: &str| settings.catalog.own_value(name).map(str::trim);
+        let value = |name: &str| settings.catalog.static_value(name).map(str::trim);
         let number = |name: &str| value(name).and_then(|text| text.parse::<u64>().ok());
         let is_balanced = value("auto.leader.rebalance.enable") != Some("false");
         let seconds = number("leader.imbalance.check.interval.seconds").unwrap_or(300);

@@ -26,7 +26,7 @@ impl ConfigCatalog {
     }
 
     /// The value of a setting that cannot change while the broker runs.
-    pub fn own_value(&self, name: &str) -> Option<&str> {
+    pub fn static_value(&self, name: &str) -> Option<&str> {
         self.layers.value_of(name).map(|value| value.text)
     }
 

@@ -265,7 +265,7 @@ fn a_heartbeat_reports_cordoned_directories() {
 fn invalid_isr_changes_get_kafkas_errors() {
     let mut harness = Harness::new(4, &[&[2, 3, 4]], &[]);
     harness.fence(4);
-    let mut is =
+    let mut check =
         |leader: i32, isr: &[i32], change: &dyn Fn(&mut PartitionData), code: ErrorCode| {
             let before = harness.image.clone();
             assert_eq!(

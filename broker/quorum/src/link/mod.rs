@@ -3,7 +3,7 @@
 //! and stops the thread. Shell.
 //!
 //! If this process has a controller, the thread gets the metadata from it and sends its Raft requests.
-//! Otherwise it fetches the log as a KRaft observer and stores nothing, so each startup reads the leader's
+//! Otherwise it fetches the log as a Raft observer and stores nothing, so each startup reads the leader's
 //! snapshot and the records after it.
 
 mod clean_shutdown;

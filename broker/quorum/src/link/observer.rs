@@ -1,4 +1,4 @@
-//! The KRaft observer of a broker-only node: builds the next fetch of the metadata log and processes its response.
+//! The Raft observer of a broker-only node: builds the next fetch of the metadata log and processes its response.
 //! Pure.
 //!
 //! Only committed batches are applied. Uncommitted ones wait in a bounded tail, which can be truncated. Applied
