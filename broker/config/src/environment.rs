@@ -111,18 +111,12 @@ pub fn krb5_conf(options: &str) -> Option<&str> {
 }
 
 /// A system property that names a file, without the quotes that a shell would remove.
-pub(crate) fn path_property<'assignment>(
-    options: &'assignment str,
-    name: &str,
-) -> Option<&'assignment str> {
+pub(crate) fn path_property<'a>(options: &'a str, name: &str) -> Option<&'a str> {
     system_property(options, name).map(|path| path.trim_matches(['"', '\'']))
 }
 
 /// The value of `-Dname=value` among the options for a Java process; the last one counts.
-pub fn system_property<'assignment>(
-    options: &'assignment str,
-    name: &str,
-) -> Option<&'assignment str> {
+pub fn system_property<'a>(options: &'a str, name: &str) -> Option<&'a str> {
     options.split_whitespace().rev().find_map(|option| {
         let option = if option.starts_with(['"', '\'']) {
             option.trim_matches(['"', '\''])

@@ -51,6 +51,10 @@ pub(super) fn run(arguments: &UpArguments) -> anyhow::Result<()> {
 }
 
 /// The nodes of a former `cluster up` that was killed may still be stopping.
+#[expect(
+    clippy::disallowed_methods,
+    reason = "this command has no other work to do"
+)]
 fn wait_until_free(data: &Path) -> Result<(), DirectoryError> {
     let started = clock::monotonic();
     loop {
@@ -144,7 +148,7 @@ fn wait_until_ready(nodes: &mut [Node], signals: &mut Signals) -> anyhow::Result
         if response.is_ok_and(|described| described.brokers.len() >= addresses.len()) {
             return Ok(true);
         }
-        thread::sleep(POLL_INTERVAL);
+        cluster.pause(POLL_INTERVAL);
     }
     Ok(false)
 }
