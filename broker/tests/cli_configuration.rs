@@ -1,4 +1,4 @@
-//! The built binary: what it prints, and with which exit code, without starting a broker.
+//! Output and exit codes of the binary, for commands that do not start a broker.
 
 #![expect(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
@@ -53,7 +53,7 @@ fn wrong_usage_exits_with_2() {
 }
 
 #[test]
-fn wrong_configuration_exits_with_2_and_one_line_a_problem() {
+fn invalid_configuration_exits_with_2_and_prints_one_line_per_problem() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("server.properties");
     fs::write(&file, "num.partitions=0\nlog.retention.hour=5\n").unwrap();
@@ -76,7 +76,7 @@ fn wrong_configuration_exits_with_2_and_one_line_a_problem() {
 }
 
 #[test]
-fn whoever_checks_a_file_hears_of_unknown_names() {
+fn config_reports_unknown_names() {
     let arguments = ["config", "--override", "max.request.size=50000000"];
     let output = millrace(&arguments, &[]);
     assert_eq!(output.status.code(), Some(2));
@@ -110,7 +110,7 @@ fn a_missing_file_exits_with_2_and_its_name() {
 }
 
 #[test]
-fn config_shows_the_value_that_counts_and_where_it_is_from() {
+fn config_shows_the_effective_value_and_its_source() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("server.properties");
     fs::write(
@@ -193,7 +193,7 @@ fn a_listener_with_tls_needs_a_key() {
 }
 
 #[test]
-fn a_wrong_log_filter_is_refused() {
+fn an_invalid_log_filter_is_rejected() {
     let output = millrace(&["start"], &[("MILLRACE_LOG", "millrace=loud")]);
     assert_eq!(output.status.code(), Some(2));
     assert!(
@@ -204,7 +204,7 @@ fn a_wrong_log_filter_is_refused() {
 }
 
 #[test]
-fn kafka_habits_of_preparing_storage_are_accepted() {
+fn kafka_storage_commands_are_accepted() {
     let output = millrace(
         &["storage", "format", "-t", "x", "-c", "server.properties"],
         &[],

@@ -1,4 +1,4 @@
-//! `millrace log` without any data: what it refuses, and with which exit code.
+//! `millrace log` without any data: rejected arguments and exit codes.
 
 #![expect(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
@@ -13,14 +13,14 @@ fn log(arguments: &[&str]) -> Output {
 }
 
 #[test]
-fn what_is_no_data_directory_is_not_called_sound() {
+fn a_directory_that_is_not_a_data_directory_is_rejected() {
     let empty = tempfile::tempdir().unwrap();
     let dir = empty.path().to_str().unwrap();
     for command in ["verify", "repair"] {
         let output = log(&[command, dir]);
         assert_eq!(output.status.code(), Some(1));
-        let told = String::from_utf8(output.stderr).unwrap();
-        assert!(told.contains("is no data directory"), "{told}");
+        let stderr = String::from_utf8(output.stderr).unwrap();
+        assert!(stderr.contains("is no data directory"), "{stderr}");
     }
     assert_eq!(log(&["dump", dir]).status.code(), Some(1));
     assert_eq!(std::fs::read_dir(empty.path()).unwrap().count(), 0);

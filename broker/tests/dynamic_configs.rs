@@ -1,7 +1,7 @@
-//! Settings that change while the broker runs, seen from a client: topics and the broker's own
+//! Dynamic configs, tested from a client: changes to topic configs and broker
 //! defaults take effect on the next request, without a restart.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by it")]
+#![expect(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
 use std::fs::{self, File};
 use std::io::{Read, Write};
@@ -27,11 +27,11 @@ use protocol::messages::produce_response::PartitionProduceResponse;
 use protocol::records::{BatchBuilder, BatchOptions};
 use tempfile::TempDir;
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 const TOPIC_RESOURCE: i8 = 2;
 const BROKER_RESOURCE: i8 = 4;
 const LOGGER_RESOURCE: i8 = 8;
-/// Kafka's numbers of where a value comes from.
+/// Kafka's `ConfigSource` ids.
 const DYNAMIC_TOPIC: i8 = 1;
 const DEFAULT: i8 = 5;
 
@@ -49,7 +49,7 @@ impl Drop for Broker {
 }
 
 impl Broker {
-    /// With a topic `t` of one partition.
+    /// Starts a broker and creates topic `t` with one partition.
     fn start() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let log = folder.path().join("log");
@@ -71,7 +71,7 @@ impl Broker {
             Some(banner.split_once('\n')?.0.trim().to_owned())
         });
         let client = TcpStream::connect(address).unwrap();
-        client.set_read_timeout(Some(PATIENCE)).unwrap();
+        client.set_read_timeout(Some(TIMEOUT)).unwrap();
         let mut broker = Self {
             process,
             folder,
@@ -115,7 +115,7 @@ impl Broker {
         R::Response::decode(&mut reader, version).unwrap()
     }
 
-    /// Sets one value of a topic, or of all brokers (no name); null deletes it.
+    /// Sets one config of a resource (an empty name means all brokers); `None` deletes it.
     fn set(&mut self, kind: i8, resource: &str, name: &str, value: Option<&str>) {
         let config = AlterableConfig {
             name: name.to_owned(),
@@ -135,7 +135,7 @@ impl Broker {
         assert_eq!(response.responses[0].error_code, 0, "{response:?}");
     }
 
-    /// Produces one record of so many bytes to the topic's partition.
+    /// Produces one record of the given size to the topic's partition.
     fn produce(&mut self, bytes: usize, timestamp: i64) -> PartitionProduceResponse {
         let mut batch = BatchBuilder::new(BatchOptions::default());
         batch.append(timestamp, None, Some(&vec![b'x'; bytes]), &[]);
@@ -158,16 +158,16 @@ impl Broker {
             .remove(0)
     }
 
-    /// What the next batch is answered; a shard other than the one that asked may learn of a
-    /// change a moment later.
-    fn produces(&mut self, bytes: usize, expected: ErrorCode) {
-        eventually("the next batch is answered by the new rule", || {
+    /// Produces until the response has the expected error code: other shards may apply a config
+    /// change slightly later than the one that handled it.
+    fn await_produce_result(&mut self, bytes: usize, expected: ErrorCode) {
+        eventually("the new config applies to the next batch", || {
             (self.produce(bytes, now_ms()).error_code == expected.code()).then_some(())
         });
     }
 
-    /// A value of the topic and its source.
-    fn described(&mut self, name: &str) -> (Option<String>, i8) {
+    /// Returns the value and source of a topic config.
+    fn describe_config(&mut self, name: &str) -> (Option<String>, i8) {
         let resource = DescribeConfigsResource {
             resource_type: TOPIC_RESOURCE,
             resource_name: "t".to_owned(),
@@ -181,7 +181,7 @@ impl Broker {
         (config.value, config.config_source)
     }
 
-    /// Bytes of the topic's log.
+    /// The size of the topic's log in bytes.
     fn log_bytes(&mut self) -> i64 {
         let request = DescribeLogDirsRequest { topics: None };
         let directory = self.call(4, &request).results.remove(0);
@@ -189,13 +189,13 @@ impl Broker {
         topic.unwrap().partitions[0].partition_size
     }
 
-    /// How often the log says this.
+    /// Counts the occurrences of `text` in the broker's log output.
     fn logged(&self, text: &str) -> usize {
         let log = fs::read_to_string(self.folder.path().join("log")).unwrap();
         log.matches(text).count()
     }
 
-    /// Segment files of the topic.
+    /// Counts the topic's segment files.
     fn segments(&self) -> usize {
         let mut folders: Vec<PathBuf> = vec![self.folder.path().join("data")];
         let mut count = 0;
@@ -215,36 +215,36 @@ impl Broker {
 }
 
 #[test]
-fn the_largest_batch_of_a_topic_changes_without_a_restart() {
+fn max_message_bytes_changes_without_a_restart() {
     let mut broker = Broker::start();
-    broker.produces(5_000, ErrorCode::None);
+    broker.await_produce_result(5_000, ErrorCode::None);
     broker.set(TOPIC_RESOURCE, "t", "max.message.bytes", Some("1000"));
-    broker.produces(5_000, ErrorCode::MessageTooLarge);
-    broker.produces(500, ErrorCode::None);
+    broker.await_produce_result(5_000, ErrorCode::MessageTooLarge);
+    broker.await_produce_result(500, ErrorCode::None);
     broker.set(TOPIC_RESOURCE, "t", "max.message.bytes", None);
-    broker.produces(5_000, ErrorCode::None);
+    broker.await_produce_result(5_000, ErrorCode::None);
 }
 
 #[test]
-fn batches_are_stored_in_the_codec_that_their_topic_asks_for() {
+fn batches_are_stored_with_the_topic_compression_type() {
     let mut broker = Broker::start();
-    let mut taken_by = |codec: &str, as_it_should: &dyn Fn(i64) -> bool| {
+    let mut check_codec = |codec: &str, is_expected_size: &dyn Fn(i64) -> bool| {
         broker.set(TOPIC_RESOURCE, "t", "compression.type", Some(codec));
         eventually("the next batch is stored in another codec", || {
             let before = broker.log_bytes();
-            broker.produces(50_000, ErrorCode::None);
-            as_it_should(broker.log_bytes() - before).then_some(())
+            broker.await_produce_result(50_000, ErrorCode::None);
+            is_expected_size(broker.log_bytes() - before).then_some(())
         });
     };
     for codec in ["gzip", "snappy", "lz4", "zstd"] {
-        taken_by(codec, &|bytes| bytes < 5_000);
+        check_codec(codec, &|bytes| bytes < 5_000);
     }
-    taken_by("uncompressed", &|bytes| bytes > 50_000);
-    taken_by("producer", &|bytes| bytes > 50_000);
+    check_codec("uncompressed", &|bytes| bytes > 50_000);
+    check_codec("producer", &|bytes| bytes > 50_000);
 }
 
 #[test]
-fn levels_of_loggers_take_effect_at_once() {
+fn logger_levels_take_effect_immediately() {
     let mut broker = Broker::start();
     let line = "log levels change";
     broker.set(LOGGER_RESOURCE, "1", "root", Some("ERROR"));
@@ -260,20 +260,20 @@ fn levels_of_loggers_take_effect_at_once() {
 }
 
 #[test]
-fn a_default_of_the_broker_counts_for_topics_that_set_nothing() {
+fn a_broker_default_applies_to_topics_without_an_override() {
     let mut broker = Broker::start();
-    broker.produces(5_000, ErrorCode::None);
+    broker.await_produce_result(5_000, ErrorCode::None);
     broker.set(BROKER_RESOURCE, "", "message.max.bytes", Some("1000"));
-    broker.produces(5_000, ErrorCode::MessageTooLarge);
+    broker.await_produce_result(5_000, ErrorCode::MessageTooLarge);
     broker.set(TOPIC_RESOURCE, "t", "max.message.bytes", Some("10000"));
-    broker.produces(5_000, ErrorCode::None);
+    broker.await_produce_result(5_000, ErrorCode::None);
 }
 
 #[test]
-fn a_topic_takes_up_the_time_of_appending() {
-    const PRODUCERS_TIME: i64 = 1_600_000_000_000;
+fn a_topic_switches_to_log_append_time() {
+    const CREATE_TIME: i64 = 1_600_000_000_000;
     let mut broker = Broker::start();
-    assert_eq!(broker.produce(10, PRODUCERS_TIME).log_append_time_ms, -1);
+    assert_eq!(broker.produce(10, CREATE_TIME).log_append_time_ms, -1);
     broker.set(
         TOPIC_RESOURCE,
         "t",
@@ -281,40 +281,44 @@ fn a_topic_takes_up_the_time_of_appending() {
         Some("LogAppendTime"),
     );
     eventually("batches get the broker's time", || {
-        (broker.produce(10, PRODUCERS_TIME).log_append_time_ms > PRODUCERS_TIME).then_some(())
+        (broker.produce(10, CREATE_TIME).log_append_time_ms > CREATE_TIME).then_some(())
     });
 }
 
 #[test]
 fn segments_become_smaller_while_the_partition_is_open() {
     let mut broker = Broker::start();
-    broker.produces(900_000, ErrorCode::None);
-    broker.produces(900_000, ErrorCode::None);
+    broker.await_produce_result(900_000, ErrorCode::None);
+    broker.await_produce_result(900_000, ErrorCode::None);
     assert!(broker.segments() <= 1);
     broker.set(TOPIC_RESOURCE, "t", "segment.bytes", Some("1048576"));
-    eventually("new segments are begun", || {
-        broker.produces(900_000, ErrorCode::None);
+    eventually("new segments are rolled", || {
+        broker.await_produce_result(900_000, ErrorCode::None);
         (broker.segments() > 2).then_some(())
     });
 }
 
 #[test]
-fn retention_is_kept_and_shown_as_the_topics_own() {
+fn retention_is_stored_and_described_as_a_dynamic_topic_config() {
     let mut broker = Broker::start();
     assert_eq!(
-        broker.described("retention.ms"),
+        broker.describe_config("retention.ms"),
         (Some("604800000".to_owned()), DEFAULT)
     );
     broker.set(TOPIC_RESOURCE, "t", "retention.ms", Some("1234"));
     eventually("the new value is described", || {
-        (broker.described("retention.ms") == (Some("1234".to_owned()), DYNAMIC_TOPIC)).then_some(())
+        (broker.describe_config("retention.ms") == (Some("1234".to_owned()), DYNAMIC_TOPIC))
+            .then_some(())
     });
     broker.set(TOPIC_RESOURCE, "t", "retention.bytes", Some("77"));
     eventually("both values are described", || {
-        (broker.described("retention.bytes") == (Some("77".to_owned()), DYNAMIC_TOPIC))
+        (broker.describe_config("retention.bytes") == (Some("77".to_owned()), DYNAMIC_TOPIC))
             .then_some(())
     });
-    assert_eq!(broker.described("retention.ms").0.as_deref(), Some("1234"));
+    assert_eq!(
+        broker.describe_config("retention.ms").0.as_deref(),
+        Some("1234")
+    );
 }
 
 #[expect(
@@ -327,10 +331,7 @@ fn eventually<T>(what: &str, mut found: impl FnMut() -> Option<T>) -> T {
         if let Some(found) = found() {
             return found;
         }
-        assert!(
-            start.elapsed() < PATIENCE,
-            "not within {PATIENCE:?}: {what}"
-        );
+        assert!(start.elapsed() < TIMEOUT, "not within {TIMEOUT:?}: {what}");
         std::thread::sleep(Duration::from_millis(10));
     }
 }

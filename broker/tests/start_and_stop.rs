@@ -1,6 +1,6 @@
-//! How the broker starts on directories that are not as it left them, and how signals stop it.
+//! Startup on unusual data directories, and shutdown on signals.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by it")]
+#![expect(clippy::unwrap_used, reason = "a failed step is a failed test")]
 #![expect(clippy::disallowed_methods, reason = "waits for another process")]
 
 use std::fs::{self, File};
@@ -11,10 +11,10 @@ use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 const ARGUMENTS: [&str; 5] = ["start", "--listen", "127.0.0.1:0", "--shards", "1"];
 
-/// A broker whose data is below `folder`, unless the command says something else.
+/// A broker whose data is under `folder`, unless the command overrides that.
 struct Broker {
     process: Child,
     folder: TempDir,
@@ -40,11 +40,11 @@ impl Broker {
         fs::read_to_string(self.folder.path().join("log")).unwrap()
     }
 
-    /// Returns when the log has a text, or the process has ended.
+    /// Waits until the log contains `text` or the process has exited.
     fn wait_for(&mut self, text: &str) {
-        let begun = Instant::now();
+        let start = Instant::now();
         while !self.log().contains(text) && self.process.try_wait().unwrap().is_none() {
-            assert!(begun.elapsed() < PATIENCE, "no {text:?} in {}", self.log());
+            assert!(start.elapsed() < TIMEOUT, "no {text:?} in {}", self.log());
             thread::sleep(Duration::from_millis(10));
         }
     }
@@ -60,14 +60,14 @@ impl Broker {
         );
     }
 
-    fn end(&mut self) -> ExitStatus {
+    fn wait_for_exit(&mut self) -> ExitStatus {
         self.process.wait().unwrap()
     }
 }
 
-/// The program, by way of others that replace themselves with it.
-fn millrace(before: &[&str]) -> Command {
-    let words = before.iter().copied();
+/// The broker command, run through `wrappers` (such as `nohup`) that exec it.
+fn millrace(wrappers: &[&str]) -> Command {
+    let words = wrappers.iter().copied();
     let mut words = words
         .chain([env!("CARGO_BIN_EXE_millrace")])
         .chain(ARGUMENTS);
@@ -77,11 +77,11 @@ fn millrace(before: &[&str]) -> Command {
 }
 
 #[test]
-fn a_closed_terminal_stops_the_broker_cleanly() {
+fn sighup_stops_the_broker_cleanly() {
     let mut broker = Broker::start(millrace(&[]), tempfile::tempdir().unwrap());
     broker.wait_for("ready");
     broker.signal("-HUP");
-    assert!(broker.end().success(), "{}", broker.log());
+    assert!(broker.wait_for_exit().success(), "{}", broker.log());
     assert!(
         broker.log().contains("SIGHUP: stopping"),
         "{}",
@@ -95,7 +95,7 @@ fn nohup_keeps_it_running() {
     broker.wait_for("ready");
     broker.signal("-HUP");
     broker.signal("-TERM");
-    assert!(broker.end().success(), "{}", broker.log());
+    assert!(broker.wait_for_exit().success(), "{}", broker.log());
     assert!(
         broker.log().contains("SIGTERM: stopping"),
         "{}",
@@ -113,7 +113,7 @@ fn a_file_system_without_direct_io_serves() {
     let mut broker = Broker::start(millrace(&unshare), folder);
     broker.wait_for("ready");
     broker.signal("-TERM");
-    assert!(broker.end().success(), "{}", broker.log());
+    assert!(broker.wait_for_exit().success(), "{}", broker.log());
 }
 
 fn names(dir: &Path) -> Vec<String> {
@@ -125,7 +125,7 @@ fn names(dir: &Path) -> Vec<String> {
 }
 
 #[test]
-fn a_directory_of_kafkas_stays_as_it_is() {
+fn a_kafka_data_directory_is_left_unchanged() {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("millrace-data");
     fs::create_dir_all(data.join("orders-0")).unwrap();
@@ -134,7 +134,7 @@ fn a_directory_of_kafkas_stays_as_it_is() {
     let topic = "version: 0\ntopic_id: rsFvfFTmQ0Kk2fPBXGkG5A";
     fs::write(data.join("orders-0/partition.metadata"), topic).unwrap();
     let mut broker = Broker::start(millrace(&[]), folder);
-    assert!(!broker.end().success());
+    assert!(!broker.wait_for_exit().success());
     assert!(broker.log().contains("Apache Kafka"), "{}", broker.log());
     assert_eq!(names(&data), ["meta.properties", "orders-0"]);
     assert_eq!(names(&data.join("orders-0")), ["partition.metadata"]);

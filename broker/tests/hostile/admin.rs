@@ -22,23 +22,23 @@ use protocol::messages::init_producer_id_request::InitProducerIdRequest;
 use protocol::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
 use protocol::types::Uuid;
 
-use crate::broker::{Broker, HONEST};
+use crate::broker::{Broker, CANARY_TOPIC};
 use crate::client::Client;
 use crate::requests;
 
 const TOPIC: i8 = 2;
 
 #[track_caller]
-fn creates(client: &mut Client, topic: CreatableTopic, code: ErrorCode) {
+fn assert_create_result(client: &mut Client, topic: CreatableTopic, code: ErrorCode) {
     let request = CreateTopicsRequest {
         topics: vec![topic],
         ..CreateTopicsRequest::default()
     };
-    let answer = client.call(7, &request).topics.remove(0);
+    let response = client.call(7, &request).topics.remove(0);
     assert_eq!(
-        ErrorCode::from_code(answer.error_code),
+        ErrorCode::from_code(response.error_code),
         Some(code),
-        "{answer:?}"
+        "{response:?}"
     );
 }
 
@@ -47,7 +47,7 @@ fn topic(name: &str) -> CreatableTopic {
 }
 
 #[test]
-fn impossible_topic_names_are_refused() {
+fn invalid_topic_names_are_rejected() {
     let broker = Broker::start();
     let mut client = broker.client();
     let names = [
@@ -62,16 +62,16 @@ fn impossible_topic_names_are_refused() {
         &"x".repeat(250),
     ];
     for name in names {
-        creates(&mut client, topic(name), ErrorCode::InvalidTopicException);
+        assert_create_result(&mut client, topic(name), ErrorCode::InvalidTopicException);
     }
-    creates(&mut client, topic("a.b"), ErrorCode::None);
-    creates(&mut client, topic("a_b"), ErrorCode::InvalidTopicException);
-    creates(&mut client, topic("a.b"), ErrorCode::TopicAlreadyExists);
-    broker.is_unharmed();
+    assert_create_result(&mut client, topic("a.b"), ErrorCode::None);
+    assert_create_result(&mut client, topic("a_b"), ErrorCode::InvalidTopicException);
+    assert_create_result(&mut client, topic("a.b"), ErrorCode::TopicAlreadyExists);
+    broker.assert_healthy();
 }
 
 #[test]
-fn impossible_counts_and_replicas_are_refused() {
+fn invalid_partition_counts_and_replicas_are_rejected() {
     let broker = Broker::start();
     let mut client = broker.client();
     for count in [0, -2, i32::MIN] {
@@ -79,21 +79,21 @@ fn impossible_counts_and_replicas_are_refused() {
             num_partitions: count,
             ..topic("t")
         };
-        creates(&mut client, topic, ErrorCode::InvalidPartitions);
+        assert_create_result(&mut client, topic, ErrorCode::InvalidPartitions);
     }
     for count in [10_000_000, i32::MAX] {
         let topic = CreatableTopic {
             num_partitions: count,
             ..topic("t")
         };
-        creates(&mut client, topic, ErrorCode::PolicyViolation);
+        assert_create_result(&mut client, topic, ErrorCode::PolicyViolation);
     }
     for replication_factor in [0, -2, 2, i16::MAX] {
         let topic = CreatableTopic {
             replication_factor,
             ..topic("t")
         };
-        creates(&mut client, topic, ErrorCode::InvalidReplicationFactor);
+        assert_create_result(&mut client, topic, ErrorCode::InvalidReplicationFactor);
     }
     let assigned = |brokers: &[i32]| CreatableReplicaAssignment {
         partition_index: 0,
@@ -103,7 +103,7 @@ fn impossible_counts_and_replicas_are_refused() {
         assignments: vec![assigned(&[1])],
         ..topic("t")
     };
-    creates(&mut client, both, ErrorCode::InvalidRequest);
+    assert_create_result(&mut client, both, ErrorCode::InvalidRequest);
     for brokers in [&[1, 1][..], &[], &[7], &[-1]] {
         let topic = CreatableTopic {
             num_partitions: -1,
@@ -111,13 +111,13 @@ fn impossible_counts_and_replicas_are_refused() {
             assignments: vec![assigned(brokers)],
             ..topic("t")
         };
-        creates(&mut client, topic, ErrorCode::InvalidReplicaAssignment);
+        assert_create_result(&mut client, topic, ErrorCode::InvalidReplicaAssignment);
     }
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn impossible_settings_are_refused() {
+fn invalid_configs_are_rejected() {
     let broker = Broker::start();
     let mut client = broker.client();
     let long = "9".repeat(32_000);
@@ -129,17 +129,17 @@ fn impossible_settings_are_refused() {
     ];
     for setting in settings {
         let topic = requests::create_topic("t", 1, &[setting]).topics.remove(0);
-        creates(&mut client, topic, ErrorCode::InvalidConfig);
+        assert_create_result(&mut client, topic, ErrorCode::InvalidConfig);
     }
     let mut null = requests::create_topic("t", 1, &[("segment.bytes", "1")])
         .topics
         .remove(0);
     null.configs[0].value = None;
-    creates(&mut client, null, ErrorCode::InvalidConfig);
+    assert_create_result(&mut client, null, ErrorCode::InvalidConfig);
     let alter = |resource_type: i8, config_operation: i8| IncrementalAlterConfigsRequest {
         resources: vec![AlterConfigsResource {
             resource_type,
-            resource_name: HONEST.to_owned(),
+            resource_name: CANARY_TOPIC.to_owned(),
             configs: vec![AlterableConfig {
                 name: "retention.ms".to_owned(),
                 config_operation,
@@ -152,7 +152,7 @@ fn impossible_settings_are_refused() {
     for (resource_type, operation, expected) in [
         (99, 0, ErrorCode::InvalidRequest),
         (-1, 0, ErrorCode::InvalidRequest),
-        // Kafka has no better answer either
+        // Kafka returns the same error
         (TOPIC, 99, unknown),
         (TOPIC, -1, unknown),
     ] {
@@ -162,7 +162,7 @@ fn impossible_settings_are_refused() {
     let describe = |resource_type| DescribeConfigsRequest {
         resources: vec![DescribeConfigsResource {
             resource_type,
-            resource_name: HONEST.to_owned(),
+            resource_name: CANARY_TOPIC.to_owned(),
             configuration_keys: None,
         }],
         ..DescribeConfigsRequest::default()
@@ -171,22 +171,22 @@ fn impossible_settings_are_refused() {
         let code = client.call(4, &describe(resource_type)).results[0].error_code;
         assert_eq!(code, ErrorCode::InvalidRequest.code(), "{resource_type}");
     }
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn topics_named_twice_are_refused_once() {
+fn topics_named_twice_are_rejected_once() {
     let broker = Broker::start();
     let mut client = broker.client();
     let request = CreateTopicsRequest {
         topics: vec![topic("dup"), topic("dup"), topic("single")],
         ..CreateTopicsRequest::default()
     };
-    let answers = client.call(7, &request).topics;
+    let responses = client.call(7, &request).topics;
     let code = |name: &str| {
-        let of_name: Vec<_> = answers
+        let of_name: Vec<_> = responses
             .iter()
-            .filter(|answer| answer.name == name)
+            .filter(|response| response.name == name)
             .collect();
         assert_eq!(of_name.len(), 1, "{name}");
         of_name[0].error_code
@@ -216,23 +216,23 @@ fn topics_named_twice_are_refused_once() {
             topics,
             ..DeleteTopicsRequest::default()
         };
-        let answer = client.call(6, &request).responses.remove(0);
+        let response = client.call(6, &request).responses.remove(0);
         assert_eq!(
-            ErrorCode::from_code(answer.error_code),
+            ErrorCode::from_code(response.error_code),
             Some(expected),
-            "{answer:?}"
+            "{response:?}"
         );
     }
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn partitions_are_not_taken_away_nor_added_without_end() {
+fn create_partitions_rejects_invalid_counts() {
     let broker = Broker::start();
     let mut client = broker.client();
     for count in [0, -1, 1, i32::MIN, 10_000_000, i32::MAX] {
         let topic = CreatePartitionsTopic {
-            name: HONEST.to_owned(),
+            name: CANARY_TOPIC.to_owned(),
             count,
             assignments: None,
         };
@@ -240,17 +240,17 @@ fn partitions_are_not_taken_away_nor_added_without_end() {
             topics: vec![topic],
             ..CreatePartitionsRequest::default()
         };
-        let answer = client.call(3, &request).results.remove(0);
-        assert_ne!(answer.error_code, 0, "{count}: {answer:?}");
+        let response = client.call(3, &request).results.remove(0);
+        assert_ne!(response.error_code, 0, "{count}: {response:?}");
     }
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn topics_are_not_created_for_names_that_cannot_be() {
+fn invalid_topic_names_are_not_auto_created() {
     let broker = Broker::start();
     let mut client = broker.client();
-    let asked = |name: Option<&str>, topic_id| MetadataRequest {
+    let metadata_request = |name: Option<&str>, topic_id| MetadataRequest {
         topics: Some(vec![MetadataRequestTopic {
             topic_id,
             name: name.map(str::to_owned),
@@ -266,24 +266,27 @@ fn topics_are_not_created_for_names_that_cannot_be() {
         "\u{fffd}\u{fffd}",
         &"x".repeat(250),
     ] {
-        let answer = client
-            .call(12, &asked(Some(name), Uuid::ZERO))
+        let response = client
+            .call(12, &metadata_request(Some(name), Uuid::ZERO))
             .topics
             .remove(0);
         assert_eq!(
-            answer.error_code,
+            response.error_code,
             ErrorCode::InvalidTopicException.code(),
             "{name:?}"
         );
     }
-    let answer = client
-        .call(12, &asked(None, Uuid::from_u128(9)))
+    let response = client
+        .call(12, &metadata_request(None, Uuid::from_u128(9)))
         .topics
         .remove(0);
-    assert_eq!(answer.error_code, ErrorCode::UnknownTopicId.code());
-    let answer = client.call(12, &asked(None, Uuid::ZERO)).topics.remove(0);
-    assert_ne!(answer.error_code, 0, "neither a name nor an id");
-    broker.is_unharmed();
+    assert_eq!(response.error_code, ErrorCode::UnknownTopicId.code());
+    let response = client
+        .call(12, &metadata_request(None, Uuid::ZERO))
+        .topics
+        .remove(0);
+    assert_ne!(response.error_code, 0, "neither a name nor an id");
+    broker.assert_healthy();
 }
 
 #[test]
@@ -309,11 +312,11 @@ fn metadata_creates_a_bounded_number_of_topics() {
     assert!((1..=100).contains(&created), "{created}");
     let longest = broker.log().lines().map(str::len).max();
     assert!(longest < Some(2_000), "a log line of {longest:?} bytes");
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn questions_about_nothing_are_answered() {
+fn invalid_keys_ids_and_cursors_are_handled() {
     let broker = Broker::start();
     let mut client = broker.client();
     for key_type in [9, -1, i8::MIN, 2] {
@@ -351,5 +354,5 @@ fn questions_about_nothing_are_answered() {
         drop(client.reply());
         client = broker.client();
     }
-    broker.is_unharmed();
+    broker.assert_healthy();
 }

@@ -1,4 +1,4 @@
-//! Record batches that are not what they say.
+//! Corrupt and invalid record batches.
 
 use bytes::Bytes;
 use protocol::error_code::ErrorCode;
@@ -8,10 +8,10 @@ use protocol::records::{
     set_max_timestamp,
 };
 
-use crate::broker::{Broker, HONEST};
+use crate::broker::{Broker, CANARY_TOPIC};
 use crate::requests;
 
-/// Where the fields of a batch's header lie.
+/// Byte offsets of the batch header fields.
 const BATCH_LENGTH: usize = 8;
 const MAGIC: usize = 16;
 const CRC: usize = 17;
@@ -20,17 +20,17 @@ const LAST_OFFSET_DELTA: usize = 23;
 const RECORDS_COUNT: usize = 57;
 const RECORDS: usize = 61;
 
-/// A valid batch of one record, to be broken.
+/// A valid batch of one record, for tests to corrupt.
 fn valid() -> Vec<u8> {
     requests::batch(&[(Some(b"key"), Some(b"value"))]).to_vec()
 }
 
-fn set<const N: usize>(batch: &mut [u8], place: usize, value: [u8; N]) {
-    batch[place..place + N].copy_from_slice(&value);
+fn set<const N: usize>(batch: &mut [u8], position: usize, value: [u8; N]) {
+    batch[position..position + N].copy_from_slice(&value);
 }
 
-/// Makes length and CRC right again, so that what is broken is looked at.
-fn sealed(mut batch: Vec<u8>) -> Bytes {
+/// Recomputes the length and CRC, so that validation reaches the corrupt field.
+fn with_valid_crc(mut batch: Vec<u8>) -> Bytes {
     let length = i32::try_from(batch.len() - 12).unwrap();
     set(&mut batch, BATCH_LENGTH, length.to_be_bytes());
     let max_timestamp = BatchHeader::parse(&batch).unwrap().max_timestamp;
@@ -39,29 +39,29 @@ fn sealed(mut batch: Vec<u8>) -> Bytes {
 }
 
 /// A batch with `change` made to a valid one.
-fn broken(change: impl FnOnce(&mut Vec<u8>)) -> Bytes {
+fn corrupted(change: impl FnOnce(&mut Vec<u8>)) -> Bytes {
     let mut batch = valid();
     change(&mut batch);
-    sealed(batch)
+    with_valid_crc(batch)
 }
 
 /// A batch whose one record is these bytes.
 fn with_records(records: &[u8]) -> Bytes {
-    broken(|batch| {
+    corrupted(|batch| {
         batch.truncate(RECORDS);
         batch.extend_from_slice(records);
     })
 }
 
-/// Each batch must be refused with its code, and nothing appended.
-fn are_refused(broker: &Broker, topic: &str, batches: Vec<(&str, Bytes, ErrorCode)>) {
+/// Asserts that each batch is rejected with its error code and that nothing is appended.
+fn assert_rejected(broker: &Broker, topic: &str, batches: Vec<(&str, Bytes, ErrorCode)>) {
     let mut client = broker.client();
     let before = client.fetch(topic, 0).high_watermark;
     for (what, batch, code) in batches {
-        let answer = client.produce(topic, batch);
-        let got = ErrorCode::from_code(answer.error_code);
-        assert_eq!(got, Some(code), "{what}: {:?}", answer.error_message);
-        assert_eq!(answer.base_offset, -1, "{what}");
+        let response = client.produce(topic, batch);
+        let got = ErrorCode::from_code(response.error_code);
+        assert_eq!(got, Some(code), "{what}: {:?}", response.error_message);
+        assert_eq!(response.base_offset, -1, "{what}");
     }
     assert_eq!(
         client.fetch(topic, 0).high_watermark,
@@ -71,12 +71,12 @@ fn are_refused(broker: &Broker, topic: &str, batches: Vec<(&str, Bytes, ErrorCod
 }
 
 #[test]
-fn broken_batch_headers_are_refused() {
+fn corrupt_batch_headers_are_rejected() {
     let broker = Broker::start();
     let (corrupt, invalid) = (ErrorCode::CorruptMessage, ErrorCode::InvalidRecord);
-    let with = |place: usize, value: [u8; 4]| {
+    let with = |position: usize, value: [u8; 4]| {
         let mut batch = valid();
-        set(&mut batch, place, value);
+        set(&mut batch, position, value);
         Bytes::from(batch)
     };
     let length = |length: i32| with(BATCH_LENGTH, length.to_be_bytes());
@@ -85,14 +85,14 @@ fn broken_batch_headers_are_refused() {
         set(&mut batch, MAGIC, magic.to_be_bytes());
         Bytes::from(batch)
     };
-    let count = |count: i32| broken(|batch| set(batch, RECORDS_COUNT, count.to_be_bytes()));
-    let attributes = |bits: i16| broken(|batch| set(batch, ATTRIBUTES, bits.to_be_bytes()));
-    let delta = |delta: i32| broken(|batch| set(batch, LAST_OFFSET_DELTA, delta.to_be_bytes()));
+    let count = |count: i32| corrupted(|batch| set(batch, RECORDS_COUNT, count.to_be_bytes()));
+    let attributes = |bits: i16| corrupted(|batch| set(batch, ATTRIBUTES, bits.to_be_bytes()));
+    let delta = |delta: i32| corrupted(|batch| set(batch, LAST_OFFSET_DELTA, delta.to_be_bytes()));
     let twice = Bytes::from([valid(), valid()].concat());
     let half = Bytes::from([&valid()[..], &valid()[..40]].concat());
-    are_refused(
+    assert_rejected(
         &broker,
-        HONEST,
+        CANARY_TOPIC,
         vec![
             ("wrong crc", with(CRC, [1, 2, 3, 4]), corrupt),
             ("magic 0", magic(0), invalid),
@@ -107,12 +107,12 @@ fn broken_batch_headers_are_refused() {
             ("length 48", length(48), corrupt),
             ("negative length", length(-1), corrupt),
             ("length beyond the bytes", length(1_000_000), invalid),
-            ("greatest length", length(i32::MAX), invalid),
+            ("maximum length", length(i32::MAX), invalid),
             ("count 2 of 1", count(2), invalid),
             ("count 0", count(0), invalid),
             ("negative count", count(-1), invalid),
-            ("greatest count", count(i32::MAX), invalid),
-            ("least count", count(i32::MIN), invalid),
+            ("maximum count", count(i32::MAX), invalid),
+            ("minimum count", count(i32::MIN), invalid),
             ("last delta 1 of 1", delta(1), invalid),
             ("control", attributes(1 << 5), invalid),
             ("codec 5", attributes(5), invalid),
@@ -121,7 +121,7 @@ fn broken_batch_headers_are_refused() {
             (
                 "transactional without a producer id",
                 attributes(1 << 4),
-                match crate::secured::is_wanted() {
+                match crate::secured::is_enabled() {
                     true => ErrorCode::TransactionalIdAuthorizationFailed,
                     false => invalid,
                 },
@@ -129,29 +129,29 @@ fn broken_batch_headers_are_refused() {
         ],
     );
     let mut client = broker.client();
-    let response = client.call(9, &requests::produce(HONEST, -1, vec![(0, None)]));
+    let response = client.call(9, &requests::produce(CANARY_TOPIC, -1, vec![(0, None)]));
     let code = response.responses[0].partition_responses[0].error_code;
     assert_eq!(code, invalid.code(), "null records");
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn a_great_count_that_agrees_with_its_delta_is_not_believed() {
+fn a_huge_record_count_with_a_matching_offset_delta_is_rejected() {
     let broker = Broker::start();
-    let batch = broken(|batch| {
+    let batch = corrupted(|batch| {
         set(batch, RECORDS_COUNT, i32::MAX.to_be_bytes());
         set(batch, LAST_OFFSET_DELTA, (i32::MAX - 1).to_be_bytes());
     });
-    are_refused(
+    assert_rejected(
         &broker,
-        HONEST,
+        CANARY_TOPIC,
         vec![("2^31-1 of 1", batch, ErrorCode::InvalidRecord)],
     );
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn broken_records_are_refused() {
+fn corrupt_records_are_rejected() {
     let broker = Broker::start();
     let invalid = ErrorCode::InvalidRecord;
     // length, attributes, timestamp delta, offset delta, key, value, headers; all zigzag
@@ -174,23 +174,23 @@ fn broken_records_are_refused() {
         ("header key -5", &[16, 0, 0, 0, 1, 1, 2, 9, 1]),
     ];
     let batches = cases.map(|(what, records)| (what, with_records(records), invalid));
-    are_refused(&broker, HONEST, batches.to_vec());
+    assert_rejected(&broker, CANARY_TOPIC, batches.to_vec());
     let left_over = with_records(&[12, 0, 0, 0, 1, 1, 0, 12, 0, 0, 2, 1, 1, 0]);
-    are_refused(
+    assert_rejected(
         &broker,
-        HONEST,
+        CANARY_TOPIC,
         vec![("a record too many", left_over, invalid)],
     );
-    // to Kafka, any negative length of a key is null
-    let answer = broker
+    // Kafka treats any negative key length as null
+    let response = broker
         .client()
-        .produce(HONEST, with_records(&[12, 0, 0, 0, 9, 1, 0]));
-    assert_eq!(answer.error_code, 0, "{answer:?}");
-    broker.is_unharmed();
+        .produce(CANARY_TOPIC, with_records(&[12, 0, 0, 0, 9, 1, 0]));
+    assert_eq!(response.error_code, 0, "{response:?}");
+    broker.assert_healthy();
 }
 
 #[test]
-fn timestamps_out_of_range_are_refused_with_their_record() {
+fn out_of_range_timestamps_are_rejected_with_a_record_error() {
     let broker = Broker::start();
     let now = requests::now_ms();
     let at = |timestamp: i64, timestamp_type| {
@@ -204,38 +204,41 @@ fn timestamps_out_of_range_are_refused_with_their_record() {
     };
     let invalid = ErrorCode::InvalidTimestamp;
     let create = TimestampType::CreateTime;
-    are_refused(
+    assert_rejected(
         &broker,
-        HONEST,
+        CANARY_TOPIC,
         vec![
             ("two hours ahead", at(now + 7_200_000, create), invalid),
-            ("the end of time", at(i64::MAX, create), invalid),
+            ("maximum timestamp", at(i64::MAX, create), invalid),
             ("-2", at(-2, create), invalid),
             (
-                "the broker's own type",
+                "LogAppendTime set by the client",
                 at(now, TimestampType::LogAppendTime),
                 invalid,
             ),
         ],
     );
-    let answer = broker.client().produce(HONEST, at(i64::MAX, create));
-    assert_eq!(answer.record_errors[0].batch_index, 0);
+    let response = broker.client().produce(CANARY_TOPIC, at(i64::MAX, create));
+    assert_eq!(response.record_errors[0].batch_index, 0);
     assert_eq!(
-        broker.client().produce(HONEST, at(0, create)).error_code,
+        broker
+            .client()
+            .produce(CANARY_TOPIC, at(0, create))
+            .error_code,
         0,
         "1970 is allowed"
     );
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn batches_larger_than_allowed_are_refused() {
+fn batches_larger_than_allowed_are_rejected() {
     let broker = Broker::start();
     let large = vec![1; 1_100_000];
     let batch = requests::batch(&[(None, Some(&large))]);
-    are_refused(
+    assert_rejected(
         &broker,
-        HONEST,
+        CANARY_TOPIC,
         vec![("1.1 MB", batch.clone(), ErrorCode::MessageTooLarge)],
     );
     broker.create_topic(
@@ -245,16 +248,16 @@ fn batches_larger_than_allowed_are_refused() {
             ("segment.bytes", "1048576"),
         ],
     );
-    are_refused(
+    assert_rejected(
         &broker,
         "segments",
         vec![("more than a segment", batch, ErrorCode::RecordListTooLarge)],
     );
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn a_compacted_topic_refuses_null_keys() {
+fn a_compacted_topic_rejects_null_keys() {
     let broker = Broker::start();
     broker.create_topic("compacted", &[("cleanup.policy", "compact")]);
     let plain = requests::batch(&[(Some(b"k"), Some(b"v")), (None, Some(b"v"))]);
@@ -262,14 +265,17 @@ fn a_compacted_topic_refuses_null_keys() {
         compression: Compression::Gzip,
         ..BatchOptions::default()
     };
-    let packed = requests::batch_with(options, &[(None, Some(b"v"))]);
+    let compressed = requests::batch_with(options, &[(None, Some(b"v"))]);
     let invalid = ErrorCode::InvalidRecord;
-    are_refused(
+    assert_rejected(
         &broker,
         "compacted",
-        vec![("plain", plain, invalid), ("packed", packed, invalid)],
+        vec![
+            ("plain", plain, invalid),
+            ("compressed", compressed, invalid),
+        ],
     );
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
@@ -302,7 +308,7 @@ fn idempotence_is_checked() {
         (0, 0),
         "a duplicate has its old offset"
     );
-    are_refused(
+    assert_rejected(
         &broker,
         "sequences",
         vec![
@@ -328,27 +334,27 @@ fn idempotence_is_checked() {
             ),
         ],
     );
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn zstd_needs_a_version_that_knows_it() {
+fn zstd_is_rejected_in_old_produce_versions() {
     let broker = Broker::start();
     let options = BatchOptions {
         compression: Compression::Zstd,
         ..BatchOptions::default()
     };
     let batch = requests::batch_with(options, &[(None, Some(b"v"))]);
-    let request = requests::produce(HONEST, -1, vec![(0, Some(batch))]);
+    let request = requests::produce(CANARY_TOPIC, -1, vec![(0, Some(batch))]);
     let response = broker.client().call(6, &request);
     let code = response.responses[0].partition_responses[0].error_code;
     assert_eq!(code, ErrorCode::UnsupportedCompressionType.code());
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 /// A batch of this codec with these compressed bytes.
-fn packed(codec: Compression, payload: &[u8]) -> Bytes {
-    broken(|batch| {
+fn compressed(codec: Compression, payload: &[u8]) -> Bytes {
+    corrupted(|batch| {
         set(batch, ATTRIBUTES, codec.id().to_be_bytes());
         batch.truncate(RECORDS);
         batch.extend_from_slice(payload);
@@ -356,7 +362,7 @@ fn packed(codec: Compression, payload: &[u8]) -> Bytes {
 }
 
 #[test]
-fn bombs_do_not_go_off() {
+fn decompression_bombs_are_rejected() {
     let broker = Broker::start_with(&["millrace.decompressed.bytes.max=8388608"]);
     let codecs = [
         Compression::Gzip,
@@ -365,75 +371,79 @@ fn bombs_do_not_go_off() {
         Compression::Zstd,
     ];
     for codec in codecs {
-        // the densest codecs unfold more; the batch must stay below max.message.bytes
-        let unfolded = if codec == Compression::Snappy {
+        // the other codecs compress better than Snappy; the batch must stay below max.message.bytes
+        let uncompressed_bytes = if codec == Compression::Snappy {
             16 << 20
         } else {
             40 << 20
         };
         // one record of a huge value, and nothing but zeros
-        let record = requests::batch(&[(None, Some(&vec![0; unfolded]))]);
-        let zeros = vec![0; unfolded];
-        let packed = |bytes: &[u8]| {
+        let record = requests::batch(&[(None, Some(&vec![0; uncompressed_bytes]))]);
+        let zeros = vec![0; uncompressed_bytes];
+        let compressed = |bytes: &[u8]| {
             let mut payload = Vec::new();
             compress(codec, None, bytes, &mut payload).unwrap();
-            packed(codec, &payload)
+            compressed(codec, &payload)
         };
-        let (record, zeros) = (packed(&record[RECORDS..]), packed(&zeros));
+        let (record, zeros) = (compressed(&record[RECORDS..]), compressed(&zeros));
         assert!(record.len() < 1_000_000, "{codec:?}: {}", record.len());
         let (large, invalid) = (ErrorCode::MessageTooLarge, ErrorCode::InvalidRecord);
         let name = codec.name();
-        are_refused(
+        assert_rejected(
             &broker,
-            HONEST,
+            CANARY_TOPIC,
             vec![(name, record, large), (name, zeros, invalid)],
         );
     }
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn malformed_compression_is_refused() {
+fn malformed_compression_is_rejected() {
     let broker = Broker::start();
     let invalid = ErrorCode::InvalidRecord;
     let xerial = b"\x82SNAPPY\0\0\0\0\x01\0\0\0\x01";
     let negative_chunk = [&xerial[..], &[0xff, 0xff, 0xff, 0xfe, 1, 2, 3]].concat();
-    let great_chunk = [&xerial[..], &[0, 0, 0, 5, 0xff, 0xff, 0xff, 0xff, 0x0f]].concat();
+    let huge_chunk = [&xerial[..], &[0, 0, 0, 5, 0xff, 0xff, 0xff, 0xff, 0x0f]].concat();
     // a zstd frame whose window has 2 GiB, with an empty last block
-    let great_window = [0x28, 0xb5, 0x2f, 0xfd, 0, 0xa8, 1, 0, 0];
+    let huge_window = [0x28, 0xb5, 0x2f, 0xfd, 0, 0xa8, 1, 0, 0];
     let mut copy_from_before = Vec::new();
     compress(Compression::Lz4, None, &[b'a'; 1000], &mut copy_from_before).unwrap();
     let block = copy_from_before.len() - 12;
     copy_from_before[block..block + 4].fill(0xff);
-    are_refused(
+    assert_rejected(
         &broker,
-        HONEST,
+        CANARY_TOPIC,
         vec![
             (
                 "negative snappy chunk",
-                packed(Compression::Snappy, &negative_chunk),
+                compressed(Compression::Snappy, &negative_chunk),
                 invalid,
             ),
             (
                 "snappy length of 4 GiB",
-                packed(Compression::Snappy, &great_chunk),
+                compressed(Compression::Snappy, &huge_chunk),
                 invalid,
             ),
             (
                 "zstd window of 2 GiB",
-                packed(Compression::Zstd, &great_window),
+                compressed(Compression::Zstd, &huge_window),
                 invalid,
             ),
             (
                 "lz4 copy from before the start",
-                packed(Compression::Lz4, &copy_from_before),
+                compressed(Compression::Lz4, &copy_from_before),
                 invalid,
             ),
-            ("no gzip", packed(Compression::Gzip, b"not gzip"), invalid),
-            ("nothing", packed(Compression::Gzip, b""), invalid),
+            (
+                "invalid gzip",
+                compressed(Compression::Gzip, b"not gzip"),
+                invalid,
+            ),
+            ("empty payload", compressed(Compression::Gzip, b""), invalid),
         ],
     );
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
@@ -448,15 +458,15 @@ fn many_producers_are_bounded_by_the_setting() {
             ..BatchOptions::default()
         };
         let batch = requests::batch_with(options, &[(None, Some(b"v"))]);
-        let request = requests::produce(HONEST, 1, vec![(0, Some(batch))]);
+        let request = requests::produce(CANARY_TOPIC, 1, vec![(0, Some(batch))]);
         client.send_request(9, &request);
         if producer_id % 30 == 29 {
             for _ in 0..30 {
-                let answer =
+                let response =
                     client.response::<protocol::messages::produce_request::ProduceRequest>(9);
-                assert_eq!(answer.responses[0].partition_responses[0].error_code, 0);
+                assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
             }
         }
     }
-    broker.is_unharmed();
+    broker.assert_healthy();
 }

@@ -1,5 +1,4 @@
-//! A broker process of its own for one test, and what is looked at from outside: its memory, its
-//! sockets, its log.
+//! A dedicated broker process for one test, and external checks of its memory, sockets and log.
 
 use std::fs::{self, File};
 use std::io;
@@ -16,13 +15,13 @@ use crate::client::{self, Client};
 use crate::requests;
 use crate::secured;
 
-/// How long anything that must happen may take.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
+/// The timeout for every expected event.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(20);
 const POLL: Duration = Duration::from_millis(10);
-/// What the broker may have held at any moment of a test, where the test names no other bound.
+/// The default limit on the broker's peak memory during a test.
 const MEMORY_BYTES_MAX: u64 = 192 << 20;
-/// The topic of the honest client.
-pub(crate) const HONEST: &str = "honest";
+/// The topic that the well-behaved client uses for health checks.
+pub(crate) const CANARY_TOPIC: &str = "honest";
 
 /// A running broker; killed when dropped.
 #[derive(Debug)]
@@ -30,8 +29,8 @@ pub(crate) struct Broker {
     process: Child,
     pub(crate) address: SocketAddr,
     log: PathBuf,
-    sockets_at_rest: usize,
-    honest_topic: Uuid,
+    baseline_sockets: usize,
+    canary_topic: Uuid,
     _folder: TempDir,
 }
 
@@ -40,12 +39,12 @@ impl Broker {
         Self::start_with(&[])
     }
 
-    /// With these `name=value` settings.
+    /// Starts a broker with these `name=value` overrides.
     pub(crate) fn start_with(settings: &[&str]) -> Self {
         Self::spawn(Command::new(env!("CARGO_BIN_EXE_millrace")), settings)
     }
 
-    /// With at most so many descriptors.
+    /// Starts a broker with a file descriptor limit.
     pub(crate) fn start_with_descriptors(count: u32) -> Self {
         let mut limited = Command::new("prlimit");
         limited
@@ -72,7 +71,7 @@ impl Broker {
         for setting in settings {
             command.args(["--override", setting]);
         }
-        if secured::is_wanted() {
+        if secured::is_enabled() {
             command.args(secured::settings().iter().flat_map(|it| ["--override", it]));
         }
         let output = File::create(&log).unwrap();
@@ -82,19 +81,19 @@ impl Broker {
             process,
             address: SocketAddr::from(([127, 0, 0, 1], 0)),
             log,
-            sockets_at_rest: 0,
-            honest_topic: Uuid::ZERO,
+            baseline_sockets: 0,
+            canary_topic: Uuid::ZERO,
             _folder: folder,
         };
         eventually("the broker listens", || broker.listening().is_some());
         broker.address = broker.listening().unwrap();
-        broker.sockets_at_rest = broker.sockets();
-        broker.honest_topic = broker.create_topic(HONEST, &[]);
-        broker.serves();
+        broker.baseline_sockets = broker.sockets();
+        broker.canary_topic = broker.create_topic(CANARY_TOPIC, &[]);
+        broker.assert_serves();
         broker
     }
 
-    /// The address that the banner names.
+    /// The listen address from the startup banner.
     fn listening(&self) -> Option<SocketAddr> {
         let log = self.log();
         let banner = log.split("  listening ").nth(1)?;
@@ -122,15 +121,15 @@ impl Broker {
         response.topics[0].topic_id
     }
 
-    /// An honest client, on a connection of its own, gets its record acknowledged and back.
-    pub(crate) fn serves(&self) {
+    /// Asserts that a well-behaved client can produce a record and fetch it on a new connection.
+    pub(crate) fn assert_serves(&self) {
         let mut client = self.client();
         let batch = requests::batch(&[(Some(b"key"), Some(b"honest value"))]);
-        let produced = client.produce(HONEST, batch.clone());
+        let produced = client.produce(CANARY_TOPIC, batch.clone());
         assert_eq!(produced.error_code, ErrorCode::None.code(), "{produced:?}");
-        let fetched = client.fetch(HONEST, produced.base_offset);
+        let fetched = client.fetch(CANARY_TOPIC, produced.base_offset);
         let records = fetched.records.unwrap();
-        // what the broker writes into a batch stands before its CRC
+        // the fields that the broker rewrites precede the CRC
         assert_eq!(
             records[17..],
             batch[17..],
@@ -138,24 +137,27 @@ impl Broker {
         );
     }
 
-    /// Everything that must hold after an attack; the memory within the usual bound.
-    pub(crate) fn is_unharmed(&self) {
-        self.is_unharmed_within(MEMORY_BYTES_MAX);
+    /// Asserts that the broker still serves clients, leaked no socket, did not panic and stayed
+    /// within the default memory limit.
+    pub(crate) fn assert_healthy(&self) {
+        self.assert_healthy_within(MEMORY_BYTES_MAX);
     }
 
-    /// As [`Broker::is_unharmed`], the peak of memory within `bytes_max`.
-    pub(crate) fn is_unharmed_within(&self, bytes_max: u64) {
-        secured::repeat_without_login(self.address);
+    /// As [`Broker::assert_healthy`], with `bytes_max` as the limit on peak memory.
+    pub(crate) fn assert_healthy_within(&self, bytes_max: u64) {
+        secured::replay_unauthenticated(self.address);
         assert!(!self.log().contains(secured::PASSWORD));
-        self.serves();
-        let expected = self.sockets_at_rest + client::open_here();
-        eventually("every connection is let go", || self.sockets() <= expected);
+        self.assert_serves();
+        let expected = self.baseline_sockets + client::open_connections();
+        eventually("every connection is released", || {
+            self.sockets() <= expected
+        });
         let peak = self.peak_memory();
-        assert!(peak <= bytes_max, "the broker took {} MiB", peak >> 20);
+        assert!(peak <= bytes_max, "the broker used {} MiB", peak >> 20);
         assert!(!self.log().contains("panicked"), "{}", self.log());
     }
 
-    /// The most memory that the process has had resident at a time.
+    /// The peak resident memory of the process, in bytes.
     pub(crate) fn peak_memory(&self) -> u64 {
         let status = fs::read_to_string(self.proc("status")).unwrap();
         let line = status
@@ -192,14 +194,14 @@ impl Broker {
         PathBuf::from(format!("/proc/{}/{file}", self.process.id()))
     }
 
-    /// What it has logged so far.
+    /// The log output so far.
     pub(crate) fn log(&self) -> String {
         fs::read_to_string(&self.log).unwrap_or_default()
     }
 
     /// Waits for a log line with this text.
-    pub(crate) fn logs(&self, text: &str) {
-        eventually(&format!("the log says {text:?}"), || {
+    pub(crate) fn wait_for_log(&self, text: &str) {
+        eventually(&format!("the log contains {text:?}"), || {
             self.log().contains(text)
         });
     }
@@ -215,19 +217,19 @@ impl Drop for Broker {
     }
 }
 
-#[expect(clippy::print_stderr, reason = "what a failed test shows")]
+#[expect(
+    clippy::print_stderr,
+    reason = "shows the broker's log when a test fails"
+)]
 fn print_log(log: &str) {
     eprintln!("--- log of the broker\n{log}");
 }
 
-/// Waits until something outside of this process is so.
+/// Polls until the condition holds; panics on timeout.
 pub(crate) fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
     let start = now();
     while !holds() {
-        assert!(
-            start.elapsed() < PATIENCE,
-            "not within {PATIENCE:?}: {what}"
-        );
+        assert!(start.elapsed() < TIMEOUT, "not within {TIMEOUT:?}: {what}");
         pause(POLL);
     }
 }

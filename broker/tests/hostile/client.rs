@@ -1,4 +1,4 @@
-//! A client that sends any bytes, and reads whole answers or the end of the connection.
+//! A client that sends arbitrary bytes, and reads whole responses or detects a disconnect.
 
 use std::cell::Cell;
 use std::io::{self, ErrorKind, Read, Write};
@@ -13,7 +13,7 @@ use protocol::messages::produce_response::PartitionProduceResponse;
 use rustls::ClientConnection;
 use socket2::SockRef;
 
-use crate::broker::PATIENCE;
+use crate::broker::TIMEOUT;
 use crate::requests;
 use crate::secured;
 
@@ -21,8 +21,8 @@ thread_local! {
     static OPEN: Cell<usize> = const { Cell::new(0) };
 }
 
-/// The connections that this test has open.
-pub(crate) fn open_here() -> usize {
+/// The number of connections that this test has open.
+pub(crate) fn open_connections() -> usize {
     OPEN.get()
 }
 
@@ -35,8 +35,8 @@ impl<T: Read + Write> Duplex for T {}
 pub(crate) struct Client {
     stream: TcpStream,
     tls: Option<ClientConnection>,
-    /// It logs in when it is first used: it may have to wait until it is accepted.
-    logs_in: bool,
+    /// Authentication is deferred to first use, because the broker may not accept the connection yet.
+    needs_authentication: bool,
     correlation_id: i32,
 }
 
@@ -46,7 +46,7 @@ impl Drop for Client {
     }
 }
 
-/// What came from the broker.
+/// The outcome of reading a response.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Reply {
     /// A frame, without its length.
@@ -58,27 +58,30 @@ impl Client {
     pub(crate) fn connect(address: SocketAddr) -> Self {
         let stream = TcpStream::connect(address).unwrap();
         stream.set_nodelay(true).unwrap();
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
-        stream.set_write_timeout(Some(PATIENCE)).unwrap();
+        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
+        stream.set_write_timeout(Some(TIMEOUT)).unwrap();
         OPEN.set(OPEN.get() + 1);
         Self {
             stream,
-            tls: secured::is_wanted().then(secured::session),
-            logs_in: secured::is_wanted(),
+            tls: secured::is_enabled().then(secured::session),
+            needs_authentication: secured::is_enabled(),
             correlation_id: 0,
         }
     }
 
-    pub(crate) fn without_login(address: SocketAddr) -> Self {
+    pub(crate) fn unauthenticated(address: SocketAddr) -> Self {
         let mut client = Self::connect(address);
-        client.logs_in = false;
+        client.needs_authentication = false;
         client
     }
 
-    /// Where bytes are read and written in the clear.
-    fn clear(&mut self) -> Box<dyn Duplex + '_> {
-        if std::mem::take(&mut self.logs_in) {
-            drop(self.clear().write_all(&secured::login()));
+    /// The plaintext stream, above TLS if enabled. Authenticates on first use.
+    fn plaintext(&mut self) -> Box<dyn Duplex + '_> {
+        if std::mem::take(&mut self.needs_authentication) {
+            drop(
+                self.plaintext()
+                    .write_all(&secured::authentication_requests()),
+            );
             drop((self.reply(), self.reply()));
         }
         match &mut self.tls {
@@ -87,25 +90,25 @@ impl Client {
         }
     }
 
-    /// Sends bytes as they are. The broker may have closed already: its answer tells.
+    /// Sends raw bytes. Write errors are ignored: the next read shows whether the broker closed.
     pub(crate) fn send(&mut self, bytes: &[u8]) {
         if self.tls.is_some() {
-            secured::note_sent(bytes);
+            secured::record_sent(bytes);
         }
-        drop(self.clear().write_all(bytes));
+        drop(self.plaintext().write_all(bytes));
     }
 
-    /// Sends one frame, with the right length.
+    /// Sends one frame, with the correct length prefix.
     pub(crate) fn send_frame(&mut self, frame: &[u8]) {
         self.send(&requests::framed(frame));
     }
 
-    /// Writes until the broker takes no more for `patience`; returns how much it took.
-    pub(crate) fn flood(&mut self, bytes: &[u8], patience: Duration) -> usize {
-        self.stream.set_write_timeout(Some(patience)).unwrap();
+    /// Writes until a write blocks for `timeout`; returns the number of bytes sent.
+    pub(crate) fn flood(&mut self, bytes: &[u8], timeout: Duration) -> usize {
+        self.stream.set_write_timeout(Some(timeout)).unwrap();
         let mut sent = 0;
         while sent < bytes.len() {
-            match self.clear().write(&bytes[sent..]) {
+            match self.plaintext().write(&bytes[sent..]) {
                 Ok(count) => sent += count,
                 Err(_) => break,
             }
@@ -113,67 +116,67 @@ impl Client {
         sent
     }
 
-    /// The next answer; fails when there is none in time.
+    /// Reads the next response; panics on timeout.
     pub(crate) fn reply(&mut self) -> Reply {
         let mut length = [0; 4];
-        match self.clear().read_exact(&mut length) {
+        match self.plaintext().read_exact(&mut length) {
             Ok(()) => {}
             Err(error) => return closed(&error),
         }
         let mut frame = vec![0; usize::try_from(i32::from_be_bytes(length)).unwrap()];
-        match self.clear().read_exact(&mut frame) {
+        match self.plaintext().read_exact(&mut frame) {
             Ok(()) => Reply::Frame(frame.into()),
             Err(error) => closed(&error),
         }
     }
 
-    /// The next answer's bytes.
+    /// The next response's bytes.
     pub(crate) fn frame(&mut self) -> Bytes {
         match self.reply() {
             Reply::Frame(frame) => frame,
-            Reply::Closed => panic!("closed instead of answered"),
+            Reply::Closed => panic!("connection closed without a response"),
         }
     }
 
-    /// Checks that the broker closes without an answer.
+    /// Asserts that the broker closes the connection without a response.
     #[track_caller]
-    pub(crate) fn is_closed(&mut self) {
+    pub(crate) fn assert_closed(&mut self) {
         assert_eq!(self.reply(), Reply::Closed);
     }
 
-    /// Says that nothing more will be sent.
+    /// Half-closes the connection.
     pub(crate) fn finish_sending(&self) {
         drop(self.stream.shutdown(Shutdown::Write)); // or the broker has closed already
     }
 
-    /// Ends the connection by a reset.
+    /// Closes the connection with a TCP reset.
     pub(crate) fn reset(self) {
         SockRef::from(&self.stream)
             .set_linger(Some(Duration::ZERO))
             .unwrap();
     }
 
-    /// A request as an honest client sends it, and its answer.
+    /// Sends a well-formed request and returns its response.
     #[track_caller]
     pub(crate) fn call<R: Request>(&mut self, version: i16, request: &R) -> R::Response {
         self.send_request(version, request);
         self.response::<R>(version)
     }
 
-    /// A request whose answer is not waited for.
+    /// Sends a request without waiting for its response.
     pub(crate) fn send_request<R: Request>(&mut self, version: i16, request: &R) {
         self.correlation_id += 1;
         self.send(&requests::encoded(self.correlation_id, version, request));
     }
 
-    /// The next bytes of what the broker sends.
-    pub(crate) fn some_bytes(&mut self, count: usize) -> Vec<u8> {
+    /// Reads exactly `count` raw bytes.
+    pub(crate) fn read_bytes(&mut self, count: usize) -> Vec<u8> {
         let mut bytes = vec![0; count];
-        self.clear().read_exact(&mut bytes).unwrap();
+        self.plaintext().read_exact(&mut bytes).unwrap();
         bytes
     }
 
-    /// The answer to a request.
+    /// Reads and decodes the next response.
     #[track_caller]
     pub(crate) fn response<R: Request>(&mut self, version: i16) -> R::Response {
         let mut reader = Reader::new(self.frame());
@@ -181,7 +184,7 @@ impl Client {
         R::Response::decode(&mut reader, version).unwrap()
     }
 
-    /// Produces one batch to partition 0 of a topic, acknowledged.
+    /// Produces one batch to partition 0 of a topic, with acks=all.
     #[track_caller]
     pub(crate) fn produce(&mut self, topic: &str, batch: Bytes) -> PartitionProduceResponse {
         let mut response = self.call(9, &requests::produce(topic, -1, vec![(0, Some(batch))]));
@@ -206,7 +209,7 @@ fn closed(error: &io::Error) -> Reply {
     ];
     assert!(
         ends.contains(&error.kind()),
-        "neither an answer nor a close: {error}"
+        "neither a response nor a close: {error}"
     );
     Reply::Closed
 }

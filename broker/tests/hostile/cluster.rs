@@ -1,4 +1,4 @@
-//! Requests about the cluster beside its topics: placement, features, quotas, credentials, access.
+//! Cluster admin requests: reassignments, features, quotas, credentials, ACLs and telemetry.
 
 use bytes::Bytes;
 use protocol::error_code::ErrorCode;
@@ -27,7 +27,7 @@ use protocol::messages::unregister_broker_request::UnregisterBrokerRequest;
 use protocol::messages::update_features_request::{FeatureUpdateKey, UpdateFeaturesRequest};
 use protocol::types::Uuid;
 
-use crate::broker::{Broker, HONEST};
+use crate::broker::{Broker, CANARY_TOPIC};
 use crate::requests;
 
 fn quota(user: &str, value: f64) -> EntryData {
@@ -45,7 +45,7 @@ fn quota(user: &str, value: f64) -> EntryData {
 }
 
 #[test]
-fn quotas_that_are_no_numbers_are_refused() {
+fn invalid_quota_values_are_rejected() {
     let broker = Broker::start();
     let mut client = broker.client();
     let alter = |entries: Vec<EntryData>| AlterClientQuotasRequest {
@@ -53,22 +53,25 @@ fn quotas_that_are_no_numbers_are_refused() {
         validate_only: false,
     };
     for value in [f64::NAN, -f64::NAN, f64::NEG_INFINITY, -0.0, f64::MIN] {
-        let answer = client.call(1, &alter(vec![quota("u", value)]));
-        let code = answer.entries[0].error_code;
+        let response = client.call(1, &alter(vec![quota("u", value)]));
+        let code = response.entries[0].error_code;
         assert_eq!(code, ErrorCode::InvalidRequest.code(), "{value}");
     }
-    // more than one batch of records takes
+    // more than fit in one batch of metadata records
     let many = (0..12_000).map(|number| quota(&format!("u{number}"), 1.0));
-    let answer = client.call(1, &alter(many.collect()));
-    let refused = answer.entries.iter().filter(|entry| entry.error_code != 0);
-    assert_eq!(refused.count(), 2_000);
+    let response = client.call(1, &alter(many.collect()));
+    let rejected = response
+        .entries
+        .iter()
+        .filter(|entry| entry.error_code != 0);
+    assert_eq!(rejected.count(), 2_000);
     let all = client.call(1, &DescribeClientQuotasRequest::default());
     assert_eq!(all.entries.map(|entries| entries.len()), Some(10_000));
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn credentials_that_cannot_be_are_refused() {
+fn invalid_scram_credentials_are_rejected() {
     let broker = Broker::start();
     let mut client = broker.client();
     let upsert = |name: &str, mechanism: i8, iterations: i32, salted: &'static [u8]| {
@@ -100,11 +103,11 @@ fn credentials_that_cannot_be_are_refused() {
         (upsert("u", 1, 4096, b""), ErrorCode::UnknownServerError),
         (upsert("u", 1, 4096, &[7; 100_000]), ErrorCode::None),
     ] {
-        let answer = client.call(0, &request).results.remove(0);
+        let response = client.call(0, &request).results.remove(0);
         assert_eq!(
-            ErrorCode::from_code(answer.error_code),
+            ErrorCode::from_code(response.error_code),
             Some(code),
-            "{answer:?}"
+            "{response:?}"
         );
     }
     let all = client.call(0, &DescribeUserScramCredentialsRequest::default());
@@ -113,11 +116,11 @@ fn credentials_that_cannot_be_are_refused() {
         !broker.log().contains("stored_key"),
         "no key is ever logged"
     );
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn features_beyond_what_there_is_are_refused() {
+fn unsupported_feature_updates_are_rejected() {
     let broker = Broker::start();
     let mut client = broker.client();
     let update = |feature: &str, level: i16, upgrade_type: i8| UpdateFeaturesRequest {
@@ -145,16 +148,16 @@ fn features_beyond_what_there_is_are_refused() {
         .call(2, &update(&"f".repeat(30_000), 1, 1))
         .error_code;
     assert_eq!(code, ErrorCode::InvalidUpdateVersion.code());
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn replicas_elsewhere_and_elections_of_nothing_are_refused() {
+fn invalid_reassignments_and_elections_are_rejected() {
     let broker = Broker::start();
     let mut client = broker.client();
     let reassign = |partition_index: i32, replicas: &[i32]| AlterPartitionReassignmentsRequest {
         topics: vec![ReassignableTopic {
-            name: HONEST.to_owned(),
+            name: CANARY_TOPIC.to_owned(),
             partitions: vec![ReassignablePartition {
                 partition_index,
                 replicas: Some(replicas.to_vec()),
@@ -173,19 +176,19 @@ fn replicas_elsewhere_and_elections_of_nothing_are_refused() {
         (0, vec![i32::MIN], invalid),
         (0, (0..50_000).collect(), invalid),
     ] {
-        let mut answer = client
+        let mut response = client
             .call(1, &reassign(index, &replicas))
             .responses
             .remove(0);
-        let answer = answer.partitions.remove(0);
+        let response = response.partitions.remove(0);
         assert_eq!(
-            ErrorCode::from_code(answer.error_code),
+            ErrorCode::from_code(response.error_code),
             Some(code),
-            "{answer:?}"
+            "{response:?}"
         );
     }
     let election = TopicPartitions {
-        topic: HONEST.to_owned(),
+        topic: CANARY_TOPIC.to_owned(),
         partitions: vec![i32::MIN, -1, 0, i32::MAX],
     };
     let request = ElectLeadersRequest {
@@ -200,22 +203,22 @@ fn replicas_elsewhere_and_elections_of_nothing_are_refused() {
     let not_needed = ErrorCode::ElectionNotNeeded.code();
     let unknown = unknown.code();
     assert_eq!(codes, [unknown, unknown, not_needed, unknown]);
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn the_broker_does_not_take_itself_out_of_the_cluster() {
+fn unregistering_the_only_broker_or_an_unknown_one_is_rejected() {
     let broker = Broker::start();
     let mut client = broker.client();
     for broker_id in [1, -1, 2, i32::MIN, i32::MAX] {
-        let answer = client.call(0, &UnregisterBrokerRequest { broker_id });
-        assert_ne!(answer.error_code, 0, "{broker_id}");
+        let response = client.call(0, &UnregisterBrokerRequest { broker_id });
+        assert_ne!(response.error_code, 0, "{broker_id}");
     }
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn access_rules_of_unknown_kind_close_the_connection() {
+fn an_acl_with_an_unknown_operation_closes_the_connection() {
     let broker = Broker::start();
     let acl = AclCreation {
         resource_type: 2,
@@ -228,16 +231,16 @@ fn access_rules_of_unknown_kind_close_the_connection() {
     let many = CreateAclsRequest {
         creations: vec![acl.clone(); 10_000],
     };
-    let answer = client.call(3, &many);
-    let refused = match crate::secured::is_wanted() {
+    let response = client.call(3, &many);
+    let expected = match crate::secured::is_enabled() {
         true => ErrorCode::InvalidRequest,
         false => ErrorCode::SecurityDisabled,
     };
     assert!(
-        answer
+        response
             .results
             .iter()
-            .all(|result| result.error_code == refused.code())
+            .all(|result| result.error_code == expected.code())
     );
     let unknown = AclCreation {
         operation: 0,
@@ -249,13 +252,13 @@ fn access_rules_of_unknown_kind_close_the_connection() {
             creations: vec![unknown],
         },
     );
-    client.is_closed();
+    client.assert_closed();
     drop(client);
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn only_records_that_are_there_are_deleted() {
+fn delete_records_validates_partitions_and_offsets() {
     let broker = Broker::start();
     let mut client = broker.client();
     client.call(7, &requests::create_topic("d", 1, &[]));
@@ -280,10 +283,10 @@ fn only_records_that_are_there_are_deleted() {
         };
         let mut topics = client.call(2, &request).topics;
         assert_eq!((topics.len(), topics[0].partitions.len()), (1, 1));
-        let answer = topics.remove(0).partitions.remove(0);
+        let response = topics.remove(0).partitions.remove(0);
         (
-            ErrorCode::from_code(answer.error_code),
-            answer.low_watermark,
+            ErrorCode::from_code(response.error_code),
+            response.low_watermark,
         )
     };
     let unknown = (Some(ErrorCode::UnknownTopicOrPartition), -1);
@@ -304,31 +307,31 @@ fn only_records_that_are_there_are_deleted() {
     assert_eq!(delete("d", 0, -1), deleted(3));
     let gone = client.fetch("d", 2);
     assert_eq!(gone.error_code, ErrorCode::OffsetOutOfRange.code());
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn partitions_that_are_not_there_have_no_size() {
+fn describe_log_dirs_omits_unknown_partitions() {
     let broker = Broker::start();
     let mut client = broker.client();
     client.call(7, &requests::create_topic("sized", 2, &[]));
     let batch = requests::batch(&[(Some(b"k"), Some(&[7; 1000]))]);
     let bytes = i64::try_from(batch.len()).unwrap();
     assert_eq!(client.produce("sized", batch).error_code, 0);
-    let asked = |topic: &str, partitions: &[i32]| DescribableLogDirTopic {
+    let topic = |topic: &str, partitions: &[i32]| DescribableLogDirTopic {
         topic: topic.to_owned(),
         partitions: partitions.to_vec(),
     };
     let request = DescribeLogDirsRequest {
         topics: Some(vec![
-            asked("nope", &[0]),
-            asked("sized", &[0, 0, -1, i32::MAX, i32::MIN]),
-            asked("sized", &[1]),
-            asked("", &[]),
+            topic("nope", &[0]),
+            topic("sized", &[0, 0, -1, i32::MAX, i32::MIN]),
+            topic("sized", &[1]),
+            topic("", &[]),
         ]),
     };
-    let mut answer = client.call(5, &request);
-    let found = answer.results.remove(0);
+    let mut response = client.call(5, &request);
+    let found = response.results.remove(0);
     assert!(0 < found.usable_bytes && found.usable_bytes <= found.total_bytes);
     assert_eq!(found.topics.len(), 1);
     let sizes: Vec<i64> = found.topics[0]
@@ -337,11 +340,11 @@ fn partitions_that_are_not_there_have_no_size() {
         .map(|partition| partition.partition_size)
         .collect();
     assert_eq!(sizes, [bytes, 0]);
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn metrics_that_cannot_be_taken_are_refused() {
+fn invalid_telemetry_pushes_are_rejected() {
     let broker = Broker::start();
     let mut client = broker.client();
     let subscribe = |id: u128| GetTelemetrySubscriptionsRequest {
@@ -356,8 +359,8 @@ fn metrics_that_cannot_be_taken_are_refused() {
             terminating: false,
         }
     };
-    let answer = client.call(0, &push(0, 0, 0, Vec::new()));
-    assert_eq!(answer.error_code, ErrorCode::InvalidRequest.code());
+    let response = client.call(0, &push(0, 0, 0, Vec::new()));
+    assert_eq!(response.error_code, ErrorCode::InvalidRequest.code());
     for (id, codec, metrics, code) in [
         (11, 0, vec![0; 3 << 20], ErrorCode::TelemetryTooLarge),
         (12, -1, Vec::new(), ErrorCode::UnsupportedCompressionType),
@@ -371,24 +374,34 @@ fn metrics_that_cannot_be_taken_are_refused() {
         (15, 1, vec![0x1f], ErrorCode::InvalidRecord),
         (16, 0, vec![7; 1_000], ErrorCode::None),
     ] {
-        let wanted = client.call(0, &subscribe(id));
-        assert_eq!(wanted.error_code, 0);
-        let answer = client.call(0, &push(id, wanted.subscription_id, codec, metrics));
-        assert_eq!(ErrorCode::from_code(answer.error_code), Some(code), "{id}");
-        let again = client.call(0, &push(id, wanted.subscription_id, codec, Vec::new()));
+        let subscription = client.call(0, &subscribe(id));
+        assert_eq!(subscription.error_code, 0);
+        let response = client.call(0, &push(id, subscription.subscription_id, codec, metrics));
+        assert_eq!(
+            ErrorCode::from_code(response.error_code),
+            Some(code),
+            "{id}"
+        );
+        let again = client.call(
+            0,
+            &push(id, subscription.subscription_id, codec, Vec::new()),
+        );
         let throttled = ErrorCode::ThrottlingQuotaExceeded.code();
-        assert_eq!(again.error_code, throttled, "{id} pushes without a pause");
+        assert_eq!(
+            again.error_code, throttled,
+            "{id} pushes again before the interval has passed"
+        );
     }
-    let answer = client.call(0, &push(17, 99, 0, Vec::new()));
-    assert_eq!(answer.error_code, ErrorCode::UnknownSubscriptionId.code());
+    let response = client.call(0, &push(17, 99, 0, Vec::new()));
+    assert_eq!(response.error_code, ErrorCode::UnknownSubscriptionId.code());
     for id in 1_000..40_000 {
         client.send_request(0, &subscribe(id));
         if id % 100 == 99 {
             for _ in 0..100 {
-                let answer = client.response::<GetTelemetrySubscriptionsRequest>(0);
-                assert_eq!(answer.error_code, 0);
+                let response = client.response::<GetTelemetrySubscriptionsRequest>(0);
+                assert_eq!(response.error_code, 0);
             }
         }
     }
-    broker.is_unharmed();
+    broker.assert_healthy();
 }

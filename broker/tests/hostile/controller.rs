@@ -1,4 +1,4 @@
-//! The controller's listener: what no sound node of the cluster sends there.
+//! Invalid requests on the controller listener.
 
 use std::net::SocketAddr;
 
@@ -29,7 +29,7 @@ const LISTENERS: [&str; 3] = [
     "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT",
 ];
 
-/// A broker, and where other nodes reach its controller.
+/// Starts a broker; also returns the address of its controller listener.
 fn start() -> (Broker, SocketAddr) {
     let broker = Broker::start_with(&LISTENERS);
     let request = DescribeQuorumRequest {
@@ -59,7 +59,7 @@ fn metadata_fetch() -> FetchRequest {
     }
 }
 
-/// The request as a broker hands it on.
+/// Wraps a request in an Envelope, as a forwarding broker does.
 fn envelope(request_data: Bytes) -> EnvelopeRequest {
     let principal = DefaultPrincipalData {
         r#type: String::from("User"),
@@ -89,27 +89,27 @@ fn garbage_closes_one_connection() {
         frame.raw(&[0xff; 64]);
         client.send_frame(frame.as_slice());
         if *key != ApiKey::ApiVersions {
-            client.is_closed();
+            client.assert_closed();
         }
     }
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn requests_of_clients_are_not_served_there() {
+fn client_requests_close_the_connection() {
     let (broker, controller) = start();
     for key in [ApiKey::Produce, ApiKey::Metadata, ApiKey::JoinGroup] {
         let mut client = Client::connect(controller);
         let mut frame = requests::header(key.code(), key.versions().max);
         frame.raw(&[0; 32]);
         client.send_frame(frame.as_slice());
-        client.is_closed();
+        client.assert_closed();
     }
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn nodes_of_other_clusters_and_epochs_are_told_so() {
+fn a_wrong_cluster_id_or_epoch_is_rejected() {
     let (broker, controller) = start();
     let mut client = Client::connect(controller);
     let mut fetch = metadata_fetch();
@@ -135,7 +135,7 @@ fn nodes_of_other_clusters_and_epochs_are_told_so() {
     };
     let code = client.call(4, &registration).error_code;
     assert_eq!(code, ErrorCode::InconsistentClusterId.code());
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
@@ -163,7 +163,7 @@ fn brokers_that_are_not_registered_change_nothing() {
         };
         assert_ne!(client.call(3, &alter).error_code, 0);
     }
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
@@ -187,12 +187,12 @@ fn an_envelope_carries_a_clients_request_and_nothing_else() {
     newer[3] = 99;
     let code = outer(&mut client, &envelope(newer.into()));
     assert_eq!(code, ErrorCode::UnsupportedVersion);
-    let mut nobody = envelope(unframed(7, &create));
-    nobody.request_principal = None;
-    let code = outer(&mut client, &nobody);
+    let mut no_principal = envelope(unframed(7, &create));
+    no_principal.request_principal = None;
+    let code = outer(&mut client, &no_principal);
     assert_eq!(code, ErrorCode::PrincipalDeserializationFailure);
-    let mut nowhere = envelope(unframed(7, &create));
-    nowhere.client_host_address = Bytes::from_static(&[1]);
-    assert_eq!(outer(&mut client, &nowhere), ErrorCode::InvalidRequest);
-    broker.is_unharmed();
+    let mut bad_address = envelope(unframed(7, &create));
+    bad_address.client_host_address = Bytes::from_static(&[1]);
+    assert_eq!(outer(&mut client, &bad_address), ErrorCode::InvalidRequest);
+    broker.assert_healthy();
 }

@@ -1,4 +1,4 @@
-//! Fetch: sizes, offsets, epochs, sessions, and clients that say they are followers.
+//! Fetch: sizes, offsets, epochs, sessions, and clients that claim to be followers.
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::fetch_request::{FetchRequest, FetchTopic, ReplicaState};
@@ -8,58 +8,58 @@ use protocol::messages::list_offsets_request::{
 };
 use protocol::types::Uuid;
 
-use crate::broker::{Broker, HONEST};
+use crate::broker::{Broker, CANARY_TOPIC};
 use crate::client::Client;
 use crate::requests;
 
-fn one(client: &mut Client, version: i16, request: &FetchRequest) -> PartitionData {
+fn fetch_one(client: &mut Client, version: i16, request: &FetchRequest) -> PartitionData {
     let mut response = client.call(version, request);
     assert_eq!(response.error_code, 0, "{response:?}");
     response.responses.remove(0).partitions.remove(0)
 }
 
 #[test]
-fn any_size_is_a_limit_but_a_negative_one_of_a_partition() {
+fn any_size_limit_is_accepted_except_negative_partition_max_bytes() {
     let broker = Broker::start();
     let mut client = broker.client();
     for bytes in [-1, 0, 1, i32::MIN, i32::MAX] {
-        let mut request = requests::fetch(HONEST, 0);
+        let mut request = requests::fetch(CANARY_TOPIC, 0);
         request.max_bytes = bytes;
-        assert_eq!(one(&mut client, 12, &request).error_code, 0);
+        assert_eq!(fetch_one(&mut client, 12, &request).error_code, 0);
         request.max_bytes = 1 << 20;
         request.min_bytes = bytes;
         assert_eq!(
-            one(&mut client, 12, &request).error_code,
+            fetch_one(&mut client, 12, &request).error_code,
             0,
             "without waiting"
         );
         request.min_bytes = 1;
         request.max_wait_ms = bytes;
-        assert_eq!(one(&mut client, 12, &request).error_code, 0);
+        assert_eq!(fetch_one(&mut client, 12, &request).error_code, 0);
         request.topics[0].partitions[0].partition_max_bytes = bytes;
-        let refused = ErrorCode::UnknownServerError.code();
-        let expected = if bytes < 0 { refused } else { 0 };
-        assert_eq!(one(&mut client, 12, &request).error_code, expected);
+        let rejected = ErrorCode::UnknownServerError.code();
+        let expected = if bytes < 0 { rejected } else { 0 };
+        assert_eq!(fetch_one(&mut client, 12, &request).error_code, expected);
     }
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn offsets_and_partitions_that_do_not_exist_are_told() {
+fn unknown_offsets_and_partitions_return_errors() {
     let broker = Broker::start();
     let mut client = broker.client();
     for offset in [-1, i64::MIN, i64::MAX, 1_000_000] {
-        let answer = client.fetch(HONEST, offset);
+        let response = client.fetch(CANARY_TOPIC, offset);
         assert_eq!(
-            answer.error_code,
+            response.error_code,
             ErrorCode::OffsetOutOfRange.code(),
             "{offset}"
         );
     }
     for partition in [-1, 1, i32::MIN, i32::MAX] {
-        let mut request = requests::fetch(HONEST, 0);
+        let mut request = requests::fetch(CANARY_TOPIC, 0);
         request.topics[0].partitions[0].partition = partition;
-        let code = one(&mut client, 12, &request).error_code;
+        let code = fetch_one(&mut client, 12, &request).error_code;
         assert_eq!(
             code,
             ErrorCode::UnknownTopicOrPartition.code(),
@@ -73,10 +73,10 @@ fn offsets_and_partitions_that_do_not_exist_are_told() {
     for topic_id in [Uuid::ZERO, Uuid::from_u128(5)] {
         let mut request = requests::fetch("", 0);
         request.topics[0].topic_id = topic_id;
-        let code = one(&mut client, 13, &request).error_code;
+        let code = fetch_one(&mut client, 13, &request).error_code;
         assert_eq!(code, ErrorCode::UnknownTopicId.code());
     }
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
@@ -91,22 +91,22 @@ fn leader_epochs_are_compared() {
         (i32::MAX, ErrorCode::UnknownLeaderEpoch),
     ];
     for (epoch, code) in codes {
-        let mut request = requests::fetch(HONEST, 0);
+        let mut request = requests::fetch(CANARY_TOPIC, 0);
         request.topics[0].partitions[0].current_leader_epoch = epoch;
         assert_eq!(
-            one(&mut client, 12, &request).error_code,
+            fetch_one(&mut client, 12, &request).error_code,
             code.code(),
             "{epoch}"
         );
     }
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn sessions_that_do_not_exist_are_told() {
+fn unknown_sessions_and_wrong_session_epochs_return_errors() {
     let broker = Broker::start();
     let mut client = broker.client();
-    let mut request = requests::fetch(HONEST, 0);
+    let mut request = requests::fetch(CANARY_TOPIC, 0);
     request.session_epoch = 0;
     let session_id = client.call(12, &request).session_id;
     assert_ne!(session_id, 0);
@@ -131,15 +131,15 @@ fn sessions_that_do_not_exist_are_told() {
         );
         assert!(response.responses.is_empty());
     }
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn a_client_is_no_follower() {
+fn a_client_cannot_fetch_as_a_follower() {
     let broker = Broker::start();
     let mut client = broker.client();
     for replica_id in [0, 1, 2, i32::MAX] {
-        let mut request = requests::fetch(HONEST, 0);
+        let mut request = requests::fetch(CANARY_TOPIC, 0);
         request.replica_id = replica_id;
         request.replica_state = ReplicaState {
             replica_id,
@@ -169,19 +169,19 @@ fn a_client_is_no_follower() {
             );
         }
     }
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn partitions_named_twice_are_answered_within_max_bytes() {
+fn duplicate_partitions_stay_within_max_bytes() {
     let broker = Broker::start();
     let value = vec![7; 100_000];
     let offset = broker
         .client()
-        .produce(HONEST, requests::batch(&[(None, Some(&value))]))
+        .produce(CANARY_TOPIC, requests::batch(&[(None, Some(&value))]))
         .base_offset;
     let mut client = broker.client();
-    let mut request = requests::fetch(HONEST, offset);
+    let mut request = requests::fetch(CANARY_TOPIC, offset);
     request.max_bytes = 150_000;
     request.topics[0].partitions = vec![request.topics[0].partitions[0].clone(); 5_000];
     for session_epoch in [-1, 0] {
@@ -194,14 +194,14 @@ fn partitions_named_twice_are_answered_within_max_bytes() {
             .sum();
         assert!((100_000..=150_000).contains(&bytes), "{bytes}");
     }
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn topics_forgotten_without_being_known_are_ignored() {
+fn unknown_forgotten_topics_are_ignored() {
     let broker = Broker::start();
     let mut client = broker.client();
-    let mut request = requests::fetch(HONEST, 0);
+    let mut request = requests::fetch(CANARY_TOPIC, 0);
     request.session_epoch = 0;
     request.session_id = client.call(12, &request).session_id;
     request.session_epoch = 1;
@@ -215,11 +215,11 @@ fn topics_forgotten_without_being_known_are_ignored() {
         ..Default::default()
     }];
     assert_eq!(client.call(12, &request).error_code, 0);
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn list_offsets_of_absurd_times_and_partitions_is_answered() {
+fn list_offsets_handles_extreme_timestamps_and_partitions() {
     let broker = Broker::start();
     let mut client = broker.client();
     for (partition_index, timestamp) in [
@@ -236,7 +236,7 @@ fn list_offsets_of_absurd_times_and_partitions_is_answered() {
             current_leader_epoch: -1,
         };
         let topic = ListOffsetsTopic {
-            name: HONEST.to_owned(),
+            name: CANARY_TOPIC.to_owned(),
             partitions: vec![partition],
         };
         let request = ListOffsetsRequest {
@@ -244,20 +244,23 @@ fn list_offsets_of_absurd_times_and_partitions_is_answered() {
             topics: vec![topic],
             ..Default::default()
         };
-        let answer = client
+        let response = client
             .call(11, &request)
             .topics
             .remove(0)
             .partitions
             .remove(0);
         if partition_index != 0 {
-            assert_eq!(answer.error_code, ErrorCode::UnknownTopicOrPartition.code());
+            assert_eq!(
+                response.error_code,
+                ErrorCode::UnknownTopicOrPartition.code()
+            );
         }
     }
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
-/// The first time from memory and past the page cache, then by `sendfile`.
+/// The first read comes from memory or bypasses the page cache; later reads are served by `sendfile`.
 #[test]
 fn old_records_are_the_same_each_time_they_are_read() {
     let broker = Broker::start_with(&["millrace.tail.bytes=1048576"]);
@@ -276,11 +279,11 @@ fn old_records_are_the_same_each_time_they_are_read() {
             let records = fetched.records.unwrap();
             assert!(!records.is_empty(), "nothing at {offset}");
             for (found, batch) in records.chunks(expected[0].len()).zip(expected) {
-                // what the broker writes into a batch stands before its CRC
+                // the fields that the broker rewrites precede the CRC
                 assert!(found[17..] == batch[17..], "not what was sent at {offset}");
                 offset += 1;
             }
         }
     }
-    broker.is_unharmed();
+    broker.assert_healthy();
 }

@@ -1,4 +1,4 @@
-//! Lengths, torn and foreign frames, half-closed and reset connections.
+//! Frame lengths, truncated frames, other protocols, half-closed and reset connections.
 
 use std::net::TcpStream;
 use std::time::Duration;
@@ -8,25 +8,27 @@ use protocol::messages::api_versions_request::ApiVersionsRequest;
 use protocol::messages::produce_request::ProduceRequest;
 use protocol::messages::produce_response::ProduceResponse;
 
-use crate::broker::{Broker, HONEST, now, pause};
+use crate::broker::{Broker, CANARY_TOPIC, now, pause};
 use crate::client::Reply;
 use crate::requests;
 
-/// Connections that say nothing; each costs the broker a descriptor and little else.
+/// The number of connections that send nothing; each costs the broker a descriptor and little else.
 const SILENT: usize = 500;
 const SILENT_BYTES_MAX: u64 = 20 << 10;
 
 #[test]
-fn impossible_lengths_close_at_once() {
+fn invalid_frame_lengths_close_the_connection_immediately() {
     let broker = Broker::start();
     let lengths = [-1, i32::MIN, 0, 3, 9, i32::MAX, 104_857_601];
     for length in lengths {
         let mut client = broker.client();
         client.send(&length.to_be_bytes());
-        client.is_closed();
+        client.assert_closed();
     }
-    broker.logs("connection closed: a frame of 104857601 bytes exceeds the limit of 104857600");
-    broker.is_unharmed();
+    broker.wait_for_log(
+        "connection closed: a frame of 104857601 bytes exceeds the limit of 104857600",
+    );
+    broker.assert_healthy();
 }
 
 #[test]
@@ -46,34 +48,38 @@ fn other_protocols_are_named_in_the_log_and_closed() {
     for (banner, name) in banners {
         let mut client = broker.client();
         client.send(banner);
-        client.is_closed();
+        client.assert_closed();
         if let Some(name) = name {
-            broker.logs(&format!("no Kafka request but {name}"));
+            broker.wait_for_log(&format!("no Kafka request but {name}"));
         }
     }
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn a_request_is_answered_although_its_sender_has_finished() {
+fn a_half_closed_connection_still_gets_its_responses() {
     let broker = Broker::start();
     let mut client = broker.client();
     let batch = requests::batch(&[(None, Some(b"last words"))]);
-    client.send_request(9, &requests::produce(HONEST, -1, vec![(0, Some(batch))]));
+    client.send_request(
+        9,
+        &requests::produce(CANARY_TOPIC, -1, vec![(0, Some(batch))]),
+    );
     client.send_request(0, &ApiVersionsRequest::default());
     client.finish_sending();
     let response: ProduceResponse = client.response::<ProduceRequest>(9);
     assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
     assert_eq!(client.response::<ApiVersionsRequest>(0).error_code, 0);
-    client.is_closed();
-    broker.is_unharmed();
+    client.assert_closed();
+    broker.assert_healthy();
 }
 
 #[test]
 fn a_fetch_that_waits_ends_with_its_connection() {
     let broker = Broker::start();
-    let mut fetch = requests::fetch(HONEST, 1_000);
-    fetch.topics[0].partitions[0].fetch_offset = broker.client().fetch(HONEST, 0).high_watermark;
+    let mut fetch = requests::fetch(CANARY_TOPIC, 1_000);
+    fetch.topics[0].partitions[0].fetch_offset =
+        broker.client().fetch(CANARY_TOPIC, 0).high_watermark;
     fetch.max_wait_ms = i32::MAX;
     let clients: Vec<_> = (0..8)
         .map(|_| {
@@ -86,55 +92,55 @@ fn a_fetch_that_waits_ends_with_its_connection() {
     last.send_request(12, &fetch);
     last.finish_sending();
     let Reply::Frame(_) = last.reply() else {
-        panic!("the fetch of a half-closed client is answered")
+        panic!("the fetch of a half-closed client gets a response")
     };
-    last.is_closed();
+    last.assert_closed();
     drop(clients);
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn a_torn_frame_closes() {
+fn a_truncated_frame_closes_the_connection() {
     let broker = Broker::start();
     let frame = requests::framed(&requests::api_versions());
     for bytes in [&frame[..2], &frame[..4], &frame[..9]] {
         let mut client = broker.client();
         client.send(bytes);
         client.finish_sending();
-        client.is_closed();
+        client.assert_closed();
     }
     let mut large = 1_000_000_i32.to_be_bytes().to_vec();
     large.resize(300_000, 0);
     let mut client = broker.client();
     client.send(&large);
     client.finish_sending();
-    client.is_closed();
-    broker.is_unharmed();
+    client.assert_closed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn resets_leave_nothing_behind() {
+fn connection_resets_leak_nothing() {
     let broker = Broker::start();
     let value = vec![7; 900_000];
     let produced = broker
         .client()
-        .produce(HONEST, requests::batch(&[(None, Some(&value))]));
+        .produce(CANARY_TOPIC, requests::batch(&[(None, Some(&value))]));
     assert_eq!(produced.error_code, 0);
     for _ in 0..50 {
         let mut reading = broker.client();
         for _ in 0..10 {
-            reading.send_request(12, &requests::fetch(HONEST, produced.base_offset));
+            reading.send_request(12, &requests::fetch(CANARY_TOPIC, produced.base_offset));
         }
         reading.reset();
         let mut writing = broker.client();
         writing.send(&requests::framed(&requests::api_versions())[..9]);
         writing.reset();
     }
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn bytes_behind_the_request_are_ignored_within_the_frame() {
+fn trailing_bytes_in_a_frame_are_ignored() {
     let broker = Broker::start();
     let mut client = broker.client();
     let mut frame = requests::request(ApiKey::DescribeCluster, 0, |writer| {
@@ -145,11 +151,11 @@ fn bytes_behind_the_request_are_ignored_within_the_frame() {
     client.send_frame(&frame);
     client.send_frame(&requests::api_versions());
     for _ in 0..2 {
-        let answer = client.frame();
-        assert_eq!(answer[..4], 1_i32.to_be_bytes(), "the correlation id");
-        assert_eq!(answer[4..6], [0, 0], "no error");
+        let response = client.frame();
+        assert_eq!(response[..4], 1_i32.to_be_bytes(), "the correlation id");
+        assert_eq!(response[4..6], [0, 0], "no error");
     }
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
@@ -163,19 +169,19 @@ fn silent_connections_cost_little_and_are_closed_when_idle() {
     let silent: Vec<TcpStream> = (0..SILENT)
         .map(|_| TcpStream::connect(broker.address).unwrap())
         .collect();
-    broker.serves();
+    broker.assert_serves();
     let cost = broker.peak_memory().saturating_sub(before) / SILENT as u64;
-    assert!(cost < SILENT_BYTES_MAX, "{cost} bytes a connection");
+    assert!(cost < SILENT_BYTES_MAX, "{cost} bytes per connection");
     let start = now();
-    drip.is_closed();
-    slow.is_closed();
+    drip.assert_closed();
+    slow.assert_closed();
     assert!(
         start.elapsed() < Duration::from_secs(12),
         "after {:?}",
         start.elapsed()
     );
-    broker.logs("connections.max.idle.ms");
-    broker.is_unharmed();
+    broker.wait_for_log("connections.max.idle.ms");
+    broker.assert_healthy();
     drop(silent);
 }
 
@@ -186,20 +192,24 @@ fn slow_clients_are_not_idle() {
     let value = vec![7; 900_000];
     let produced = broker
         .client()
-        .produce(HONEST, requests::batch(&[(None, Some(&value))]));
+        .produce(CANARY_TOPIC, requests::batch(&[(None, Some(&value))]));
     let mut reading = broker.client();
     for _ in 0..FETCHES {
-        reading.send_request(12, &requests::fetch(HONEST, produced.base_offset));
+        reading.send_request(12, &requests::fetch(CANARY_TOPIC, produced.base_offset));
     }
     let mut writing = broker.client();
     let batch = requests::batch(&[(None, Some(&value[..40_000]))]);
-    let frame = requests::encoded(1, 9, &requests::produce(HONEST, -1, vec![(0, Some(batch))]));
+    let frame = requests::encoded(
+        1,
+        9,
+        &requests::produce(CANARY_TOPIC, -1, vec![(0, Some(batch))]),
+    );
     let mut first = Vec::new();
     let (slowly, at_once) = frame.split_at(24);
-    // longer than the broker's look at idle connections is away
+    // takes longer than the interval of the broker's idle connection check
     for byte in slowly {
         writing.send(&[*byte]);
-        first.extend(reading.some_bytes(500_000));
+        first.extend(reading.read_bytes(500_000));
         pause(Duration::from_millis(300));
     }
     writing.send(at_once);
@@ -208,8 +218,8 @@ fn slow_clients_are_not_idle() {
     let length = i32::from_be_bytes(first[..4].try_into().unwrap());
     let all = FETCHES * (4 + usize::try_from(length).unwrap());
     assert_eq!(
-        reading.some_bytes(all - first.len()).len(),
+        reading.read_bytes(all - first.len()).len(),
         all - first.len()
     );
-    broker.is_unharmed();
+    broker.assert_healthy();
 }

@@ -10,10 +10,10 @@ use crate::broker::Broker;
 use crate::requests;
 
 #[test]
-fn unknown_keys_and_versions_close() {
+fn unknown_api_keys_and_versions_close_the_connection() {
     let broker = Broker::start();
     let key = |key: ApiKey| key.code();
-    let unserved = [
+    let unsupported = [
         (9999, 0),
         (-1, 0),
         (32_767, 0),
@@ -25,19 +25,19 @@ fn unknown_keys_and_versions_close() {
         (key(ApiKey::Metadata), i16::MAX),
         (key(ApiKey::CreateTopics), 1),
     ];
-    for (key, version) in unserved {
+    for (key, version) in unsupported {
         let mut client = broker.client();
         let mut frame = requests::header(key, version);
         frame.raw(&[0; 32]);
         client.send_frame(frame.as_slice());
-        client.is_closed();
+        client.assert_closed();
     }
-    broker.logs("connection closed: api key 3 version 14 is not served here");
-    broker.is_unharmed();
+    broker.wait_for_log("connection closed: api key 3 version 14 is not served here");
+    broker.assert_healthy();
 }
 
 #[test]
-fn requests_between_brokers_close_on_a_listener_for_clients() {
+fn inter_broker_requests_close_the_connection_on_a_client_listener() {
     let broker = Broker::start();
     let internal = [
         4,  // LeaderAndIsr
@@ -54,13 +54,13 @@ fn requests_between_brokers_close_on_a_listener_for_clients() {
         let mut frame = requests::header(key, 0);
         frame.raw(&[0; 32]);
         client.send_frame(frame.as_slice());
-        client.is_closed();
+        client.assert_closed();
     }
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn any_version_of_api_versions_is_answered() {
+fn any_version_of_api_versions_gets_a_response() {
     let broker = Broker::start();
     for version in [5, 127, i16::MAX, -1, i16::MIN] {
         let mut client = broker.client();
@@ -78,10 +78,10 @@ fn any_version_of_api_versions_is_answered() {
         assert_eq!((itself.min_version, itself.max_version), (0, 4));
         assert!(
             client.call(4, &software("a", "1")).error_code == 0,
-            "the connection goes on"
+            "the connection stays usable"
         );
     }
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 fn decode<M: protocol::codec::Message>(reader: &mut Reader) -> M {
@@ -96,7 +96,7 @@ fn software(name: &str, version: &str) -> ApiVersionsRequest {
 }
 
 #[test]
-fn software_names_that_kip_511_forbids_are_refused() {
+fn software_names_that_kip_511_forbids_are_rejected() {
     let broker = Broker::start();
     let mut client = broker.client();
     for bad in ["", "-a", "a.", "a b", "a\n", "\u{1b}[31m", "a_b"] {
@@ -113,7 +113,7 @@ fn software_names_that_kip_511_forbids_are_refused() {
             .error_code,
         0
     );
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
@@ -122,16 +122,16 @@ fn client_ids_are_bounded_by_the_frame() {
     for declared in [-2, i16::MIN, 30_000] {
         let mut client = broker.client();
         client.send_frame(&with_client_id(declared, b"ab"));
-        client.is_closed();
+        client.assert_closed();
     }
     let mut client = broker.client();
     client.send_frame(&with_client_id(-1, b""));
     assert_eq!(client.frame()[4..6], [0, 0], "a null client id is fine");
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn client_ids_of_any_bytes_do_no_harm_to_the_log() {
+fn client_ids_cannot_inject_text_into_the_log() {
     let broker = Broker::start();
     let long = vec![b'x'; 32_000];
     let ids: [&[u8]; 5] = [
@@ -150,13 +150,13 @@ fn client_ids_of_any_bytes_do_no_harm_to_the_log() {
         malformed[..2].copy_from_slice(&ApiKey::Metadata.code().to_be_bytes());
         malformed[3] = 1;
         client.send_frame(&malformed);
-        client.is_closed();
+        client.assert_closed();
     }
-    broker.logs("cannot read the Metadata");
+    broker.wait_for_log("cannot read the Metadata");
     let log = broker.log();
     assert!(!log.contains('\u{1b}') && !log.contains('\0'), "{log:?}");
     assert!(!log.contains("forged") && !log.contains("xxxx"), "{log}");
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 /// An `ApiVersions` request of version 0 with this client id.
@@ -183,7 +183,7 @@ fn correlation_ids_are_echoed_whatever_they_are() {
     for id in ids {
         assert_eq!(client.frame()[..4], id.to_be_bytes());
     }
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
@@ -198,7 +198,7 @@ fn tagged_fields_of_the_header_are_skipped_and_limited() {
         writer.as_slice().to_vec()
     };
     let mut client = broker.client();
-    // three unknown ones: in order, out of order, the same twice
+    // unknown tags: in order, out of order, duplicated
     for tags in [
         &[2, 1, 1, 0, 9, 0][..],
         &[2, 9, 0, 1, 0],
@@ -212,9 +212,9 @@ fn tagged_fields_of_the_header_are_skipped_and_limited() {
     for tags in [&declared_268_million[..], &size_beyond_the_frame] {
         let mut client = broker.client();
         client.send_frame(&with_tags(tags));
-        client.is_closed();
+        client.assert_closed();
     }
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
@@ -227,8 +227,8 @@ fn twenty_million_real_tags_cost_no_memory() {
     frame.resize(frame.len() + 40_000_000, 0);
     let mut client = broker.client();
     client.send_frame(&frame);
-    client.is_closed();
+    client.assert_closed();
     let cost = broker.peak_memory().saturating_sub(before);
     assert!(cost < 96 << 20, "{} MiB", cost >> 20);
-    broker.is_unharmed();
+    broker.assert_healthy();
 }

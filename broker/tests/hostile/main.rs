@@ -1,8 +1,8 @@
 //! Hostile clients against the built binary, over real sockets.
 //!
-//! Each test sends what no honest client would, and checks four things: Kafka's own answer (an error
-//! code, or a closed connection), that another connection still produces and fetches, that memory
-//! stays bounded, and that no socket is left behind.
+//! Each test sends invalid or abusive input and checks four things: that the broker reacts as Kafka
+//! does (an error code or a closed connection), that another connection can still produce and fetch,
+//! that memory stays bounded, and that no socket leaks.
 
 #![expect(clippy::unwrap_used, reason = "a failed step is a failed test")]
 

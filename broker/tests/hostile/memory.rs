@@ -1,4 +1,4 @@
-//! Small requests that ask for large memory: what a request may cost is bounded by its bytes.
+//! Memory amplification: the memory that a request may use is bounded by its size.
 
 use bytes::Bytes;
 use protocol::api_key::ApiKey;
@@ -11,20 +11,20 @@ use protocol::messages::produce_request::ProduceRequest;
 use protocol::messages::produce_response::ProduceResponse;
 use protocol::records::{BatchOptions, TimestampType};
 
-use crate::broker::{Broker, HONEST};
+use crate::broker::{Broker, CANARY_TOPIC};
 use crate::client::Reply;
 use crate::requests;
 
-/// What one of these may cost at its peak, whatever it says.
+/// The limit on the growth of peak memory during one attack.
 const COST_BYTES_MAX: u64 = 224 << 20;
 
-/// Runs `attack` and checks its cost.
-pub(crate) fn costs_little(broker: &Broker, attack: impl FnOnce()) {
+/// Runs `attack` and asserts that peak memory grows by less than the limit.
+pub(crate) fn assert_bounded_memory(broker: &Broker, attack: impl FnOnce()) {
     let before = broker.peak_memory();
     attack();
     let cost = broker.peak_memory().saturating_sub(before);
     assert!(cost < COST_BYTES_MAX, "{} MiB", cost >> 20);
-    broker.serves();
+    broker.assert_serves();
 }
 
 #[test]
@@ -34,7 +34,7 @@ fn a_long_topic_name_is_not_multiplied_by_its_partitions() {
     request.topics[0].partitions = (0..60_000).map(requests::fetch_partition).collect();
     for session_epoch in [-1, 0] {
         request.session_epoch = session_epoch;
-        costs_little(&broker, || {
+        assert_bounded_memory(&broker, || {
             let response = broker.client().call(12, &request);
             let unknown = ErrorCode::UnknownTopicOrPartition.code();
             assert_eq!(response.responses[0].partitions.len(), 60_000);
@@ -44,7 +44,7 @@ fn a_long_topic_name_is_not_multiplied_by_its_partitions() {
 }
 
 #[test]
-fn faults_of_many_records_are_not_all_told() {
+fn record_errors_in_a_response_are_bounded() {
     let broker = Broker::start();
     let options = BatchOptions {
         timestamp_type: TimestampType::LogAppendTime,
@@ -53,19 +53,19 @@ fn faults_of_many_records_are_not_all_told() {
     let records = vec![(None, None); 1_024];
     let batch = requests::batch_with(options, &records);
     let partitions: Vec<(i32, Option<Bytes>)> = vec![(0, Some(batch)); 2_000];
-    costs_little(&broker, || {
+    assert_bounded_memory(&broker, || {
         let mut client = broker.client();
-        client.send_request(9, &requests::produce(HONEST, -1, partitions));
+        client.send_request(9, &requests::produce(CANARY_TOPIC, -1, partitions));
         let response: ProduceResponse = client.response::<ProduceRequest>(9);
-        let answers = &response.responses[0].partition_responses;
+        let responses = &response.responses[0].partition_responses;
         let code = ErrorCode::InvalidTimestamp.code();
-        assert!(answers.iter().all(|answer| answer.error_code == code));
-        assert_eq!(answers[0].record_errors.len(), 1_024);
-        let told: usize = answers
+        assert!(responses.iter().all(|response| response.error_code == code));
+        assert_eq!(responses[0].record_errors.len(), 1_024);
+        let reported: usize = responses
             .iter()
-            .map(|answer| answer.record_errors.len())
+            .map(|response| response.record_errors.len())
             .sum();
-        assert!(told < 10_000, "{told}");
+        assert!(reported < 10_000, "{reported}");
     });
 }
 
@@ -77,7 +77,7 @@ fn sessions_hold_a_bounded_number_of_partitions() {
     request.topics[0].partitions = (0..20_000).map(requests::fetch_partition).collect();
     let mut client = broker.client();
     let mut opened = 0;
-    costs_little(&broker, || {
+    assert_bounded_memory(&broker, || {
         for _ in 0..60 {
             let response = client.call(12, &request);
             assert_eq!(response.error_code, 0);
@@ -92,14 +92,14 @@ fn sessions_hold_a_bounded_number_of_partitions() {
 }
 
 #[test]
-fn a_session_does_not_grow_without_end() {
+fn fetch_session_growth_is_bounded() {
     let broker = Broker::start();
     let mut client = broker.client();
     let mut request = requests::fetch("first", 0);
     request.session_epoch = 0;
     request.session_id = client.call(12, &request).session_id;
-    let mut refused = false;
-    costs_little(&broker, || {
+    let mut rejected = false;
+    assert_bounded_memory(&broker, || {
         for round in 1..60 {
             request.session_epoch = round;
             request.topics = vec![FetchTopic {
@@ -109,13 +109,13 @@ fn a_session_does_not_grow_without_end() {
             }];
             let code = client.call(12, &request).error_code;
             if code == ErrorCode::FetchSessionIdNotFound.code() {
-                refused = true;
+                rejected = true;
                 break;
             }
             assert_eq!(code, 0);
         }
     });
-    assert!(refused, "a session took everything");
+    assert!(rejected, "the session accepted every partition");
 }
 
 #[test]
@@ -133,7 +133,7 @@ fn a_request_above_four_mebibytes_is_served() {
         group_id: "many".to_owned(),
         generation_id_or_member_epoch: -1,
         topics: vec![OffsetCommitRequestTopic {
-            name: HONEST.to_owned(),
+            name: CANARY_TOPIC.to_owned(),
             partitions: (0..PARTITIONS).map(partition).collect(),
             ..OffsetCommitRequestTopic::default()
         }],
@@ -142,7 +142,7 @@ fn a_request_above_four_mebibytes_is_served() {
     let mut client = broker.client();
     let response = client.call(8, &commit);
     assert_eq!(response.topics[0].partitions.len(), 100_000);
-    broker.is_unharmed_within(512 << 20);
+    broker.assert_healthy_within(512 << 20);
 }
 
 #[test]
@@ -160,14 +160,14 @@ fn a_metadata_request_for_very_many_topics_is_bounded() {
     for topics in [100_000, 530_000] {
         client.send_frame(&frame(topics));
         let Reply::Frame(_) = client.reply() else {
-            panic!("{topics} topics are answered")
+            panic!("{topics} topics get a response")
         };
     }
-    broker.is_unharmed_within(1 << 30);
+    broker.assert_healthy_within(1 << 30);
 }
 
 #[test]
-fn bytes_that_decode_into_very_much_are_refused() {
+fn a_request_that_decodes_to_too_much_memory_is_rejected() {
     let broker = Broker::start();
     let frame = requests::request(ApiKey::OffsetCommit, 2, |body| {
         body.string("group");
@@ -187,13 +187,13 @@ fn bytes_that_decode_into_very_much_are_refused() {
     });
     let mut client = broker.client();
     client.send_frame(&frame);
-    client.is_closed();
-    broker.logs("take more memory than a request may");
-    broker.is_unharmed_within(512 << 20);
+    client.assert_closed();
+    broker.wait_for_log("take more memory than a request may");
+    broker.assert_healthy_within(512 << 20);
 }
 
 #[test]
-fn announced_bodies_cost_nothing_until_they_come() {
+fn declared_bodies_use_no_memory_until_they_arrive() {
     let broker = Broker::start();
     let announcing: Vec<_> = (0..100)
         .map(|_| {
@@ -205,13 +205,13 @@ fn announced_bodies_cost_nothing_until_they_come() {
         .collect();
     let before = broker.peak_memory();
     for _ in 0..10 {
-        broker.serves();
+        broker.assert_serves();
     }
     let value = vec![7; 900_000];
-    let answer = broker
+    let response = broker
         .client()
-        .produce(HONEST, requests::batch(&[(None, Some(&value))]));
-    assert_eq!(answer.error_code, 0, "a large request has its turn, too");
+        .produce(CANARY_TOPIC, requests::batch(&[(None, Some(&value))]));
+    assert_eq!(response.error_code, 0, "a large request is served, too");
     let cost = broker.peak_memory() - before;
     assert!(
         cost < 256 << 20,
@@ -219,11 +219,11 @@ fn announced_bodies_cost_nothing_until_they_come() {
         cost >> 20
     );
     drop(announcing);
-    broker.is_unharmed_within(320 << 20);
+    broker.assert_healthy_within(320 << 20);
 }
 
 #[test]
-fn half_sent_large_bodies_do_not_keep_small_requests_out() {
+fn partial_large_requests_do_not_starve_small_ones() {
     let broker = Broker::start_with(&["millrace.request.memory.bytes=134217728"]);
     let start = [
         &104_857_600_i32.to_be_bytes()[..],
@@ -240,8 +240,8 @@ fn half_sent_large_bodies_do_not_keep_small_requests_out() {
         })
         .collect();
     for _ in 0..10 {
-        broker.serves();
+        broker.assert_serves();
     }
     drop(stalled);
-    broker.is_unharmed_within(320 << 20);
+    broker.assert_healthy_within(320 << 20);
 }

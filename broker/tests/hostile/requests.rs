@@ -1,4 +1,4 @@
-//! Requests and batches: honest ones to start from, and the means to write broken ones.
+//! Builders for valid requests and batches, and helpers for writing malformed ones.
 
 use bytes::Bytes;
 use protocol::api_key::ApiKey;
@@ -14,7 +14,7 @@ use protocol::records::{BatchBuilder, BatchOptions};
 /// A key and a value; either may be null.
 pub(crate) type KeyValue<'a> = (Option<&'a [u8]>, Option<&'a [u8]>);
 
-/// A frame with its length in front.
+/// A frame with its length prefix.
 pub(crate) fn framed(frame: &[u8]) -> Vec<u8> {
     let length = i32::try_from(frame.len()).unwrap();
     [&length.to_be_bytes()[..], frame].concat()
@@ -40,7 +40,7 @@ pub(crate) fn request(key: ApiKey, version: i16, body: impl FnOnce(&mut Writer))
     writer.as_slice().to_vec()
 }
 
-/// A request as an honest client sends it, with its length in front.
+/// A well-formed request with its length prefix.
 pub(crate) fn encoded<R: Request>(correlation_id: i32, version: i16, request: &R) -> Vec<u8> {
     let header = RequestHeader {
         api_key: R::KEY.code(),
@@ -54,7 +54,7 @@ pub(crate) fn encoded<R: Request>(correlation_id: i32, version: i16, request: &R
     framed(writer.as_slice())
 }
 
-/// An `ApiVersions` request of version 0: the smallest there is.
+/// An `ApiVersions` request of version 0: the smallest valid request.
 pub(crate) fn api_versions() -> Vec<u8> {
     request(ApiKey::ApiVersions, 0, |_| {})
 }
@@ -121,7 +121,7 @@ pub(crate) fn fetch(topic: &str, offset: i64) -> FetchRequest {
     }
 }
 
-/// A Fetch of nothing.
+/// A Fetch without topics.
 pub(crate) fn empty_fetch() -> FetchRequest {
     FetchRequest {
         replica_id: -1,
@@ -132,7 +132,7 @@ pub(crate) fn empty_fetch() -> FetchRequest {
     }
 }
 
-/// A partition from its start on.
+/// A fetch partition at offset 0.
 pub(crate) fn fetch_partition(partition: i32) -> FetchPartition {
     FetchPartition {
         partition,
@@ -145,7 +145,7 @@ pub(crate) fn fetch_partition(partition: i32) -> FetchPartition {
     }
 }
 
-/// A valid batch of records of now.
+/// A valid batch whose records have the current timestamp.
 pub(crate) fn batch(records: &[KeyValue<'_>]) -> Bytes {
     batch_with(BatchOptions::default(), records)
 }

@@ -1,13 +1,13 @@
-//! A valid request of every served API, in its oldest and its newest version, to be damaged.
+//! A valid request of every supported API, in its oldest and newest version, for tests to corrupt.
 
 use protocol::api_key::ApiKey;
 use protocol::codec::Request;
 use protocol::messages as m;
 
-use crate::broker::HONEST;
+use crate::broker::CANARY_TOPIC;
 use crate::requests;
 
-/// A whole frame, and of what it is.
+/// The API key, the version and the encoded frame.
 pub(crate) type Sample = (ApiKey, i16, Vec<u8>);
 
 pub(crate) fn all() -> Vec<Sample> {
@@ -16,14 +16,14 @@ pub(crate) fn all() -> Vec<Sample> {
         lookups(),
         admin(),
         descriptions(),
-        placements(),
-        limits_and_credentials(),
+        cluster_admin(),
+        quotas_and_credentials(),
         security(),
         members(),
         committed_offsets(),
         groups(),
         transactions(),
-        descriptions_of_producers(),
+        producer_descriptions(),
         crate::share_samples::members(),
         crate::share_samples::records(),
         crate::share_samples::states(),
@@ -43,16 +43,16 @@ pub(crate) fn sample<R: Request>(request: &R) -> Vec<Sample> {
 fn data() -> Vec<Sample> {
     let batch = requests::batch(&[(None, None)]);
     let partition = m::list_offsets_request::ListOffsetsTopic {
-        name: HONEST.to_owned(),
+        name: CANARY_TOPIC.to_owned(),
         partitions: vec![Default::default()],
     };
     let epoch = m::offset_for_leader_epoch_request::OffsetForLeaderTopic {
-        topic: HONEST.to_owned(),
+        topic: CANARY_TOPIC.to_owned(),
         partitions: vec![Default::default()],
     };
     [
-        sample(&requests::produce(HONEST, -1, vec![(0, Some(batch))])),
-        sample(&requests::fetch(HONEST, 0)),
+        sample(&requests::produce(CANARY_TOPIC, -1, vec![(0, Some(batch))])),
+        sample(&requests::fetch(CANARY_TOPIC, 0)),
         sample(&m::list_offsets_request::ListOffsetsRequest {
             topics: vec![partition],
             ..Default::default()
@@ -70,7 +70,7 @@ fn data() -> Vec<Sample> {
 
 fn lookups() -> Vec<Sample> {
     let topic = m::metadata_request::MetadataRequestTopic {
-        name: Some(HONEST.to_owned()),
+        name: Some(CANARY_TOPIC.to_owned()),
         ..Default::default()
     };
     [
@@ -144,11 +144,11 @@ fn admin() -> Vec<Sample> {
 fn descriptions() -> Vec<Sample> {
     let resource = m::describe_configs_request::DescribeConfigsResource {
         resource_type: 2,
-        resource_name: HONEST.to_owned(),
+        resource_name: CANARY_TOPIC.to_owned(),
         configuration_keys: Some(vec!["retention.ms".to_owned()]),
     };
     let topic = m::describe_topic_partitions_request::TopicRequest {
-        name: HONEST.to_owned(),
+        name: CANARY_TOPIC.to_owned(),
     };
     [
         sample(&m::describe_configs_request::DescribeConfigsRequest {
@@ -161,7 +161,7 @@ fn descriptions() -> Vec<Sample> {
                 group_id: "group".to_owned(),
                 member_id: "member".to_owned(),
                 rebalance_timeout_ms: 1_000,
-                subscribed_topic_names: Some(vec![HONEST.to_owned()]),
+                subscribed_topic_names: Some(vec![CANARY_TOPIC.to_owned()]),
                 topic_partitions: Some(Vec::new()),
                 ..Default::default()
             },
@@ -183,25 +183,25 @@ fn descriptions() -> Vec<Sample> {
     .concat()
 }
 
-fn placements() -> Vec<Sample> {
+fn cluster_admin() -> Vec<Sample> {
     let election = m::elect_leaders_request::TopicPartitions {
-        topic: HONEST.to_owned(),
+        topic: CANARY_TOPIC.to_owned(),
         partitions: vec![0],
     };
     let reassigned = m::alter_partition_reassignments_request::ReassignableTopic {
-        name: HONEST.to_owned(),
+        name: CANARY_TOPIC.to_owned(),
         partitions: vec![Default::default()],
     };
     let listed = m::list_partition_reassignments_request::ListPartitionReassignmentsTopics {
-        name: HONEST.to_owned(),
+        name: CANARY_TOPIC.to_owned(),
         partition_indexes: vec![0],
     };
     let deleted = m::delete_records_request::DeleteRecordsTopic {
-        name: HONEST.to_owned(),
+        name: CANARY_TOPIC.to_owned(),
         partitions: vec![Default::default()],
     };
     let described = m::describe_log_dirs_request::DescribableLogDirTopic {
-        topic: HONEST.to_owned(),
+        topic: CANARY_TOPIC.to_owned(),
         partitions: vec![0],
     };
     let moved = m::alter_replica_log_dirs_request::AlterReplicaLogDir {
@@ -256,7 +256,7 @@ fn placements() -> Vec<Sample> {
     .concat()
 }
 
-fn limits_and_credentials() -> Vec<Sample> {
+fn quotas_and_credentials() -> Vec<Sample> {
     let quota = m::alter_client_quotas_request::EntryData {
         entity: vec![Default::default()],
         ops: vec![Default::default()],
@@ -344,7 +344,7 @@ fn security() -> Vec<Sample> {
     .concat()
 }
 
-/// Of nobody who is a member, so that no answer waits for others.
+/// Uses an unknown member id, so that no response waits for a rebalance.
 fn members() -> Vec<Sample> {
     let protocol = m::join_group_request::JoinGroupRequestProtocol {
         name: "range".to_owned(),
@@ -392,12 +392,12 @@ fn members() -> Vec<Sample> {
 
 fn committed_offsets() -> Vec<Sample> {
     let commit = m::offset_commit_request::OffsetCommitRequestTopic {
-        name: HONEST.to_owned(),
+        name: CANARY_TOPIC.to_owned(),
         partitions: vec![Default::default()],
         ..Default::default()
     };
     let topic = m::offset_fetch_request::OffsetFetchRequestTopic {
-        name: HONEST.to_owned(),
+        name: CANARY_TOPIC.to_owned(),
         partition_indexes: vec![0],
     };
     let group = m::offset_fetch_request::OffsetFetchRequestGroup {
@@ -405,7 +405,7 @@ fn committed_offsets() -> Vec<Sample> {
         ..Default::default()
     };
     let delete = m::offset_delete_request::OffsetDeleteRequestTopic {
-        name: HONEST.to_owned(),
+        name: CANARY_TOPIC.to_owned(),
         partitions: vec![Default::default()],
     };
     [
@@ -449,7 +449,7 @@ fn groups() -> Vec<Sample> {
 
 fn transactions() -> Vec<Sample> {
     let topic = m::add_partitions_to_txn_request::AddPartitionsToTxnTopic {
-        name: HONEST.to_owned(),
+        name: CANARY_TOPIC.to_owned(),
         partitions: vec![0],
     };
     let transaction = m::add_partitions_to_txn_request::AddPartitionsToTxnTransaction {
@@ -458,7 +458,7 @@ fn transactions() -> Vec<Sample> {
         ..Default::default()
     };
     let commit = m::txn_offset_commit_request::TxnOffsetCommitRequestTopic {
-        name: HONEST.to_owned(),
+        name: CANARY_TOPIC.to_owned(),
         partitions: vec![Default::default()],
     };
     let marker = m::write_txn_markers_request::WritableTxnMarker {
@@ -499,9 +499,9 @@ fn transactions() -> Vec<Sample> {
     .concat()
 }
 
-fn descriptions_of_producers() -> Vec<Sample> {
+fn producer_descriptions() -> Vec<Sample> {
     let topic = m::describe_producers_request::TopicRequest {
-        name: HONEST.to_owned(),
+        name: CANARY_TOPIC.to_owned(),
         partition_indexes: vec![0],
     };
     [

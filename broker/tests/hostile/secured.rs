@@ -1,5 +1,5 @@
-//! With `HOSTILE_SECURED=1` every test here runs over TLS, after a login and under an authorizer; and what it has sent is
-//! sent once more by somebody who has not logged in.
+//! With `HOSTILE_SECURED=1` every test here runs over TLS, with SASL authentication and an
+//! authorizer. Its requests are then replayed on unauthenticated connections.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -16,10 +16,10 @@ use sasl::Mechanism;
 use crate::client::{Client, Reply};
 
 pub(crate) const PASSWORD: &str = "never-in-a-log";
-/// Of one test: more are variations of these.
-const REPEATED_MAX: usize = 200;
-/// More than a client may send before its login.
-const REPEATED_BYTES_MAX: usize = 600_000;
+/// The most writes replayed per test; later ones are only variations.
+const REPLAYED_MAX: usize = 200;
+/// More than a client may send before authentication.
+const REPLAYED_BYTES_MAX: usize = 600_000;
 
 static KEY: LazyLock<CertifiedKey<KeyPair>> =
     LazyLock::new(|| rcgen::generate_simple_self_signed([String::from("localhost")]).unwrap());
@@ -28,11 +28,11 @@ thread_local! {
     static SENT: RefCell<BTreeSet<Vec<u8>>> = const { RefCell::new(BTreeSet::new()) };
 }
 
-pub(crate) fn is_wanted() -> bool {
+pub(crate) fn is_enabled() -> bool {
     std::env::var_os("HOSTILE_SECURED").is_some()
 }
 
-/// For the listeners of clients and of controllers.
+/// Security settings for the client and controller listeners.
 pub(crate) fn settings() -> Vec<String> {
     let jaas = format!(
         "plain.sasl.jaas.config={} required user_a={PASSWORD};",
@@ -64,8 +64,8 @@ pub(crate) fn session() -> ClientConnection {
     ClientConnection::new(Arc::new(config), "localhost".try_into().unwrap()).unwrap()
 }
 
-/// The two requests of a login.
-pub(crate) fn login() -> Vec<u8> {
+/// The `SaslHandshake` and `SaslAuthenticate` requests.
+pub(crate) fn authentication_requests() -> Vec<u8> {
     let handshake = SaslHandshakeRequest {
         mechanism: String::from("PLAIN"),
     };
@@ -79,24 +79,25 @@ pub(crate) fn login() -> Vec<u8> {
     .concat()
 }
 
-pub(crate) fn note_sent(bytes: &[u8]) {
+pub(crate) fn record_sent(bytes: &[u8]) {
     SENT.with_borrow_mut(|sent| {
-        if !bytes.is_empty() && sent.len() < REPEATED_MAX {
-            sent.insert(bytes[..bytes.len().min(REPEATED_BYTES_MAX)].to_vec());
+        if !bytes.is_empty() && sent.len() < REPLAYED_MAX {
+            sent.insert(bytes[..bytes.len().min(REPLAYED_BYTES_MAX)].to_vec());
         }
     });
 }
 
-/// Nothing is answered but what may begin a login.
-pub(crate) fn repeat_without_login(address: SocketAddr) {
+/// Replays the recorded writes without authentication. Only `ApiVersions` and `SaslHandshake` may
+/// get a response.
+pub(crate) fn replay_unauthenticated(address: SocketAddr) {
     for bytes in SENT.take() {
-        let mut client = Client::without_login(address);
+        let mut client = Client::unauthenticated(address);
         client.send(&bytes);
         client.finish_sending();
-        let is_of = |key: ApiKey| bytes.get(4..6) == Some(&key.code().to_be_bytes());
+        let has_api_key = |key: ApiKey| bytes.get(4..6) == Some(&key.code().to_be_bytes());
         while client.reply() != Reply::Closed {
             assert!(
-                is_of(ApiKey::ApiVersions) || is_of(ApiKey::SaslHandshake),
+                has_api_key(ApiKey::ApiVersions) || has_api_key(ApiKey::SaslHandshake),
                 "{bytes:?}"
             );
         }

@@ -2,7 +2,7 @@
 
 use protocol::messages as m;
 
-use crate::broker::HONEST;
+use crate::broker::CANARY_TOPIC;
 use crate::samples::{Sample, sample};
 
 pub(crate) fn members() -> Vec<Sample> {
@@ -11,7 +11,7 @@ pub(crate) fn members() -> Vec<Sample> {
             &m::share_group_heartbeat_request::ShareGroupHeartbeatRequest {
                 group_id: "queue".into(),
                 member_id: "member".into(),
-                subscribed_topic_names: Some(vec![HONEST.into()]),
+                subscribed_topic_names: Some(vec![CANARY_TOPIC.into()]),
                 ..Default::default()
             },
         ),
@@ -23,7 +23,7 @@ pub(crate) fn members() -> Vec<Sample> {
                 topology: Some(m::streams_group_heartbeat_request::Topology {
                     epoch: 0,
                     subtopologies: vec![m::streams_group_heartbeat_request::Subtopology {
-                        source_topics: vec![HONEST.into()],
+                        source_topics: vec![CANARY_TOPIC.into()],
                         ..Default::default()
                     }],
                 }),
@@ -50,7 +50,7 @@ pub(crate) fn members() -> Vec<Sample> {
 }
 
 pub(crate) fn records() -> Vec<Sample> {
-    [sample(&m::share_fetch_request::ShareFetchRequest { group_id: Some("queue".into()), member_id: Some("member".into()), share_session_epoch: 1, topics: vec![m::share_fetch_request::FetchTopic { partitions: vec![m::share_fetch_request::FetchPartition { acknowledgement_batches: vec![Default::default()], ..Default::default() }], ..Default::default() }], ..Default::default() }),sample(&m::share_acknowledge_request::ShareAcknowledgeRequest { group_id: Some("queue".into()), member_id: Some("member".into()), share_session_epoch: 1, topics: vec![m::share_acknowledge_request::AcknowledgeTopic { partitions: vec![m::share_acknowledge_request::AcknowledgePartition { acknowledgement_batches: vec![Default::default()], ..Default::default() }], ..Default::default() }], ..Default::default() }),sample(&m::alter_share_group_offsets_request::AlterShareGroupOffsetsRequest { group_id: "idle".into(), topics: vec![m::alter_share_group_offsets_request::AlterShareGroupOffsetsRequestTopic { topic_name: HONEST.into(), partitions: vec![Default::default()] }] }),sample(&m::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequest { groups: vec![m::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup { group_id: "idle".into(), topics: None }] }),sample(&m::delete_share_group_offsets_request::DeleteShareGroupOffsetsRequest { group_id: "idle".into(), topics: vec![m::delete_share_group_offsets_request::DeleteShareGroupOffsetsRequestTopic { topic_name: HONEST.into() }] }),].concat()
+    [sample(&m::share_fetch_request::ShareFetchRequest { group_id: Some("queue".into()), member_id: Some("member".into()), share_session_epoch: 1, topics: vec![m::share_fetch_request::FetchTopic { partitions: vec![m::share_fetch_request::FetchPartition { acknowledgement_batches: vec![Default::default()], ..Default::default() }], ..Default::default() }], ..Default::default() }),sample(&m::share_acknowledge_request::ShareAcknowledgeRequest { group_id: Some("queue".into()), member_id: Some("member".into()), share_session_epoch: 1, topics: vec![m::share_acknowledge_request::AcknowledgeTopic { partitions: vec![m::share_acknowledge_request::AcknowledgePartition { acknowledgement_batches: vec![Default::default()], ..Default::default() }], ..Default::default() }], ..Default::default() }),sample(&m::alter_share_group_offsets_request::AlterShareGroupOffsetsRequest { group_id: "idle".into(), topics: vec![m::alter_share_group_offsets_request::AlterShareGroupOffsetsRequestTopic { topic_name: CANARY_TOPIC.into(), partitions: vec![Default::default()] }] }),sample(&m::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequest { groups: vec![m::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup { group_id: "idle".into(), topics: None }] }),sample(&m::delete_share_group_offsets_request::DeleteShareGroupOffsetsRequest { group_id: "idle".into(), topics: vec![m::delete_share_group_offsets_request::DeleteShareGroupOffsetsRequestTopic { topic_name: CANARY_TOPIC.into() }] }),].concat()
 }
 
 pub(crate) fn states() -> Vec<Sample> {

@@ -1,4 +1,4 @@
-//! Producers that are not who they say, and transactions that are not theirs.
+//! Transactional requests with wrong producer ids, epochs, timeouts and group members.
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::add_partitions_to_txn_request::{
@@ -12,15 +12,15 @@ use protocol::messages::txn_offset_commit_request::{
     TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
 
-use crate::broker::{Broker, HONEST, eventually};
+use crate::broker::{Broker, CANARY_TOPIC, eventually};
 use crate::client::Client;
-use crate::groups::{broker_with, honest_member};
+use crate::groups::{broker_with, join_as_only_member};
 
-/// A version of each API that says `PRODUCER_FENCED`.
+/// A version of each API that can return `PRODUCER_FENCED`.
 const INIT: i16 = 4;
 const ADD: i16 = 3;
 const END: i16 = 3;
-/// The version that brings its group into the transaction by itself.
+/// The version that adds its group to the transaction implicitly.
 const COMMIT: i16 = 5;
 
 fn initialize(id: &str, timeout_ms: i32) -> InitProducerIdRequest {
@@ -50,7 +50,7 @@ fn producer(broker: &Broker) -> InitProducerIdResponse {
         ..Default::default()
     };
     let mut producer = InitProducerIdResponse::default();
-    eventually("there is a producer", || {
+    eventually("the producer is initialized", || {
         broker.client().call(4, &find);
         producer = broker
             .client()
@@ -66,14 +66,17 @@ fn add(id: &str, producer_id: i64, epoch: i16) -> AddPartitionsToTxnRequest {
         v3_and_below_producer_id: producer_id,
         v3_and_below_producer_epoch: epoch,
         v3_and_below_topics: vec![AddPartitionsToTxnTopic {
-            name: HONEST.to_owned(),
+            name: CANARY_TOPIC.to_owned(),
             partitions: vec![0],
         }],
         ..Default::default()
     }
 }
 
-fn added(client: &mut Client, request: &AddPartitionsToTxnRequest) -> Option<ErrorCode> {
+fn add_partitions_error(
+    client: &mut Client,
+    request: &AddPartitionsToTxnRequest,
+) -> Option<ErrorCode> {
     let response = client.call(ADD, request);
     let topic = &response.results_by_topic_v3_and_below[0];
     let partition = &topic.results_by_partition[0];
@@ -81,7 +84,7 @@ fn added(client: &mut Client, request: &AddPartitionsToTxnRequest) -> Option<Err
 }
 
 #[test]
-fn foreign_producers_have_no_part_in_a_transaction() {
+fn a_wrong_producer_id_or_epoch_is_rejected() {
     let (broker, producer) = broker_and_producer();
     let (id, epoch) = (producer.producer_id, producer.producer_epoch);
     let mut client = broker.client();
@@ -104,55 +107,55 @@ fn foreign_producers_have_no_part_in_a_transaction() {
         ("unknown", id, epoch, ErrorCode::InvalidProducerIdMapping),
         ("", id, epoch, ErrorCode::InvalidRequest),
     ] {
-        let said = (name, id, epoch);
+        let case = (name, id, epoch);
         assert_eq!(
-            added(&mut client, &add(name, id, epoch)),
+            add_partitions_error(&mut client, &add(name, id, epoch)),
             Some(error),
-            "{said:?}"
+            "{case:?}"
         );
-        let ending = EndTxnRequest {
+        let request = EndTxnRequest {
             transactional_id: name.to_owned(),
             producer_id: id,
             producer_epoch: epoch,
             committed: true,
         };
-        let ended = client.call(END, &ending);
+        let ended = client.call(END, &request);
         assert_eq!(
             ErrorCode::from_code(ended.error_code),
             Some(error),
-            "{said:?}"
+            "{case:?}"
         );
     }
     assert_eq!(
-        added(&mut client, &add("transaction", id, epoch)),
+        add_partitions_error(&mut client, &add("transaction", id, epoch)),
         Some(ErrorCode::None)
     );
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn a_transaction_may_not_take_for_ever() {
+fn invalid_transaction_timeouts_are_rejected() {
     let (broker, _) = broker_and_producer();
     for timeout_ms in [0, -1, i32::MIN, i32::MAX] {
-        let refused = broker
+        let response = broker
             .client()
             .call(INIT, &initialize("transaction", timeout_ms));
-        let error = ErrorCode::from_code(refused.error_code);
+        let error = ErrorCode::from_code(response.error_code);
         assert_eq!(
             error,
             Some(ErrorCode::InvalidTransactionTimeout),
             "{timeout_ms}"
         );
     }
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
-fn who_is_no_member_commits_nothing_in_a_transaction() {
+fn txn_offset_commit_validates_member_and_generation() {
     let broker = broker_with(&["transaction.state.log.num.partitions=1"]);
     let producer = producer(&broker);
     let mut client = broker.client();
-    let member = honest_member(&mut client, "group");
+    let member = join_as_only_member(&mut client, "group");
     for (group, member, generation, error) in [
         ("group", member.as_str(), 0, ErrorCode::IllegalGeneration),
         ("group", &member, i32::MAX, ErrorCode::IllegalGeneration),
@@ -171,17 +174,17 @@ fn who_is_no_member_commits_nothing_in_a_transaction() {
             generation_id: generation,
             member_id: member.to_owned(),
             topics: vec![TxnOffsetCommitRequestTopic {
-                name: HONEST.to_owned(),
+                name: CANARY_TOPIC.to_owned(),
                 partitions: vec![TxnOffsetCommitRequestPartition::default()],
             }],
             ..Default::default()
         };
         let committed = client.call(COMMIT, &request);
         let code = committed.topics[0].partitions[0].error_code;
-        let said = (group, member, generation);
-        assert_eq!(ErrorCode::from_code(code), Some(error), "{said:?}");
+        let case = (group, member, generation);
+        assert_eq!(ErrorCode::from_code(code), Some(error), "{case:?}");
     }
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
 
 #[test]
@@ -196,8 +199,12 @@ fn transactional_ids_are_bounded() {
         ("third", ErrorCode::PolicyViolation),
         ("transaction", ErrorCode::None),
     ] {
-        let answer = broker.client().call(INIT, &initialize(id, 60_000));
-        assert_eq!(ErrorCode::from_code(answer.error_code), Some(error), "{id}");
+        let response = broker.client().call(INIT, &initialize(id, 60_000));
+        assert_eq!(
+            ErrorCode::from_code(response.error_code),
+            Some(error),
+            "{id}"
+        );
     }
-    broker.is_unharmed();
+    broker.assert_healthy();
 }
