@@ -1,4 +1,4 @@
-"""A connection that sends any request of the schemas, over TLS and behind a login where it is told so."""
+"""A connection that sends any request of the schemas, optionally with TLS and SASL authentication."""
 import ssl
 import sys
 from collections.abc import Callable
@@ -42,7 +42,7 @@ class Caller(Side):
         return self.ask(KEYS[api], version, request, patience)
 
     def must(self, api: str, version: int, request: Fields) -> Fields:
-        """An answer without any error."""
+        """Returns the response, which must have no error."""
         answer = self.call(api, version, request)
         assert not errors(answer), f"{self.name}: {api}: {answer}"
         return answer
@@ -54,7 +54,7 @@ class Caller(Side):
             return False
 
     def log_in(self, login: Login, version: int = 2) -> Fields:
-        """The last answer of the exchange."""
+        """Authenticates, and returns the last response of the exchange."""
         answer = self.call("SaslHandshake", 1, {"mechanism": login.mechanism})
         if errors(answer):
             return answer
@@ -76,12 +76,12 @@ class Caller(Side):
 
 
 def soon(what: str, check: Callable[[], object]) -> None:
-    """Waits for what a broker takes up within moments."""
+    """Waits for a change that a broker applies almost at once."""
     until(what, check, PATIENCE, pause=0.02)
 
 
 def errors(answer: object) -> set[int | str]:
-    """The error codes anywhere in an answer, or the text that stands for a missing one."""
+    """The error codes anywhere in a response, or the text that stands for a missing one."""
     if isinstance(answer, dict):
         own = {answer[name] for name in ("", "error_code", "partition_error_code", "acknowledge_error_code") if answer.get(name)}
         return own | errors(list(answer.values()))

@@ -1,4 +1,4 @@
-"""Certificates for tests, made by OpenSSL: an authority, a broker and clients, each in the forms that people have."""
+"""Test certificates from OpenSSL: a CA, a broker and clients, each in the common store formats."""
 import pathlib
 import subprocess
 

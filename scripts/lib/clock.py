@@ -1,4 +1,4 @@
-"""A wall clock of its own for a process: a preloaded library adds the seconds that a file has."""
+"""Shifts the wall clock of one process: a preloaded library adds the seconds that it reads from a file."""
 from __future__ import annotations
 
 import pathlib

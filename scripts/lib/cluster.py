@@ -56,7 +56,7 @@ class Node(Process):
         return f"{self.host}:{self.port}"
 
     def start(self, seconds: float = 90) -> Node:
-        """Returns when the node answers clients."""
+        """Returns when the node responds to clients."""
         self.spawn()
         self.wait_until_ready(seconds)
         return self
@@ -98,7 +98,7 @@ class Node(Process):
             subprocess.run(formatting, check=True, stdout=subprocess.DEVNULL)
 
     def _quorum(self) -> list[str]:
-        """How the node is told of its quorum when it is formatted."""
+        """The quorum options for formatting the node."""
         if VOTERS in self.settings:
             return []
         return ["--standalone" if "controller" in str(self.settings["process.roles"]) else "--no-initial-controllers"]

@@ -1,4 +1,4 @@
-"""Faults of a running cluster. Each begins and ends, and tells how much effect it was seen to have: 0 means that the test did nothing."""
+"""Faults of a running cluster. Each begins, ends, and reports its observed effect; 0 means that the fault had none."""
 from __future__ import annotations
 
 import contextlib
@@ -18,7 +18,7 @@ DAY = 24 * 3600
 
 
 class Fault:
-    """`what` tells a reader of the history which fault this is, and of whom. A node suffers one fault of each `area` at a time."""
+    """`what` names the fault and its node in the history. A node suffers one fault of each `area` at a time."""
     area: str
     # It begins in a healthy cluster, comes with no other fault, and the cluster has to be healthy again after it.
     alone = False
@@ -134,7 +134,7 @@ class Isolation(Cut):
 
 
 class Deafness(Cut):
-    """A node is heard and hears nobody, or the other way round."""
+    """A one-way network partition: a node can send but not receive, or the other way round."""
 
     def pairs(self, chance: random.Random) -> list[tuple[int, int]]:
         victim, deaf = self.machine, chance.random() < 0.5

@@ -1,4 +1,4 @@
-"""Requests about topics and the offsets of groups by hand: nothing retries, nothing caches a topic's id."""
+"""Raw requests for topics and group offsets, without retries or cached topic ids."""
 import collections.abc
 import struct
 import time

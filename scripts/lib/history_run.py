@@ -1,4 +1,4 @@
-"""One run in namespaces of its own: a cluster, its clients, and faults one after another; then everything heals and is judged."""
+"""One run in its own namespaces: a cluster, its clients and a series of faults; then recovery and the history check."""
 from __future__ import annotations
 
 import argparse
@@ -35,16 +35,16 @@ class Run:
         self.faults: list[str] = []
 
     def run(self) -> dict:
-        """The judgement."""
+        """Returns the outcome of the history check."""
         with Machines(self.setup, self.directory, dict(self.options.override), self.options.limit) as self.cluster:
-            judgement = None
+            outcome = None
             try:
                 self.trouble()
-                judgement = self.judge()
+                outcome = self.check()
             finally:
-                if self.options.keep or not judgement or judgement["findings"]:
+                if self.options.keep or not outcome or outcome["findings"]:
                     self.cluster.keep_data()
-        return judgement
+        return outcome
 
     def trouble(self) -> None:
         self.cluster.start()
@@ -118,7 +118,7 @@ class Run:
         self.record.finish(line)
         return True
 
-    def judge(self) -> dict:
-        done = subprocess.run([str(paths.GO_BIN / "judge"), *map(str, self.histories.values())], capture_output=True, text=True)
+    def check(self) -> dict:
+        done = subprocess.run([str(paths.GO_BIN / "check-history"), *map(str, self.histories.values())], capture_output=True, text=True)
         assert done.returncode < 2, done.stderr
         return {**json.loads(done.stdout), "faults": self.faults, "setup": str(self.setup)}

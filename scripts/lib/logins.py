@@ -1,4 +1,4 @@
-"""The client's half of the SASL mechanisms, and the JAAS lines that say the same to brokers and Java clients."""
+"""The client side of the SASL mechanisms, and the matching JAAS entries for brokers and Java clients."""
 from __future__ import annotations
 
 import base64
@@ -32,7 +32,7 @@ class Login:
 
     @staticmethod
     def by_delegation(token: dict[str, Any], mechanism: str = SCRAM_256) -> Login:
-        """With the answer to CreateDelegationToken."""
+        """Credentials from a CreateDelegationToken response."""
         return Login(mechanism, token["token_id"], base64.b64encode(token["hmac"]).decode(), is_delegated=True)
 
     def only_message(self) -> bytes:

@@ -194,7 +194,7 @@ class Machines(Cluster):
         return command(paths.GO_BIN / program, f"-bootstrap={self.bootstrap}", *(f"-{name}={value}" for name, value in options.items()))
 
     def stop_and_compare(self) -> None:
-        """Every replica is in sync, every node stops cleanly, and the replicas are equal."""
+        """Every replica is in the ISR, every node stops cleanly, and the replicas are equal."""
         self.wait_until_healthy()
         partitions = [name for name in self.placed(self.brokers[0]) if name.rpartition("-")[0] in TOPICS]
         log_start = int(command("kcat", "-Q", "-b", self.bootstrap, "-t", f"{TRIMMED}:0:-2").split()[-1])

@@ -4,6 +4,8 @@ import os
 import pathlib
 from collections.abc import Iterator
 
+from skips import mount_namespace
+
 from broker import Broker
 
 # By the controller's name in /proc/self/cgroup (version 1, version 2): the mount, the limit, and the limit that includes swap.
@@ -33,8 +35,7 @@ class CappedBroker(Broker):
             self.enforcement = "a check of the peak RSS only: no cgroup can be made here"
             meminfo = self.directory.with_name("meminfo")
             meminfo.write_text(f"MemTotal: {mib << 10} kB\n")
-            self.launcher = ["unshare", "--mount", *(["--map-root-user"] if os.geteuid() else []),
-                             "sh", "-c", 'mount --bind "$0" /proc/meminfo && exec "$@"', str(meminfo)]
+            self.launcher = [*mount_namespace(), "sh", "-c", 'mount --bind "$0" /proc/meminfo && exec "$@"', str(meminfo)]
         try:
             self.start(60)
             yield

@@ -93,7 +93,7 @@ class Corruption(UnattendedFault):
 
 
 class Repair(ReplicaFault):
-    """A replica of a stopped broker is damaged, and the operator runs the form of `millrace log repair` that is meant for that."""
+    """A replica of a stopped broker is corrupted, and the operator runs the form of `millrace log repair` that is meant for that."""
 
     def __init__(self, cluster: Machines, victim: Node, chance: random.Random) -> None:
         super().__init__(cluster, victim, chance)

@@ -8,6 +8,8 @@ CACHE = SCRIPTS / ".cache"
 JARS = f"{CACHE}/jars/*:{CACHE}/java"
 GO_BIN = CACHE / "bin"
 SYSTEMS = CACHE / "systems"
+ROOTFS = CACHE / "rootfs/root"
+OLD_RELEASE = CACHE / "old-release/millrace"
 VENV_PYTHON = CACHE / "python/bin/python"
 # Data of test brokers; on a real disk, since the broker writes with O_DIRECT.
 SCRATCH = pathlib.Path(os.environ.get("TEST_DIR", CACHE / "data"))
@@ -15,3 +17,5 @@ MILLRACE = pathlib.Path(os.environ.get("TEST_BINARY", ROOT / "target/release/mil
 BENCH = pathlib.Path(os.environ.get("TEST_BENCH", ROOT / "target/release/millrace-bench"))
 # The tests take ports from here upwards; below those that the system gives to connections (from 32768 on).
 FIRST_PORT = int(os.environ.get("TEST_PORT", "19100"))
+# Where scripts/install puts kcat for a user without root.
+os.environ["PATH"] += f":{CACHE}/kcat/bin"

@@ -1,4 +1,4 @@
-"""A cluster whose nodes are all controllers and brokers, of one kind or of both, and what the tests of its quorum ask of it."""
+"""A cluster of combined broker and controller nodes, Millrace, Apache Kafka or both, with helpers for the quorum tests."""
 from __future__ import annotations
 
 import re
@@ -16,7 +16,7 @@ from broker import JAVA_AS_SHIPPED, fresh_directory
 
 TOPIC_EXISTS = 36
 NEARLY = 10  # records
-PATIENCE = 5  # seconds that a node has for an answer
+PATIENCE = 5  # seconds that a node has to respond
 METADATA = "__cluster_metadata-0"
 CONTROL, LEADER_CHANGE = 1 << 5, 2
 RECORDS = 61  # bytes of a batch before its first record
@@ -47,7 +47,7 @@ class Quorum:
         self.cluster.__exit__(kind, failure, trace)
 
     def create(self, topic: str, seconds: float = 60, without: Iterable[Node] = ()) -> float:
-        """Asks one node after the other until there is the topic; returns how long that took."""
+        """Tries each node in turn until the topic exists; returns how long that took."""
         began = time.monotonic()
         nodes = [node for node in self.nodes.values() if node not in without]
         last: object = None

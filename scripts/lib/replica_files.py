@@ -17,7 +17,7 @@ LAST_OFFSET_DELTA, RECORD_COUNT, RECORDS = 23, 57, 61
 
 @dataclasses.dataclass(frozen=True)
 class Batch:
-    """A batch of a sealed segment, as it was before the test damaged the replica."""
+    """A batch of a sealed segment, as it was before the test corrupted the replica."""
     segment: pathlib.Path
     position: int
     offset: int

@@ -1,4 +1,4 @@
-"""What the tests of partitions with several replicas share: the cluster, its topics as Apache Kafka's tools show them, logs compared."""
+"""Shared by the replication tests: the cluster, its topics as Apache Kafka's tools describe them, and the comparison of logs."""
 from __future__ import annotations
 
 import json

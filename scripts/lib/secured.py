@@ -1,4 +1,4 @@
-"""How a broker and its clients secure their connections, by name: `SSL`, `mTLS` and logins such as `SASL_SSL/SCRAM-SHA-256`."""
+"""Named security setups for a broker and its clients: `SSL`, `mTLS`, and SASL ones such as `SASL_SSL/SCRAM-SHA-256`."""
 import json
 import pathlib
 import ssl

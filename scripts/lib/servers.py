@@ -11,6 +11,7 @@ import urllib.request
 import paths
 from broker import Broker, fresh_directory
 from process import Process
+from skips import Skipped, exit_with_counts
 
 sys.path.append(str(paths.SCRIPTS / "clients/java"))
 from tool_runner import ToolRunner
@@ -99,7 +100,7 @@ class Servers:
         return self
 
     def __exit__(self, kind, failure, trace):
-        if failure is not None:
+        if failure is not None and not isinstance(failure, Skipped):
             for process in self.processes:
                 print(process.log_tail(), flush=True)
         for process in reversed(self.processes):
@@ -129,8 +130,7 @@ def main(description, parts):
     parser.add_argument("--shards", type=int, default=2)
     options = parser.parse_args()
     results = [run(name, parts[name], options) for name in options.parts or parts]
-    print(f"{sum(results)} passed, {len(results) - sum(results)} failed")
-    sys.exit(0 if all(results) else 1)
+    exit_with_counts(results.count("passed"), results.count("failed"), results.count("skipped"))
 
 
 def run(name, part, options):
@@ -138,8 +138,11 @@ def run(name, part, options):
     try:
         with Servers(f"{pathlib.Path(sys.argv[0]).name}-{name}", options) as servers:
             seen = part(servers)
+    except Skipped as reason:
+        print(f"SKIP {name}: {reason}", flush=True)
+        return "skipped"
     except FAILURES as failure:
         print(f"FAIL {name}: {failure} ({time.monotonic() - began:.1f} s)", flush=True)
-        return False
+        return "failed"
     print(f"ok   {name}: {seen} ({time.monotonic() - began:.1f} s)", flush=True)
-    return True
+    return "passed"

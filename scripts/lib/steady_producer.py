@@ -1,5 +1,5 @@
-"""A producer that sends one small record every few milliseconds, in a process of its own, and tells how long the slowest answer took and
-how long the broker's first shard worked meanwhile."""
+"""A producer process that sends one small record every few milliseconds. It reports its highest latency, and the CPU time of the
+broker's first shard meanwhile."""
 import multiprocessing
 import pathlib
 import time
@@ -28,7 +28,7 @@ class SteadyProducer:
         Returns after the answer for which the producer waits now."""
         self.questions.send(None)
         if not self.questions.poll(60):
-            raise TimeoutError("the steady producer has had no answer for 60 s")
+            raise TimeoutError("the steady producer has had no response for 60 s")
         return self.questions.recv()
 
     def stop(self) -> None:

@@ -1,4 +1,4 @@
-"""Signed web tokens for OAUTHBEARER, and the set of keys (JWKS) by which a broker checks them. OpenSSL signs."""
+"""JSON Web Tokens for OAUTHBEARER, signed by OpenSSL, and the JWKS that a broker validates them with."""
 import base64
 import json
 import pathlib
@@ -59,7 +59,7 @@ def broker_settings(listener: str, url: str) -> dict[str, str]:
 
 
 def java_option(*urls: str) -> str:
-    """Apache Kafka's brokers and clients open only URLs that their JVM was told of."""
+    """Apache Kafka's brokers and clients open only URLs that a JVM property allows."""
     return f"-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls={','.join(urls)}"
 
 

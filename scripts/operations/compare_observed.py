@@ -1,4 +1,4 @@
-"""Produce throughput and latency with a scrape each second and the console open in Chromium, in turn with runs that nobody looks at."""
+"""Produce throughput and latency with a scrape each second and the console open in Chromium, alternating with unmonitored runs."""
 import argparse
 import collections
 import contextlib
@@ -6,7 +6,7 @@ import threading
 from collections.abc import Iterator
 
 from load import bench
-from outside import HTTP, browser, http
+from node_access import HTTP, browser, http
 from servers import Servers
 from tables import spread
 

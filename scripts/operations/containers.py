@@ -6,7 +6,7 @@ import re
 
 import network
 import paths
-from outside import output
+from node_access import output
 from process import Process
 from servers import Servers
 
@@ -27,7 +27,7 @@ def layer(lower: pathlib.Path, root: pathlib.Path) -> pathlib.Path:
 
 def image(servers: Servers) -> pathlib.Path:
     root = servers.directory / "image"
-    output("cp", "-a", paths.SYSTEMS / "root", root)
+    output("cp", "-a", paths.ROOTFS, root)
     output(IMAGE / "lay-out", paths.MILLRACE, root)
     output("chroot", root, "sh", "-c", STAGE["RUN"])
     return root

@@ -1,6 +1,7 @@
 """Generates deploy/configuration.md, metrics.md and compatibility.md from the binary that TEST_BINARY names."""
 import argparse
 import difflib
+import fnmatch
 import re
 import sys
 from collections import defaultdict
@@ -8,7 +9,7 @@ from collections import defaultdict
 import paths
 import usual
 from caller import KEYS, Caller, soon
-from outside import HTTP, http, millrace, output, scrape, values
+from node_access import HTTP, http, millrace, output, scrape, values
 from queues import SMALL, Queue
 from servers import Servers
 
@@ -25,7 +26,13 @@ SETTINGS = SMALL | {
 CONDITIONAL_METRICS = ("kafka_consumergroup_lag_sum", "kafka_consumergroup_members", "kafka_sharegroup_lag_sum", "kafka_log_log_size",
                        "kafka_network_requestmetrics_errors_total", "kafka_server_produce_byte_rate", "kafka_server_fetch_byte_rate",
                        "kafka_server_request_request_time", "kafka_server_socket_server_metrics_connections")
+# Clients name the metrics that they push, so the page has no row for this name and this help text.
+PUSHED_METRICS = re.compile(r"kafka_client_.*|.*KIP-714.*")
 HISTOGRAM_SUFFIX = re.compile(r"_(bucket|sum|count)$")
+# In Rust source: a comment, a character or a string. Only the string is captured.
+RUST_STRING = re.compile(r'''//.*|'(?:\\.|[^'\\])'|"((?:\\.|[^"\\])*)"''')
+HELP_TEXT = re.compile(r"[A-Z0-9].* .*\.")
+METRIC_NAME = re.compile(r"\b(?:kafka|millrace|process|redpanda)_[\w{}]+")
 
 
 def page(title: str, *paragraphs: str) -> str:
@@ -67,9 +74,30 @@ def exercise(port: int) -> None:
     soon("every conditional metric has a series", all_have_series)
 
 
+def strings_of_metric_definitions() -> set[str]:
+    """Returns the string literals of the Rust files that write metrics, without their tests."""
+    sources = [file.read_text().partition("#[cfg(test)]\nmod tests {")[0] for file in (paths.ROOT / "broker").rglob("*.rs")]
+    return {text for source in sources if "&mut Exposition" in source for text in RUST_STRING.findall(source)}
+
+
+def undocumented_metrics(names: set[str], help_texts: set[str]) -> list[str]:
+    """Returns the names and help texts that the source defines and the page lacks.
+
+    Many names are assembled at run time, so `{...}` matches anything and a name may be a prefix. The help text identifies those metrics."""
+    strings = {text for text in strings_of_metric_definitions() if not PUSHED_METRICS.fullmatch(text)}
+    defined_help = {text for text in strings if HELP_TEXT.fullmatch(text)}
+    if unknown := help_texts - defined_help:
+        sys.exit(f"cannot find where these metrics are defined; update strings_of_metric_definitions: {sorted(unknown)}")
+    defined_names = {name for text in strings - defined_help for name in METRIC_NAME.findall(text)}
+    absent = [name for name in defined_names if not fnmatch.filter(names, re.sub(r"\{\w*\}", "*", name) + "*")]
+    return sorted([*absent, *(defined_help - help_texts)])
+
+
 def metrics_page(exposition: str) -> str:
     described = re.findall(r"(?m)^# HELP (\w+) (.*)\n# TYPE \w+ (\w+)$", exposition)
     names = {name for name, _, _ in described}
+    if missing := undocumented_metrics(names, {meaning for _, meaning, _ in described}):
+        sys.exit(f"metrics.md would lack these metrics, which have no series; give them one in `exercise`: {missing}")
     labels: defaultdict[str, set[str]] = defaultdict(set)
     for series, text in re.findall(r"(?m)^(\w+)\{(.*)\} \S+$", exposition):
         name = series if series in names else HISTOGRAM_SUFFIX.sub("", series)

@@ -7,9 +7,10 @@ import time
 import confluent_kafka
 import paths
 from caller import soon
-from outside import millrace, output
+from node_access import millrace, output
 from own_scripts import OwnScripts
 from servers import Servers, main
+from skips import mount_namespace
 
 SETTINGS = {"group.initial.rebalance.delay.ms": 0, "super.users": "User:ANONYMOUS", "offsets.topic.num.partitions": 2,
             "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
@@ -86,7 +87,7 @@ def host(servers: Servers) -> str:
     # on files that stand in for the kernel's
     tuning = """mount -t tmpfs none /sys && mount -t tmpfs none /proc/sys && mkdir /proc/sys/vm && cd /proc/sys/vm && echo 60 >swappiness &&
                 "$0" tune >&2 && cat swappiness && "$0" tune --apply >&2 && cat swappiness"""
-    assert output("unshare", "--mount", "sh", "-c", tuning, paths.MILLRACE).split() == ["60", "1"]
+    assert output(*mount_namespace(), "sh", "-c", tuning, paths.MILLRACE).split() == ["60", "1"]
     return "check names what forbids io_uring; tune sets only with --apply"
 
 

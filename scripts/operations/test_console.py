@@ -1,4 +1,4 @@
-"""The console in a headless Chromium. Pictures of it, light and dark, wide and narrow, stay in the directory of the part `daily`."""
+"""Tests the console in headless Chromium. The part `daily` leaves screenshots in its directory: light and dark, wide and narrow."""
 import time
 
 import confluent_kafka
@@ -6,9 +6,10 @@ import usual
 from caller import Caller, soon
 from guarded import ADMIN, ALICE, alone
 from logins import Login
-from outside import HTTP, browser, http, millrace
+from node_access import HTTP, browser, http, millrace
 from playwright.sync_api import Page, expect
 from servers import Servers, main
+from skips import skip_script_without
 
 SEEN = {"millrace.http.listener": HTTP, "group.initial.rebalance.delay.ms": 0}
 MARKUP = '<img src=x onerror=alert(1)>"</pre><script>alert(2)</script>'
@@ -108,7 +109,7 @@ def log_in(page: Page, login: Login) -> None:
     submit(page, "Log in", user=login.user, secret=login.password)
 
 
-def logins(servers: Servers) -> str:
+def authentication(servers: Servers) -> str:
     scene = alone(servers).start(SEEN)
     usual.create_topic(scene.caller(ADMIN), "private")
     millrace(scene.address("SECURED"), "acl add User:bob read topic private --command-config", scene.java_file(ADMIN))
@@ -129,7 +130,8 @@ def logins(servers: Servers) -> str:
         shows(page, "private")
         go(page, "ACLs")
         shows(page, "User:bob")
-    return "by HTTPS each user sees what the ACLs allow; nobody borrows the broker's certificate"
+    return "by HTTPS each user sees what the ACLs allow; no user acts with the broker's certificate"
 
 
-main(__doc__, {"daily": daily, "guards": guards, "logins": logins})
+skip_script_without("browser", "chromium")
+main(__doc__, {"daily": daily, "guards": guards, "authentication": authentication})

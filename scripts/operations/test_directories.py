@@ -1,11 +1,10 @@
-"""Several data directories: placement, moves under load, and a disk that fails."""
+"""Multiple log directories (JBOD): placement, moves under load, and disk failures."""
 import collections
 import json
 import os
 import pathlib
 import random
 import shutil
-import sys
 import tarfile
 import time
 
@@ -15,9 +14,10 @@ import usual
 from caller import Caller, errors, soon
 from cluster import Cluster
 from ledger import Ledger
-from outside import output
+from node_access import output
 from replicas import all_placed
 from servers import Servers, main
+from skips import Skipped
 from tiers import create
 
 UNKNOWN_PARTITION, CORDONED, STORAGE_ERROR, NO_DIRECTORY = 3, 39, 56, 57
@@ -110,8 +110,14 @@ def killed_moves(servers: Servers) -> str:
     return f"{count} kills during moves: {ledger.check()} records are there once"
 
 
+def loop_disk(servers: Servers) -> disks.Disk:
+    if reason := disks.missing():
+        raise Skipped(f"no loop-mounted file systems: {reason}")
+    return disks.Disk(servers.directory)
+
+
 def failure(servers: Servers) -> str:
-    disk, cluster = disks.Disk(servers.directory), Cluster(servers.directory)
+    disk, cluster = loop_disk(servers), Cluster(servers.directory)
     first, node = (add(servers.options.kind, number) for add, number in ((cluster.controller, 1), (cluster.broker, 2)))
     node.settings["log.dirs"] = f"{node.data},{disk.directory}"
     servers.processes += cluster.nodes
@@ -159,7 +165,7 @@ def failure(servers: Servers) -> str:
 
 
 def hang(servers: Servers) -> str:
-    disk, cluster = disks.Disk(servers.directory), Cluster(servers.directory)
+    disk, cluster = loop_disk(servers), Cluster(servers.directory)
     first, node = cluster.controller("millrace", 1), cluster.broker("millrace", 2, log_dir_failure_timeout_ms=3000)
     node.settings["log.dirs"] = f"{node.data},{disk.directory}"
     servers.processes += cluster.nodes
@@ -187,7 +193,7 @@ def hang(servers: Servers) -> str:
 
 
 def stall(servers: Servers) -> str:
-    disk = disks.Disk(servers.directory)
+    disk = loop_disk(servers)
     settings = {"log.dirs": f"{servers.directory / 'data'},{disk.directory}", "log.dir.failure.timeout.ms": 1000}
     broker = servers.broker(settings=settings)
     try:
@@ -234,8 +240,5 @@ def second_disk(servers: Servers) -> str:
     return "a directory of format 1 gets a second one beside it, and a partition moves there"
 
 
-if reason := disks.missing():
-    print(f"SKIP directories: loop-mounted file systems are not to be had here: {reason}")
-    sys.exit(77)
 main(__doc__, {"placement": placement, "moves": moves, "kills": killed_moves, "failure": failure, "hang": hang,
                "stall": stall, "follower": followers_disk, "upgrade": second_disk})

@@ -5,8 +5,9 @@ import pathlib
 import re
 
 import paths
-from outside import output
+from node_access import output
 from servers import Servers, main
+from skips import skip_script_without
 
 UNPACKED = paths.SYSTEMS / "unpacked"
 
@@ -33,4 +34,5 @@ def boot(version: str, servers: Servers) -> str:
     return f"{kernel.name}, 512 MiB and one core, killed under load: none of {counts} records is lost"
 
 
+skip_script_without("disks qemu", "qemu-system-x86_64", "cpio", "mkfs.ext4")
 main(__doc__, {version: functools.partial(boot, version) for version in ("5.10", "6.1")})

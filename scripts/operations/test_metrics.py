@@ -9,7 +9,7 @@ import paths
 import usual
 from caller import Caller, soon
 from cluster import Cluster
-from outside import HTTP, HTTP_PORT, Series, http, millrace, output, scrape, values
+from node_access import HTTP, HTTP_PORT, Series, http, millrace, output, scrape, values
 from queues import SMALL, Queue
 from servers import Servers, main
 

@@ -15,7 +15,7 @@ import wire
 import yaml
 from caller import PATIENCE
 from containers import Container, Service
-from outside import http, output
+from node_access import http, output
 from process import Process
 from servers import Servers, main, until
 
@@ -40,7 +40,7 @@ class Unit(Process):
 
 
 def debian(servers: Servers) -> str:
-    root = containers.layer(paths.SYSTEMS / "root", servers.directory / "root")
+    root = containers.layer(paths.ROOTFS, servers.directory / "root")
     servers.processes.append(unit := Unit(root))
     for name, version in (("old", ["0.0.1"]), ("new", [])):
         output(DEPLOY / "package", paths.MILLRACE.parent, root / name, *version)

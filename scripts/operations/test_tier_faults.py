@@ -50,9 +50,9 @@ def rounds(servers: Servers) -> str:
     faults = [FAULTS[it % len(FAULTS)] for it in range(int(os.environ.get("TEST_ROUNDS", "7")))]
 
     def leader(topic: str) -> int:
-        until("all are in sync", lambda: all(len(it.in_sync) == 3 for name in ("kept", "retained", METADATA)
+        until("all ISRs are full", lambda: all(len(it.in_sync) == 3 for name in ("kept", "retained", METADATA)
                                              for it in all_placed(bootstrap, name)), 180, *cluster.nodes)
-        return until("somebody leads", lambda: all_placed(bootstrap, topic)[0].leader, 60)
+        return until("there is a leader", lambda: all_placed(bootstrap, topic)[0].leader, 60)
 
     with kept.writing(100), retained.writing(100):
         soon("something is copied", store.objects)

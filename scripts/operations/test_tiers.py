@@ -11,7 +11,7 @@ from caller import Caller, errors, soon
 from cluster import Cluster
 from confluent_kafka import TopicPartition
 from ledger import FIRST_TIME, VALUE_BYTES, Ledger, value_of
-from outside import output
+from node_access import output
 from queues import SMALL
 from servers import Servers, main, until
 from tiers import (
@@ -155,7 +155,7 @@ def bad_store(servers: Servers) -> str:
     admin, ledger = Caller(broker.port), Ledger(broker.bootstrap, "t")
     assert not create(admin, "t", TIERED)
     ledger.write(600)
-    soon("the failure is told", lambda: broker.log.read_text().count("has to wait for the next round") > 3)
+    soon("the failure is logged", lambda: broker.log.read_text().count("has to wait for the next round") > 3)
     assert offset(admin, "t", EARLIEST_LOCAL) == 0 and not alter(admin, "t", {"local.retention.bytes": -2})
     (root / "tests").unlink()
     soon("it is copied", lambda: offset(admin, "t", LATEST_TIERED) > 400)
@@ -179,7 +179,7 @@ def bad_store(servers: Servers) -> str:
     broker.settings = {}
     broker.spawn()
     assert broker.process.wait(60) != 0 and "has remote storage" in broker.log_tail()
-    return "a lost copy is made again; a damaged, short or missing object is an error, not a gap; Kafka's tool reads the metadata"
+    return "a lost copy is made again; a corrupt, short or missing object is an error, not a gap; Kafka's tool reads the metadata"
 
 
 main(__doc__, {"history": history, "life": life, "replica": new_replica, "queue": queue, "hanging": hanging_store, "bad": bad_store})

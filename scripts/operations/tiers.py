@@ -1,10 +1,10 @@
-"""What the tests of tiered storage share. For Apache Kafka TEST_TIER_PLUGIN has to be the class path of Aiven's plugin."""
+"""Shared by the tiered storage tests. To run Apache Kafka on S3, set TEST_TIER_PLUGIN to the class path of Aiven's plugin."""
 import os
 import pathlib
 
 import paths
 from caller import Caller, errors, soon
-from outside import http
+from node_access import http
 from process import Process
 from servers import Servers
 
@@ -47,7 +47,7 @@ class Store(Process):
 
     def start(self) -> "Store":
         self.spawn()
-        soon("the store answers", lambda: http("/minio/health/cluster", at=self.address)[0] == 200)
+        soon("the object store responds", lambda: http("/minio/health/cluster", at=self.address)[0] == 200)
         return self
 
     def objects(self) -> list[pathlib.Path]:

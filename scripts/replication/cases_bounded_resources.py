@@ -42,7 +42,7 @@ def produce_request(partitions: list[int], value: bytes = b"x", timeout_ms: int 
 
 
 def fetch_request(replica_id: int) -> Fields:
-    """It asks for a new session."""
+    """It requests a new fetch session."""
     topic = {"topic": TOPIC, "partitions": [{"partition": 0, "fetch_offset": 0, "partition_max_bytes": 1}]}
     return {"replica_id": replica_id, "max_wait_ms": 0, "max_bytes": 1, "session_id": 0, "session_epoch": 0, "topics": [topic]}
 

@@ -222,7 +222,7 @@ def blocked_metadata_log_fences(lab: Lab) -> None:
 
 @case
 def inter_broker_listener_changes(lab: Lab) -> None:
-    """One rolling restart adds a listener and the next one uses it. Startup must not judge the old registrations."""
+    """One rolling restart adds a listener and the next one uses it. Startup must not validate the old registrations."""
     nodes = start_quorum(lab, **{"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,NEW:PLAINTEXT,CONTROLLER:PLAINTEXT"})
     lab.create_topic(nodes[0], "t", "1:2:3")
     # much metadata between the old registrations and the new ones

@@ -5,12 +5,12 @@ import resource
 import select
 import socket
 import struct
-import subprocess
 import time
 
 from cluster import Node
 from disks import Disk, command, missing
-from harness import SURVIVES_FILE_LIMIT, TIMEOUT, Lab, Skipped, case, consume, partition_state, produce, request, wait_for, wait_for_isr
+from harness import SURVIVES_FILE_LIMIT, TIMEOUT, Lab, case, consume, partition_state, produce, request, wait_for, wait_for_isr
+from skips import Skipped, mount_namespace
 
 EARLIEST_LOCAL, LATEST_TIERED = -4, -5
 UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER = 3, 6
@@ -60,11 +60,7 @@ def launcher_with_addresses(lab: Lab, *addresses: str) -> list[str]:
     """The host name `broker` has these addresses, in a mount namespace of the process alone."""
     hosts = lab.directory / "hosts"
     hosts.write_text("".join(f"{address} broker\n" for address in addresses))
-    launcher = ["unshare", "--map-root-user", "--mount", "sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"', str(hosts)]
-    probe = subprocess.run([*launcher, "true"], text=True, capture_output=True)
-    if probe.returncode != 0:
-        raise Skipped(f"no user and mount namespaces: {probe.stderr.strip()}")
-    return launcher
+    return [*mount_namespace(), "sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"', str(hosts)]
 
 
 @case

@@ -30,10 +30,6 @@ SURVIVES_FILE_LIMIT = ["bash", "-c", 'trap "" XFSZ; exec "$@" > >(cat) 2>&1', "b
 CASES: dict[str, Callable[[Lab], None]] = {}
 
 
-class Skipped(Exception):
-    """This machine cannot run the case; the message says why."""
-
-
 def case(function: Callable[[Lab], None]) -> Callable[[Lab], None]:
     """Registers a case under the function's name, with hyphens."""
     name = function.__name__.replace("_", "-")

@@ -7,17 +7,16 @@ import io
 import multiprocessing
 import pathlib
 import shutil
-import sys
 import time
 import traceback
 
 import paths
-from harness import CASES, PORTS, Lab, Skipped
+from harness import CASES, PORTS, Lab
+from skips import Skipped, exit_with_counts
 
 from broker import fresh_directory
 
 JOBS_MAX = 5  # a stage of scripts/test has 200 ports
-SKIPPED_STATUS = 77  # scripts/test counts the stage as skipped
 # The first ports of the ranges that no case uses now.
 free_ports: "multiprocessing.SimpleQueue[int]" = multiprocessing.SimpleQueue()
 
@@ -61,11 +60,7 @@ def main() -> None:
         for outcome, text in pool.imap_unordered(run, jobs):
             print(text, flush=True)
             counts[outcome] += 1
-    print(f"{counts['passed']} passed, {counts['failed']} failed, {counts['skipped']} skipped")
-    if counts["failed"]:
-        sys.exit(1)
-    if counts["skipped"]:
-        sys.exit(SKIPPED_STATUS)
+    exit_with_counts(counts["passed"], counts["failed"], counts["skipped"])
 
 
 if __name__ == "__main__":

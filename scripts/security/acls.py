@@ -1,4 +1,4 @@
-"""ACLs as requests have them, and changes of them that have arrived when they return."""
+"""ACLs in the form of requests, and ACL changes that return once they apply."""
 from __future__ import annotations
 
 import enum

@@ -1,4 +1,4 @@
-"""OAUTHBEARER: which web tokens are taken, and keys from a file, by HTTP and by HTTPS."""
+"""OAUTHBEARER: which tokens are accepted, and the JWKS from a file, by HTTP and by HTTPS."""
 import contextlib
 import hmac
 import http.server

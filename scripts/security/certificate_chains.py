@@ -19,6 +19,7 @@ from chain_builder import Issued, in_pem, issue
 from chain_cases import Case
 from guarded import Guarded
 from servers import Servers, until
+from skips import mount_namespace
 
 from broker import Broker
 
@@ -156,7 +157,7 @@ def topic_lister(servers: Servers) -> Callable[[str, pathlib.Path], str]:
             tools = servers.tools(Broker("kafka", MOCK_PORT, servers.directory / "mock"))
         return lambda address, config: "".join(
             tools.outcome("TopicCommand", "--list", "--bootstrap-server", address, "--command-config", str(config), status=None))
-    launcher = ["unshare", "--map-root-user", "--mount", "sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"', str(hosts)]
+    launcher = [*mount_namespace(), "sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"', str(hosts)]
 
     def list_topics(address: str, config: pathlib.Path) -> str:
         command = [str(paths.MILLRACE), "topic", "list", "-b", address, "--command-config", str(config)]

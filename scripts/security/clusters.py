@@ -32,7 +32,7 @@ def of_one_kind(link: str, servers: Servers) -> str:
     comes_back(scene, victim)
     judges_forwarded(scene, "second")
     assert sorted(read(scene.librdkafka(SAM), TOPIC, len(values))) == sorted(values)
-    return f"forwarded requests are judged as their client's; {len(values)} records of transactions outlive a kill of the active controller"
+    return f"forwarded requests are authorized as their client's; {len(values)} transactional records survive a controller failover"
 
 
 def mixed(servers: Servers) -> str:
@@ -83,7 +83,7 @@ def keeps_strangers_out(scene: Guarded) -> None:
 
 
 def judges_forwarded(scene: Guarded, label: str) -> None:
-    """By name, by address and by the way of the login, at whichever node."""
+    """By name, by address and by authentication method, at whichever node."""
     for node in scene.nodes:
         bob, topic = scene.caller(BOB, node=node), usual.new_topics(f"bob-{label}-{node.node_id}")
         assert errors(answer := bob.call("CreateTopics", 7, topic)) == {TOPIC_REFUSED}, f"{node.name}: {answer}"
@@ -133,7 +133,7 @@ def transact(scene: Guarded, label: str) -> list[bytes]:
 def active_controller(scene: Guarded) -> Node:
     living = {node.node_id: node for node in scene.nodes if node.alive()}
     admin = scene.caller(ADMIN, node=next(iter(living.values())))
-    soon("a node takes logins", admin.is_served)
+    soon("a node authenticates clients", admin.is_served)
 
     def named(answer: Fields) -> Node | None:
         return None if errors(answer) else living.get(answer["topics"][0]["partitions"][0]["leader_id"])
@@ -148,4 +148,4 @@ def comes_back(scene: Guarded, node: Node) -> None:
 
     def in_sync() -> list[int]:
         return [len(found["isr_nodes"]) for found in admin.call("Metadata", 9, {"topics": [{"name": TOPIC}]})["topics"][0]["partitions"]]
-    until(f"{node.name} is in sync", lambda: in_sync() == [3] * PARTITIONS, PATIENCE, *scene.nodes)
+    until(f"{node.name} is in the ISR", lambda: in_sync() == [3] * PARTITIONS, PATIENCE, *scene.nodes)

@@ -1,4 +1,4 @@
-"""Connections that never log in, and the limits on their number."""
+"""Connections that never authenticate, and connection limits."""
 import contextlib
 import resource
 import socket
@@ -53,7 +53,7 @@ def half_open(servers: Servers) -> str:
         waiting[connection] = later
     count, began = len(waiting), time.monotonic()
     while waiting:
-        assert time.monotonic() < began + CLOSED_SECONDS, f"{len(waiting)} connections without a login are still open"
+        assert time.monotonic() < began + CLOSED_SECONDS, f"{len(waiting)} unauthenticated connections are still open"
         honest = scene.caller(ADMIN, "SECURED")
         honest.open(10)
         honest.must("Produce", 9, usual.produce("honest"))
@@ -61,8 +61,8 @@ def half_open(servers: Servers) -> str:
         waiting = {connection: later for connection, later in waiting.items() if is_open(connection, later)}
         time.sleep(1)
     each = (max(memory) - memory[0]) * 1024 / count
-    assert each < KIB_EACH_MAX, f"{each:.0f} KiB for a connection without a login"
-    return f"{count} unfinished logins take {each:.0f} KiB each and are closed within {time.monotonic() - began:.0f} s; others are served"
+    assert each < KIB_EACH_MAX, f"{each:.0f} KiB for an unauthenticated connection"
+    return f"{count} unauthenticated connections take {each:.0f} KiB each and close within {time.monotonic() - began:.0f} s"
 
 
 def served(scene: Guarded, count: int, source: str) -> list[Caller]:
@@ -72,7 +72,7 @@ def served(scene: Guarded, count: int, source: str) -> list[Caller]:
 
 
 def waiting_newcomer(scene: Guarded, listener: str, held: list[Caller]) -> Caller:
-    """Connects until one is neither answered nor closed; those before it are added to `held`."""
+    """Connects until one is neither served nor closed; those before it are added to `held`."""
     for _ in range(10 * LIMIT):
         caller = scene.caller(listener=listener)
         caller.connected(3).sendall(caller.frame(KEYS["ApiVersions"], 0, {}))

@@ -1,4 +1,4 @@
-"""Nodes with an authorizer and a listener of every sort, Millrace's or Apache Kafka's with the same settings; and ways to call them."""
+"""Millrace or Apache Kafka nodes with an authorizer and a listener for each security protocol, and connections to them."""
 import pathlib
 import ssl
 import typing
@@ -13,7 +13,7 @@ from logins import HASHES, MECHANISMS, PLAIN, SECRET_MARK, Login
 from servers import Servers, until
 
 ADMIN, NODE, ALICE, BOB = (Login.of(name) for name in ("admin", "node", "alice", "bob"))
-# In the order of their ports. Logins hold for ever on LOGINS, for an hour on SECURED and for seconds on BRIEF.
+# In the order of their ports. SASL sessions last forever on LOGINS, for an hour on SECURED and for seconds on BRIEF.
 LISTENERS = ["PLAINTEXT", "CONTROLLER", "NODES", "LOGINS", "SECURED", "BRIEF", "CERTIFIED"]
 FOR_CLIENTS = {"PLAINTEXT": "PLAINTEXT", "LOGINS": "SASL_PLAINTEXT", "SECURED": "SASL_SSL", "BRIEF": "SASL_PLAINTEXT", "CERTIFIED": "SSL"}
 BRIEF_SECONDS = 4
@@ -62,7 +62,7 @@ class Guarded(Cluster):
             node.spawn()
         for node in self.nodes:
             node.wait_until_ready(180)
-            until(f"{node.name} takes logins", self.caller(ADMIN, node=node).is_served, PATIENCE, node)
+            until(f"{node.name} authenticates clients", self.caller(ADMIN, node=node).is_served, PATIENCE, node)
         return self
 
     def port_of(self, node_id: int) -> int:

@@ -23,6 +23,7 @@ from guarded import ADMIN, ALICE, BOB, alone
 from logins import PLAIN, Login
 from process import Process
 from servers import Servers, until
+from skips import Skipped
 
 from broker import Broker
 
@@ -77,7 +78,8 @@ def own_network() -> Iterator[None]:
     """Moves this thread, and the processes that it starts, into a network namespace with two addresses beside loopback."""
     libc = ctypes.CDLL(None, use_errno=True)
     with open("/proc/thread-self/ns/net") as original:
-        assert libc.unshare(CLONE_NEWNET) == 0, os.strerror(ctypes.get_errno())
+        if libc.unshare(CLONE_NEWNET) != 0:
+            raise Skipped(f"cannot create a network namespace: {os.strerror(ctypes.get_errno())}")
         try:
             commands = f"link set lo up\naddress add {THIS_HOST} dev lo\naddress add {OTHER_HOST} dev lo\n"
             subprocess.run(["ip", "-batch", "-"], input=commands, text=True, check=True)

@@ -1,4 +1,4 @@
-"""Who a connection is, by its certificate or its login, for how long, and whom the broker trusts."""
+"""A connection's principal from its certificate or from SASL, the lifetime of its session, and trust stores."""
 import contextlib
 import ssl
 import time
@@ -45,7 +45,7 @@ def names(servers: Servers) -> str:
         allowed = [topic["name"] for topic in answer["topics"] if topic["error_code"] == UNKNOWN_TOPIC]
         assert allowed == ([topics[name]] if name in topics else []), f"{name[:40]!r} may describe {allowed}"
     assert errors(scene.caller().log_in(Login.of("n" * 100_000, SCRAM_256))) == {LOGIN_FAILED}
-    return f"{len(callers)} odd names of certificates and logins have their own rights and nobody else's"
+    return f"{len(callers)} unusual certificate and SASL names get only their own ACLs"
 
 
 def readable_refusals(servers: Servers) -> str:
@@ -58,7 +58,7 @@ def readable_refusals(servers: Servers) -> str:
         began = time.monotonic()
         caller.connection.sendall(caller.frame(key, 2, {"auth_bytes": b"\0admin\0wrong"}) + caller.frame(KEYS["Produce"], 9, behind))
         assert errors(caller.answer(key, 2, caller.correlation - 1)) == {LOGIN_FAILED}
-        assert time.monotonic() - began > 0.9 * DELAY_SECONDS, "a wrong password was answered without the delay"
+        assert time.monotonic() - began > 0.9 * DELAY_SECONDS, "a wrong password was rejected without the delay"
         assert caller.connection.recv(1) == b""
     context = scene.tls()
     context.load_cert_chain(Authority(scene.directory / "foreign", "Foreign CA").sign("node", "/O=Test/CN=node"))
@@ -68,7 +68,7 @@ def readable_refusals(servers: Servers) -> str:
         caller.next_frame()
     except ssl.SSLError as failure:
         assert "ALERT" in failure.reason, failure
-        return "a wrong password is told after the delay, a foreign certificate by an alert; no connection is reset"
+        return "a wrong password is rejected after the delay, a foreign certificate by an alert; no connection is reset"
     raise AssertionError("a foreign certificate was taken")
 
 
@@ -106,12 +106,12 @@ def clock_jumps(servers: Servers) -> str:
         scene.wait_for_login(token)
     ahead.write_text(str(2 * HOUR))
     soon("tokens for an hour have expired", lambda: not any(scene.caller(token).is_served() for token in tokens))
-    assert lasting.is_served(), "a login has ended with a jump of the clock"
+    assert lasting.is_served(), "a SASL session has ended with a jump of the clock"
     brief = scene.caller(ADMIN, "BRIEF")
     assert brief.is_served()
     ahead.write_text(str(-HOUR))
-    soon("a brief login ends though the clock went back", lambda: not brief.is_served())
-    return "tokens expire by the wall clock; logins last as long as they should, wherever it jumps"
+    soon("a short SASL session ends though the clock went back", lambda: not brief.is_served())
+    return "tokens expire by the wall clock; SASL sessions last as long as they should, wherever it jumps"
 
 
 def without_extensions(servers: Servers) -> str:

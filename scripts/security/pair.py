@@ -1,4 +1,4 @@
-"""Two guarded brokers under the judge of the differential test, asked as one user or another."""
+"""Two secured brokers whose responses to the same user are compared, as in the differential test."""
 import collections
 import pathlib
 from collections.abc import Iterable
@@ -23,7 +23,7 @@ class KnownHere(Known):
 
 
 class Pair(Judge):
-    """`admins` stay super users, whoever asks; `who` is told with each difference."""
+    """`admins` are always super users; `who` names the current user in each reported difference."""
 
     def __init__(self, ours: Guarded, theirs: Guarded) -> None:
         self.scenes = ours, theirs
@@ -67,7 +67,7 @@ class Pair(Judge):
                 acls.grant(admin, *wanted)
 
     def settle(self) -> None:
-        """Returns when both brokers have taken up every change so far: one more change has come through behind them."""
+        """Returns when both brokers have applied every change so far: one more change has come through behind them."""
         mark = 1e9 + sum(self.compared.values())
         for admin in self.admins:
             admin.must("AlterClientQuotas", 1, usual.quota("client-id", "mark", "producer_byte_rate", mark))

@@ -1,4 +1,4 @@
-"""The rate that clients get who want several times their quota, and who take no notice of the throttle times in their answers."""
+"""The rate that clients get when they demand several times their quota and ignore the throttle times in their responses."""
 from __future__ import annotations
 
 import concurrent.futures
@@ -28,7 +28,7 @@ OPEN: dict[str, object] = {"allow.everyone.if.no.acl.found": "true"}
 
 @dataclasses.dataclass
 class Load:
-    """`step` makes one request, and returns how much of the quota's unit it got; `meter` tells the sum where only the broker knows it."""
+    """`step` makes one request, and returns how much of the quota's unit it got; `meter` returns the sum where only the broker knows it."""
     name: str
     limit: float
     callers: list[Caller]

@@ -1,4 +1,4 @@
-"""What a client meets that goes over a quota. Nothing here depends on the speed of the machine."""
+"""How a client is throttled when it exceeds a quota. Nothing here depends on the speed of the machine."""
 import time
 
 import confluent_kafka
@@ -31,7 +31,7 @@ def throttle(caller: Caller, size: int) -> float:
 def throttles(servers: Servers) -> str:
     scene = started(servers)
     first, *others = rationed(scene, KEY, 1000, 4)
-    assert 485 < throttle(first, 500_000) < 495, "500 s' worth is answered at once, with what is over the window"
+    assert 485 < throttle(first, 500_000) < 495, "500 s' worth gets its response at once, with what is over the window"
     assert all(throttle(other, 1) > 400 for other in others), "the connections of a user do not share the quota"
     assert throttle(scene.caller(ADMIN), 500_000) == 0
     reader, = rationed(scene, "consumer_byte_rate", 1000, 1)
@@ -52,8 +52,8 @@ def silence(servers: Servers) -> str:
     began, told = time.monotonic(), throttle(caller, 45_000)
     assert caller.is_served(2 * PATIENCE), "a throttled connection was closed"
     waited = time.monotonic() - began
-    assert waited > told - 0.1 > 33, f"told {told} s, and served after {waited:.1f} s"
-    return f"told to wait {told:.1f} s, the connection is served again after {waited:.1f} s"
+    assert waited > told - 0.1 > 33, f"throttled for {told} s, and served after {waited:.1f} s"
+    return f"throttled for {told:.1f} s, the connection is served again after {waited:.1f} s"
 
 
 def precedence(servers: Servers) -> str:

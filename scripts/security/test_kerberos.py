@@ -9,6 +9,7 @@ import kerberos_rules
 import kerberos_sites
 import kerberos_tokens
 import servers
+from skips import skip_script_without
 
 PARTS = {
     "clients": kerberos_clients.clients,
@@ -23,4 +24,5 @@ PARTS = {
 }
 
 if __name__ == "__main__":
+    skip_script_without("kerberos", "krb5kdc", "kadmin.local", "kinit")
     servers.main(__doc__, PARTS)

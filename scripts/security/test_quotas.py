@@ -1,4 +1,4 @@
-"""Quotas of each kind. `rates` measures, and wants a machine with a core to spare; the other parts hold on any."""
+"""Client quotas of each kind. `rates` is a measurement and needs an idle core; the other parts pass on any machine."""
 import quota_rates
 import quota_throttles
 import servers

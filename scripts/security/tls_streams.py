@@ -1,4 +1,4 @@
-"""TLS under strain: a flood of handshakes, a slow reader, and streams that are cut."""
+"""TLS under stress: a flood of handshakes, a slow reader, and truncated streams."""
 import collections
 import contextlib
 import multiprocessing
@@ -18,7 +18,7 @@ from servers import Servers
 
 HELLOS_A_SECOND, FLOOD_SECONDS, HELLOS_OPEN = 5000, 5, 500
 BACKLOG_RECORDS, RECORD_BYTES = 200, 1 << 19
-SLOW_READER_MIB_MAX = 25  # half of one answer
+SLOW_READER_MIB_MAX = 25  # half of one response
 
 
 def offer_handshakes(port: int, hello: bytes) -> int:
@@ -56,7 +56,7 @@ def handshake_flood(servers: Servers) -> str:
 
 
 def slow_reader(servers: Servers) -> str:
-    """Of a sealed segment: an answer from the newest one is in memory as a whole, with TLS or without."""
+    """Of a sealed segment: a response from the newest one is in memory as a whole, with TLS or without."""
     scene = alone(servers).start({"log.segment.bytes": (BACKLOG_RECORDS + 1) * RECORD_BYTES // 2})
     plain = scene.caller(ADMIN)
     requests = [usual.produce(topic, random.Random(topic).randbytes(RECORD_BYTES)) for topic in ("old", "other")]
@@ -81,7 +81,7 @@ def slow_reader(servers: Servers) -> str:
 
 
 def flights(scene: Guarded, connection: socket.socket) -> Iterator[bytes]:
-    """What a client sends: its handshake, and then at once its login and one record."""
+    """What a client sends: its handshake, and then at once its SASL exchange and one record."""
     received, sent, caller = ssl.MemoryBIO(), ssl.MemoryBIO(), scene.caller()
     tls = scene.trusting.wrap_bio(received, sent, server_hostname="localhost")
     while not tls.version():
@@ -117,11 +117,11 @@ def cut_streams(servers: Servers) -> str:
     admin, cut = scene.caller(ADMIN), 0
     usual.create_topic(admin, "cut")
     while True:
-        assert end_of_log(admin) == 0, f"a request that was cut before byte {cut} is taken up"
+        assert end_of_log(admin) == 0, f"a request that was truncated before byte {cut} is processed"
         with socket.create_connection(("127.0.0.1", scene.port("SECURED")), PATIENCE) as connection:
             if send_at_most(scene, connection, cut):
-                soon("the whole request is taken up, and no other", lambda: end_of_log(admin) == 1)
-                return f"a stream is cut at each of its {cut} bytes: no request is taken up but the whole one"
+                soon("the whole request is processed, and no other", lambda: end_of_log(admin) == 1)
+                return f"a stream is truncated at each of its {cut} bytes: only the complete request is processed"
             connection.shutdown(socket.SHUT_WR)
             with contextlib.suppress(ConnectionError):
                 while connection.recv(1 << 16):

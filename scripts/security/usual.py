@@ -1,4 +1,4 @@
-"""The requests that many tests of security send, for the first partition of a topic."""
+"""Common requests of the security tests, for the first partition of a topic."""
 from caller import Caller, Fields, errors, soon
 from values import batch
 

@@ -80,7 +80,7 @@ def tokens(tools: Tools) -> None:
     tools.shows(token, create, "UnsupportedByAuthenticationException", status=1)
     tools.shows(BOB, f"DelegationTokenCommand --renew --renew-time-period 3600000 --hmac {token.password}", "Completed renew operation")
     tools.run(ALICE, f"DelegationTokenCommand --expire --expiry-time-period -1 --hmac {token.password}")
-    soon("the token lets nobody in", lambda: not tools.scene.caller(token).is_served())
+    soon("the token is rejected", lambda: not tools.scene.caller(token).is_served())
 
 
 def logging_in_again(servers: Servers) -> str:
@@ -97,7 +97,7 @@ def logging_in_again(servers: Servers) -> str:
     assert again > 0 and metric(printed, "failed-reauthentication-total") == metric(printed, "record-error-total") == 0, printed
     assert usual.end_of(scene.caller(ADMIN), "lasting") == count
     assert "lasting" in idle.list_topics(timeout=PATIENCE).topics
-    return f"logins of {BRIEF_SECONDS} s: Java's producer renewed its own {again:.0f} times, librdkafka read all {count} records"
+    return f"sessions of {BRIEF_SECONDS} s: Java's producer re-authenticated {again:.0f} times, librdkafka read all {count} records"
 
 
 def metric(printed: str, name: str) -> float:

@@ -1,4 +1,4 @@
-"""A topic and the share group of the same name that reads it: made, set, filled and looked at."""
+"""A topic and a share group of the same name, with helpers to create, configure, fill and describe them."""
 from caller import Caller, Fields, errors, soon
 from cluster import ONE_REPLICA
 from values import batch

@@ -10,13 +10,13 @@ import enum
 import itertools
 import select
 import subprocess
-import time
 from collections.abc import Iterable
 
 import paths
 from caller import PATIENCE
 from cluster import QUICK_JAVA
 from queues import Queue
+from servers import until
 
 CLIENTS = paths.SCRIPTS / "clients"
 COMMANDS = {
@@ -44,7 +44,7 @@ class Client:
     def ask(self, *words: object) -> list[str]:
         assert self.process.stdin and self.process.stdout
         print(*words, file=self.process.stdin, flush=True)
-        assert select.select([self.process.stdout], [], [], 2 * PATIENCE)[0], f"no answer to {words}"
+        assert select.select([self.process.stdout], [], [], 2 * PATIENCE)[0], f"no response to {words}"
         line = self.process.stdout.readline()
         assert line, f"{self.library} ended at {words}"
         return line.split()
@@ -72,10 +72,7 @@ class Consumer:
         return [(int(offset), int(count)) for offset, count, _ in records]
 
     def take(self) -> list[tuple[int, int]]:
-        deadline = time.monotonic() + PATIENCE
-        while not (records := self.poll()):
-            assert time.monotonic() < deadline, f"no record within {PATIENCE} s"
-        return records
+        return until("a record is delivered", self.poll, PATIENCE, pause=0)
 
     def expect(self, offsets: Iterable[int], count: int = 1) -> None:
         found, wanted = self.take(), [(offset, count) for offset in offsets]
@@ -85,7 +82,7 @@ class Consumer:
         """The verdicts go with the records of the last poll, in their order."""
         words = [f"{offset}:{verdict}" for offset, verdict in zip(self.held, verdicts, strict=False)]
         found = self.client.ask(self.name, "commit", *words)
-        assert found == [str(error)], f"{words} is answered {found} instead of {error}"
+        assert found == [str(error)], f"{words} returned {found} instead of {error}"
 
     def commit_all(self, verdict: Verdict = Verdict.ACCEPT, error: int = 0) -> None:
         self.commit(itertools.repeat(verdict), error)

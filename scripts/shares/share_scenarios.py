@@ -1,4 +1,4 @@
-"""What share consumers do, and exactly what they must be given. Each scenario has a new queue of one partition."""
+"""Share consumer scenarios with the exact records that they must receive. Each has a new topic with one partition."""
 import time
 
 from caller import PATIENCE, soon

@@ -19,7 +19,7 @@ SHARDS = [1, 2, 4]
 # Snapshots are written and old state is deleted between the kills.
 RESTLESS = {**QUICK, "share.coordinator.snapshot.update.records.per.snapshot": 20, "share.coordinator.state.topic.prune.interval.ms": 500,
             "share.coordinator.cold.partition.snapshot.interval.ms": 500}
-# The judge expects a leader to keep its locks until it is killed.
+# The checker expects a leader to keep its locks until it is killed.
 REPLICATED = {"offsets.topic.replication.factor": 3, "share.coordinator.state.topic.replication.factor": 3, "min.insync.replicas": 2,
               "share.coordinator.state.topic.min.isr": 2, "auto.leader.rebalance.enable": "false"}
 
@@ -38,7 +38,7 @@ def partitions(node: Node) -> list[Fields]:
 
 
 def restart_a_leader(nodes: list[Node], workers: Workers, source: random.Random) -> None:
-    soon("all replicas are in sync", lambda: all(len(part["isr_nodes"]) == len(nodes) for node in nodes for part in partitions(node)))
+    soon("all replicas are in the ISR", lambda: all(len(part["isr_nodes"]) == len(nodes) for node in nodes for part in partitions(node)))
     leaders = {part["leader_id"] for part in partitions(nodes[0])}
     victim = source.choice([node for node in nodes if node.node_id in leaders])
     assert victim.alive(), f"{victim.name} has ended by itself"
@@ -80,7 +80,7 @@ def main() -> None:
             queue.wait_until_done()
             workers.check_alive()
     with history.open() as events:
-        failed = subprocess.run([PROGRAM, "judge", "-lock", f"{LOCK_MS - TIMER_GRAIN_MS}ms"], stdin=events).returncode
+        failed = subprocess.run([PROGRAM, "check", "-lock", f"{LOCK_MS - TIMER_GRAIN_MS}ms"], stdin=events).returncode
     print(f"FAIL: see {history}" if failed else f"passed: {options.rounds} rounds ({time.monotonic() - began:.0f} s)")
     sys.exit(failed)
 

@@ -1,4 +1,4 @@
-// Package deliveries is the history of a share group, written by many processes into one file, and its judge.
+// Package deliveries is the history of a share group, written by many processes into one file, and its checker.
 package deliveries
 
 import (

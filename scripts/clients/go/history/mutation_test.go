@@ -190,14 +190,14 @@ func (c *cluster) ask() {
 	c.recorder.Finish(o, OK)
 }
 
-func judgedFile(t *testing.T, content []byte) (Judgement, error) {
+func checkFile(t *testing.T, content []byte) (Outcome, error) {
 	t.Helper()
 	name := filepath.Join(t.TempDir(), "history")
 	if err := os.WriteFile(name, content, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	operations, err := ReadOperations([]string{name})
-	return JudgeOperations(operations), err
+	return CheckOperations(operations), err
 }
 
 // Events of the file itself are deleted, doubled, swapped or told of another client.
@@ -205,7 +205,7 @@ func TestFindsEveryMutatedLine(t *testing.T) {
 	missed, runs := 0, 200
 	for seed := range int64(runs) {
 		c := goodHistory(seed)
-		if found, err := judgedFile(t, c.file.Bytes()); err != nil || len(found.Findings) > 0 {
+		if found, err := checkFile(t, c.file.Bytes()); err != nil || len(found.Findings) > 0 {
 			t.Fatalf("seed %d: findings in a good history: %v %v %q", seed, err, found.Findings, found.Examples)
 		}
 		lines := bytes.SplitAfter(bytes.TrimSuffix(c.file.Bytes(), []byte("\n")), []byte("\n"))
@@ -224,7 +224,7 @@ func TestFindsEveryMutatedLine(t *testing.T) {
 			to := from + bytes.IndexByte(lines[at][from:], ',') + 1
 			lines[at] = slices.Concat(lines[at][:from], []byte(other), lines[at][to:])
 		}
-		if found, err := judgedFile(t, append(bytes.Join(lines, nil), '\n')); err == nil && len(found.Findings) == 0 {
+		if found, err := checkFile(t, append(bytes.Join(lines, nil), '\n')); err == nil && len(found.Findings) == 0 {
 			missed++
 			t.Logf("seed %d: mutation %d of line %d not found: %s", seed, how, at, lines[at])
 		}
@@ -249,7 +249,7 @@ func TestFindsEveryMutatedObservation(t *testing.T) {
 			t.Fatal(err)
 		}
 		how := c.mutate(operations)
-		if found := JudgeOperations(operations); len(found.Findings) == 0 {
+		if found := CheckOperations(operations); len(found.Findings) == 0 {
 			missed++
 			t.Logf("seed %d, not found: %s", seed, how)
 		}

@@ -1,4 +1,4 @@
-// operate runs many kinds of clients against a cluster and writes down what each was told and shown, for `judge`. It takes a command a line
+// operate runs many kinds of clients against a cluster and writes down what each was told and shown, for `check-history`. It takes a command a line
 // on its standard input and responds to each with `ok` or `failed`:
 //
 //	burst     starts a burst of produce requests

@@ -3,7 +3,7 @@
 //
 //	queue feed    produces until its input ends, and prints its history
 //	queue work    consumes carelessly until its input ends, and prints its history
-//	queue judge   reads these histories
+//	queue check   reads these histories
 //	queue drain   accepts a number of records as fast as it can
 package main
 
@@ -23,25 +23,25 @@ var (
 	name       = flag.String("name", "", "of the topic and the group")
 	partitions = flag.Int("partitions", 1, "feed, drain: of the topic")
 	member     = flag.String("member", "", "work: its id in the group")
-	lock       = flag.Duration("lock", time.Second, "judge: how long a lock lasts at least")
+	lock       = flag.Duration("lock", time.Second, "check: how long a lock lasts at least")
 	consumers  = flag.Int("consumers", 1, "drain: of each partition")
 	records    = flag.Int64("records", 0, "drain: of each partition")
 	atOnce     = flag.Int("at-once", 1, "drain: records of one fetch")
 )
 
 func main() {
-	works := map[string]func(){"feed": feed, "work": work, "judge": judge, "drain": drain}
+	works := map[string]func(){"feed": feed, "work": work, "check": check, "drain": drain}
 	if len(os.Args) < 2 || works[os.Args[1]] == nil {
-		log.Fatal("usage: queue feed|work|judge|drain [OPTION...]")
+		log.Fatal("usage: queue feed|work|check|drain [OPTION...]")
 	}
 	must(flag.CommandLine.Parse(os.Args[2:]))
 	works[os.Args[1]]()
 }
 
-func judge() {
+func check() {
 	events, err := deliveries.Read(os.Stdin)
 	must(err)
-	report := deliveries.Judge(events, *lock)
+	report := deliveries.Check(events, *lock)
 	for finding, cases := range report.Findings {
 		fmt.Printf("%s, %d times, such as %s\n", finding, len(cases), cases[0])
 	}

@@ -49,7 +49,7 @@ func TestFindings(t *testing.T) {
 			for at := range events {
 				events[at].At = time.Duration(at)
 			}
-			if found := strings.Join(slices.Sorted(maps.Keys(Judge(events, lock).Findings)), ", "); found != wanted {
+			if found := strings.Join(slices.Sorted(maps.Keys(Check(events, lock).Findings)), ", "); found != wanted {
 				t.Errorf("history %d: %q instead of %q", number, found, wanted)
 			}
 		}

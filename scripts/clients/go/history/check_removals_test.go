@@ -22,12 +22,12 @@ func TestOnlyDeletedRecordsAreGoneAndTheyStayGone(t *testing.T) {
 		deletion := Operation{Kind: DeleteRecords, Phase: phase, Offsets: map[string]int64{partition: 1}}
 		return movedTo(partition, with([]Operation{send(1, 0, 0), send(1, 1, 1), send(1, 2, 2), deletion}, left(remaining)...))
 	}
-	judged(t, "", deletedUpToOne(OK, b, c)...)
-	judged(t, "", deletedUpToOne(Unknown, b, c)...)
-	judged(t, "", deletedUpToOne(Unknown, a, b, c)...)
-	judged(t, Lost, deletedUpToOne(Failed, b, c)...)
-	judged(t, Lost, deletedUpToOne(OK, c)...)
-	judged(t, Resurrected, deletedUpToOne(OK, a, b, c)...)
+	assertFinding(t, "", deletedUpToOne(OK, b, c)...)
+	assertFinding(t, "", deletedUpToOne(Unknown, b, c)...)
+	assertFinding(t, "", deletedUpToOne(Unknown, a, b, c)...)
+	assertFinding(t, Lost, deletedUpToOne(Failed, b, c)...)
+	assertFinding(t, Lost, deletedUpToOne(OK, c)...)
+	assertFinding(t, Resurrected, deletedUpToOne(OK, a, b, c)...)
 }
 
 func TestCompactionKeepsTheLastRecordOfAKey(t *testing.T) {
@@ -40,15 +40,15 @@ func TestCompactionKeepsTheLastRecordOfAKey(t *testing.T) {
 	}
 	first, second, otherKey := Seen{0, 1, 1}, Seen{1, 1, 1 + keysInSet}, Seen{2, 1, 2 + keysInSet}
 	values := []Seen{first, second, otherKey}
-	judged(t, "", compacted(values, left(values))...)
-	judged(t, "", compacted(values, left([]Seen{second, otherKey}))...)
-	judged(t, Lost, compacted(values, left([]Seen{first, otherKey}))...)
-	judged(t, Lost, compacted(values, left([]Seen{second}))...)
+	assertFinding(t, "", compacted(values, left(values))...)
+	assertFinding(t, "", compacted(values, left([]Seen{second, otherKey}))...)
+	assertFinding(t, Lost, compacted(values, left([]Seen{first, otherKey}))...)
+	assertFinding(t, Lost, compacted(values, left([]Seen{second}))...)
 
 	tombstone := Seen{3, 1, 1 + 2*keysInSet}
 	deleted := []Seen{first, second, otherKey, tombstone}
-	judged(t, "", compacted(deleted, left(deleted))...)
-	judged(t, "", compacted(deleted, left([]Seen{otherKey}))...)
-	judged(t, "", compacted(deleted, left([]Seen{second, otherKey}, []Seen{otherKey}))...)
-	judged(t, Resurrected, compacted(deleted, left([]Seen{second, otherKey}))...)
+	assertFinding(t, "", compacted(deleted, left(deleted))...)
+	assertFinding(t, "", compacted(deleted, left([]Seen{otherKey}))...)
+	assertFinding(t, "", compacted(deleted, left([]Seen{second, otherKey}, []Seen{otherKey}))...)
+	assertFinding(t, Resurrected, compacted(deleted, left([]Seen{second, otherKey}))...)
 }

@@ -7,8 +7,8 @@ import (
 
 const here = Source + "-0"
 
-// judged gives every operation a time of its own, unless it has one, and judges them.
-func judged(t *testing.T, expected string, operations ...Operation) {
+// assertFinding gives every operation a time of its own, unless it has one, and checks them.
+func assertFinding(t *testing.T, expected string, operations ...Operation) {
 	t.Helper()
 	for i := range operations {
 		if o := &operations[i]; o.End == 0 {
@@ -18,7 +18,7 @@ func judged(t *testing.T, expected string, operations ...Operation) {
 			operations[i].Phase = OK
 		}
 	}
-	found := JudgeOperations(operations)
+	found := CheckOperations(operations)
 	if expected == "" && len(found.Findings) > 0 || expected != "" && found.Findings[expected] == 0 {
 		t.Errorf("expected %q, found %v: %q", expected, found.Findings, found.Examples)
 	}
@@ -80,39 +80,39 @@ var (
 )
 
 func TestWhatWasAcknowledgedIsThere(t *testing.T) {
-	judged(t, "", with(twoSent, left([]Seen{a, b})...)...)
-	judged(t, Lost, with(twoSent, left([]Seen{a})...)...)
-	judged(t, Lost, with(twoSent, left([]Seen{b})...)...)
-	judged(t, Lost, with(twoSent, left([]Seen{a, b}, []Seen{a})...)...)
-	judged(t, Stuck, twoSent...)
+	assertFinding(t, "", with(twoSent, left([]Seen{a, b})...)...)
+	assertFinding(t, Lost, with(twoSent, left([]Seen{a})...)...)
+	assertFinding(t, Lost, with(twoSent, left([]Seen{b})...)...)
+	assertFinding(t, Lost, with(twoSent, left([]Seen{a, b}, []Seen{a})...)...)
+	assertFinding(t, Stuck, twoSent...)
 }
 
 func TestWhatAnybodyWasShownIsThere(t *testing.T) {
 	unanswered := ended(send(1, 2, 2), Unknown)
-	judged(t, "", with(twoSent, with([]Operation{unanswered}, left([]Seen{a, b})...)...)...)
-	judged(t, "", with(twoSent, with([]Operation{unanswered, reads(5, a, b, c)}, left([]Seen{a, b, c})...)...)...)
-	judged(t, Lost, with(twoSent, with([]Operation{unanswered, reads(5, a, b, c)}, left([]Seen{a, b})...)...)...)
+	assertFinding(t, "", with(twoSent, with([]Operation{unanswered}, left([]Seen{a, b})...)...)...)
+	assertFinding(t, "", with(twoSent, with([]Operation{unanswered, reads(5, a, b, c)}, left([]Seen{a, b, c})...)...)...)
+	assertFinding(t, Lost, with(twoSent, with([]Operation{unanswered, reads(5, a, b, c)}, left([]Seen{a, b})...)...)...)
 }
 
 func TestAnOffsetHasOneRecordAndARecordOneOffset(t *testing.T) {
-	judged(t, Contradicted, with(twoSent, with([]Operation{send(2, 0, 1)}, left([]Seen{a, b})...)...)...)
-	judged(t, Duplicate, with(twoSent, left([]Seen{a, b, {2, 1, 1}})...)...)
+	assertFinding(t, Contradicted, with(twoSent, with([]Operation{send(2, 0, 1)}, left([]Seen{a, b})...)...)...)
+	assertFinding(t, Duplicate, with(twoSent, left([]Seen{a, b, {2, 1, 1}})...)...)
 }
 
 func TestNothingIsReadThatWasNotSentOrRefused(t *testing.T) {
 	refused := ended(send(1, 2, 2), Failed)
-	judged(t, "", with(twoSent, with([]Operation{refused}, left([]Seen{a, b})...)...)...)
-	judged(t, Dirty, with(twoSent, with([]Operation{refused}, left([]Seen{a, b, c})...)...)...)
-	judged(t, Phantom, with(twoSent, left([]Seen{a, b, c})...)...)
-	judged(t, Phantom, with(twoSent, left([]Seen{a, b, {2, ForeignBytes, 0}})...)...)
+	assertFinding(t, "", with(twoSent, with([]Operation{refused}, left([]Seen{a, b})...)...)...)
+	assertFinding(t, Dirty, with(twoSent, with([]Operation{refused}, left([]Seen{a, b, c})...)...)...)
+	assertFinding(t, Phantom, with(twoSent, left([]Seen{a, b, c})...)...)
+	assertFinding(t, Phantom, with(twoSent, left([]Seen{a, b, {2, ForeignBytes, 0}})...)...)
 }
 
 func TestRecordsStandInTheOrderOfTheirAcknowledgements(t *testing.T) {
-	judged(t, Disorder, with([]Operation{send(1, 0, 1), send(1, 1, 0)}, left([]Seen{{0, 1, 1}, {1, 1, 0}})...)...)
+	assertFinding(t, Disorder, with([]Operation{send(1, 0, 1), send(1, 1, 0)}, left([]Seen{{0, 1, 1}, {1, 1, 0}})...)...)
 	overlapping := []Operation{lasting(1, 30, send(1, 0, 1)), lasting(2, 20, send(2, 0, 0))}
-	judged(t, "", with(overlapping, left([]Seen{{0, 2, 0}, {1, 1, 0}})...)...)
+	assertFinding(t, "", with(overlapping, left([]Seen{{0, 2, 0}, {1, 1, 0}})...)...)
 	burst := Operation{Client: 1, Kind: SendRecords, Sent: []Sent{{here, 0, 1, OK, ""}, {here, 1, 0, OK, ""}}}
-	judged(t, Disorder, with([]Operation{burst}, left([]Seen{{0, 1, 1}, {1, 1, 0}})...)...)
+	assertFinding(t, Disorder, with([]Operation{burst}, left([]Seen{{0, 1, 1}, {1, 1, 0}})...)...)
 }
 
 func TestAConsumerReadsOneRecordAfterTheOther(t *testing.T) {
@@ -129,43 +129,43 @@ func TestAConsumerReadsOneRecordAfterTheOther(t *testing.T) {
 		{Backwards, []Operation{reads(5, a, b), reads(5, b)}},
 		{Backwards, []Operation{assigned(5, 1), reads(5, a)}},
 	} {
-		judged(t, one.expected, with(threeSent, with(one.read, left([]Seen{a, b, c})...)...)...)
+		assertFinding(t, one.expected, with(threeSent, with(one.read, left([]Seen{a, b, c})...)...)...)
 	}
 }
 
 func TestATransactionIsThereAsAWholeOrNotAtAll(t *testing.T) {
 	open := []Operation{within(1, send(1, 0, 0)), within(1, send(1, 1, 1))}
 	both, done, unsure := []Seen{a, b}, commit(1, 1), ended(commit(1, 1), Unknown)
-	judged(t, "", with(open, with([]Operation{done}, left(both)...)...)...)
-	judged(t, Lost, with(open, with([]Operation{done}, left(both, []Seen{a})...)...)...)
-	judged(t, Lost, with(open, with([]Operation{done}, left(both, []Seen{})...)...)...)
-	judged(t, "", with(open, with([]Operation{unsure}, left(both, both)...)...)...)
-	judged(t, "", with(open, with([]Operation{unsure, committed(reads(9))}, left(both, []Seen{})...)...)...)
-	judged(t, Torn, with(open, with([]Operation{unsure}, left(both, []Seen{b})...)...)...)
-	judged(t, Dirty, with(open, left(both)...)...)
+	assertFinding(t, "", with(open, with([]Operation{done}, left(both)...)...)...)
+	assertFinding(t, Lost, with(open, with([]Operation{done}, left(both, []Seen{a})...)...)...)
+	assertFinding(t, Lost, with(open, with([]Operation{done}, left(both, []Seen{})...)...)...)
+	assertFinding(t, "", with(open, with([]Operation{unsure}, left(both, both)...)...)...)
+	assertFinding(t, "", with(open, with([]Operation{unsure, committed(reads(9))}, left(both, []Seen{})...)...)...)
+	assertFinding(t, Torn, with(open, with([]Operation{unsure}, left(both, []Seen{b})...)...)...)
+	assertFinding(t, Dirty, with(open, left(both)...)...)
 }
 
 func TestATransactionDoesNotReadItself(t *testing.T) {
 	open := []Operation{within(1, send(1, 0, 0))}
-	judged(t, Early, with(open, with([]Operation{within(1, committed(reads(1, a))), commit(1, 1)}, left([]Seen{a})...)...)...)
+	assertFinding(t, Early, with(open, with([]Operation{within(1, committed(reads(1, a))), commit(1, 1)}, left([]Seen{a})...)...)...)
 }
 
 func TestTransactionsDoNotReadFromEachOther(t *testing.T) {
 	one, other := Seen{0, 1, 0}, Seen{1, 2, 0}
 	open := []Operation{within(1, send(1, 0, 0)), within(1, send(2, 0, 1)), within(1, committed(reads(2, one)))}
 	ends := []Operation{commit(1, 1), commit(2, 1)}
-	judged(t, "", with(open, with(ends, left([]Seen{one, other})...)...)...)
+	assertFinding(t, "", with(open, with(ends, left([]Seen{one, other})...)...)...)
 	circle := with(open, within(1, committed(reads(1, other))))
-	judged(t, Circular, with(circle, with(ends, left([]Seen{one, other})...)...)...)
+	assertFinding(t, Circular, with(circle, with(ends, left([]Seen{one, other})...)...)...)
 }
 
 func TestWhoeverTakesATransactionalIDHasItAlone(t *testing.T) {
 	first := Operation{Client: 1, Kind: Initiate, ID: "till"}
 	second := Operation{Client: 2, Kind: Initiate, ID: "till"}
 	sent := within(1, send(1, 0, 0))
-	judged(t, "", with([]Operation{first, sent, commit(1, 1), second}, left([]Seen{a})...)...)
-	judged(t, Zombie, with([]Operation{first, sent, second, commit(1, 1)}, left([]Seen{a})...)...)
-	judged(t, Zombie, with([]Operation{first, second, sent}, left([]Seen{a}, []Seen{})...)...)
+	assertFinding(t, "", with([]Operation{first, sent, commit(1, 1), second}, left([]Seen{a})...)...)
+	assertFinding(t, Zombie, with([]Operation{first, sent, second, commit(1, 1)}, left([]Seen{a})...)...)
+	assertFinding(t, Zombie, with([]Operation{first, second, sent}, left([]Seen{a}, []Seen{})...)...)
 }
 
 func TestACopyIsItsSourceOnceMore(t *testing.T) {
@@ -174,10 +174,10 @@ func TestACopyIsItsSourceOnceMore(t *testing.T) {
 		found[1].Seen[Copy+"-0"] = seen
 		return with(twoSent, found...)
 	}
-	judged(t, "", copies(Seen{0, 1, 0}, Seen{5, 1, 1})...)
-	judged(t, Miscopied, copies(Seen{0, 1, 0})...)
-	judged(t, Miscopied, copies(Seen{0, 1, 0}, Seen{1, 1, 0}, Seen{2, 1, 1})...)
-	judged(t, Miscopied, copies(Seen{0, 1, 1}, Seen{1, 1, 0})...)
+	assertFinding(t, "", copies(Seen{0, 1, 0}, Seen{5, 1, 1})...)
+	assertFinding(t, Miscopied, copies(Seen{0, 1, 0})...)
+	assertFinding(t, Miscopied, copies(Seen{0, 1, 0}, Seen{1, 1, 0}, Seen{2, 1, 1})...)
+	assertFinding(t, Miscopied, copies(Seen{0, 1, 1}, Seen{1, 1, 0})...)
 }
 
 func member(client int64, kind string) Operation {
@@ -187,13 +187,13 @@ func member(client int64, kind string) Operation {
 func TestAPartitionHasOneOwner(t *testing.T) {
 	last := left([]Seen{})
 	last[0].Seen, last[1].Seen = map[string][]Seen{here: {}}, map[string][]Seen{here: {}}
-	judged(t, "", with([]Operation{member(1, Own), member(1, Yield), member(2, Own)}, last...)...)
-	judged(t, "", with([]Operation{member(1, Own), member(2, Own), member(1, Lose)}, last...)...)
-	judged(t, Shared, with([]Operation{member(1, Own), member(2, Own), member(1, Yield)}, last...)...)
-	judged(t, Shared, with([]Operation{member(1, Own), member(2, Own)}, last...)...)
+	assertFinding(t, "", with([]Operation{member(1, Own), member(1, Yield), member(2, Own)}, last...)...)
+	assertFinding(t, "", with([]Operation{member(1, Own), member(2, Own), member(1, Lose)}, last...)...)
+	assertFinding(t, Shared, with([]Operation{member(1, Own), member(2, Own), member(1, Yield)}, last...)...)
+	assertFinding(t, Shared, with([]Operation{member(1, Own), member(2, Own)}, last...)...)
 	expelled := member(1, Yield)
 	expelled.Phase = Unknown
-	judged(t, "", with([]Operation{member(1, Own), member(2, Own), expelled}, last...)...)
+	assertFinding(t, "", with([]Operation{member(1, Own), member(2, Own), expelled}, last...)...)
 }
 
 func offsets(kind string, offset int64) Operation {
@@ -203,20 +203,20 @@ func offsets(kind string, offset int64) Operation {
 func TestAGroupIsGivenWhatItCommittedLast(t *testing.T) {
 	last, read := left([]Seen{a, b}), []Operation{member(7, Own), reads(7, a, b)}
 	before := with(twoSent, read...)
-	judged(t, "", with(before, with([]Operation{offsets(LoadOffsets, -1), offsets(SaveOffsets, 1), offsets(LoadOffsets, 1)}, last...)...)...)
-	judged(t, Forgotten, with(before, with([]Operation{offsets(SaveOffsets, 1), offsets(SaveOffsets, 2), offsets(LoadOffsets, 1)}, last...)...)...)
-	judged(t, Forgotten, with(before, with([]Operation{offsets(SaveOffsets, 1), offsets(LoadOffsets, -1)}, last...)...)...)
+	assertFinding(t, "", with(before, with([]Operation{offsets(LoadOffsets, -1), offsets(SaveOffsets, 1), offsets(LoadOffsets, 1)}, last...)...)...)
+	assertFinding(t, Forgotten, with(before, with([]Operation{offsets(SaveOffsets, 1), offsets(SaveOffsets, 2), offsets(LoadOffsets, 1)}, last...)...)...)
+	assertFinding(t, Forgotten, with(before, with([]Operation{offsets(SaveOffsets, 1), offsets(LoadOffsets, -1)}, last...)...)...)
 	unsure := ended(offsets(SaveOffsets, 2), Unknown)
 	unsure.Start, unsure.End = 60, forever
 	for _, offset := range []int64{1, 2} {
-		judged(t, "", with(before, with([]Operation{offsets(SaveOffsets, 1), unsure, offsets(LoadOffsets, offset)}, last...)...)...)
+		assertFinding(t, "", with(before, with([]Operation{offsets(SaveOffsets, 1), unsure, offsets(LoadOffsets, offset)}, last...)...)...)
 	}
 }
 
 func TestAGroupReadsWhatItCommits(t *testing.T) {
 	last := left([]Seen{a, b})
-	judged(t, "", with(twoSent, with([]Operation{member(7, Own), reads(7, a), offsets(SaveOffsets, 1)}, last...)...)...)
-	judged(t, Skipped, with(twoSent, with([]Operation{member(7, Own), reads(7, a), offsets(SaveOffsets, 2)}, last...)...)...)
+	assertFinding(t, "", with(twoSent, with([]Operation{member(7, Own), reads(7, a), offsets(SaveOffsets, 1)}, last...)...)...)
+	assertFinding(t, Skipped, with(twoSent, with([]Operation{member(7, Own), reads(7, a), offsets(SaveOffsets, 2)}, last...)...)...)
 }
 
 func TestEndsMoveForwardAndHoldWhatIsAcknowledged(t *testing.T) {
@@ -225,21 +225,21 @@ func TestEndsMoveForwardAndHoldWhatIsAcknowledged(t *testing.T) {
 		return Operation{Kind: ListOffsets, Starts: at(start), Stable: at(stable), Offsets: at(end)}
 	}
 	last := left([]Seen{a, b})
-	judged(t, "", with(twoSent, with([]Operation{ends(0, 1, 2), ends(0, 2, 2)}, last...)...)...)
-	judged(t, Offsets, with(twoSent, with([]Operation{ends(0, 1, 1)}, last...)...)...)
+	assertFinding(t, "", with(twoSent, with([]Operation{ends(0, 1, 2), ends(0, 2, 2)}, last...)...)...)
+	assertFinding(t, Offsets, with(twoSent, with([]Operation{ends(0, 1, 1)}, last...)...)...)
 	deposed, next := ends(0, 1, 1), ends(0, 2, 2)
 	next.Epochs = map[string]int64{here: 1}
-	judged(t, "", with(twoSent, with([]Operation{deposed, next, deposed}, last...)...)...)
-	judged(t, Offsets, with(twoSent, with([]Operation{ends(0, 2, 3), ends(0, 2, 2)}, last...)...)...)
-	judged(t, Offsets, with(twoSent, with([]Operation{ends(0, 2, 2), ends(0, 1, 2)}, last...)...)...)
-	judged(t, Offsets, with(twoSent, with([]Operation{ends(0, 3, 2)}, last...)...)...)
-	judged(t, Offsets, with(twoSent, with([]Operation{ends(3, 2, 2)}, last...)...)...)
+	assertFinding(t, "", with(twoSent, with([]Operation{deposed, next, deposed}, last...)...)...)
+	assertFinding(t, Offsets, with(twoSent, with([]Operation{ends(0, 2, 3), ends(0, 2, 2)}, last...)...)...)
+	assertFinding(t, Offsets, with(twoSent, with([]Operation{ends(0, 2, 2), ends(0, 1, 2)}, last...)...)...)
+	assertFinding(t, Offsets, with(twoSent, with([]Operation{ends(0, 3, 2)}, last...)...)...)
+	assertFinding(t, Offsets, with(twoSent, with([]Operation{ends(3, 2, 2)}, last...)...)...)
 }
 
 func TestTheClusterGoesOnAndFaultsAreFelt(t *testing.T) {
 	last := left([]Seen{a, b})
-	judged(t, "", with(twoSent, with([]Operation{{Kind: Fault, Effect: 1}, {Kind: Await}, {Kind: CompareLogs}}, last...)...)...)
-	judged(t, Powerless, with(twoSent, with([]Operation{{Kind: Fault}}, last...)...)...)
-	judged(t, Stuck, with(twoSent, with([]Operation{{Kind: Await, Phase: Failed}}, last...)...)...)
-	judged(t, Diverged, with(twoSent, with([]Operation{{Kind: CompareLogs, Phase: Failed}}, last...)...)...)
+	assertFinding(t, "", with(twoSent, with([]Operation{{Kind: Fault, Effect: 1}, {Kind: Await}, {Kind: CompareLogs}}, last...)...)...)
+	assertFinding(t, Powerless, with(twoSent, with([]Operation{{Kind: Fault}}, last...)...)...)
+	assertFinding(t, Stuck, with(twoSent, with([]Operation{{Kind: Await, Phase: Failed}}, last...)...)...)
+	assertFinding(t, Diverged, with(twoSent, with([]Operation{{Kind: CompareLogs, Phase: Failed}}, last...)...)...)
 }

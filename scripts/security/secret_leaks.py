@@ -1,4 +1,4 @@
-"""Secrets come from providers, are used in every way, and are then searched for in all that the broker prints or answers."""
+"""Loads secrets from config providers, uses them in every way, and then searches the broker's output and responses for them."""
 import base64
 import hashlib
 import hmac
@@ -76,7 +76,7 @@ def spellings(secret: bytes) -> list[str]:
 def secrets_stay(servers: Servers) -> str:
     scene = alone(servers)
     node = scene.start(provided(scene) | {"millrace.log.level": "trace"}).node
-    secrets, texts = use_secrets(scene), {"the answers about settings": answers_about_settings(scene)}
+    secrets, texts = use_secrets(scene), {"the responses about settings": answers_about_settings(scene)}
     node.stop()
     texts["the log"] = node.log.read_text(errors="replace")
     for options in ([], ["--all"], ["--json"]):

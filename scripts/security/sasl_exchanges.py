@@ -1,4 +1,4 @@
-"""The messages of a login, in order and out of it. Each talk has a connection of its own, and ends with a request that needs the login."""
+"""SASL exchanges, in and out of order. Each has its own connection, and ends with a request that needs authentication."""
 from __future__ import annotations
 
 import concurrent.futures
@@ -30,7 +30,7 @@ def ask(api: str, version: int, **request: object) -> Step:
 def in_vain(api: str, version: int, **request: object) -> Step:
     def step(_: Guarded, caller: Caller) -> Fields:
         answer = caller.call(api, version, request)
-        assert answer == CLOSED or errors(answer) == {ILLEGAL_STATE}, f"{api} without a login: {answer}"
+        assert answer == CLOSED or errors(answer) == {ILLEGAL_STATE}, f"{api} without authentication: {answer}"
         return answer
     return step
 
@@ -65,7 +65,7 @@ def finish(final: Callable[[Scram, bytes], bytes], times: int = 1) -> Step:
 
 
 def replay(scene: Guarded, caller: Caller) -> Fields:
-    """Both messages of a login that has succeeded on another connection."""
+    """Both messages of an authentication that has succeeded on another connection."""
     scram, other = Scram(SAM), scene.caller()
     shake(SCRAM_256)(scene, other)
     final = scram.final(other.authenticate(scram.first)["auth_bytes"])
@@ -207,7 +207,7 @@ def compare(pair: Pair) -> None:
         heard = [future.result() for future in futures]
         pair.equal("Login", 0, name, heard)
         assert all((said[-1] == CLOSED) == is_refused for said in heard), f"{name}: {heard}"
-    assert [usual.end_of(admin, TOPIC) for admin in pair.admins] == [0, 0], "a record was written without a login"
+    assert [usual.end_of(admin, TOPIC) for admin in pair.admins] == [0, 0], "a record was written without authentication"
 
 
 def talk(scene: Guarded, listener: str, steps: list[Step]) -> tuple[Fields, ...]:
@@ -221,7 +221,7 @@ def talk(scene: Guarded, listener: str, steps: list[Step]) -> tuple[Fields, ...]
 
 
 def essence(answer: Fields) -> Fields:
-    """An answer without what is random, or a broker's own."""
+    """Returns the response without its random and broker-specific fields."""
     if answer == CLOSED:
         return answer
     message = answer.get("auth_bytes", b"")

@@ -1,7 +1,7 @@
-"""The cases of share groups and streams groups; `rights_cases` says how to read them."""
+"""The cases of share groups and streams groups; `authorization_cases` says how to read them."""
+from authorization_cases import ALL_TOPICS, TOPICS, Case, coordinators, since, subscription, topics
 from caller import Caller, Fields, errors, soon
 from pair import Pair
-from rights_cases import ALL_TOPICS, TOPICS, Case, coordinators, since, subscription, topics
 from side import resolved
 
 SHARED, RESTING, STREAMING = "club-shared", "club-resting", "club-streaming"
@@ -54,7 +54,7 @@ def share_both_topics(admin: Caller) -> None:
 
 
 def stay_in_session(admin: Caller, request: Fields) -> None:
-    """Apache Kafka unloads the partitions of a group with its last session, and leaves out of an answer what it is still loading."""
+    """Apache Kafka unloads the partitions of a group with its last session, and leaves out of a response what it is still loading."""
     soon("the partitions are loaded", lambda: len(admin.must("ShareFetch", 1, request)["responses"]) == len(TOPICS))
 
 

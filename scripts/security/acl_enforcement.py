@@ -1,11 +1,11 @@
-"""Rights over time and at their edges: taken away, kept over a restart, written to the audit log, hiding what they should."""
+"""ACL enforcement: revocation, restarts, the audit log, and hiding whether a resource exists."""
 import acls
 import usual
 from acls import DENY, GROUP_REFUSED, PREFIXED, TOPIC_REFUSED, Acl, Kind, Operation
+from authorization_cases import subscription
 from caller import Caller, Fields, errors, soon
 from guarded import ADMIN, ALICE, BOB, alone
 from logins import SCRAM_256, Login
-from rights_cases import subscription
 from servers import Servers
 
 
@@ -74,7 +74,7 @@ def hidden(servers: Servers) -> str:
         return bool(assigned)
     soon("the pattern is resolved", has_topics)
     assert assigned == {seen}, "a regular expression has found a topic that its user may not describe"
-    return f"{len(before)} APIs answer alike whether a forbidden topic exists or not, and a regular expression does not find it"
+    return f"{len(before)} APIs respond alike whether a forbidden topic exists or not, and a regular expression does not find it"
 
 
 def audited(servers: Servers) -> str:
@@ -118,14 +118,14 @@ def restarted(servers: Servers) -> str:
 
     def is_refused() -> bool:
         answer = nobody.call("Produce", 9, usual.produce("kept"))
-        assert "" in answer or errors(answer) == {TOPIC_REFUSED}, f"the first answer after a start: {answer}"
+        assert "" in answer or errors(answer) == {TOPIC_REFUSED}, f"the first response after a restart: {answer}"
         return "" not in answer
     for end in (scene.node.kill, scene.node.stop):
         end()
         scene.node.spawn()
-        soon("the broker answers", is_refused)
+        soon("the broker responds", is_refused)
         for login in (sam, token):
             scene.wait_for_login(login)
             soon("sam writes", lambda: not errors(scene.caller(login).call("Produce", 9, usual.produce("kept"))))  # noqa: B023
         assert acls.listed(scene.caller(ADMIN)) == set(kept)
-    return "ACLs hold from the first answer after a kill and after a stop; a SCRAM user and a token log in"
+    return "ACLs apply from the first response after a kill and after a stop; a SCRAM user and a token authenticate"

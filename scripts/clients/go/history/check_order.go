@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// judgeOrder: a record that was sent after another had been acknowledged stands behind it, and the records of one send stand in the
+// checkOrder: a record that was sent after another had been acknowledged stands behind it, and the records of one send stand in the
 // order in which they were handed over.
-func (j *judge) judgeOrder() {
+func (c *operationChecker) checkOrder() {
 	partitions := map[string][]*attempt{}
-	for _, a := range j.attempts {
+	for _, a := range c.attempts {
 		if a.Phase == OK && a.Offset >= 0 {
 			partitions[a.Partition] = append(partitions[a.Partition], a)
 		}
@@ -28,26 +28,26 @@ func (j *judge) judgeOrder() {
 				highest = max(highest, acknowledged[next].Offset)
 			}
 			if a.Offset <= highest {
-				j.find(Disorder, "%s: client %d sent %d after offset %d was acknowledged, and it is at %d", partition, a.client, a.Sequence, highest, a.Offset)
+				c.find(Disorder, "%s: client %d sent %d after offset %d was acknowledged, and it is at %d", partition, a.client, a.Sequence, highest, a.Offset)
 			}
 			if i > 0 && sent[i-1].client == a.client && sent[i-1].start == a.start && sent[i-1].Offset >= a.Offset {
-				j.find(Disorder, "%s: client %d sent %d before %d; offsets %d and %d", partition, a.client, sent[i-1].Sequence, a.Sequence, sent[i-1].Offset, a.Offset)
+				c.find(Disorder, "%s: client %d sent %d before %d; offsets %d and %d", partition, a.client, sent[i-1].Sequence, a.Sequence, sent[i-1].Offset, a.Offset)
 			}
 		}
 	}
 }
 
-// judgeContinuity: a consumer reads every record of a partition, one after the other, from where it began or was put.
-func (j *judge) judgeContinuity() {
+// checkContinuity: a consumer reads every record of a partition, one after the other, from where it began or was put.
+func (c *operationChecker) checkContinuity() {
 	type reader struct {
 		client    int64
 		partition string
 	}
 	next := map[reader]int{} // place in the last reading
-	for _, o := range j.operations {
-		reading := j.all
+	for _, o := range c.operations {
+		reading := c.all
 		if o.Committed {
-			reading = j.committed
+			reading = c.committed
 		}
 		switch o.Kind {
 		case Assign:
@@ -69,9 +69,9 @@ func (j *judge) judgeContinuity() {
 					expected, known := next[of]
 					switch {
 					case known && at > expected:
-						j.find(Skipped, "%s: client %d read offset %d where %v was next", partition, o.Client, one[0], reading[partition][expected])
+						c.find(Skipped, "%s: client %d read offset %d where %v was next", partition, o.Client, one[0], reading[partition][expected])
 					case known && at < expected:
-						j.find(Backwards, "%s: client %d read offset %d again", partition, o.Client, one[0])
+						c.find(Backwards, "%s: client %d read offset %d again", partition, o.Client, one[0])
 					}
 					next[of] = at + 1
 				}

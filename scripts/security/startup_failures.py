@@ -1,4 +1,4 @@
-"""Settings that would leave a broker less secure than they read: it does not start, and says which."""
+"""Settings that would make a broker less secure than they suggest stop the startup, and the error names them."""
 from cluster import VOTERS
 from guarded import NODE, Guarded, alone
 from logins import SECRET_MARK
@@ -19,7 +19,7 @@ def mistakes(scene: Guarded) -> list[tuple[str, dict]]:
     kept.write_text(f"key={SECRET_MARK}\n")
     weak = scene.authority.sign("weak", "/O=Test/CN=node", key="rsa:1024").with_name("weak.p12")
     key, keys = "delegation.token.secret.key", "sasl.oauthbearer.jwks.endpoint.url"
-    two_voters = f"{scene.node.settings[VOTERS]},2@127.0.0.1:{scene.port_of(2) + 1}"  # a node that is alone never logs in
+    two_voters = f"{scene.node.settings[VOTERS]},2@127.0.0.1:{scene.port_of(2) + 1}"  # a node that is alone never authenticates
     return [
         *(("com.example.Own", {name: "com.example.Own"}) for name in CLASSES),
         ("com.example.Own", {JAAS: f'com.example.Own required password="{SECRET_MARK}";'}),
@@ -44,7 +44,7 @@ def mistakes(scene: Guarded) -> list[tuple[str, dict]]:
     ]
 
 
-def refused_starts(servers: Servers) -> str:
+def startup_failures(servers: Servers) -> str:
     scene = alone(servers).start()
     node, in_order, tried, faults = scene.node, scene.node.settings, mistakes(scene), []
     node.stop()

@@ -37,36 +37,36 @@ func laterWrites(id identity) []identity {
 func isCompacted(partition string) bool { return strings.HasPrefix(partition, Compacted+"-") }
 
 // gatherDeletion notes up to where a partition may have been deleted, and up to where it must have been.
-func (j *judge) gatherDeletion(o *Operation) {
+func (c *operationChecker) gatherDeletion(o *Operation) {
 	for partition, offset := range o.Offsets {
 		if o.Phase != Failed {
-			j.mayStartAt[partition] = max(j.mayStartAt[partition], offset)
+			c.mayStartAt[partition] = max(c.mayStartAt[partition], offset)
 		}
 		if o.Phase == OK {
-			j.mustStartAt[partition] = max(j.mustStartAt[partition], offset)
+			c.mustStartAt[partition] = max(c.mustStartAt[partition], offset)
 		}
 	}
 }
 
 // mayBeRemoved: a client deleted the record or its key, or the reading has a later record with its key.
-func (j *judge) mayBeRemoved(reading map[string][]Seen, id identity, offset int64) bool {
+func (c *operationChecker) mayBeRemoved(reading map[string][]Seen, id identity, offset int64) bool {
 	if !isCompacted(id.partition) {
-		return offset >= 0 && offset < j.mayStartAt[id.partition]
+		return offset >= 0 && offset < c.mayStartAt[id.partition]
 	}
 	for _, later := range laterWrites(id) {
-		if sent := j.attempts[later]; sent != nil && sent.Phase != Failed && DeletesKey(later.sequence) || contains(reading, later) {
+		if sent := c.attempts[later]; sent != nil && sent.Phase != Failed && DeletesKey(later.sequence) || contains(reading, later) {
 			return true
 		}
 	}
 	return DeletesKey(id.sequence)
 }
 
-// judgeRemovals: deleted records stay deleted, and a tombstone is removed only after the records with its key. Compaction may overtake
+// checkRemovals: deleted records stay deleted, and a tombstone is removed only after the records with its key. Compaction may overtake
 // one reader, which then sees a record and misses its tombstone; it cannot do that to two readers in a row.
-func (j *judge) judgeRemovals() {
-	for partition, log := range j.all {
-		if len(log) > 0 && log[0][0] < j.mustStartAt[partition] {
-			j.find(Resurrected, "%s has offset %d, and was deleted up to %d", partition, log[0][0], j.mustStartAt[partition])
+func (c *operationChecker) checkRemovals() {
+	for partition, log := range c.all {
+		if len(log) > 0 && log[0][0] < c.mustStartAt[partition] {
+			c.find(Resurrected, "%s has offset %d, and was deleted up to %d", partition, log[0][0], c.mustStartAt[partition])
 		}
 		if !isCompacted(partition) {
 			continue
@@ -74,9 +74,9 @@ func (j *judge) judgeRemovals() {
 		for _, seen := range log {
 			id := identity{partition, seen[1], seen[2]}
 			for _, later := range laterWrites(id) {
-				sent := j.attempts[later]
-				if sent != nil && sent.Phase == OK && DeletesKey(later.sequence) && !contains(j.all, later) && contains(j.committed, id) {
-					j.find(Resurrected, "%s has offset %d without the tombstone of its key at %d", partition, seen[0], sent.Offset)
+				sent := c.attempts[later]
+				if sent != nil && sent.Phase == OK && DeletesKey(later.sequence) && !contains(c.all, later) && contains(c.committed, id) {
+					c.find(Resurrected, "%s has offset %d without the tombstone of its key at %d", partition, seen[0], sent.Offset)
 				}
 			}
 		}

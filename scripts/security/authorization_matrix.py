@@ -1,4 +1,4 @@
-"""Each case of `rights_cases` in each version, by users with every choice of its rights, with all rights but these, and with one denied."""
+"""Runs each of `authorization_cases` in each version: with every subset of its ACLs, with all other ACLs, and with one denied."""
 from __future__ import annotations
 
 import dataclasses
@@ -6,25 +6,25 @@ import itertools
 import typing
 from collections.abc import Iterator
 
-import rights_cases as cases
-import rights_group_cases as group_cases
+import authorization_cases as cases
+import authorization_group_cases as group_cases
 import usual
 from acls import ALLOW, CLUSTER_NAME, DENY, LITERAL, PREFIXED, Acl, Kind, Operation
+from authorization_cases import Case
 from caller import errors
 from compare import masked
 from guarded import ADMIN
 from logins import Login
 from pair import Pair
-from rights_cases import Case
 
 KINDS = {"one": Kind.TOPIC, "two": Kind.TOPIC, "club": Kind.GROUP, "team": Kind.GROUP, "deal": Kind.TRANSACTIONAL_ID,
          "sale": Kind.TRANSACTIONAL_ID, "cluster": Kind.CLUSTER}
 EVERYTHING = tuple(f"ALL {resource}" for resource in KINDS)
-# They need no right, or have a part of their own.
+# They need no ACL, or have a part of their own.
 WITHOUT_CASE = {"ApiVersions", "SaslHandshake", "SaslAuthenticate", "CreateDelegationToken", "RenewDelegationToken",
                 "ExpireDelegationToken",
                 "DescribeDelegationToken"}
-# Apache Kafka's controller advertises it, and answers UNKNOWN_SERVER_ERROR to everybody.
+# Apache Kafka's controller advertises it, and always responds with UNKNOWN_SERVER_ERROR.
 BROKEN_AT_CONTROLLER = {"DescribeUserScramCredentials"}
 OF_BROKERS = group_cases.CASES + cases.OF_BROKERS
 NUMBERS = itertools.count(1)
@@ -60,7 +60,7 @@ def compare(pair: Pair, only: list[str]) -> None:
     group_cases.furnish(pair)
     compare_at(pair, "LOGINS", OF_BROKERS, only)
     pair.turn_to("CONTROLLER")
-    # who goes to a controller directly is judged too: once more what brokers pass on, in the newest version
+    # A controller authorizes direct clients too: repeat the requests that brokers forward, in the newest version
     passed_on = set(pair.shared()) - {case.api for case in cases.OF_CONTROLLERS} - BROKEN_AT_CONTROLLER
     again = [dataclasses.replace(case, versions=pair.versions(case.api)[-1:]) for case in OF_BROKERS if case.api in passed_on]
     compare_at(pair, "CONTROLLER", again + cases.OF_CONTROLLERS, only)

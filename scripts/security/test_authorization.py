@@ -1,16 +1,16 @@
-"""Compares the answers of Millrace and Apache Kafka, both with logins and an authorizer. With `kafka`, two of Apache Kafka are compared,
-which tries the test itself."""
+"""Compares the responses of Millrace and Apache Kafka, both with SASL and an authorizer. With `kafka`, it compares two Apache Kafka
+brokers, as a control."""
 import argparse
 import contextlib
 import sys
 import time
 from collections.abc import Callable
 
+import authorization_acls
+import authorization_matrix
+import delegation_tokens
 import paths
-import rights_acls
-import rights_logins
-import rights_matrix
-import rights_tokens
+import sasl_exchanges
 from guarded import ADMIN, Guarded
 from judge import summary
 from pair import Pair
@@ -18,12 +18,12 @@ from pair import Pair
 from broker import fresh_directory
 
 PARTS: dict[str, Callable[[Pair, argparse.Namespace], None]] = {
-    "logins": lambda pair, _: rights_logins.compare(pair),
-    "matrix": lambda pair, options: rights_matrix.compare(pair, options.only),
-    "tokens": lambda pair, _: rights_tokens.compare(pair),
-    "random": lambda pair, options: rights_acls.compare_random_sets(pair, options.seed),
-    "acls": lambda pair, _: rights_acls.compare_requests(pair),
-    "many": lambda pair, _: rights_acls.compare_limits(pair),
+    "sasl": lambda pair, _: sasl_exchanges.compare(pair),
+    "matrix": lambda pair, options: authorization_matrix.compare(pair, options.only),
+    "tokens": lambda pair, _: delegation_tokens.compare(pair),
+    "random": lambda pair, options: authorization_acls.compare_random_sets(pair, options.seed),
+    "acls": lambda pair, _: authorization_acls.compare_requests(pair),
+    "many": lambda pair, _: authorization_acls.compare_limits(pair),
 }
 # Members are assigned at once, and stay without heartbeats for as long as the test takes.
 TIMES = {"session.timeout": 1_200_000, "max.session.timeout": 1_200_000, "assignment.interval": 0}
@@ -32,14 +32,14 @@ SETTINGS = {"group.streams.initial.rebalance.delay.ms": 0,
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser("scripts/test-rights", description=__doc__)
+    parser = argparse.ArgumentParser("scripts/test-authorization", description=__doc__)
     parser.add_argument("kind", nargs="?", default="millrace", choices=["kafka", "millrace"])
     parser.add_argument("parts", nargs="*", metavar="part", help=", ".join(PARTS))
     parser.add_argument("--only", action="append", default=[], metavar="API", help="of the matrix, this API alone; may be repeated")
     parser.add_argument("--seed", type=int, default=1, help="of the random ACLs")
     parser.add_argument("--open", action="store_true", help="with allow.everyone.if.no.acl.found=true")
     options = parser.parse_args()
-    directory, users = fresh_directory("rights"), [*rights_matrix.USERS.values(), *rights_tokens.USERS]
+    directory, users = fresh_directory("authorization"), [*authorization_matrix.USERS.values(), *delegation_tokens.USERS]
     with contextlib.ExitStack() as stack:
         scenes = [stack.enter_context(Guarded(directory / name, [kind], users=users, first_port=paths.FIRST_PORT + offset))
                   for name, kind, offset in (("ours", options.kind, 0), ("theirs", "kafka", 20))]
@@ -50,7 +50,7 @@ def main() -> None:
             began, before = time.monotonic(), pair.compared.total()
             pair.become(ADMIN)
             PARTS[name](pair, options)
-            print(f"{name}: {pair.compared.total() - before} answers ({time.monotonic() - began:.1f} s)", flush=True)
+            print(f"{name}: {pair.compared.total() - before} responses ({time.monotonic() - began:.1f} s)", flush=True)
     sys.exit(1 if summary(pair) else 0)
 
 

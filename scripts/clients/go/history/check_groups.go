@@ -2,9 +2,9 @@ package history
 
 import "slices"
 
-// judgeOwners: a partition has one member of a group at a time. A member that has lost its place may not know it yet; one that still
+// checkOwners: a partition has one member of a group at a time. A member that has lost its place may not know it yet; one that still
 // has its place when it gives a partition back had it alone.
-func (j *judge) judgeOwners() {
+func (c *operationChecker) checkOwners() {
 	type holding struct {
 		Operation
 		partition string
@@ -12,7 +12,7 @@ func (j *judge) judgeOwners() {
 		lost      bool
 	}
 	groups := map[string][]*holding{}
-	for _, o := range j.operations {
+	for _, o := range c.operations {
 		for _, partition := range o.Partitions {
 			key := o.ID + " " + partition
 			switch o.Kind {
@@ -31,7 +31,7 @@ func (j *judge) judgeOwners() {
 		for i, one := range held {
 			for _, other := range held[i+1:] {
 				if other.Start < one.until && !one.lost && !other.lost && one.Client != other.Client {
-					j.find(Shared, "group %s, %s: clients %d (generation %d) and %d (generation %d) at once", one.ID, one.partition,
+					c.find(Shared, "group %s, %s: clients %d (generation %d) and %d (generation %d) at once", one.ID, one.partition,
 						one.Client, one.Generation, other.Client, other.Generation)
 				}
 			}
@@ -39,25 +39,25 @@ func (j *judge) judgeOwners() {
 	}
 }
 
-// judgeSavedOffsets: a group is given the offsets that were committed last.
-func (j *judge) judgeSavedOffsets() {
+// checkSavedOffsets: a group is given the offsets that were committed last.
+func (c *operationChecker) checkSavedOffsets() {
 	type key struct{ group, partition string }
 	saved := map[key][]*Operation{}
-	for i := range j.operations {
-		if o := &j.operations[i]; o.Kind == SaveOffsets && o.Phase != Failed {
+	for i := range c.operations {
+		if o := &c.operations[i]; o.Kind == SaveOffsets && o.Phase != Failed {
 			for partition := range o.Offsets {
 				saved[key{o.ID, partition}] = append(saved[key{o.ID, partition}], o)
 			}
 		}
 	}
-	for _, o := range j.operations {
+	for _, o := range c.operations {
 		if o.Kind != LoadOffsets || o.Phase != OK {
 			continue
 		}
 		for partition, offset := range o.Offsets {
 			commits := saved[key{o.ID, partition}]
 			if !mayBeSaved(commits, partition, offset, &o) {
-				j.find(Forgotten, "group %s, %s: offset %d is not the last one committed", o.ID, partition, offset)
+				c.find(Forgotten, "group %s, %s: offset %d is not the last one committed", o.ID, partition, offset)
 			}
 		}
 	}
@@ -78,11 +78,11 @@ func mayBeSaved(commits []*Operation, partition string, offset int64, asked *Ope
 	})
 }
 
-// judgeGroupReads: below the offsets that a group has committed, every record was read by one of its members.
-func (j *judge) judgeGroupReads() {
+// checkGroupReads: below the offsets that a group has committed, every record was read by one of its members.
+func (c *operationChecker) checkGroupReads() {
 	groups := map[int64]string{} // of the members
 	saved := map[string]map[string]int64{}
-	for _, o := range j.operations {
+	for _, o := range c.operations {
 		switch o.Kind {
 		case Own:
 			groups[o.Client] = o.ID
@@ -100,16 +100,16 @@ func (j *judge) judgeGroupReads() {
 		offset           int64
 	}
 	read := map[one]bool{}
-	j.reads(func(o *Operation, partition string, seen Seen, _ identity) {
+	c.reads(func(o *Operation, partition string, seen Seen, _ identity) {
 		if group, member := groups[o.Client]; member {
 			read[one{group, partition, seen[0]}] = true
 		}
 	})
 	for group, partitions := range saved {
 		for partition, end := range partitions {
-			for _, seen := range j.all[partition] {
+			for _, seen := range c.all[partition] {
 				if seen[0] < end && !read[one{group, partition, seen[0]}] {
-					j.find(Skipped, "group %s committed %s up to %d; nobody in it read offset %d", group, partition, end, seen[0])
+					c.find(Skipped, "group %s committed %s up to %d; nobody in it read offset %d", group, partition, end, seen[0])
 				}
 			}
 		}

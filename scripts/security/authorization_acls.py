@@ -1,8 +1,8 @@
-"""The requests about ACLs themselves, and what random sets of ACLs allow."""
+"""The ACL APIs, and what random sets of ACLs allow."""
 import random
 
 import acls
-import rights_cases as cases
+import authorization_cases as cases
 from acls import ALLOW, ANY, CLUSTER_NAME, DENY, EVERY, LITERAL, MATCH, PREFIXED, Acl, Kind, Operation
 from caller import errors
 from guarded import ADMIN, ALICE, BOB

@@ -29,8 +29,8 @@ const (
 	Copy   = "copied"
 )
 
-// Judgement is the outcome of one history.
-type Judgement struct {
+// Outcome is the result of checking one history.
+type Outcome struct {
 	Report
 	Operations map[string]int64 `json:"operations"` // by kind and phase
 }
@@ -56,8 +56,8 @@ type transaction struct {
 	readFrom       map[*transaction]bool
 }
 
-type judge struct {
-	Judgement
+type operationChecker struct {
+	Outcome
 	operations   []Operation
 	attempts     map[identity]*attempt
 	transactions map[[2]int64]*transaction
@@ -68,50 +68,50 @@ type judge struct {
 	mustStartAt  map[string]int64  // by those that were acknowledged
 }
 
-// JudgeOperations compares what the clients of a cluster were told and shown with each other, and with what all of it left in the end.
-func JudgeOperations(operations []Operation) Judgement {
-	j := &judge{operations: operations, attempts: map[identity]*attempt{}, transactions: map[[2]int64]*transaction{},
+// CheckOperations compares what the clients of a cluster were told and shown with each other, and with what all of it left in the end.
+func CheckOperations(operations []Operation) Outcome {
+	c := &operationChecker{operations: operations, attempts: map[identity]*attempt{}, transactions: map[[2]int64]*transaction{},
 		all: map[string][]Seen{}, committed: map[string][]Seen{}, mayStartAt: map[string]int64{}, mustStartAt: map[string]int64{}}
-	j.Findings, j.Operations = map[string]int64{}, map[string]int64{}
+	c.Findings, c.Operations = map[string]int64{}, map[string]int64{}
 	for i := range operations {
-		j.gather(&operations[i])
+		c.gather(&operations[i])
 	}
-	j.judgePlaces()
-	j.judgeReads()
-	j.judgeOrder()
-	j.judgeCircles()
-	j.judgeZombies()
-	j.judgeOwners()
-	j.judgeSavedOffsets()
-	j.judgeListedOffsets()
-	j.judgeCluster()
-	if len(j.all) == 0 || len(j.committed) == 0 {
-		j.find(Stuck, "nobody has read everything in the end")
-		return j.Judgement
+	c.checkPlaces()
+	c.checkReads()
+	c.checkOrder()
+	c.checkCircles()
+	c.checkZombies()
+	c.checkOwners()
+	c.checkSavedOffsets()
+	c.checkListedOffsets()
+	c.checkCluster()
+	if len(c.all) == 0 || len(c.committed) == 0 {
+		c.find(Stuck, "nobody has read everything in the end")
+		return c.Outcome
 	}
-	j.judgeLastReading()
-	j.judgeRemovals()
-	j.judgeContinuity()
-	j.judgeTransactions()
-	j.judgeCopies()
-	j.judgeGroupReads()
-	return j.Judgement
+	c.checkLastReading()
+	c.checkRemovals()
+	c.checkContinuity()
+	c.checkTransactions()
+	c.checkCopies()
+	c.checkGroupReads()
+	return c.Outcome
 }
 
 // gather collects what was attempted, and the last reading.
-func (j *judge) gather(o *Operation) {
-	j.Operations[o.Kind+" "+string(o.Phase)]++
+func (c *operationChecker) gather(o *Operation) {
+	c.Operations[o.Kind+" "+string(o.Phase)]++
 	var within *transaction
 	if o.Transaction > 0 {
-		within = j.transaction(o.Client, o.Transaction)
+		within = c.transaction(o.Client, o.Transaction)
 	}
 	switch o.Kind {
 	case SendRecords:
 		for _, sent := range o.Sent {
 			id := identity{sent.Partition, o.Client, sent.Sequence}
-			j.attempts[id] = &attempt{sent, o.Client, o.Start, o.End, within}
+			c.attempts[id] = &attempt{sent, o.Client, o.Start, o.End, within}
 			if sent.Phase == OK {
-				j.Acked++
+				c.Acked++
 			}
 			if within != nil {
 				within.sent = append(within.sent, id)
@@ -120,36 +120,36 @@ func (j *judge) gather(o *Operation) {
 	case Commit:
 		within.commit = o.Phase
 	case DeleteRecords:
-		j.gatherDeletion(o)
+		c.gatherDeletion(o)
 	case ReadRecords:
 		if o.Last && o.Phase == OK {
-			reading := j.all
+			reading := c.all
 			if o.Committed {
-				reading = j.committed
+				reading = c.committed
 			}
 			for partition, seen := range o.Seen {
 				reading[partition] = append(reading[partition], seen...)
-				j.Records += int64(len(seen))
+				c.Records += int64(len(seen))
 			}
 		}
 	}
 }
 
-func (j *judge) transaction(client, number int64) *transaction {
+func (c *operationChecker) transaction(client, number int64) *transaction {
 	key := [2]int64{client, number}
-	found := j.transactions[key]
+	found := c.transactions[key]
 	if found == nil {
 		found = &transaction{client: client, number: number, readFrom: map[*transaction]bool{}}
-		j.transactions[key] = found
-		j.inOrder = append(j.inOrder, found)
+		c.transactions[key] = found
+		c.inOrder = append(c.inOrder, found)
 	}
 	return found
 }
 
 // reads calls back for every record that a client read, at any time, of what the producers sent themselves.
-func (j *judge) reads(each func(o *Operation, partition string, seen Seen, id identity)) {
-	for i := range j.operations {
-		o := &j.operations[i]
+func (c *operationChecker) reads(each func(o *Operation, partition string, seen Seen, id identity)) {
+	for i := range c.operations {
+		o := &c.operations[i]
 		for _, partition := range slices.Sorted(maps.Keys(o.Seen)) {
 			if strings.HasPrefix(partition, Copy+"-") {
 				continue
@@ -161,16 +161,16 @@ func (j *judge) reads(each func(o *Operation, partition string, seen Seen, id id
 	}
 }
 
-// judgeCluster takes over what the test itself has found.
-func (j *judge) judgeCluster() {
-	for _, o := range j.operations {
+// checkCluster takes over what the test itself has found.
+func (c *operationChecker) checkCluster() {
+	for _, o := range c.operations {
 		switch {
 		case o.Kind == Fault && o.Effect == 0:
-			j.find(Powerless, "%s: %s", o.What, o.Error)
+			c.find(Powerless, "%s: %s", o.What, o.Error)
 		case o.Kind == CompareLogs && o.Phase != OK:
-			j.find(Diverged, "%s", o.Error)
+			c.find(Diverged, "%s", o.Error)
 		case o.Kind == Await && o.Phase != OK:
-			j.find(Stuck, "%s: %s", o.What, o.Error)
+			c.find(Stuck, "%s: %s", o.What, o.Error)
 		}
 	}
 }

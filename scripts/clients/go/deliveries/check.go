@@ -8,14 +8,14 @@ import (
 
 const invalidRecordState = 121
 
-// A Report has the findings by their name, and how much was judged.
+// A Report has the findings by their name, and how much was checked.
 type Report struct {
 	Findings            map[string][]string
 	Records, Deliveries int
 }
 
-// Judge looks at a history whose group has come to its end. A lock lasts at least as long as given.
-func Judge(events []Event, lock time.Duration) Report {
+// Check looks at a history whose group has come to its end. A lock lasts at least as long as given.
+func Check(events []Event, lock time.Duration) Report {
 	line := timelineOf(events, lock)
 	report := Report{Findings: map[string][]string{}, Records: len(line.produced)}
 	check := func(at place, name string, isFound bool) {

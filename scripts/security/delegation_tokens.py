@@ -1,4 +1,4 @@
-"""Delegation tokens: who may make, see, renew and end them, how long they live, and who one is with a token."""
+"""Delegation tokens: who may create, describe, renew and expire them, their lifetime, and the principal of a token."""
 import dataclasses
 import hmac
 

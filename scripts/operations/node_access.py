@@ -1,4 +1,4 @@
-"""A node as its operator reaches it: by commands, by HTTP and in a browser."""
+"""Access to a node as an operator has it: by commands, by HTTP and in a browser."""
 import contextlib
 import json
 import re
@@ -30,7 +30,7 @@ def millrace(bootstrap: str, words: str, *more: str, data: str = "") -> list[dic
 
 
 def http(path: str, body: object = None, headers: dict[str, str] | None = None, at: str = HTTP) -> tuple[int, str]:
-    """The status is 0 when nobody answers."""
+    """The status is 0 when there is no response."""
     data = None if body is None else json.dumps(body).encode()
     request = urllib.request.Request(f"http://{at}{path}", data, {"Content-Type": "application/json", **(headers or {})})
     try:
@@ -53,7 +53,7 @@ def values(series: Series, name: str, **labels: str) -> list[float]:
 
 @contextlib.contextmanager
 def browser(address: str = f"http://{HTTP}/") -> Iterator[Page]:
-    """Fails if a script of the page does, or if the page opens a dialog or asks another site."""
+    """Fails if a script of the page does, or if the page opens a dialog or sends a request to another site."""
     with sync_playwright() as playwright:
         offline = ["--disable-gpu", "--disable-quic", "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"]
         page = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=offline).new_page(ignore_https_errors=True)

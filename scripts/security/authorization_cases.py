@@ -1,7 +1,8 @@
-"""For each API, requests and the rights that bear on them.
+"""For each API, requests and the permissions that affect them.
 
-A right is an operation and a resource: the topics `one` and `two`, the groups `club` and `team`, the transactional ids `deal` and `sale`,
-each with all names that begin so, or the `cluster`. A request has the fields of all versions; each version takes its own."""
+A permission (`right` in the code) is an operation and a resource: the topics `one` and `two`, the groups `club` and `team`, the
+transactional ids `deal` and `sale`, each as a prefix, or the `cluster`. A request has the fields of all versions; each version uses its
+own."""
 from __future__ import annotations
 
 import dataclasses
@@ -95,7 +96,7 @@ def added(number: int, names: list[str]) -> Fields:
 
 
 def settings(types: list[int], number: int = 0) -> Fields:
-    """Changes one setting of each resource of these types, or asks for it."""
+    """Changes one setting of each resource of these types, or describes it."""
     known = [*((TOPIC, name, "max.message.bytes") for name in WITH_MISSING), (GROUP, "club", "consumer.heartbeat.interval.ms"),
              (BROKER, "", "max.connections"), (BROKER, "1", "max.connections"), (METRICS, "metrics", "interval.ms"), (LOGGER, "1", "none")]
     return {"resources": [{"resource_type": kind, "resource_name": name, "configuration_keys": [key],
@@ -261,7 +262,7 @@ ADMINISTERING = [
 ]
 OF_BROKERS = [*LOOKING, *RECORDS_AND_GROUPS, *TRANSACTING, *ADMINISTERING]
 
-# What nodes ask each other names a cluster or a broker that is not there, so that it changes nothing where it is allowed.
+# Requests between nodes name a cluster or a broker that does not exist, so that they change nothing where they are allowed.
 OF_CONTROLLERS = [
     *(Case(api, "CLUSTER_ACTION cluster", QUORUM) for api in ("Vote", "BeginQuorumEpoch", "EndQuorumEpoch", "FetchSnapshot",
                                                               "UpdateRaftVoter")),
