@@ -53,9 +53,9 @@ def configuration_page() -> str:
         sections.strip())
 
 
-def exercise(port: int) -> None:
-    """Gives a series to every metric that needs a topic, a group, a quota or an error."""
-    bootstrap, admin = f"127.0.0.1:{port}", Caller(port)
+def exercise(port: int, admin: Caller) -> None:
+    """Gives a series to every metric that needs a topic, a group, a quota, an error or an open connection."""
+    bootstrap = f"127.0.0.1:{port}"
     for key in ("producer_byte_rate", "consumer_byte_rate", "request_percentage"):
         admin.must("AlterClientQuotas", 1, usual.quota("client-id", "millrace", key, 1e9))
     millrace(bootstrap, "topic create orders")
@@ -81,7 +81,7 @@ def strings_of_metric_definitions() -> set[str]:
 
 
 def undocumented_metrics(names: set[str], help_texts: set[str]) -> list[str]:
-    """Returns the names and help texts that the source defines and the page lacks.
+    """Returns the names of metrics or labels, and the help texts, that the source defines and the page lacks.
 
     Many names are assembled at run time, so `{...}` matches anything and a name may be a prefix. The help text identifies those metrics."""
     strings = {text for text in strings_of_metric_definitions() if not PUSHED_METRICS.fullmatch(text)}
@@ -96,12 +96,12 @@ def undocumented_metrics(names: set[str], help_texts: set[str]) -> list[str]:
 def metrics_page(exposition: str) -> str:
     described = re.findall(r"(?m)^# HELP (\w+) (.*)\n# TYPE \w+ (\w+)$", exposition)
     names = {name for name, _, _ in described}
-    if missing := undocumented_metrics(names, {meaning for _, meaning, _ in described}):
-        sys.exit(f"metrics.md would lack these metrics, which have no series; give them one in `exercise`: {missing}")
     labels: defaultdict[str, set[str]] = defaultdict(set)
     for series, text in re.findall(r"(?m)^(\w+)\{(.*)\} \S+$", exposition):
         name = series if series in names else HISTOGRAM_SUFFIX.sub("", series)
         labels[name] |= set(re.findall(r'(\w+)="(?:\\.|[^"\\])*"', text))
+    if missing := undocumented_metrics(names.union(*labels.values()), {meaning for _, meaning, _ in described}):
+        sys.exit(f"metrics.md would lack these metrics, which have no series; give them one in `exercise`: {missing}")
     rows = [[f"`{name}`", kind, ", ".join(sorted(labels[name])), meaning] for name, meaning, kind in sorted(described)]
     return page(
         "Metrics reference",
@@ -139,7 +139,8 @@ def compatibility_page(servers: Servers, port: int) -> str:
 def generate() -> dict[str, str]:
     with Servers("reference-pages", argparse.Namespace(kind="millrace", shards=2)) as servers:
         port = servers.broker(settings=SETTINGS).port
-        exercise(port)
+        admin = Caller(port)  # stays connected during the last scrape
+        exercise(port, admin)
         return {"configuration.md": configuration_page(), "metrics.md": metrics_page(http("/metrics")[1]),
                 "compatibility.md": compatibility_page(servers, port)}
 
