@@ -9,6 +9,9 @@ pub const READY: &str = "READY=1\n";
 pub const STOPPING: &str = "STOPPING=1\n";
 
 /// Does nothing without `NOTIFY_SOCKET`, which is a path, or `@` and a name in the abstract namespace.
+///
+/// # Errors
+/// The socket's name is invalid, or the message cannot be sent.
 pub fn notify(state: &str) -> io::Result<()> {
     let Some(socket) = env::var_os("NOTIFY_SOCKET") else {
         return Ok(());
