@@ -53,7 +53,7 @@ async fn process_heartbeat(
     request::topics(&request)
         .try_for_each(|name| call.authorizer().authorize_topic(Describe, name))?;
     let (group_id, sender) = (request.group_id.clone(), group_coordinator::sender(call));
-    let (mut response, missing) = group_coordinator::send_to_controller(
+    let (mut response, missing) = group_coordinator::run(
         &call.connection.shard,
         &group_id,
         move |coordinator| async move {
