@@ -46,12 +46,12 @@ fn report_stall(shard: &Shard, partition: &Partition, end: i64) {
     let own = shard.settings.node_id;
     let replicas = partition.with_followers(|followers, _| {
         let isr = followers.in_sync().members.clone();
-        let lags = |id: &i32| {
-            *id != own
-                && followers
-                    .furthest(end, |follower| follower == *id)
-                    .is_none()
+        let has_fetched = |id: i32| {
+            followers
+                .most_caught_up(end, |follower| follower == id)
+                .is_some()
         };
+        let lags = |id: &i32| *id != own && !has_fetched(*id);
         let lagging = isr.iter().copied().find(lags);
         (isr, lagging)
     });
