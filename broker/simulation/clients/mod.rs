@@ -261,9 +261,9 @@ impl Client {
     }
 
     /// The name of a partition's topic, and its leader, if that is known.
-    pub(crate) fn leader_of(&self, (topic, index): PartitionId) -> Option<(String, Leader)> {
+    pub(crate) fn leader_of(&self, (topic_id, index): PartitionId) -> Option<(String, Leader)> {
         let topics = self.topics.borrow();
-        let topic = topics.iter().find(|topic| topic.id == topic)?;
+        let topic = topics.iter().find(|topic| topic.id == topic_id)?;
         let leader = topic.leaders[usize::try_from(index).unwrap()]?;
         Some((topic.name.clone(), leader))
     }

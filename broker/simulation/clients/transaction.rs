@@ -229,13 +229,13 @@ impl Transactional {
         Err(self.txn_error(code))
     }
 
-    async fn add(&self, (topic, partition): PartitionId) -> Result<(), TxnError> {
+    async fn add(&self, (topic_id, partition): PartitionId) -> Result<(), TxnError> {
         let producer = self.producer.get();
         let name = {
             let topics = self.client.topics.borrow();
             topics
                 .iter()
-                .find(|topic| topic.id == topic)
+                .find(|topic| topic.id == topic_id)
                 .unwrap()
                 .name
                 .clone()

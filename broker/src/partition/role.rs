@@ -5,7 +5,7 @@ use std::cell::{Cell, RefCell};
 use std::future::{Future as _, poll_fn};
 use std::pin::pin;
 use std::task::Poll;
-use std::timeout::Duration;
+use std::time::Duration;
 
 use metadata::image::PartitionImage;
 use protocol::error_code::ErrorCode;

@@ -7,7 +7,7 @@
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::task::{Poll, Waker};
-use std::time_limit::Duration;
+use std::time::Duration;
 
 use foldhash::HashMap;
 use protocol::partition_id::PartitionId;
