@@ -1,5 +1,6 @@
-//! Starts and stops the control thread, which runs one executor with this node's Raft state machine and, while this node
-//! leads, the active controller. Shell: other threads send it requests through a queue and receive its events on a channel.
+//! Starts and stops the control thread, which runs one executor with this node's Raft state machine and, while this
+//! node leads, the active controller. Shell: other threads send it requests through a queue and receive its events
+//! on a channel.
 
 use std::collections::BTreeSet;
 use std::net::TcpListener;

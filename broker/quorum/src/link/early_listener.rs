@@ -92,8 +92,8 @@ struct Accepted {
     task: Task<Option<()>>,
 }
 
-/// Among those without an authorized request, the oldest of the address that has the most. A flood thus displaces its own
-/// connections, not that of a node which is still authenticating.
+/// Among those without an authorized request, the oldest of the address that has the most. A flood thus displaces
+/// its own connections, not that of a node which is still authenticating.
 fn connection_to_evict(connections: &[Accepted]) -> Option<usize> {
     let all = connections.iter().enumerate();
     let mut groups = BTreeMap::new();
