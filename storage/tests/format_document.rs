@@ -1,4 +1,5 @@
-//! Decodes the worked examples of `FORMAT.md` with the broker's own code.
+//! Decodes the worked examples of `FORMAT.md` with the broker's own code, and encodes those of the
+//! journal again.
 
 #![expect(clippy::unwrap_used, reason = "what fails here fails the test")]
 
@@ -43,6 +44,9 @@ fn the_superblock_is_as_described() {
     };
     assert_eq!(superblock, expected);
     assert_eq!(superblock.file_position(), PAGE_BYTES);
+    let mut page = bytes("superblock");
+    page.resize(4096, 0);
+    assert_eq!(expected.encode(), page[..]);
 }
 
 #[test]
@@ -62,6 +66,9 @@ fn the_commit_carries_the_batch() {
     assert_eq!((entry.append_offset, entry.end_offset), (1010, 1011));
     assert_eq!(entry.durable_offset, 1010);
     assert!(entry.has_whole_append());
+    let body = [&entry.encode()[..], &bytes("batch")].concat();
+    let encoded_header = header.encode(std::iter::once(&body[..]));
+    assert_eq!([&encoded_header[..], &body].concat(), commit);
 }
 
 #[test]

@@ -2,14 +2,23 @@
 //! everything from the attributes to the end, so the base offset and the leader epoch can be
 //! patched without touching it; nothing else can.
 
+use std::mem::offset_of;
+
+use zerocopy::big_endian::{I16, I32, I64, U32};
+use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned, transmute};
+
 use super::compression::Compression;
 use super::error::BatchError;
 use crate::checksum::crc32c_append;
 
 /// The fixed part of a batch, before its records.
-pub const BATCH_HEADER_BYTES: usize = 61;
+pub const BATCH_HEADER_BYTES: usize = size_of::<RawHeader>();
 /// Base offset and length: what precedes the bytes that the batch length counts.
-pub const LOG_OVERHEAD_BYTES: usize = 12;
+pub const LOG_OVERHEAD_BYTES: usize = offset_of!(RawHeader, partition_leader_epoch);
+/// The position of the magic byte in a batch. It is the same in every record format.
+pub const MAGIC_POSITION: usize = offset_of!(RawHeader, magic);
+/// The first byte of a batch that its CRC covers.
+const CRC_COVERS_FROM: usize = offset_of!(RawHeader, attributes);
 /// The one record format that exists since Kafka 4.0.
 pub const MAGIC: i8 = 2;
 /// The timestamp of a record that carries none.
@@ -19,21 +28,23 @@ pub const NO_PRODUCER_ID: i64 = -1;
 /// The base sequence of a batch from a producer that is not idempotent.
 pub const NO_SEQUENCE: i32 = -1;
 
-/// The byte offsets of the header's fields, all of which are big-endian.
-mod at {
-    pub(super) const BASE_OFFSET: usize = 0;
-    pub(super) const BATCH_LENGTH: usize = 8;
-    pub(super) const PARTITION_LEADER_EPOCH: usize = 12;
-    pub(super) const MAGIC: usize = 16;
-    pub(super) const CRC: usize = 17;
-    pub(super) const ATTRIBUTES: usize = 21;
-    pub(super) const LAST_OFFSET_DELTA: usize = 23;
-    pub(super) const BASE_TIMESTAMP: usize = 27;
-    pub(super) const MAX_TIMESTAMP: usize = 35;
-    pub(super) const PRODUCER_ID: usize = 43;
-    pub(super) const PRODUCER_EPOCH: usize = 51;
-    pub(super) const BASE_SEQUENCE: usize = 53;
-    pub(super) const RECORDS_COUNT: usize = 57;
+/// The header as it is on the wire and on disk: big-endian, without padding.
+#[derive(FromBytes, IntoBytes, Immutable, KnownLayout, Unaligned)]
+#[repr(C)]
+struct RawHeader {
+    base_offset: I64,
+    batch_length: I32,
+    partition_leader_epoch: I32,
+    magic: i8,
+    crc: U32,
+    attributes: I16,
+    last_offset_delta: I32,
+    base_timestamp: I64,
+    max_timestamp: I64,
+    producer_id: I64,
+    producer_epoch: I16,
+    base_sequence: I32,
+    records_count: I32,
 }
 
 pub(crate) const COMPRESSION_BITS: i16 = 0b111;
@@ -50,8 +61,6 @@ pub enum TimestampType {
     /// The broker's: every record has the batch's max timestamp.
     LogAppendTime,
 }
-
-type RawHeader = [u8; BATCH_HEADER_BYTES];
 
 /// A batch's header in host form. A parsed one has magic 2 and a length of at least the header.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -82,7 +91,7 @@ impl BatchHeader {
             needed: BATCH_HEADER_BYTES,
             available: bytes.len(),
         };
-        let Some(&magic) = bytes.get(at::MAGIC) else {
+        let Some(&magic) = bytes.get(MAGIC_POSITION) else {
             return Err(truncated);
         };
         match magic.cast_signed() {
@@ -90,10 +99,10 @@ impl BatchHeader {
             magic @ (0 | 1) => return Err(BatchError::OldFormat { magic }),
             magic => return Err(BatchError::UnknownFormat { magic }),
         }
-        let Some(raw) = bytes.first_chunk() else {
+        let Ok((raw, _)) = RawHeader::ref_from_prefix(bytes) else {
             return Err(truncated);
         };
-        let header = Self::from_bytes(raw);
+        let header = Self::from_raw(raw);
         match usize::try_from(header.batch_length) {
             Ok(length) if length >= BATCH_HEADER_BYTES - LOG_OVERHEAD_BYTES => Ok(header),
             _ => Err(BatchError::LengthTooSmall {
@@ -102,70 +111,56 @@ impl BatchHeader {
         }
     }
 
-    fn from_bytes(raw: &RawHeader) -> Self {
+    fn from_raw(raw: &RawHeader) -> Self {
         Self {
-            base_offset: i64::from_be_bytes(field(raw, at::BASE_OFFSET)),
-            batch_length: i32::from_be_bytes(field(raw, at::BATCH_LENGTH)),
-            partition_leader_epoch: i32::from_be_bytes(field(raw, at::PARTITION_LEADER_EPOCH)),
-            magic: i8::from_be_bytes(field(raw, at::MAGIC)),
-            crc: u32::from_be_bytes(field(raw, at::CRC)),
-            attributes: i16::from_be_bytes(field(raw, at::ATTRIBUTES)),
-            last_offset_delta: i32::from_be_bytes(field(raw, at::LAST_OFFSET_DELTA)),
-            base_timestamp: i64::from_be_bytes(field(raw, at::BASE_TIMESTAMP)),
-            max_timestamp: i64::from_be_bytes(field(raw, at::MAX_TIMESTAMP)),
-            producer_id: i64::from_be_bytes(field(raw, at::PRODUCER_ID)),
-            producer_epoch: i16::from_be_bytes(field(raw, at::PRODUCER_EPOCH)),
-            base_sequence: i32::from_be_bytes(field(raw, at::BASE_SEQUENCE)),
-            records_count: i32::from_be_bytes(field(raw, at::RECORDS_COUNT)),
+            base_offset: raw.base_offset.get(),
+            batch_length: raw.batch_length.get(),
+            partition_leader_epoch: raw.partition_leader_epoch.get(),
+            magic: raw.magic,
+            crc: raw.crc.get(),
+            attributes: raw.attributes.get(),
+            last_offset_delta: raw.last_offset_delta.get(),
+            base_timestamp: raw.base_timestamp.get(),
+            max_timestamp: raw.max_timestamp.get(),
+            producer_id: raw.producer_id.get(),
+            producer_epoch: raw.producer_epoch.get(),
+            base_sequence: raw.base_sequence.get(),
+            records_count: raw.records_count.get(),
         }
     }
 
     /// The 61 bytes of this header, with the CRC as the field says.
     #[must_use]
     pub fn to_bytes(&self) -> [u8; BATCH_HEADER_BYTES] {
-        let mut raw = [0; BATCH_HEADER_BYTES];
-        set(&mut raw, at::BASE_OFFSET, self.base_offset.to_be_bytes());
-        set(&mut raw, at::BATCH_LENGTH, self.batch_length.to_be_bytes());
-        set(
-            &mut raw,
-            at::PARTITION_LEADER_EPOCH,
-            self.partition_leader_epoch.to_be_bytes(),
-        );
-        set(&mut raw, at::MAGIC, self.magic.to_be_bytes());
-        set(&mut raw, at::CRC, self.crc.to_be_bytes());
-        set(&mut raw, at::ATTRIBUTES, self.attributes.to_be_bytes());
-        set(
-            &mut raw,
-            at::LAST_OFFSET_DELTA,
-            self.last_offset_delta.to_be_bytes(),
-        );
-        set(
-            &mut raw,
-            at::BASE_TIMESTAMP,
-            self.base_timestamp.to_be_bytes(),
-        );
-        set(
-            &mut raw,
-            at::MAX_TIMESTAMP,
-            self.max_timestamp.to_be_bytes(),
-        );
-        set(&mut raw, at::PRODUCER_ID, self.producer_id.to_be_bytes());
-        set(
-            &mut raw,
-            at::PRODUCER_EPOCH,
-            self.producer_epoch.to_be_bytes(),
-        );
-        set(
-            &mut raw,
-            at::BASE_SEQUENCE,
-            self.base_sequence.to_be_bytes(),
-        );
-        set(
-            &mut raw,
-            at::RECORDS_COUNT,
-            self.records_count.to_be_bytes(),
-        );
-        raw
+        transmute!(RawHeader {
+            base_offset: self.base_offset.into(),
+            batch_length: self.batch_length.into(),
+            partition_leader_epoch: self.partition_leader_epoch.into(),
+            magic: self.magic,
+            crc: self.crc.into(),
+            attributes: self.attributes.into(),
+            last_offset_delta: self.last_offset_delta.into(),
+            base_timestamp: self.base_timestamp.into(),
+            max_timestamp: self.max_timestamp.into(),
+            producer_id: self.producer_id.into(),
+            producer_epoch: self.producer_epoch.into(),
+            base_sequence: self.base_sequence.into(),
+            records_count: self.records_count.into(),
+        })
+    }
+
+    /// Sets the timestamp type and the max timestamp, and recomputes the CRC. `payload` is what
+    /// follows the header in the batch. Unlike [`set_max_timestamp`], it needs no mutable batch.
+    pub fn set_max_timestamp(
+        &mut self,
+        timestamp_type: TimestampType,
+        max_timestamp: i64,
+        payload: &[u8],
+    ) {
+        self.attributes = with_timestamp_type(self.attributes, timestamp_type);
+        self.max_timestamp = max_timestamp;
+        let header_crc = crc32c_append(0, &self.to_bytes()[CRC_COVERS_FROM..]);
+        self.crc = crc32c_append(header_crc, payload);
     }
 
     /// The whole batch, header included.
@@ -245,7 +240,7 @@ impl BatchHeader {
 /// # Errors
 /// They differ, or there are too few bytes for a header.
 pub fn check_crc(batch: &[u8], header: &BatchHeader) -> Result<(), BatchError> {
-    let Some(covered) = batch.get(at::ATTRIBUTES..) else {
+    let Some(covered) = batch.get(CRC_COVERS_FROM..) else {
         return Err(BatchError::Truncated {
             needed: BATCH_HEADER_BYTES,
             available: batch.len(),
@@ -267,8 +262,8 @@ pub fn check_crc(batch: &[u8], header: &BatchHeader) -> Result<(), BatchError> {
 /// `batch` is shorter than a header.
 pub fn patch_base_offset(batch: &mut [u8], base_offset: i64, leader_epoch: i32) {
     let raw = raw_mut(batch);
-    set(raw, at::BASE_OFFSET, base_offset.to_be_bytes());
-    set(raw, at::PARTITION_LEADER_EPOCH, leader_epoch.to_be_bytes());
+    raw.base_offset.set(base_offset);
+    raw.partition_leader_epoch.set(leader_epoch);
 }
 
 /// Sets whose clock the batch follows and its latest timestamp, and recomputes the CRC.
@@ -278,39 +273,30 @@ pub fn patch_base_offset(batch: &mut [u8], base_offset: i64, leader_epoch: i32) 
 /// `batch` is shorter than a header.
 pub fn set_max_timestamp(batch: &mut [u8], timestamp_type: TimestampType, max_timestamp: i64) {
     let raw = raw_mut(batch);
-    let others = i16::from_be_bytes(field(raw, at::ATTRIBUTES)) & !LOG_APPEND_TIME_BIT;
-    let attributes = match timestamp_type {
-        TimestampType::CreateTime => others,
-        TimestampType::LogAppendTime => others | LOG_APPEND_TIME_BIT,
-    };
-    set(raw, at::ATTRIBUTES, attributes.to_be_bytes());
-    set(raw, at::MAX_TIMESTAMP, max_timestamp.to_be_bytes());
+    let attributes = with_timestamp_type(raw.attributes.get(), timestamp_type);
+    raw.attributes.set(attributes);
+    raw.max_timestamp.set(max_timestamp);
     seal(batch);
+}
+
+fn with_timestamp_type(attributes: i16, timestamp_type: TimestampType) -> i16 {
+    match timestamp_type {
+        TimestampType::CreateTime => attributes & !LOG_APPEND_TIME_BIT,
+        TimestampType::LogAppendTime => attributes | LOG_APPEND_TIME_BIT,
+    }
 }
 
 /// Computes and stores the CRC of the batch.
 pub(crate) fn seal(batch: &mut [u8]) {
-    let crc = crc32c_append(0, batch.get(at::ATTRIBUTES..).unwrap_or_default());
-    set(raw_mut(batch), at::CRC, crc.to_be_bytes());
+    let crc = crc32c_append(0, batch.get(CRC_COVERS_FROM..).unwrap_or_default());
+    raw_mut(batch).crc.set(crc);
 }
 
 fn raw_mut(batch: &mut [u8]) -> &mut RawHeader {
-    let Some(raw) = batch.first_chunk_mut() else {
+    let Ok((raw, _)) = RawHeader::mut_from_prefix(batch) else {
         panic!("a batch holds its whole header");
     };
     raw
-}
-
-#[inline]
-fn field<const N: usize>(raw: &RawHeader, at: usize) -> [u8; N] {
-    let mut value = [0; N];
-    value.copy_from_slice(&raw[at..at + N]);
-    value
-}
-
-#[inline]
-fn set<const N: usize>(raw: &mut RawHeader, at: usize, value: [u8; N]) {
-    raw[at..at + N].copy_from_slice(&value);
 }
 
 /// Iterates over the complete batches in a slice of a log. Stops at the end, at a partial batch, or
@@ -358,6 +344,37 @@ mod tests {
         builder.append(1_000, Some(b"key"), Some(b"value"), &[]);
         builder.append(2_000, None, Some(b"value"), &[]);
         builder.build().to_vec()
+    }
+
+    /// Each byte holds its own position, except for the magic byte.
+    #[test]
+    fn every_header_field_is_at_its_position() {
+        let mut bytes: Vec<u8> = (0..61).collect();
+        bytes[16] = 2;
+        let header = BatchHeader {
+            base_offset: 0x0001_0203_0405_0607,
+            batch_length: 0x0809_0a0b,
+            partition_leader_epoch: 0x0c0d_0e0f,
+            magic: 2,
+            crc: 0x1112_1314,
+            attributes: 0x1516,
+            last_offset_delta: 0x1718_191a,
+            base_timestamp: 0x1b1c_1d1e_1f20_2122,
+            max_timestamp: 0x2324_2526_2728_292a,
+            producer_id: 0x2b2c_2d2e_2f30_3132,
+            producer_epoch: 0x3334,
+            base_sequence: 0x3536_3738,
+            records_count: 0x393a_3b3c,
+        };
+        assert_eq!(BatchHeader::parse(&bytes), Ok(header));
+        assert_eq!(header.to_bytes(), bytes[..]);
+        for available in 0..bytes.len() {
+            let truncated = BatchError::Truncated {
+                needed: 61,
+                available,
+            };
+            assert_eq!(BatchHeader::parse(&bytes[..available]), Err(truncated));
+        }
     }
 
     #[test]

@@ -5,11 +5,9 @@
 
 use std::io::{self, Write};
 
-use super::batch::{BATCH_HEADER_BYTES, BatchHeader, LOG_OVERHEAD_BYTES, seal};
+use super::batch::{BATCH_HEADER_BYTES, BatchHeader, COMPRESSION_BITS, LOG_OVERHEAD_BYTES, seal};
 use super::compression::{Compression, convert};
 use super::error::BatchError;
-
-const CODEC_BITS: i16 = 0b111;
 
 /// The codec and size limit with which a topic stores batches.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -57,7 +55,7 @@ pub fn recompress(
     }
     let header = BatchHeader {
         batch_length: i32::try_from(bytes - LOG_OVERHEAD_BYTES).map_err(|_| too_large)?,
-        attributes: (header.attributes & !CODEC_BITS) | to.codec.id(),
+        attributes: (header.attributes & !COMPRESSION_BITS) | to.codec.id(),
         ..*header
     };
     if let Some(start) = batch.first_chunk_mut() {

@@ -5,20 +5,23 @@
 //! checksum covers all of it, so a commit is atomic. The incarnation, a random number for each
 //! file, prevents user data from being mistaken for a commit.
 
+use std::mem::offset_of;
 use std::ops::Range;
 
 use protocol::checksum::crc32c_append;
 use protocol::types::Uuid;
 use thiserror::Error;
+use zerocopy::little_endian::{I32, I64, U32, U64};
+use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned, transmute};
 
 /// The size and alignment unit of every journal write.
 pub const PAGE_BYTES: u64 = 4096;
 /// The two superblock pages; the region of commits follows.
 pub const SUPERBLOCKS_BYTES: u64 = 2 * PAGE_BYTES;
 /// The size of a commit header.
-pub const COMMIT_HEADER_BYTES: usize = 40;
+pub const COMMIT_HEADER_BYTES: usize = size_of::<RawCommitHeader>();
 /// The size of an entry header.
-pub const ENTRY_HEADER_BYTES: usize = 80;
+pub const ENTRY_HEADER_BYTES: usize = size_of::<RawEntryHeader>();
 
 const PAGE: usize = 4096;
 const _: () = assert!(PAGE as u64 == PAGE_BYTES);
@@ -26,11 +29,62 @@ const SUPERBLOCK_MAGIC: u64 = u64::from_be_bytes(*b"MRJSUPER");
 const COMMIT_MAGIC: u32 = u32::from_be_bytes(*b"MRJC");
 const ENTRY_MAGIC: u32 = u32::from_be_bytes(*b"MRJE");
 const FORMAT_VERSION: u32 = 1;
-const SUPERBLOCK_BYTES: usize = 60;
-const SUPERBLOCK_CRC_AT: usize = SUPERBLOCK_BYTES - 4;
-const COMMIT_CRC_COVERS_FROM: usize = 8;
+const COMMIT_CRC_COVERS_FROM: usize = offset_of!(RawCommitHeader, incarnation);
 const FLAG_RELAXED: u32 = 1;
 const FLAG_PREWRITTEN: u32 = 2;
+
+/// [`Superblock`] as it is on disk. All three layouts are little-endian, without padding.
+#[derive(FromBytes, IntoBytes, Immutable, KnownLayout, Unaligned)]
+#[repr(C)]
+struct RawSuperblock {
+    magic: U64,
+    version: U32,
+    flags: U32,
+    generation: U64,
+    incarnation: U64,
+    region_bytes: U64,
+    live_start: U64,
+    next_sequence: U64,
+    crc: U32,
+}
+
+impl RawSuperblock {
+    /// The checksum of the fields before `crc`.
+    fn compute_crc(&self) -> u32 {
+        crc32c::crc32c(&self.as_bytes()[..offset_of!(Self, crc)])
+    }
+}
+
+/// [`CommitHeader`] as it is on disk.
+#[derive(FromBytes, IntoBytes, Immutable, KnownLayout, Unaligned)]
+#[repr(C)]
+struct RawCommitHeader {
+    magic: U32,
+    /// Covers the rest of the header and the entries.
+    crc: U32,
+    incarnation: U64,
+    sequence: U64,
+    bytes: U32,
+    entries_count: U32,
+    reserved: [u8; 8],
+}
+
+/// [`EntryHeader`] as it is on disk.
+#[derive(FromBytes, IntoBytes, Immutable, KnownLayout, Unaligned)]
+#[repr(C)]
+struct RawEntryHeader {
+    magic: U32,
+    partition: I32,
+    topic_id: [u8; 16],
+    segment_base: I64,
+    append_position: U64,
+    byte_position: U64,
+    append_offset: I64,
+    end_offset: I64,
+    durable_offset: I64,
+    bytes: U32,
+    reserved: [u8; 4],
+}
 
 /// Why journal data is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
@@ -77,22 +131,20 @@ impl Superblock {
         if self.prewritten {
             flags |= FLAG_PREWRITTEN;
         }
-        let mut fields = Vec::with_capacity(SUPERBLOCK_BYTES);
-        fields.extend_from_slice(&SUPERBLOCK_MAGIC.to_le_bytes());
-        fields.extend_from_slice(&FORMAT_VERSION.to_le_bytes());
-        fields.extend_from_slice(&flags.to_le_bytes());
-        for number in [
-            self.generation,
-            self.incarnation,
-            self.region_bytes,
-            self.live_start,
-            self.next_sequence,
-        ] {
-            fields.extend_from_slice(&number.to_le_bytes());
-        }
-        fields.extend_from_slice(&crc32c::crc32c(&fields).to_le_bytes());
+        let mut raw = RawSuperblock {
+            magic: SUPERBLOCK_MAGIC.into(),
+            version: FORMAT_VERSION.into(),
+            flags: flags.into(),
+            generation: self.generation.into(),
+            incarnation: self.incarnation.into(),
+            region_bytes: self.region_bytes.into(),
+            live_start: self.live_start.into(),
+            next_sequence: self.next_sequence.into(),
+            crc: U32::ZERO,
+        };
+        raw.crc.set(raw.compute_crc());
         let mut page = [0; PAGE];
-        page[..SUPERBLOCK_BYTES].copy_from_slice(&fields);
+        page[..size_of::<RawSuperblock>()].copy_from_slice(raw.as_bytes());
         page
     }
 
@@ -101,29 +153,26 @@ impl Superblock {
     /// # Errors
     /// The page holds none, or one of another format.
     pub fn decode(page: &[u8]) -> Result<Self, FormatError> {
-        let fields = page
-            .get(..SUPERBLOCK_BYTES)
-            .ok_or(FormatError::NoSuperblock)?;
-        let stored = u32_at(fields, SUPERBLOCK_CRC_AT);
-        let right_crc = crc32c::crc32c(&fields[..SUPERBLOCK_CRC_AT]) == stored;
-        if u64_at(fields, 0) != SUPERBLOCK_MAGIC || !right_crc {
+        let (raw, _) =
+            RawSuperblock::ref_from_prefix(page).map_err(|_| FormatError::NoSuperblock)?;
+        if raw.magic.get() != SUPERBLOCK_MAGIC || raw.crc.get() != raw.compute_crc() {
             return Err(FormatError::NoSuperblock);
         }
-        let version = u32_at(fields, 8);
+        let version = raw.version.get();
         if version != FORMAT_VERSION {
             return Err(FormatError::UnknownVersion { version });
         }
-        let flags = u32_at(fields, 12);
-        let region_bytes = u64_at(fields, 32);
+        let flags = raw.flags.get();
+        let region_bytes = raw.region_bytes.get();
         if region_bytes == 0 || !region_bytes.is_multiple_of(PAGE_BYTES) {
             return Err(FormatError::BadRegion { region_bytes });
         }
         Ok(Self {
-            generation: u64_at(fields, 16),
-            incarnation: u64_at(fields, 24),
+            generation: raw.generation.get(),
+            incarnation: raw.incarnation.get(),
             region_bytes,
-            live_start: u64_at(fields, 40),
-            next_sequence: u64_at(fields, 48),
+            live_start: raw.live_start.get(),
+            next_sequence: raw.next_sequence.get(),
             relaxed: flags & FLAG_RELAXED != 0,
             prewritten: flags & FLAG_PREWRITTEN != 0,
         })
@@ -165,17 +214,17 @@ impl CommitHeader {
     /// Reads the header at the front of `page`; `None` when there is none of this file.
     #[must_use]
     pub fn parse(page: &[u8], incarnation: u64) -> Option<Self> {
-        let fields = page.get(..COMMIT_HEADER_BYTES)?;
+        let (raw, _) = RawCommitHeader::ref_from_prefix(page).ok()?;
         let header = Self {
-            incarnation: u64_at(fields, 8),
-            sequence: u64_at(fields, 16),
-            bytes: u32_at(fields, 24),
-            entries_count: u32_at(fields, 28),
+            incarnation: raw.incarnation.get(),
+            sequence: raw.sequence.get(),
+            bytes: raw.bytes.get(),
+            entries_count: raw.entries_count.get(),
         };
-        let ours = u32_at(fields, 0) == COMMIT_MAGIC
+        let is_valid = raw.magic.get() == COMMIT_MAGIC
             && header.incarnation == incarnation
             && header.bytes as usize >= COMMIT_HEADER_BYTES;
-        ours.then_some(header)
+        is_valid.then_some(header)
     }
 
     /// The space that the commit takes in the journal.
@@ -187,25 +236,30 @@ impl CommitHeader {
     /// The header with the checksum of itself and of `entries`, the bytes that follow it.
     #[must_use]
     pub fn encode<'a>(&self, entries: impl Iterator<Item = &'a [u8]>) -> [u8; COMMIT_HEADER_BYTES] {
-        let mut fields = [0; COMMIT_HEADER_BYTES];
-        fields[8..16].copy_from_slice(&self.incarnation.to_le_bytes());
-        fields[16..24].copy_from_slice(&self.sequence.to_le_bytes());
-        fields[24..28].copy_from_slice(&self.bytes.to_le_bytes());
-        fields[28..32].copy_from_slice(&self.entries_count.to_le_bytes());
-        let front = crc32c_append(0, &fields[COMMIT_CRC_COVERS_FROM..]);
-        let crc = entries.fold(front, crc32c_append);
-        fields[..4].copy_from_slice(&COMMIT_MAGIC.to_le_bytes());
-        fields[4..8].copy_from_slice(&crc.to_le_bytes());
-        fields
+        let mut raw = RawCommitHeader {
+            magic: COMMIT_MAGIC.into(),
+            crc: U32::ZERO,
+            incarnation: self.incarnation.into(),
+            sequence: self.sequence.into(),
+            bytes: self.bytes.into(),
+            entries_count: self.entries_count.into(),
+            reserved: [0; 8],
+        };
+        let header_crc = crc32c_append(0, &raw.as_bytes()[COMMIT_CRC_COVERS_FROM..]);
+        raw.crc.set(entries.fold(header_crc, crc32c_append));
+        transmute!(raw)
     }
 
     /// Whether `commit`, of at least [`Self::bytes`], has the right checksum.
     #[must_use]
     pub fn has_valid_crc(&self, commit: &[u8]) -> bool {
+        let Ok((raw, _)) = RawCommitHeader::ref_from_prefix(commit) else {
+            return false;
+        };
         let Some(covered) = commit.get(COMMIT_CRC_COVERS_FROM..self.bytes as usize) else {
             return false;
         };
-        crc32c_append(0, covered) == u32_at(commit, 4)
+        crc32c_append(0, covered) == raw.crc.get()
     }
 }
 
@@ -234,40 +288,39 @@ pub struct EntryHeader {
 impl EntryHeader {
     #[must_use]
     pub fn encode(&self) -> [u8; ENTRY_HEADER_BYTES] {
-        let mut fields = [0; ENTRY_HEADER_BYTES];
-        fields[..4].copy_from_slice(&ENTRY_MAGIC.to_le_bytes());
-        fields[4..8].copy_from_slice(&self.partition.to_le_bytes());
-        fields[8..24].copy_from_slice(self.topic_id.as_bytes());
-        fields[24..32].copy_from_slice(&self.segment_base.to_le_bytes());
-        fields[32..40].copy_from_slice(&self.append_position.to_le_bytes());
-        fields[40..48].copy_from_slice(&self.byte_position.to_le_bytes());
-        fields[48..56].copy_from_slice(&self.append_offset.to_le_bytes());
-        fields[56..64].copy_from_slice(&self.end_offset.to_le_bytes());
-        fields[64..72].copy_from_slice(&self.durable_offset.to_le_bytes());
-        fields[72..76].copy_from_slice(&self.bytes.to_le_bytes());
-        fields
+        transmute!(RawEntryHeader {
+            magic: ENTRY_MAGIC.into(),
+            partition: self.partition.into(),
+            topic_id: *self.topic_id.as_bytes(),
+            segment_base: self.segment_base.into(),
+            append_position: self.append_position.into(),
+            byte_position: self.byte_position.into(),
+            append_offset: self.append_offset.into(),
+            end_offset: self.end_offset.into(),
+            durable_offset: self.durable_offset.into(),
+            bytes: self.bytes.into(),
+            reserved: [0; 4],
+        })
     }
 
-    fn decode(fields: &[u8]) -> Option<Self> {
-        let fields = fields.get(..ENTRY_HEADER_BYTES)?;
-        let mut topic_id = [0; 16];
-        topic_id.copy_from_slice(&fields[8..24]);
+    fn decode(bytes: &[u8]) -> Option<Self> {
+        let (raw, _) = RawEntryHeader::ref_from_prefix(bytes).ok()?;
         let entry = Self {
-            topic_id: Uuid::from_bytes(topic_id),
-            partition: u32_at(fields, 4).cast_signed(),
-            segment_base: u64_at(fields, 24).cast_signed(),
-            append_position: u64_at(fields, 32),
-            byte_position: u64_at(fields, 40),
-            append_offset: u64_at(fields, 48).cast_signed(),
-            end_offset: u64_at(fields, 56).cast_signed(),
-            durable_offset: u64_at(fields, 64).cast_signed(),
-            bytes: u32_at(fields, 72),
+            topic_id: Uuid::from_bytes(raw.topic_id),
+            partition: raw.partition.get(),
+            segment_base: raw.segment_base.get(),
+            append_position: raw.append_position.get(),
+            byte_position: raw.byte_position.get(),
+            append_offset: raw.append_offset.get(),
+            end_offset: raw.end_offset.get(),
+            durable_offset: raw.durable_offset.get(),
+            bytes: raw.bytes.get(),
         };
-        let ordered = entry.append_position <= entry.byte_position
+        let is_in_range = entry.append_position <= entry.byte_position
             && entry.partition >= 0
             && entry.segment_base >= 0
             && entry.end_position() <= i64::MAX.cast_unsigned();
-        (u32_at(fields, 0) == ENTRY_MAGIC && ordered).then_some(entry)
+        (raw.magic.get() == ENTRY_MAGIC && is_in_range).then_some(entry)
     }
 
     /// Whether this is a note, which records only a durable offset and no append.
@@ -324,19 +377,6 @@ pub fn entries(
     Ok(found)
 }
 
-/// Callers have checked the length.
-fn u32_at(bytes: &[u8], at: usize) -> u32 {
-    let mut field = [0; 4];
-    field.copy_from_slice(&bytes[at..at + 4]);
-    u32::from_le_bytes(field)
-}
-
-fn u64_at(bytes: &[u8], at: usize) -> u64 {
-    let mut field = [0; 8];
-    field.copy_from_slice(&bytes[at..at + 8]);
-    u64::from_le_bytes(field)
-}
-
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
@@ -384,6 +424,29 @@ mod tests {
         let mut commit = header.encode([body.as_slice()].into_iter()).to_vec();
         commit.extend_from_slice(&body);
         commit
+    }
+
+    /// The examples of `FORMAT.md`, which pin the other layouts, have equal values in some of these
+    /// fields. Here each byte of a field holds its own position.
+    #[test]
+    fn every_entry_field_is_at_its_position() {
+        let mut bytes: Vec<u8> = (0..80).collect();
+        bytes[..4].copy_from_slice(b"EJRM");
+        bytes[76..].fill(0);
+        let entry = EntryHeader {
+            partition: 0x0706_0504,
+            topic_id: Uuid::from_u128(0x0809_0a0b_0c0d_0e0f_1011_1213_1415_1617),
+            segment_base: 0x1f1e_1d1c_1b1a_1918,
+            append_position: 0x2726_2524_2322_2120,
+            byte_position: 0x2f2e_2d2c_2b2a_2928,
+            append_offset: 0x3736_3534_3332_3130,
+            end_offset: 0x3f3e_3d3c_3b3a_3938,
+            durable_offset: 0x4746_4544_4342_4140,
+            bytes: 0x4b4a_4948,
+        };
+        assert_eq!(entry.encode(), bytes[..]);
+        assert_eq!(EntryHeader::decode(&bytes), Some(entry));
+        assert_eq!(EntryHeader::decode(&bytes[..79]), None);
     }
 
     #[test]

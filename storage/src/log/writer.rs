@@ -3,7 +3,6 @@
 
 use std::rc::Rc;
 
-use protocol::checksum::crc32c_append;
 use protocol::records::{
     BATCH_HEADER_BYTES, BatchHeader, NO_TIMESTAMP, TimestampRewrite, TimestampType, ValidBatch,
 };
@@ -14,11 +13,6 @@ use crate::log::roll::{Arrival, RollLimits, SegmentAge, must_roll};
 use crate::log::segment::{Segment, Stage};
 use crate::log::state::State;
 use runtime::extent::ExtentPool;
-
-/// `attributes`, bit 3.
-const LOG_APPEND_TIME_BIT: i16 = 1 << 3;
-/// The first byte of a batch that its checksum covers.
-const CRC_COVERS_FROM: usize = 21;
 
 /// Builds the header that a batch is stored with.
 pub(crate) fn assign_offsets(
@@ -34,14 +28,8 @@ pub(crate) fn assign_offsets(
         ..*header
     };
     if let Some(rewrite) = rewrite {
-        match rewrite.timestamp_type {
-            TimestampType::CreateTime => stored_header.attributes &= !LOG_APPEND_TIME_BIT,
-            TimestampType::LogAppendTime => stored_header.attributes |= LOG_APPEND_TIME_BIT,
-        }
-        stored_header.max_timestamp = rewrite.max_timestamp;
-        let front = stored_header.to_bytes();
-        let crc = crc32c_append(0, &front[CRC_COVERS_FROM..]);
-        stored_header.crc = crc32c_append(crc, &batch[BATCH_HEADER_BYTES..]);
+        let payload = &batch[BATCH_HEADER_BYTES..];
+        stored_header.set_max_timestamp(rewrite.timestamp_type, rewrite.max_timestamp, payload);
     }
     stored_header
 }

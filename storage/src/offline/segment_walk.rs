@@ -8,15 +8,13 @@
 use std::io;
 use std::ops::Range;
 
-use protocol::records::{BATCH_HEADER_BYTES, BatchHeader, MAGIC, check_crc};
+use protocol::records::{BATCH_HEADER_BYTES, BatchHeader, MAGIC, MAGIC_POSITION, check_crc};
 
 use super::segment_bytes::SegmentBytes;
 use crate::log::tail_scan::{EndReason, Found, TailScan};
 use crate::log::units::to_usize;
 
 const WINDOW_BYTES: usize = 1024 * 1024;
-/// The position of the magic byte in a batch header.
-const MAGIC_AT: usize = 16;
 
 /// The next item in a segment.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -170,8 +168,8 @@ impl<'a> SegmentWalk<'a> {
             self.load(at, BATCH_HEADER_BYTES)?;
             let window = &self.window[to_usize(at - self.window_start)..];
             let is_magic = |byte: &u8| byte.cast_signed() == MAGIC;
-            let Some(skipped) = window[MAGIC_AT..].iter().position(is_magic) else {
-                at += (window.len() - MAGIC_AT) as u64;
+            let Some(skipped) = window[MAGIC_POSITION..].iter().position(is_magic) else {
+                at += (window.len() - MAGIC_POSITION) as u64;
                 continue;
             };
             at += skipped as u64;
