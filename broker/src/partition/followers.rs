@@ -172,7 +172,11 @@ impl Followers {
 
     /// Returns the in-sync follower with the highest log end offset, among those that have reached `offset` and satisfy
     /// `is_candidate`.
-    pub(crate) fn furthest(&self, offset: i64, is_candidate: impl Fn(i32) -> bool) -> Option<i32> {
+    pub(crate) fn most_caught_up(
+        &self,
+        offset: i64,
+        is_candidate: impl Fn(i32) -> bool,
+    ) -> Option<i32> {
         let candidates = self.followers.iter().filter(|(id, follower)| {
             self.isr.members.contains(id)
                 && follower.end_offset >= Some(offset)
@@ -473,13 +477,17 @@ mod tests {
     #[test]
     fn a_consumer_reads_from_a_follower_that_is_in_sync_and_has_its_offset() {
         let mut followers = led_by_1(&[1, 2], 10);
-        assert_eq!(followers.furthest(0, |_| true), None, "none has fetched");
+        assert_eq!(
+            followers.most_caught_up(0, |_| true),
+            None,
+            "none has fetched"
+        );
         followers.fetched(2, fetch(0, 8), at(10, 1));
         followers.fetched(3, fetch(0, 10), at(10, 1));
-        assert_eq!(followers.furthest(8, |_| true), Some(2));
-        assert_eq!(followers.furthest(9, |_| true), None);
+        assert_eq!(followers.most_caught_up(8, |_| true), Some(2));
+        assert_eq!(followers.most_caught_up(9, |_| true), None);
         followers.apply_committed_isr(isr(&[1, 2, 3], 1));
-        assert_eq!(followers.furthest(8, |_| true), Some(3));
-        assert_eq!(followers.furthest(8, |id| id == 2), Some(2));
+        assert_eq!(followers.most_caught_up(8, |_| true), Some(3));
+        assert_eq!(followers.most_caught_up(8, |id| id == 2), Some(2));
     }
 }

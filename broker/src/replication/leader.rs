@@ -95,7 +95,7 @@ pub(crate) fn replica_in_rack(
     }
     let is_in_rack = |id: i32| rack(id) == Some(client_rack);
     let most_caught_up =
-        partition.with_followers(|followers, _| followers.furthest(offset, is_in_rack));
+        partition.with_followers(|followers, _| followers.most_caught_up(offset, is_in_rack));
     most_caught_up.flatten()
 }
 
