@@ -15,6 +15,7 @@ use protocol::types::Uuid;
 use runtime::{clock, tasks};
 use tier::Remote;
 
+use super::Tiering;
 use super::records::MetadataPartition;
 use super::{records, upkeep};
 use crate::maintenance::retention::open_if_exists;
@@ -57,15 +58,7 @@ async fn round(shard: &Rc<Shard>, permits: &Rc<Budget>, now_ms: i64) -> Result<(
     let node_id = shard.settings.node_id;
     let tiering = &shard.tiering;
     let is_known = |id: &PartitionId| image.topic_by_id(id.0).is_some();
-    tiering
-        .catalogs
-        .borrow_mut()
-        .retain(|id, catalog| is_known(id) || !catalog.is_empty());
-    tiering.attempts.borrow_mut().retain(|id, _| is_known(id));
-    tiering
-        .copied_until
-        .borrow_mut()
-        .retain(|id, _| is_known(id));
+    forget_unknown(tiering, is_known);
     // The leader of a metadata partition cleans up the deleted topics that are recorded in it.
     let mut by_metadata_partition: BTreeMap<MetadataPartition, Vec<PartitionId>> =
         records::metadata_partitions(&image)
@@ -127,6 +120,19 @@ async fn round(shard: &Rc<Shard>, permits: &Rc<Budget>, now_ms: i64) -> Result<(
     )
     .await;
     Ok(())
+}
+
+/// Drops the state of partitions that are not in the metadata. A catalog stays while it has segments to delete.
+fn forget_unknown(tiering: &Tiering, is_known: impl Fn(&PartitionId) -> bool) {
+    tiering
+        .catalogs
+        .borrow_mut()
+        .retain(|id, catalog| is_known(id) || !catalog.is_empty());
+    tiering.attempts.borrow_mut().retain(|id, _| is_known(id));
+    tiering
+        .copied_until
+        .borrow_mut()
+        .retain(|id, _| is_known(id));
 }
 
 async fn start_tasks(
