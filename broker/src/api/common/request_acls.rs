@@ -170,8 +170,6 @@ pub(crate) fn authorize_request(call: &Call) -> DeniedResponse {
     reason = "an API that is not listed is denied"
 )]
 fn authorize_cluster_request(call: &Call) -> DeniedResponse {
-    let is_controller_listener = call.connection.is_controller_listener();
-    let version = call.header.api_version;
     match call.key {
         ApiKey::DescribeAcls => require_on_cluster::<DescribeAclsRequest>(call, Describe),
         ApiKey::DescribeLogDirs => require_on_cluster::<DescribeLogDirsRequest>(call, Describe),
@@ -207,6 +205,19 @@ fn authorize_cluster_request(call: &Call) -> DeniedResponse {
         ApiKey::UnregisterBroker => require_on_cluster::<UnregisterBrokerRequest>(call, Alter),
         ApiKey::AddRaftVoter => require_on_cluster::<AddRaftVoterRequest>(call, Alter),
         ApiKey::RemoveRaftVoter => require_on_cluster::<RemoveRaftVoterRequest>(call, Alter),
+        _ => authorize_node_request(call),
+    }
+}
+
+/// The APIs that nodes send to each other, and last those that need no ACL for the request as a whole.
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "an API that is not listed is denied"
+)]
+fn authorize_node_request(call: &Call) -> DeniedResponse {
+    let is_controller_listener = call.connection.is_controller_listener();
+    let version = call.header.api_version;
+    match call.key {
         ApiKey::Vote => require_on_cluster::<VoteRequest>(call, ClusterAction),
         ApiKey::BeginQuorumEpoch => {
             require_on_cluster::<BeginQuorumEpochRequest>(call, ClusterAction)
