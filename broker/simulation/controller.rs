@@ -8,13 +8,14 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use controller::first_features::first_records;
+use controller::initial_features::bootstrap_records;
+use controller::periodic_tasks::PeriodicTasks;
 use controller::sessions::Sessions;
-use controller::upkeep::Upkeep;
 use controller::{ControllerContext, ControllerSettings};
 use metadata::delta::{ImageChange, MetadataDelta};
 use metadata::image::{ClusterImage, LogPosition, NO_LEADER};
 use metadata::records::MetadataRecord;
+use protocol::partition_id::PartitionId;
 use quorum::{ControlRequest, ControlResponse};
 
 use super::checker::Checker;
@@ -53,7 +54,7 @@ struct Active {
     /// With everything that is proposed.
     image: ClusterImage,
     sessions: Sessions,
-    upkeep: Upkeep,
+    upkeep: PeriodicTasks,
     proposals: VecDeque<Proposal>,
 }
 
@@ -103,7 +104,7 @@ impl Controller {
             state: RefCell::new(state),
         });
         controller.elect(CONTROLLERS[0]);
-        let first = first_records(&controller.image(), &controller.settings, Vec::new());
+        let first = bootstrap_records(&controller.image(), &controller.settings, Vec::new());
         controller.propose(first, CONTROLLERS[0], None);
         controller
     }
@@ -264,7 +265,7 @@ impl Controller {
                     self.world.report("IsrIsActive", detail());
                 }
                 self.checker
-                    .update_electable((topic.id, index), |electable| {
+                    .update_electable(PartitionId::new(topic.id, index), |electable| {
                         electable.set_assignment(partition)
                     });
             }
@@ -294,7 +295,7 @@ impl Controller {
                     forwarded: true,
                     is_sole_controller: false,
                 };
-                active.upkeep.next_duty(&active.image, &mut context)
+                active.upkeep.run_next(&active.image, &mut context)
             };
             let Some((duty, records)) = duty else {
                 return;
@@ -366,7 +367,7 @@ impl Controller {
                 at,
                 image: (*state.committed).clone(),
                 sessions,
-                upkeep: Upkeep::new(&self.settings, now),
+                upkeep: PeriodicTasks::new(&self.settings, now),
                 proposals: VecDeque::new(),
             });
             state.epoch

@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
-use controller::upkeep::Duty;
+use controller::periodic_tasks::PeriodicTask;
 use metadata::delta::ImageChange;
 use metadata::image::{ClusterImage, NO_LEADER, PartitionImage};
 
@@ -15,11 +15,11 @@ impl Coverage {
         *self.0.borrow_mut().entry(what).or_default() += 1;
     }
 
-    pub(crate) fn duty(&self, duty: Duty) {
+    pub(crate) fn duty(&self, duty: PeriodicTask) {
         self.count(match duty {
-            Duty::FenceBroker(_) => "brokers fenced after a heartbeat timeout",
-            Duty::BalanceLeaders => "leaders balanced",
-            Duty::ElectUncleanLeaders => "automatic unclean elections",
+            PeriodicTask::FenceBroker(_) => "brokers fenced after a heartbeat timeout",
+            PeriodicTask::BalanceLeaders => "leaders balanced",
+            PeriodicTask::ElectUncleanLeaders => "automatic unclean elections",
         });
     }
 
@@ -52,7 +52,7 @@ impl Coverage {
             ),
             (
                 "partitions moved",
-                before.is_reassigned() && !after.is_reassigned(),
+                before.is_reassigning() && !after.is_reassigning(),
             ),
         ];
         for (what, has_occurred) in seen {

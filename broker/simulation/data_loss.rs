@@ -140,7 +140,7 @@ fn replicas_on(disk: &Disk, broker: i32, image: &ClusterImage) -> Vec<(Partition
             // Elected after its clean shutdown, it would become the last known leader: see `can_spare`.
             let is_eligible = partition.elr.contains(&broker);
             let found = found.filter(|_| partition.replicas.contains(&broker) && !is_eligible);
-            replicas.extend(found.map(|directory| ((topic.id, index), directory)));
+            replicas.extend(found.map(|directory| (PartitionId::new(topic.id, index), directory)));
         }
     }
     replicas

@@ -6,6 +6,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use metadata::image::PartitionImage;
+use protocol::partition_id::PartitionId;
 
 use super::clients::consumer::{Isolation, Positions};
 use super::clients::{Client, ClientContext, all_topics};
@@ -116,7 +117,7 @@ async fn write_everywhere(client: &Client, progress: &Progress) -> Positions {
     for topic in topics {
         for (index, _) in (0..).zip(&topic.leaders) {
             let offset = loop {
-                if let Some(offset) = client.write((topic.id, index), 1).await {
+                if let Some(offset) = client.write(PartitionId::new(topic.id, index), 1).await {
                     break offset;
                 }
                 progress.wait_for(format!("a record written to {} {index}", topic.name));
@@ -124,7 +125,7 @@ async fn write_everywhere(client: &Client, progress: &Progress) -> Positions {
                 client.refresh().await;
             };
             if topic.name != TABLE {
-                last.insert((topic.id, index), offset);
+                last.insert(PartitionId::new(topic.id, index), offset);
             }
         }
     }
@@ -154,7 +155,7 @@ pub(crate) async fn write_without(
         let (name, before) = (&planned.name, partition());
         progress.wait_for(format!("a record written to {name} {index}: {before:?}"));
         client.refresh_from(healthy_broker).await;
-        let written = client.write((topic().id, index), 1).await;
+        let written = client.write(PartitionId::new(topic().id, index), 1).await;
         let after = partition();
         if written.is_some() && healthy(&after).iter().all(|id| after.isr.contains(id)) {
             break;

@@ -291,7 +291,7 @@ impl Observer {
     async fn forward(self: Rc<Self>, queue: ControlQueue) {
         while !queue.is_stopped() {
             queue.ready().await;
-            while let Some(quorum::Event::Asked(call)) = queue.take() {
+            while let Some(quorum::Event::Request(call)) = queue.take() {
                 tasks::spawn(Rc::clone(&self).handle(call)).detach();
             }
         }
@@ -313,7 +313,7 @@ impl Observer {
     }
 
     async fn call<R: ControllerApi>(&self, request: R, version: i16) -> Option<R::Response> {
-        R::answer(
+        R::unwrap_response(
             self.send_to_controller(&request.into_control(version))
                 .await,
         )

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
+use protocol::partition_id::PartitionId;
 use runtime::extent::ExtentPool;
 
 use super::clients::{burst, workload};
@@ -170,7 +171,11 @@ impl Cluster<'_> {
             let ends = replicas.iter().map(|replica| {
                 let mut nodes = self.nodes.iter();
                 let node = nodes.rfind(|node| i32::from(node.broker_id) == *replica)?;
-                let (_, partition) = node.broker.as_ref()?.shards()?.replica((topic.id, index))?;
+                let (_, partition) = node
+                    .broker
+                    .as_ref()?
+                    .shards()?
+                    .replica(PartitionId::new(topic.id, index))?;
                 let log = partition.log();
                 Some((log.end_offset(), log.high_watermark().get()))
             });
@@ -192,7 +197,7 @@ impl Cluster<'_> {
             let Some(broker) = node.broker.clone() else {
                 continue;
             };
-            let ids = (0..table.partition_count()).map(|index| (table.id, index));
+            let ids = (0..table.partition_count()).map(|index| PartitionId::new(table.id, index));
             for replica in ids.filter_map(|id| broker.shards()?.replica(id)) {
                 let progress = Rc::new(Progress::default());
                 readings.push(Rc::clone(&progress));

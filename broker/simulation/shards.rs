@@ -116,7 +116,7 @@ impl Assembly<'_> {
         let (settings, world) = (self.settings, &self.env.world);
         let notifiers = vec![self.ring.notifier(); stores.len()];
         let lanes = Lanes::new(notifiers, settings.limits.mailbox_messages as usize);
-        let fenced = recovered.iter().flat_map(|report| &report.fenced);
+        let fenced = recovered.iter().flat_map(|report| &report.offline);
         let fenced: Arc<[PartitionId]> = fenced.copied().collect();
         let security = security::load(&settings.listeners, settings.layers()).unwrap();
         let shard = |(index, stores)| {
@@ -128,7 +128,7 @@ impl Assembly<'_> {
                 control: self.control.clone(),
                 own_controller: None,
                 broker_epoch: self.broker_epoch,
-                fenced: Arc::clone(&fenced),
+                unrecovered: Arc::clone(&fenced),
                 security: Arc::clone(&security),
             };
             let shard = Rc::new(Shard::new(index, Arc::clone(settings), parts));
@@ -193,7 +193,7 @@ impl Shards {
             shard.mailbox.drain(shard);
             let (image, change) = (Arc::clone(image), Arc::clone(&change));
             let apply = move |shard: &Rc<Shard>| shard.apply_image(image, &change);
-            shard.mailbox.lanes().tell(shard.index, apply);
+            shard.mailbox.lanes().send(shard.index, apply);
         }
         if self.all.len() > 1 && self.late.get().is_none() {
             self.maybe_delay_one();

@@ -1,8 +1,8 @@
-//! Millrace: a Kafka-compatible broker. `cli` parses the command line and calls `startup`, which starts the broker
+//! Millrace: a Kafka-compatible broker. `tools::cli` parses the command line and calls `startup`, which starts the broker
 //! and runs it until shutdown.
 
 mod api;
-mod cli;
+mod banner;
 mod coordinator_runtime;
 mod disks;
 mod maintenance;
@@ -27,7 +27,7 @@ fn main() -> std::process::ExitCode {
     export_krb5_conf();
     // Registration is cheap only while no other thread exists.
     quorum::driver::membarrier::register();
-    cli::run(startup::run)
+    tools::cli::run(startup::run)
 }
 
 /// The Kerberos library takes the path of `krb5.conf` from the environment only. Call it before any thread is started.

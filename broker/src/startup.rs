@@ -15,22 +15,21 @@ use config::Settings;
 use config::effective::{Durability, Listener};
 use config::listeners::SecurityProtocol;
 use controller::configs::MIN_ISR;
-use controller::{ControllerSettings, TopicLimits};
 use host::directory::DirectoryLock;
 use host::fatal::Fatal;
 use host::file_system::FileSystem;
 use host::log_dir::LogDirs;
 use host::logging;
 use host::{Resource, cores};
-use metadata::config_catalog::ConfigCatalog;
 use metadata::delta::ImageChange;
-use metadata::image::{BrokerEndpoint, ClusterImage, ConfigResource};
+use metadata::image::{ClusterImage, ConfigResource};
 use protocol::partition_id::PartitionId;
+use quorum::Control;
 use quorum::format::data_dirs;
 use quorum::link::cluster_link::ClusterLink;
-use quorum::link::dead_broker::Detection;
-use quorum::link::{Observer, ObserverOptions};
-use quorum::{Control, ControlOptions};
+use quorum::link::dead_broker::FailureDetection;
+use quorum::link::{LifecycleManager, LinkOptions};
+use quorum::node_options::{control_options, controller_endpoints, endpoints};
 use runtime::clock;
 use runtime::extent::{ExtentPool, PoolOptions};
 use runtime::ring::{Notifier, Ring, RingOptions};
@@ -41,7 +40,7 @@ use storage::recovery::{RecoveryReport, Topics};
 use storage::store::{self, StoreOptions};
 use tier::Remote;
 
-use crate::cli::banner::{self, Started};
+use crate::banner::{self, Started};
 use crate::maintenance::cleaner::Cleaner;
 use crate::maintenance::scrubber::Scrubber;
 use crate::metrics::http;
@@ -99,17 +98,17 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
         return Ok(());
     };
     if !data_dirs::is_same(&settings.data_dir, &settings.metadata_dir) {
-        data_dirs::tie(&settings.data_dir, &settings.metadata_dir)?;
+        data_dirs::copy_identity(&settings.data_dir, &settings.metadata_dir)?;
     }
-    warn_of_overridden_min_isr(&settings, link.metadata().first_image());
+    warn_of_overridden_min_isr(&settings, link.metadata().initial_image());
     let recovered = recover_all(&settings, &link, &shards.dirs)?;
     let (io, lanes) = (shards.io.clone(), Arc::clone(&shards.lanes));
     let background = Background::start(&settings, &locks[0], remote)?;
     let threads = shards.serve(&link, &security, &background, &recovered)?;
     drop(background); // the shards have it: its threads end with them
     if link.serve(should_stop)? {
-        lanes.tell(ACCEPTOR, move |shard| run::accept(shard, listeners));
-        link.observer.hand_over();
+        lanes.send(ACCEPTOR, move |shard| run::accept(shard, listeners));
+        link.lifecycle.close_early_listeners();
         monitor.set_state(BrokerState::Running);
         logging::ready(settings.node_id);
         let took = clock::monotonic();
@@ -127,7 +126,7 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
     }
     monitor.set_state(BrokerState::Stopping);
     if !fatal.is_raised() {
-        link.leave(settings.shutdown_timeout.mul_f64(HANDOVER_FRACTION));
+        link.controlled_shutdown(settings.shutdown_timeout.mul_f64(HANDOVER_FRACTION));
     }
     let is_clean = stop(&lanes, threads);
     link.stop(is_clean);
@@ -141,17 +140,17 @@ fn raise_limits(settings: &Settings) {
     let descriptors_min = match settings.limits.connections_max {
         // Kafka's default, which means unlimited.
         count if count == i32::MAX.unsigned_abs() => host::DESCRIPTORS_MIN,
-        count => host::DESCRIPTORS_MIN.max(u64::from(count) + host::DESCRIPTORS_OF_FILES),
+        count => host::DESCRIPTORS_MIN.max(u64::from(count) + host::DESCRIPTORS_FOR_FILES),
     };
     let wanted = [
         (
             Resource::Descriptors,
-            host::DESCRIPTORS_WANTED.max(descriptors_min),
+            host::DESCRIPTORS_REQUESTED.max(descriptors_min),
             descriptors_min,
         ),
         (
             Resource::LockedMemory,
-            host::LOCKED_MEMORY_WANTED,
+            host::LOCKED_MEMORY_REQUESTED,
             host::LOCKED_MEMORY_MIN,
         ),
     ];
@@ -181,7 +180,8 @@ fn drop_unusable_controller_listeners(settings: &mut Settings) {
     };
     settings.listeners.retain(|listener| {
         !listener.controller
-            || (cluster.has_controller && (cluster.needs_others() || has_valid_security(listener)))
+            || (cluster.has_controller
+                && (cluster.needs_other_nodes() || has_valid_security(listener)))
     });
 }
 
@@ -197,7 +197,7 @@ fn check_outbound(settings: &Settings, security: &SharedSecurity) -> anyhow::Res
     let mut own = settings.listeners.iter().zip(&security.listeners);
     let sasl = own
         .find(|(listener, _)| listener.endpoint.name == name)
-        .and_then(|(_, security)| security.logins.as_ref());
+        .and_then(|(_, security)| security.sasl.as_ref());
     if let (Some(credentials), Some(sasl)) = (to_brokers, sasl)
         && !sasl.is_enabled(credentials.mechanism().name())
     {
@@ -206,8 +206,8 @@ fn check_outbound(settings: &Settings, security: &SharedSecurity) -> anyhow::Res
         );
     }
     match (&security.to_controllers, &security.to_brokers) {
-        (Err(reason), _) if cluster.needs_others() => bail!("{reason}"),
-        (_, Err(reason)) if cluster.needs_others() && cluster.has_broker => bail!("{reason}"),
+        (Err(reason), _) if cluster.needs_other_nodes() => bail!("{reason}"),
+        (_, Err(reason)) if cluster.needs_other_nodes() && cluster.has_broker => bail!("{reason}"),
         _ => Ok(()),
     }
 }
@@ -226,11 +226,11 @@ fn lock_directories_and_bind(
     settings: &mut Settings,
 ) -> anyhow::Result<(LogDirs, Vec<DirectoryLock>, Ports)> {
     if settings.data_dir.join(host::directory::LOCK_FILE).exists() {
-        let (dirs, locks) = disks::start::take(settings)?;
+        let (dirs, locks) = disks::start::lock_all(settings)?;
         return Ok((dirs, locks, bind(settings)?));
     }
     let ports = bind(settings)?;
-    let (dirs, locks) = disks::start::take(settings)?;
+    let (dirs, locks) = disks::start::lock_all(settings)?;
     Ok((dirs, locks, ports))
 }
 
@@ -388,18 +388,18 @@ impl Shards {
     ) -> anyhow::Result<Vec<JoinHandle<bool>>> {
         let fenced: Arc<[PartitionId]> = recovered
             .iter()
-            .flat_map(|report| &report.fenced)
+            .flat_map(|report| &report.offline)
             .copied()
             .collect();
         for assemble in &self.assemblies {
             let assembly = Assembly {
                 lanes: Arc::clone(&self.lanes),
                 control: link.metadata().handle(),
-                own_controller: link.own_controller(),
-                broker_epoch: link.observer.broker_epoch(),
+                own_controller: link.local_controller(),
+                broker_epoch: link.lifecycle.broker_epoch(),
                 cleaner: background.cleaner.clone(),
                 scrubber: background.scrubber.clone(),
-                fenced: Arc::clone(&fenced),
+                unrecovered: Arc::clone(&fenced),
                 listed: self
                     .dirs
                     .iter()
@@ -488,7 +488,7 @@ fn wait_for_rings(
 /// meanwhile.
 fn link_to_cluster(
     settings: &Settings,
-    options: ObserverOptions,
+    options: LinkOptions,
     controller_sockets: Vec<(usize, String, TcpListener)>,
     shards: &Shards,
     should_stop: impl FnMut() -> bool,
@@ -497,7 +497,7 @@ fn link_to_cluster(
     let publish = move |image: Arc<ClusterImage>, change: Arc<ImageChange>| {
         for shard in 0..lanes.shards() {
             let (image, change) = (Arc::clone(&image), Arc::clone(&change));
-            lanes.tell(shard, move |shard| shard.apply_image(image, &change));
+            lanes.send(shard, move |shard| shard.apply_image(image, &change));
         }
     };
     let (control, own) = if settings.cluster.has_controller {
@@ -505,7 +505,7 @@ fn link_to_cluster(
         own.sockets = controller_sockets;
         let is_secured = |listener: &Listener| listener.protocol != SecurityProtocol::Plaintext;
         if settings.listeners.iter().any(is_secured)
-            && let Err(error) = data_dirs::keep_private(&settings.metadata_dir)
+            && let Err(error) = data_dirs::restrict_permissions(&settings.metadata_dir)
         {
             tracing::warn!(
                 "other users of this machine may read the secrets in the metadata log: {error}"
@@ -515,8 +515,11 @@ fn link_to_cluster(
     } else {
         (None, None)
     };
-    let observer = Observer::start(options, own, Box::new(publish), should_stop)?;
-    Ok(observer.map(|observer| ClusterLink { observer, control }))
+    let observer = LifecycleManager::start(options, own, Box::new(publish), should_stop)?;
+    Ok(observer.map(|observer| ClusterLink {
+        lifecycle: observer,
+        control,
+    }))
 }
 
 fn observer_options(
@@ -524,8 +527,8 @@ fn observer_options(
     security: &SharedSecurity,
     dirs: &LogDirs,
     fatal: &Fatal,
-) -> ObserverOptions {
-    ObserverOptions {
+) -> LinkOptions {
+    LinkOptions {
         node_id: settings.node_id,
         data_dir: settings.data_dir.clone(),
         dirs: Arc::clone(dirs),
@@ -537,7 +540,7 @@ fn observer_options(
         ring: small_ring(settings),
         security: Arc::clone(security),
         access: settings.access.clone(),
-        detection: Detection::of(settings),
+        detection: FailureDetection::of(settings),
         fatal: fatal.clone(),
     }
 }
@@ -557,48 +560,6 @@ fn controller_sockets(
         .collect()
 }
 
-fn endpoints<'a>(listeners: impl Iterator<Item = &'a Listener>) -> Vec<BrokerEndpoint> {
-    let endpoint = |listener: &Listener| BrokerEndpoint {
-        listener: listener.endpoint.name.clone(),
-        host: listener.advertised_host.clone(),
-        port: listener.advertised_port,
-        security_protocol: listener.protocol.wire_code(),
-    };
-    listeners.map(endpoint).collect()
-}
-
-/// Where other nodes reach the controller of this one.
-pub(crate) fn controller_endpoints(settings: &Settings) -> Vec<BrokerEndpoint> {
-    let listeners = settings.listeners.iter();
-    endpoints(listeners.filter(|listener| listener.controller))
-}
-
-pub(crate) fn control_options(settings: &Settings) -> ControlOptions {
-    let cluster = &settings.cluster;
-    ControlOptions {
-        data_dir: settings.metadata_dir.clone(),
-        cluster_id: settings.cluster_id.clone(),
-        controllers: controller_endpoints(settings),
-        listener: cluster.controller_listener.clone(),
-        configured: cluster.controllers.clone(),
-        timeouts: cluster.quorum,
-        settings: ControllerSettings {
-            node_id: settings.node_id,
-            num_partitions: settings.topics.partitions_default,
-            default_replication_factor: settings.topics.replication_factor_default,
-            delete_topic_enable: settings.topics.delete_enabled,
-            limits: TopicLimits {
-                topics_max: settings.limits.topics_max as usize,
-                partitions_max: settings.limits.partitions_max as usize,
-                partitions_per_topic_max: settings.limits.partitions_per_topic_max as usize,
-            },
-            catalog: ConfigCatalog::new(settings.layers().clone()),
-        },
-        snapshot_bytes: settings.metadata_log.snapshot_after_bytes,
-        fallback: settings.ring_fallback(),
-    }
-}
-
 /// Recovers all log directories. Any but the first goes offline if its recovery fails.
 fn recover_all(
     settings: &Settings,
@@ -606,7 +567,7 @@ fn recover_all(
     dirs: &LogDirs,
 ) -> anyhow::Result<Vec<RecoveryReport>> {
     if !settings.tiering.enabled {
-        tiering::check_not_needed(link.metadata().first_image(), settings.node_id)?;
+        tiering::check_not_needed(link.metadata().initial_image(), settings.node_id)?;
     }
     let mut all = vec![recover(settings, link, &settings.data_dir)?];
     for dir in &dirs[1..] {
@@ -629,7 +590,7 @@ fn recover(
         idle_bytes_max: RECOVERY_POOL_BYTES,
     });
     let metadata = link.metadata();
-    let (image, deleted) = (metadata.first_image(), metadata.deleted_topics());
+    let (image, deleted) = (metadata.initial_image(), metadata.deleted_topics());
     let topics = Topics {
         name_of: &|id| image.topic_by_id(id).map(|topic| topic.name.to_string()),
         is_deleted: &|id| deleted.contains(&id),
@@ -662,7 +623,7 @@ fn wait_for_signal(mut signals: Signals) {
 /// Stops the shards, and returns whether all acknowledged data is on disk.
 fn stop(lanes: &Arc<Lanes<Shard>>, threads: Vec<JoinHandle<bool>>) -> bool {
     for shard in 0..lanes.shards() {
-        lanes.tell(shard, |shard| shard.stop.request());
+        lanes.send(shard, |shard| shard.stop.request());
     }
     let mut is_clean = true;
     for thread in threads {

@@ -234,7 +234,7 @@ impl ProduceOutcome {
 
     /// The batch failed validation.
     #[must_use]
-    pub fn refused(error: &BatchError) -> Self {
+    pub fn rejected(error: &BatchError) -> Self {
         Self {
             record_errors: error.faults().to_vec(),
             ..Self::failed(error.code(), Some(error.to_string()))

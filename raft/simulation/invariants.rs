@@ -18,7 +18,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use raft::{Answer, Batch, Call, Outcome, Position, ReplicaKey, Request, RoleKind, Snapshot};
+use raft::{Batch, Call, Outcome, Position, ReplicaKey, Request, Response, RoleKind, Snapshot};
 
 use super::application::{Application, digest};
 use super::cluster::operation_of;
@@ -214,20 +214,20 @@ impl Invariants {
         &mut self,
         from: &Server,
         request: &Request,
-        answer: &Answer,
+        response: &Response,
     ) -> Result<(), Violation> {
         let vote = from.durable.vote;
-        let is_persisted = match (request, &answer.outcome) {
+        let is_persisted = match (request, &response.outcome) {
             (Request::Vote(request), Outcome::Vote { granted: true }) if !request.pre_vote => {
                 self.on_vote(from.key(), request.epoch, request.candidate)?;
                 vote.epoch == request.epoch && vote.voted == Some(request.candidate)
             }
             _ => true,
         };
-        if answer.epoch <= vote.epoch && is_persisted {
+        if response.epoch <= vote.epoch && is_persisted {
             return Ok(());
         }
-        let detail = format!("{}: {answer:?}, and durable is {vote:?}", from.id);
+        let detail = format!("{}: {response:?}, and durable is {vote:?}", from.id);
         Err(broken("persist-before-send", detail))
     }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use raft::{Input, Node, Output, Reply, Standing};
+use raft::{EpochState, Input, Node, Output, Reply};
 
 use super::kafka::KafkaVoter;
 use super::stored::{Record, records};
@@ -47,10 +47,10 @@ impl Machine {
         }
     }
 
-    pub(crate) fn standing(&self) -> Standing {
+    pub(crate) fn epoch_state(&self) -> EpochState {
         match self {
-            Self::Millrace(node) => node.standing(),
-            Self::Kafka(voter) => voter.standing(),
+            Self::Millrace(node) => node.epoch_state(),
+            Self::Kafka(voter) => voter.epoch_state(),
         }
     }
 

@@ -22,7 +22,7 @@ pub(crate) enum Boundary {
 pub(crate) enum Operation {
     Add {
         server: i32,
-        is_answered_early: bool,
+        responds_before_commit: bool,
     },
     /// Removes the voter with this server's id, which may have had another disk.
     Remove {
@@ -173,7 +173,7 @@ impl Plan {
         match random.below(10) {
             0..=3 => Operation::Add {
                 server,
-                is_answered_early: random.chance(300),
+                responds_before_commit: random.chance(300),
             },
             4..=6 => Operation::Remove { server },
             7 => Operation::Update { server },

@@ -3,7 +3,7 @@
 //! Pure values. `context` is opaque to the node, and is returned with the response.
 
 use crate::batch::{Batch, Snapshot};
-use crate::message::{Answer, Request};
+use crate::message::{Request, Response};
 use crate::output::Persisted;
 use crate::quorum::{ReplicaKey, Voter};
 
@@ -14,18 +14,18 @@ pub enum Input {
     Tick,
     /// A request from another node. The response appears in [`Output::replies`](crate::Output::replies), possibly in a
     /// later step.
-    Asked {
+    Request {
         /// Returned with the response.
         context: u64,
         /// The request.
         request: Request,
     },
     /// The response to a request from this node.
-    Answered {
+    Response {
         /// The id of the request.
         call: u64,
         /// The response.
-        answer: Answer,
+        response: Response,
     },
     /// A request from this node has failed.
     Failed {
@@ -65,7 +65,7 @@ pub enum VoterChange {
         /// The new voter.
         voter: Voter,
         /// Respond as soon as the change is appended, without waiting for it to be committed.
-        is_answered_early: bool,
+        responds_before_commit: bool,
     },
     /// Removes a voter.
     Remove(ReplicaKey),

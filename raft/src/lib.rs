@@ -20,7 +20,7 @@
 //!   [`Status::durable_end`];
 //! * if a write has [`Persist::is_log_replaced`], no part of the old log may ever be recovered.
 //!
-//! Every request completes once, with [`Input::Answered`] or [`Input::Failed`]. The node retries by itself.
+//! Every request completes once, with [`Input::Response`] or [`Input::Failed`]. The node retries by itself.
 //!
 //! # What must be durable
 //!
@@ -61,11 +61,11 @@ mod status;
 pub use batch::{Batch, ControlRecord, ControlRecords, Position, Snapshot};
 pub use config::{Config, RandomSource};
 pub use input::{Input, VoterChange};
-pub use message::{Answer, FetchRequest, Outcome, Peer, Refusal, Request, VoteRequest};
+pub use message::{FetchRequest, Outcome, Peer, Rejection, Request, Response, VoteRequest};
 pub use node::Node;
 pub use output::{
-    Call, ChangeError, Changed, Output, Persist, Persisted, ProtocolError, Reply, RoleKind,
-    Standing, Vote,
+    Call, ChangeError, ChangeResult, EpochState, Output, Persist, Persisted, ProtocolError, Reply,
+    RoleKind, Vote,
 };
 pub use quorum::{DirectoryId, Endpoint, Quorum, ReplicaKey, Voter, VoterSet};
 pub use recovery::{RecoveredState, RecoveryError};

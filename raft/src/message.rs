@@ -16,7 +16,7 @@ pub enum Peer {
     /// The node with this id.
     Node(i32),
     /// Any other controller, a different one each time. Used to discover the leader.
-    Anyone,
+    Any,
 }
 
 /// A request to another node.
@@ -101,7 +101,7 @@ pub struct FetchRequest {
 
 /// The response to a request.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Answer {
+pub struct Response {
     /// The responder's epoch.
     pub epoch: i32,
     /// Its leader, if known.
@@ -114,14 +114,14 @@ pub struct Answer {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Outcome {
     /// The request was rejected.
-    Refused(Refusal),
+    Rejected(Rejection),
     /// Responds to [`Request::Vote`].
     Vote {
         /// Whether the vote or pre-vote is granted.
         granted: bool,
     },
     /// Acknowledges [`Request::BeginEpoch`] or [`Request::EndEpoch`].
-    Heard,
+    Acknowledged,
     /// Responds to [`Request::Fetch`].
     Records {
         /// The leader's high watermark, or -1.
@@ -150,9 +150,9 @@ pub enum Outcome {
 }
 
 impl Outcome {
-    pub(crate) fn refusal(&self) -> Option<Refusal> {
-        if let Self::Refused(refusal) = self {
-            Some(*refusal)
+    pub(crate) fn rejection(&self) -> Option<Rejection> {
+        if let Self::Rejected(rejection) = self {
+            Some(*rejection)
         } else {
             None
         }
@@ -161,7 +161,7 @@ impl Outcome {
 
 /// Why a request was rejected.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Refusal {
+pub enum Rejection {
     /// The sender's epoch is older than the receiver's.
     FencedEpoch,
     /// The sender's epoch is newer than the receiver's.
@@ -171,7 +171,7 @@ pub enum Refusal {
     /// The request is invalid.
     Invalid,
     /// The request was intended for another replica.
-    OtherVoter,
+    InvalidVoterKey,
     /// The leader no longer has this snapshot.
     SnapshotNotFound,
     /// The node cannot respond now, or it responded with an unknown error.

@@ -8,8 +8,8 @@ use std::time::Duration;
 use crate::batch::{ControlRecords, EPOCH_MAX};
 use crate::config::{Config, RandomSource};
 use crate::input::Input;
-use crate::message::{Answer, Outcome, Peer, Refusal, Request, VoteRequest};
-use crate::output::{ChangeError, Changed, Output, ProtocolError, Standing};
+use crate::message::{Outcome, Peer, Rejection, Request, Response, VoteRequest};
+use crate::output::{ChangeError, ChangeResult, EpochState, Output, ProtocolError};
 use crate::quorum::ReplicaKey;
 use crate::recovery::{RecoveredState, RecoveryError, recover_log};
 use crate::replica::Replica;
@@ -54,7 +54,7 @@ impl Node {
 
     /// Processes one input at time `now`, which must not decrease.
     pub fn step(&mut self, now: Duration, input: Input) -> Output {
-        let before = self.standing();
+        let before = self.epoch_state();
         let replica = &mut self.replica;
         replica.now = replica.now.max(now);
         replica
@@ -62,12 +62,12 @@ impl Node {
             .expire(replica.now, replica.config.retry_backoff);
         match input {
             Input::Tick => {}
-            Input::Asked { context, request } => self.on_request(context, request),
-            Input::Answered { call, answer } => {
+            Input::Request { context, request } => self.on_request(context, request),
+            Input::Response { call, response } => {
                 if let Some(peer) = self.replica.calls.complete(call)
-                    && let Err(fault) = self.on_response(peer, answer)
+                    && let Err(protocol_error) = self.on_response(peer, response)
                 {
-                    self.replica.output.fault = Some(fault);
+                    self.replica.output.protocol_error = Some(protocol_error);
                     self.replica.back_off(peer);
                 }
             }
@@ -76,7 +76,7 @@ impl Node {
             Input::Append { context, batches } => {
                 let is_leader = matches!(self.role, Role::Leader(_));
                 if !(is_leader && Leader::append(&mut self.replica, batches)) {
-                    self.replica.output.refused = Some(context);
+                    self.replica.output.rejected_append = Some(context);
                 }
             }
             Input::SnapshotTaken(snapshot) => self.replica.store_snapshot(snapshot),
@@ -85,7 +85,7 @@ impl Node {
                     leader.change(&mut self.replica, context, change);
                 } else {
                     let result = Err(ChangeError::NotLeader);
-                    let changed = Changed { context, result };
+                    let changed = ChangeResult { context, result };
                     self.replica.output.changes.push(changed);
                 }
             }
@@ -97,8 +97,8 @@ impl Node {
         }
         self.poll();
         let mut output = self.replica.finish_step();
-        let after = self.standing();
-        output.standing = (after != before).then_some(after);
+        let after = self.epoch_state();
+        output.epoch_state = (after != before).then_some(after);
         output
     }
 
@@ -124,8 +124,8 @@ impl Node {
 
     /// Role, epoch and leader.
     #[must_use]
-    pub fn standing(&self) -> Standing {
-        Standing {
+    pub fn epoch_state(&self) -> EpochState {
+        EpochState {
             role: self.role.kind(),
             epoch: self.replica.epoch(),
             leader: self.replica.leader,
@@ -262,9 +262,9 @@ impl Node {
             Request::Fetch(request) => {
                 let end = request.log_end;
                 if end.offset < 0 || end.epoch < 0 || end.epoch > request.epoch {
-                    Err(Refusal::Invalid)
-                } else if let Err(refusal) = self.check_is_leader(request.epoch) {
-                    Err(refusal)
+                    Err(Rejection::Invalid)
+                } else if let Err(rejection) = self.check_is_leader(request.epoch) {
+                    Err(rejection)
                 } else {
                     if let Role::Leader(leader) = &mut self.role {
                         leader.on_fetch(&mut self.replica, context, request);
@@ -289,26 +289,26 @@ impl Node {
                 }
             }),
         };
-        let outcome = outcome.unwrap_or_else(Outcome::Refused);
+        let outcome = outcome.unwrap_or_else(Outcome::Rejected);
         // Never name the sender as leader: it knows whether it leads. A Kafka node that led and then lost its disk
         // terminates when it is told that it is the leader.
         let leader = self.replica.leader.filter(|leader| *leader != sender);
         self.replica.reply_with_leader(leader, context, outcome);
     }
 
-    fn check_is_leader(&self, epoch: i32) -> Result<(), Refusal> {
+    fn check_is_leader(&self, epoch: i32) -> Result<(), Rejection> {
         match epoch.cmp(&self.replica.epoch()) {
-            std::cmp::Ordering::Less => Err(Refusal::FencedEpoch),
-            std::cmp::Ordering::Greater => Err(Refusal::UnknownEpoch),
+            std::cmp::Ordering::Less => Err(Rejection::FencedEpoch),
+            std::cmp::Ordering::Greater => Err(Rejection::UnknownEpoch),
             std::cmp::Ordering::Equal if matches!(self.role, Role::Leader(_)) => Ok(()),
-            std::cmp::Ordering::Equal => Err(Refusal::NotLeader),
+            std::cmp::Ordering::Equal => Err(Rejection::NotLeader),
         }
     }
 
-    fn on_vote(&mut self, request: &VoteRequest) -> Result<Outcome, Refusal> {
+    fn on_vote(&mut self, request: &VoteRequest) -> Result<Outcome, Rejection> {
         voting::check(request)?;
         if request.epoch < self.replica.epoch() {
-            return Err(Refusal::FencedEpoch);
+            return Err(Rejection::FencedEpoch);
         }
         if request.epoch > self.replica.epoch() {
             self.become_unattached(request.epoch);
@@ -330,67 +330,67 @@ impl Node {
         epoch: i32,
         leader: i32,
         voter: Option<ReplicaKey>,
-    ) -> Result<Outcome, Refusal> {
+    ) -> Result<Outcome, Rejection> {
         if epoch < self.replica.epoch() {
-            return Err(Refusal::FencedEpoch);
+            return Err(Rejection::FencedEpoch);
         }
         if leader < 0 || epoch > EPOCH_MAX {
-            return Err(Refusal::Invalid);
+            return Err(Rejection::Invalid);
         }
-        if let Err(fault) = self.maybe_transition(epoch, Some(leader)) {
-            self.replica.output.fault = Some(fault);
-            return Err(Refusal::Unavailable);
+        if let Err(protocol_error) = self.maybe_transition(epoch, Some(leader)) {
+            self.replica.output.protocol_error = Some(protocol_error);
+            return Err(Rejection::Unavailable);
         }
         self.check_recipient(voter)?;
-        Ok(Outcome::Heard)
+        Ok(Outcome::Acknowledged)
     }
 
     /// Rejects a request intended for the replica that had this node id before its disk was lost.
-    fn check_recipient(&self, voter: Option<ReplicaKey>) -> Result<(), Refusal> {
+    fn check_recipient(&self, voter: Option<ReplicaKey>) -> Result<(), Rejection> {
         let is_recipient = voter.is_none_or(|voter| voter.matches(self.replica.key()));
         if is_recipient {
             Ok(())
         } else {
-            Err(Refusal::OtherVoter)
+            Err(Rejection::InvalidVoterKey)
         }
     }
 
     // Responses to this node's requests
 
-    fn on_response(&mut self, peer: Peer, answer: Answer) -> Result<(), ProtocolError> {
-        let Answer {
+    fn on_response(&mut self, peer: Peer, response: Response) -> Result<(), ProtocolError> {
+        let Response {
             epoch,
             leader,
             outcome,
-        } = answer;
+        } = response;
         if epoch > EPOCH_MAX || leader.is_some_and(|leader| leader < 0) {
             return Err(ProtocolError::OutOfRange);
         }
-        let refusal = outcome.refusal();
-        if refusal.is_some() {
+        let rejection = outcome.rejection();
+        if rejection.is_some() {
             self.replica.back_off(peer);
         }
-        if epoch < self.replica.epoch() || refusal == Some(Refusal::UnknownEpoch) {
+        if epoch < self.replica.epoch() || rejection == Some(Rejection::UnknownEpoch) {
             return Ok(()); // the peer will learn of this epoch
         }
         let is_new_epoch = epoch > self.replica.epoch();
         let had_no_leader = self.replica.leader.is_none();
         self.maybe_transition(epoch, leader)?;
-        if is_new_epoch || (had_no_leader && refusal.is_some()) {
+        if is_new_epoch || (had_no_leader && rejection.is_some()) {
             return Ok(());
         }
         match (&mut self.role, peer, outcome) {
-            (Role::Follower(follower), Peer::Node(id), Outcome::Refused(Refusal::NotLeader))
+            (Role::Follower(follower), Peer::Node(id), Outcome::Rejected(Rejection::NotLeader))
                 if id == follower.leader =>
             {
                 follower.on_leader_lost(&mut self.replica);
                 Ok(())
             }
-            (Role::Follower(follower), _, Outcome::Refused(Refusal::SnapshotNotFound)) => {
+            (Role::Follower(follower), _, Outcome::Rejected(Rejection::SnapshotNotFound)) => {
                 follower.abort_download(&self.replica);
                 Ok(())
             }
-            (_, _, Outcome::Refused(Refusal::Invalid)) => Err(ProtocolError::RequestRejected),
+            (_, _, Outcome::Rejected(Rejection::Invalid)) => Err(ProtocolError::RequestRejected),
             (Role::Follower(follower), _, outcome) => {
                 follower.on_response(&mut self.replica, outcome)
             }
@@ -402,7 +402,7 @@ impl Node {
                 election.record_vote(voter, granted);
                 Ok(())
             }
-            (Role::Resigned(resigned), Peer::Node(voter), Outcome::Heard) => {
+            (Role::Resigned(resigned), Peer::Node(voter), Outcome::Acknowledged) => {
                 resigned.on_acknowledged(voter);
                 Ok(())
             }
@@ -492,7 +492,7 @@ mod tests {
             );
             let status = node.status();
             if status.committed == 3 && !std::mem::replace(&mut has_written, true) {
-                let Standing { epoch, .. } = status.standing;
+                let EpochState { epoch, .. } = status.epoch_state;
                 let batch = Batch {
                     base_offset: 3,
                     next_offset: 5,

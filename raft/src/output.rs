@@ -6,7 +6,7 @@
 use thiserror::Error;
 
 use crate::batch::{Batch, Snapshot};
-use crate::message::{Answer, Peer, Request};
+use crate::message::{Peer, Request, Response};
 use crate::quorum::ReplicaKey;
 
 /// The actions of one step. They are independent, and a shell may perform them in any order or concurrently, with two
@@ -25,13 +25,13 @@ pub struct Output {
     /// Apply these: committed, durable here, each exactly once and in order.
     pub committed: Vec<Batch>,
     /// The results of voter changes.
-    pub changes: Vec<Changed>,
+    pub changes: Vec<ChangeResult>,
     /// The context of an append that was rejected.
-    pub refused: Option<u64>,
+    pub rejected_append: Option<u64>,
     /// The new role, epoch and leader, if any of them changed.
-    pub standing: Option<Standing>,
+    pub epoch_state: Option<EpochState>,
     /// A protocol violation by another node. Its message was ignored.
-    pub fault: Option<ProtocolError>,
+    pub protocol_error: Option<ProtocolError>,
 }
 
 /// A request to another node.
@@ -51,12 +51,12 @@ pub struct Reply {
     /// The context of the request.
     pub context: u64,
     /// The response.
-    pub answer: Answer,
+    pub response: Response,
 }
 
 /// The result of a [`VoterChange`](crate::VoterChange).
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Changed {
+pub struct ChangeResult {
     /// The change's context.
     pub context: u64,
     /// Whether the change succeeded.
@@ -92,7 +92,7 @@ pub enum ChangeError {
     Unsupported(i32),
     /// The node has not caught up with the log.
     #[error("node {} is not caught up", .0.id)]
-    Behind(ReplicaKey),
+    NotCaughtUp(ReplicaKey),
     /// The change was not committed in time. It may still be committed later.
     #[error("the change was not committed in time")]
     TimedOut,
@@ -204,7 +204,7 @@ pub enum RoleKind {
 
 /// A node's role, epoch and leader.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Standing {
+pub struct EpochState {
     /// The role.
     pub role: RoleKind,
     /// The epoch.

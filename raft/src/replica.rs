@@ -9,7 +9,7 @@ use crate::calls::Calls;
 use crate::config::{Config, RandomSource};
 use crate::durability::{Durability, Outgoing};
 use crate::log::Log;
-use crate::message::{Answer, Outcome, Peer, Request};
+use crate::message::{Outcome, Peer, Request, Response};
 use crate::output::{Call, Output, Persist, ProtocolError, Reply, Vote};
 use crate::quorum::{DirectoryId, Quorum, ReplicaKey};
 
@@ -249,12 +249,12 @@ impl Replica {
         context: u64,
         outcome: Outcome,
     ) {
-        let answer = Answer {
+        let response = Response {
             epoch: self.epoch(),
             leader,
             outcome,
         };
-        let reply = Reply { context, answer };
+        let reply = Reply { context, response };
         self.durability.hold(Outgoing::Reply(reply));
     }
 

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use crate::batch::Position;
-use crate::output::Standing;
+use crate::output::EpochState;
 use crate::quorum::{Quorum, ReplicaKey};
 use crate::replica::Replica;
 use crate::role::Role;
@@ -15,7 +15,7 @@ pub use crate::role::progress::Progress;
 #[derive(Clone, Debug)]
 pub struct Status {
     /// Role, epoch and leader.
-    pub standing: Standing,
+    pub epoch_state: EpochState,
     /// The candidate that it voted for in this epoch.
     pub voted: Option<ReplicaKey>,
     /// Everything before it is committed.
@@ -47,7 +47,7 @@ impl Status {
             high_watermark = leader.high_watermark();
         }
         Self {
-            standing: Standing {
+            epoch_state: EpochState {
                 role: role.kind(),
                 epoch: replica.epoch(),
                 leader: replica.leader,

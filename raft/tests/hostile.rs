@@ -9,9 +9,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use proptest::prelude::*;
 use raft::{
-    Answer, Batch, Config, ControlRecord, ControlRecords, DirectoryId, FetchRequest, Input, Node,
-    Outcome, Output, Position, Quorum, RandomSource, RecoveredState, Refusal, ReplicaKey, Request,
-    Snapshot, VoteRequest, Voter, VoterChange, VoterSet,
+    Batch, Config, ControlRecord, ControlRecords, DirectoryId, FetchRequest, Input, Node, Outcome,
+    Output, Position, Quorum, RandomSource, RecoveredState, Rejection, ReplicaKey, Request,
+    Response, Snapshot, VoteRequest, Voter, VoterChange, VoterSet,
 };
 
 #[derive(Debug)]
@@ -144,15 +144,15 @@ fn request() -> impl Strategy<Value = Request> {
     prop_oneof![3 => vote, 2 => begin, 1 => end, 4 => fetch, 1 => part]
 }
 
-fn refusal() -> impl Strategy<Value = Refusal> {
+fn rejection() -> impl Strategy<Value = Rejection> {
     prop::sample::select(vec![
-        Refusal::FencedEpoch,
-        Refusal::UnknownEpoch,
-        Refusal::NotLeader,
-        Refusal::Invalid,
-        Refusal::OtherVoter,
-        Refusal::SnapshotNotFound,
-        Refusal::Unavailable,
+        Rejection::FencedEpoch,
+        Rejection::UnknownEpoch,
+        Rejection::NotLeader,
+        Rejection::Invalid,
+        Rejection::InvalidVoterKey,
+        Rejection::SnapshotNotFound,
+        Rejection::Unavailable,
     ])
 }
 
@@ -171,9 +171,9 @@ fn outcome() -> impl Strategy<Value = Outcome> {
         bytes: vec![0; length].into(),
     });
     prop_oneof![
-        2 => refusal().prop_map(Outcome::Refused),
+        2 => rejection().prop_map(Outcome::Rejected),
         4 => any::<bool>().prop_map(|granted| Outcome::Vote { granted }),
-        1 => Just(Outcome::Heard),
+        1 => Just(Outcome::Acknowledged),
         6 => records,
         2 => position().prop_map(Outcome::Diverging),
         3 => position().prop_map(Outcome::Snapshot),
@@ -185,7 +185,7 @@ fn outcome() -> impl Strategy<Value = Outcome> {
 enum Action {
     Request(Request),
     /// Responds to one of the node's requests, counted back from the latest.
-    Respond(usize, Answer),
+    Respond(usize, Response),
     /// Delivers the whole snapshot that the node requested last.
     Deliver(Vec<u8>),
     Wait(u64),
@@ -195,15 +195,15 @@ enum Action {
 }
 
 fn action() -> impl Strategy<Value = Action> {
-    let answer = (epoch(), prop::option::of(-1_i32..5), outcome());
-    let answer = answer.prop_map(|(epoch, leader, outcome)| Answer {
+    let response = (epoch(), prop::option::of(-1_i32..5), outcome());
+    let response = response.prop_map(|(epoch, leader, outcome)| Response {
         epoch,
         leader,
         outcome,
     });
     prop_oneof![
         6 => request().prop_map(Action::Request),
-        12 => (0_usize..3, answer).prop_map(|(back, answer)| Action::Respond(back, answer)),
+        12 => (0_usize..3, response).prop_map(|(back, response)| Action::Respond(back, response)),
         2 => prop::collection::vec(any::<u8>(), 0..3).prop_map(Action::Deliver),
         4 => (0_u64..3000).prop_map(Action::Wait),
         1 => Just(Action::Append),
@@ -237,19 +237,19 @@ impl World {
 
     /// Performs the action. Returns whether the node reported a protocol error.
     fn act(&mut self, action: Action) -> bool {
-        let epoch = self.node.standing().epoch;
+        let epoch = self.node.epoch_state().epoch;
         let input = match action {
-            Action::Request(request) => Input::Asked {
+            Action::Request(request) => Input::Request {
                 context: 1,
                 request,
             },
-            Action::Respond(back, answer) => {
+            Action::Respond(back, response) => {
                 let Some((call, _)) = self.sent.iter().rev().nth(back) else {
                     return false;
                 };
-                Input::Answered {
+                Input::Response {
                     call: *call,
-                    answer,
+                    response,
                 }
             }
             Action::Deliver(data) => {
@@ -263,12 +263,12 @@ impl World {
                     bytes: data.into(),
                 };
                 let (call, leader) = (*call, None);
-                let answer = Answer {
+                let response = Response {
                     epoch,
                     leader,
                     outcome,
                 };
-                Input::Answered { call, answer }
+                Input::Response { call, response }
             }
             Action::Wait(millis) => {
                 self.now += Duration::from_millis(millis);
@@ -296,7 +296,7 @@ impl World {
             Action::Resign => Input::Resign,
         };
         let output = self.node.step(self.now, input);
-        let is_protocol_error = output.fault.is_some();
+        let is_protocol_error = output.protocol_error.is_some();
         self.perform(output);
         is_protocol_error
     }
@@ -344,13 +344,13 @@ proptest! {
                 prop_assert_eq!((status.committed, status.log_end, status.log_start), ends);
             }
             prop_assert!(status.committed >= before.committed);
-            prop_assert!(status.standing.epoch >= before.standing.epoch);
+            prop_assert!(status.epoch_state.epoch >= before.epoch_state.epoch);
             prop_assert!(status.committed <= status.log_end.offset);
             prop_assert_eq!(status.durable_end, status.log_end.offset);
             before = status;
         }
         let after = World::start(world.disk, world.now).node.status();
         prop_assert_eq!(after.log_end, before.log_end);
-        prop_assert_eq!(after.standing.epoch, before.standing.epoch);
+        prop_assert_eq!(after.epoch_state.epoch, before.epoch_state.epoch);
     }
 }

@@ -7,7 +7,7 @@ mod harness;
 use bytes::Bytes;
 use harness::{EPOCH, Harness, SNAPSHOT_VOTERS, at, batch, disk, key, quorum, voter};
 use raft::{
-    Batch, ChangeError, DirectoryId, Input, Outcome, Position, Refusal, ReplicaKey, Request,
+    Batch, ChangeError, DirectoryId, Input, Outcome, Position, Rejection, ReplicaKey, Request,
     RoleKind, Snapshot, VoteRequest, VoterChange,
 };
 
@@ -58,7 +58,7 @@ fn votes_check_the_directory_ids_of_voter_and_candidate() {
     let for_another = vote(|request| request.voter = Some(ReplicaKey { id: 1, directory }));
     assert_eq!(
         harness.request(for_another),
-        Outcome::Refused(Refusal::OtherVoter)
+        Outcome::Rejected(Rejection::InvalidVoterKey)
     );
     assert_eq!(harness.request(vote(|_| {})), GRANTED);
     assert_eq!(
@@ -144,7 +144,7 @@ fn a_successor_keeps_its_backoff_when_its_fetch_is_rejected() {
         leader: 2,
         successors: vec![key(3), key(1)],
     });
-    harness.respond(2, Outcome::Refused(Refusal::NotLeader));
+    harness.respond(2, Outcome::Rejected(Rejection::NotLeader));
     harness.wait(499);
     assert_eq!(harness.role(), RoleKind::Follower);
     harness.wait(1);
@@ -178,7 +178,7 @@ fn invalid_responses_are_protocol_errors() {
     ] {
         let mut harness = Harness::follower();
         harness.respond(2, records(8, 8, vec![]));
-        assert!(harness.respond(2, outcome).fault.is_some());
+        assert!(harness.respond(2, outcome).protocol_error.is_some());
         assert_eq!(harness.node.status().log_end, at(3, 8));
     }
 }
@@ -203,8 +203,8 @@ fn a_snapshot_of_uncommitted_records_is_ignored() {
 fn a_duplicate_snapshot_part_is_rejected() {
     let mut harness = Harness::follower();
     harness.respond(2, Outcome::Snapshot(at(4, 20)));
-    assert!(harness.respond(2, part(0)).fault.is_none());
-    assert!(harness.respond(2, part(0)).fault.is_some());
+    assert!(harness.respond(2, part(0)).protocol_error.is_none());
+    assert!(harness.respond(2, part(0)).protocol_error.is_some());
 }
 
 #[test]
@@ -268,9 +268,9 @@ fn the_last_voter_stays_and_a_new_one_must_have_caught_up() {
     harness.fetch(2, at(1, 4));
     let add = VoterChange::Add {
         voter: voter(2),
-        is_answered_early: false,
+        responds_before_commit: false,
     };
-    assert_eq!(harness.change(add), Some(ChangeError::Behind(key(2))));
+    assert_eq!(harness.change(add), Some(ChangeError::NotCaughtUp(key(2))));
 }
 
 #[test]

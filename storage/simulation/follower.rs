@@ -215,7 +215,7 @@ impl Engine {
         };
         let recovered = recover(&self.ring, &self.pool, &data_dir(), topics).await;
         let report = recovered.map_err(|error| failed(error.to_string()))?;
-        if let Some((path, error)) = report.refused.first() {
+        if let Some((path, error)) = report.errors.first() {
             return Err(failed(format!("{path}: {error}")));
         }
         let options = StoreOptions {

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
+use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use runtime::extent::ExtentPool;
 use runtime::ring::Ring;
@@ -54,7 +55,7 @@ pub(crate) struct Process {
     /// By partition; none while a topic is made again, or when it failed to recover or to open.
     pub(crate) logs: RefCell<Vec<Option<Rc<Log>>>>,
     /// Partitions that recovery keeps closed until the next restart.
-    closed_by_recovery: RefCell<BTreeSet<(Uuid, i32)>>,
+    closed_by_recovery: RefCell<BTreeSet<PartitionId>>,
     /// Partitions that must have files, as recovery found them.
     listed: RefCell<Arc<[ListedPartition]>>,
     /// Logs that are being compacted: one round of each at a time, as the broker does it.
@@ -241,14 +242,14 @@ impl Process {
             let is_corruption = !matches!(error, RecoveryError::Io { .. });
             self.failed("recovery", &error, is_corruption)
         })?;
-        for (_, error) in &report.refused {
+        for (_, error) in &report.errors {
             let check_error = self.failed("recovery of a log", error, is_log_corrupt(error));
             if let broken @ CheckError::Broken(_) = check_error {
                 return Err(broken);
             }
         }
         *self.listed.borrow_mut() = report.listed;
-        *self.closed_by_recovery.borrow_mut() = report.fenced.into_iter().collect();
+        *self.closed_by_recovery.borrow_mut() = report.offline.into_iter().collect();
         Ok(report.commits)
     }
 
@@ -261,7 +262,10 @@ impl Process {
             (models[at].id(), self.history.configs[at])
         };
         let closed = &self.closed_by_recovery;
-        if closed.borrow().contains(&(id.topic_id, id.partition)) {
+        if closed
+            .borrow()
+            .contains(&PartitionId::new(id.topic_id, id.partition))
+        {
             if self.history.class == Class::Corruption {
                 self.mark_corrupt(at);
             }

@@ -28,16 +28,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use protocol::types::Uuid;
+use protocol::partition_id::PartitionId;
 
 use crate::log::LogId;
 use crate::log::tail_scan::DurableEnd;
 
 /// The file written at startup. The shards' files add a suffix to this name.
 pub(crate) const FILE: &str = "inventory";
-
-/// A topic's partition.
-pub(crate) type PartitionId = (Uuid, i32);
 
 /// A listed partition, as found at startup.
 #[derive(Debug, Clone, Copy)]
@@ -127,13 +124,19 @@ impl Inventory {
 
     /// The listed partitions, in the order of their ids.
     pub(crate) fn ids(&self) -> impl Iterator<Item = LogId> {
-        self.listed
-            .iter()
-            .map(|((topic_id, partition), topic)| LogId {
+        self.listed.iter().map(
+            |(
+                PartitionId {
+                    topic_id,
+                    index: partition,
+                },
+                topic,
+            )| LogId {
                 topic_id: *topic_id,
                 topic: Arc::clone(topic),
                 partition: *partition,
-            })
+            },
+        )
     }
 
     /// Encodes the inventory as a file.
@@ -144,6 +147,8 @@ impl Inventory {
 
 #[cfg(test)]
 mod tests {
+    use protocol::types::Uuid;
+
     use super::*;
 
     fn id(partition: i32) -> LogId {

@@ -29,10 +29,10 @@ pub struct ScrubJob {
 /// The result of scrubbing a segment.
 #[derive(Debug)]
 pub enum ScrubResult {
-    Sound,
+    Intact,
     /// The segment no longer exists.
     Gone,
-    Damaged(Vec<Hole>),
+    Corrupt(Vec<Hole>),
     /// The segment cannot be read from `position` on.
     Unreadable {
         position: u64,
@@ -64,7 +64,7 @@ pub async fn scrub(
     loop {
         let position = scan.position();
         match scan.next().await {
-            Ok(None) => return ScrubResult::Sound,
+            Ok(None) => return ScrubResult::Intact,
             Ok(Some((header, batch))) => {
                 if header.base_offset < next_offset {
                     return locate_corruption(job, position);
@@ -83,7 +83,7 @@ fn failed(job: &ScrubJob, position: u64, error: ScanError) -> ScrubResult {
     match error {
         ScanError::Io(error) if error.kind() == io::ErrorKind::NotFound => ScrubResult::Gone,
         ScanError::Io(error) => match holes_of(job) {
-            Ok(holes) if !holes.is_empty() => ScrubResult::Damaged(holes),
+            Ok(holes) if !holes.is_empty() => ScrubResult::Corrupt(holes),
             Ok(_) | Err(_) => ScrubResult::Unreadable { position, error },
         },
         ScanError::Corrupt { .. } => locate_corruption(job, position),
@@ -93,7 +93,7 @@ fn failed(job: &ScrubJob, position: u64, error: ScanError) -> ScrubResult {
 /// Locates every corrupt range of a segment. This is rare, so it may be slow.
 fn locate_corruption(job: &ScrubJob, position: u64) -> ScrubResult {
     match holes_of(job) {
-        Ok(holes) => ScrubResult::Damaged(holes),
+        Ok(holes) => ScrubResult::Corrupt(holes),
         Err(error) => ScrubResult::Unreadable { position, error },
     }
 }

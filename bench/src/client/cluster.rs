@@ -9,7 +9,7 @@ use std::io;
 use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
 use std::time::Duration;
 
-use client::{Connection, ConnectionError, Refusal};
+use client::{Connection, ConnectionError, ResponseError};
 use protocol::error_code::ErrorCode;
 use protocol::messages::create_topics_request::{
     CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
@@ -51,12 +51,15 @@ pub(crate) enum ClusterError {
     #[error(transparent)]
     Connection(#[from] ConnectionError),
     #[error("topic {name}: {refusal}")]
-    Refused { name: String, refusal: Refusal },
+    Refused {
+        name: String,
+        refusal: ResponseError,
+    },
     #[error("topic {name}, partition {partition}: {refusal}")]
     Partition {
         name: String,
         partition: i32,
-        refusal: Refusal,
+        refusal: ResponseError,
     },
     #[error("topic {0} is missing from the response")]
     Missing(String),
@@ -169,7 +172,7 @@ pub(crate) async fn create(
         };
         let response = connection.call(&request).await?;
         for result in response.topics {
-            match Refusal::check(result.error_code) {
+            match ResponseError::check(result.error_code) {
                 Err(refusal) if !refusal.is(ErrorCode::TopicAlreadyExists) => {
                     let name = result.name;
                     return Err(ClusterError::Refused { name, refusal });
@@ -267,7 +270,7 @@ fn leaders(
         name: name.to_owned(),
         refusal,
     };
-    Refusal::check(topic.error_code).map_err(refused)?;
+    ResponseError::check(topic.error_code).map_err(refused)?;
     let mut leaders = Vec::with_capacity(topic.partitions.len());
     let mut described: Vec<_> = topic.partitions.iter().collect();
     described.sort_unstable_by_key(|described| described.partition_index);
@@ -276,7 +279,7 @@ fn leaders(
         if described.partition_index != partition {
             return Err(ClusterError::Missing(name.to_owned()));
         }
-        Refusal::check(described.error_code).map_err(|refusal| ClusterError::Partition {
+        ResponseError::check(described.error_code).map_err(|refusal| ClusterError::Partition {
             name: name.to_owned(),
             partition,
             refusal,
@@ -432,10 +435,12 @@ async fn list_offsets_at_leader(
         let missing = || ClusterError::Missing(name.clone());
         let of_partition = listed.get(&(name.as_str(), *partition));
         let of_partition = of_partition.ok_or_else(missing)?;
-        Refusal::check(of_partition.error_code).map_err(|refusal| ClusterError::Partition {
-            name: name.clone(),
-            partition: *partition,
-            refusal,
+        ResponseError::check(of_partition.error_code).map_err(|refusal| {
+            ClusterError::Partition {
+                name: name.clone(),
+                partition: *partition,
+                refusal,
+            }
         })?;
         Ok(of_partition.offset)
     };

@@ -4,7 +4,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use client::{Connection, ConnectionError, Refusal};
+use client::{Connection, ConnectionError, ResponseError};
 use protocol::messages::find_coordinator_request::FindCoordinatorRequest;
 use protocol::messages::init_producer_id_request::InitProducerIdRequest;
 use runtime::ring::Ring;
@@ -25,9 +25,9 @@ pub(crate) enum CoordinatorError {
     #[error(transparent)]
     Cluster(#[from] ClusterError),
     #[error("{0} has no coordinator: {1}")]
-    None(String, Refusal),
+    None(String, ResponseError),
     #[error("no producer id: {0}")]
-    NoProducerId(Refusal),
+    NoProducerId(ResponseError),
 }
 
 /// The type of coordinator.
@@ -84,7 +84,8 @@ async fn find(
         Some(found) => (found.error_code, &found.host, found.port),
         None => (response.error_code, &response.host, response.port),
     };
-    Refusal::check(code).map_err(|refusal| CoordinatorError::None(name.to_owned(), refusal))?;
+    ResponseError::check(code)
+        .map_err(|refusal| CoordinatorError::None(name.to_owned(), refusal))?;
     Ok(cluster::resolve(&format!("{host}:{port}"))?)
 }
 
@@ -102,7 +103,7 @@ pub(crate) async fn producer_id(
     loop {
         let response = connection.call(&request).await?;
         let has_timed_out = clock::monotonic().saturating_sub(began) > READY_TIMEOUT;
-        match Refusal::check(response.error_code) {
+        match ResponseError::check(response.error_code) {
             Ok(()) => {
                 return Ok(ProducerId {
                     id: response.producer_id,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{Connection, ConnectionError, Refusal};
+use client::{Connection, ConnectionError, ResponseError};
 use protocol::codec::{DecodeError, Message, Reader, Writer};
 use protocol::error_code::ErrorCode;
 use protocol::messages::data::consumer_protocol_assignment::{
@@ -46,7 +46,7 @@ pub(crate) enum MembershipError {
     Refused {
         group: String,
         operation: &'static str,
-        refusal: Refusal,
+        refusal: ResponseError,
     },
     #[error("group {group}: a subscription or an assignment cannot be read: {source}")]
     Unreadable { group: String, source: DecodeError },
@@ -80,7 +80,7 @@ impl Member {
     ) -> Result<Vec<PartitionKey>, MembershipError> {
         loop {
             let joined = self.send_join_group(topics).await?;
-            let refused = match Refusal::check(joined.error_code) {
+            let refused = match ResponseError::check(joined.error_code) {
                 Ok(()) => {
                     self.member_id.clone_from(&joined.member_id);
                     self.generation = joined.generation_id;
@@ -133,7 +133,7 @@ impl Member {
         &mut self,
         joined: &JoinGroupResponse,
         topics: &[Topic],
-    ) -> Result<Result<Vec<PartitionKey>, Refusal>, MembershipError> {
+    ) -> Result<Result<Vec<PartitionKey>, ResponseError>, MembershipError> {
         let is_leader = joined.leader == joined.member_id && !joined.skip_assignment;
         let members: Vec<&str> = joined
             .members
@@ -155,7 +155,7 @@ impl Member {
             assignments,
         };
         let response = self.connection.call(&request).await?;
-        if let Err(refusal) = Refusal::check(response.error_code) {
+        if let Err(refusal) = ResponseError::check(response.error_code) {
             return Ok(Err(refusal));
         }
         let assigned = decode_assignment(response.assignment, topics);
@@ -302,7 +302,7 @@ impl Member {
     }
 
     fn is_member(&self, code: i16, operation: &'static str) -> Result<bool, MembershipError> {
-        match Refusal::check(code) {
+        match ResponseError::check(code) {
             Ok(()) => Ok(true),
             Err(refusal)
                 if refusal.is(ErrorCode::RebalanceInProgress)
@@ -315,7 +315,7 @@ impl Member {
         }
     }
 
-    fn refused(&self, operation: &'static str, refusal: Refusal) -> MembershipError {
+    fn refused(&self, operation: &'static str, refusal: ResponseError) -> MembershipError {
         MembershipError::Refused {
             group: self.group.clone(),
             operation,

@@ -8,7 +8,7 @@ use std::rc::Rc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use client::{Connection, ConnectionError, Refusal};
+use client::{Connection, ConnectionError, ResponseError};
 use foldhash::{HashMap, HashMapExt};
 use protocol::error_code::ErrorCode;
 use protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
@@ -30,9 +30,12 @@ pub(crate) enum FetchError {
     #[error(transparent)]
     Connection(#[from] ConnectionError),
     #[error("the fetch failed: {0}")]
-    Fetch(Refusal),
+    Fetch(ResponseError),
     #[error("partition {partition}: {refusal}")]
-    Refused { partition: i32, refusal: Refusal },
+    Refused {
+        partition: i32,
+        refusal: ResponseError,
+    },
     #[error("the Fetch response has partition {0}, which was not requested")]
     UnexpectedPartition(i32),
     #[error(transparent)]
@@ -42,7 +45,7 @@ pub(crate) enum FetchError {
 impl FetchError {
     fn is_retriable(&self) -> bool {
         match self {
-            Self::Connection(error) => error.may_pass(),
+            Self::Connection(error) => error.is_retriable(),
             Self::Fetch(refusal) | Self::Refused { refusal, .. } => {
                 refusal.is_retriable() || is_session_error(*refusal)
             }
@@ -51,7 +54,7 @@ impl FetchError {
     }
 }
 
-fn is_session_error(refusal: Refusal) -> bool {
+fn is_session_error(refusal: ResponseError) -> bool {
     refusal.is(ErrorCode::FetchSessionIdNotFound) || refusal.is(ErrorCode::InvalidFetchSessionEpoch)
 }
 
@@ -212,7 +215,7 @@ impl Fetcher {
         sent: u64,
         now: u64,
     ) -> Result<(), FetchError> {
-        Refusal::check(response.error_code).map_err(FetchError::Fetch)?;
+        ResponseError::check(response.error_code).map_err(FetchError::Fetch)?;
         self.session = match (self.session.epoch, response.session_id) {
             (NO_SESSION, _) | (_, 0) => Session {
                 id: 0,
@@ -227,7 +230,7 @@ impl Fetcher {
         let topics = response.responses.iter();
         for data in topics.flat_map(|topic| &topic.partitions) {
             let partition = data.partition_index;
-            Refusal::check(data.error_code)
+            ResponseError::check(data.error_code)
                 .map_err(|refusal| FetchError::Refused { partition, refusal })?;
             let index = self.indexes.get(&partition);
             let index = *index.ok_or(FetchError::UnexpectedPartition(partition))?;

@@ -10,7 +10,7 @@ use std::net::SocketAddr;
 use std::rc::Rc;
 use std::time::Duration;
 
-use client::{Connection, ConnectionError, Inlet, Outlet, Refusal};
+use client::{Connection, ConnectionError, ReadHalf, ResponseError, WriteHalf};
 use futures_lite::future;
 use protocol::error_code::ErrorCode;
 use protocol::frame::RequestHeader;
@@ -35,7 +35,10 @@ pub(crate) enum LinkError {
     #[error(transparent)]
     Connection(#[from] ConnectionError),
     #[error("partition {partition}: {refusal}")]
-    Refused { partition: i32, refusal: Refusal },
+    Refused {
+        partition: i32,
+        refusal: ResponseError,
+    },
     #[error("the Produce response does not match the request's partitions")]
     Mismatch,
     #[error("partition {0}: records were stored before ones that were sent earlier")]
@@ -97,7 +100,8 @@ impl Link {
                 },
                 Err(error) => error,
             };
-            let is_retriable = matches!(&error, LinkError::Connection(error) if error.may_pass());
+            let is_retriable =
+                matches!(&error, LinkError::Connection(error) if error.is_retriable());
             if !is_retriable || producer.is_stopped() || !self.can_retry(&producer, &error) {
                 return Err(error);
             }
@@ -156,7 +160,7 @@ impl Link {
     async fn send_all(
         &self,
         producer: &Producer,
-        mut outlet: Outlet,
+        mut outlet: WriteHalf,
         version: i16,
     ) -> Result<(), LinkError> {
         let in_flight_max = producer.context.setup.producer.in_flight as usize;
@@ -214,7 +218,7 @@ impl Link {
     async fn send_one(
         &self,
         producer: &Producer,
-        outlet: &mut Outlet,
+        outlet: &mut WriteHalf,
         version: i16,
         batches: Vec<LaneBatch>,
     ) -> Result<(), LinkError> {
@@ -254,7 +258,7 @@ impl Link {
     async fn receive_all(
         &self,
         producer: &Producer,
-        mut inlet: Inlet,
+        mut inlet: ReadHalf,
         version: i16,
     ) -> Result<(), LinkError> {
         let limit =
@@ -302,7 +306,7 @@ impl Link {
                 .borrow()
                 .iter()
                 .any(|(queued, _)| *queued == lane);
-            match Refusal::check(stored.error_code) {
+            match ResponseError::check(stored.error_code) {
                 Ok(()) => {
                     self.failing_since.set(None);
                     producer.check_offset(lane, stored.base_offset, batch.records())?;

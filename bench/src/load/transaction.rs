@@ -7,7 +7,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use client::{Connection, ConnectionError, Refusal};
+use client::{Connection, ConnectionError, ResponseError};
 use protocol::messages::add_partitions_to_txn_request::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnTopic,
 };
@@ -38,7 +38,7 @@ pub(crate) enum TransactionError {
     #[error("{operation}: {refusal}")]
     Refused {
         operation: &'static str,
-        refusal: Refusal,
+        refusal: ResponseError,
     },
 }
 
@@ -113,7 +113,7 @@ impl Transactions {
             let mut codes = topics
                 .flat_map(|topic| &topic.results_by_partition)
                 .map(|partition| partition.partition_error_code);
-            let refused = codes.find_map(|code| Refusal::check(code).err());
+            let refused = codes.find_map(|code| ResponseError::check(code).err());
             match refused {
                 None => return Ok(()),
                 Some(refusal) if refusal.is_retriable() => back_off().await,
@@ -141,7 +141,7 @@ impl Transactions {
         let newest = if self.is_v2 { i16::MAX } else { V1_END_TXN_MAX };
         loop {
             let response = coordinator.call_up_to(&request, newest).await?;
-            match Refusal::check(response.error_code) {
+            match ResponseError::check(response.error_code) {
                 Ok(()) => {
                     if self.is_v2 && response.producer_id >= 0 {
                         self.identity.set(ProducerId {

@@ -41,15 +41,15 @@ pub struct TokenSettings {
 /// The sample windows over which a rate is measured.
 #[derive(Clone, Copy, Debug)]
 pub struct QuotaWindows {
-    pub one: Duration,
+    pub window: Duration,
     pub count: u32,
 }
 
 impl QuotaWindows {
     /// The span of all windows but the current one. A client may use this much of its quota in a
     /// burst.
-    pub fn whole(self) -> Duration {
-        self.one.saturating_mul(self.count.max(2) - 1)
+    pub fn burst_span(self) -> Duration {
+        self.window.saturating_mul(self.count.max(2) - 1)
     }
 }
 
@@ -57,7 +57,7 @@ impl AccessSettings {
     pub fn read(layers: &Layers) -> Self {
         let read = Reader { layers };
         let windows = |prefix: &str| QuotaWindows {
-            one: Duration::from_secs(read.u64(&format!("{prefix}quota.window.size.seconds"))),
+            window: Duration::from_secs(read.u64(&format!("{prefix}quota.window.size.seconds"))),
             count: read
                 .i32(&format!("{prefix}quota.window.num"))
                 .unsigned_abs(),

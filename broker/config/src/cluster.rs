@@ -60,7 +60,7 @@ pub struct ClusterSettings {
     pub controller_listener: String,
     pub quorum: QuorumTimeouts,
     /// Whether a controller that is not a voter adds itself to the voters.
-    pub joins_quorum: bool,
+    pub auto_joins_quorum: bool,
     pub heartbeat_interval: Duration,
     /// How long a broker may go without a heartbeat before it is fenced.
     pub session_timeout: Duration,
@@ -76,7 +76,7 @@ impl ClusterSettings {
             controllers: controllers(read).unwrap_or_default(),
             controller_listener: listener(read.layers),
             quorum: QuorumTimeouts::read(read),
-            joins_quorum: read.bool("controller.quorum.auto.join.enable"),
+            auto_joins_quorum: read.bool("controller.quorum.auto.join.enable"),
             heartbeat_interval: read
                 .duration("broker.heartbeat.interval.ms")
                 .max(HEARTBEAT_INTERVAL_MIN),
@@ -86,7 +86,7 @@ impl ClusterSettings {
     }
 
     /// Whether this node cannot serve without others.
-    pub fn needs_others(&self) -> bool {
+    pub fn needs_other_nodes(&self) -> bool {
         !self.has_broker || !self.has_controller || self.controllers.len() > 1
     }
 

@@ -2,7 +2,7 @@
 //! bounds. Pure.
 
 use super::effective::Reader;
-use super::of_group::{MembershipSettings, count};
+use super::group_overrides::{MembershipSettings, count};
 use crate::dynamic::DynamicConfigs;
 
 /// An assignor that members may request by name.

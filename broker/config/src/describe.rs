@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use super::layers::{Given, Layer, Layers, Source};
-use super::of_listener::LISTENER_PREFIX;
+use super::listener_config::LISTENER_PREFIX;
 use super::rows;
 use super::setting::Setting;
 use super::table;

@@ -13,10 +13,10 @@ use super::cluster::{self, ClusterSettings};
 use super::groups::GroupSettings;
 use super::internal_topics::InternalTopic;
 use super::layers::{Layers, Value};
+use super::listener_config::ListenerConfig;
 use super::listeners::{Endpoint, SecurityProtocol};
 use super::monitoring::MonitoringSettings;
 use super::notices;
-use super::of_listener::OfListener;
 use super::problem::{Notice, Problem};
 use super::relations;
 use super::replication::ReplicationSettings;
@@ -81,7 +81,7 @@ pub struct Limits {
     pub journal_bytes: u64,
     pub mailbox_messages: u32,
     pub connections_max: u32,
-    pub connections_a_second_max: u32,
+    pub connection_rate_max: u32,
     pub connections_per_ip_max: u32,
     pub connections_per_ip_overrides: Vec<(String, u32)>,
     pub connection_requests_max: u32,
@@ -250,22 +250,22 @@ impl Settings {
 
     /// Whether a listener is for other nodes, which broker-wide limits must not lock out. That is a
     /// controller listener, or the inter-broker listener if clients have another one.
-    pub fn is_for_nodes(&self, listener: &Listener) -> bool {
+    pub fn is_inter_node(&self, listener: &Listener) -> bool {
         listener.controller
             || (listener.endpoint.name == self.replication.listener
                 && self.client_listeners().count() > 1)
     }
 
     /// Returns a limit that is set with this listener's prefix.
-    pub fn limit_of(&self, listener: &Listener, name: &str) -> Option<u32> {
-        OfListener::new(&self.layers, &listener.endpoint.name)
+    pub fn listener_limit(&self, listener: &Listener, name: &str) -> Option<u32> {
+        ListenerConfig::new(&self.layers, &listener.endpoint.name)
             .own(name)?
             .parse()
             .ok()
     }
 
     /// The data directories other than the first.
-    pub fn further_dirs(&self) -> &[PathBuf] {
+    pub fn additional_dirs(&self) -> &[PathBuf] {
         if self.cluster.has_broker {
             &self.log_dirs[1..]
         } else {
@@ -473,7 +473,7 @@ impl<'a> Reader<'a> {
             journal_bytes: self.u64("millrace.journal.bytes"),
             mailbox_messages: self.u32("millrace.mailbox.messages"),
             connections_max: self.u32("max.connections"),
-            connections_a_second_max: self.u32("max.connection.creation.rate"),
+            connection_rate_max: self.u32("max.connection.creation.rate"),
             connections_per_ip_max: self.u32("max.connections.per.ip"),
             connections_per_ip_overrides: relations::per_ip_overrides(
                 self.text("max.connections.per.ip.overrides"),

@@ -4,11 +4,11 @@ use std::net::IpAddr;
 
 use super::access::AuthorizerSettings;
 use super::effective::{Listener, Settings};
+use super::listener_config::ListenerConfig;
 use super::listeners::{HostPort, SecurityProtocol};
 use super::monitoring::ConsoleMode;
-use super::of_listener::OfListener;
 use super::problem::{Notice, Severity};
-use crate::of_listener::client_auth;
+use crate::listener_config::client_auth;
 
 const ANONYMOUS: &str = "User:ANONYMOUS";
 const CLIENT_AUTH: &str = "ssl.client.auth";
@@ -88,8 +88,8 @@ fn open_listeners(settings: &Settings) -> impl Iterator<Item = &Listener> {
     listeners.filter(|listener| !listener.controller || settings.cluster.has_controller)
 }
 
-fn listener_settings<'a>(settings: &'a Settings, listener: &Listener) -> OfListener<'a> {
-    OfListener::new(settings.layers(), &listener.endpoint.name)
+fn listener_settings<'a>(settings: &'a Settings, listener: &Listener) -> ListenerConfig<'a> {
+    ListenerConfig::new(settings.layers(), &listener.endpoint.name)
 }
 
 fn describe_listener(settings: &Settings, listener: &Listener) -> String {
@@ -125,9 +125,9 @@ fn describe_listener(settings: &Settings, listener: &Listener) -> String {
     format!("{endpoint} [{protocol}{role}] {clients}: {permissions}")
 }
 
-fn describe_mechanisms(listener: &OfListener<'_>) -> String {
+fn describe_mechanisms(listener: &ListenerConfig<'_>) -> String {
     let describe = |mechanism: &str| {
-        let handler = listener.of_mechanism(mechanism).text(SERVER_HANDLER);
+        let handler = listener.for_mechanism(mechanism).text(SERVER_HANDLER);
         if mechanism == "OAUTHBEARER" && !handler.ends_with(VALIDATING_HANDLER) {
             "OAUTHBEARER with unsigned tokens, which anyone can create".to_owned()
         } else {

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use host::directory::LOCK_FILE;
-use host::log_dir::FURTHER_MARK;
+use host::log_dir::ADDITIONAL_DIR_MARKER;
 
 use super::effective::{Machine, Settings};
 use super::environment;
@@ -136,7 +136,7 @@ fn ordered_directories(layers: &Layers) -> Option<(&'static str, Given)> {
     let has = |directory: &str, file| Path::new(directory).join(file).exists();
     let first = (0..directories.len()).min_by_key(|index| {
         (
-            has(directories[*index], FURTHER_MARK),
+            has(directories[*index], ADDITIONAL_DIR_MARKER),
             !has(directories[*index], LOCK_FILE),
         )
     })?;

@@ -5,8 +5,8 @@ use super::access::has_authorizer;
 use super::cluster;
 use super::effective::Listener;
 use super::layers::{Given, Layer, Layers};
+use super::listener_config::{LISTENER_PREFIX, ListenerConfig};
 use super::listeners::SecurityProtocol;
-use super::of_listener::{LISTENER_PREFIX, OfListener};
 use super::problem::{Notice, Origin, Problem, Severity};
 use super::replication::SELECTORS;
 use super::setting::{Kind, Setting, Treatment, parse_integer};
@@ -151,7 +151,7 @@ fn unused_security(
     listeners: &[Listener],
 ) -> Option<&'static str> {
     let none_has = |has: fn(SecurityProtocol) -> bool| {
-        let to_controllers = OfListener::new(layers, &cluster::listener(layers)).protocol();
+        let to_controllers = ListenerConfig::new(layers, &cluster::listener(layers)).protocol();
         !has(to_controllers) && !listeners.iter().any(|listener| has(listener.protocol))
     };
     match row.name {
@@ -188,7 +188,9 @@ fn unused_by_listener(
         .max_by_key(|listener| listener.endpoint.name.len());
     let protocol = match open {
         Some(listener) => listener.protocol,
-        None if is_named(&to_controllers) => OfListener::new(layers, &to_controllers).protocol(),
+        None if is_named(&to_controllers) => {
+            ListenerConfig::new(layers, &to_controllers).protocol()
+        }
         None => return Some("no effect: this listener is not in listeners"),
     };
     if row.name.starts_with("ssl.") && !protocol.has_tls() {

@@ -6,8 +6,8 @@ use super::address::RawAddress;
 use super::cluster;
 use super::effective::{Listener, Machine, Reader};
 use super::layers::{Layers, Source};
+use super::listener_config::LISTENER_PREFIX;
 use super::listeners::{Endpoint, SecurityProtocol, is_wildcard, parse_protocol_map};
-use super::of_listener::LISTENER_PREFIX;
 use super::problem::Problem;
 use super::setting::list_elements;
 

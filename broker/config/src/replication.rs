@@ -23,7 +23,7 @@ pub struct ReplicationSettings {
     /// Interval between high watermark checkpoints.
     pub checkpoint_interval: Duration,
     /// Whether a leader redirects consumers to a replica in their rack.
-    pub finds_replica_in_rack: bool,
+    pub has_rack_aware_selector: bool,
     /// Bytes per second that this broker sends as leader of throttled replicas.
     pub leader_rate: u64,
     /// Bytes per second that it fetches as follower of throttled replicas.
@@ -58,7 +58,7 @@ impl ReplicationSettings {
             response_bytes_max: read.i32("replica.fetch.response.max.bytes"),
             backoff: read.duration("replica.fetch.backoff.ms"),
             checkpoint_interval: read.duration("replica.high.watermark.checkpoint.interval.ms"),
-            finds_replica_in_rack: read.optional("replica.selector.class").as_deref()
+            has_rack_aware_selector: read.optional("replica.selector.class").as_deref()
                 == Some(RACK_AWARE),
             move_rate: read.u64("replica.alter.log.dirs.io.max.bytes.per.second"),
             leader_rate: read.u64("leader.replication.throttled.rate"),

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::effective::Reader;
-use super::of_group::{Bounded, GroupOverrides, MembershipSettings, count, millis};
+use super::group_overrides::{Bounded, GroupOverrides, MembershipSettings, count, millis};
 use crate::duration;
 use crate::dynamic::DynamicConfigs;
 
@@ -41,7 +41,7 @@ pub enum Reset {
     Earliest,
     Latest,
     /// This many milliseconds before the group's first fetch.
-    Back(i64),
+    ByDuration(i64),
 }
 
 impl Reset {
@@ -56,7 +56,7 @@ impl Reset {
                 if period.ends_with(['P', 'T']) {
                     return None;
                 }
-                duration::parse_ms(&period).map(Self::Back)
+                duration::parse_ms(&period).map(Self::ByDuration)
             }
         }
     }
@@ -105,7 +105,7 @@ mod tests {
     fn a_duration_is_read_as_java_writes_it() {
         assert_eq!(
             Reset::parse("by_duration:P1DT2H3M4.5S"),
-            Some(Reset::Back(93_784_500))
+            Some(Reset::ByDuration(93_784_500))
         );
         for wrong in ["", "P", "PT", "P1H", "PT1S1H", "PT-1H", "PT1", "P9e99D"] {
             assert_eq!(

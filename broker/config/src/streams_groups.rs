@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::effective::Reader;
-use super::of_group::{GroupOverrides, MembershipSettings, millis};
+use super::group_overrides::{GroupOverrides, MembershipSettings, millis};
 use super::setting::list_elements;
 use crate::dynamic::DynamicConfigs;
 

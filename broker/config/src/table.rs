@@ -1,7 +1,7 @@
 //! The table of settings: lookup, synonyms among broker settings, and suggestions for misspelt
 //! names. Pure; the rows are in `rows/`.
 
-use super::of_listener::LISTENER_PREFIX;
+use super::listener_config::LISTENER_PREFIX;
 use super::rows;
 use super::setting::{Kind, Range, Setting, Treatment, Update};
 

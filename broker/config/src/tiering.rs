@@ -32,7 +32,7 @@ pub struct TieringSettings {
     pub copy_rate: u64,
     pub fetch_rate: u64,
     pub reads_max: u64,
-    pub search_timeout: Duration,
+    pub list_offsets_timeout: Duration,
     /// Whether a new replica starts after the last tiered offset instead of at the leader's local
     /// log start.
     pub follows_last_tiered: bool,
@@ -40,7 +40,7 @@ pub struct TieringSettings {
 
 /// What a topic does with the remote tier.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TierUse {
+pub enum RemoteStorageMode {
     Off,
     Copies,
     ReadOnly,
@@ -48,7 +48,7 @@ pub enum TierUse {
     Deletes,
 }
 
-impl TierUse {
+impl RemoteStorageMode {
     pub fn is_on(self) -> bool {
         matches!(self, Self::Copies | Self::ReadOnly)
     }
@@ -66,14 +66,14 @@ impl TieringSettings {
             copy_rate: read.u64("remote.log.manager.copy.max.bytes.per.second"),
             fetch_rate: read.u64("remote.log.manager.fetch.max.bytes.per.second"),
             reads_max: read.u64("remote.log.reader.max.pending.tasks"),
-            search_timeout: read.duration("remote.list.offsets.request.timeout.ms"),
+            list_offsets_timeout: read.duration("remote.list.offsets.request.timeout.ms"),
             follows_last_tiered: read.bool("follower.fetch.last.tiered.offset.enable"),
         }
     }
 }
 
 /// Returns the settings that Kafka would pass to the remote storage plugin. They contain secrets.
-pub fn of_store(layers: &Layers) -> BTreeMap<String, String> {
+pub fn store_configs(layers: &Layers) -> BTreeMap<String, String> {
     let read = Reader { layers };
     let prefix = read.text("remote.log.storage.manager.impl.prefix");
     layers
@@ -142,8 +142,8 @@ pub fn check_topic(
     ]
     .map(|(local, total)| local.unwrap_or(u64::MAX).cmp(&total.unwrap_or(u64::MAX)));
     Err(match topic.tier {
-        TierUse::Deletes => return Ok(()),
-        TierUse::Off => {
+        RemoteStorageMode::Deletes => return Ok(()),
+        RemoteStorageMode::Off => {
             "To delete the remote data add remote.log.delete.on.disable=true; to keep it set remote.log.copy.disable=true instead."
         }
         _ if !(Reader { layers }).bool(ENABLED) => {
@@ -153,9 +153,9 @@ pub fn check_topic(
         _ if limits.iter().any(|order| order.is_gt()) => {
             "local.retention.ms and local.retention.bytes must not exceed retention.ms and retention.bytes."
         }
-        TierUse::ReadOnly if limits.iter().any(|order| order.is_ne()) => {
+        RemoteStorageMode::ReadOnly if limits.iter().any(|order| order.is_ne()) => {
             "With remote.log.copy.disable=true the local retention must be the total one, or -2."
         }
-        TierUse::Copies | TierUse::ReadOnly => return Ok(()),
+        RemoteStorageMode::Copies | RemoteStorageMode::ReadOnly => return Ok(()),
     })
 }

@@ -10,7 +10,7 @@ use super::rows::topic::{Unit, broker_synonyms};
 use super::setting::{Setting, list_elements};
 use super::table;
 use super::throttled::ThrottledReplicas;
-use super::tiering::TierUse;
+use super::tiering::RemoteStorageMode;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TimestampType {
@@ -56,7 +56,7 @@ pub struct TopicConfig {
     pub retention_bytes: Option<u64>,
     /// `None` means no time limit.
     pub retention_ms: Option<u64>,
-    pub tier: TierUse,
+    pub tier: RemoteStorageMode,
     pub local_retention_bytes: Option<u64>,
     pub local_retention_ms: Option<u64>,
     pub segment_bytes: u32,
@@ -171,17 +171,17 @@ impl Reader<'_> {
         self.text(name).eq_ignore_ascii_case("true")
     }
 
-    fn tier(&self) -> TierUse {
+    fn tier(&self) -> RemoteStorageMode {
         if self.bool("remote.storage.enable") {
             if self.bool("remote.log.copy.disable") {
-                TierUse::ReadOnly
+                RemoteStorageMode::ReadOnly
             } else {
-                TierUse::Copies
+                RemoteStorageMode::Copies
             }
         } else if self.bool("remote.log.delete.on.disable") {
-            TierUse::Deletes
+            RemoteStorageMode::Deletes
         } else {
-            TierUse::Off
+            RemoteStorageMode::Off
         }
     }
 

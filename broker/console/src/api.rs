@@ -20,7 +20,7 @@ use tools::views;
 use crate::messages::Search;
 use crate::response_limit::to_json;
 use crate::routes::{JSON, Reply, TEXT};
-use crate::{Entrance, Node, Peer, User};
+use crate::{ConsoleAccess, Node, Peer, User};
 
 const RETRY_TIMEOUT: Duration = Duration::from_secs(5);
 /// For all requests of a call that only reads.
@@ -124,11 +124,11 @@ fn authorize_and_execute(
     ApiRequest { login, call }: ApiRequest,
 ) -> Result<Value, (StatusCode, anyhow::Error)> {
     let forbidden = |error| (StatusCode::FORBIDDEN, error);
-    let Entrance {
+    let ConsoleAccess {
         mut route,
         mechanisms,
         may_write,
-    } = node.entrance(peer).map_err(forbidden)?;
+    } = node.access(peer).map_err(forbidden)?;
     let is_change = matches!(call, Call::Change(_));
     if is_change && !may_write {
         return Err(forbidden(anyhow!("changes need millrace.console=write")));
@@ -142,11 +142,11 @@ fn authorize_and_execute(
         Some(Credentials::Plain { user, .. } | Credentials::Scram { user, .. }) => {
             User::Named(user.clone())
         }
-        Some(Credentials::Bearer(_) | Credentials::Kerberos(_)) => User::OfToken,
+        Some(Credentials::Bearer(_) | Credentials::Kerberos(_)) => User::BearerToken,
     };
     route.security.credentials = credentials.map(Arc::new);
     let failed = |error: anyhow::Error| match error.downcast_ref() {
-        Some(ConnectionError::Login { reason, .. }) => {
+        Some(ConnectionError::Authentication { reason, .. }) => {
             node.log_failed_authentication(peer, reason);
             (StatusCode::UNAUTHORIZED, anyhow!("{reason}"))
         }

@@ -16,7 +16,7 @@ use std::net::{IpAddr, SocketAddr};
 use sasl::Mechanism;
 use security::tls::https::Https;
 use serde_json::Value;
-use tools::cluster::Route;
+use tools::cluster::ConnectOptions;
 
 pub use self::server::serve;
 
@@ -40,7 +40,7 @@ pub trait Node: Send + Sync + 'static {
     ///
     /// # Errors
     /// The console is not available to this caller.
-    fn entrance(&self, peer: Peer) -> anyhow::Result<Entrance>;
+    fn access(&self, peer: Peer) -> anyhow::Result<ConsoleAccess>;
     /// # Errors
     /// The console would let the user bypass an ACL that names a host.
     fn check_host_acls(&self, peer: Peer, user: &User) -> anyhow::Result<()>;
@@ -71,14 +71,14 @@ pub enum User {
     Anonymous,
     Named(String),
     /// Only the broker knows the principal of a bearer token.
-    OfToken,
+    BearerToken,
 }
 
 /// How the console reaches the cluster, and what it may do there.
 #[derive(Debug, Clone)]
-pub struct Entrance {
+pub struct ConsoleAccess {
     /// Without credentials.
-    pub route: Route,
+    pub route: ConnectOptions,
     /// The SASL mechanisms on offer. Empty if no authentication is required.
     pub mechanisms: Vec<Mechanism>,
     pub may_write: bool,

@@ -80,7 +80,7 @@ pub fn create_acls(
         if records.len() > OPERATION_RECORDS_MAX {
             return (
                 Vec::new(),
-                creations_refused(request, ApiError::too_large()),
+                create_acls_error(request, ApiError::too_large()),
             );
         }
     }
@@ -120,7 +120,7 @@ fn check(creation: &AclCreation) -> Result<(), String> {
     }
 }
 
-pub fn creations_refused(request: &CreateAclsRequest, error: ApiError) -> CreateAclsResponse {
+pub fn create_acls_error(request: &CreateAclsRequest, error: ApiError) -> CreateAclsResponse {
     let rejected = AclCreationResult {
         error_code: error.code.code(),
         error_message: error.message,
@@ -155,7 +155,7 @@ pub fn delete_acls(
                 );
                 return (
                     Vec::new(),
-                    deletions_refused(request, ApiError::new(ErrorCode::InvalidRequest, text)),
+                    delete_acls_error(request, ApiError::new(ErrorCode::InvalidRequest, text)),
                 );
             }
             ids.extend(found.iter().map(|acl| acl.id));
@@ -194,7 +194,7 @@ fn deleted(acl: &Acl) -> DeleteAclsMatchingAcl {
     }
 }
 
-pub fn deletions_refused(request: &DeleteAclsRequest, error: ApiError) -> DeleteAclsResponse {
+pub fn delete_acls_error(request: &DeleteAclsRequest, error: ApiError) -> DeleteAclsResponse {
     let rejected = DeleteAclsFilterResult {
         error_code: error.code.code(),
         error_message: error.message,

@@ -11,6 +11,7 @@ use protocol::messages::alter_partition_request::{
     AlterPartitionRequest, BrokerState, PartitionData,
 };
 use protocol::messages::alter_partition_response::{self as response, AlterPartitionResponse};
+use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 
 use crate::partition_change::{RECOVERED, RECOVERING};
@@ -61,7 +62,7 @@ struct AlterPartitionHandler<'a> {
     rules: ReplicationRules<'a>,
     leader: i32,
     version: i16,
-    altered: HashSet<(Uuid, i32)>,
+    altered: HashSet<PartitionId>,
     records: Vec<MetadataRecord>,
 }
 
@@ -109,7 +110,7 @@ impl AlterPartitionHandler<'_> {
         {
             return Err(ErrorCode::IneligibleReplica);
         }
-        if !self.altered.insert((topic_id, index)) {
+        if !self.altered.insert(PartitionId::new(topic_id, index)) {
             return Err(ErrorCode::InvalidUpdateVersion); // Its earlier entry makes the epoch stale.
         }
         let mut change = self.rules.change(partition, self.rules.topic_rules(topic));

@@ -139,7 +139,7 @@ pub(crate) fn push_or_reject(
         }
         Ok(changes) => {
             records.extend(changes);
-            ApiError::silent(ErrorCode::None)
+            ApiError::from(ErrorCode::None)
         }
         Err(error) => error,
     }
@@ -278,7 +278,7 @@ fn new_value(
             return Err(ApiError::new(ErrorCode::InvalidRequest, text));
         }
         // Kafka returns the same generic error for an unknown operation.
-        _ => return Err(ApiError::silent(ErrorCode::UnknownServerError)),
+        _ => return Err(ApiError::from(ErrorCode::UnknownServerError)),
     };
     let setting = ConfigCatalog::setting(resource.kind, &config.name);
     // Kafka does not treat the list configs of subscriptions as lists here.

@@ -46,7 +46,7 @@ pub fn create_partitions(
         let error = match added {
             Ok(mut partitions) => {
                 records.append(&mut partitions);
-                ApiError::silent(ErrorCode::None)
+                ApiError::from(ErrorCode::None)
             }
             Err(error) => error,
         };
@@ -76,7 +76,7 @@ fn add_partitions(
     random: Random<'_>,
 ) -> Result<Vec<MetadataRecord>, ApiError> {
     let Some(topic) = image.topic(&request.name) else {
-        return Err(ApiError::silent(ErrorCode::UnknownTopicOrPartition));
+        return Err(ApiError::from(ErrorCode::UnknownTopicOrPartition));
     };
     let existing = topic.partition_count();
     let additional = additional_partitions(existing, request)?;

@@ -38,7 +38,7 @@ impl Tokens<'_> {
         random: Random<'_>,
     ) -> Outcome<CreateDelegationTokenResponse> {
         let owner = owner(request, self.requester);
-        let base_response = |error| naming(&owner, self.requester, error);
+        let base_response = |error| response_with_principals(&owner, self.requester, error);
         let settings = match self.enabled() {
             Ok(settings) => settings,
             Err(error) => return (Vec::new(), base_response(error)),
@@ -187,7 +187,7 @@ pub fn owner(request: &CreateDelegationTokenRequest, requester: &Principal) -> P
 }
 
 /// A `CreateDelegationToken` response with the fields that are set even on error.
-pub fn naming(
+pub fn response_with_principals(
     owner: &Principal,
     requester: &Principal,
     error: ErrorCode,

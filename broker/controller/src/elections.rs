@@ -42,7 +42,7 @@ pub fn elect_leaders(
         match elect_leader(&rules, topic, partition, election) {
             Ok(record) => {
                 records.push(record);
-                ApiError::silent(ErrorCode::None)
+                ApiError::from(ErrorCode::None)
             }
             Err(error) => error,
         }

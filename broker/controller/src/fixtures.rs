@@ -18,7 +18,7 @@ use protocol::messages::broker_registration_request::{
 use protocol::messages::create_topics_request::CreatableTopic;
 use protocol::types::Uuid;
 
-use crate::initial_features::first_records;
+use crate::initial_features::bootstrap_records;
 use crate::registration::register_broker;
 use crate::sessions::Sessions;
 use crate::{ControllerContext, ControllerSettings, TopicLimits, features};
@@ -78,7 +78,7 @@ pub fn registration(id: i32) -> BrokerRegistrationRequest {
 /// A cluster of `brokers` brokers, all up.
 pub fn cluster(brokers: i32) -> ClusterImage {
     let empty = ClusterImage::empty(Arc::from("cluster"));
-    let mut image = apply(&empty, &first_records(&empty, &settings(), Vec::new()));
+    let mut image = apply(&empty, &bootstrap_records(&empty, &settings(), Vec::new()));
     for id in 1..=brokers {
         let settings = ControllerSettings {
             node_id: id,

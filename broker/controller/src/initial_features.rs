@@ -12,7 +12,7 @@ use crate::features::{ELR, SUPPORTED, SupportedFeature, elr_config_records, leve
 
 /// The feature options of `storage format`.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Chosen<'a> {
+pub struct FeatureOptions<'a> {
     /// For example `3.9` or `3.9-IV0`.
     pub release: Option<&'a str>,
     pub levels: &'a [(String, i16)],
@@ -35,7 +35,7 @@ impl SupportedFeature {
 ///
 /// # Errors
 /// Kafka's message for an unknown feature or level, or an invalid combination.
-pub fn first_levels(chosen: &Chosen<'_>) -> Result<Vec<MetadataRecord>, String> {
+pub fn initial_levels(chosen: &FeatureOptions<'_>) -> Result<Vec<MetadataRecord>, String> {
     let mut requested: BTreeMap<&str, i16> = BTreeMap::new();
     requested.extend(
         chosen
@@ -114,14 +114,14 @@ fn check_kraft_version(level: i16, has_dynamic_quorum: bool) -> Result<(), Strin
 
 /// The records that the first active controller writes: the bootstrap records from formatting, or this
 /// release's defaults.
-pub fn first_records(
+pub fn bootstrap_records(
     image: &ClusterImage,
     settings: &ControllerSettings,
     formatted: Vec<MetadataRecord>,
 ) -> Vec<MetadataRecord> {
     let mut records = formatted;
     if records.is_empty() {
-        records = first_levels(&Chosen::default()).unwrap_or_default();
+        records = initial_levels(&FeatureOptions::default()).unwrap_or_default();
     }
     let has_elr = |record: &MetadataRecord| matches!(record, MetadataRecord::FeatureLevel(level) if level.name == ELR && level.feature_level > 0);
     if records.iter().any(has_elr) {
@@ -136,21 +136,21 @@ mod tests {
 
     use super::*;
 
-    fn levels(chosen: &Chosen<'_>) -> Result<Vec<(String, i16)>, String> {
+    fn levels(chosen: &FeatureOptions<'_>) -> Result<Vec<(String, i16)>, String> {
         let level = |record| {
             let MetadataRecord::FeatureLevel(level) = record else {
                 panic!("{record:?}");
             };
             (level.name, level.feature_level)
         };
-        Ok(first_levels(chosen)?.into_iter().map(level).collect())
+        Ok(initial_levels(chosen)?.into_iter().map(level).collect())
     }
 
     fn of_release(release: &str) -> Result<String, String> {
         let release = Some(release);
-        let levels = levels(&Chosen {
+        let levels = levels(&FeatureOptions {
             release,
-            ..Chosen::default()
+            ..FeatureOptions::default()
         })?;
         let texts: Vec<_> = levels
             .iter()
@@ -186,7 +186,7 @@ mod tests {
             .iter()
             .map(|(name, level)| ((*name).to_owned(), *level))
             .collect();
-        levels(&Chosen {
+        levels(&FeatureOptions {
             release: None,
             levels: &levels_chosen,
             has_dynamic_quorum,

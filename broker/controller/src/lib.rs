@@ -33,10 +33,6 @@ pub mod sessions;
 pub mod topics;
 pub mod unregister_broker;
 
-// Temporary: the former paths.
-pub use self::initial_features as first_features;
-pub use self::periodic_tasks as upkeep;
-
 use std::time::Duration;
 
 use metadata::config_catalog::ConfigCatalog;

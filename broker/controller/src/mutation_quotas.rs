@@ -13,7 +13,7 @@ use protocol::messages::delete_topics_response::DeleteTopicsResponse;
 use security::quota::rate::{Rate, throttle_time_ms};
 
 /// From these API versions on, topics over the quota are rejected. Older clients are only throttled.
-pub const CREATION_REFUSED_FROM_VERSION: i16 = 6;
+pub const CREATION_REJECTED_FROM_VERSION: i16 = 6;
 const DELETION_REJECTED_FROM_VERSION: i16 = 5;
 const NEW_PARTITIONS_REJECTED_FROM_VERSION: i16 = 3;
 const EXCEEDED: ErrorCode = ErrorCode::ThrottlingQuotaExceeded;
@@ -31,7 +31,7 @@ pub struct Mutations<'a> {
 impl Mutations<'_> {
     pub fn limit_creation(self, response: &mut CreateTopicsResponse) {
         let throttled = self.limit(
-            CREATION_REFUSED_FROM_VERSION,
+            CREATION_REJECTED_FROM_VERSION,
             &mut response.throttle_time_ms,
         );
         for topic in response

@@ -14,7 +14,7 @@ use crate::{ControllerContext, ControllerSettings};
 const ELECTIONS_MAX: usize = 1_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Duty {
+pub enum PeriodicTask {
     /// The broker's session has expired.
     FenceBroker(i32),
     BalanceLeaders,
@@ -22,7 +22,7 @@ pub enum Duty {
 }
 
 #[derive(Debug)]
-pub struct Upkeep {
+pub struct PeriodicTasks {
     balance_interval: Option<Duration>,
     election_interval: Duration,
     check_sessions_at: Duration,
@@ -30,7 +30,7 @@ pub struct Upkeep {
     elect_at: Duration,
 }
 
-impl Upkeep {
+impl PeriodicTasks {
     pub fn new(settings: &ControllerSettings, now: Duration) -> Self {
         let value = |name: &str| settings.catalog.static_value(name).map(str::trim);
         let number = |name: &str| value(name).and_then(|text| text.parse::<u64>().ok());
@@ -56,11 +56,11 @@ impl Upkeep {
 
     /// Runs one due task that changes something. Call it again after proposing the records, until it returns
     /// `None`.
-    pub fn next_duty(
+    pub fn run_next(
         &mut self,
         image: &ClusterImage,
         context: &mut ControllerContext<'_>,
-    ) -> Option<(Duty, Vec<MetadataRecord>)> {
+    ) -> Option<(PeriodicTask, Vec<MetadataRecord>)> {
         let (now, settings) = (context.now, context.settings);
         if now >= self.check_sessions_at {
             while let Some((id, epoch)) = context.sessions.expired(now) {
@@ -71,7 +71,7 @@ impl Upkeep {
                     Vec::new()
                 };
                 if !records.is_empty() {
-                    return Some((Duty::FenceBroker(id), records));
+                    return Some((PeriodicTask::FenceBroker(id), records));
                 }
             }
             self.check_sessions_at = now + context.sessions.check_interval();
@@ -83,7 +83,7 @@ impl Upkeep {
                 self.balance_at = interval.map_or(Duration::MAX, |interval| now + interval);
             }
             if !records.is_empty() {
-                return Some((Duty::BalanceLeaders, records));
+                return Some((PeriodicTask::BalanceLeaders, records));
             }
         }
         if now >= self.elect_at {
@@ -92,7 +92,7 @@ impl Upkeep {
                 self.elect_at = now + self.election_interval;
             }
             if !records.is_empty() {
-                return Some((Duty::ElectUncleanLeaders, records));
+                return Some((PeriodicTask::ElectUncleanLeaders, records));
             }
         }
         None

@@ -52,7 +52,7 @@ pub fn alter_partition_reassignments(
                 Ok(_) if records.len() >= OPERATION_RECORDS_MAX => ApiError::too_large(),
                 Ok(record) => {
                     records.extend(record);
-                    ApiError::silent(ErrorCode::None)
+                    ApiError::from(ErrorCode::None)
                 }
                 Err(error) => error,
             };
@@ -120,8 +120,8 @@ fn cancelled<'a>(
     index: i32,
     partition: &'a PartitionImage,
 ) -> Result<PartitionChange<'a>, ApiError> {
-    if !partition.is_reassigned() {
-        return Err(ApiError::silent(ErrorCode::NoReassignmentInProgress));
+    if !partition.is_reassigning() {
+        return Err(ApiError::from(ErrorCode::NoReassignmentInProgress));
     }
     let invalid = |text: String| ApiError::new(ErrorCode::InvalidReplicaAssignment, text);
     let topic_rules = rules.topic_rules(topic);
@@ -187,7 +187,7 @@ fn ongoing(topic: &TopicImage, indexes: impl Iterator<Item = i32>) -> OngoingTop
     let partitions = indexes.filter_map(|partition_index| {
         let partition = topic.partition(partition_index)?;
         partition
-            .is_reassigned()
+            .is_reassigning()
             .then(|| OngoingPartitionReassignment {
                 partition_index,
                 replicas: partition.replicas.clone(),

@@ -353,7 +353,7 @@ fn checked_controller(
         .listeners
         .iter()
         .map(|listener| listener.security_protocol);
-    check_protocols(protocols).map_err(ApiError::silent)?;
+    check_protocols(protocols).map_err(ApiError::from)?;
     let end_points = request.listeners.iter().map(|listener| ControllerEndpoint {
         name: listener.name.clone(),
         host: listener.host.clone(),
@@ -374,6 +374,6 @@ fn checked_controller(
     };
     let record = record.into();
     let is_new = !image.controllers.contains_key(&request.controller_id);
-    check_size(image, &record, is_new, image.controllers.len()).map_err(ApiError::silent)?;
+    check_size(image, &record, is_new, image.controllers.len()).map_err(ApiError::from)?;
     Ok(record)
 }

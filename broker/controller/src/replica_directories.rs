@@ -10,6 +10,7 @@ use protocol::messages::assign_replicas_to_dirs_request::AssignReplicasToDirsReq
 use protocol::messages::assign_replicas_to_dirs_response::{
     AssignReplicasToDirsResponse, DirectoryData, PartitionData, TopicData,
 };
+use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 
 use crate::partition_change::without;
@@ -40,7 +41,7 @@ pub fn assign_replicas_to_dirs(
     let mut assigned = HashSet::new();
     let mut records = Vec::new();
     let mut assign = |topic_id: Uuid, index: i32, directory: Uuid| {
-        if !assigned.insert((topic_id, index)) {
+        if !assigned.insert(PartitionId::new(topic_id, index)) {
             return ErrorCode::None;
         }
         match assign(&rules, topic_id, index, broker, directory) {

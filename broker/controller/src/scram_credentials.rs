@@ -95,7 +95,7 @@ pub fn upsert(upsertion: &ScramCredentialUpsertion) -> Result<Vec<MetadataRecord
     }
     if upsertion.salted_password.is_empty() {
         // Kafka returns the same generic error
-        return Err(ApiError::silent(ErrorCode::UnknownServerError));
+        return Err(ApiError::from(ErrorCode::UnknownServerError));
     }
     let credential = mechanism.credential(
         &upsertion.salted_password,

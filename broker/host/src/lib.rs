@@ -12,11 +12,11 @@ pub mod log_dir;
 pub mod logging;
 pub mod memory;
 pub mod ports;
+pub mod process_metrics;
 pub mod random;
 pub mod resolver;
 mod system;
 pub mod systemd;
-pub mod tally;
 pub mod usage;
 
 pub use system::{
@@ -25,12 +25,12 @@ pub use system::{
 };
 
 /// The descriptor limit that the broker requests: connections, and three files for each open partition.
-pub const DESCRIPTORS_WANTED: u64 = 65_536;
+pub const DESCRIPTORS_REQUESTED: u64 = 65_536;
 /// The descriptors that a small broker needs for files and, if their number is unlimited, connections.
 pub const DESCRIPTORS_MIN: u64 = 4_096;
 /// The descriptors reserved for files, in addition to `max.connections`.
-pub const DESCRIPTORS_OF_FILES: u64 = 2_048;
+pub const DESCRIPTORS_FOR_FILES: u64 = 2_048;
 /// Memory that rings and their registered buffers may lock.
-pub const LOCKED_MEMORY_WANTED: u64 = 64 << 20;
+pub const LOCKED_MEMORY_REQUESTED: u64 = 64 << 20;
 /// The locked memory that the control thread's rings register.
 pub const LOCKED_MEMORY_MIN: u64 = 4 << 20;

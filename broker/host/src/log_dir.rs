@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock};
 use protocol::types::Uuid;
 
 /// An empty marker file in every directory but the first.
-pub const FURTHER_MARK: &str = ".further";
+pub const ADDITIONAL_DIR_MARKER: &str = ".further";
 
 /// All log directories. The first holds the node's identity.
 pub type LogDirs = Arc<[Arc<LogDir>]>;

@@ -38,7 +38,7 @@ impl ClientQuotasImage {
     }
 
     /// Whether both share the same storage, which means that no quota record was applied in between.
-    pub fn is(&self, other: &Self) -> bool {
+    pub fn ptr_eq(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.entities, &other.entities)
     }
 

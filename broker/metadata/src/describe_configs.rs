@@ -23,7 +23,7 @@ const DYNAMIC_BROKER_LOGGER: i8 = 6;
 
 /// The state from which a request's resources are described.
 #[derive(Debug)]
-pub struct Described<'a> {
+pub struct ConfigDescriber<'a> {
     image: &'a ClusterImage,
     node_id: i32,
     /// The broker's configs, which are the fallback for every resource.
@@ -31,7 +31,7 @@ pub struct Described<'a> {
     loggers: &'a Loggers,
 }
 
-impl<'a> Described<'a> {
+impl<'a> ConfigDescriber<'a> {
     pub fn new(
         image: &'a ClusterImage,
         context: DescribeContext<'_>,
@@ -47,7 +47,7 @@ impl<'a> Described<'a> {
     }
 
     /// Builds the response for some of a request's resources.
-    pub fn answer(
+    pub fn describe(
         &self,
         request: &DescribeConfigsRequest,
         resources: &[DescribeConfigsResource],
@@ -73,7 +73,7 @@ impl<'a> Described<'a> {
 }
 
 fn describe_resource(
-    described: &Described<'_>,
+    described: &ConfigDescriber<'_>,
     resource: &DescribeConfigsResource,
     request: &DescribeConfigsRequest,
 ) -> Result<Vec<DescribeConfigsResourceResult>, ApiError> {

@@ -356,7 +356,7 @@ impl PartitionImage {
         Some(known.unwrap_or(directories::MIGRATING))
     }
 
-    pub fn is_reassigned(&self) -> bool {
+    pub fn is_reassigning(&self) -> bool {
         !self.adding_replicas.is_empty() || !self.removing_replicas.is_empty()
     }
 }

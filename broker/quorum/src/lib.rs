@@ -24,6 +24,8 @@ pub mod driver;
 
 pub mod link;
 
+pub mod node_options;
+
 #[cfg(test)]
 mod tests;
 

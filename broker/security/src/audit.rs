@@ -22,7 +22,7 @@ pub fn logs_allowed_operations() -> bool {
     tracing::enabled!(target: AUDIT, Level::DEBUG)
 }
 
-pub fn note(caller: &Caller, key: ApiKey, action: Action<'_>, rule: Rule<'_>) {
+pub fn log_authorization(caller: &Caller, key: ApiKey, action: Action<'_>, rule: Rule<'_>) {
     let line = |verdict: &str| {
         format!(
             "Principal = {} is {verdict} operation = {} from host = {} on resource = {:?}:LITERAL:{} for request = {} \

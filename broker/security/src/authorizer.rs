@@ -71,7 +71,7 @@ pub fn is_super_user(settings: &AuthorizerSettings, caller: &Caller) -> bool {
 
 /// Authorizes an action. A deny ACL takes precedence over an allow ACL. Any ACL on the
 /// resource, for any principal, disables `allow.everyone.if.no.acl.found` for it.
-pub fn decide<'a>(
+pub fn authorize<'a>(
     settings: &AuthorizerSettings,
     acls: &'a AclsImage,
     caller: &Caller,
@@ -119,7 +119,7 @@ pub fn may_write_any_topic(
                 is_own(denied, DENY) && is_as_wide
             })
     };
-    decide(
+    authorize(
         settings,
         acls,
         caller,
@@ -220,7 +220,7 @@ mod tests {
                 resource: Resource::Topic,
                 name,
             };
-            decide(&authorizer(true), &image.acls, &caller(user), action).allows()
+            authorize(&authorizer(true), &image.acls, &caller(user), action).allows()
         };
         assert!(!may("a", Read, "ab") && may("a", Describe, "ab") && may("root", Read, "ab"));
         assert!(!may("b", Write, "ac") && may("b", Write, "free"));

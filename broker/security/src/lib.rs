@@ -19,9 +19,9 @@ use anyhow::Context as _;
 use arc_swap::ArcSwap;
 use config::effective::Listener;
 use config::layers::{Given, Layers};
+use config::listener_config::ListenerConfig;
 use config::listeners::SecurityProtocol;
 use config::load::with_current_stores;
-use config::of_listener::OfListener;
 use config::{cluster, replication};
 
 use self::outbound::Outbound;
@@ -32,19 +32,19 @@ use crate::authentication::SaslServerConfig;
 #[derive(Clone, Debug)]
 pub struct ListenerSecurity {
     pub tls: Option<Arc<TlsServer>>,
-    pub logins: Option<Arc<SaslServerConfig>>,
+    pub sasl: Option<Arc<SaslServerConfig>>,
 }
 
 impl ListenerSecurity {
     /// A key store that cannot be loaded must not keep a removed PLAIN user valid.
-    fn with_current_users(&self, settings: &OfListener<'_>) -> Self {
+    fn with_current_users(&self, settings: &ListenerConfig<'_>) -> Self {
         let reloaded = |before: &Arc<SaslServerConfig>| {
             SaslServerConfig::load(settings, Some(&**before))
                 .map_or_else(|_| Arc::clone(before), Arc::new)
         };
         Self {
             tls: self.tls.clone(),
-            logins: self.logins.as_ref().map(reloaded),
+            sasl: self.sasl.as_ref().map(reloaded),
         }
     }
 }
@@ -74,10 +74,7 @@ pub fn load(listeners: &[Listener], layers: &Layers) -> anyhow::Result<SharedSec
         .map(|listener| load_listener(listener, layers, None));
     let security = Security::new(loaded.collect::<Result<_, _>>()?, layers, inputs, None);
     for (listener, loaded) in listeners.iter().zip(&security.listeners) {
-        if let Some(kerberos) = loaded
-            .logins
-            .as_deref()
-            .and_then(SaslServerConfig::kerberos)
+        if let Some(kerberos) = loaded.sasl.as_deref().and_then(SaslServerConfig::kerberos)
             && !listener.controller
         {
             kerberos.warn_of_other_host(&listener.endpoint.name, &listener.advertised_host);
@@ -133,7 +130,7 @@ impl Security {
                 load_listener(listener, layers, Some(before)).unwrap_or_else(|error| {
                     tracing::error!("changed keys and certificates are not taken up: {error:#}");
                     all_loaded = false;
-                    before.with_current_users(&OfListener::new(layers, &listener.endpoint.name))
+                    before.with_current_users(&ListenerConfig::new(layers, &listener.endpoint.name))
                 })
             });
         let listeners = loaded.collect();
@@ -163,7 +160,7 @@ pub fn load_listener(
     before: Option<&ListenerSecurity>,
 ) -> anyhow::Result<ListenerSecurity> {
     let name = &listener.endpoint.name;
-    let settings = OfListener::new(layers, name);
+    let settings = ListenerConfig::new(layers, name);
     let loaded = load_tls_and_sasl(&settings, listener.protocol, before).and_then(|loaded| {
         let before = before.and_then(|before| before.tls.as_ref());
         if let (Some(tls), Some(before)) = (&loaded.tls, before) {
@@ -175,20 +172,20 @@ pub fn load_listener(
 }
 
 fn load_tls_and_sasl(
-    settings: &OfListener<'_>,
+    settings: &ListenerConfig<'_>,
     protocol: SecurityProtocol,
     before: Option<&ListenerSecurity>,
 ) -> anyhow::Result<ListenerSecurity> {
     let tls = protocol
         .has_tls()
         .then(|| TlsServer::load(settings, protocol.has_sasl()));
-    let before = before.and_then(|before| before.logins.as_deref());
-    let logins = protocol
+    let before = before.and_then(|before| before.sasl.as_deref());
+    let sasl = protocol
         .has_sasl()
         .then(|| SaslServerConfig::load(settings, before));
     Ok(ListenerSecurity {
         tls: tls.transpose()?.map(Arc::new),
-        logins: logins.transpose()?.map(Arc::new),
+        sasl: sasl.transpose()?.map(Arc::new),
     })
 }
 

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use anyhow::Context as _;
 use client::Credentials;
 use config::layers::Layers;
+use config::listener_config::ListenerConfig;
 use config::listeners::SecurityProtocol;
-use config::of_listener::OfListener;
 
 use super::authentication::credentials;
 use super::tls::client_config;
@@ -24,7 +24,7 @@ pub(crate) fn of_node(
     mechanism: &str,
     before: Option<&Outbound>,
 ) -> Outbound {
-    let settings = OfListener::new(layers, listener);
+    let settings = ListenerConfig::new(layers, listener);
     let kept = before.and_then(|outbound| outbound.as_ref().ok()?.credentials.clone());
     let loaded = load(&settings, settings.protocol(), mechanism, kept);
     loaded.map_err(|error| {
@@ -37,7 +37,7 @@ pub(crate) fn of_node(
 /// # Errors
 /// The error names the invalid property.
 pub fn of_tool(properties: &Layers) -> anyhow::Result<client::Security> {
-    let settings = OfListener::of_client(properties);
+    let settings = ListenerConfig::for_client(properties);
     let name = settings.get("security.protocol").unwrap_or("PLAINTEXT");
     let protocol = SecurityProtocol::parse(&name.to_ascii_uppercase());
     let protocol = protocol.with_context(|| format!("security.protocol: {name:?} is not known"))?;
@@ -45,7 +45,7 @@ pub fn of_tool(properties: &Layers) -> anyhow::Result<client::Security> {
 }
 
 fn load(
-    settings: &OfListener<'_>,
+    settings: &ListenerConfig<'_>,
     protocol: SecurityProtocol,
     mechanism: &str,
     kept: Option<Arc<Credentials>>,

@@ -15,6 +15,7 @@ use protocol::messages::create_topics_request::{
 use protocol::messages::delete_records_request::{
     DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,
 };
+use protocol::partition_id::PartitionId;
 
 use super::{Client, RETRY_BACKOFF};
 use crate::simulation::host::LOG_DIRS;
@@ -58,8 +59,14 @@ pub(crate) async fn move_replicas(client: &Client, moves: u64) {
         if client.context.is_over.get() {
             return;
         }
-        let Some(((_, partition_index), name, _)) =
-            client.any_partition_of(|topic| topic != OUTPUT)
+        let Some((
+            PartitionId {
+                index: partition_index,
+                ..
+            },
+            name,
+            _,
+        )) = client.any_partition_of(|topic| topic != OUTPUT)
         else {
             continue;
         };
@@ -89,7 +96,7 @@ pub(crate) async fn move_replicas(client: &Client, moves: u64) {
 pub(crate) async fn move_between_directories(client: Rc<Client>) {
     while !client.context.is_over.get() {
         client.refresh().await;
-        if let Some(((_, index), name, _)) = client.any_partition_of(|_| true) {
+        if let Some((PartitionId { index, .. }, name, _)) = client.any_partition_of(|_| true) {
             let path = client.random.borrow_mut().choose(&LOG_DIRS).to_owned();
             let partitions = vec![index];
             let topics = vec![AlterReplicaLogDirTopic { name, partitions }];
@@ -119,7 +126,7 @@ pub(crate) async fn delete_records(client: Rc<Client>, topic: String) {
         let offset = base_offset + i64::try_from(client.draw((0, RECORDS))).unwrap();
         env.checker.allow_deletion(id, offset);
         let partitions = vec![DeleteRecordsPartition {
-            partition_index: id.1,
+            partition_index: id.index,
             offset,
         }];
         let request = DeleteRecordsRequest {

@@ -106,7 +106,13 @@ async fn pipeline(client: &Client, (id, name, leader): &Target) -> Result<(), Er
 }
 
 /// A fetch that creates a session, which is never used again.
-fn new_session((topic_id, partition): PartitionId, name: &str) -> FetchRequest {
+fn new_session(
+    PartitionId {
+        topic_id,
+        index: partition,
+    }: PartitionId,
+    name: &str,
+) -> FetchRequest {
     let partitions = vec![FetchPartition {
         partition,
         current_leader_epoch: -1,

@@ -54,7 +54,11 @@ impl Client {
             for (index, leader) in (0..).zip(&topic.leaders) {
                 if let Some(leader) = leader {
                     let led = by_leader.entry(leader.broker).or_default();
-                    led.push(((topic.id, index), topic.name.clone(), *leader));
+                    led.push((
+                        PartitionId::new(topic.id, index),
+                        topic.name.clone(),
+                        *leader,
+                    ));
                 } else {
                     is_complete = false;
                 }
@@ -80,9 +84,9 @@ impl Client {
         for (broker, led) in by_leader {
             let topics = led.into_iter().map(|(id, topic, leader)| FetchTopic {
                 topic,
-                topic_id: id.0,
+                topic_id: id.topic_id,
                 partitions: vec![FetchPartition {
-                    partition: id.1,
+                    partition: id.index,
                     current_leader_epoch: leader.epoch,
                     fetch_offset: positions.get(&id).copied().unwrap_or(0),
                     last_fetched_epoch: -1,
@@ -121,7 +125,7 @@ impl Client {
         fetched.is_complete &= response.error_code == ErrorCode::None.code();
         for topic in response.responses {
             for data in topic.partitions {
-                let id = (topic.topic_id, data.partition_index);
+                let id = PartitionId::new(topic.topic_id, data.partition_index);
                 let next = positions.entry(id).or_insert(0);
                 let deleted_before = self.context.env.checker.deleted_before(id);
                 match ErrorCode::from_code(data.error_code) {

@@ -11,6 +11,7 @@ use protocol::messages::offset_commit_request::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
 use protocol::messages::sync_group_request::{SyncGroupRequest, SyncGroupRequestAssignment};
+use protocol::partition_id::PartitionId;
 
 use super::Client;
 use super::consumer::{Isolation, Positions};
@@ -134,15 +135,14 @@ impl Member {
 
     async fn commit(&self, positions: &Positions) {
         let env = &self.client.context.env;
-        let partitions =
-            positions
-                .iter()
-                .map(|((_, index), offset)| OffsetCommitRequestPartition {
-                    partition_index: *index,
-                    committed_offset: *offset,
-                    committed_leader_epoch: -1,
-                    committed_metadata: None,
-                });
+        let partitions = positions.iter().map(|(PartitionId { index, .. }, offset)| {
+            OffsetCommitRequestPartition {
+                partition_index: *index,
+                committed_offset: *offset,
+                committed_leader_epoch: -1,
+                committed_metadata: None,
+            }
+        });
         let request = OffsetCommitRequest {
             group_id: GROUP.to_owned(),
             generation_id_or_member_epoch: self.generation,

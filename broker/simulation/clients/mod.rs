@@ -118,7 +118,7 @@ pub(crate) struct Client {
     connections: RefCell<BTreeMap<MachineId, Connection>>,
     pub(crate) topics: RefCell<Vec<Topic>>,
     /// The highest leader epoch seen of each partition. Like Kafka's clients, it ignores a leader of an older one (KIP-320).
-    leader_epochs: RefCell<BTreeMap<(Uuid, i32), i32>>,
+    leader_epochs: RefCell<BTreeMap<PartitionId, i32>>,
     /// Identifies this client in the values of its records.
     pub(crate) writer: u16,
     numbers: Cell<u64>,
@@ -239,7 +239,7 @@ impl Client {
                 let broker = MachineId::try_from(partition.leader_id).ok();
                 let epoch = partition.leader_epoch;
                 let mut leader_epochs = self.leader_epochs.borrow_mut();
-                let id = (topic.topic_id, partition.partition_index);
+                let id = PartitionId::new(topic.topic_id, partition.partition_index);
                 let latest = leader_epochs.entry(id).or_insert(epoch);
                 *latest = epoch.max(*latest);
                 let broker = broker.filter(|_| epoch == *latest);
@@ -261,7 +261,10 @@ impl Client {
     }
 
     /// The name of a partition's topic, and its leader, if that is known.
-    pub(crate) fn leader_of(&self, (topic_id, index): PartitionId) -> Option<(String, Leader)> {
+    pub(crate) fn leader_of(
+        &self,
+        PartitionId { topic_id, index }: PartitionId,
+    ) -> Option<(String, Leader)> {
         let topics = self.topics.borrow();
         let topic = topics.iter().find(|topic| topic.id == topic_id)?;
         let leader = topic.leaders[usize::try_from(index).unwrap()]?;
@@ -273,7 +276,7 @@ impl Client {
         let topics = self.topics.borrow();
         let output = topics.iter().find(|topic| topic.name == OUTPUT).unwrap();
         let count = i64::try_from(output.leaders.len()).unwrap();
-        (output.id, i32::try_from(offset % count).unwrap())
+        PartitionId::new(output.id, i32::try_from(offset % count).unwrap())
     }
 
     /// Some partition whose leader is known, of the plain topics.
@@ -290,7 +293,9 @@ impl Client {
         let subscribed = topics.iter().filter(|topic| is_subscribed(&topic.name));
         let led = subscribed.flat_map(|topic| {
             let led = (0..).zip(&topic.leaders);
-            led.filter_map(|(index, leader)| Some(((topic.id, index), &topic.name, (*leader)?)))
+            led.filter_map(|(index, leader)| {
+                Some((PartitionId::new(topic.id, index), &topic.name, (*leader)?))
+            })
         });
         let led: Vec<_> = led.collect();
         let at = self.random.borrow_mut().below(led.len() as u64);

@@ -54,9 +54,9 @@ pub(crate) fn request(
         timeout_ms: 1_500,
         topic_data: vec![TopicProduceData {
             name: name.to_owned(),
-            topic_id: id.0,
+            topic_id: id.topic_id,
             partition_data: vec![PartitionProduceData {
-                index: id.1,
+                index: id.index,
                 records: Some(records),
             }],
         }],

@@ -229,7 +229,13 @@ impl Transactional {
         Err(self.txn_error(code))
     }
 
-    async fn add(&self, (topic_id, partition): PartitionId) -> Result<(), TxnError> {
+    async fn add(
+        &self,
+        PartitionId {
+            topic_id,
+            index: partition,
+        }: PartitionId,
+    ) -> Result<(), TxnError> {
         let producer = self.producer.get();
         let name = {
             let topics = self.client.topics.borrow();
@@ -282,14 +288,18 @@ impl Transactional {
         }
         let topics = self.client.topics.borrow().clone();
         let topics = topics.iter().filter_map(|topic| {
-            let of_topic = positions.iter().filter(|((id, _), _)| *id == topic.id);
+            let of_topic = positions
+                .iter()
+                .filter(|(PartitionId { topic_id: id, .. }, _)| *id == topic.id);
             let partitions: Vec<_> = of_topic
-                .map(|((_, index), offset)| TxnOffsetCommitRequestPartition {
-                    partition_index: *index,
-                    committed_offset: *offset,
-                    committed_leader_epoch: -1,
-                    committed_metadata: None,
-                })
+                .map(
+                    |(PartitionId { index, .. }, offset)| TxnOffsetCommitRequestPartition {
+                        partition_index: *index,
+                        committed_offset: *offset,
+                        committed_leader_epoch: -1,
+                        committed_metadata: None,
+                    },
+                )
                 .collect();
             let name = topic.name.clone();
             (!partitions.is_empty()).then_some(TxnOffsetCommitRequestTopic { name, partitions })

@@ -57,7 +57,10 @@ impl Client {
             let id = id_of(&topic.name);
             let partitions = topic.partitions.iter();
             partitions.filter_map(move |partition| {
-                Some(((id?, partition.partition_index), partition.committed_offset))
+                Some((
+                    PartitionId::new(id?, partition.partition_index),
+                    partition.committed_offset,
+                ))
             })
         });
         committed.filter(|(_, offset)| *offset >= 0).collect()

@@ -38,7 +38,10 @@ pub(crate) struct Source {
 
 impl Source {
     pub(crate) fn to_bytes(self) -> Vec<u8> {
-        let (topic, partition) = self.id;
+        let PartitionId {
+            topic_id: topic,
+            index: partition,
+        } = self.id;
         let parts = [
             topic.as_bytes(),
             &partition.to_be_bytes()[..],
@@ -51,7 +54,7 @@ impl Source {
         let (topic, rest) = bytes.split_first_chunk().unwrap();
         let (partition, offset) = rest.split_first_chunk().unwrap();
         Self {
-            id: (Uuid::from_bytes(*topic), i32::from_be_bytes(*partition)),
+            id: PartitionId::new(Uuid::from_bytes(*topic), i32::from_be_bytes(*partition)),
             offset: i64::from_be_bytes(offset.try_into().unwrap()),
         }
     }

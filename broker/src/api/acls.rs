@@ -3,7 +3,7 @@
 //!
 //! As in Kafka, an enum field with the value 0 (`UNKNOWN`) closes the connection.
 
-use controller::acls::{creations_refused, deletions_refused};
+use controller::acls::{create_acls_error, delete_acls_error};
 use metadata::acl_filter::describe_acls;
 use metadata::acls::UNKNOWN;
 use protocol::api_error::ApiError;
@@ -56,7 +56,7 @@ pub(crate) async fn create(call: Call) -> Result<Outcome, CloseReason> {
         )?;
     }
     if !call.authorizer().is_enforced() {
-        return Ok(call.respond(&creations_refused(&request, security_disabled())));
+        return Ok(call.respond(&create_acls_error(&request, security_disabled())));
     }
     let response = send_to_controller(&call, request, call.header.api_version).await?;
     Ok(call.respond(&response))
@@ -76,7 +76,7 @@ pub(crate) async fn delete(call: Call) -> Result<Outcome, CloseReason> {
         )?;
     }
     if !call.authorizer().is_enforced() {
-        return Ok(call.respond(&deletions_refused(&request, security_disabled())));
+        return Ok(call.respond(&delete_acls_error(&request, security_disabled())));
     }
     let response = send_to_controller(&call, request, call.header.api_version).await?;
     Ok(call.respond(&response))

@@ -48,14 +48,14 @@ async fn describe(call: &Call, group_id: String) -> Result<DescribedGroup, Error
     if group_id.is_empty() {
         return Err(ErrorCode::InvalidGroupId);
     }
-    let location = coordinator_runtime::place_of::<Groups>(shard, &group_id)?;
+    let location = coordinator_runtime::locate::<Groups>(shard, &group_id)?;
     let describe = move |shard: Rc<Shard>| async move {
         let groups = coordinator_runtime::active::<Groups>(&shard, location.index).await?;
         let image = shard.image();
         let described = groups.read(&shard, |groups| groups.describe_consumer(&group_id, &image));
         described.await
     };
-    let described = shard.ask(location.owner, describe).await?;
+    let described = shard.call(location.owner, describe).await?;
     let assignments = described
         .members
         .iter()
@@ -67,8 +67,8 @@ async fn describe(call: &Call, group_id: String) -> Result<DescribedGroup, Error
         Ok(()) => described,
         Err(refusal) => DescribedGroup {
             group_id: described.group_id,
-            error_code: refusal.error.code(),
-            error_message: Some(refusal.message),
+            error_code: refusal.code.code(),
+            error_message: Some(refusal.message_or_default()),
             ..DescribedGroup::default()
         },
     })

@@ -9,10 +9,11 @@ use std::rc::Rc;
 
 use config::pattern::Pattern;
 use coordinator::group::Groups;
-use coordinator::group::consumer::requests::{Heard, Sender};
-use coordinator::group::consumer::step::Refusal;
+use coordinator::group::common::client::ClientInfo;
+use coordinator::group::consumer::requests::HeartbeatResult;
 use metadata::acls::Operation::Describe;
 use metadata::image::ClusterImage;
+use protocol::api_error::ApiError;
 use protocol::api_key::ApiKey;
 use protocol::error_code::ErrorCode;
 use protocol::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
@@ -43,13 +44,13 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     {
         return Ok(call.respond(&error_response(error, None)));
     }
-    let sender = Sender {
+    let sender = ClientInfo {
         fresh_id: random_uuid(shard),
         ..group_coordinator::sender(&call)
     };
     let response = match send_to_coordinator(&call, request, sender).await {
         Ok(Ok(response)) => response,
-        Ok(Err(refusal)) => error_response(refusal.error, Some(refusal.message)),
+        Ok(Err(error)) => error_response(error.code, Some(error.message_or_default())),
         Err(error) => error_response(error, None),
     };
     Ok(call.respond(&response))
@@ -71,15 +72,15 @@ fn error_response(error: ErrorCode, message: Option<String>) -> ConsumerGroupHea
 async fn send_to_coordinator(
     call: &Call,
     request: ConsumerGroupHeartbeatRequest,
-    sender: Sender,
-) -> Result<Result<ConsumerGroupHeartbeatResponse, Refusal>, ErrorCode> {
+    sender: ClientInfo,
+) -> Result<Result<ConsumerGroupHeartbeatResponse, ApiError>, ErrorCode> {
     let shard = &call.connection.shard;
     let version = call.header.api_version;
     let caller = (*call.caller).clone();
-    let location = coordinator_runtime::place_of::<Groups>(shard, &request.group_id)?;
+    let location = coordinator_runtime::locate::<Groups>(shard, &request.group_id)?;
     let heartbeat = move |shard: Rc<Shard>| async move {
         let groups = coordinator_runtime::active::<Groups>(&shard, location.index).await?;
-        let topics = groups.look(|groups| groups.subscribed_count(&request.group_id));
+        let topics = groups.peek(|groups| groups.subscribed_count(&request.group_id));
         shard.long_work.pieces().spend(topics).await;
         let image = shard.image();
         let mut patterns = BTreeSet::new();
@@ -97,9 +98,9 @@ async fn send_to_coordinator(
             let resolution = resolve_patterns(shard, groups, request.group_id, patterns, caller);
             runtime::tasks::spawn(resolution).detach();
         }
-        Ok(result?.map(|Heard { response, .. }| response))
+        Ok(result?.map(|HeartbeatResult { response, .. }| response))
     };
-    shard.ask(location.owner, heartbeat).await
+    shard.call(location.owner, heartbeat).await
 }
 
 /// Matches a group's regular expressions against the topics, and applies the result to the group.

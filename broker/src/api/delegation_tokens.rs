@@ -4,7 +4,7 @@
 use std::collections::HashSet;
 
 use config::access::TokenSettings;
-use controller::delegation_tokens::{naming, owner};
+use controller::delegation_tokens::{owner, response_with_principals};
 use metadata::acls::Operation::{CreateTokens, Describe, DescribeTokens};
 use metadata::acls::Resource;
 use protocol::error_code::ErrorCode;
@@ -61,7 +61,7 @@ pub(crate) async fn create(call: Call) -> Result<Outcome, CloseReason> {
         issue_timestamp_ms: NO_TIMESTAMP,
         expiry_timestamp_ms: NO_TIMESTAMP,
         max_timestamp_ms: NO_TIMESTAMP,
-        ..naming(&owner, requester, error)
+        ..response_with_principals(&owner, requester, error)
     }))
 }
 

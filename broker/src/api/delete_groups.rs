@@ -16,7 +16,7 @@ use crate::api::common::forwarding::take_denied;
 use crate::api::share_group_offsets::delete_states;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator_runtime;
-use crate::coordinator_runtime::long_request::{LongRequest, PART};
+use crate::coordinator_runtime::long_request::{ENTRIES_PER_PART, LongRequest};
 use crate::shard::Shard;
 
 /// The number of groups of one request that are deleted concurrently.
@@ -58,7 +58,7 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
 }
 
 async fn delete(shard: &Rc<Shard>, group_id: String) -> Result<ErrorCode, ErrorCode> {
-    let location = coordinator_runtime::place_of::<Groups>(shard, &group_id)?;
+    let location = coordinator_runtime::locate::<Groups>(shard, &group_id)?;
     let delete = move |shard: Rc<Shard>| async move {
         let groups = coordinator_runtime::active::<Groups>(&shard, location.index).await?;
         let (group_id, has_more) = (&group_id, &Cell::new(true));
@@ -67,19 +67,19 @@ async fn delete(shard: &Rc<Shard>, group_id: String) -> Result<ErrorCode, ErrorC
                 .find::<ShareGroup>(group_id)
                 .is_ok_and(|group| !group.has_no_states(&shard.image()))
         };
-        if groups.look(has_states) {
+        if groups.peek(has_states) {
             Box::pin(delete_states(&shard, group_id, |_| true))
                 .await
-                .map_err(|refusal| refusal.error)?;
+                .map_err(|error| error.code)?;
         }
         let mut request = LongRequest::new(&groups, &shard);
         while has_more.take() {
-            let entries = groups.look(|groups| groups.offset_count(group_id, PART));
+            let entries = groups.peek(|groups| groups.offset_count(group_id, ENTRIES_PER_PART));
             let delete = move |groups: &mut Groups, _| {
                 if has_states(groups) {
                     return GroupDecision::only(ErrorCode::CoordinatorNotAvailable);
                 }
-                let (decision, is_complete) = groups.delete_group(group_id, PART);
+                let (decision, is_complete) = groups.delete_group(group_id, ENTRIES_PER_PART);
                 has_more.set(!is_complete);
                 decision
             };
@@ -88,5 +88,5 @@ async fn delete(shard: &Rc<Shard>, group_id: String) -> Result<ErrorCode, ErrorC
         let outcomes = request.written().await?;
         Ok(outcomes.last().copied().unwrap_or(ErrorCode::None))
     };
-    shard.ask(location.owner, delete).await
+    shard.call(location.owner, delete).await
 }

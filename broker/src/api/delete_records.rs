@@ -87,7 +87,7 @@ fn check(shard: &Shard, name: &str, index: i32) -> Result<PartitionId, ErrorCode
     if !shard.topic_config(&image, topic).cleanup_policy.delete {
         return Err(ErrorCode::PolicyViolation);
     }
-    Ok((topic.id, index))
+    Ok(PartitionId::new(topic.id, index))
 }
 
 /// Runs on the owner.
@@ -124,7 +124,7 @@ async fn delete(
     };
     let time_left = deadline.saturating_sub(clock::monotonic());
     partition
-        .deleted_by_all(before, time_left, is_alive)
+        .wait_for_deletion(before, time_left, is_alive)
         .await?;
     Ok(start_offset)
 }

@@ -9,7 +9,7 @@ use host::logging::loggers::Loggers;
 use metadata::acls::Operation::{Describe, DescribeConfigs};
 use metadata::client_quotas::describe_client_quotas;
 use metadata::describe_cluster::{describe_cluster, describe_controllers};
-use metadata::describe_configs::Described;
+use metadata::describe_configs::ConfigDescriber;
 use metadata::describe_topic_partitions::describe_topic_partitions;
 use metadata::image::ResourceType;
 use metadata::scram_credentials::describe_user_scram_credentials;
@@ -63,19 +63,19 @@ pub(crate) async fn configs(call: Call) -> Result<Outcome, CloseReason> {
         .map(|resource| resource.resource_type);
     let loggers = if kinds.any(|kind| kind == logger) {
         let loggers = |owner: Rc<Shard>| async move { owner.loggers.borrow().clone() };
-        shard.ask(LOGGERS_OWNER, loggers).await
+        shard.call(LOGGERS_OWNER, loggers).await
     } else {
         Loggers::default()
     };
     let image = shard.image();
-    let described = Described::new(&image, call.describe_context(), &loggers);
+    let described = ConfigDescriber::new(&image, call.describe_context(), &loggers);
     let mut response =
         ChunkedListResponse::begin(call.key, &call.header, count, call.throttle_time_ms());
     for resources in request.resources.chunks(RESOURCES_IN_A_PIECE) {
         if resources.len() == RESOURCES_IN_A_PIECE {
             shard.long_work.next_piece().await;
         }
-        response.add(&described.answer(&request, resources), resources.len());
+        response.add(&described.describe(&request, resources), resources.len());
     }
     if !results.is_empty() {
         let denied = DescribeConfigsResponse {

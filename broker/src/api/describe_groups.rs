@@ -40,11 +40,11 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
 async fn describe(call: &Call, group_id: String) -> Result<DescribedGroup, ErrorCode> {
     call.authorizer().authorize_group(Describe, &group_id)?;
     let (shard, version) = (&call.connection.shard, call.header.api_version);
-    let location = coordinator_runtime::place_of::<Groups>(shard, &group_id)?;
+    let location = coordinator_runtime::locate::<Groups>(shard, &group_id)?;
     let describe = move |shard: Rc<Shard>| async move {
         let groups = coordinator_runtime::active::<Groups>(&shard, location.index).await?;
         let described = groups.read(&shard, |groups| groups.describe_classic(&group_id, version));
         described.await
     };
-    shard.ask(location.owner, describe).await
+    shard.call(location.owner, describe).await
 }

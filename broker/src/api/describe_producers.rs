@@ -45,7 +45,7 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
             let found = topic.filter(|topic| topic.partition(index).is_some());
             if let Some(topic) = found {
                 positions.push((response.topics.len(), partitions.len()));
-                queries.push(((topic.id, index), ()));
+                queries.push((PartitionId::new(topic.id, index), ()));
             }
             // A placeholder until the owning shard returns the result.
             let mut unknown = error_result(index, ErrorCode::UnknownTopicOrPartition);

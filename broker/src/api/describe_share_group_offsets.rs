@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use coordinator::group::consumer::step::Refusal;
-use coordinator::group::lists::by_key;
+use coordinator::group::common::lists::by_key;
 use coordinator::group::share::ShareGroup;
 use coordinator::share::state::{NO_OFFSET, Operation, ShareKey};
 use metadata::acls::Operation::Describe;
+use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 use protocol::messages::describe_share_group_offsets_request::{
     DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequestTopic as RequestedTopic,
@@ -41,11 +41,11 @@ pub(super) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
                     topics,
                     ..Default::default()
                 },
-                Err(refusal) => Group {
+                Err(error) => Group {
                     group_id: requested.group_id,
                     topics: Vec::new(),
-                    error_code: refusal.error.code(),
-                    error_message: Some(refusal.message),
+                    error_code: error.code.code(),
+                    error_message: Some(error.message_or_default()),
                 },
             },
         );
@@ -57,14 +57,14 @@ async fn describe(
     call: &Call,
     group_id: &str,
     requested: Option<Vec<RequestedTopic>>,
-) -> Result<Vec<Topic>, Refusal> {
+) -> Result<Vec<Topic>, ApiError> {
     check_offered(call)?;
     let (shard, authorizer) = (&call.connection.shard, call.authorizer());
     authorizer.authorize_group(Describe, group_id)?;
     let initialized = match group_coordinator::read(shard, group_id, ShareGroup::initialized).await
     {
-        Err(refusal)
-            if [ErrorCode::GroupIdNotFound, ErrorCode::InvalidGroupId].contains(&refusal.error) =>
+        Err(error)
+            if [ErrorCode::GroupIdNotFound, ErrorCode::InvalidGroupId].contains(&error.code) =>
         {
             BTreeSet::new()
         }
@@ -98,7 +98,7 @@ async fn describe(
         requested_topic
             .partitions
             .iter()
-            .filter_map(|index| Some((topic.ok()??.id, *index)))
+            .filter_map(|index| Some(PartitionId::new(topic.ok()??.id, *index)))
     });
     let found = positions(
         shard,
@@ -109,7 +109,7 @@ async fn describe(
     let topics = requested.into_iter().map(|(topic, requested)| {
         let partitions = requested.partitions.iter().map(|&index| match topic {
             Ok(topic) => topic
-                .and_then(|topic| found.get(&(topic.id, index)).cloned())
+                .and_then(|topic| found.get(&PartitionId::new(topic.id, index)).cloned())
                 .unwrap_or_else(|| without_position(index, None)),
             Err(error) => without_position(index, Some(error)),
         });
@@ -128,7 +128,7 @@ async fn positions(
     ids: BTreeSet<PartitionId>,
 ) -> BTreeMap<PartitionId, Partition> {
     let group = group_id.into();
-    let states = persister::ask_all(
+    let states = persister::execute_all(
         shard,
         ids.iter()
             .map(|id| (ShareKey::new(&group, *id), Operation::Summarize))
@@ -139,18 +139,20 @@ async fn positions(
     let positions = states.into_iter().map(|(ShareKey { id, .. }, state)| {
         let state = match state {
             Ok(state) => state,
-            Err(error) => return (id, without_position(id.1, Some(error))),
+            Err(error) => return (id, without_position(id.index, Some(error))),
         };
-        let is_lag_known = state.start_offset >= 0 && state.finished >= 0;
+        let is_lag_known = state.start_offset >= 0 && state.delivery_complete_count >= 0;
         let lag = ends.get(&id).filter(|_| is_lag_known).map_or(-1, |end| {
             let records = end - state.start_offset;
-            records.saturating_sub(state.finished.into()).max(0)
+            records
+                .saturating_sub(state.delivery_complete_count.into())
+                .max(0)
         });
         let position = Partition {
             start_offset: state.start_offset,
             leader_epoch: state.leader_epoch,
             lag,
-            ..without_position(id.1, None)
+            ..without_position(id.index, None)
         };
         (id, position)
     });

@@ -11,7 +11,7 @@ use protocol::messages::describe_transactions_response::{
 };
 
 use crate::api::{Call, CloseReason, Outcome};
-use crate::coordinator_runtime::{active, place_of};
+use crate::coordinator_runtime::{active, locate};
 use crate::shard::Shard;
 
 pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
@@ -36,7 +36,7 @@ async fn describe(call: &Call, transactional_id: &str) -> Result<TransactionStat
     if transactional_id.is_empty() {
         return Err(ErrorCode::InvalidRequest);
     }
-    let location = place_of::<Transactions>(shard, transactional_id)?;
+    let location = locate::<Transactions>(shard, transactional_id)?;
     let transactional_id = transactional_id.to_owned();
     let describe_on_owner = move |owner: Rc<Shard>| async move {
         let running = active::<Transactions>(&owner, location.index).await?;
@@ -45,7 +45,7 @@ async fn describe(call: &Call, transactional_id: &str) -> Result<TransactionStat
         });
         described.await
     };
-    let mut described = shard.ask(location.owner, describe_on_owner).await?;
+    let mut described = shard.call(location.owner, describe_on_owner).await?;
     described
         .topics
         .retain(|topic_data| authorizer.may_describe_topic(&topic_data.topic));

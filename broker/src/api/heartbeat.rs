@@ -34,7 +34,7 @@ async fn send_to_coordinator(
     shard: &Rc<Shard>,
     request: HeartbeatRequest,
 ) -> Result<ErrorCode, ErrorCode> {
-    let location = coordinator_runtime::place_of::<Groups>(shard, &request.group_id)?;
+    let location = coordinator_runtime::locate::<Groups>(shard, &request.group_id)?;
     let on_owner = move |shard: Rc<Shard>| async move {
         let groups = coordinator_runtime::active::<Groups>(&shard, location.index).await?;
         let image = shard.image();
@@ -43,5 +43,5 @@ async fn send_to_coordinator(
         });
         result.await
     };
-    shard.ask(location.owner, on_owner).await
+    shard.call(location.owner, on_owner).await
 }

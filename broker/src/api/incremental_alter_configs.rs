@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use config::of_listener::{LISTENER_PREFIX, OfListener};
+use config::listener_config::{LISTENER_PREFIX, ListenerConfig};
 use controller::configs::{APPEND, DELETE, SET, SUBTRACT};
 use host::logging;
 use metadata::acls::Operation::AlterConfigs;
@@ -71,7 +71,7 @@ async fn handle_on_broker(
     }
     if !loggers.is_empty() {
         let alter = move |owner: Rc<Shard>| async move { alter(&owner, loggers, validate_only) };
-        let altered = shard.ask(LOGGERS_OWNER, alter).await;
+        let altered = shard.call(LOGGERS_OWNER, alter).await;
         response.responses.extend(altered);
     }
     Ok(response)
@@ -93,7 +93,7 @@ fn alter(
             Err(ApiError::new(ErrorCode::InvalidRequest, text))
         };
         let error = altered.err();
-        let error = error.unwrap_or_else(|| ApiError::silent(ErrorCode::None));
+        let error = error.unwrap_or_else(|| ApiError::from(ErrorCode::None));
         responses.push(resource_response(&resource, error));
     }
     responses
@@ -149,7 +149,8 @@ async fn check_listeners(shard: &Shard, resource: &AlterConfigsResource) -> Resu
     let load = move || {
         let mut listeners = static_settings.listeners.iter().zip(&before.listeners);
         listeners.try_for_each(|(listener, before)| {
-            let prefix = OfListener::new(settings.layers(), &listener.endpoint.name).own_name("");
+            let prefix =
+                ListenerConfig::new(settings.layers(), &listener.endpoint.name).own_name("");
             let applies =
                 |name: &String| name.starts_with(&prefix) || name == security::kerberos::RULES;
             if !changed.iter().any(applies) {
@@ -187,7 +188,7 @@ fn alter_loggers(
                 return Err(ApiError::new(ErrorCode::InvalidRequest, text));
             }
             // Kafka returns the same generic error for an unknown operation.
-            _ => return Err(ApiError::silent(ErrorCode::UnknownServerError)),
+            _ => return Err(ApiError::from(ErrorCode::UnknownServerError)),
         }
     }
     if !validate_only {

@@ -7,9 +7,9 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 use coordinator::group::Groups;
-use coordinator::group::answer::Answer;
+use coordinator::group::classic::delayed::DelayedResponse;
 use coordinator::group::classic::requests::check_join;
-use coordinator::group::classic::{Joining, Protocol, join_error_response};
+use coordinator::group::classic::{JoinRequest, Protocol, join_error_response};
 use protocol::error_code::ErrorCode;
 use protocol::messages::join_group_request::JoinGroupRequest;
 use protocol::messages::join_group_response::JoinGroupResponse;
@@ -17,7 +17,7 @@ use protocol::messages::join_group_response::JoinGroupResponse;
 use crate::api::common::member_identity::{java_address, random_uuid};
 use crate::api::{Call, CloseReason, HandlerResult};
 use crate::coordinator_runtime;
-use crate::coordinator_runtime::parked::Parked;
+use crate::coordinator_runtime::delayed::DelayedRequest;
 use crate::coordinator_runtime::running::TIMED_OUT;
 use crate::shard::Shard;
 
@@ -36,7 +36,7 @@ pub(crate) async fn handle(mut call: Call) -> Result<HandlerResult, CloseReason>
     if let Err(error) = checked {
         return Ok(error_response(&call, &request.member_id, error));
     }
-    let parked = Parked::open(&shard);
+    let parked = DelayedRequest::open(&shard);
     let group_id = request.group_id.clone();
     let member_id = request.member_id.clone();
     let joining = joining(&call, &shard, request, &parked);
@@ -45,9 +45,9 @@ pub(crate) async fn handle(mut call: Call) -> Result<HandlerResult, CloseReason>
         return Ok(error_response(&call, "", error));
     }
     let outcome = async move {
-        let joined = match parked.answered(call.connection.ended()).await {
-            Some(Answer::Join(joined)) => joined,
-            Some(Answer::Sync(_)) | None => {
+        let joined = match parked.response(call.connection.ended()).await {
+            Some(DelayedResponse::Join(joined)) => joined,
+            Some(DelayedResponse::Sync(_)) | None => {
                 join_error_response(&member_id, ErrorCode::NotCoordinator)
             }
         };
@@ -62,9 +62,9 @@ pub(crate) async fn handle(mut call: Call) -> Result<HandlerResult, CloseReason>
 async fn send_to_coordinator(
     shard: &Rc<Shard>,
     group_id: String,
-    joining: Joining,
+    joining: JoinRequest,
 ) -> Result<(), ErrorCode> {
-    let location = coordinator_runtime::place_of::<Groups>(shard, &group_id)?;
+    let location = coordinator_runtime::locate::<Groups>(shard, &group_id)?;
     let join = move |shard: Rc<Shard>| async move {
         let groups = coordinator_runtime::active::<Groups>(&shard, location.index).await?;
         let image = shard.image();
@@ -81,10 +81,15 @@ async fn send_to_coordinator(
         }
         joined
     };
-    shard.ask(location.owner, join).await
+    shard.call(location.owner, join).await
 }
 
-fn joining(call: &Call, shard: &Shard, request: JoinGroupRequest, parked: &Parked) -> Joining {
+fn joining(
+    call: &Call,
+    shard: &Shard,
+    request: JoinGroupRequest,
+    parked: &DelayedRequest,
+) -> JoinRequest {
     let version = call.header.api_version;
     let client_id = call.header.client_id.clone().unwrap_or_default();
     let name = request.group_instance_id.as_ref().unwrap_or(&client_id);
@@ -94,7 +99,7 @@ fn joining(call: &Call, shard: &Shard, request: JoinGroupRequest, parked: &Parke
         name: protocol.name,
         metadata: Bytes::copy_from_slice(&protocol.metadata),
     });
-    Joining {
+    JoinRequest {
         token: parked.token(),
         fresh_id,
         instance_id: request.group_instance_id,

@@ -6,7 +6,7 @@
 use std::rc::Rc;
 
 use coordinator::group::Groups;
-use coordinator::group::classic::Leaving;
+use coordinator::group::classic::LeavingMember;
 use protocol::error_code::ErrorCode;
 use protocol::messages::leave_group_request::LeaveGroupRequest;
 use protocol::messages::leave_group_response::{LeaveGroupResponse, MemberResponse};
@@ -21,12 +21,12 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: LeaveGroupRequest = call.request()?;
     let is_one = call.header.api_version < MANY_FROM_VERSION;
     let leaving = if is_one {
-        vec![Leaving {
+        vec![LeavingMember {
             member_id: request.member_id,
             instance_id: None,
         }]
     } else {
-        let members = request.members.into_iter().map(|member| Leaving {
+        let members = request.members.into_iter().map(|member| LeavingMember {
             member_id: member.member_id,
             instance_id: member.group_instance_id,
         });
@@ -51,9 +51,9 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
 async fn send_to_coordinator(
     shard: &Rc<Shard>,
     group_id: String,
-    leaving: Vec<Leaving>,
+    leaving: Vec<LeavingMember>,
 ) -> Result<Vec<MemberResponse>, ErrorCode> {
-    let location = coordinator_runtime::place_of::<Groups>(shard, &group_id)?;
+    let location = coordinator_runtime::locate::<Groups>(shard, &group_id)?;
     let leave = move |shard: Rc<Shard>| async move {
         let groups = coordinator_runtime::active::<Groups>(&shard, location.index).await?;
         let image = shard.image();
@@ -62,5 +62,5 @@ async fn send_to_coordinator(
         });
         left.await
     };
-    shard.ask(location.owner, leave).await
+    shard.call(location.owner, leave).await
 }

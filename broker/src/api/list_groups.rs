@@ -25,7 +25,7 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     for (owner, indexes) in coordinator_runtime::partitions_by_owner::<Groups>(shard) {
         let filter = filter.clone();
         let list = move |shard: Rc<Shard>| list(shard, indexes, filter);
-        match shard.ask(owner, list).await {
+        match shard.call(owner, list).await {
             Ok(groups) => response.groups.extend(groups),
             Err(error) => response.error_code = error.into(),
         }
@@ -50,7 +50,7 @@ async fn list(
     for index in indexes {
         match coordinator_runtime::active::<Groups>(&shard, index).await {
             Ok(groups) => {
-                pieces.spend(groups.look(Groups::len)).await;
+                pieces.spend(groups.peek(Groups::len)).await;
                 listed.extend(groups.read(&shard, |groups| groups.list(&filter)).await?);
             }
             // This broker does not coordinate the partition at present.

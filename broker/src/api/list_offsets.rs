@@ -8,7 +8,7 @@ use std::collections::HashSet;
 use std::rc::Rc;
 use std::time::Duration;
 
-use coordinator::group::lists::by_key;
+use coordinator::group::common::lists::by_key;
 use metadata::acls::Operation::Describe;
 use protocol::error_code::ErrorCode;
 use protocol::messages::list_offsets_request::ListOffsetsTopic;
@@ -153,7 +153,7 @@ fn check(
         return Err(ErrorCode::UnsupportedVersion);
     }
     let topic = topic.ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    Ok((topic, requested.partition_index))
+    Ok(PartitionId::new(topic, requested.partition_index))
 }
 
 /// Gets the high watermarks of partitions from their leaders, local or remote. Partitions whose leader returns none
@@ -167,14 +167,14 @@ pub(crate) async fn high_watermarks(
     let mut by_leader: BTreeMap<i32, Vec<PartitionId>> = BTreeMap::new();
     for id in ids {
         if let Some(partition) = image
-            .topic_by_id(id.0)
-            .and_then(|topic| topic.partition(id.1))
+            .topic_by_id(id.topic_id)
+            .and_then(|topic| topic.partition(id.index))
         {
             by_leader.entry(partition.leader).or_default().push(id);
         }
     }
     let latest = |id: &PartitionId| ListOffsetsPartition {
-        partition_index: id.1,
+        partition_index: id.index,
         current_leader_epoch: -1,
         timestamp: LATEST,
     };
@@ -193,7 +193,7 @@ pub(crate) async fn high_watermarks(
     for (leader, ids) in by_leader.range(0..) {
         let requested = ids
             .iter()
-            .filter_map(|id| Some((&image.topic_by_id(id.0)?.name, latest(id))));
+            .filter_map(|id| Some((&image.topic_by_id(id.topic_id)?.name, latest(id))));
         let request = ListOffsetsRequest {
             replica_id: -1,
             topics: by_key(requested, |name, partitions| ListOffsetsTopic {
@@ -202,7 +202,7 @@ pub(crate) async fn high_watermarks(
             }),
             ..Default::default()
         };
-        for topic in peers::ask(shard, *leader, &request)
+        for topic in peers::send(shard, *leader, &request)
             .await
             .into_iter()
             .flat_map(|response| response.topics)
@@ -213,7 +213,7 @@ pub(crate) async fn high_watermarks(
                 .filter(|partition| partition.error_code == 0);
             watermarks.extend(succeeded.filter_map(|partition| {
                 Some((
-                    (image.topic(&topic.name)?.id, partition.partition_index),
+                    PartitionId::new(image.topic(&topic.name)?.id, partition.partition_index),
                     partition.offset,
                 ))
             }));
@@ -230,7 +230,7 @@ async fn lookup_all(
     let mut all = query_owners(shard, queries.clone(), lookup_local).await;
     let timeout = match timeout_ms {
         1.. => Duration::from_millis(timeout_ms.unsigned_abs().into()),
-        _ => shard.settings_now.borrow().tiering.search_timeout,
+        _ => shard.current_settings.borrow().tiering.list_offsets_timeout,
     };
     let deadline = clock::monotonic() + timeout;
     let remote_queries = queries
@@ -247,7 +247,12 @@ async fn lookup_all(
             let lookup = lookup_remote(owner, id, requested.timestamp, isolation);
             tasks::until(deadline, Box::pin(lookup))
         };
-        async move { (position, shard.ask(shard.owner_of(id), on_owner).await.ok()) }
+        async move {
+            (
+                position,
+                shard.call(shard.owner_of(id), on_owner).await.ok(),
+            )
+        }
     };
     if all.contains(&Err(NEEDS_REMOTE_LOOKUP)) {
         for (position, found) in tasks::for_each(
@@ -311,7 +316,7 @@ async fn lookup_local(
     let is_tiered = || {
         log.is_remote(log.earliest_offset())
             || image
-                .topic_by_id(id.0)
+                .topic_by_id(id.topic_id)
                 .is_some_and(|topic| shard.topic_config(&image, topic).tier.is_on())
     };
     if requested.timestamp != EARLIEST && isolation != Isolation::LogEnd && !partition.knows_end() {

@@ -55,7 +55,7 @@ async fn list(shard: &Rc<Shard>, filter: &Filter) -> Result<Vec<TransactionState
     for (owner, indexes) in partitions_by_owner::<Transactions>(shard) {
         let filter = filter.clone();
         let list_on_owner = move |owner: Rc<Shard>| list_here(owner, indexes, filter);
-        listed.append(&mut shard.ask(owner, list_on_owner).await?);
+        listed.append(&mut shard.call(owner, list_on_owner).await?);
     }
     Ok(listed)
 }

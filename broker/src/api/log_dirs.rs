@@ -80,7 +80,8 @@ fn requested<'a>(
             continue;
         };
         let exist = (partitions.into_iter()).filter(|index| topic.partition(*index).is_some());
-        requested.extend(exist.map(|index| (&*topic.name, index, (topic.id, index))));
+        requested
+            .extend(exist.map(|index| (&*topic.name, index, PartitionId::new(topic.id, index))));
     }
     requested
 }
@@ -97,7 +98,7 @@ async fn describe_replica(
     };
     let log = partition.log();
     let described = |bytes: u64, lag: Option<i64>| DescribeLogDirsPartition {
-        partition_index: id.1,
+        partition_index: id.index,
         partition_size: i64::try_from(bytes).unwrap_or(i64::MAX),
         offset_lag: lag.unwrap_or(0),
         is_future_key: lag.is_some(),
@@ -174,13 +175,13 @@ pub(crate) async fn alter(call: Call) -> Result<Outcome, CloseReason> {
         let id = image
             .topic(name)
             .filter(|topic| topic.partition(index).is_some())
-            .map(|topic| (topic.id, index));
+            .map(|topic| PartitionId::new(topic.id, index));
         let code = match (target, id) {
             (None, _) => ErrorCode::LogDirNotFound,
             (_, None) => ErrorCode::UnknownTopicOrPartition,
             (Some(target), Some(id)) => {
                 shard
-                    .ask(shard.owner_of(id), move |owner| move_to(owner, id, target))
+                    .call(shard.owner_of(id), move |owner| move_to(owner, id, target))
                     .await
             }
         };

@@ -3,7 +3,7 @@
 //! A missing topic is created before the response is built, so the first response already has its leader and the
 //! client need not retry.
 
-use controller::mutation_quotas::CREATION_REFUSED_FROM_VERSION;
+use controller::mutation_quotas::CREATION_REJECTED_FROM_VERSION;
 use metadata::acls::Operation::Describe;
 use metadata::acls::{Operation, Resource};
 use metadata::describe_topics::{describe_topics, missing_topics};
@@ -133,7 +133,7 @@ async fn create_missing(call: &Call, request: &MetadataRequest) {
     };
     // Use an older version, so that the topics count against the controller mutation quota but are never rejected
     // by it.
-    let Ok(response) = send_to_controller(call, create, CREATION_REFUSED_FROM_VERSION - 1).await
+    let Ok(response) = send_to_controller(call, create, CREATION_REJECTED_FROM_VERSION - 1).await
     else {
         return;
     };

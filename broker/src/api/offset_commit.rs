@@ -6,7 +6,7 @@
 use std::rc::Rc;
 
 use coordinator::group::offset_commit::{
-    Committed, Committer, OffsetToCommit, TOPIC_IDS_FROM_VERSION,
+    CommitResult, Committer, OffsetToCommit, TOPIC_IDS_FROM_VERSION,
 };
 use coordinator::group::{GroupDecision, Groups};
 use coordinator::machine::Now;
@@ -21,7 +21,7 @@ use crate::api::common::authorization::RequestAuthorizer;
 use crate::api::common::committed_offsets::{RequestedCommit, collect_offsets, fill_in_results};
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator_runtime;
-use crate::coordinator_runtime::long_request::{LongRequest, PART};
+use crate::coordinator_runtime::long_request::{ENTRIES_PER_PART, LongRequest};
 use crate::coordinator_runtime::running::Running;
 use crate::shard::Shard;
 
@@ -110,7 +110,7 @@ async fn commit(
     retention_ms: i64,
     (offsets, image_offset): (Vec<OffsetToCommit>, i64),
 ) -> Result<Vec<ErrorCode>, ErrorCode> {
-    let location = coordinator_runtime::place_of::<Groups>(shard, &committer.group_id)?;
+    let location = coordinator_runtime::locate::<Groups>(shard, &committer.group_id)?;
     let commit = move |shard: Rc<Shard>| async move {
         let groups = coordinator_runtime::active::<Groups>(&shard, location.index).await?;
         let image = coordinator_runtime::image_since(&shard, image_offset).await;
@@ -119,21 +119,21 @@ async fn commit(
         };
         commit_in_parts((&groups, &shard), offsets, &commit).await
     };
-    shard.ask(location.owner, commit).await
+    shard.call(location.owner, commit).await
 }
 
-/// Commits the offsets in parts of `PART`, and returns an error code for each offset.
+/// Commits the offsets in parts of `ENTRIES_PER_PART`, and returns an error code for each offset.
 pub(crate) async fn commit_in_parts(
     (groups, shard): (&Rc<Running<Groups>>, &Rc<Shard>),
     offsets: Vec<OffsetToCommit>,
-    commit: &impl Fn(&mut Groups, Now, Vec<OffsetToCommit>) -> GroupDecision<Committed>,
+    commit: &impl Fn(&mut Groups, Now, Vec<OffsetToCommit>) -> GroupDecision<CommitResult>,
 ) -> Result<Vec<ErrorCode>, ErrorCode> {
     let mut outcomes = Vec::with_capacity(offsets.len());
     let mut offsets = offsets.into_iter().peekable();
     let mut request = LongRequest::new(groups, shard);
     let mut sizes = Vec::new();
     while offsets.peek().is_some() {
-        let part: Vec<_> = offsets.by_ref().take(PART).collect();
+        let part: Vec<_> = offsets.by_ref().take(ENTRIES_PER_PART).collect();
         sizes.push(part.len());
         let commit = move |groups: &mut Groups, now| commit(groups, now, part);
         request.part(sizes[sizes.len() - 1], commit).await;

@@ -91,7 +91,7 @@ async fn delete(
     if group_id.is_empty() {
         return Err(ErrorCode::InvalidGroupId);
     }
-    let location = coordinator_runtime::place_of::<Groups>(shard, &group_id)?;
+    let location = coordinator_runtime::locate::<Groups>(shard, &group_id)?;
     let delete = move |shard: Rc<Shard>| async move {
         let groups = coordinator_runtime::active::<Groups>(&shard, location.index).await?;
         let group_id = &group_id;
@@ -105,5 +105,5 @@ async fn delete(
         let outcomes: Result<Vec<_>, _> = request.written().await?.into_iter().collect();
         Ok(outcomes?.concat())
     };
-    shard.ask(location.owner, delete).await
+    shard.call(location.owner, delete).await
 }

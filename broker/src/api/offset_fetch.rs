@@ -146,7 +146,7 @@ async fn fetch(
     queried: Option<Vec<RequestedOffsets>>,
     image_offset: i64,
 ) -> Result<Vec<TopicOffsetsResult>, ErrorCode> {
-    let location = coordinator_runtime::place_of::<Groups>(shard, &fetcher.group_id)?;
+    let location = coordinator_runtime::locate::<Groups>(shard, &fetcher.group_id)?;
     let fetch = move |shard: Rc<Shard>| async move {
         let groups = coordinator_runtime::active::<Groups>(&shard, location.index).await?;
         let image = coordinator_runtime::image_since(&shard, image_offset).await;
@@ -176,7 +176,7 @@ async fn fetch(
         }
         Ok(found)
     };
-    shard.ask(location.owner, fetch).await
+    shard.call(location.owner, fetch).await
 }
 
 fn entries(topic: &RequestedOffsets) -> usize {

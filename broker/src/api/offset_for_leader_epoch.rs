@@ -40,7 +40,7 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
             partitions.push(partition_result(requested.partition, unknown));
             if let (Ok(()), Some(id)) = (authorized, id) {
                 positions.push((response.topics.len(), partitions.len() - 1));
-                queries.push(((id, requested.partition), requested));
+                queries.push((PartitionId::new(id, requested.partition), requested));
             }
         }
         response.topics.push(OffsetForLeaderTopicResult {

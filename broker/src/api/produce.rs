@@ -31,10 +31,10 @@ use crate::disks;
 use crate::metrics::meters::TopicCounter;
 use crate::net::response::Response;
 use crate::partition::config::produce_rules;
-use crate::partition::{Admission, InLog, IndexedResults, Until, wait_for_all};
+use crate::partition::{Admission, IndexedResults, PendingAppend, Until, wait_for_all};
 use crate::replication::leader::has_min_isr;
 use crate::shard::{Shard, append_order};
-use crate::txn::admission::{self, Client, Entrance};
+use crate::txn::verification::{self, ClientCapability, TransactionalWrite};
 
 const ACKS_NONE: i16 = 0;
 const ACKS_LEADER: i16 = 1;
@@ -184,7 +184,7 @@ async fn validate_partition(
         produce_version: call.header.api_version,
         ..produce_rules(&config, &shard.settings)
     };
-    let id = (topic.id, partition.index);
+    let id = PartitionId::new(topic.id, partition.index);
     let (records, batch) = batch_validation::validate(shard, records, rules, &config).await?;
     if records.len() > config.segment_bytes as usize {
         return Err(ErrorCode::RecordListTooLarge.into());
@@ -212,16 +212,16 @@ async fn admit_transactions(
     }
     let (transactional, mut admitted): (Vec<_>, Vec<_>) =
         appends.into_iter().partition(is_transactional);
-    let partitions = transactional.iter().map(|append| Entrance {
+    let partitions = transactional.iter().map(|append| TransactionalWrite {
         id: append.id,
         topic: topic_name(call, append.id),
         producer: producer_of(append),
     });
     let admissions = match &request.transactional_id {
         Some(id) => {
-            let client = Client::of_produce(call.header.api_version);
+            let client = ClientCapability::of_produce(call.header.api_version);
             let shard = &call.connection.shard;
-            admission::admit(shard, id, partitions.collect(), client).await
+            verification::verify_writes(shard, id, partitions.collect(), client).await
         }
         None => vec![Err(ErrorCode::TransactionalIdAuthorizationFailed); transactional.len()],
     };
@@ -244,7 +244,7 @@ fn producer_of(append: &Append) -> ProducerIdentity {
     }
 }
 
-fn topic_name(call: &Call, (topic_id, _): PartitionId) -> Rc<str> {
+fn topic_name(call: &Call, PartitionId { topic_id, .. }: PartitionId) -> Rc<str> {
     let image = call.connection.shard.image();
     let topic = image.topic_by_id(topic_id);
     topic.map_or_else(|| "".into(), |topic| topic.name.as_ref().into())
@@ -279,7 +279,7 @@ fn append_all(shard: &Rc<Shard>, appends: Vec<Append>, until: Until) -> Appends 
 }
 
 impl Append {
-    fn run(self, shard: &Shard, now_ms: i64) -> Result<InLog, ErrorCode> {
+    fn run(self, shard: &Shard, now_ms: i64) -> Result<PendingAppend, ErrorCode> {
         // The partition was open earlier, so if it is missing, its topic has been deleted since.
         let partition = shard
             .partitions
@@ -297,14 +297,14 @@ impl Append {
         let records = self.batch.header.records_count.unsigned_abs().into();
         let bytes = self.records.len() as u64;
         shard.meters.borrow_mut().count(
-            self.id.0,
+            self.id.topic_id,
             &[
                 (TopicCounter::Produces, 1),
                 (TopicCounter::MessagesIn, records),
                 (TopicCounter::BytesIn, bytes),
             ],
         );
-        Ok(InLog::new(partition, appended))
+        Ok(PendingAppend::new(partition, appended))
     }
 }
 
@@ -331,7 +331,7 @@ impl BatchRejection {
     fn outcome(&self) -> ProduceOutcome {
         match self {
             Self::Code(code) => ProduceOutcome::failed(*code, None),
-            Self::Batch(error) => ProduceOutcome::refused(error),
+            Self::Batch(error) => ProduceOutcome::rejected(error),
         }
     }
 }

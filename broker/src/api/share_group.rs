@@ -1,9 +1,9 @@
 //! `ShareGroupHeartbeat` (76) and `ShareGroupDescribe` (77). Shell: the rules are in `group::share`.
 
-use coordinator::group::consumer::step::Refusal;
+use coordinator::group::operation::IfMissing;
 use coordinator::group::share::{ShareGroup, heartbeat};
-use coordinator::group::turn::IfMissing;
 use metadata::acls::Operation::{Describe, Read};
+use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 use protocol::messages::share_group_describe_request::ShareGroupDescribeRequest;
 use protocol::messages::share_group_describe_response::{
@@ -28,9 +28,9 @@ pub(super) fn check_offered(call: &Call) -> Result<(), ErrorCode> {
 pub(super) async fn heartbeat(call: Call) -> Result<Outcome, CloseReason> {
     let result = process_heartbeat(&call, call.request()?).await;
     Ok(
-        call.respond(&result.unwrap_or_else(|refusal| HeartbeatResponse {
-            error_code: refusal.error.code(),
-            error_message: refusal.detail(),
+        call.respond(&result.unwrap_or_else(|error| HeartbeatResponse {
+            error_code: error.code.code(),
+            error_message: error.custom_message(),
             ..Default::default()
         })),
     )
@@ -39,7 +39,7 @@ pub(super) async fn heartbeat(call: Call) -> Result<Outcome, CloseReason> {
 async fn process_heartbeat(
     call: &Call,
     request: HeartbeatRequest,
-) -> Result<HeartbeatResponse, Refusal> {
+) -> Result<HeartbeatResponse, ApiError> {
     check_offered(call)?;
     call.authorizer().authorize_group(Read, &request.group_id)?;
     if !(1..=MEMBER_ID_MAX).contains(&request.member_id.len()) {
@@ -58,12 +58,12 @@ async fn process_heartbeat(
         move |coordinator| async move {
             coordinator
                 .change_states(IfMissing::for_epoch(request.member_epoch), |group, turn| {
-                    group.hear(turn, &request, &sender)
+                    group.begin_heartbeat(turn, &request, &sender)
                 })
                 .await?;
             coordinator
-                .turn(IfMissing::Refuse, |group: &mut ShareGroup, turn| {
-                    group.answer(turn, &request)
+                .turn(IfMissing::Reject, |group: &mut ShareGroup, turn| {
+                    group.finish_heartbeat(turn, &request)
                 })
                 .await
         },
@@ -81,7 +81,7 @@ pub(super) async fn describe(call: Call) -> Result<Outcome, CloseReason> {
     }))
 }
 
-async fn describe_one(call: &Call, group_id: &str) -> Result<DescribedGroup, Refusal> {
+async fn describe_one(call: &Call, group_id: &str) -> Result<DescribedGroup, ApiError> {
     check_offered(call)?;
     call.authorizer().authorize_group(Describe, group_id)?;
     let group =

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use coordinator::group::consumer::step::Refusal;
-use coordinator::group::turn::IfMissing;
+use coordinator::group::operation::IfMissing;
 use coordinator::share::state::NO_OFFSET;
 use metadata::acls::Operation::{Delete, Read};
+use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 use protocol::messages::alter_share_group_offsets_request::AlterShareGroupOffsetsRequest;
 use protocol::messages::alter_share_group_offsets_response::{
@@ -17,6 +17,7 @@ use protocol::messages::delete_share_group_offsets_request::DeleteShareGroupOffs
 use protocol::messages::delete_share_group_offsets_response::{
     DeleteShareGroupOffsetsResponse, DeleteShareGroupOffsetsResponseTopic as DeletedTopic,
 };
+use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 
 use crate::api::common::group_coordinator;
@@ -31,9 +32,9 @@ pub(super) async fn alter(call: Call) -> Result<Outcome, CloseReason> {
             responses,
             ..Default::default()
         },
-        Err(refusal) => AlterShareGroupOffsetsResponse {
-            error_code: refusal.error.code(),
-            error_message: Some(refusal.message),
+        Err(error) => AlterShareGroupOffsetsResponse {
+            error_code: error.code.code(),
+            error_message: Some(error.message_or_default()),
             ..Default::default()
         },
     };
@@ -43,7 +44,7 @@ pub(super) async fn alter(call: Call) -> Result<Outcome, CloseReason> {
 async fn reset(
     call: &Call,
     request: AlterShareGroupOffsetsRequest,
-) -> Result<Vec<AlteredTopic>, Refusal> {
+) -> Result<Vec<AlteredTopic>, ApiError> {
     check_offered(call)?;
     call.authorizer().authorize_group(Read, &request.group_id)?;
     let (shard, mut start_offsets) = (&call.connection.shard, BTreeMap::new());
@@ -69,7 +70,7 @@ async fn reset(
             .filter(|partition| topic.partition(partition.partition_index).is_some());
         start_offsets.extend(known.map(|partition| {
             (
-                (topic.id, partition.partition_index),
+                PartitionId::new(topic.id, partition.partition_index),
                 partition.start_offset.max(NO_OFFSET),
             )
         }));
@@ -87,7 +88,7 @@ async fn reset(
             let error = topic
                 .and_then(|topic| {
                     *changed
-                        .get(&(topic.id, partition.partition_index))
+                        .get(&PartitionId::new(topic.id, partition.partition_index))
                         .ok_or(ErrorCode::UnknownTopicOrPartition)?
                 })
                 .err();
@@ -112,9 +113,9 @@ pub(super) async fn delete(call: Call) -> Result<Outcome, CloseReason> {
             responses,
             ..Default::default()
         },
-        Err(refusal) => DeleteShareGroupOffsetsResponse {
-            error_code: refusal.error.code(),
-            error_message: Some(refusal.message),
+        Err(error) => DeleteShareGroupOffsetsResponse {
+            error_code: error.code.code(),
+            error_message: Some(error.message_or_default()),
             ..Default::default()
         },
     };
@@ -124,7 +125,7 @@ pub(super) async fn delete(call: Call) -> Result<Outcome, CloseReason> {
 async fn delete_topics(
     call: &Call,
     request: DeleteShareGroupOffsetsRequest,
-) -> Result<Vec<DeletedTopic>, Refusal> {
+) -> Result<Vec<DeletedTopic>, ApiError> {
     check_offered(call)?;
     call.authorizer()
         .authorize_group(Delete, &request.group_id)?;
@@ -146,14 +147,14 @@ async fn delete_topics(
         selected.contains(id)
     })
     .await?;
-    let outcome = |id: Result<Uuid, ErrorCode>| -> Result<Uuid, Refusal> {
+    let outcome = |id: Result<Uuid, ErrorCode>| -> Result<Uuid, ApiError> {
         let id = id?;
         let outcome = changed
-            .range((id, 0)..=(id, i32::MAX))
+            .range(PartitionId::new(id, 0)..=PartitionId::new(id, i32::MAX))
             .map(|(_, result)| *result)
             .reduce(Result::and);
         outcome.ok_or_else(|| {
-            Refusal::new(
+            ApiError::new(
                 ErrorCode::UnknownTopicOrPartition,
                 "There is no offset information to delete.",
             )
@@ -169,11 +170,11 @@ async fn delete_topics(
                 error_code: 0,
                 error_message: None,
             },
-            Err(refusal) => DeletedTopic {
+            Err(error) => DeletedTopic {
                 topic_name,
                 topic_id: Uuid::ZERO,
-                error_code: refusal.error.code(),
-                error_message: Some(refusal.message),
+                error_code: error.code.code(),
+                error_message: Some(error.message_or_default()),
             },
         });
     Ok(results.collect())
@@ -183,10 +184,10 @@ pub(super) async fn delete_states(
     shard: &Rc<Shard>,
     group_id: &str,
     is_selected: impl Fn(&Uuid) -> bool + Send + 'static,
-) -> Result<StateChangeResults, Refusal> {
+) -> Result<StateChangeResults, ApiError> {
     group_coordinator::run(shard, group_id, move |coordinator| async move {
         coordinator
-            .change_states(IfMissing::Refuse, |group, turn| {
+            .change_states(IfMissing::Reject, |group, turn| {
                 group.begin_deletion(turn, is_selected)
             })
             .await

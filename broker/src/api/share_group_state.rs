@@ -23,7 +23,7 @@ use protocol::partition_id::PartitionId;
 
 use super::{Call, CloseReason, Outcome};
 use crate::shard::owners::in_order;
-use crate::share::persister::{Answer, ask_here};
+use crate::share::persister::{StateResult, execute_local};
 
 const CONCURRENT_OPERATIONS_MAX: usize = 64;
 
@@ -39,7 +39,7 @@ macro_rules! serve {
             let request: $request = call.request()?;
             let of_topics = request.topics.iter().map(|topic| {
                 let partitions = topic.partitions.iter();
-                partitions.map(|entry @ $requested| ((topic.topic_id, entry.partition), $operation)).collect()
+                partitions.map(|entry @ $requested| (PartitionId::new(topic.topic_id, entry.partition), $operation)).collect()
             });
             let mut response = $api::$response::default();
             if let Some(mut results) = execute(&mut call, &request.group_id, of_topics.collect()).await {
@@ -87,7 +87,7 @@ serve! {
         state_epoch: requested.state_epoch,
         leader_epoch: requested.leader_epoch,
         start_offset: requested.start_offset,
-        finished: requested.delivery_complete_count,
+        delivery_complete_count: requested.delivery_complete_count,
         batches: convert_state_batches!(requested.state_batches, StateBatch),
     }),
     |_| {}
@@ -106,7 +106,7 @@ serve! {
         state_epoch: state.state_epoch,
         leader_epoch: state.leader_epoch,
         start_offset: state.start_offset,
-        delivery_complete_count: state.finished,
+        delivery_complete_count: state.delivery_complete_count,
     }
 }
 
@@ -116,7 +116,7 @@ async fn execute(
     call: &mut Call,
     group: &str,
     of_topics: Vec<Vec<(PartitionId, Operation)>>,
-) -> Option<std::vec::IntoIter<Answer>> {
+) -> Option<std::vec::IntoIter<StateResult>> {
     if let Err(error) = call.authorizer().authorize_cluster(ClusterAction) {
         return Some(vec![Err(error); of_topics.iter().map(Vec::len).sum()].into_iter());
     } else if group.is_empty() || of_topics.iter().any(Vec::is_empty) {
@@ -126,7 +126,7 @@ async fn execute(
     let (shard, group): (_, Arc<str>) = (Rc::clone(&call.connection.shard), group.into());
     let execute_one = move |(position, (id, operation))| {
         let (shard, key) = (Rc::clone(&shard), ShareKey::new(&group, id));
-        async move { (position, ask_here(&shard, key, operation).await) }
+        async move { (position, execute_local(&shard, key, operation).await) }
     };
     let results = runtime::tasks::for_each(
         of_topics.into_iter().flatten().enumerate(),

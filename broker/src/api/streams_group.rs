@@ -1,11 +1,11 @@
 //! `StreamsGroupHeartbeat` (88) and `StreamsGroupDescribe` (89). Shell: the rules are in `group::streams`.
 
-use config::of_group::millis;
-use coordinator::group::consumer::step::Refusal;
+use config::group_overrides::millis;
+use coordinator::group::operation::IfMissing;
+use coordinator::group::operation::WAITING_INTERVAL_MS;
 use coordinator::group::streams::{MISSING_INTERNAL_TOPICS, StreamsGroup, request};
-use coordinator::group::turn::IfMissing;
-use coordinator::group::turn::WAITING_INTERVAL_MS;
 use metadata::acls::Operation::{Describe, Read};
+use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 use protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
 use protocol::messages::streams_group_describe_request::StreamsGroupDescribeRequest;
@@ -35,9 +35,9 @@ fn check_offered(call: &Call) -> Result<(), ErrorCode> {
 pub(super) async fn heartbeat(call: Call) -> Result<Outcome, CloseReason> {
     let response = process_heartbeat(&call, call.request()?).await;
     Ok(
-        call.respond(&response.unwrap_or_else(|refusal| HeartbeatResponse {
-            error_code: refusal.error.code(),
-            error_message: refusal.detail(),
+        call.respond(&response.unwrap_or_else(|error| HeartbeatResponse {
+            error_code: error.code.code(),
+            error_message: error.custom_message(),
             ..Default::default()
         })),
     )
@@ -46,7 +46,7 @@ pub(super) async fn heartbeat(call: Call) -> Result<Outcome, CloseReason> {
 async fn process_heartbeat(
     call: &Call,
     request: HeartbeatRequest,
-) -> Result<HeartbeatResponse, Refusal> {
+) -> Result<HeartbeatResponse, ApiError> {
     check_offered(call)?;
     call.authorizer().authorize_group(Read, &request.group_id)?;
     request::validate(&request)?;
@@ -130,7 +130,7 @@ pub(super) async fn describe(call: Call) -> Result<Outcome, CloseReason> {
     }))
 }
 
-async fn describe_one(call: &Call, group_id: &str) -> Result<DescribedGroup, Refusal> {
+async fn describe_one(call: &Call, group_id: &str) -> Result<DescribedGroup, ApiError> {
     check_offered(call)?;
     call.authorizer().authorize_group(Describe, group_id)?;
     let group =

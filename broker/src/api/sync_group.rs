@@ -6,15 +6,15 @@
 use std::rc::Rc;
 
 use coordinator::group::Groups;
-use coordinator::group::answer::{Answer, Token};
-use coordinator::group::classic::{Syncing, sync_error_response};
+use coordinator::group::classic::delayed::{DelayedResponse, Token};
+use coordinator::group::classic::{SyncRequest, sync_error_response};
 use protocol::error_code::ErrorCode;
 use protocol::messages::sync_group_request::SyncGroupRequest;
 use protocol::messages::sync_group_response::SyncGroupResponse;
 
 use crate::api::{Call, CloseReason, HandlerResult};
 use crate::coordinator_runtime;
-use crate::coordinator_runtime::parked::Parked;
+use crate::coordinator_runtime::delayed::DelayedRequest;
 use crate::shard::Shard;
 
 /// From this version on, the request must have the protocol type and name.
@@ -30,16 +30,16 @@ pub(crate) async fn handle(mut call: Call) -> Result<HandlerResult, CloseReason>
         return Ok(error_response(&call, ErrorCode::InvalidGroupId));
     }
     let shard = Rc::clone(&call.connection.shard);
-    let parked = Parked::open(&shard);
+    let parked = DelayedRequest::open(&shard);
     let sent = send_to_coordinator(&shard, request, parked.token()).await;
     call.release_body();
     if let Err(error) = sent {
         return Ok(error_response(&call, error));
     }
     let outcome = async move {
-        let synced = match parked.answered(call.connection.ended()).await {
-            Some(Answer::Sync(synced)) => synced,
-            Some(Answer::Join(_)) | None => sync_error_response(ErrorCode::NotCoordinator),
+        let synced = match parked.response(call.connection.ended()).await {
+            Some(DelayedResponse::Sync(synced)) => synced,
+            Some(DelayedResponse::Join(_)) | None => sync_error_response(ErrorCode::NotCoordinator),
         };
         call.respond::<SyncGroupResponse>(&synced)
     };
@@ -56,7 +56,7 @@ async fn send_to_coordinator(
 ) -> Result<(), ErrorCode> {
     let group_id = request.group_id;
     let assignments = request.assignments.into_iter();
-    let syncing = Syncing {
+    let syncing = SyncRequest {
         token,
         member_id: request.member_id,
         instance_id: request.group_instance_id,
@@ -67,7 +67,7 @@ async fn send_to_coordinator(
             .map(|assigned| (assigned.member_id, assigned.assignment))
             .collect(),
     };
-    let location = coordinator_runtime::place_of::<Groups>(shard, &group_id)?;
+    let location = coordinator_runtime::locate::<Groups>(shard, &group_id)?;
     let sync = move |shard: Rc<Shard>| async move {
         let groups = coordinator_runtime::active::<Groups>(&shard, location.index).await?;
         let image = shard.image();
@@ -76,7 +76,7 @@ async fn send_to_coordinator(
         });
         synced.await
     };
-    shard.ask(location.owner, sync).await
+    shard.call(location.owner, sync).await
 }
 
 fn error_response(call: &Call, error: ErrorCode) -> HandlerResult {

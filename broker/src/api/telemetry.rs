@@ -2,7 +2,7 @@
 //! exports the pushed ones with the broker's metrics. Shell.
 
 use metadata::client_metrics::instances::Push;
-use metadata::client_metrics::subscriptions::{ClientAttributes, Wanted};
+use metadata::client_metrics::subscriptions::{ClientAttributes, ClientSubscription};
 use protocol::error_code::ErrorCode;
 use protocol::messages::get_telemetry_subscriptions_request::GetTelemetrySubscriptionsRequest;
 use protocol::messages::get_telemetry_subscriptions_response::GetTelemetrySubscriptionsResponse;
@@ -34,7 +34,8 @@ pub(crate) fn subscriptions(call: &Call) -> Result<Outcome, CloseReason> {
         given => given,
     };
     let subscription = subscription_for(call, id);
-    if let Err(code) = instances.ask(id, subscription.interval_ms, clock::now_ms()) {
+    if let Err(code) = instances.record_subscription(id, subscription.interval_ms, clock::now_ms())
+    {
         return Ok(call.respond(&GetTelemetrySubscriptionsResponse {
             error_code: code.code(),
             ..Default::default()
@@ -67,7 +68,7 @@ pub(crate) fn push(call: &Call) -> Result<Outcome, CloseReason> {
     let bytes_max = shard.settings.limits.telemetry_bytes_max as usize;
     let mut instances = shard.telemetry.instances.borrow_mut();
     let sent = instances
-        .send(push, &subscription, bytes_max, clock::now_ms())
+        .record_push(push, &subscription, bytes_max, clock::now_ms())
         .and_then(|()| export(call, &request, bytes_max));
     Ok(call.respond(&PushTelemetryResponse {
         error_code: sent.err().unwrap_or(ErrorCode::None).code(),
@@ -106,7 +107,7 @@ fn codec_ids() -> Vec<i8> {
     ids.filter_map(|id| i8::try_from(id).ok()).collect()
 }
 
-fn subscription_for(call: &Call, id: Uuid) -> Wanted {
+fn subscription_for(call: &Call, id: Uuid) -> ClientSubscription {
     let connection = &call.connection;
     let (software, version) = connection.client_software.borrow().clone();
     let client = ClientAttributes([

@@ -20,21 +20,22 @@ use protocol::messages::txn_offset_commit_request::{
 use protocol::messages::txn_offset_commit_response::{
     TxnOffsetCommitResponse, TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
 };
+use protocol::partition_id::PartitionId;
 
 use crate::api::common::authorization::RequestAuthorizer;
 use crate::api::common::committed_offsets::{RequestedCommit, collect_offsets, fill_in_results};
 use crate::api::offset_commit::commit_in_parts;
 use crate::api::{Call, CloseReason, Outcome};
-use crate::coordinator_runtime::{Place, active, image_since, place_of};
+use crate::coordinator_runtime::{CoordinatorLocation, active, image_since, locate};
 use crate::partition::Admission;
 use crate::shard::Shard;
-use crate::txn::admission::{Client, Entrance, admit};
+use crate::txn::verification::{ClientCapability, TransactionalWrite, verify_writes};
 
 /// The transaction that the offsets belong to.
 struct TransactionContext {
     transactional_id: String,
     producer: ProducerIdentity,
-    client: Client,
+    client: ClientCapability,
 }
 
 pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
@@ -54,7 +55,7 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
             id: request.producer_id,
             epoch: request.producer_epoch,
         },
-        client: Client::of_offset_commit(version),
+        client: ClientCapability::of_offset_commit(version),
     };
     let mut offsets = Vec::new();
     let mut response = TxnOffsetCommitResponse::default();
@@ -122,7 +123,7 @@ async fn commit(
     if committer.group_id.is_empty() {
         return Err(ErrorCode::InvalidGroupId);
     }
-    let location = place_of::<Groups>(shard, &committer.group_id)?;
+    let location = locate::<Groups>(shard, &committer.group_id)?;
     let admission = admit_offsets(shard, location, &txn_context).await;
     let admission = admission.map_err(to_commit_error)?;
     let transaction = Transaction {
@@ -133,7 +134,7 @@ async fn commit(
         .image()
         .topic(GROUP_OFFSETS_TOPIC)
         .map(|topic| topic.id);
-    let id = (topic.ok_or(ErrorCode::NotCoordinator)?, location.index);
+    let id = PartitionId::new(topic.ok_or(ErrorCode::NotCoordinator)?, location.index);
     let commit = move |owner: Rc<Shard>| async move {
         let groups = active::<Groups>(&owner, location.index).await?;
         let partition = owner.partition(id).await?;
@@ -150,26 +151,26 @@ async fn commit(
         };
         commit_in_parts((&groups, &owner), offsets, &commit).await
     };
-    shard.ask(location.owner, commit).await
+    shard.call(location.owner, commit).await
 }
 
 /// Verifies that the transaction includes the group's partition of the offsets topic, or adds it.
 async fn admit_offsets(
     shard: &Rc<Shard>,
-    location: Place,
+    location: CoordinatorLocation,
     txn_context: &TransactionContext,
 ) -> Result<Admission, ErrorCode> {
     let image = shard.image();
     let topic = image
         .topic(GROUP_OFFSETS_TOPIC)
         .ok_or(ErrorCode::NotCoordinator)?;
-    let partition = Entrance {
-        id: (topic.id, location.index),
+    let partition = TransactionalWrite {
+        id: PartitionId::new(topic.id, location.index),
         topic: GROUP_OFFSETS_TOPIC.into(),
         producer: txn_context.producer,
     };
     let (id, client) = (&txn_context.transactional_id, txn_context.client);
-    let admitted = admit(shard, id, vec![partition], client).await;
+    let admitted = verify_writes(shard, id, vec![partition], client).await;
     admitted
         .into_iter()
         .next()

@@ -72,7 +72,7 @@ pub(crate) async fn handle(mut call: Call) -> Result<Outcome, CloseReason> {
 fn find(image: &ClusterImage, topic: &str, index: i32) -> Option<PartitionId> {
     let topic = image.topic(topic)?;
     topic.partition(index)?;
-    Some((topic.id, index))
+    Some(PartitionId::new(topic.id, index))
 }
 
 fn marker(requested: &WritableTxnMarker) -> Marker {

@@ -39,13 +39,13 @@ pub(super) async fn wait_for_commit(
 
 pub(super) fn id_of(partition: &Partition) -> PartitionId {
     let id = partition.log().id();
-    (id.topic_id, id.partition)
+    PartitionId::new(id.topic_id, id.partition)
 }
 
 fn report_stall(shard: &Shard, partition: &Partition, end: i64) {
     let own = shard.settings.node_id;
     let replicas = partition.with_followers(|followers, _| {
-        let isr = followers.in_sync().members.clone();
+        let isr = followers.isr().members.clone();
         let has_fetched = |id: i32| {
             followers
                 .most_caught_up(end, |follower| follower == id)

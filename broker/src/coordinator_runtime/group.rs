@@ -7,7 +7,7 @@ use coordinator::group::Groups;
 use coordinator::group::classic::delayed::Reply;
 use metadata::delta::ImageChange;
 
-use crate::coordinator_runtime::parked::{self, DelayedRequests};
+use crate::coordinator_runtime::delayed::{self, DelayedRequests};
 use crate::coordinator_runtime::running::Running;
 use crate::coordinator_runtime::{Coordinated, Coordinators};
 use crate::shard::Shard;
@@ -45,6 +45,6 @@ impl Coordinated for Groups {
     }
 
     fn execute_effect(shard: &Rc<Shard>, _: &Rc<Running<Self>>, reply: Reply) {
-        parked::deliver(shard, reply.token, reply.response);
+        delayed::deliver(shard, reply.token, reply.response);
     }
 }

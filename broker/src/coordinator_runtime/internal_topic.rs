@@ -85,7 +85,7 @@ pub(super) fn clear_stall(shard: &Shard, topic: &str) {
 /// A topic that does not exist has no id, so the hash of its name identifies the stall.
 fn stall_id(topic: &str) -> PartitionId {
     let hash = key::partition_of(topic, i32::MAX);
-    (Uuid::ZERO, hash.unwrap_or_default())
+    PartitionId::new(Uuid::ZERO, hash.unwrap_or_default())
 }
 
 /// Whether this node is the whole cluster: it is its own only controller, and no other node has registered.

@@ -14,14 +14,14 @@ use crate::shard::Shard;
 use crate::shard::long_work::Pieces;
 
 /// The number of request entries that are processed together.
-pub(crate) const PART: usize = 500;
+pub(crate) const ENTRIES_PER_PART: usize = 500;
 
 /// Splits the items of a request into parts of about [`ENTRIES_PER_PART`] entries. Returns at
 /// least one part.
 pub(crate) fn parts<T>(items: Vec<T>, entries: impl Fn(&T) -> usize) -> Vec<Vec<T>> {
     let (mut parts, mut part, mut size) = (Vec::new(), Vec::new(), 0);
     for item in items {
-        if size >= PART {
+        if size >= ENTRIES_PER_PART {
             parts.push(std::mem::take(&mut part));
             size = 0;
         }

@@ -8,12 +8,12 @@
 
 pub(crate) mod batches;
 mod commit_wait;
+pub(crate) mod delayed;
 pub(crate) mod group;
 pub(crate) mod internal_topic;
 pub(crate) mod key;
 mod load;
 pub(crate) mod long_request;
-pub(crate) mod parked;
 pub(crate) mod running;
 #[cfg(test)]
 mod tests;
@@ -27,7 +27,7 @@ use std::time::Duration;
 use config::internal_topics::TRANSACTION_STATE_TOPIC;
 use coordinator::machine::Machine;
 use foldhash::HashMap;
-use host::tally::Tally;
+use host::process_metrics::ProcessMetric;
 use metadata::delta::ImageChange;
 use metadata::image::{ClusterImage, TopicImage};
 use protocol::error_code::ErrorCode;
@@ -95,7 +95,7 @@ impl<M: Machine> Default for Coordinators<M> {
 
 /// The location of the coordinator of a group or a transactional id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Place {
+pub(crate) struct CoordinatorLocation {
     /// The partition of the internal topic.
     pub(crate) index: i32,
     /// The shard that owns it.
@@ -107,7 +107,10 @@ pub(crate) struct Place {
 /// # Errors
 /// `NOT_COORDINATOR` if another broker is the coordinator, or the internal topic does not exist
 /// yet.
-pub(crate) fn place_of<M: Coordinated>(shard: &Shard, key: &str) -> Result<Place, ErrorCode> {
+pub(crate) fn locate<M: Coordinated>(
+    shard: &Shard,
+    key: &str,
+) -> Result<CoordinatorLocation, ErrorCode> {
     let image = shard.image();
     let topic = image.topic(M::TOPIC).ok_or(ErrorCode::NotCoordinator)?;
     let index = key::partition_of(key, topic.partition_count()).ok_or(ErrorCode::NotCoordinator)?;
@@ -129,7 +132,10 @@ pub(crate) async fn image_since(shard: &Shard, offset: i64) -> Arc<ClusterImage>
 
 /// Formats a partition for log lines, such as `orders-3`. Uses the topic id if the topic is
 /// deleted.
-pub(crate) fn partition_name(image: &ClusterImage, (topic_id, index): PartitionId) -> String {
+pub(crate) fn partition_name(
+    image: &ClusterImage,
+    PartitionId { topic_id, index }: PartitionId,
+) -> String {
     match image.topic_by_id(topic_id) {
         Some(topic) => format!("{}-{index}", topic.name),
         None => format!("{topic_id}-{index}"),
@@ -144,14 +150,14 @@ pub(crate) fn partitions_by_owner<M: Coordinated>(shard: &Shard) -> Vec<(usize, 
     };
     let led_here = (0..topic.partition_count())
         .filter(|index| locate_partition(shard, topic, *index).is_some());
-    by_owner(shard, led_here, |index| (topic.id, *index))
+    by_owner(shard, led_here, |index| PartitionId::new(topic.id, *index))
 }
 
-fn locate_partition(shard: &Shard, topic: &TopicImage, index: i32) -> Option<Place> {
+fn locate_partition(shard: &Shard, topic: &TopicImage, index: i32) -> Option<CoordinatorLocation> {
     let led_here = topic.partition(index)?.leader == shard.settings.node_id;
-    led_here.then(|| Place {
+    led_here.then(|| CoordinatorLocation {
         index,
-        owner: shard.owner_of((topic.id, index)),
+        owner: shard.owner_of(PartitionId::new(topic.id, index)),
     })
 }
 
@@ -246,7 +252,7 @@ async fn load_partition<M: Coordinated>(shard: &Rc<Shard>, index: i32) -> Loaded
     let Some(topic_id) = shard.image().topic(M::TOPIC).map(|topic| topic.id) else {
         return Loaded::NotLeader;
     };
-    let id = (topic_id, index);
+    let id = PartitionId::new(topic_id, index);
     let loaded = match shard.partition(id).await {
         Ok(partition) => load_log::<M>(shard, index, partition).await,
         Err(ErrorCode::NotLeaderOrFollower) => Ok(None),
@@ -288,9 +294,9 @@ async fn load_log<M: Coordinated>(
     let millis = (clock::monotonic().saturating_sub(begun)).as_millis();
     let topic = M::TOPIC;
     if topic == TRANSACTION_STATE_TOPIC {
-        Tally::TransactionLoads.add(1);
-        Tally::TransactionLoadMicros.add(millis * 1000);
-        Tally::TransactionLoadMicrosMax.raise(millis * 1000);
+        ProcessMetric::TransactionLoads.add(1);
+        ProcessMetric::TransactionLoadMicros.add(millis * 1000);
+        ProcessMetric::TransactionLoadMicrosMax.raise(millis * 1000);
     }
     tracing::debug!(topic, index, records, millis, "coordinator loaded");
     Ok(Some(Running::start(shard, index, partition, machine)))
@@ -441,7 +447,9 @@ impl<M: Coordinated> Coordinators<M> {
             Some(Entry::Active(running)) => epoch != Some(running.epoch),
             Some(Entry::Failed { .. }) => {
                 if let Some(topic) = shard.image().topic(M::TOPIC) {
-                    shard.stalls.clear(Activity::Coordinator, (topic.id, index));
+                    shard
+                        .stalls
+                        .clear(Activity::Coordinator, PartitionId::new(topic.id, index));
                 }
                 true
             }

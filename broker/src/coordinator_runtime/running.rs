@@ -253,7 +253,7 @@ impl<M: Coordinated> Running<M> {
     }
 
     /// Reads the current state, including uncommitted changes. Do not use it for client responses.
-    pub(crate) fn look<R>(&self, query: impl FnOnce(&M) -> R) -> R {
+    pub(crate) fn peek<R>(&self, query: impl FnOnce(&M) -> R) -> R {
         query(&self.machine.borrow())
     }
 

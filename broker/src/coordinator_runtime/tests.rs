@@ -23,6 +23,7 @@ use metadata::records::MetadataRecord;
 use protocol::error_code::ErrorCode;
 use protocol::messages::create_topics_request::CreateTopicsRequest;
 use protocol::messages::metadata::partition_change_record::PartitionChangeRecord;
+use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use runtime::extent::{ExtentPool, PoolOptions};
 use runtime::ring::{Ring, RingOptions};
@@ -119,7 +120,7 @@ fn with_coordinator<M: Coordinated, Fut: Future<Output = ()>>(
             control: quorum::channel().0,
             own_controller: None,
             broker_epoch: 0,
-            fenced: Arc::default(),
+            unrecovered: Arc::default(),
             security: security::load(&[], &Default::default()).unwrap(),
         };
         let shard = Rc::new(Shard::new(0, settings, parts));
@@ -129,7 +130,12 @@ fn with_coordinator<M: Coordinated, Fut: Future<Output = ()>>(
             partition: 0,
         };
         let topic = &shard.settings.topics.defaults;
-        let config = log_config(topic, &shard.settings, (id.topic_id, id.partition), true);
+        let config = log_config(
+            topic,
+            &shard.settings,
+            PartitionId::new(id.topic_id, id.partition),
+            true,
+        );
         let log = Log::open(&store, id, config).await.unwrap();
         let partition = Rc::new(Partition::new(log, 0));
         let machine = M::new(&shard.settings, &shard.image());
@@ -337,7 +343,7 @@ fn a_marker_is_acknowledged_once_it_is_replicated() {
     with_coordinator::<Transactions, _>(async |shard, _| {
         let topic = image.topic("t").unwrap();
         let led_here = (0..2).find(|index| topic.partition(*index).unwrap().leader == 1);
-        let id = (topic.id, led_here.unwrap());
+        let id = PartitionId::new(topic.id, led_here.unwrap());
         shard.apply_image(image, &ImageChange::default());
         let partition = shard.partition(id).await.unwrap();
 
@@ -366,7 +372,7 @@ fn a_marker_does_not_commit_offsets_that_follow_it_in_the_log() {
         let image = cluster_with(Groups::TOPIC, 1, 1);
         with_coordinator::<Transactions, _>(async move |shard, _| {
             let topic = image.topic(Groups::TOPIC).unwrap();
-            let id = (topic.id, 0);
+            let id = PartitionId::new(topic.id, 0);
             shard.apply_image(Arc::clone(&image), &ImageChange::default());
             let running = loaded::<Groups>(&shard).await;
             running.partition.log().set_replicated(0);
@@ -401,10 +407,10 @@ fn a_marker_does_not_commit_offsets_that_follow_it_in_the_log() {
             assert_eq!(offsets.await, Ok(Ok(vec![ErrorCode::None])));
             let late = late.await;
             let is_pending = |groups: &Groups| groups.get("group").unwrap().offsets.has_pending();
-            assert!(running.look(is_pending));
+            assert!(running.peek(is_pending));
             assert_eq!(late[0].is_err(), is_journal_full);
             assert_eq!(markers::write(&shard, vec![(id, COMMIT)]).await, [Ok(())]);
-            assert!(!running.look(is_pending));
+            assert!(!running.peek(is_pending));
             Groups::coordinators(&shard).end_all(&shard);
         });
     }

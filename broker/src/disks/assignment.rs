@@ -48,7 +48,14 @@ pub(super) async fn send(shard: &Shard, assignments: &[(PartitionId, Uuid)]) -> 
     }
     for chunk in assignments.chunks(REPLICAS_MAX) {
         let mut by_directory: BTreeMap<Uuid, Vec<TopicData>> = BTreeMap::new();
-        for &((topic_id, partition_index), directory) in chunk {
+        for &(
+            PartitionId {
+                topic_id,
+                index: partition_index,
+            },
+            directory,
+        ) in chunk
+        {
             by_directory.entry(directory).or_default().push(TopicData {
                 topic_id,
                 partitions: vec![PartitionData { partition_index }],
@@ -104,9 +111,9 @@ async fn unreported(shard: &Shard, image: &ClusterImage) -> Vec<(PartitionId, us
     for (topic, id, target) in new.into_iter().take(REPLICAS_MAX) {
         pieces.spend(10).await;
         let log = LogId {
-            topic_id: id.0,
+            topic_id: id.topic_id,
             topic: Arc::clone(&topic.name),
-            partition: id.1,
+            partition: id.index,
         };
         let dir_index = target
             .or_else(|| locate::directories_with_log(disks, &log).next())

@@ -23,7 +23,7 @@ impl HangDetector {
     }
 
     /// `write` identifies the write that is in flight now.
-    pub(super) fn second_passed(&self, write: Option<u64>) {
+    pub(super) fn on_second_elapsed(&self, write: Option<u64>) {
         let is_same = self.write.replace(write) == write && write.is_some();
         let seconds = if is_same { self.seconds.get() + 1 } else { 0 };
         self.seconds.set(seconds);
@@ -57,12 +57,12 @@ mod tests {
             Some(3),
         ];
         for write in idle_then_busy {
-            detector.second_passed(write);
+            detector.on_second_elapsed(write);
             assert!(!detector.is_hung());
         }
-        detector.second_passed(Some(3));
+        detector.on_second_elapsed(Some(3));
         assert!(detector.is_hung());
-        detector.second_passed(Some(4));
+        detector.on_second_elapsed(Some(4));
         assert!(!detector.is_hung());
     }
 }

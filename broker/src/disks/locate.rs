@@ -30,8 +30,8 @@ pub(super) fn assigned_directory(
     id: PartitionId,
 ) -> Option<Uuid> {
     image
-        .topic_by_id(id.0)?
-        .partition(id.1)?
+        .topic_by_id(id.topic_id)?
+        .partition(id.index)?
         .directory(shard.settings.node_id)
 }
 
@@ -102,7 +102,7 @@ async fn choose_directory(shard: &Shard, id: &LogId) -> Result<usize, OpenFailur
         (Some(dir_index), [])
             if disks.all[dir_index]
                 .store()
-                .is_some_and(|store| Move::was_begun(store, id)) =>
+                .is_some_and(|store| Move::was_started(store, id)) =>
         {
             unusable(
                 "only the unfinished copy of a move is left; bring its disk back, or move the replica to another broker and remove the -future directory",

@@ -69,7 +69,7 @@ impl Disk {
 
     /// Records whether this shard can write to the directory. Called every second.
     fn check_writes(&self, store: &Store) {
-        self.hang.second_passed(store.commit_in_flight());
+        self.hang.on_second_elapsed(store.commit_in_flight());
         let is_failing = store.is_failed() || self.hang.is_hung();
         if self.is_failing.replace(is_failing) != is_failing {
             self.dir.note_failing(is_failing);
@@ -239,7 +239,7 @@ pub(crate) fn check_all(shard: &Shard) {
         }
         if !disk.dir.is_offline() {
             disk.check_space(shard);
-            store.second_passed();
+            store.on_second_elapsed();
         } else if !store.is_failed() {
             store.abandon();
         }

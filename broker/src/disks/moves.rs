@@ -53,7 +53,7 @@ pub(crate) fn resume(shard: &Rc<Shard>, log: &Rc<Log>) {
     let disks = &shard.disks;
     if let Some((target, _)) = disks
         .online()
-        .find(|(index, store)| *index != disks.of(log) && Move::was_begun(store, log.id()))
+        .find(|(index, store)| *index != disks.of(log) && Move::was_started(store, log.id()))
     {
         begin(shard, log, target);
     }
@@ -157,7 +157,7 @@ async fn attempt(
             tasks::sleep(STEP).await;
         }
         if !shard.stop.is_requested() {
-            drop(copy.give_up().await);
+            drop(copy.abort().await);
         }
     }
     moved

@@ -7,26 +7,26 @@ use std::path::Path;
 use anyhow::ensure;
 use config::Settings;
 use host::directory::{DirectoryLock, LOCK_FILE};
-use host::log_dir::{FURTHER_MARK, LogDir, LogDirs};
+use host::log_dir::{ADDITIONAL_DIR_MARKER, LogDir, LogDirs};
 use quorum::driver::startup::check_identity;
 use quorum::format::data_dirs;
 use storage::durable_file;
-use storage::recovery::{check_format, mark_spread};
+use storage::recovery::{check_format, mark_data_elsewhere};
 
 /// Checks and locks the directories. The lock of the first directory is first in the result.
-pub(crate) fn take(settings: &Settings) -> anyhow::Result<(LogDirs, Vec<DirectoryLock>)> {
+pub(crate) fn lock_all(settings: &Settings) -> anyhow::Result<(LogDirs, Vec<DirectoryLock>)> {
     let (first, metadata) = (&settings.data_dir, &settings.metadata_dir);
     if settings.cluster.has_controller {
         data_dirs::check(first, metadata)?;
     } else {
-        data_dirs::check_joining(first)?;
+        data_dirs::check_broker_only(first)?;
     }
     for further in settings
-        .further_dirs()
+        .additional_dirs()
         .iter()
         .filter(|_| settings.cluster.has_controller)
     {
-        data_dirs::check_known(further, metadata)?;
+        data_dirs::check_additional(further, metadata)?;
     }
     check_identity(settings)?;
     let (mut dirs, mut locks) = (vec![LogDir::new(first)], vec![DirectoryLock::take(first)?]);
@@ -34,7 +34,7 @@ pub(crate) fn take(settings: &Settings) -> anyhow::Result<(LogDirs, Vec<Director
         locks.push(DirectoryLock::take(metadata)?);
     }
     check_format(first)?;
-    for path in settings.further_dirs() {
+    for path in settings.additional_dirs() {
         if data_dirs::is_same(path, metadata)
             || dirs.iter().any(|dir| data_dirs::is_same(&dir.path, path))
         {
@@ -44,7 +44,7 @@ pub(crate) fn take(settings: &Settings) -> anyhow::Result<(LogDirs, Vec<Director
             );
             continue;
         }
-        mark_spread(first)?;
+        mark_data_elsewhere(first)?;
         let dir = LogDir::new(path);
         match lock_additional(path) {
             Ok(lock) => locks.push(lock),
@@ -59,17 +59,17 @@ pub(crate) fn take(settings: &Settings) -> anyhow::Result<(LogDirs, Vec<Director
 }
 
 fn lock_additional(path: &Path) -> anyhow::Result<DirectoryLock> {
-    data_dirs::check_joining(path)?;
-    if !path.join(FURTHER_MARK).exists() {
+    data_dirs::check_broker_only(path)?;
+    if !path.join(ADDITIONAL_DIR_MARKER).exists() {
         ensure!(
             !path.join(LOCK_FILE).exists(),
             "it was previously the first log directory of a broker"
         );
         fs::create_dir_all(path)?;
-        durable_file::replace(path, FURTHER_MARK, b"")?;
+        durable_file::replace(path, ADDITIONAL_DIR_MARKER, b"")?;
     }
     let lock = DirectoryLock::take(path)?;
     check_format(path)?;
-    mark_spread(path)?;
+    mark_data_elsewhere(path)?;
     Ok(lock)
 }

@@ -32,10 +32,10 @@ pub(crate) async fn run(shard: Rc<Shard>, cleaner: Cleaner) {
             open.is_some_and(|open| Rc::as_ptr(&open) == failed.as_ptr())
         });
         let backoff = match dirtiest(&shard, &uncleanable).await {
-            None => shard.settings_now.borrow().cleaner.backoff,
+            None => shard.current_settings.borrow().cleaner.backoff,
             Some(due) => match compact(&shard, &cleaner, &due).await {
                 Next::Continue => continue,
-                Next::BackOff => shard.settings_now.borrow().cleaner.backoff,
+                Next::BackOff => shard.current_settings.borrow().cleaner.backoff,
                 Next::Uncleanable => {
                     uncleanable.insert(due.id, Rc::downgrade(&due.partition));
                     continue;
@@ -178,7 +178,7 @@ fn lags(config: &TopicConfig) -> Lags {
 }
 
 fn limits(shard: &Shard, config: &TopicConfig) -> CleanLimits {
-    let settings = shard.settings_now.borrow();
+    let settings = shard.current_settings.borrow();
     CleanLimits {
         segment_bytes: u64::from(config.segment_bytes),
         index_interval_bytes: u64::from(config.index_interval_bytes),

@@ -69,7 +69,7 @@ fn read(shard: &Shard) -> Checkpoints {
 fn replicated<'a>(
     shard: &Shard,
     image: &'a ClusterImage,
-    (topic_id, index): PartitionId,
+    PartitionId { topic_id, index }: PartitionId,
 ) -> Option<&'a PartitionImage> {
     let assignment = image.topic_by_id(topic_id)?.partition(index)?;
     let has_replica = assignment.replicas.contains(&shard.settings.node_id);

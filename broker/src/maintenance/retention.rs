@@ -66,9 +66,9 @@ pub(crate) async fn open_if_exists(
         return Some(partition);
     }
     let log_id = LogId {
-        topic_id: id.0,
+        topic_id: id.topic_id,
         topic: Arc::clone(&topic.name),
-        partition: id.1,
+        partition: id.index,
     };
     if !shard
         .disks

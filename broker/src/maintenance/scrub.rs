@@ -94,17 +94,17 @@ async fn check(shard: &Shard, scrubber: &Scrubber, partition: &Partition, totals
             }
             ScrubResult::Gone => {}
             // a range that was unreadable before may be readable again
-            ScrubResult::Sound => {
+            ScrubResult::Intact => {
                 let _counts = partition.log().mark_corrupt_ranges(&job, &[]);
             }
-            ScrubResult::Damaged(holes) if partition.log().mark_corrupt_ranges(&job, &holes) => {
+            ScrubResult::Corrupt(holes) if partition.log().mark_corrupt_ranges(&job, &holes) => {
                 totals.corrupt_ranges += holes.len();
                 log_corruption(partition, &job, &holes);
                 if !holes.is_empty() {
                     partition.log().report_corruption();
                 }
             }
-            ScrubResult::Damaged(_) => {}
+            ScrubResult::Corrupt(_) => {}
             ScrubResult::Unreadable { position, error } => {
                 totals.unreadable_segments += 1;
                 if is_in_log(partition, &job) {

@@ -9,10 +9,10 @@ use config::Settings;
 use config::access::AuthorizerSettings;
 use config::effective::Listener;
 use config::exposure::Authentication;
+use config::listener_config::ListenerConfig;
 use config::load::with_current_stores;
 use config::monitoring::ConsoleMode;
-use config::of_listener::OfListener;
-use console::{Entrance, Peer, User};
+use console::{ConsoleAccess, Peer, User};
 use metadata::acls::{ALLOW, Acl, AclsImage};
 use rustls::ClientConfig;
 use security::authorizer::EVERY_USER;
@@ -20,7 +20,7 @@ use security::principal::Principal;
 use security::tls::TlsServer;
 use security::tls::client::console_config;
 use security::{ListenerSecurity, Security};
-use tools::cluster::Route;
+use tools::cluster::ConnectOptions;
 
 type Candidate<'a> = (&'a Listener, &'a ListenerSecurity);
 
@@ -41,7 +41,7 @@ impl TlsClients {
             return Ok(Arc::clone(config));
         }
         let layers = with_current_stores(current_settings.layers());
-        let config = Arc::new(console_config(&OfListener::new(
+        let config = Arc::new(console_config(&ListenerConfig::new(
             &layers,
             &listener.endpoint.name,
         ))?);
@@ -71,7 +71,7 @@ pub(super) fn candidates<'a>(
 
 /// Orders listeners: those with SASL first, then those with TLS.
 pub(super) fn security_rank(security: &ListenerSecurity) -> (bool, bool) {
-    (security.logins.is_none(), security.tls.is_none())
+    (security.sasl.is_none(), security.tls.is_none())
 }
 
 /// `settings` are those of the startup; `current_settings` includes the dynamic ones.
@@ -84,13 +84,13 @@ pub(super) fn route_for(
     security: &Security,
     tls_clients: &TlsClients,
     peer: Peer,
-) -> anyhow::Result<Entrance> {
+) -> anyhow::Result<ConsoleAccess> {
     let monitoring = &settings.monitoring;
     ensure!(
         monitoring.console != ConsoleMode::Off,
         "the console is off: see millrace.console"
     );
-    let (listener, ListenerSecurity { tls, logins: sasl }) =
+    let (listener, ListenerSecurity { tls, sasl }) =
         choose(settings, current_settings, security, peer)?;
     ensure!(
         tls.is_none() || monitoring.has_tls || monitoring.allows_plaintext || peer.is_local(),
@@ -101,16 +101,16 @@ pub(super) fn route_for(
         .as_ref()
         .map(|server| tls_clients.get(current_settings, listener, server))
         .transpose()?;
-    let route = Route {
+    let route = ConnectOptions {
         servers: vec![(listener.advertised_host.clone(), listener.advertised_port)],
         security: client::Security {
             tls,
             credentials: None,
         },
         client_id: "millrace-console".into(),
-        shortcut: addresses(listener)?,
+        local_addresses: addresses(listener)?,
     };
-    Ok(Entrance {
+    Ok(ConsoleAccess {
         route,
         mechanisms: match sasl {
             Some(sasl) => sasl.console_mechanisms()?,
@@ -139,7 +139,7 @@ fn choose<'a>(
     );
     let name = &listener.endpoint.name;
     ensure!(
-        secured.logins.is_some()
+        secured.sasl.is_some()
             || candidates(settings, security)
                 .all(|other| !authentication(other).requires_certificate()),
         "a listener requires client certificates, and the console would bypass it: \
@@ -183,7 +183,7 @@ pub(super) fn bypasses_host_acls(
     let principal = match user {
         User::Anonymous => Some(Principal::anonymous()),
         User::Named(name) => Some(Principal::named(name)),
-        User::OfToken => None,
+        User::BearerToken => None,
     };
     let principal: Option<&str> = principal.as_ref().map(|known| &**known.text());
     let is_super_user = |name: &str| authorizer.super_users.iter().any(|user| **user == *name);

@@ -108,15 +108,15 @@ pub(super) async fn snapshot(shard: Rc<Shard>) -> ShardSnapshot {
     let mut remotely_led = BTreeSet::new();
     let is_remotely_led = |id: &PartitionId| {
         image
-            .topic_by_id(id.0)
-            .and_then(|topic| topic.partition(id.1))
+            .topic_by_id(id.topic_id)
+            .and_then(|topic| topic.partition(id.index))
             .is_some_and(|partition| partition.leader != shard.settings.node_id)
     };
     let mut share_groups = Vec::new();
     for coordinator in shard.groups.coordinators.all_active() {
         let mut last = None;
         while let Some(mut group) =
-            coordinator.look(|groups: &Groups| groups.summary_after(last.as_deref(), offsets_left))
+            coordinator.peek(|groups: &Groups| groups.summary_after(last.as_deref(), offsets_left))
         {
             offsets_left -= group.offsets.len();
             let consumed = group.offsets.iter().map(|offset| offset.0);
@@ -177,7 +177,7 @@ fn snapshot_counters(shard: &Shard) -> ShardSnapshot {
             .coordinators
             .all_active()
             .iter()
-            .map(|coordinator| coordinator.look(|state| state.id_count()))
+            .map(|coordinator| coordinator.peek(|state| state.id_count()))
             .sum(),
         fetch_sessions,
         evicted_fetch_sessions,

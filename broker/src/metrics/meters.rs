@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use foldhash::HashMap;
 use host::logging::line_limit::LineLimit;
-use host::tally::Tally;
+use host::process_metrics::ProcessMetric;
 use protocol::api_key::ApiKey;
 use protocol::error_code::ErrorCode;
 use protocol::partition_id::PartitionId;
@@ -172,7 +172,7 @@ pub(crate) fn record_response(connection: &Connection, timing: &Timing, sending:
     if timing.excluding_requested_wait(&phases) < shard.settings.monitoring.slow_request {
         return;
     }
-    Tally::SlowRequests.add(1);
+    ProcessMetric::SlowRequests.add(1);
     if SLOW_LINES.try_acquire_line(sending.end.as_secs()) {
         let [
             queue_ms,

@@ -13,10 +13,10 @@ use std::time::Duration;
 use anyhow::{Context as _, ensure};
 use arc_swap::ArcSwap;
 use config::Settings;
-use console::{Entrance, Node, Peer, User};
+use console::{ConsoleAccess, Node, Peer, User};
 use host::directory::volume;
 use host::log_dir::LogDirs;
-use host::tally::Tally;
+use host::process_metrics::ProcessMetric;
 use host::usage::ProcessUsage;
 use host::{memory, systemd};
 use metadata::image::ClusterImage;
@@ -123,7 +123,7 @@ impl Monitor {
         let mut receivers = Vec::new();
         for index in 0..self.lanes.shards() {
             let (reply, receiver) = mpsc::channel();
-            self.lanes.tell(index, move |shard| {
+            self.lanes.send(index, move |shard| {
                 let result = query(Rc::clone(shard));
                 tasks::spawn(async move { drop(reply.send(result.await)) }).detach();
             });
@@ -139,7 +139,7 @@ impl Monitor {
         let shards = self.query_shards(|shard| ready(gather::counters(&shard)))?;
         let mut totals = Totals {
             at: clock::monotonic(),
-            tallies: Tally::all(),
+            tallies: ProcessMetric::all(),
             ..Totals::default()
         };
         shards.into_iter().for_each(|counters| totals.add(counters));
@@ -157,8 +157,10 @@ impl Monitor {
     }
 
     fn image_and_settings(&self) -> Option<(Arc<ClusterImage>, Arc<Settings>)> {
-        self.query_shards(|shard| ready((shard.image(), Arc::clone(&shard.settings_now.borrow()))))?
-            .pop()
+        self.query_shards(|shard| {
+            ready((shard.image(), Arc::clone(&shard.current_settings.borrow())))
+        })?
+        .pop()
     }
 }
 
@@ -263,7 +265,7 @@ impl Node for Monitor {
         advertised.chain(configured).cloned().collect()
     }
 
-    fn entrance(&self, peer: Peer) -> anyhow::Result<Entrance> {
+    fn access(&self, peer: Peer) -> anyhow::Result<ConsoleAccess> {
         // in this order the settings are at least as new as the security that was loaded from them
         let security = self.security.load_full();
         let (_, now) = self.image_and_settings().context(NOT_SERVING)?;

@@ -1,6 +1,6 @@
 //! Updates the metrics that follow from a change of the metadata image. Shell.
 
-use host::tally::Tally;
+use host::process_metrics::ProcessMetric;
 use metadata::delta::ImageChange;
 use metadata::image::ClusterImage;
 
@@ -15,10 +15,10 @@ pub(crate) fn count(before: &ClusterImage, change: &ImageChange, own: i32, is_ac
             continue;
         };
         if now.leader == own {
-            Tally::IsrShrinks.add(now.isr.len() < before.isr.len());
-            Tally::IsrExpands.add(now.isr.len() > before.isr.len());
+            ProcessMetric::IsrShrinks.add(now.isr.len() < before.isr.len());
+            ProcessMetric::IsrExpands.add(now.isr.len() > before.isr.len());
         }
-        Tally::UncleanElections
+        ProcessMetric::UncleanElections
             .add(is_active && now.leader_recovery_state > before.leader_recovery_state);
     }
 }

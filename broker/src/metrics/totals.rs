@@ -5,7 +5,7 @@ use std::iter;
 use std::time::Duration;
 
 use foldhash::HashMap;
-use host::tally::Tally;
+use host::process_metrics::ProcessMetric;
 use protocol::api_key::ApiKey;
 
 use crate::metrics::meters::{ConnectionCounters, TopicCounts, UsageByQuota};
@@ -67,7 +67,7 @@ impl Totals {
         }
     }
 
-    pub(super) fn tally(&self, which: Tally) -> f64 {
+    pub(super) fn tally(&self, which: ProcessMetric) -> f64 {
         self.tallies
             .get(which as usize)
             .map_or(0.0, |value| *value as f64)

@@ -68,20 +68,24 @@ impl Quotas {
     ) -> Option<Rc<Rates>> {
         let mut rates = self.rates.borrow_mut();
         rates.take_if(|cached| {
-            !cached.resolved_from.is(quotas)
+            !cached.resolved_from.ptr_eq(quotas)
                 || cached.client_id != client_id
                 || cached.principal != *principal
         });
         if rates.is_none() && !quotas.is_empty() {
             let rate = |key| {
                 let limit = limits::of_client(quotas, key, principal.parts().1, client_id)?;
-                Some(security::quota::shared().rate(limit, windows.whole(), clock::monotonic()))
+                Some(security::quota::shared().rate(
+                    limit,
+                    windows.burst_span(),
+                    clock::monotonic(),
+                ))
             };
             *rates = Some(Rc::new(Rates {
                 resolved_from: quotas.clone(),
                 principal: principal.clone(),
                 client_id: client_id.to_owned(),
-                window: windows.one,
+                window: windows.window,
                 produced: rate(PRODUCED_BYTES),
                 fetched: rate(FETCHED_BYTES),
                 time: rate(REQUEST_PERCENTAGE),

@@ -14,13 +14,13 @@ use std::time::Duration;
 use futures_lite::future;
 use protocol::api_key::ApiKey;
 use protocol::frame::RequestHeader;
-use quorum::link::dead_broker::BrokerIdAndEpoch;
+use quorum::active::BrokerIdAndEpoch;
 use runtime::clock;
 use runtime::ring::Socket;
 use runtime::tasks;
 use security::ListenerSecurity;
 use security::audit::one_line;
-use security::authentication::Failure;
+use security::authentication::AuthenticationError;
 use security::principal::{Caller, Principal};
 use tls::RecordError;
 
@@ -179,7 +179,7 @@ impl Connection {
 
     /// Returns the reason to close this connection now, if any. `memory_is_stuck`: other requests are waiting for
     /// request memory.
-    pub(crate) fn overdue(
+    pub(crate) fn reason_to_close(
         &self,
         now: Duration,
         idle_max: Option<Duration>,
@@ -227,7 +227,7 @@ enum ConnectionError {
     #[error("ssl.principal.mapping.rules has no rule for the name in the client certificate")]
     NoPrincipal,
     #[error(transparent)]
-    Authentication(#[from] Failure),
+    Authentication(#[from] AuthenticationError),
 }
 
 /// Serves a socket that another shard has accepted.
@@ -264,7 +264,7 @@ pub(crate) fn open(shard: &Rc<Shard>, socket: Socket, peer: SocketAddr, listener
         has_ended: Cell::new(false),
         end_waker: RefCell::default(),
     });
-    tasks::spawn(serve(connection)).detach();
+    tasks::spawn_unboxed(serve(connection)).detach();
 }
 
 fn role_of(shard: &Shard, listener: usize) -> ListenerRole {
@@ -294,7 +294,7 @@ async fn serve(connection: Rc<Connection>) {
         connection.stop_reading(); // accepted before the shutdown, handed over after it
     }
     let security = shard.clients.security.load().listeners[connection.listener].clone();
-    if security.logins.is_some() {
+    if security.sasl.is_some() {
         connection.start_authentication_timer();
     }
     if let Some((read_half, write_half)) = open_transport(&connection, &security).await {
@@ -302,7 +302,7 @@ async fn serve(connection: Rc<Connection>) {
             &connection,
             read_half,
             write_half,
-            security.logins.map(SaslAuthenticator::new),
+            security.sasl.map(SaslAuthenticator::new),
         )
         .await;
     }
@@ -346,8 +346,8 @@ async fn open_transport(
         certificate,
     } = tls_connection;
     // On a SASL listener the principal comes from SASL, not from the certificate.
-    if security.logins.is_none() {
-        let Some(principal) = server.user_of(certificate.as_deref()) else {
+    if security.sasl.is_none() {
+        let Some(principal) = server.principal_of(certificate.as_deref()) else {
             log_end(connection, &ConnectionError::NoPrincipal);
             return None;
         };
@@ -424,7 +424,7 @@ async fn read_requests(
             (Err(FrameError::Length(error)), Some(authenticator))
                 if authenticator.bytes_max().is_some() =>
             {
-                let failure = Failure::delayed(&error.to_string(), None);
+                let failure = AuthenticationError::delayed(&error.to_string(), None);
                 return Err(authenticator.reject(failure, response_queue).await.into());
             }
             (Err(error), _) => return Err(error.into()),

@@ -32,12 +32,12 @@ impl ConnectionRates {
     }
 
     pub(crate) fn set_limits(&self, settings: &Settings, open: &[Listener]) {
-        let of_broker = (settings.limits.connections_a_second_max.into(), None);
+        let of_broker = (settings.limits.connection_rate_max.into(), None);
         let limits = open.iter().enumerate().map(|(index, listener)| {
-            let own = settings.limit_of(listener, "max.connection.creation.rate");
+            let own = settings.listener_limit(listener, "max.connection.creation.rate");
             let own = own.map(|limit| (limit.into(), Some(index)));
             own.into_iter()
-                .chain((!settings.is_for_nodes(listener)).then_some(of_broker))
+                .chain((!settings.is_inter_node(listener)).then_some(of_broker))
                 .collect()
         });
         self.by_listener.replace(limits.collect());
@@ -50,11 +50,11 @@ impl ConnectionRates {
             let rate = self
                 .buckets
                 .borrow_mut()
-                .rate(*limit, self.windows.whole(), now);
+                .rate(*limit, self.windows.burst_span(), now);
             pause = pause.max(rate.take(1.0, now));
             rate.bound_debt(now);
         }
-        pause.min(self.windows.one)
+        pause.min(self.windows.window)
     }
 
     /// Records a new connection from `address`.
@@ -73,10 +73,10 @@ impl ConnectionRates {
         let rate = self
             .buckets
             .borrow_mut()
-            .rate((limit, address), self.windows.whole(), now);
+            .rate((limit, address), self.windows.burst_span(), now);
         match rate.debt(now) {
             Duration::ZERO => rate.take(1.0, now),
-            debt => return Err(debt.min(self.windows.one)),
+            debt => return Err(debt.min(self.windows.window)),
         };
         Ok(())
     }

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use config::effective::SocketSettings;
-use host::tally::Tally;
+use host::process_metrics::ProcessMetric;
 use runtime::clock;
 use runtime::ring::{AcceptStream, Listener, Socket};
 use socket2::{Domain, Protocol, SockRef, TcpKeepalive, Type};
@@ -223,7 +223,7 @@ async fn assign(
             Err(limit @ LimitReached::Address) => return close_log::closed(peer, &limit),
         }
     };
-    Tally::AcceptorBlockedMicros.add(clock::monotonic().saturating_sub(now).as_micros());
+    ProcessMetric::AcceptorBlockedMicros.add(clock::monotonic().saturating_sub(now).as_micros());
     if target == shard.index {
         connection::open(shard, socket, peer, listener);
         return;

@@ -44,9 +44,9 @@ async fn watch(shard: Rc<Shard>) {
 /// Returns when the latest settings are in force, also those that arrive during a reload.
 async fn apply_changes(shard: &Shard) {
     while !shard.stop.is_requested() {
-        let settings = Arc::clone(&shard.settings_now.borrow());
+        let settings = Arc::clone(&shard.current_settings.borrow());
         match reload_if_changed(shard).await {
-            Ok(()) if Arc::ptr_eq(&settings, &shard.settings_now.borrow()) => return,
+            Ok(()) if Arc::ptr_eq(&settings, &shard.current_settings.borrow()) => return,
             Ok(()) => {}
             Err(_) => tasks::sleep(RETRY_BACKOFF).await,
         }
@@ -57,7 +57,7 @@ async fn apply_changes(shard: &Shard) {
 async fn reload_if_changed(shard: &Shard) -> io::Result<()> {
     let before = shard.clients.security.load_full();
     let static_settings = Arc::clone(&shard.settings);
-    let current_settings = Arc::clone(&shard.settings_now.borrow());
+    let current_settings = Arc::clone(&shard.current_settings.borrow());
     let reload = move || before.reloaded(&static_settings.listeners, current_settings.layers());
     if let Some(security) = shard.computing.run(reload).await? {
         shard.clients.security.store(Arc::new(security));

@@ -168,7 +168,7 @@ async fn send_file(
     write_half: &mut WriteHalf,
     mut range: FileRange,
 ) -> io::Result<()> {
-    let is_repeated_read = range.is_sent_again();
+    let is_repeated_read = range.mark_sent();
     while range.bytes > 0 {
         let bytes = range.bytes.min(STEP_BYTES_MAX);
         let step = FileRange {

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use runtime::{clock, tasks};
-use security::authentication::{Failure, Known, SaslServerConfig, Session, Step};
+use security::authentication::{
+    AuthenticationContext, AuthenticationError, SaslServerConfig, Session, Step,
+};
 
 use crate::api::{HandlerResult, Outcome};
 use crate::net::connection::Connection;
@@ -46,10 +48,11 @@ impl SaslAuthenticator {
         connection: &Connection,
         frame: Frame,
         response_queue: &ResponseQueue,
-    ) -> Result<Option<Frame>, Failure> {
+    ) -> Result<Option<Frame>, AuthenticationError> {
         let shard = &connection.shard;
         let mut step = run_in_turn(shard, |context| {
-            self.session.take(&frame.bytes, &self.config, context)
+            self.session
+                .process_frame(&frame.bytes, &self.config, context)
         })
         .await;
         if let Ok(Step::VerifyTicket(acceptor, token)) = &step {
@@ -61,7 +64,7 @@ impl SaslAuthenticator {
                     })
                     .await
                 }
-                Err(_) => Err(Failure::immediate(
+                Err(_) => Err(AuthenticationError::immediate(
                     "GSSAPI authentication timed out: too many clients authenticate at once, or the keytab or the \
                      replay cache is on a slow disk",
                 )),
@@ -73,7 +76,7 @@ impl SaslAuthenticator {
                 connection.start_authentication_timer();
                 send(response_queue, reply);
             }
-            Ok(Step::Welcome(reply, principal)) => {
+            Ok(Step::Authenticated(reply, principal)) => {
                 connection.set_principal(principal);
                 if let Some(reply) = reply {
                     send(response_queue, reply);
@@ -91,9 +94,9 @@ impl SaslAuthenticator {
     /// Fails the authentication: applies the failure delay, then sends the error response, if there is one.
     pub(super) async fn reject(
         &self,
-        mut failure: Failure,
+        mut failure: AuthenticationError,
         response_queue: &ResponseQueue,
-    ) -> Failure {
+    ) -> AuthenticationError {
         if failure.is_delayed {
             tasks::sleep(self.config.failure_delay).await;
         }
@@ -105,9 +108,9 @@ impl SaslAuthenticator {
 }
 
 /// Runs one step of a session in the shard's turn for authentication.
-async fn run_in_turn<T>(shard: &Shard, step: impl FnOnce(Known<'_>) -> T) -> T {
+async fn run_in_turn<T>(shard: &Shard, step: impl FnOnce(AuthenticationContext<'_>) -> T) -> T {
     let _turn = shard.clients.handshake_turn.acquire(1).await;
-    let result = step(Known {
+    let result = step(AuthenticationContext {
         image: &shard.image(),
         tokens: shard.settings.access.tokens.as_ref(),
         wall_ms: clock::now_ms(),

@@ -3,7 +3,7 @@
 use std::hash::BuildHasher;
 
 use config::Settings;
-use config::tiering::TierUse;
+use config::tiering::RemoteStorageMode;
 use config::topic::{self, CompressionType, TopicConfig};
 use foldhash::fast::FixedState;
 use protocol::partition_id::PartitionId;
@@ -28,7 +28,7 @@ pub(crate) fn log_config(
         producer_expiration_ms: millis(settings.producer_id_expiration),
         producers_max: usize::try_from(settings.limits.producers_max).unwrap_or(usize::MAX),
         // A segment that is to be tiered is deleted only after its upload, or once the log start offset has passed it.
-        retention: if topic.tier == TierUse::Copies {
+        retention: if topic.tier == RemoteStorageMode::Copies {
             Retention::default()
         } else {
             retention(topic)
@@ -75,7 +75,8 @@ fn jitter(topic: &TopicConfig, id: PartitionId) -> u64 {
     if jitter_max == 0 {
         return 0;
     }
-    FixedState::default().hash_one((id.0.as_bytes(), id.1)) % jitter_max.saturating_add(1)
+    FixedState::default().hash_one((id.topic_id.as_bytes(), id.index))
+        % jitter_max.saturating_add(1)
 }
 
 /// The validation rules for batches produced to a topic. The caller adds the request version and the time.

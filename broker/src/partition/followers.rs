@@ -161,7 +161,7 @@ impl Followers {
         earliest.map(|at| now.saturating_sub(at))
     }
 
-    pub(crate) fn in_sync(&self) -> &Isr {
+    pub(crate) fn isr(&self) -> &Isr {
         &self.isr
     }
 
@@ -466,7 +466,7 @@ mod tests {
         followers.apply_committed_isr(isr(&[1, 2], 5));
         assert_eq!(followers.proposed_isr(), None);
         followers.apply_metadata(&[1, 2], isr(&[1], 4), Duration::ZERO);
-        assert_eq!(followers.in_sync(), &isr(&[1, 2], 5));
+        assert_eq!(followers.isr(), &isr(&[1, 2], 5));
         followers.fetched(3, fetch(0, 0), at(0, 1));
         assert!(
             !followers.maybe_expand_isr(3, 0),

@@ -27,7 +27,7 @@ use storage::log::{
 
 pub(crate) use self::role::CommitRules;
 use self::role::ReplicaRole;
-pub(crate) use self::transaction::{Admission, Standing};
+pub(crate) use self::transaction::{Admission, TransactionStatus};
 
 /// A partition that this broker has a replica of.
 #[derive(Debug)]
@@ -37,14 +37,14 @@ pub(crate) struct Partition {
 }
 
 /// Records that were appended and are not committed yet.
-pub(crate) struct InLog {
+pub(crate) struct PendingAppend {
     partition: Rc<Partition>,
     appended: Appended,
     /// The leader epoch of the append. Another leader may have different records at these offsets.
     leader_epoch: i32,
 }
 
-impl InLog {
+impl PendingAppend {
     /// Must be called right after the append, while the leader epoch is unchanged.
     pub(crate) fn new(partition: Rc<Partition>, appended: Appended) -> Self {
         let leader_epoch = partition.leader_epoch();
@@ -97,7 +97,7 @@ pub(crate) enum Until {
 
 /// Waits until every append meets the condition or fails. One timeout covers all of them, and starts with this call.
 pub(crate) fn wait_for_all(
-    mut all: IndexedResults<InLog>,
+    mut all: IndexedResults<PendingAppend>,
     until: Until,
 ) -> impl Future<Output = IndexedResults<Appended>> {
     let appended_at = clock::monotonic();
@@ -414,7 +414,7 @@ impl Partition {
         match error {
             ReadError::OutOfRange { .. } => ErrorCode::OffsetOutOfRange,
             // retriable: another replica takes over
-            ReadError::Damaged { .. } if self.has_other_isr_member() => {
+            ReadError::Corrupt { .. } if self.has_other_isr_member() => {
                 ErrorCode::KafkaStorageError
             }
             ReadError::Io(_) => {
@@ -426,7 +426,7 @@ impl Partition {
                 ErrorCode::CorruptMessage
             }
             // No retry will help, and this is the only error code on which clients give up.
-            ReadError::Damaged { .. } => {
+            ReadError::Corrupt { .. } => {
                 tracing::error!(
                     partition = %self.log.id(),
                     "read failed: {error}; `millrace log verify` says what is lost, `millrace log repair` drops it"
@@ -437,7 +437,7 @@ impl Partition {
     }
 
     fn has_other_isr_member(&self) -> bool {
-        let isr_size = self.with_followers(|followers, _| followers.in_sync().members.len());
+        let isr_size = self.with_followers(|followers, _| followers.isr().members.len());
         !self.is_led_here() || isr_size > Some(1)
     }
 
@@ -456,7 +456,7 @@ impl Partition {
             AppendError::Sequence(SequenceError::StaleCoordinator { .. }) => {
                 ErrorCode::TransactionCoordinatorFenced
             }
-            AppendError::Damaged(_) => ErrorCode::CorruptMessage,
+            AppendError::Corrupt(_) => ErrorCode::CorruptMessage,
             AppendError::NotNext { .. } => ErrorCode::UnknownServerError,
             AppendError::BatchTooLarge { .. } => ErrorCode::MessageTooLarge,
             // retriable: space is freed, or the broker restarts

@@ -101,7 +101,7 @@ impl Partition {
             let at = self.snapshot();
             match &mut *followers {
                 Some(followers) if !is_new_leader => {
-                    let before = followers.in_sync().clone();
+                    let before = followers.isr().clone();
                     followers.apply_metadata(&assignment.replicas, isr, at.now);
                     self.log_isr_change(&before, followers);
                 }
@@ -131,14 +131,14 @@ impl Partition {
     /// Applies the ISR that this leader proposed and the controller committed.
     pub(crate) fn isr_committed(&self, isr: Isr) {
         self.with_followers(|followers, _| {
-            let before = followers.in_sync().clone();
+            let before = followers.isr().clone();
             followers.apply_committed_isr(isr);
             self.log_isr_change(&before, followers);
         });
     }
 
     fn log_isr_change(&self, before: &Isr, followers: &Followers) {
-        let after = followers.in_sync();
+        let after = followers.isr();
         assert!(
             after.partition_epoch >= before.partition_epoch,
             "partition epochs never fall"
@@ -273,7 +273,7 @@ impl Partition {
     /// `REQUEST_TIMED_OUT` when they take longer than `timeout`; they will delete them nevertheless.
     /// `NOT_LEADER_OR_FOLLOWER` when this broker stops leading first: the next leader may still have the records.
     /// `UNKNOWN_TOPIC_OR_PARTITION` when the topic is deleted first.
-    pub(crate) async fn deleted_by_all(
+    pub(crate) async fn wait_for_deletion(
         &self,
         before: i64,
         timeout: Duration,

@@ -191,7 +191,7 @@ mod tests {
 
     #[test]
     fn after_a_retriable_failure_the_next_request_opens_the_partition() {
-        let (table, id) = (PartitionTable::default(), (Uuid::ZERO, 0));
+        let (table, id) = (PartitionTable::default(), PartitionId::new(Uuid::ZERO, 0));
         assert!(table.begin_opening(id));
         assert!(!table.begin_opening(id), "it is being opened");
         assert!(

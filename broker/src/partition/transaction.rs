@@ -14,7 +14,7 @@ pub(crate) struct LastMarker(Option<i64>);
 
 /// The state of a producer's transaction in a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Standing {
+pub(crate) enum TransactionStatus {
     Open,
     Closed(LastMarker),
 }
@@ -37,16 +37,16 @@ impl Partition {
     ///
     /// # Errors
     /// `INVALID_PRODUCER_EPOCH` if the producer state shows that the producer is fenced.
-    pub(crate) fn standing(
+    pub(crate) fn transaction_status(
         &self,
         producer_id: i64,
         producer_epoch: i16,
-    ) -> Result<Standing, ErrorCode> {
+    ) -> Result<TransactionStatus, ErrorCode> {
         let known = self.log.producer(producer_id);
         if known.is_some_and(|known| known.producer_epoch > producer_epoch) {
             return Err(ErrorCode::InvalidProducerEpoch);
         }
-        Ok(standing(known, producer_epoch))
+        Ok(transaction_status(known, producer_epoch))
     }
 
     /// Checks that records that were admitted earlier may still be appended.
@@ -67,14 +67,14 @@ impl Partition {
     }
 }
 
-fn standing(known: Option<ProducerState>, producer_epoch: i16) -> Standing {
+fn transaction_status(known: Option<ProducerState>, producer_epoch: i16) -> TransactionStatus {
     let is_open = known.is_some_and(|known| {
         known.producer_epoch == producer_epoch && known.txn_first_offset.is_some()
     });
     if is_open {
-        Standing::Open
+        TransactionStatus::Open
     } else {
-        Standing::Closed(LastMarker(known.and_then(|known| known.last_marker_offset)))
+        TransactionStatus::Closed(LastMarker(known.and_then(|known| known.last_marker_offset)))
     }
 }
 
@@ -83,9 +83,9 @@ fn check(
     producer_epoch: i16,
     admission: Admission,
 ) -> Result<(), ErrorCode> {
-    match (admission, standing(known, producer_epoch)) {
-        (Admission::Unchecked, _) | (_, Standing::Open) => Ok(()),
-        (Admission::Verified(before), Standing::Closed(now)) if before == now => Ok(()),
+    match (admission, transaction_status(known, producer_epoch)) {
+        (Admission::Unchecked, _) | (_, TransactionStatus::Open) => Ok(()),
+        (Admission::Verified(before), TransactionStatus::Closed(now)) if before == now => Ok(()),
         // Kafka returns this code if the marker arrives before the verification. Clients recover from it, whereas they
         // treat `INVALID_TXN_STATE` as their own fault.
         _ if known.is_some_and(|known| known.producer_epoch > producer_epoch) => {
@@ -93,8 +93,8 @@ fn check(
         }
         // Ending such a transaction bumps the epoch. So a marker that arrived in the meantime belongs to the previous
         // transaction, whose producer continues as soon as the outcome is decided.
-        (Admission::Added, Standing::Closed(_)) => Ok(()),
-        (Admission::Open | Admission::Verified(_), Standing::Closed(_)) => {
+        (Admission::Added, TransactionStatus::Closed(_)) => Ok(()),
+        (Admission::Open | Admission::Verified(_), TransactionStatus::Closed(_)) => {
             Err(ErrorCode::InvalidTxnState)
         }
     }
@@ -119,16 +119,16 @@ mod tests {
     }
 
     fn closed(known: Option<ProducerState>) -> LastMarker {
-        match standing(known, EPOCH) {
-            Standing::Closed(marker) => marker,
-            Standing::Open => panic!("it is open"),
+        match transaction_status(known, EPOCH) {
+            TransactionStatus::Closed(marker) => marker,
+            TransactionStatus::Open => panic!("it is open"),
         }
     }
 
     #[test]
     fn records_are_accepted_in_an_open_transaction() {
         let open = Some(producer(EPOCH, Some(10), Some(9)));
-        assert_eq!(standing(open, EPOCH), Standing::Open);
+        assert_eq!(transaction_status(open, EPOCH), TransactionStatus::Open);
         assert_eq!(check(open, EPOCH, Admission::Open), Ok(()));
         // a request before this one, admitted at the same time, has opened it
         assert_eq!(check(open, EPOCH, Admission::Added), Ok(()));

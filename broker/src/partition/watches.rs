@@ -48,7 +48,7 @@ pub(crate) struct Watches {
 
 /// Waits until one of the partitions, grouped by owning shard, has records past its offset, `time_limit` elapses, or
 /// `cancelled` completes.
-pub(crate) async fn any_passes(
+pub(crate) async fn wait_for_any(
     shard: &Rc<Shard>,
     by_owner: Vec<(usize, Vec<Awaited>)>,
     time_limit: Duration,
@@ -73,7 +73,7 @@ pub(crate) async fn any_passes(
             local_partitions = Some(awaited);
         } else {
             shard
-                .ask(owner, move |owner| start(owner, id, awaited, time_limit))
+                .call(owner, move |owner| start(owner, id, awaited, time_limit))
                 .await;
             owners.push(owner);
         }
@@ -84,7 +84,7 @@ pub(crate) async fn any_passes(
     let (Ok(()) | Err(Elapsed)) = runtime::tasks::timeout(time_limit, first).await;
     shard.fetches.watches.waiting.borrow_mut().remove(&number);
     for owner in owners {
-        shard.ask(owner, move |owner| stop(owner, id)).await;
+        shard.call(owner, move |owner| stop(owner, id)).await;
     }
 }
 
@@ -129,7 +129,7 @@ async fn start(owner: Rc<Shard>, id: WatchId, awaited: Vec<Awaited>, time_limit:
         let (Ok(()) | Err(Elapsed)) = watched.await;
         let WatchId { waiter, number } = id;
         shard
-            .ask(waiter, move |waiter| async move {
+            .call(waiter, move |waiter| async move {
                 waiter.fetches.watches.fire(number)
             })
             .await;

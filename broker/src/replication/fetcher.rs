@@ -306,7 +306,7 @@ impl Fetcher {
         let mut updates = Vec::new();
         for topic in response.responses {
             for data in topic.partitions {
-                let id = (topic.topic_id, data.partition_index);
+                let id = PartitionId::new(topic.topic_id, data.partition_index);
                 let Some(partition) = self.requested(id) else {
                     continue;
                 };

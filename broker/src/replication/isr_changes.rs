@@ -95,14 +95,14 @@ fn request(shard: &Shard, queued: &BTreeSet<PartitionId>) -> AlterPartitionReque
                     followers.broker_epoch(*id)
                 },
             });
-            Some((members.collect(), followers.in_sync().partition_epoch))
+            Some((members.collect(), followers.isr().partition_epoch))
         });
         let Some((members, partition_epoch)): Option<(Vec<BrokerState>, i32)> = proposal.flatten()
         else {
             continue;
         };
         let data = PartitionData {
-            partition_index: id.1,
+            partition_index: id.index,
             leader_epoch: partition.leader_epoch(),
             new_isr: members.iter().map(|member| member.broker_id).collect(),
             new_isr_with_epochs: members,
@@ -110,9 +110,9 @@ fn request(shard: &Shard, queued: &BTreeSet<PartitionId>) -> AlterPartitionReque
             ..Default::default()
         };
         match topics.last_mut() {
-            Some(topic) if topic.topic_id == id.0 => topic.partitions.push(data),
+            Some(topic) if topic.topic_id == id.topic_id => topic.partitions.push(data),
             _ => topics.push(TopicData {
-                topic_id: id.0,
+                topic_id: id.topic_id,
                 partitions: vec![data],
             }),
         }
@@ -144,7 +144,7 @@ fn process_response(
     };
     for topic in &response.topics {
         for result in &topic.partitions {
-            let id = (topic.topic_id, result.partition_index);
+            let id = PartitionId::new(topic.topic_id, result.partition_index);
             missing.remove(&id);
             let Some(partition) = shard.partitions.get(id) else {
                 continue;

@@ -28,7 +28,10 @@ pub(crate) struct Follower {
 /// is stale.
 pub(crate) fn check(
     shard: &Shard,
-    (topic, index): PartitionId,
+    PartitionId {
+        topic_id: topic,
+        index,
+    }: PartitionId,
     follower: Follower,
 ) -> Result<(), ErrorCode> {
     let image = shard.image();
@@ -125,7 +128,7 @@ pub(crate) fn sent(shard: &Shard, id: PartitionId, follower: Follower, bytes: us
 
 /// Returns the remainder of a gap batch for a follower whose log ends inside it. It replaces the stored batch, because
 /// Apache Kafka's followers reject a batch that begins before their log end offset.
-pub(crate) async fn rest_of_gap(
+pub(crate) async fn gap_remainder(
     shard: &Shard,
     partition: &Partition,
     offset: i64,
@@ -153,12 +156,12 @@ pub(crate) async fn rest_of_gap(
 /// Advances the high watermark of a partition as far as its replicas and `min.insync.replicas` allow.
 pub(crate) fn commit(shard: &Rc<Shard>, id: PartitionId, partition: &Rc<Partition>) {
     let image = shard.image();
-    let Some(topic) = image.topic_by_id(id.0) else {
+    let Some(topic) = image.topic_by_id(id.topic_id) else {
         return;
     };
     // A follower whose disk has just failed was caught up a moment ago, but it will not fetch again.
     let is_isr_eligible = |follower| {
-        let assignment = topic.partition(id.1);
+        let assignment = topic.partition(id.index);
         assignment.is_some_and(|assignment| image.is_replica_online(assignment, follower))
     };
     partition.commit_replicated(&CommitRules {

@@ -71,7 +71,7 @@ fn partition_changed(
     index: i32,
     before: Option<&PartitionImage>,
 ) {
-    let id = (topic.id, index);
+    let id = PartitionId::new(topic.id, index);
     let Some(assignment) = topic.partition(index) else {
         return;
     };
@@ -125,8 +125,8 @@ pub(crate) async fn open(shard: Rc<Shard>, id: PartitionId) {
 /// Makes an open partition leader or follower, according to the current metadata image.
 pub(crate) fn apply_assignment(shard: &Rc<Shard>, id: PartitionId, partition: &Rc<Partition>) {
     let image = shard.image();
-    let topic = image.topic_by_id(id.0);
-    let Some(assignment) = topic.and_then(|topic| topic.partition(id.1)) else {
+    let topic = image.topic_by_id(id.topic_id);
+    let Some(assignment) = topic.and_then(|topic| topic.partition(id.index)) else {
         return;
     };
     let node_id = shard.settings.node_id;

@@ -37,7 +37,7 @@ impl PeerError {
     /// Whether the error is retriable, as when the broker is down. Protocol and security errors are not.
     pub(crate) fn is_retriable(&self) -> bool {
         match self {
-            Self::Connection(error) => error.may_pass(),
+            Self::Connection(error) => error.is_retriable(),
             Self::NoAddress { .. } | Self::Resolve { .. } | Self::Unreachable(_) => true,
             Self::Security(_) => false,
         }
@@ -56,7 +56,7 @@ pub(crate) struct Peers {
 ///
 /// # Errors
 /// The broker is unreachable, or its response is invalid.
-pub(crate) async fn ask<R: Request>(
+pub(crate) async fn send<R: Request>(
     shard: &Shard,
     id: i32,
     request: &R,
@@ -145,7 +145,7 @@ pub(crate) async fn connect(
             Err(ConnectionError::Timeout(_)) => {
                 failures.push(format!("cannot connect to {address}: timed out"));
             }
-            Err(error) if error.may_pass() => failures.push(error.to_string()),
+            Err(error) if error.is_retriable() => failures.push(error.to_string()),
             Err(error) => return Err(error.into()),
         }
         // Rotate now: the caller may time out before the next address responds.

@@ -206,7 +206,7 @@ impl Plan {
             };
             self.in_session.insert(id);
             let partition = FetchPartition {
-                partition: id.1,
+                partition: id.index,
                 current_leader_epoch: position.leader_epoch,
                 fetch_offset: position.end_offset,
                 last_fetched_epoch: position.last_epoch,
@@ -215,9 +215,9 @@ impl Plan {
                 ..Default::default()
             };
             match topics.last_mut() {
-                Some(topic) if topic.topic_id == id.0 => topic.partitions.push(partition),
+                Some(topic) if topic.topic_id == id.topic_id => topic.partitions.push(partition),
                 _ => topics.push(FetchTopic {
-                    topic_id: id.0,
+                    topic_id: id.topic_id,
                     partitions: vec![partition],
                     ..Default::default()
                 }),
@@ -242,7 +242,11 @@ impl Plan {
         let is_fetched = |id: &PartitionId| partitions.contains_key(id) && !paused.contains_key(id);
         let gone = self.in_session.extract_if(.., |id| !is_fetched(id));
         let mut topics: Vec<ForgottenTopic> = Vec::new();
-        for (topic_id, partition) in gone {
+        for PartitionId {
+            topic_id,
+            index: partition,
+        } in gone
+        {
             match topics.last_mut() {
                 Some(topic) if topic.topic_id == topic_id => topic.partitions.push(partition),
                 _ => topics.push(ForgottenTopic {
@@ -284,7 +288,7 @@ mod tests {
             response_bytes_max: 10 << 20,
             backoff: Duration::from_secs(1),
             checkpoint_interval: Duration::from_secs(5),
-            finds_replica_in_rack: false,
+            has_rack_aware_selector: false,
             move_rate: 0,
             leader_rate: 0,
             follower_rate: 0,
@@ -296,7 +300,7 @@ mod tests {
 
     fn next_request(plan: &mut Plan) -> (Vec<i32>, Vec<i32>) {
         let position = |id: PartitionId| {
-            (id.1 < 100).then_some(Position {
+            (id.index < 100).then_some(Position {
                 leader_epoch: 3,
                 end_offset: 5,
                 last_epoch: 2,
@@ -321,14 +325,14 @@ mod tests {
     #[test]
     fn an_incremental_fetch_lists_only_changes() {
         let mut plan = Plan::default();
-        (0..3).for_each(|index| plan.add((TOPIC, index)));
-        plan.add((TOPIC, 100)); // gone before the first request
+        (0..3).for_each(|index| plan.add(PartitionId::new(TOPIC, index)));
+        plan.add(PartitionId::new(TOPIC, 100)); // gone before the first request
         assert_eq!(next_request(&mut plan), (vec![0, 1, 2], vec![]));
         plan.response_processed(9);
         assert_eq!(next_request(&mut plan), (vec![], vec![]));
         plan.response_processed(9);
-        plan.moved((TOPIC, 1));
-        plan.remove((TOPIC, 2));
+        plan.moved(PartitionId::new(TOPIC, 1));
+        plan.remove(PartitionId::new(TOPIC, 2));
         assert_eq!(next_request(&mut plan), (vec![1], vec![2]));
         plan.response_processed(0);
         assert_eq!(
@@ -341,24 +345,24 @@ mod tests {
     #[test]
     fn a_paused_partition_is_left_out_until_it_is_due_or_added_again() {
         let mut plan = Plan::default();
-        (0..3).for_each(|index| plan.add((TOPIC, index)));
+        (0..3).for_each(|index| plan.add(PartitionId::new(TOPIC, index)));
         next_request(&mut plan);
         plan.response_processed(9);
         let second = Duration::from_secs(1);
-        plan.pause((TOPIC, 0), second);
-        plan.pause((TOPIC, 1), 2 * second);
-        plan.moved((TOPIC, 0));
+        plan.pause(PartitionId::new(TOPIC, 0), second);
+        plan.pause(PartitionId::new(TOPIC, 1), 2 * second);
+        plan.moved(PartitionId::new(TOPIC, 0));
         assert_eq!(next_request(&mut plan), (vec![], vec![0, 1]));
         assert_eq!(plan.next_due(), Some(second));
         plan.resume_due(second);
         assert_eq!(next_request(&mut plan), (vec![0], vec![]));
-        plan.add((TOPIC, 1));
+        plan.add(PartitionId::new(TOPIC, 1));
         assert_eq!(next_request(&mut plan), (vec![1], vec![]));
     }
 
     #[test]
     fn a_suspension_outlasts_new_metadata_and_sessions_but_not_a_removal() {
-        let (mut plan, id) = (Plan::default(), (TOPIC, 0));
+        let (mut plan, id) = (Plan::default(), PartitionId::new(TOPIC, 0));
         plan.add(id);
         let ticket = plan.suspend(&[id]);
         plan.add(id);
@@ -375,25 +379,25 @@ mod tests {
     #[test]
     fn a_request_does_not_wait_at_the_leader_beyond_a_pause() {
         let (mut plan, millis) = (Plan::default(), Duration::from_millis);
-        plan.add((TOPIC, 0));
+        plan.add(PartitionId::new(TOPIC, 0));
         assert_eq!(plan.wait_max(millis(500), millis(0)), millis(500));
-        plan.pause((TOPIC, 0), millis(1000));
+        plan.pause(PartitionId::new(TOPIC, 0), millis(1000));
         assert_eq!(plan.wait_max(millis(500), millis(0)), millis(500));
         assert_eq!(plan.wait_max(millis(500), millis(900)), millis(101));
-        plan.suspend(&[(TOPIC, 0)]);
+        plan.suspend(&[PartitionId::new(TOPIC, 0)]);
         assert_eq!(plan.wait_max(millis(500), millis(0)), WAIT_WHILE_SUSPENDED);
     }
 
     #[test]
     fn without_a_session_partitions_that_got_records_go_to_the_end() {
         let mut plan = Plan::default();
-        (0..3).for_each(|index| plan.add((TOPIC, index)));
+        (0..3).for_each(|index| plan.add(PartitionId::new(TOPIC, index)));
         assert_eq!(next_request(&mut plan).0, [0, 1, 2]);
-        plan.moved((TOPIC, 0));
-        plan.moved((TOPIC, 2));
+        plan.moved(PartitionId::new(TOPIC, 0));
+        plan.moved(PartitionId::new(TOPIC, 2));
         plan.response_processed(0);
         assert_eq!(next_request(&mut plan).0, [1, 0, 2]);
-        plan.moved((TOPIC, 1));
+        plan.moved(PartitionId::new(TOPIC, 1));
         plan.response_processed(0);
         assert_eq!(next_request(&mut plan).0, [0, 2, 1]);
     }

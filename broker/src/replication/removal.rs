@@ -54,14 +54,16 @@ impl Removals {
     /// Stops all writes to the replicas of a deleted topic, because a new topic may reuse its name immediately.
     pub(crate) fn topic_deleted(&self, topic: &TopicImage) {
         let replicas = self.replicas.borrow();
-        for (_, replica) in replicas.range((topic.id, 0)..=(topic.id, i32::MAX)) {
+        for (_, replica) in
+            replicas.range(PartitionId::new(topic.id, 0)..=PartitionId::new(topic.id, i32::MAX))
+        {
             replica.begin_deletion();
         }
     }
 
     /// Schedules the deletion of a replica that is no longer assigned to this broker.
     pub(crate) fn add(&self, shard: &Rc<Shard>, topic: &Arc<TopicImage>, index: i32) {
-        let id = (topic.id, index);
+        let id = PartitionId::new(topic.id, index);
         if self.contains(id) {
             return;
         }
@@ -94,7 +96,7 @@ async fn delete_all(shard: Rc<Shard>) {
                     shard.partitions.remove(*id)
                 }
             };
-            delete_log(Rc::clone(&shard), Arc::clone(topic), id.1, removed).await;
+            delete_log(Rc::clone(&shard), Arc::clone(topic), id.index, removed).await;
         }
         // on a full disk, the checkpoint may only succeed now
         empty_journal(&shard).await;

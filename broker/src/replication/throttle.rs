@@ -46,7 +46,7 @@ pub(crate) struct Reservation {
 
 /// The throttle at its current rate; `None` without a limit.
 pub(crate) fn of(shard: &Shard, traffic: Traffic) -> Option<Throttle> {
-    let settings = &shard.settings_now.borrow().replication;
+    let settings = &shard.current_settings.borrow().replication;
     let (limit, window) = match traffic {
         Traffic::Leader => (settings.leader_rate, settings.quota_window),
         Traffic::Follower => (settings.follower_rate, settings.quota_window),
@@ -69,7 +69,14 @@ pub(crate) fn of(shard: &Shard, traffic: Traffic) -> Option<Throttle> {
 
 /// Whether a throttle applies to this broker's replica of a partition. The topic's lists name the broker that throttles, never
 /// its peer.
-pub(super) fn covers(shard: &Shard, traffic: Traffic, (topic, index): PartitionId) -> bool {
+pub(super) fn covers(
+    shard: &Shard,
+    traffic: Traffic,
+    PartitionId {
+        topic_id: topic,
+        index,
+    }: PartitionId,
+) -> bool {
     let (image, node_id) = (shard.image(), shard.settings.node_id);
     let Some(topic) = image.topic_by_id(topic) else {
         return false;
@@ -83,7 +90,14 @@ pub(super) fn covers(shard: &Shard, traffic: Traffic, (topic, index): PartitionI
 }
 
 /// A member of the ISR is never delayed, or it would drop out. Its traffic still counts.
-pub(super) fn is_in_isr(shard: &Shard, (topic, index): PartitionId, broker: i32) -> bool {
+pub(super) fn is_in_isr(
+    shard: &Shard,
+    PartitionId {
+        topic_id: topic,
+        index,
+    }: PartitionId,
+    broker: i32,
+) -> bool {
     let image = shard.image();
     let topic = image.topic_by_id(topic);
     let partition = topic.and_then(|topic| topic.partition(index));

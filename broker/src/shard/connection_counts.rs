@@ -32,9 +32,9 @@ impl ConnectionLimits {
         let limits = &settings.limits;
         let of_listener = |listener| ListenerLimit {
             connections_max: settings
-                .limit_of(listener, "max.connections")
+                .listener_limit(listener, "max.connections")
                 .unwrap_or(limits.connections_max) as usize,
-            is_for_nodes: settings.is_for_nodes(listener),
+            is_for_nodes: settings.is_inter_node(listener),
         };
         let mut overrides = HashMap::new();
         for (host, count) in &limits.connections_per_ip_overrides {

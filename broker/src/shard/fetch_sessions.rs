@@ -37,7 +37,7 @@ pub(crate) struct PartitionKey {
 
 /// The fetch parameters of one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Wanted {
+pub(crate) struct PartitionFetch {
     pub(crate) fetch_offset: i64,
     /// `-1`: not checked.
     pub(crate) current_leader_epoch: i32,
@@ -68,7 +68,7 @@ pub(crate) struct ReportedState {
     pub(crate) has_records: bool,
     /// Set for an error or a diverging epoch.
     pub(crate) has_failed: bool,
-    pub(crate) told: SentBounds,
+    pub(crate) sent: SentBounds,
 }
 
 /// The parts of a fetch request that the session cache needs.
@@ -79,7 +79,7 @@ pub(crate) struct SessionRequest {
     pub(crate) session_epoch: i32,
     pub(crate) is_follower: bool,
     pub(crate) uses_topic_ids: bool,
-    pub(crate) wanted: Vec<(PartitionKey, Wanted)>,
+    pub(crate) params: Vec<(PartitionKey, PartitionFetch)>,
     pub(crate) forgotten: Vec<PartitionKey>,
 }
 
@@ -95,24 +95,24 @@ pub(crate) struct SessionFetch {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct CachedPartition {
     pub(crate) key: PartitionKey,
-    pub(crate) wanted: Wanted,
-    pub(crate) told: SentBounds,
+    pub(crate) params: PartitionFetch,
+    pub(crate) sent: SentBounds,
 }
 
 impl SessionFetch {
     /// A full fetch, whose response lists every partition.
-    fn full(session_id: i32, wanted: Vec<(PartitionKey, Wanted)>) -> Self {
+    fn full(session_id: i32, params: Vec<(PartitionKey, PartitionFetch)>) -> Self {
         Self {
             session_id,
-            partitions: wanted.into_iter().map(CachedPartition::unsent).collect(),
+            partitions: params.into_iter().map(CachedPartition::unsent).collect(),
         }
     }
 }
 
 impl CachedPartition {
-    fn unsent((key, wanted): (PartitionKey, Wanted)) -> Self {
-        let told = SentBounds::NOTHING;
-        Self { key, wanted, told }
+    fn unsent((key, params): (PartitionKey, PartitionFetch)) -> Self {
+        let sent = SentBounds::NOTHING;
+        Self { key, params, sent }
     }
 }
 
@@ -122,7 +122,7 @@ impl ReportedState {
         Self {
             has_records,
             has_failed: false,
-            told: SentBounds {
+            sent: SentBounds {
                 high_watermark: bounds.high_watermark,
                 log_start_offset: bounds.log_start_offset,
             },
@@ -132,12 +132,12 @@ impl ReportedState {
     pub(crate) const FAILED: Self = Self {
         has_records: false,
         has_failed: true,
-        told: SentBounds::NOTHING, // so that the recovery from the error is reported too
+        sent: SentBounds::NOTHING, // so that the recovery from the error is reported too
     };
 
     /// Whether the response must include the partition, given the offsets last sent to the client.
-    pub(crate) fn has_changed(&self, told: SentBounds) -> bool {
-        self.has_records || self.has_failed || self.told != told
+    pub(crate) fn has_changed(&self, sent: SentBounds) -> bool {
+        self.has_records || self.has_failed || self.sent != sent
     }
 }
 
@@ -173,13 +173,13 @@ impl Session {
         }
     }
 
-    fn add_or_update(&mut self, key: PartitionKey, wanted: Wanted) {
+    fn add_or_update(&mut self, key: PartitionKey, params: PartitionFetch) {
         if let Some(cached) = self.cached(&key) {
-            cached.wanted = wanted;
+            cached.params = params;
             return;
         }
         self.held_bytes += held_bytes(&key);
-        self.put_last(CachedPartition::unsent((key, wanted)));
+        self.put_last(CachedPartition::unsent((key, params)));
     }
 
     fn cached(&mut self, key: &PartitionKey) -> Option<&mut CachedPartition> {
@@ -269,12 +269,12 @@ impl FetchSessions {
         match request.session_epoch {
             EPOCH_FINAL => {
                 self.close(request.session_id);
-                Ok(SessionFetch::full(0, request.wanted))
+                Ok(SessionFetch::full(0, request.params))
             }
             EPOCH_INITIAL => {
                 self.close(request.session_id);
                 let session_id = self.open(&request, now);
-                Ok(SessionFetch::full(session_id, request.wanted))
+                Ok(SessionFetch::full(session_id, request.params))
             }
             epoch => self.continue_session(request, epoch, now),
         }
@@ -285,8 +285,8 @@ impl FetchSessions {
             return 0;
         }
         let mut session = Session::new(request, now);
-        for (key, wanted) in &request.wanted {
-            session.add_or_update(key.clone(), *wanted);
+        for (key, params) in &request.params {
+            session.add_or_update(key.clone(), *params);
         }
         if !self.make_room(session.held_bytes, request.is_follower, now) {
             return 0;
@@ -369,8 +369,8 @@ impl FetchSessions {
         session.epoch_next = epoch.checked_add(1).unwrap_or(1);
         session.used_at = now;
         let held_before = session.held_bytes;
-        for (key, wanted) in request.wanted {
-            session.add_or_update(key, wanted);
+        for (key, params) in request.params {
+            session.add_or_update(key, params);
         }
         for key in &request.forgotten {
             session.forget(key);
@@ -394,7 +394,12 @@ impl FetchSessions {
     }
 
     /// Records what the response reports for a partition.
-    pub(crate) fn tell(&mut self, session_id: i32, key: &PartitionKey, reported: ReportedState) {
+    pub(crate) fn record_sent(
+        &mut self,
+        session_id: i32,
+        key: &PartitionKey,
+        reported: ReportedState,
+    ) {
         let Some(session) = self.sessions.get_mut(&session_id) else {
             return;
         };
@@ -402,7 +407,7 @@ impl FetchSessions {
             session.move_to_end(key);
         }
         if let Some(cached) = session.cached(key) {
-            cached.told = reported.told;
+            cached.sent = reported.sent;
         }
     }
 }
@@ -418,8 +423,8 @@ mod tests {
         }
     }
 
-    fn wanted(fetch_offset: i64) -> Wanted {
-        Wanted {
+    fn params(fetch_offset: i64) -> PartitionFetch {
+        PartitionFetch {
             fetch_offset,
             current_leader_epoch: -1,
             last_fetched_epoch: -1,
@@ -428,7 +433,7 @@ mod tests {
         }
     }
 
-    fn request(id: i32, epoch: i32, wanted: Vec<(PartitionKey, Wanted)>) -> SessionRequest {
+    fn request(id: i32, epoch: i32, params: Vec<(PartitionKey, PartitionFetch)>) -> SessionRequest {
         let (session_id, session_epoch) = (id, epoch);
         SessionRequest {
             user: "User:a".into(),
@@ -436,7 +441,7 @@ mod tests {
             session_epoch,
             is_follower: false,
             uses_topic_ids: false,
-            wanted,
+            params,
             forgotten: vec![],
         }
     }
@@ -452,7 +457,7 @@ mod tests {
     }
 
     fn open(sessions: &mut FetchSessions, partitions: i32) -> i32 {
-        let all = (0..partitions).map(|p| (key(p), wanted(0))).collect();
+        let all = (0..partitions).map(|p| (key(p), params(0))).collect();
         sessions
             .begin(request(0, EPOCH_INITIAL, all), Duration::ZERO)
             .unwrap()
@@ -464,10 +469,10 @@ mod tests {
         let mut sessions = FetchSessions::new(10, 1, 4);
         let id = open(&mut sessions, 3);
         assert_eq!(id % 4, 1, "an id identifies its shard");
-        let mut next = request(id, 1, vec![(key(1), wanted(7))]);
+        let mut next = request(id, 1, vec![(key(1), params(7))]);
         next.forgotten.push(key(2));
         let fetch = sessions.begin(next, Duration::ZERO).unwrap();
-        let expected = [(key(0), wanted(0)), (key(1), wanted(7))];
+        let expected = [(key(0), params(0)), (key(1), params(7))];
         assert_eq!(fetch.partitions, expected.map(CachedPartition::unsent));
     }
 
@@ -493,7 +498,7 @@ mod tests {
     fn only_changes_are_reported_and_served_partitions_go_last() {
         let mut sessions = FetchSessions::new(10, 0, 1);
         let id = open(&mut sessions, 2);
-        sessions.tell(id, &key(0), reported(5, true));
+        sessions.record_sent(id, &key(0), reported(5, true));
         let mut epoch = 0;
         let mut next = |sessions: &mut FetchSessions| {
             epoch += 1;
@@ -503,15 +508,15 @@ mod tests {
         let first = &next(&mut sessions)[0];
         assert_eq!(first.key, key(1), "the one that had records is now last");
         let empty = reported(0, false);
-        assert!(empty.has_changed(first.told), "the first watermark");
-        sessions.tell(id, &key(1), empty);
-        let told = next(&mut sessions)[0].told;
-        assert!(!empty.has_changed(told));
-        assert!(reported(0, true).has_changed(told) && reported(1, false).has_changed(told));
-        assert!(ReportedState::FAILED.has_changed(told));
-        sessions.tell(id, &key(1), ReportedState::FAILED);
-        let told = next(&mut sessions)[0].told;
-        assert!(empty.has_changed(told), "the error is over");
+        assert!(empty.has_changed(first.sent), "the first watermark");
+        sessions.record_sent(id, &key(1), empty);
+        let sent = next(&mut sessions)[0].sent;
+        assert!(!empty.has_changed(sent));
+        assert!(reported(0, true).has_changed(sent) && reported(1, false).has_changed(sent));
+        assert!(ReportedState::FAILED.has_changed(sent));
+        sessions.record_sent(id, &key(1), ReportedState::FAILED);
+        let sent = next(&mut sessions)[0].sent;
+        assert!(empty.has_changed(sent), "the error is over");
     }
 
     #[test]
@@ -525,7 +530,7 @@ mod tests {
             "no slot: the fetch is served without a session"
         );
         let later = EVICTION_AGE + Duration::from_secs(1);
-        let all = vec![(key(0), wanted(0))];
+        let all = vec![(key(0), params(0))];
         let id = sessions
             .begin(request(0, EPOCH_INITIAL, all), later)
             .unwrap()
@@ -538,7 +543,7 @@ mod tests {
     }
 
     fn open_as_follower(sessions: &mut FetchSessions, partitions: i32) -> i32 {
-        let all = (0..partitions).map(|p| (key(p), wanted(0))).collect();
+        let all = (0..partitions).map(|p| (key(p), params(0))).collect();
         let mut request = request(0, EPOCH_INITIAL, all);
         request.is_follower = true;
         sessions.begin(request, Duration::ZERO).unwrap().session_id
@@ -578,7 +583,7 @@ mod tests {
             "no room: served without a session"
         );
         let more = (partitions_max..partitions_max + 1_000)
-            .map(|p| (key(p), wanted(0)))
+            .map(|p| (key(p), params(0)))
             .collect();
         let grown = sessions
             .begin(request(id, 1, more), Duration::ZERO)

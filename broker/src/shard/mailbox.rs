@@ -96,7 +96,7 @@ impl<S> Lanes<S> {
 
     /// Runs `call` on a shard, from a thread that is not a shard. Spins, yielding the CPU, while the lane is full.
     /// That ends, because a shard keeps draining its lanes while it waits for the control thread.
-    pub(crate) fn tell(&self, to: usize, call: impl FnOnce(&Rc<S>) + Send + 'static) {
+    pub(crate) fn send(&self, to: usize, call: impl FnOnce(&Rc<S>) + Send + 'static) {
         let lane = &self.calls[self.pair(self.shards, to)];
         let mut call: Call<S> = Box::new(call);
         while let Err(back) = lane.push(call) {
@@ -463,7 +463,7 @@ mod tests {
             };
             let reply = state.mailbox.send(0, record).await;
             let lanes = state.mailbox.lanes();
-            lanes.tell(0, |state| state.order.borrow_mut().push(1));
+            lanes.send(0, |state| state.order.borrow_mut().push(1));
             WAITING.store(1, Ordering::SeqCst);
             reply.await;
             rendezvous(&state, &DONE).await;

@@ -29,7 +29,7 @@ use std::sync::Arc;
 use config::Settings;
 use config::topic::TopicConfig;
 use coordinator::group::Groups;
-use coordinator::share::states::States;
+use coordinator::share::states::ShareStates;
 use coordinator::txn::transactions::Transactions;
 use host::log_dir::LogDir;
 use host::logging::loggers::Loggers;
@@ -118,7 +118,7 @@ pub(crate) struct Shard {
     pub(crate) catalog: ConfigCatalog,
     pub(crate) image: RefCell<Arc<ClusterImage>>,
     /// The settings with the dynamic broker configs applied.
-    pub(crate) settings_now: RefCell<Arc<Settings>>,
+    pub(crate) current_settings: RefCell<Arc<Settings>>,
 
     /// A source of unpredictable numbers.
     pub(crate) random_source: RefCell<Box<dyn FnMut() -> u64>>,
@@ -148,7 +148,7 @@ pub(crate) struct Parts {
     pub(crate) control: ControlHandle,
     pub(crate) own_controller: Option<ControlHandle>,
     pub(crate) broker_epoch: i64,
-    pub(crate) fenced: Arc<[PartitionId]>,
+    pub(crate) unrecovered: Arc<[PartitionId]>,
     pub(crate) security: SharedSecurity,
 }
 
@@ -175,7 +175,7 @@ impl Shard {
             replication: Default::default(),
             high_watermarks: Default::default(),
             tombstones: Default::default(),
-            healing: Healing::new(&parts.fenced),
+            healing: Healing::new(&parts.unrecovered),
             topic_configs: Default::default(),
             computing: Default::default(),
             telemetry: Default::default(),
@@ -190,7 +190,7 @@ impl Shard {
 
             random_source: RefCell::new(Box::new(random_source())),
             stop: Stop::default(),
-            settings_now: RefCell::new(Arc::clone(&settings)),
+            current_settings: RefCell::new(Arc::clone(&settings)),
             settings,
         }
     }
@@ -206,20 +206,26 @@ impl Shard {
     }
 
     /// The shard that owns a partition.
-    pub(crate) fn owner_of(&self, (topic, partition): PartitionId) -> usize {
+    pub(crate) fn owner_of(
+        &self,
+        PartitionId {
+            topic_id: topic,
+            index: partition,
+        }: PartitionId,
+    ) -> usize {
         placement::owner_of(topic, partition, self.mailbox.lanes().shards())
     }
 
     /// The partitions of a topic that this shard owns.
     pub(crate) fn owned_of(&self, topic: &TopicImage) -> impl Iterator<Item = PartitionId> {
         let topic_id = topic.id;
-        let all = (0..topic.partition_count()).map(move |index| (topic_id, index));
+        let all = (0..topic.partition_count()).map(move |index| PartitionId::new(topic_id, index));
         all.filter(|id| self.owner_of(*id) == self.index)
     }
 
     /// Runs `call` on the shard `owner`: directly if that is this shard, otherwise through the mailbox. The call
     /// may wait for anything.
-    pub(crate) async fn ask<R, F, Fut>(self: &Rc<Self>, owner: usize, call: F) -> R
+    pub(crate) async fn call<R, F, Fut>(self: &Rc<Self>, owner: usize, call: F) -> R
     where
         R: Send + 'static,
         F: FnOnce(Rc<Self>) -> Fut + Send + 'static,
@@ -239,7 +245,7 @@ impl Shard {
         version: i16,
     ) -> Option<R::Response> {
         let request = request.into_control(version);
-        R::answer(self.submit(&self.control, request, None).await)
+        R::unwrap_response(self.submit(&self.control, request, None).await)
     }
 
     /// Like [`Shard::send_to_controller`], on behalf of a client. A request that arrived on a `controller_listener`, as
@@ -256,7 +262,7 @@ impl Shard {
             None => &self.control,
         };
         let request = request.into_control(version);
-        R::answer(
+        R::unwrap_response(
             self.submit(controller, request, Some(Box::new(requester)))
                 .await,
         )
@@ -288,14 +294,14 @@ impl Shard {
                 .release(served_by, address, listener);
             std::future::ready(())
         };
-        runtime::tasks::spawn(async move { shard.ask(ACCEPTOR, release).await }).detach();
+        runtime::tasks::spawn(async move { shard.call(ACCEPTOR, release).await }).detach();
     }
 
     /// Applies a new metadata image. Images arrive in the order in which the controller committed them.
     pub(crate) fn apply_image(self: &Rc<Self>, image: Arc<ClusterImage>, change: &ImageChange) {
         self.topic_configs.forget(&image, change);
         let before = self.image.replace(image);
-        self.telemetry.forget();
+        self.telemetry.invalidate();
         self.disks.schedule_assignment_check();
         self.healing.wake();
         if self.index == ACCEPTOR {
@@ -307,7 +313,7 @@ impl Shard {
         replication::image_changed(self, &before, change);
         coordinator_runtime::image_changed::<Groups>(self, change);
         coordinator_runtime::image_changed::<Transactions>(self, change);
-        coordinator_runtime::image_changed::<States>(self, change);
+        coordinator_runtime::image_changed::<ShareStates>(self, change);
         share::leader::image_changed(self, change);
         coordinator_runtime::group::topics_deleted(self, change);
         self.delete_logs(&change.topics_deleted);
@@ -342,14 +348,14 @@ impl Shard {
         let cluster = dynamic(ConfigResource::default_broker());
         let broker = dynamic(ConfigResource::broker(self.settings.node_id));
         match self.settings.with_dynamic(&cluster, &broker) {
-            Ok(settings) => *self.settings_now.borrow_mut() = Arc::new(settings),
+            Ok(settings) => *self.current_settings.borrow_mut() = Arc::new(settings),
             Err(problems) => {
                 for problem in problems {
                     tracing::error!("ignored invalid dynamic broker config: {problem}");
                 }
             }
         }
-        let current = Arc::clone(&self.settings_now.borrow());
+        let current = Arc::clone(&self.current_settings.borrow());
         let listeners = &self.settings.listeners;
         self.clients
             .counts
@@ -370,8 +376,9 @@ impl Shard {
             .iter()
             .filter(|resource| resource.kind == ResourceType::Topic);
         let topics = of_topics.filter_map(|resource| image.topic(&resource.name));
-        let ids =
-            topics.flat_map(|topic| (0..topic.partition_count()).map(|index| (topic.id, index)));
+        let ids = topics.flat_map(|topic| {
+            (0..topic.partition_count()).map(|index| PartitionId::new(topic.id, index))
+        });
         self.reconfigure(ids.collect());
     }
 
@@ -393,9 +400,11 @@ impl Shard {
 
     fn reconfigure_log(&self, id: PartitionId) {
         let image = self.image();
-        if let (Some(partition), Some(topic)) = (self.partitions.get(id), image.topic_by_id(id.0)) {
+        if let (Some(partition), Some(topic)) =
+            (self.partitions.get(id), image.topic_by_id(id.topic_id))
+        {
             let config = self.topic_config(&image, topic);
-            let settings = self.settings_now.borrow();
+            let settings = self.current_settings.borrow();
             let config = log_config(&config, &settings, id, topic.internal);
             partition.log().set_config(config);
         }

@@ -60,7 +60,7 @@ impl Shard {
         if let Some(partition) = self.partitions.get(id) {
             return Ok(partition);
         }
-        let (topic_id, index) = id;
+        let PartitionId { topic_id, index } = id;
         let image = self.image();
         let topic = image
             .topic_by_id(topic_id)
@@ -114,7 +114,7 @@ impl Shard {
         }
         let config = self.topic_config(&self.image(), topic);
         let config = {
-            let settings = self.settings_now.borrow();
+            let settings = self.current_settings.borrow();
             log_config(&config, &settings, id.partition_id(), topic.internal)
         };
         let store = locate::store_of(self, &id).await?;
@@ -172,7 +172,7 @@ impl Shard {
             return Ok(());
         }
         let open = move |shard: Rc<Self>| async move { shard.partition(id).await.map(|_| ()) };
-        self.ask(owner, open).await?;
+        self.call(owner, open).await?;
         self.partitions.mark_open(id);
         Ok(())
     }
@@ -188,12 +188,18 @@ impl Shard {
             self.tiering.topic_deleted(topic.id);
             self.meters.borrow_mut().forget_topic(topic.id);
             for index in 0..topic.partition_count() {
-                self.replication.fetchers.forget((topic.id, index));
-                if self.replication.removals.contains((topic.id, index)) {
+                self.replication
+                    .fetchers
+                    .forget(PartitionId::new(topic.id, index));
+                if self
+                    .replication
+                    .removals
+                    .contains(PartitionId::new(topic.id, index))
+                {
                     continue;
                 }
-                let removed = self.partitions.remove((topic.id, index));
-                if self.owner_of((topic.id, index)) != self.index {
+                let removed = self.partitions.remove(PartitionId::new(topic.id, index));
+                if self.owner_of(PartitionId::new(topic.id, index)) != self.index {
                     continue;
                 }
                 if let Removed::Open(partition) = &removed {

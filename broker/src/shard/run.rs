@@ -77,7 +77,7 @@ pub(crate) struct Assembly {
     /// None when the scrub is switched off.
     pub(crate) scrubber: Option<Scrubber>,
     /// Partitions that recovery could not bring up to date.
-    pub(crate) fenced: Arc<[PartitionId]>,
+    pub(crate) unrecovered: Arc<[PartitionId]>,
     /// Each directory, with the partitions that must have files there.
     pub(crate) listed: Vec<(Arc<LogDir>, Arc<[ListedPartition]>)>,
     /// None when tiered storage is off.
@@ -112,7 +112,7 @@ fn run_shard(start: ShardStart) -> anyhow::Result<bool> {
     let ring = Ring::new(&start.ring)?;
     let io_setting = start.settings.value_of("millrace.io");
     let requires_io_uring = io_setting.is_some_and(|value| value.text.trim() == "io_uring");
-    let io = match ring.refusal() {
+    let io = match ring.fallback_reason() {
         Some(refusal) if requires_io_uring => anyhow::bail!("{refusal}"),
         Some(refusal) => format!("{}; as durable, but slower: {refusal}", ring.features()),
         None => ring.features().to_string(),
@@ -141,7 +141,7 @@ fn run_shard(start: ShardStart) -> anyhow::Result<bool> {
         control: assembly.control,
         own_controller: assembly.own_controller,
         broker_epoch: assembly.broker_epoch,
-        fenced: assembly.fenced,
+        unrecovered: assembly.unrecovered,
         security: assembly.security,
     };
     let shard = Rc::new(Shard::new(start.index, start.settings, parts));
@@ -254,7 +254,7 @@ async fn sweep(shard: Rc<Shard>) {
         let memory_is_stuck = shard.clients.is_request_memory_stuck();
         let mut any = false;
         for (_, connection) in shard.clients.connections.borrow().iter() {
-            if let Some(reason) = connection.overdue(now, idle_max, memory_is_stuck) {
+            if let Some(reason) = connection.reason_to_close(now, idle_max, memory_is_stuck) {
                 close_log::closed(connection.peer, &reason);
                 connection.shut_down();
                 any = true;

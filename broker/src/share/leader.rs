@@ -112,7 +112,7 @@ impl Fetch {
             if fetch_pass.wants_more() {
                 let group = Arc::clone(&self.group);
                 fetch_pass = shard
-                    .ask(owner, |owner| {
+                    .call(owner, |owner| {
                         fetch_pass.acquire_on_owner(owner, group, ids)
                     })
                     .await;

@@ -22,7 +22,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use coordinator::share::state::ShareKey;
-use coordinator::share::states::States;
+use coordinator::share::states::ShareStates;
 use foldhash::HashMap;
 
 use crate::coordinator_runtime::Coordinators;
@@ -34,7 +34,7 @@ use crate::share::partition::SharePartition;
 #[derive(Default)]
 pub(crate) struct Shares {
     partitions: RefCell<HashMap<ShareKey, Rc<SharePartition>>>,
-    coordinators: Coordinators<States>,
+    coordinators: Coordinators<ShareStates>,
     /// Limits the requests in flight to each remote coordinator; each request uses a connection. A
     /// broker that hangs exhausts only its own budget.
     remote_requests: RefCell<HashMap<i32, Budget>>,

@@ -340,7 +340,7 @@ impl SharePartition {
             state = State {
                 leader_epoch,
                 start_offset: self.first_offset(shard).await?,
-                finished: 0,
+                delivery_complete_count: 0,
                 ..state
             };
             persister::execute(shard, &self.key, &Operation::Write(state.clone())).await?;
@@ -356,11 +356,11 @@ impl SharePartition {
         let bounds = self.log.bounds();
         match self.rules.get().reset {
             Reset::Earliest => Ok(bounds.log_start_offset),
-            Reset::Latest | Reset::Back(_) if !self.log.knows_end() => {
+            Reset::Latest | Reset::ByDuration(_) if !self.log.knows_end() => {
                 Err(ErrorCode::OffsetNotAvailable)
             }
             Reset::Latest => Ok(bounds.high_watermark),
-            Reset::Back(ms) => {
+            Reset::ByDuration(ms) => {
                 let found = read::offset_for_timestamp(
                     shard,
                     &self.log,

@@ -6,7 +6,7 @@ use std::time::Duration;
 use config::internal_topics::SHARE_STATE_TOPIC;
 use coordinator::machine::Decision;
 use coordinator::share::state::{Operation, ShareKey, State};
-use coordinator::share::states::States;
+use coordinator::share::states::ShareStates;
 use metadata::image::TopicImage;
 use protocol::error_code::ErrorCode;
 use runtime::{clock, tasks};
@@ -21,21 +21,25 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(6);
 const IN_FLIGHT_MAX: usize = 64;
 
 /// The state for a `Read` or a `Summarize`, otherwise an empty state.
-pub(crate) type Answer = Result<State, ErrorCode>;
+pub(crate) type StateResult = Result<State, ErrorCode>;
 
 /// Runs an operation on the coordinator, and retries while the coordinator moves or loads.
 ///
 /// # Errors
 /// The coordinator's error, or `COORDINATOR_NOT_AVAILABLE` if the outcome is unknown.
-pub(crate) async fn execute(shard: &Rc<Shard>, key: &ShareKey, operation: &Operation) -> Answer {
+pub(crate) async fn execute(
+    shard: &Rc<Shard>,
+    key: &ShareKey,
+    operation: &Operation,
+) -> StateResult {
     execute_until(shard, key, operation, clock::monotonic() + REQUEST_TIMEOUT).await
 }
 
 /// Runs many operations concurrently. The results are in no particular order.
-pub(crate) async fn ask_all(
+pub(crate) async fn execute_all(
     shard: &Rc<Shard>,
     all: Vec<(ShareKey, Operation)>,
-) -> Vec<(ShareKey, Answer)> {
+) -> Vec<(ShareKey, StateResult)> {
     if !all.is_empty() {
         internal_topic::ensure(shard, &shard.settings.share_state_topic).await; // once for all
     }
@@ -55,7 +59,7 @@ async fn execute_until(
     key: &ShareKey,
     operation: &Operation,
     deadline: Duration,
-) -> Answer {
+) -> StateResult {
     use ErrorCode::{
         CoordinatorLoadInProgress, CoordinatorNotAvailable, NotCoordinator, UnknownTopicOrPartition,
     };
@@ -99,11 +103,11 @@ fn coordinator_of(state_topic: &TopicImage, key: &ShareKey) -> Option<i32> {
     (leader >= 0).then_some(leader)
 }
 
-async fn execute_once(shard: &Rc<Shard>, key: &ShareKey, operation: &Operation) -> Answer {
+async fn execute_once(shard: &Rc<Shard>, key: &ShareKey, operation: &Operation) -> StateResult {
     let topic = internal_topic::ensure(shard, &shard.settings.share_state_topic).await;
     match topic.and_then(|topic| coordinator_of(&topic, key)) {
         Some(leader) if leader == shard.settings.node_id => {
-            ask_here(shard, key.clone(), operation.clone()).await
+            execute_local(shard, key.clone(), operation.clone()).await
         }
         Some(leader) => {
             let request = async {
@@ -118,15 +122,19 @@ async fn execute_once(shard: &Rc<Shard>, key: &ShareKey, operation: &Operation) 
 }
 
 /// Runs an operation on a coordinator of this broker.
-pub(crate) async fn ask_here(shard: &Rc<Shard>, key: ShareKey, operation: Operation) -> Answer {
-    let location = coordinator_runtime::place_of::<States>(shard, &key.to_string())?;
-    if key.id.1 < 0 {
+pub(crate) async fn execute_local(
+    shard: &Rc<Shard>,
+    key: ShareKey,
+    operation: Operation,
+) -> StateResult {
+    let location = coordinator_runtime::locate::<ShareStates>(shard, &key.to_string())?;
+    if key.id.index < 0 {
         return Err(ErrorCode::InvalidRequest);
     } else if !exists(shard, &key) {
         return Err(ErrorCode::UnknownTopicOrPartition);
     }
     let on_owner = move |owner: Rc<Shard>| async move {
-        let running = coordinator_runtime::active::<States>(&owner, location.index).await?;
+        let running = coordinator_runtime::active::<ShareStates>(&owner, location.index).await?;
         let written = running.write(&owner, |states, now| {
             match states.decide(&key, &operation, now.wall_ms) {
                 Ok(Some(change)) => Decision::with(vec![(key.clone(), change)], Ok(())),
@@ -142,12 +150,12 @@ pub(crate) async fn ask_here(shard: &Rc<Shard>, key: ShareKey, operation: Operat
             }
         }
     };
-    shard.ask(location.owner, on_owner).await
+    shard.call(location.owner, on_owner).await
 }
 
 fn exists(shard: &Shard, key: &ShareKey) -> bool {
     shard
         .image()
-        .topic_by_id(key.id.0)
-        .is_some_and(|topic| topic.partition(key.id.1).is_some())
+        .topic_by_id(key.id.topic_id)
+        .is_some_and(|topic| topic.partition(key.id.index).is_some())
 }

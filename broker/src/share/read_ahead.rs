@@ -30,7 +30,7 @@ impl ReadAhead {
     ) -> Result<Self, ErrorCode> {
         let local = read_local(shard, log, offset, isolation).await;
         let (piece, aborted) = if log.log().is_remote(offset) {
-            read::piece(shard, log.log(), offset, CHUNK_BYTES, isolation).await?
+            read::remote_batches(shard, log.log(), offset, CHUNK_BYTES, isolation).await?
         } else {
             local?
         };
@@ -75,7 +75,7 @@ async fn read_local(
     log: &Partition,
     offset: i64,
     isolation: Isolation,
-) -> Result<read::Piece, ErrorCode> {
+) -> Result<read::RemoteBatches, ErrorCode> {
     let (slice, aborted) = if isolation == Isolation::ReadCommitted {
         log.read_committed(offset, CHUNK_BYTES, true).await?
     } else {

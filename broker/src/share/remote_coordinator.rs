@@ -9,18 +9,22 @@ use protocol::messages::{
     read_share_group_state_request as read, read_share_group_state_summary_request as summarize,
     write_share_group_state_request as write,
 };
+use protocol::partition_id::PartitionId;
 
 use crate::replication::peers;
 use crate::shard::Shard;
-use crate::share::persister::Answer;
+use crate::share::persister::StateResult;
 
 pub(crate) async fn send(
     shard: &Shard,
     broker: i32,
     key: &ShareKey,
     operation: &Operation,
-) -> Answer {
-    let (topic_id, partition) = key.id;
+) -> StateResult {
+    let PartitionId {
+        topic_id,
+        index: partition,
+    } = key.id;
     /// The five APIs have the same structure. This returns the response for the one requested
     /// partition.
     macro_rules! call {
@@ -31,7 +35,7 @@ pub(crate) async fn send(
                 partitions,
             }];
             let group_id = key.group.to_string();
-            let result = peers::ask(shard, broker, &$api::$request { group_id, topics }).await;
+            let result = peers::send(shard, broker, &$api::$request { group_id, topics }).await;
             let result = result
                 .ok()
                 .and_then(|mut response| response.results.pop()?.partitions.pop());
@@ -80,7 +84,7 @@ pub(crate) async fn send(
             let read = call!(summarize::{ReadShareGroupStateSummaryRequest, ReadStateSummaryData}, partition_data);
             state.leader_epoch = read.leader_epoch;
             state.start_offset = read.start_offset;
-            state.finished = read.delivery_complete_count;
+            state.delivery_complete_count = read.delivery_complete_count;
         }
     }
     Ok(state)
@@ -92,7 +96,7 @@ fn written(partition: i32, changed: &State) -> write::PartitionData {
         state_epoch: changed.state_epoch,
         leader_epoch: changed.leader_epoch,
         start_offset: changed.start_offset,
-        delivery_complete_count: changed.finished,
+        delivery_complete_count: changed.delivery_complete_count,
         state_batches: convert_state_batches!(changed.batches, write::StateBatch),
     }
 }

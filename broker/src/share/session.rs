@@ -10,8 +10,8 @@ use coordinator::share::window::Holder;
 use protocol::error_code::ErrorCode;
 use protocol::partition_id::PartitionId;
 
-pub(crate) const FIRST_EPOCH: i32 = 0;
-pub(crate) const LAST_EPOCH: i32 = -1;
+pub(crate) const INITIAL_EPOCH: i32 = 0;
+pub(crate) const FINAL_EPOCH: i32 = -1;
 
 static OPEN: AtomicUsize = AtomicUsize::new(0);
 static NEXT_NUMBER: AtomicU64 = AtomicU64::new(0);
@@ -33,22 +33,22 @@ impl Drop for Session {
 }
 
 /// A group id and a member id.
-pub(crate) type Whose = (String, String);
+pub(crate) type SessionKey = (String, String);
 
 /// The share sessions of one connection.
 #[derive(Debug, Default)]
-pub(crate) struct Sessions(BTreeMap<Whose, Session>);
+pub(crate) struct Sessions(BTreeMap<SessionKey, Session>);
 
 impl Sessions {
     /// Validates a request's epoch and returns its session. The initial epoch opens a session; one
     /// that replaces an existing session inherits its locks.
-    pub(crate) fn enter(
+    pub(crate) fn get_or_open(
         &mut self,
-        key: &Whose,
+        key: &SessionKey,
         epoch: i32,
         open_max: usize,
     ) -> Result<&mut Session, ErrorCode> {
-        if epoch == FIRST_EPOCH && !self.0.contains_key(key) {
+        if epoch == INITIAL_EPOCH && !self.0.contains_key(key) {
             OPEN.try_update(Relaxed, Relaxed, |open| {
                 (open < open_max).then_some(open + 1)
             })
@@ -61,7 +61,7 @@ impl Sessions {
             let session = Session {
                 group: group_id.as_str().into(),
                 holder,
-                next_epoch: FIRST_EPOCH,
+                next_epoch: INITIAL_EPOCH,
                 fetched: BTreeSet::new(),
                 visited: BTreeSet::new(),
             };
@@ -69,7 +69,7 @@ impl Sessions {
         }
         let session = self.0.get_mut(key).ok_or(ErrorCode::ShareSessionNotFound)?;
         match epoch {
-            FIRST_EPOCH | LAST_EPOCH => session.fetched.clear(),
+            INITIAL_EPOCH | FINAL_EPOCH => session.fetched.clear(),
             _ if epoch == session.next_epoch => {}
             _ => return Err(ErrorCode::InvalidShareSessionEpoch),
         }
@@ -78,8 +78,8 @@ impl Sessions {
     }
 
     /// Removes a closed session, unless a later request has reopened it.
-    pub(crate) fn remove_closed(&mut self, key: &Whose) -> Option<Session> {
-        let is_closed = self.0.get(key)?.next_epoch == FIRST_EPOCH;
+    pub(crate) fn remove_closed(&mut self, key: &SessionKey) -> Option<Session> {
+        let is_closed = self.0.get(key)?.next_epoch == INITIAL_EPOCH;
         if is_closed { self.0.remove(key) } else { None }
     }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use config::internal_topics::SHARE_STATE_TOPIC;
 use coordinator::machine::Decision;
-use coordinator::share::states::{Prune, States};
+use coordinator::share::states::{Prune, ShareStates};
 use protocol::error_code::ErrorCode;
 
 use crate::coordinator_runtime::running::Running;
@@ -18,7 +18,7 @@ use crate::shard::Shard;
 const SNAPSHOTS_PER_WRITE: usize = 200;
 const PRUNE_BACKOFF: Duration = Duration::from_secs(1);
 
-impl Coordinated for States {
+impl Coordinated for ShareStates {
     const TOPIC: &'static str = SHARE_STATE_TOPIC;
 
     fn coordinators(shard: &Shard) -> &Coordinators<Self> {
@@ -41,7 +41,7 @@ impl Coordinated for States {
     }
 }
 
-async fn prune(shard: &Rc<Shard>, running: &Rc<Running<States>>) -> Result<(), ErrorCode> {
+async fn prune(shard: &Rc<Shard>, running: &Rc<Running<ShareStates>>) -> Result<(), ErrorCode> {
     let begun = running.write(shard, |states, now| {
         Decision::only(states.begin_pruning(now, &shard.image()))
     });

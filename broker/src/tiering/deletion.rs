@@ -69,7 +69,7 @@ pub(super) fn of_deleted_topic(catalog: &Catalog) -> Vec<Arc<Segment>> {
 /// have been marked by `abandoned_before_ms`.
 pub(super) fn next_objects(catalog: &Catalog, abandoned_before_ms: i64) -> Vec<Arc<Segment>> {
     catalog
-        .doomed(abandoned_before_ms)
+        .ready_for_deletion(abandoned_before_ms)
         .take(SEGMENTS_MAX)
         .collect()
 }

@@ -16,7 +16,7 @@ use runtime::{clock, tasks};
 use storage::log::{Log, LogPart, LogSlice};
 
 use super::read;
-use super::read::Piece;
+use super::read::RemoteBatches;
 use crate::partition::Isolation;
 use crate::partition::watches::Awaited;
 use crate::shard::Shard;
@@ -45,7 +45,7 @@ impl Key {
 }
 
 struct Outcome {
-    piece: Result<Piece, ErrorCode>,
+    piece: Result<RemoteBatches, ErrorCode>,
     at: Duration,
     is_delivered: bool,
 }
@@ -80,13 +80,13 @@ impl RemoteFetches {
 
 /// Returns the result of the remote read at `offset`, or `None` until there is one. Starts the read if there is room
 /// for it.
-pub(crate) fn look(
+pub(crate) fn poll(
     shard: &Rc<Shard>,
     log: &Rc<Log>,
     offset: i64,
     bytes_max: usize,
     isolation: Isolation,
-) -> Option<Result<Piece, ErrorCode>> {
+) -> Option<Result<RemoteBatches, ErrorCode>> {
     let key = Key::new(log.id().partition_id(), offset, isolation);
     let mut reads = shard.tiering.fetches.reads.borrow_mut();
     if let Some(read) = reads.get_mut(&key) {
@@ -115,7 +115,8 @@ pub(crate) fn look(
         let (shard, log) = (Rc::clone(shard), Rc::clone(log));
         tasks::spawn(async move {
             let piece =
-                read::piece(&shard, &log, offset, bytes_max.min(BYTES_MAX), isolation).await;
+                read::remote_batches(&shard, &log, offset, bytes_max.min(BYTES_MAX), isolation)
+                    .await;
             if piece.is_err() {
                 tasks::sleep(FAILURE_DELAY).await;
             }

@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 
 use anyhow::{Context as _, ensure};
 use config::Settings;
-use config::tiering::of_store;
+use config::tiering::store_configs;
 use foldhash::{HashMap, HashSet};
 use metadata::image::{ClusterImage, ConfigResource};
 use protocol::partition_id::PartitionId;
@@ -110,8 +110,9 @@ pub(crate) fn open(settings: &Settings) -> anyhow::Result<Option<Remote>> {
         threads: (settings.shards as usize).div_ceil(SHARDS_PER_THREAD),
         on_thread_start: || host::lower_thread_priority(NICE),
     };
-    let remote = Remote::start(&of_store(settings.layers()), &options).context("tiered storage")?;
-    storage::recovery::mark_spread(&settings.data_dir)?;
+    let remote =
+        Remote::start(&store_configs(settings.layers()), &options).context("tiered storage")?;
+    storage::recovery::mark_data_elsewhere(&settings.data_dir)?;
     Ok(Some(remote))
 }
 

@@ -9,7 +9,7 @@ use std::rc::Rc;
 
 use anyhow::Context as _;
 use bytes::Bytes;
-use host::tally::Tally;
+use host::process_metrics::ProcessMetric;
 use protocol::error_code::ErrorCode;
 use protocol::records::{BatchBuilder, BatchHeader, BatchIter, BatchOptions};
 use storage::log::aborted::AbortedTransaction;
@@ -21,10 +21,10 @@ use crate::partition::{Isolation, Partition};
 use crate::shard::Shard;
 
 /// Whole batches and, for `read_committed` consumers, the aborted transactions among them.
-pub(crate) type Piece = (Bytes, Vec<AbortedTransaction>);
+pub(crate) type RemoteBatches = (Bytes, Vec<AbortedTransaction>);
 
 fn report_read_error(log: &Log, error: &anyhow::Error) -> ErrorCode {
-    Tally::RemoteFetchErrors.add(1);
+    ProcessMetric::RemoteFetchErrors.add(1);
     tracing::error!("{}: the remote tier cannot be read: {error:#}", log.id());
     ErrorCode::KafkaStorageError
 }
@@ -43,13 +43,13 @@ async fn link_at(shard: &Rc<Shard>, log: &Log, offset: i64) -> anyhow::Result<Li
     known().with_context(|| format!("there is no copy of offset {offset}; restore the objects, or delete the records up to the next one"))
 }
 
-pub(crate) async fn piece(
+pub(crate) async fn remote_batches(
     shard: &Rc<Shard>,
     log: &Log,
     offset: i64,
     bytes_max: usize,
     isolation: Isolation,
-) -> Result<Piece, ErrorCode> {
+) -> Result<RemoteBatches, ErrorCode> {
     let read = async {
         let mut link = link_at(shard, log, offset).await?;
         let next = shard
@@ -75,8 +75,8 @@ pub(crate) async fn piece(
                         });
                 }
             })?;
-        Tally::RemoteFetches.add(1);
-        Tally::RemoteFetchBytes.add(batches.len());
+        ProcessMetric::RemoteFetches.add(1);
+        ProcessMetric::RemoteFetchBytes.add(batches.len());
         if batches.is_empty() {
             return Ok((empty_batch(&link), Vec::new()));
         }

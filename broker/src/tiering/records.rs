@@ -39,7 +39,7 @@ pub(super) fn metadata_partitions(image: &ClusterImage) -> Vec<MetadataPartition
         (0..)
             .zip(&topic.partitions)
             .map(|(index, partition)| MetadataPartition {
-                id: (topic.id, index),
+                id: PartitionId::new(topic.id, index),
                 leader: partition.leader,
             })
             .collect()
@@ -64,7 +64,7 @@ pub(super) async fn metadata_partition_of(
         })?;
     let index = metadata_partition(id, topic.partitions.len());
     Ok(MetadataPartition {
-        id: (topic.id, index),
+        id: PartitionId::new(topic.id, index),
         leader: topic
             .partition(index)
             .map_or(-1, |partition| partition.leader),
@@ -175,7 +175,7 @@ async fn with_timeout<T>(
     result.with_context(|| {
         format!(
             "{REMOTE_LOG_METADATA_TOPIC}-{} at broker {}",
-            metadata.id.1, metadata.leader
+            metadata.id.index, metadata.leader
         )
     })
 }
@@ -208,10 +208,10 @@ async fn fetch(
                 .map_err(to_error)?;
             Ok((slice.to_vec(&owner.ring, &owner.pool).await?.into(), end))
         };
-        return shard.ask(shard.owner_of(id), local).await;
+        return shard.call(shard.owner_of(id), local).await;
     }
     let partitions = vec![FetchPartition {
-        partition: id.1,
+        partition: id.index,
         fetch_offset,
         partition_max_bytes: FETCH_BYTES,
         ..Default::default()
@@ -219,12 +219,12 @@ async fn fetch(
     let request = FetchRequest {
         topics: vec![FetchTopic {
             topic: REMOTE_LOG_METADATA_TOPIC.to_owned(),
-            topic_id: id.0,
+            topic_id: id.topic_id,
             partitions,
         }],
         ..Default::default()
     };
-    let responses = peers::ask(shard, leader, &request).await?.responses;
+    let responses = peers::send(shard, leader, &request).await?.responses;
     let response = responses
         .into_iter()
         .flat_map(|topic| topic.partitions)
@@ -254,10 +254,13 @@ async fn produce(
             })
             .await
         };
-        return shard.ask(shard.owner_of(id), local).await.map_err(to_error);
+        return shard
+            .call(shard.owner_of(id), local)
+            .await
+            .map_err(to_error);
     }
     let partition_data = vec![PartitionProduceData {
-        index: id.1,
+        index: id.index,
         records: Some(batch),
     }];
     let request = ProduceRequest {
@@ -266,11 +269,11 @@ async fn produce(
         timeout_ms: REQUEST_TIMEOUT.as_millis().try_into()?,
         topic_data: vec![TopicProduceData {
             name: REMOTE_LOG_METADATA_TOPIC.to_owned(),
-            topic_id: id.0,
+            topic_id: id.topic_id,
             partition_data,
         }],
     };
-    let responses = peers::ask(shard, leader, &request).await?.responses;
+    let responses = peers::send(shard, leader, &request).await?.responses;
     check(
         responses
             .iter()

@@ -65,7 +65,7 @@ async fn restart_exclusively(
         "the leader's local log starts at offset {}, which this replica has reached",
         tier.earliest_local
     );
-    log.restart_behind(TierEnd {
+    log.restart_after_tier(TierEnd {
         earliest_offset: tier.earliest,
         end_offset,
         epochs,
@@ -92,7 +92,7 @@ async fn starting_point(
     let (mut leader_epochs, _) = tiering.remote()?.state_at_end(&last).await?;
     leader_epochs.truncate_from_end(offset + 1);
     let lineage = |epoch| leader_epochs.end_offset_for(epoch, offset + 1);
-    let follows_last_tiered = shard.settings_now.borrow().tiering.follows_last_tiered;
+    let follows_last_tiered = shard.current_settings.borrow().tiering.follows_last_tiered;
     let link = tiering.with_catalog(id, |catalog| {
         let chain = catalog.chain(tier.earliest_local - 1, &lineage);
         let mut complete = chain.filter(Link::is_whole);

@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use anyhow::Result;
 use config::internal_topics::REMOTE_LOG_METADATA_TOPIC;
-use config::tiering::TierUse;
-use host::tally::Tally;
+use config::tiering::RemoteStorageMode;
+use host::process_metrics::ProcessMetric;
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use runtime::{clock, tasks};
@@ -32,7 +32,7 @@ pub(crate) async fn run(shard: Rc<Shard>, remote: Remote, deleted: BTreeSet<Uuid
     shard.tiering.deleted_topics.borrow_mut().extend(deleted);
     let (mut wall_clock, permits) = (WallClock::default(), Rc::new(Budget::new(CONCURRENCY_MAX)));
     while !shard.stop.is_requested() {
-        let settings = Arc::clone(&shard.settings_now.borrow());
+        let settings = Arc::clone(&shard.current_settings.borrow());
         remote.set_rates(settings.tiering.copy_rate, settings.tiering.fetch_rate);
         let now_ms = clock::now_ms();
         // After a clock jump, use time 0 so that nothing expires.
@@ -49,7 +49,7 @@ pub(crate) async fn run(shard: Rc<Shard>, remote: Remote, deleted: BTreeSet<Uuid
 }
 
 pub(super) fn report_failure(what: impl Display, error: &anyhow::Error) {
-    Tally::RemoteCopyErrors.add(1);
+    ProcessMetric::RemoteCopyErrors.add(1);
     tracing::warn!("{what}: the remote tier has to wait for the next round: {error:#}");
 }
 
@@ -57,7 +57,7 @@ async fn round(shard: &Rc<Shard>, permits: &Rc<Budget>, now_ms: i64) -> Result<(
     let image = shard.image();
     let node_id = shard.settings.node_id;
     let tiering = &shard.tiering;
-    let is_known = |id: &PartitionId| image.topic_by_id(id.0).is_some();
+    let is_known = |id: &PartitionId| image.topic_by_id(id.topic_id).is_some();
     forget_unknown(tiering, is_known);
     // The leader of a metadata partition cleans up the deleted topics that are recorded in it.
     let mut by_metadata_partition: BTreeMap<MetadataPartition, Vec<PartitionId>> =
@@ -86,7 +86,7 @@ async fn round(shard: &Rc<Shard>, permits: &Rc<Budget>, now_ms: i64) -> Result<(
         .iter()
         .filter(|topic| !topic.internal && &*topic.name != REMOTE_LOG_METADATA_TOPIC)
     {
-        let is_off = shard.topic_config(&image, topic).tier == TierUse::Off;
+        let is_off = shard.topic_config(&image, topic).tier == RemoteStorageMode::Off;
         for id in shard.owned_of(topic) {
             pieces.spend(1).await;
             let partition = if is_off {
@@ -166,7 +166,7 @@ async fn run_steps(shard: Rc<Shard>, permits: Rc<Budget>, id: PartitionId, now_m
             Ok(false) => {}
             Err(error) => match shard.partitions.get(id) {
                 Some(partition) => report_failure(partition.log().id(), &error),
-                None => report_failure(id.0, &error),
+                None => report_failure(id.topic_id, &error),
             },
         }
         break;

@@ -5,9 +5,9 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use anyhow::{Result, ensure};
-use config::tiering::TierUse;
+use config::tiering::RemoteStorageMode;
 use config::topic::TopicConfig;
-use host::tally::Tally;
+use host::process_metrics::ProcessMetric;
 use protocol::partition_id::PartitionId;
 use quorum::driver::startup::random_id;
 use runtime::clock;
@@ -26,8 +26,8 @@ use crate::shard::Shard;
 pub(super) async fn step(shard: &Rc<Shard>, id: PartitionId, now_ms: i64) -> Result<bool> {
     let image = shard.image();
     let tiering = &shard.tiering;
-    let Some(topic) = image.topic_by_id(id.0) else {
-        if tiering.deleted_topics.borrow().contains(&id.0) {
+    let Some(topic) = image.topic_by_id(id.topic_id) else {
+        if tiering.deleted_topics.borrow().contains(&id.topic_id) {
             let segments = tiering.with_catalog(id, |catalog| deletion::of_deleted_topic(catalog));
             records::write(shard, &segments, State::DeleteStarted).await?;
         }
@@ -44,7 +44,7 @@ pub(super) async fn step(shard: &Rc<Shard>, id: PartitionId, now_ms: i64) -> Res
     let log = partition.log();
     let leader_epoch = partition.leader_epoch();
     tiering.with_catalog(id, |catalog| catalog.missing.clear());
-    if config.tier == TierUse::Copies {
+    if config.tier == RemoteStorageMode::Copies {
         let uncopied = tiering.uncopied(log);
         tiering.copied_until.borrow_mut().insert(id, uncopied);
     } else {
@@ -53,7 +53,7 @@ pub(super) async fn step(shard: &Rc<Shard>, id: PartitionId, now_ms: i64) -> Res
     if !partition.is_led_here() {
         return apply_local_retention(shard, log, &config, now_ms).await;
     }
-    if config.tier == TierUse::Deletes {
+    if config.tier == RemoteStorageMode::Deletes {
         // Remote storage is being disabled with deletion: keep only the local log.
         log.advance_start_offset(log.start_offset()).await?;
         let segments =
@@ -65,7 +65,7 @@ pub(super) async fn step(shard: &Rc<Shard>, id: PartitionId, now_ms: i64) -> Res
     // A failure of one of these three operations does not prevent the others.
     let remote_deletion = delete_objects(shard, id).await;
     let local_deletion = apply_local_retention(shard, log, &config, now_ms).await;
-    let copy = if config.tier == TierUse::Copies && partition.is_led_here() {
+    let copy = if config.tier == RemoteStorageMode::Copies && partition.is_led_here() {
         copy_next(shard, log).await
     } else {
         Ok(false)
@@ -114,7 +114,7 @@ async fn delete_objects(shard: &Rc<Shard>, id: PartitionId) -> Result<bool> {
     });
     for segment in &segments {
         shard.tiering.remote()?.delete(segment).await?;
-        Tally::RemoteDeletes.add(1);
+        ProcessMetric::RemoteDeletes.add(1);
     }
     records::write(shard, &segments, State::DeleteFinished).await?;
     Ok(segments.len() == deletion::SEGMENTS_MAX)
@@ -212,8 +212,8 @@ async fn copy_next(shard: &Rc<Shard>, log: &Log) -> Result<bool> {
         .copy(segment, local, before, expiry)
         .await?;
     records::write(shard, &segments, State::CopyFinished).await?;
-    Tally::RemoteCopies.add(1);
-    Tally::RemoteCopyBytes.add(segment.bytes);
+    ProcessMetric::RemoteCopies.add(1);
+    ProcessMetric::RemoteCopyBytes.add(segment.bytes);
     let state = tiering.with_catalog(id, |catalog| catalog.state_of(segment));
     if state.is_none() {
         // The next leader abandoned this copy, and cleaned up before the objects were written.

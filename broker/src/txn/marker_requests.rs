@@ -103,7 +103,13 @@ pub(crate) fn report_stall(shard: &Shard, id: PartitionId, error: &MarkerError) 
     shard.stalls.report(Activity::Marker, id, detail)
 }
 
-fn leader_of(image: &ClusterImage, (topic, index): PartitionId) -> Option<i32> {
+fn leader_of(
+    image: &ClusterImage,
+    PartitionId {
+        topic_id: topic,
+        index,
+    }: PartitionId,
+) -> Option<i32> {
     let partition = image.topic_by_id(topic)?.partition(index)?;
     (partition.leader >= 0).then_some(partition.leader)
 }
@@ -126,11 +132,11 @@ async fn write_remote(shard: &Shard, leader: i32, marker: Marker, ids: &[Partiti
     let request = WriteTxnMarkersRequest {
         markers: markers.collect(),
     };
-    let response = match peers::ask(shard, leader, &request).await {
+    let response = match peers::send(shard, leader, &request).await {
         Ok(response) => response,
         Err(error) => return fail_all(ids, &MarkerError::RequestFailed(error.to_string())),
     };
-    let result_of = |(topic_id, index): PartitionId| {
+    let result_of = |PartitionId { topic_id, index }: PartitionId| {
         let topic = image.topic_by_id(topic_id);
         let code =
             topic.and_then(|topic| code_of(&response, marker.producer_id, &topic.name, index));
@@ -141,7 +147,10 @@ async fn write_remote(shard: &Shard, leader: i32, marker: Marker, ids: &[Partiti
 
 fn encode(
     image: &ClusterImage,
-    (topic, index): PartitionId,
+    PartitionId {
+        topic_id: topic,
+        index,
+    }: PartitionId,
     marker: &Marker,
 ) -> Option<WritableTxnMarker> {
     let topic = image.topic_by_id(topic)?;

@@ -16,7 +16,7 @@ use storage::log::Appended;
 use storage::log::transactions::Marker;
 
 use crate::coordinator_runtime;
-use crate::partition::{InLog, IndexedResults, Partition, Until, wait_for_all};
+use crate::partition::{IndexedResults, Partition, PendingAppend, Until, wait_for_all};
 use crate::shard::owners::{by_owner, in_order, on_owners};
 use crate::shard::{Shard, append_order};
 
@@ -89,7 +89,7 @@ fn append(
             };
             (
                 index,
-                appended.map(|appended| InLog::new(partition, appended)),
+                appended.map(|appended| PendingAppend::new(partition, appended)),
             )
         };
         let appended = markers.into_iter().map(append).collect();

@@ -8,7 +8,6 @@
 //! wait for a completion), `remote_coordinator` (a coordinator on another broker), `producer_ids`
 //! (blocks of ids from the controller).
 
-pub(crate) mod admission;
 pub(crate) mod completions;
 mod marker_requests;
 pub(crate) mod markers;
@@ -16,3 +15,4 @@ mod pending_markers;
 pub(crate) mod producer_ids;
 mod remote_coordinator;
 pub(crate) mod requests;
+pub(crate) mod verification;

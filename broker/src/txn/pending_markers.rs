@@ -92,7 +92,7 @@ async fn write_markers(shard: &Rc<Shard>, running: &Running<Transactions>, prepa
     let mut missing = partitions_of(&shard.image(), &prepared.topics);
     while !missing.is_empty() && running.is_loaded() {
         assert!(
-            running.look(|transactions| transactions.is_prepared(prepared)),
+            running.peek(|transactions| transactions.is_prepared(prepared)),
             "a transaction stays prepared until its markers are written"
         );
         let results = marker_requests::write(shard, marker, std::mem::take(&mut missing)).await;
@@ -134,12 +134,18 @@ fn partitions_of(image: &ClusterImage, topics: &Topics) -> Vec<PartitionId> {
         let existing = partitions
             .iter()
             .filter(|index| topic.partition(**index).is_some());
-        ids.extend(existing.map(|index| (topic.id, *index)));
+        ids.extend(existing.map(|index| PartitionId::new(topic.id, *index)));
     }
     ids
 }
 
-fn exists(image: &ClusterImage, (topic, index): PartitionId) -> bool {
+fn exists(
+    image: &ClusterImage,
+    PartitionId {
+        topic_id: topic,
+        index,
+    }: PartitionId,
+) -> bool {
     let topic = image.topic_by_id(topic);
     topic.is_some_and(|topic| topic.partition(index).is_some())
 }

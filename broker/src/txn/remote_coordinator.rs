@@ -49,7 +49,7 @@ pub(crate) async fn add_or_verify(
         transactions: vec![transaction],
         ..Default::default()
     };
-    let result = peers::ask(shard, coordinator, &request).await;
+    let result = peers::send(shard, coordinator, &request).await;
     let response = result.map_err(|error| {
         tracing::debug!("AddPartitionsToTxn request to the coordinator failed: {error}");
         ErrorCode::CoordinatorNotAvailable

@@ -15,7 +15,7 @@ use runtime::clock;
 use runtime::tasks::Elapsed;
 
 use crate::coordinator_runtime::running::Running;
-use crate::coordinator_runtime::{Coordinated, Coordinators, Place, active, place_of};
+use crate::coordinator_runtime::{Coordinated, CoordinatorLocation, Coordinators, active, locate};
 use crate::shard::Shard;
 use crate::txn::completions::Completions;
 use crate::txn::pending_markers::{self, PendingMarkers};
@@ -134,7 +134,7 @@ pub(crate) async fn add_partitions(
             }
         }
     };
-    shard.ask(location.owner, add).await
+    shard.call(location.owner, add).await
 }
 
 /// Returns the requested partitions that are not in the producer's transaction.
@@ -153,15 +153,18 @@ pub(crate) async fn missing_partitions(
         });
         verified.await?
     };
-    shard.ask(location.owner, verify).await
+    shard.call(location.owner, verify).await
 }
 
 /// Locates the coordinator of a transactional id, which must not be empty.
-fn locate_coordinator(shard: &Shard, transactional_id: &str) -> Result<Place, ErrorCode> {
+fn locate_coordinator(
+    shard: &Shard,
+    transactional_id: &str,
+) -> Result<CoordinatorLocation, ErrorCode> {
     if transactional_id.is_empty() {
         return Err(ErrorCode::InvalidRequest);
     }
-    place_of::<Transactions>(shard, transactional_id)
+    locate::<Transactions>(shard, transactional_id)
 }
 
 /// Runs `operation` on the coordinator of a transactional id.
@@ -170,7 +173,7 @@ async fn decide<R: Send + 'static>(
     transactional_id: &str,
     operation: impl FnOnce(&mut Transactions, Now) -> Decision<Transactions, R> + Send + 'static,
 ) -> Result<R, ErrorCode> {
-    let location = place_of::<Transactions>(shard, transactional_id)?;
+    let location = locate::<Transactions>(shard, transactional_id)?;
     let decide = move |owner: Rc<Shard>| async move {
         let running = active::<Transactions>(&owner, location.index).await?;
         let response = running.write(&owner, operation).await?;
@@ -178,5 +181,5 @@ async fn decide<R: Send + 'static>(
         running.read(&owner, |_| ()).await?;
         Ok(response)
     };
-    shard.ask(location.owner, decide).await
+    shard.call(location.owner, decide).await
 }

@@ -9,7 +9,7 @@ use config::client_properties::{complete, read_properties, to_layers};
 use config::load::process_environment;
 use security::outbound;
 
-use crate::cluster::{Cluster, Route};
+use crate::cluster::{Cluster, ConnectOptions};
 use crate::text::{address, pair};
 
 #[derive(Args, Debug, Clone)]
@@ -44,14 +44,14 @@ impl Target {
             .map_or("127.0.0.1:9092", String::as_str)
             .split(',')
             .filter(|server| !server.trim().is_empty());
-        let route = Route {
+        let route = ConnectOptions {
             servers: servers.map(address).collect::<Result<_>>()?,
             security: outbound::of_tool(&to_layers(&properties))?,
             client_id: properties
                 .get("client.id")
                 .map_or(client_id, String::as_str)
                 .to_owned(),
-            shortcut: Vec::new(),
+            local_addresses: Vec::new(),
         };
         let mut cluster = Cluster::new(route, retry_timeout)?;
         cluster.properties = properties;

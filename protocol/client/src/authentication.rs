@@ -164,7 +164,7 @@ async fn send(
 }
 
 fn authentication_error(address: SocketAddr, reason: &str) -> ConnectionError {
-    ConnectionError::Login {
+    ConnectionError::Authentication {
         address,
         reason: reason.replace(char::is_control, " "),
     }

@@ -61,17 +61,17 @@ pub enum ConnectionError {
     #[error("the broker has no version of {0} that this client knows")]
     NoVersion(ApiKey),
     #[error("SASL authentication with {address} failed: {reason}")]
-    Login { address: SocketAddr, reason: String },
+    Authentication { address: SocketAddr, reason: String },
 }
 
 impl ConnectionError {
     /// Whether the error is retriable: the broker may become reachable again.
-    pub fn may_pass(&self) -> bool {
+    pub fn is_retriable(&self) -> bool {
         match self {
             Self::Connect { .. } | Self::Io { .. } | Self::Closed { .. } | Self::Timeout(_) => true,
             Self::Length(_)
             | Self::TooLarge { .. }
-            | Self::Login { .. }
+            | Self::Authentication { .. }
             | Self::Correlation { .. }
             | Self::Decode { .. }
             | Self::NoVersion(_) => false,
@@ -89,14 +89,14 @@ pub struct Security {
 /// A connection, made of a sending half and a receiving half.
 #[derive(Debug)]
 pub struct Connection {
-    pub outlet: Outlet,
-    pub inlet: Inlet,
+    pub outlet: WriteHalf,
+    pub inlet: ReadHalf,
     host: Box<str>,
     reauthentication: Option<Reauthentication>,
 }
 
 /// The half of a connection that sends requests.
-pub struct Outlet {
+pub struct WriteHalf {
     outgoing: Outgoing,
     address: SocketAddr,
     client_id: Rc<str>,
@@ -106,14 +106,14 @@ pub struct Outlet {
 }
 
 /// The half of a connection that receives responses.
-pub struct Inlet {
+pub struct ReadHalf {
     incoming: Incoming,
     address: SocketAddr,
     next_response: i32,
     received_bytes: u64,
 }
 
-impl fmt::Debug for Outlet {
+impl fmt::Debug for WriteHalf {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Outlet")
             .field("address", &self.address)
@@ -121,7 +121,7 @@ impl fmt::Debug for Outlet {
     }
 }
 
-impl fmt::Debug for Inlet {
+impl fmt::Debug for ReadHalf {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Inlet")
             .field("address", &self.address)
@@ -164,13 +164,13 @@ impl Connection {
                 .await?
                 .map_err(failed)?;
         }
-        let inlet = Inlet {
+        let inlet = ReadHalf {
             incoming: wire.incoming,
             address,
             next_response: 0,
             received_bytes: 0,
         };
-        let outlet = Outlet {
+        let outlet = WriteHalf {
             outgoing: wire.outgoing,
             address,
             client_id: client_id.into(),
@@ -270,7 +270,7 @@ async fn secure(wire: &mut Wire, config: &Arc<ClientConfig>, host: &str) -> io::
     wire.secure(Box::new(handshake)).await.map(drop)
 }
 
-impl Outlet {
+impl WriteHalf {
     /// The highest version of an API that both sides support.
     ///
     /// # Errors
@@ -327,7 +327,7 @@ impl Outlet {
     }
 }
 
-impl Inlet {
+impl ReadHalf {
     /// Decodes a response frame.
     ///
     /// # Errors

@@ -4,11 +4,13 @@
 
 mod authentication;
 mod connection;
-mod refusal;
+mod response_error;
 mod versions;
 pub mod wire;
 
 pub use self::authentication::Credentials;
-pub use self::connection::{Connection, ConnectionError, Inlet, Outlet, Security, set_length};
-pub use self::refusal::Refusal;
+pub use self::connection::{
+    Connection, ConnectionError, ReadHalf, Security, WriteHalf, set_length,
+};
+pub use self::response_error::ResponseError;
 pub use self::versions::Versions;

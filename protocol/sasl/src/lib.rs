@@ -59,28 +59,28 @@ impl Mechanism {
     /// Kafka's generic authentication error, which reveals nothing to the client. `cause` is only
     /// logged.
     pub fn denied(self, cause: impl Into<Cow<'static, str>>) -> Denied {
-        let told = format!(
+        let message = format!(
             "Authentication failed during authentication due to invalid credentials with SASL mechanism {}",
             self.name()
         );
-        Denied::new(told, cause)
+        Denied::new(message, cause)
     }
 }
 
 /// An authentication failure. It never contains a secret.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{told} ({cause})")]
+#[error("{message} ({cause})")]
 pub struct Denied {
     /// The error message for the client, in Kafka's wording.
-    pub told: String,
+    pub message: String,
     /// The cause, which goes only to the broker's log.
     pub cause: Cow<'static, str>,
 }
 
 impl Denied {
-    pub fn new(told: impl Into<String>, cause: impl Into<Cow<'static, str>>) -> Self {
+    pub fn new(message: impl Into<String>, cause: impl Into<Cow<'static, str>>) -> Self {
         Self {
-            told: told.into(),
+            message: message.into(),
             cause: cause.into(),
         }
     }
@@ -88,10 +88,10 @@ impl Denied {
     /// Kafka's message says whether the connection was authenticated before.
     #[must_use]
     pub fn during_reauthentication(self) -> Self {
-        let told = self
-            .told
+        let message = self
+            .message
             .replacen("during authentication", "during re-authentication", 1);
-        Self { told, ..self }
+        Self { message, ..self }
     }
 
     /// The client requested an authorization id other than the user it authenticated as.

@@ -1,7 +1,7 @@
 //! Delivery of requests and responses, which may be lost, delayed, duplicated, reordered, or refused by a stopped
 //! server.
 
-use raft::{Answer, Call, Input, Outcome, Peer, Refusal, Reply, Request, Snapshot};
+use raft::{Call, Input, Outcome, Peer, Rejection, Reply, Request, Response, Snapshot};
 
 use super::super::invariants::{Violation, broken};
 use super::{Cluster, Event, REQUEST_TIMEOUT};
@@ -32,8 +32,8 @@ impl Cluster {
         let others = self.plan.servers() - 1;
         let to = match to {
             Peer::Node(id) => id,
-            Peer::Anyone if others == 0 => return Ok(()),
-            Peer::Anyone => {
+            Peer::Any if others == 0 => return Ok(()),
+            Peer::Any => {
                 let other = self.random.below(u64::from(others.unsigned_abs()));
                 (from + 1 + i32::try_from(other).unwrap()) % self.plan.servers()
             }
@@ -100,7 +100,7 @@ impl Cluster {
         let by = to;
         self.pending_requests
             .insert(context, PendingRequest { sent, by, at: now });
-        self.step(to, Input::Asked { context, request })
+        self.step(to, Input::Request { context, request })
     }
 
     /// The server is down. If its machine is running, it refuses the connection.
@@ -125,7 +125,7 @@ impl Cluster {
     pub(super) fn reply(&mut self, from: i32, reply: Reply) -> Result<(), Violation> {
         let Reply {
             context,
-            mut answer,
+            mut response,
         } = reply;
         let Some(pending_request) = self.pending_requests.remove(&context) else {
             return Err(broken(
@@ -133,24 +133,24 @@ impl Cluster {
                 format!("{from} responds to {context} twice"),
             ));
         };
-        self.add_data(from, &mut answer);
+        self.add_data(from, &mut response);
         let sent = pending_request.sent;
         let server = &self.servers[usize::try_from(from).unwrap()];
-        self.invariants.on_reply(server, &sent.request, &answer)?;
+        self.invariants.on_reply(server, &sent.request, &response)?;
         let arrivals = self.network.arrivals(from, sent.from, self.now);
         if arrivals.is_empty() {
             self.fail_late(&sent);
         }
         for at in arrivals {
             let (to, incarnation, call) = (sent.from, sent.incarnation, sent.call);
-            let answer = answer.clone();
+            let response = response.clone();
             self.queue.push(
                 at,
                 Event::Response {
                     to,
                     incarnation,
                     call,
-                    answer,
+                    response,
                 },
             );
         }
@@ -158,23 +158,23 @@ impl Cluster {
     }
 
     /// Adds the records or snapshot bytes from disk to a leader's response, which has only their position.
-    fn add_data(&mut self, from: i32, answer: &mut Answer) {
+    fn add_data(&mut self, from: i32, response: &mut Response) {
         let count = usize::try_from(self.random.between((1, 4))).unwrap();
         let server = self.server(from);
-        if let Outcome::Records { from, batches, .. } = &mut answer.outcome
+        if let Outcome::Records { from, batches, .. } = &mut response.outcome
             && !server.is_kafka
         {
             *batches = server.durable.read(*from, server.durable_end(), count);
         }
         if let Outcome::SnapshotPart {
             snapshot, position, ..
-        } = answer.outcome
+        } = response.outcome
         {
             let found = server.durable.snapshots.iter();
             let mut found =
                 found.filter(|known| known.end == snapshot && position < known.data.len());
-            answer.outcome = found.next().map_or(
-                Outcome::Refused(Refusal::SnapshotNotFound),
+            response.outcome = found.next().map_or(
+                Outcome::Rejected(Rejection::SnapshotNotFound),
                 |Snapshot { data, .. }| {
                     let part_bytes = usize::try_from(self.plan.part_bytes).unwrap();
                     Outcome::SnapshotPart {

@@ -64,7 +64,7 @@ impl Cluster {
             self.pause_client(client, 3_000);
             return Ok(());
         };
-        let epoch = machine.standing().epoch;
+        let epoch = machine.epoch_state().epoch;
         self.next_operation += 1;
         let operation = self.next_operation;
         let state = &mut self.clients[client];

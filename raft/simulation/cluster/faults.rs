@@ -129,10 +129,10 @@ impl Cluster {
         let change = match *operation {
             Operation::Add {
                 server,
-                is_answered_early,
+                responds_before_commit,
             } => VoterChange::Add {
                 voter: self.server(server).voter(),
-                is_answered_early,
+                responds_before_commit,
             },
             // Kafka's quorum may stall forever here: a removed leader cannot replicate records that only it has.
             Operation::Remove { server } if server == leader && self.server(leader).is_kafka => {

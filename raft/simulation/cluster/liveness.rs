@@ -77,9 +77,9 @@ impl Cluster {
         let Some(machine) = &self.server(id).machine else {
             return;
         };
-        let standing = machine.standing();
-        let epoch = standing.epoch;
-        let serves = standing.leader == Some(id) && committed.epoch == epoch;
+        let epoch_state = machine.epoch_state();
+        let epoch = epoch_state.epoch;
+        let serves = epoch_state.leader == Some(id) && committed.epoch == epoch;
         let Some(liveness) = &mut self.liveness else {
             return;
         };
@@ -116,12 +116,12 @@ impl Cluster {
     /// The leader's epoch, if it has a follower whose log has not reached that epoch. Catching up takes time in
     /// proportion to the log, not to a timeout. The final check verifies that it finishes within this epoch.
     fn epoch_of_catching_up(&self, leader: i32) -> Option<i32> {
-        let epoch = self.server(leader).machine.as_ref()?.standing().epoch;
+        let epoch = self.server(leader).machine.as_ref()?.epoch_state().epoch;
         let catches_up = |server: &Server| {
-            let standing = server.machine.as_ref().map(Machine::standing);
-            standing
-                .is_some_and(|standing| (standing.epoch, standing.leader) == (epoch, Some(leader)))
-                && server.written.end().epoch < epoch
+            let epoch_state = server.machine.as_ref().map(Machine::epoch_state);
+            epoch_state.is_some_and(|epoch_state| {
+                (epoch_state.epoch, epoch_state.leader) == (epoch, Some(leader))
+            }) && server.written.end().epoch < epoch
         };
         self.servers.iter().any(catches_up).then_some(epoch)
     }
@@ -131,7 +131,7 @@ impl Cluster {
         let line = |server: &Server| {
             let quorums = server.written.quorums_from(i64::MAX, &server.formatted);
             let voters = quorums[0].voters.iter().map(|voter| voter.key.directory.0);
-            let role = server.machine.as_ref().map(Machine::standing);
+            let role = server.machine.as_ref().map(Machine::epoch_state);
             let (key, end) = (server.key().directory.0, server.written.end());
             let voters: Vec<u128> = voters.collect();
             format!("\n  {key}: {role:?}, {end:?}, voters {voters:?}")
@@ -155,7 +155,7 @@ impl Cluster {
             let Some(machine) = &server.machine else {
                 continue;
             };
-            let epoch = machine.standing().epoch;
+            let epoch = machine.epoch_state().epoch;
             if epoch != stable_epoch {
                 let detail = format!("{} is in epoch {epoch}, not {stable_epoch}", server.id);
                 return Err(broken("stability", detail));

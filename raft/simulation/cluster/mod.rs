@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use raft::{Answer, Config, Input, Quorum, RoleKind, Snapshot, VoterSet};
+use raft::{Config, Input, Quorum, Response, RoleKind, Snapshot, VoterSet};
 
 use self::calls::{PendingRequest, SentRequest};
 use self::clients::Client;
@@ -47,7 +47,7 @@ pub(crate) enum Event {
         to: i32,
         incarnation: u64,
         call: u64,
-        answer: Answer,
+        response: Response,
     },
     Fail {
         to: i32,
@@ -224,9 +224,9 @@ impl Cluster {
                 to,
                 incarnation,
                 call,
-                answer,
+                response,
             } if self.is_current(to, incarnation) => {
-                self.step(to, Input::Answered { call, answer })
+                self.step(to, Input::Response { call, response })
             }
             Event::Fail {
                 to,
@@ -372,8 +372,8 @@ impl Cluster {
     /// The server that considers itself leader in the highest epoch.
     fn leader(&self) -> Option<i32> {
         let leads = |server: &Server| {
-            let standing = server.machine.as_ref()?.standing();
-            (standing.role == RoleKind::Leader).then_some((standing.epoch, server.id))
+            let epoch_state = server.machine.as_ref()?.epoch_state();
+            (epoch_state.role == RoleKind::Leader).then_some((epoch_state.epoch, server.id))
         };
         self.servers
             .iter()

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use raft::{Batch, Call, Input, Output, Reply, RoleKind, Standing};
+use raft::{Batch, Call, EpochState, Input, Output, Reply, RoleKind};
 
 use super::super::application::Application;
 use super::super::invariants::{Violation, broken};
@@ -21,14 +21,14 @@ enum Message {
 /// The state of a machine before or after a step.
 #[derive(Clone, Copy, Debug)]
 struct Observed {
-    standing: Standing,
+    epoch_state: EpochState,
     committed: i64,
 }
 
 impl Observed {
     fn of(machine: &Machine) -> Self {
         Self {
-            standing: machine.standing(),
+            epoch_state: machine.epoch_state(),
             committed: machine.committed(),
         }
     }
@@ -48,16 +48,16 @@ impl Cluster {
         let step = machine.step(own, input, retained_batches);
         let after = Observed::of(machine);
         let step = step.map_err(|reason| broken("kafka-lives", format!("{id} ends: {reason}")))?;
-        self.trace(|_| format!("{id} -> {:?} {step:?}", after.standing));
+        self.trace(|_| format!("{id} -> {:?} {step:?}", after.epoch_state));
         check_step(id, before, after, &step.output)?;
-        self.perform(id, step, after.standing.role)?;
-        let is_new = after.standing.role == RoleKind::Leader
-            && (before.standing.role != RoleKind::Leader
-                || before.standing.epoch != after.standing.epoch);
+        self.perform(id, step, after.epoch_state.role)?;
+        let is_new = after.epoch_state.role == RoleKind::Leader
+            && (before.epoch_state.role != RoleKind::Leader
+                || before.epoch_state.epoch != after.epoch_state.epoch);
         if is_new && self.server(id).is_up() {
             self.report.elections.push(self.now);
             let server = &self.servers[usize::try_from(id).unwrap()];
-            self.invariants.on_leader(server, after.standing.epoch)?;
+            self.invariants.on_leader(server, after.epoch_state.epoch)?;
         }
         self.track_leader(id);
         self.schedule_tick(id);
@@ -178,7 +178,7 @@ impl Cluster {
             return self.crash(id, downtime, true);
         }
         self.apply_to_application(id, &output)?;
-        if let Some(operation) = output.refused {
+        if let Some(operation) = output.rejected_append {
             self.on_rejected(operation)?;
         }
         if let Some((Boundary::After, downtime)) = boundary {
@@ -288,13 +288,13 @@ fn check_step(
     after: Observed,
     output: &Output,
 ) -> Result<(), Violation> {
-    if let Some(fault) = output.fault {
+    if let Some(fault) = output.protocol_error {
         return Err(broken(
             "contract",
             format!("{id} reports a protocol error: {fault}"),
         ));
     }
-    if after.committed < before.committed || after.standing.epoch < before.standing.epoch {
+    if after.committed < before.committed || after.epoch_state.epoch < before.epoch_state.epoch {
         let detail = format!("{id}: the epoch or the high watermark falls to {after:?}");
         return Err(broken("contract", detail));
     }

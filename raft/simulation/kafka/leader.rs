@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use raft::{
-    Batch, ChangeError, ControlRecord, ControlRecords, FetchRequest, Outcome, Peer, Refusal,
+    Batch, ChangeError, ControlRecord, ControlRecords, FetchRequest, Outcome, Peer, Rejection,
     ReplicaKey, Request, VoterChange, VoterSet,
 };
 
@@ -115,7 +115,7 @@ impl KafkaVoter {
             .first()
             .is_some_and(|batch| batch.base_offset == end);
         if !matches!(self.state, State::Leader(_)) || !is_next {
-            self.pending.output.refused = Some(context);
+            self.pending.output.rejected_append = Some(context);
             return;
         }
         batches.into_iter().for_each(|batch| self.append(batch));
@@ -221,7 +221,7 @@ impl KafkaVoter {
         if let State::Leader(leader) = &mut self.state {
             let held = std::mem::take(&mut leader.held);
             for (context, _, _) in held {
-                self.reply(context, Outcome::Refused(Refusal::NotLeader));
+                self.reply(context, Outcome::Rejected(Rejection::NotLeader));
             }
         }
     }
@@ -300,7 +300,7 @@ impl KafkaVoter {
                 return Err(ChangeError::Duplicate(voter.key.id));
             }
             VoterChange::Add { voter, .. } if !leader.caught_up.contains(&voter.key) => {
-                return Err(ChangeError::Behind(voter.key));
+                return Err(ChangeError::NotCaughtUp(voter.key));
             }
             VoterChange::Add { voter, .. } => quorum.voters.with(voter),
             VoterChange::Remove(key) | VoterChange::Update(raft::Voter { key, .. })

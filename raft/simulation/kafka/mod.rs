@@ -19,8 +19,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use raft::{
-    Batch, Call, Changed, Config, FetchRequest, Input, Peer, Quorum, ReplicaKey, Request, RoleKind,
-    Standing, Vote, VoteRequest,
+    Batch, Call, ChangeResult, Config, EpochState, FetchRequest, Input, Peer, Quorum, ReplicaKey,
+    Request, RoleKind, Vote, VoteRequest,
 };
 
 use self::leader::Leader;
@@ -130,10 +130,10 @@ impl KafkaVoter {
         self.expire_calls();
         match input {
             Input::Tick | Input::Persisted(_) => {}
-            Input::Asked { context, request } => self.on_request(context, request)?,
-            Input::Answered { call, answer } => {
+            Input::Request { context, request } => self.on_request(context, request)?,
+            Input::Response { call, response } => {
                 if let Some((peer, _)) = self.in_flight.remove(&call) {
-                    self.on_response(peer, answer)?;
+                    self.on_response(peer, response)?;
                 }
             }
             Input::Failed { call, .. } => {
@@ -148,7 +148,7 @@ impl KafkaVoter {
                 self.pending
                     .output
                     .changes
-                    .push(Changed { context, result });
+                    .push(ChangeResult { context, result });
             }
             Input::Resign => {
                 if let State::Leader(leader) = &mut self.state {
@@ -161,7 +161,7 @@ impl KafkaVoter {
         Ok(std::mem::take(&mut self.pending))
     }
 
-    pub(crate) fn standing(&self) -> Standing {
+    pub(crate) fn epoch_state(&self) -> EpochState {
         let role = match &self.state {
             State::Unattached { .. } => RoleKind::Unattached,
             State::Prospective(_) => RoleKind::Prospective,
@@ -170,7 +170,7 @@ impl KafkaVoter {
             State::Leader(_) => RoleKind::Leader,
             State::Resigned { .. } => RoleKind::Resigned,
         };
-        Standing {
+        EpochState {
             role,
             epoch: self.epoch(),
             leader: self.disk.leader,
@@ -349,7 +349,7 @@ impl KafkaVoter {
                 self.become_prospective(1);
                 return true;
             }
-            State::Unattached { .. } => self.fetch(Peer::Anyone),
+            State::Unattached { .. } => self.fetch(Peer::Any),
             State::Follower { .. } => self.poll_follower(),
             State::Prospective(_) | State::Candidate(_) => return self.poll_election(),
             State::Leader(_) => return self.poll_leader(),
@@ -451,7 +451,7 @@ impl KafkaVoter {
         };
         let leader = Peer::Node(leader);
         if self.backoffs.contains_key(&leader) {
-            self.fetch(Peer::Anyone);
+            self.fetch(Peer::Any);
         } else if let Some((id, bytes)) = snapshot {
             let request = Request::FetchSnapshot {
                 replica: self.key(),

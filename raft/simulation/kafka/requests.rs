@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use raft::{
-    Answer, DirectoryId, FetchRequest, Outcome, Position, Refusal, ReplicaKey, Reply, Request,
+    DirectoryId, FetchRequest, Outcome, Position, Rejection, ReplicaKey, Reply, Request, Response,
     VoteRequest,
 };
 
@@ -10,7 +10,7 @@ use super::{KafkaVoter, State};
 
 impl KafkaVoter {
     fn build_reply(&self, context: u64, outcome: Outcome) -> Reply {
-        let answer = Answer {
+        let response = Response {
             epoch: self.epoch(),
             leader: self
                 .disk
@@ -18,7 +18,7 @@ impl KafkaVoter {
                 .filter(|leader| Some(*leader) != self.sender),
             outcome,
         };
-        Reply { context, answer }
+        Reply { context, response }
     }
 
     pub(super) fn reply(&mut self, context: u64, outcome: Outcome) {
@@ -47,10 +47,10 @@ impl KafkaVoter {
                 leader,
                 voter,
             } => match self.validate_voter_request(epoch, leader) {
-                Err(refusal) => Err(refusal),
+                Err(rejection) => Err(rejection),
                 Ok(()) => {
                     self.maybe_transition(epoch, Some(leader))?;
-                    self.check_recipient(voter).map(|()| Outcome::Heard)
+                    self.check_recipient(voter).map(|()| Outcome::Acknowledged)
                 }
             },
             Request::EndEpoch {
@@ -58,11 +58,11 @@ impl KafkaVoter {
                 leader,
                 successors,
             } => match self.validate_voter_request(epoch, leader) {
-                Err(refusal) => Err(refusal),
+                Err(rejection) => Err(rejection),
                 Ok(()) => {
                     self.maybe_transition(epoch, Some(leader))?;
                     self.on_end_epoch(leader, &successors);
-                    Ok(Outcome::Heard)
+                    Ok(Outcome::Acknowledged)
                 }
             },
             Request::Fetch(request) => match self.on_fetch(context, &request) {
@@ -76,29 +76,29 @@ impl KafkaVoter {
                 position,
             } => self.on_fetch_snapshot(replica, epoch, snapshot, position),
         };
-        self.reply(context, outcome.unwrap_or_else(Outcome::Refused));
+        self.reply(context, outcome.unwrap_or_else(Outcome::Rejected));
         Ok(())
     }
 
-    fn validate_voter_request(&self, epoch: i32, node: i32) -> Result<(), Refusal> {
+    fn validate_voter_request(&self, epoch: i32, node: i32) -> Result<(), Rejection> {
         if epoch < self.epoch() {
-            return Err(Refusal::FencedEpoch);
+            return Err(Rejection::FencedEpoch);
         }
         if node < 0 {
-            Err(Refusal::Invalid)
+            Err(Rejection::Invalid)
         } else {
             Ok(())
         }
     }
 
-    fn check_recipient(&self, voter: Option<ReplicaKey>) -> Result<(), Refusal> {
+    fn check_recipient(&self, voter: Option<ReplicaKey>) -> Result<(), Rejection> {
         match voter {
-            Some(voter) if voter != self.key() => Err(Refusal::OtherVoter),
+            Some(voter) if voter != self.key() => Err(Rejection::InvalidVoterKey),
             Some(_) | None => Ok(()),
         }
     }
 
-    fn on_vote(&mut self, request: &VoteRequest) -> Result<Outcome, Refusal> {
+    fn on_vote(&mut self, request: &VoteRequest) -> Result<Outcome, Rejection> {
         let VoteRequest {
             epoch,
             candidate,
@@ -107,7 +107,7 @@ impl KafkaVoter {
             ..
         } = *request;
         if log_end.offset < 0 || log_end.epoch < 0 || log_end.epoch > epoch {
-            return Err(Refusal::Invalid);
+            return Err(Rejection::Invalid);
         }
         self.validate_voter_request(epoch, candidate.id)?;
         if epoch > self.epoch() {
@@ -169,15 +169,15 @@ impl KafkaVoter {
         }
     }
 
-    fn check_is_leader(&self, epoch: i32) -> Result<(), Refusal> {
+    fn check_is_leader(&self, epoch: i32) -> Result<(), Rejection> {
         if epoch < self.epoch() {
-            Err(Refusal::FencedEpoch)
+            Err(Rejection::FencedEpoch)
         } else if epoch > self.epoch() {
-            Err(Refusal::UnknownEpoch)
+            Err(Rejection::UnknownEpoch)
         } else if matches!(self.state, State::Leader(_)) {
             Ok(())
         } else {
-            Err(Refusal::NotLeader)
+            Err(Rejection::NotLeader)
         }
     }
 
@@ -186,13 +186,13 @@ impl KafkaVoter {
         &mut self,
         context: u64,
         request: &FetchRequest,
-    ) -> Option<Result<Outcome, Refusal>> {
+    ) -> Option<Result<Outcome, Rejection>> {
         let end = request.log_end;
         if end.offset < 0 || end.epoch < 0 || end.epoch > request.epoch {
-            return Some(Err(Refusal::Invalid));
+            return Some(Err(Rejection::Invalid));
         }
-        if let Err(refusal) = self.check_is_leader(request.epoch) {
-            return Some(Err(refusal));
+        if let Err(rejection) = self.check_is_leader(request.epoch) {
+            return Some(Err(rejection));
         }
         let (start, snapshot) = (self.disk.log_start, self.disk.snapshot());
         let is_before_start = end.offset < start.offset
@@ -218,7 +218,7 @@ impl KafkaVoter {
         epoch: i32,
         snapshot: Position,
         position: usize,
-    ) -> Result<Outcome, Refusal> {
+    ) -> Result<Outcome, Rejection> {
         self.check_is_leader(epoch)?;
         self.record_contact(replica);
         Ok(Outcome::SnapshotPart {

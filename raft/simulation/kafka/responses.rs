@@ -1,45 +1,48 @@
 //! How the Kafka model handles responses. An error terminates the process.
 
-use raft::{Answer, Outcome, Peer, Position, Refusal, Snapshot};
+use raft::{Outcome, Peer, Position, Rejection, Response, Snapshot};
 
 use super::super::stored::Record;
 use super::{KafkaVoter, State};
 
 impl KafkaVoter {
-    pub(super) fn on_response(&mut self, peer: Peer, answer: Answer) -> Result<(), String> {
-        let Answer {
+    pub(super) fn on_response(&mut self, peer: Peer, response: Response) -> Result<(), String> {
+        let Response {
             epoch,
             leader,
             outcome,
-        } = answer;
-        let mut refusal = None;
-        if let Outcome::Refused(reason) = &outcome {
-            refusal = Some(*reason);
+        } = response;
+        let mut rejection = None;
+        if let Outcome::Rejected(reason) = &outcome {
+            rejection = Some(*reason);
         }
-        if epoch < self.epoch() || refusal == Some(Refusal::UnknownEpoch) {
+        if epoch < self.epoch() || rejection == Some(Rejection::UnknownEpoch) {
             return Ok(());
         }
-        let is_stale = matches!(refusal, Some(Refusal::FencedEpoch | Refusal::NotLeader));
+        let is_stale = matches!(
+            rejection,
+            Some(Rejection::FencedEpoch | Rejection::NotLeader)
+        );
         if epoch > self.epoch() || is_stale {
             return self.maybe_transition(epoch, leader);
         }
         if let (Some(leader), None) = (leader, self.disk.leader) {
             self.become_follower(epoch, leader)?;
-            if refusal.is_some() {
+            if rejection.is_some() {
                 return Ok(());
             }
         }
-        match refusal {
-            Some(Refusal::Invalid) => {
+        match rejection {
+            Some(Rejection::Invalid) => {
                 return Err(format!("{peer:?} rejects its request as invalid"));
             }
-            Some(Refusal::SnapshotNotFound) => {
+            Some(Rejection::SnapshotNotFound) => {
                 if let State::Follower { snapshot, .. } = &mut self.state {
                     *snapshot = None;
                 }
                 return Ok(());
             }
-            Some(Refusal::OtherVoter) => return Ok(()),
+            Some(Rejection::InvalidVoterKey) => return Ok(()),
             Some(_) => {
                 self.back_off_from(peer);
                 return Ok(());
@@ -57,7 +60,7 @@ impl KafkaVoter {
                 }
                 Ok(())
             }
-            Outcome::Heard => {
+            Outcome::Acknowledged => {
                 if let (State::Resigned { acknowledged, .. }, Peer::Node(voter)) =
                     (&mut self.state, peer)
                 {
@@ -65,7 +68,7 @@ impl KafkaVoter {
                 }
                 Ok(())
             }
-            Outcome::Refused(_) => Ok(()),
+            Outcome::Rejected(_) => Ok(()),
             fetched @ (Outcome::Records { .. }
             | Outcome::Diverging(_)
             | Outcome::Snapshot(_)
@@ -114,7 +117,7 @@ impl KafkaVoter {
             } => {
                 self.on_snapshot_part(snapshot, position, size, &bytes)?;
             }
-            Outcome::Refused(_) | Outcome::Vote { .. } | Outcome::Heard => {}
+            Outcome::Rejected(_) | Outcome::Vote { .. } | Outcome::Acknowledged => {}
         }
         let timeout = self.now + self.config.fetch_timeout;
         if let State::Follower {

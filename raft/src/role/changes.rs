@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use crate::batch::ControlRecord;
 use crate::input::VoterChange;
-use crate::output::{ChangeError, Changed};
+use crate::output::{ChangeError, ChangeResult};
 use crate::quorum::{DirectoryId, ReplicaKey, Voter, VoterSet};
 use crate::replica::Replica;
 use crate::role::progress::Followers;
@@ -59,10 +59,10 @@ impl Changes {
         context: u64,
         change: VoterChange,
     ) {
-        let is_answered_early = matches!(
+        let responds_before_commit = matches!(
             change,
             VoterChange::Add {
-                is_answered_early: true,
+                responds_before_commit: true,
                 ..
             }
         );
@@ -74,11 +74,11 @@ impl Changes {
             Ok(Applied::Written(end)) => {
                 let deadline = replica.now + replica.config.request_timeout;
                 self.pending = Some(Pending {
-                    context: (!is_answered_early).then_some(context),
+                    context: (!responds_before_commit).then_some(context),
                     end,
                     deadline,
                 });
-                if !is_answered_early {
+                if !responds_before_commit {
                     return;
                 }
                 Ok(())
@@ -86,7 +86,10 @@ impl Changes {
             Ok(Applied::Done) => Ok(()),
             Err(error) => Err(error),
         };
-        replica.output.changes.push(Changed { context, result });
+        replica
+            .output
+            .changes
+            .push(ChangeResult { context, result });
     }
 
     fn check(&self, replica: &Replica, high_watermark: Option<i64>) -> Result<(), ChangeError> {
@@ -134,7 +137,7 @@ impl Changes {
                 }
                 check_supports(&voter, version)?;
                 if !is_caught_up(replica, followers, voter.key) {
-                    return Err(ChangeError::Behind(voter.key));
+                    return Err(ChangeError::NotCaughtUp(voter.key));
                 }
                 Ok(Applied::Written(append_voters(replica, voters.with(voter))))
             }
@@ -208,7 +211,10 @@ impl Changes {
 impl Pending {
     fn respond(self, replica: &mut Replica, result: Result<(), ChangeError>) {
         if let Some(context) = self.context {
-            replica.output.changes.push(Changed { context, result });
+            replica
+                .output
+                .changes
+                .push(ChangeResult { context, result });
         }
     }
 }

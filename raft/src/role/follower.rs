@@ -51,7 +51,7 @@ impl Follower {
         let leader = Peer::Node(self.leader);
         if replica.calls.is_backing_off(leader, replica.now) {
             // perhaps another node knows a new leader
-            fetch(replica, Peer::Anyone);
+            fetch(replica, Peer::Any);
         } else if let Some((snapshot, bytes)) = &self.download {
             if can_fetch(replica) {
                 replica.send_request(leader, |replica| Request::FetchSnapshot {
@@ -140,7 +140,7 @@ impl Follower {
                 size,
                 bytes,
             } => self.on_snapshot_part(replica, snapshot, position, size, &bytes)?,
-            Outcome::Refused(_) | Outcome::Vote { .. } | Outcome::Heard => return Ok(()),
+            Outcome::Rejected(_) | Outcome::Vote { .. } | Outcome::Acknowledged => return Ok(()),
         }
         self.reset_fetch_timeout(replica);
         Ok(())
@@ -202,7 +202,7 @@ pub(crate) fn fetch(replica: &mut Replica, from: Peer) {
                 high_watermark: replica.committed(),
                 wait: match from {
                     Peer::Node(_) => replica.config.fetch_wait,
-                    Peer::Anyone => Duration::ZERO, // this fetch only discovers the leader
+                    Peer::Any => Duration::ZERO, // this fetch only discovers the leader
                 },
             })
         });

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::batch::{Batch, ControlRecord};
 use crate::log::Match;
-use crate::message::{FetchRequest, Outcome, Peer, Refusal, Request};
+use crate::message::{FetchRequest, Outcome, Peer, Rejection, Request};
 use crate::quorum::ReplicaKey;
 use crate::replica::Replica;
 use crate::role::Transition;
@@ -111,7 +111,7 @@ impl Leader {
     /// Handles a fetch request.
     pub(crate) fn on_fetch(&mut self, replica: &mut Replica, context: u64, request: FetchRequest) {
         if request.replica.id == replica.key().id {
-            return replica.reply(context, Outcome::Refused(Refusal::Unavailable));
+            return replica.reply(context, Outcome::Rejected(Rejection::Unavailable));
         }
         match replica.log.compare(request.log_end) {
             Match::NeedsSnapshot(snapshot) => replica.reply(context, Outcome::Snapshot(snapshot)),
@@ -150,7 +150,7 @@ impl Leader {
     pub(crate) fn step_down(&mut self, replica: &mut Replica) {
         self.changes.fail_pending(replica);
         for held in self.held.drain(..) {
-            replica.reply(held.context, Outcome::Refused(Refusal::NotLeader));
+            replica.reply(held.context, Outcome::Rejected(Rejection::NotLeader));
         }
     }
 

@@ -26,7 +26,7 @@ impl Unattached {
         if has_timed_out || replica.quorum().voters.is_only(own) {
             return Some(Transition::Prospective);
         }
-        follower::fetch(replica, Peer::Anyone);
+        follower::fetch(replica, Peer::Any);
         None
     }
 }

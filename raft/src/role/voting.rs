@@ -4,13 +4,13 @@
 //! Pure.
 
 use crate::batch::EPOCH_MAX;
-use crate::message::{Refusal, VoteRequest};
+use crate::message::{Rejection, VoteRequest};
 use crate::quorum::{DirectoryId, ReplicaKey};
 use crate::replica::Replica;
 use crate::role::Role;
 
 /// Validates the fields of a vote request.
-pub(crate) fn check(request: &VoteRequest) -> Result<(), Refusal> {
+pub(crate) fn check(request: &VoteRequest) -> Result<(), Rejection> {
     let VoteRequest {
         epoch,
         candidate,
@@ -24,7 +24,7 @@ pub(crate) fn check(request: &VoteRequest) -> Result<(), Refusal> {
     if is_valid {
         Ok(())
     } else {
-        Err(Refusal::Invalid)
+        Err(Rejection::Invalid)
     }
 }
 

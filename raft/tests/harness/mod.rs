@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use raft::{
-    Answer, Batch, Call, ChangeError, Config, ControlRecord, ControlRecords, DirectoryId,
-    FetchRequest, Input, Node, Outcome, Output, Peer, Persist, Position, Quorum, RandomSource,
-    RecoveredState, ReplicaKey, Request, RoleKind, Vote, Voter, VoterChange, VoterSet,
+    Batch, Call, ChangeError, Config, ControlRecord, ControlRecords, DirectoryId, FetchRequest,
+    Input, Node, Outcome, Output, Peer, Persist, Position, Quorum, RandomSource, RecoveredState,
+    ReplicaKey, Request, Response, RoleKind, Vote, Voter, VoterChange, VoterSet,
 };
 
 /// The epoch in which the node starts.
@@ -134,7 +134,7 @@ impl Harness {
     }
 
     pub(crate) fn role(&self) -> RoleKind {
-        self.node.standing().role
+        self.node.epoch_state().role
     }
 
     pub(crate) fn step(&mut self, input: Input) -> &Output {
@@ -142,7 +142,7 @@ impl Harness {
         self.calls.append(&mut output.calls);
         self.writes.extend(output.persist.take());
         if let Some(reply) = output.replies.pop() {
-            self.last_outcome = Some(reply.answer.outcome);
+            self.last_outcome = Some(reply.response.outcome);
         }
         self.output = output;
         &self.output
@@ -164,7 +164,7 @@ impl Harness {
     }
 
     pub(crate) fn request(&mut self, request: Request) -> Outcome {
-        self.step(Input::Asked {
+        self.step(Input::Request {
             context: 0,
             request,
         });
@@ -175,7 +175,7 @@ impl Harness {
     pub(crate) fn fetch(&mut self, id: i32, log_end: Position) -> Outcome {
         self.request(Request::Fetch(FetchRequest {
             replica: key(id),
-            epoch: self.node.standing().epoch,
+            epoch: self.node.epoch_state().epoch,
             log_end,
             high_watermark: -1,
             wait: Duration::ZERO,
@@ -184,15 +184,15 @@ impl Harness {
 
     /// Responds to the last request that was sent to node `from`.
     pub(crate) fn respond(&mut self, from: i32, outcome: Outcome) -> &Output {
-        self.respond_in(self.node.standing().epoch, from, outcome)
+        self.respond_in(self.node.epoch_state().epoch, from, outcome)
     }
 
     pub(crate) fn respond_in(&mut self, epoch: i32, from: i32, outcome: Outcome) -> &Output {
         let sent = self.calls.iter().rfind(|call| call.to == Peer::Node(from));
         let (call, leader) = (sent.unwrap().call, None);
-        self.step(Input::Answered {
+        self.step(Input::Response {
             call,
-            answer: Answer {
+            response: Response {
                 epoch,
                 leader,
                 outcome,

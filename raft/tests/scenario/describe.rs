@@ -3,8 +3,8 @@
 use std::fmt::Write;
 
 use raft::{
-    Answer, Batch, Outcome, Output, Persist, Position, Quorum, ReplicaKey, Request, Snapshot,
-    Standing, Status, VoterSet,
+    Batch, EpochState, Outcome, Output, Persist, Position, Quorum, ReplicaKey, Request, Response,
+    Snapshot, Status, VoterSet,
 };
 
 fn key(key: ReplicaKey) -> String {
@@ -114,15 +114,15 @@ pub(crate) fn request(request: &Request) -> String {
     }
 }
 
-pub(crate) fn response(answer: &Answer) -> String {
-    let leader = answer
+pub(crate) fn response(response: &Response) -> String {
+    let leader = response
         .leader
         .map_or_else(|| "none".into(), |leader| leader.to_string());
-    let outcome = match &answer.outcome {
-        Outcome::Refused(refusal) => format!("{refusal:?}"),
+    let outcome = match &response.outcome {
+        Outcome::Rejected(rejection) => format!("{rejection:?}"),
         Outcome::Vote { granted: true } => "granted".into(),
         Outcome::Vote { granted: false } => "denied".into(),
-        Outcome::Heard => "acknowledged".into(),
+        Outcome::Acknowledged => "acknowledged".into(),
         Outcome::Records {
             high_watermark,
             batches: all,
@@ -145,16 +145,16 @@ pub(crate) fn response(answer: &Answer) -> String {
             )
         }
     };
-    format!("(epoch {}, leader {leader}) {outcome}", answer.epoch)
+    format!("(epoch {}, leader {leader}) {outcome}", response.epoch)
 }
 
-pub(crate) fn standing(standing: &Standing) -> String {
-    let leader = standing
+pub(crate) fn epoch_state(epoch_state: &EpochState) -> String {
+    let leader = epoch_state
         .leader
         .map_or_else(|| "none".into(), |leader| leader.to_string());
     format!(
         "{:?} in epoch {}, leader {leader}",
-        standing.role, standing.epoch
+        epoch_state.role, epoch_state.epoch
     )
 }
 
@@ -179,11 +179,11 @@ fn write(write: &Persist) -> String {
 
 pub(crate) fn output(out: &mut String, id: i32, output: &Output) {
     let mut line = |text: String| writeln!(out, "  {id} {text}").unwrap();
-    if let Some(fault) = &output.fault {
+    if let Some(fault) = &output.protocol_error {
         line(format!("reports a protocol error: {fault}"));
     }
-    if let Some(new) = &output.standing {
-        line(format!("is {}", standing(new)));
+    if let Some(new) = &output.epoch_state {
+        line(format!("is {}", epoch_state(new)));
     }
     if let Some(persist) = &output.persist {
         line(format!("writes {}", write(persist)));
@@ -200,7 +200,7 @@ pub(crate) fn output(out: &mut String, id: i32, output: &Output) {
             Err(error) => line(format!("does not change the voters: {error}")),
         }
     }
-    if output.refused.is_some() {
+    if output.rejected_append.is_some() {
         line("rejects the append".into());
     }
 }
@@ -210,7 +210,7 @@ pub(crate) fn status(out: &mut String, id: i32, status: &Status) {
     writeln!(
         out,
         "{id} is {}; log {start}..{end}, durable to {}, committed {}, snapshot {}; {}",
-        standing(&status.standing),
+        epoch_state(&status.epoch_state),
         status.durable_end,
         status.committed,
         at(status.snapshot),

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use raft::{
-    Answer, Batch, ControlRecord, ControlRecords, DirectoryId, Outcome, Persist, Position, Quorum,
-    RecoveredState, Refusal, ReplicaKey, Snapshot, Vote, Voter, VoterSet,
+    Batch, ControlRecord, ControlRecords, DirectoryId, Outcome, Persist, Position, Quorum,
+    RecoveredState, Rejection, ReplicaKey, Response, Snapshot, Vote, Voter, VoterSet,
 };
 
 #[derive(Default)]
@@ -179,8 +179,8 @@ impl Disk {
     }
 
     /// Adds the data to a leader's response, which has only its position. Snapshot parts have 10 bytes.
-    pub(super) fn add_data(&self, answer: &mut Answer, end: i64) {
-        match &mut answer.outcome {
+    pub(super) fn add_data(&self, response: &mut Response, end: i64) {
+        match &mut response.outcome {
             Outcome::Records { from, batches, .. } => {
                 let wanted = self.batches.iter();
                 let wanted =
@@ -198,16 +198,16 @@ impl Disk {
                     .as_ref()
                     .filter(|known| known.end == *snapshot);
                 match known {
-                    None => answer.outcome = Outcome::Refused(Refusal::SnapshotNotFound),
+                    None => response.outcome = Outcome::Rejected(Rejection::SnapshotNotFound),
                     Some(known) => {
                         *size = known.data.len();
                         *bytes = known.data.slice(*position..(*position + 10).min(*size));
                     }
                 }
             }
-            Outcome::Refused(_)
+            Outcome::Rejected(_)
             | Outcome::Vote { .. }
-            | Outcome::Heard
+            | Outcome::Acknowledged
             | Outcome::Diverging(_)
             | Outcome::Snapshot(_) => {}
         }

@@ -27,9 +27,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use raft::{
-    Answer, Batch, Call, Config, DirectoryId, Endpoint, FetchRequest, Input, Node, Output, Peer,
-    Persist, Position, Quorum, RandomSource, ReplicaKey, Request, Standing, VoteRequest, Voter,
-    VoterChange, VoterSet,
+    Batch, Call, Config, DirectoryId, Endpoint, EpochState, FetchRequest, Input, Node, Output,
+    Peer, Persist, Position, Quorum, RandomSource, ReplicaKey, Request, Response, VoteRequest,
+    Voter, VoterChange, VoterSet,
 };
 
 use self::disk::{Disk, Text};
@@ -54,7 +54,7 @@ struct Message {
 
 enum Body {
     Request(Request),
-    Response(Answer),
+    Response(Response),
 }
 
 /// A request that was delivered and has no response yet.
@@ -151,7 +151,7 @@ impl Scenario {
         let change = match kind {
             "add" => VoterChange::Add {
                 voter,
-                is_answered_early: false,
+                responds_before_commit: false,
             },
             "remove" => VoterChange::Remove(ReplicaKey {
                 id,
@@ -278,14 +278,14 @@ impl Scenario {
             .for_each(|batch| machine.disk.application.apply(batch));
         for reply in output.replies {
             let request = self.pending.remove(&reply.context).unwrap();
-            let mut answer = reply.answer;
+            let mut response = reply.response;
             let end = machine.node.as_ref().unwrap().status().durable_end;
-            machine.disk.add_data(&mut answer, end);
+            machine.disk.add_data(&mut response, end);
             self.network.push_back(Message {
                 from: id,
                 to: request.from,
                 call: request.call,
-                body: Body::Response(answer),
+                body: Body::Response(response),
             });
         }
         machine.writes.extend(output.persist);
@@ -293,7 +293,7 @@ impl Scenario {
 
     fn append(&mut self, id: i32, texts: &[&str]) {
         let node = self.machines[&id].node.as_ref().unwrap();
-        let (mut end, epoch) = (node.status().log_end.offset, node.standing().epoch);
+        let (mut end, epoch) = (node.status().log_end.offset, node.epoch_state().epoch);
         let batches = texts.iter().map(|text| {
             let base_offset = end;
             end += 1;
@@ -358,12 +358,17 @@ impl Scenario {
                 let context = self.contexts;
                 self.pending
                     .insert(context, PendingRequest { from, to, call });
-                self.step(to, Input::Asked { context, request });
+                self.step(to, Input::Request { context, request });
             }
             Body::Request(_) => self.refuse(from, to, call),
-            Body::Response(answer) if is_up => {
-                writeln!(self.trace, "{from} => {to} {}", describe::response(&answer)).unwrap();
-                self.step(to, Input::Answered { call, answer });
+            Body::Response(response) if is_up => {
+                writeln!(
+                    self.trace,
+                    "{from} => {to} {}",
+                    describe::response(&response)
+                )
+                .unwrap();
+                self.step(to, Input::Response { call, response });
             }
             Body::Response(_) => {}
         }
@@ -384,25 +389,25 @@ impl Scenario {
 
     fn advance_time(&mut self, time: Duration) {
         let (begin, end) = (self.now, self.now + time);
-        let standings = |scenario: &Self| -> Vec<Option<Standing>> {
+        let epoch_states = |scenario: &Self| -> Vec<Option<EpochState>> {
             let nodes = scenario
                 .machines
                 .values()
                 .map(|machine| machine.node.as_ref());
-            nodes.map(|node| node.map(Node::standing)).collect()
+            nodes.map(|node| node.map(Node::epoch_state)).collect()
         };
-        let (mut role_changes, mut before) = (String::new(), standings(self));
+        let (mut role_changes, mut before) = (String::new(), epoch_states(self));
         self.settle();
         for tick in 0.. {
             assert!(tick < 10_000, "time does not advance");
-            let after = standings(self);
+            let after = epoch_states(self);
             for (at, new) in after
                 .iter()
                 .enumerate()
                 .filter(|(at, new)| before[*at] != **new)
             {
                 let elapsed = (self.now - begin).as_millis();
-                let new = new.as_ref().map(describe::standing);
+                let new = new.as_ref().map(describe::epoch_state);
                 writeln!(
                     role_changes,
                     "  after {elapsed} ms {} is {}",
@@ -473,8 +478,13 @@ impl Scenario {
         let is_response =
             |message: &Message| message.call == 0 && matches!(message.body, Body::Response(_));
         let at = self.network.iter().position(is_response).unwrap();
-        if let Body::Response(answer) = self.network.remove(at).unwrap().body {
-            writeln!(self.trace, "{to} => {from} {}", describe::response(&answer)).unwrap();
+        if let Body::Response(response) = self.network.remove(at).unwrap().body {
+            writeln!(
+                self.trace,
+                "{to} => {from} {}",
+                describe::response(&response)
+            )
+            .unwrap();
         }
     }
 

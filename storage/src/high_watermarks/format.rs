@@ -4,7 +4,7 @@
 //! <topic id> <partition> <high watermark> <leader epoch> <purge offset or -1> <sequence> <crc32c>
 //! ```
 
-use protocol::types::Uuid;
+use protocol::partition_id::PartitionId;
 
 /// A high watermark with the leader epoch of the record before it.
 ///
@@ -43,7 +43,13 @@ impl Checkpoint {
 
     /// The partition's line, with its line feed.
     #[must_use]
-    pub fn to_line(&self, (topic_id, partition): (Uuid, i32)) -> String {
+    pub fn to_line(
+        &self,
+        PartitionId {
+            topic_id,
+            index: partition,
+        }: PartitionId,
+    ) -> String {
         let Committed {
             leader_epoch,
             high_watermark,
@@ -59,7 +65,7 @@ impl Checkpoint {
 
     /// The partition and checkpoint of a line; `None` when it is corrupt.
     #[must_use]
-    pub fn from_line(line: &str) -> Option<((Uuid, i32), Self)> {
+    pub fn from_line(line: &str) -> Option<(PartitionId, Self)> {
         let (fields, crc) = line.trim_end().rsplit_once(' ')?;
         if u32::from_str_radix(crc, 16).ok()? != crc32c::crc32c(fields.as_bytes()) {
             return None;
@@ -79,15 +85,23 @@ impl Checkpoint {
             purge_offset: (purge_offset >= 0).then_some(purge_offset),
             sequence,
         };
-        Some(((topic_id, partition), checkpoint))
+        Some((
+            PartitionId {
+                topic_id,
+                index: partition,
+            },
+            checkpoint,
+        ))
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use protocol::types::Uuid;
+
     use super::*;
 
-    const ID: (Uuid, i32) = (Uuid::from_u128(7), 3);
+    const ID: PartitionId = PartitionId::new(Uuid::from_u128(7), 3);
 
     fn checkpoint(leader_epoch: i32, high_watermark: i64, purge_offset: Option<i64>) -> Checkpoint {
         Checkpoint {

@@ -9,7 +9,7 @@ mod format;
 use std::collections::BTreeMap;
 use std::io;
 
-use protocol::types::Uuid;
+use protocol::partition_id::PartitionId;
 
 pub use self::format::{Checkpoint, Committed};
 use crate::log::disk::write_file_over;
@@ -18,7 +18,7 @@ use crate::store::Store;
 const PREFIX: &str = "high-watermarks.";
 
 /// Checkpoints by topic id and partition.
-pub type Checkpoints = BTreeMap<(Uuid, i32), Checkpoint>;
+pub type Checkpoints = BTreeMap<PartitionId, Checkpoint>;
 
 /// Adds the wanted partitions from the files of all shards in a store's directory: the number of shards may have changed.
 /// The shard's own file is added whole, so that [`write()`] keeps the lines that their new owners have not written yet.
@@ -28,7 +28,7 @@ pub type Checkpoints = BTreeMap<(Uuid, i32), Checkpoint>;
 /// The directory or one of the files cannot be read.
 pub fn read(
     store: &Store,
-    is_wanted: impl Fn((Uuid, i32)) -> bool,
+    is_wanted: impl Fn(PartitionId) -> bool,
     checkpoints: &mut Checkpoints,
 ) -> io::Result<u64> {
     let data_dir = &store.options.data_dir;

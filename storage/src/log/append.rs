@@ -50,7 +50,7 @@ pub enum AppendError {
     #[error(transparent)]
     Sequence(#[from] SequenceError),
     #[error("the leader's batch is corrupt: {0}")]
-    Damaged(#[from] BatchError),
+    Corrupt(#[from] BatchError),
     /// The batch begins before the log end offset, or its offsets are implausible.
     #[error("the leader's batch begins at offset {got}, the log ends at {end}")]
     NotNext { end: i64, got: i64 },

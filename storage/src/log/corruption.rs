@@ -23,7 +23,7 @@ impl ReadError {
         match self {
             Self::OutOfRange { .. } | Self::Unsearchable { .. } => false,
             Self::Io(error) => !is_shortage(error),
-            Self::Damaged { .. } => true,
+            Self::Corrupt { .. } => true,
         }
     }
 }
@@ -145,7 +145,7 @@ impl Log {
         let segment = state.by_base(base);
         let corrupt = segment.and_then(|segment| first_within(&segment.corrupt_ranges, range));
         match corrupt {
-            Some(corrupt) if corrupt.positions.start <= range.start => Err(ReadError::Damaged {
+            Some(corrupt) if corrupt.positions.start <= range.start => Err(ReadError::Corrupt {
                 segment_base: base,
                 position: corrupt.positions.start,
             }),
@@ -164,7 +164,7 @@ impl Log {
         if end_offset <= self.state.borrow().gaps_below {
             return Ok(());
         }
-        Err(ReadError::Damaged {
+        Err(ReadError::Corrupt {
             segment_base: base,
             position: bytes,
         })

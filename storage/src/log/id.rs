@@ -3,6 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 
 /// The topic partition that a log belongs to.
@@ -15,8 +16,8 @@ pub struct LogId {
 
 impl LogId {
     /// The permanent identity of the partition. A topic name can be reused, but a topic id cannot.
-    pub fn partition_id(&self) -> (Uuid, i32) {
-        (self.topic_id, self.partition)
+    pub fn partition_id(&self) -> PartitionId {
+        PartitionId::new(self.topic_id, self.partition)
     }
 }
 

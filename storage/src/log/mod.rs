@@ -102,7 +102,7 @@ pub enum ReadError {
     #[error("the segment's file cannot be read: {0}")]
     Io(#[from] std::io::Error),
     #[error("segment {segment_base} is damaged at byte {position}")]
-    Damaged { segment_base: i64, position: u64 },
+    Corrupt { segment_base: i64, position: u64 },
     /// The batch's checksum is valid, so every replica has the same batch.
     #[error("the batch at offset {base_offset} is too large or malformed for a timestamp lookup")]
     Unsearchable { base_offset: i64 },

@@ -50,7 +50,7 @@ fn future(store: &Store, id: &LogId) -> PathBuf {
 
 impl Move {
     /// Whether an interrupted move to this store has left a `-future` directory.
-    pub fn was_begun(target: &Store, id: &LogId) -> bool {
+    pub fn was_started(target: &Store, id: &LogId) -> bool {
         topic_of(&target.ring, &future(target, id))
             .is_ok_and(|topic| topic == DirectoryTopic::Is(id.topic_id))
     }
@@ -68,7 +68,7 @@ impl Move {
         }
         // A log without records may have no directory yet. After a crash the copy alone would look like a lost disk.
         log.dir.ensure(&log.store).await?;
-        if !Self::was_begun(&target, &log.id) {
+        if !Self::was_started(&target, &log.id) {
             make_dir(ring, &target.pool, &future, log.id.topic_id, &|topic_id| {
                 target.is_deleted_topic(topic_id)
             })
@@ -320,7 +320,7 @@ impl Move {
     ///
     /// # Errors
     /// As unlink(2).
-    pub async fn give_up(self) -> io::Result<()> {
+    pub async fn abort(self) -> io::Result<()> {
         self.target.remove_dir(&self.future).await
     }
 }

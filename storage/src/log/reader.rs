@@ -314,7 +314,7 @@ impl Log {
                 request.offset,
             )
             .await?;
-        let first = first.ok_or(ReadError::Damaged {
+        let first = first.ok_or(ReadError::Corrupt {
             segment_base: base,
             position: from.end,
         })?;
@@ -367,7 +367,7 @@ impl Log {
         let may_be_missing = offset < self.state.borrow().gaps_below;
         let mut position = within.start;
         loop {
-            let corrupt = |position| ReadError::Damaged {
+            let corrupt = |position| ReadError::Corrupt {
                 segment_base: base,
                 position,
             };

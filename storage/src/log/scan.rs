@@ -31,7 +31,7 @@ impl From<ScanError> for ReadError {
                 segment_base,
                 position,
                 ..
-            } => Self::Damaged {
+            } => Self::Corrupt {
                 segment_base,
                 position,
             },

@@ -66,7 +66,7 @@ impl FileRange {
     /// Records that the range is being sent. Returns whether it was sent before, which makes it
     /// worth caching.
     #[must_use]
-    pub fn is_sent_again(&self) -> bool {
+    pub fn mark_sent(&self) -> bool {
         self.file.sent_upto.fetch_max(self.end(), Ordering::Relaxed) >= self.end()
     }
 

@@ -182,7 +182,7 @@ impl Log {
                         Ok(()) => ReadError::Unsearchable {
                             base_offset: header.base_offset,
                         },
-                        Err(_) => ReadError::Damaged {
+                        Err(_) => ReadError::Corrupt {
                             segment_base: base,
                             position: position as u64,
                         },
@@ -204,7 +204,7 @@ impl Log {
                 break;
             }
             if offset == before {
-                return Err(ReadError::Damaged {
+                return Err(ReadError::Corrupt {
                     segment_base: base,
                     position: 0,
                 });

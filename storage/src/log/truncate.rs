@@ -86,7 +86,7 @@ impl Log {
     ///
     /// # Errors
     /// As [`Self::truncate`].
-    pub async fn restart_behind(self: &Rc<Self>, tier: TierEnd) -> Result<(), TruncateError> {
+    pub async fn restart_after_tier(self: &Rc<Self>, tier: TierEnd) -> Result<(), TruncateError> {
         self.run_truncation(Truncation::AfterTier(Box::new(tier)))
             .await
     }

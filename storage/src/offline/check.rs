@@ -55,10 +55,10 @@ pub struct SegmentReport {
 
 impl PartitionReport {
     #[must_use]
-    pub fn is_damaged(&self) -> bool {
+    pub fn has_corruption(&self) -> bool {
         self.findings
             .iter()
-            .any(|finding| finding.effect.is_damage())
+            .any(|finding| finding.effect.needs_attention())
     }
 
     fn note(&mut self, file: &Path, position: Option<u64>, what: String, effect: Effect) {
@@ -109,14 +109,14 @@ pub fn check_partition(
         let partition = report.files.partition;
         report.durable = journals.durable_end(topic_id, partition).offset();
         let what = "the inventory lists this partition, and nothing is left of its log";
-        report.note(dir, None, what.to_owned(), Effect::OutOfService);
+        report.note(dir, None, what.to_owned(), Effect::Offline);
         return Ok(report);
     }
     check_small_files(&mut report);
     check_snapshots(&mut report);
     if !report.files.swaps.is_empty() {
         let what = "a compaction was interrupted here; the segments are not checked before a start has completed it";
-        report.note(dir, None, what.to_owned(), Effect::Ordinary);
+        report.note(dir, None, what.to_owned(), Effect::Harmless);
         return Ok(report);
     }
     Segments::new(&mut report, offsets, journals).check(progress)?;
@@ -127,17 +127,17 @@ fn check_small_files(report: &mut PartitionReport) {
     let dir = report.files.dir.clone();
     if let Some(reason) = report.files.marker.clone() {
         let what = format!("the broker refuses this partition: {}", reason.trim_end());
-        report.note(&dir.join(DAMAGED_FILE), None, what, Effect::OutOfService);
+        report.note(&dir.join(DAMAGED_FILE), None, what, Effect::Offline);
     }
     if !matches!(report.files.topic_id, DirectoryTopic::Is(_)) {
         let what = "does not say which topic the directory belongs to".to_owned();
         let path = dir.join(directory::METADATA_FILE);
-        report.note(&path, None, what, Effect::OutOfService);
+        report.note(&path, None, what, Effect::Offline);
     }
     if let Err(error) = report.files.offsets {
         let what = format!("{error}: where the log starts is not known");
         let path = dir.join(directory::OFFSETS_FILE);
-        report.note(&path, None, what, Effect::OutOfService);
+        report.note(&path, None, what, Effect::Offline);
     }
     if let Err(error) = &report.files.epochs {
         let what = error.to_string();
@@ -147,11 +147,11 @@ fn check_small_files(report: &mut PartitionReport) {
     let marker = dir.join(incomplete::FILE);
     if marker.exists() {
         let what = "a repair has marked this replica as incomplete".to_owned();
-        report.note(&marker, None, what, Effect::Ordinary);
+        report.note(&marker, None, what, Effect::Harmless);
     }
     for path in report.files.repaired.clone() {
         let what = "left by a repair that was interrupted".to_owned();
-        report.note(&path, None, what, Effect::Ordinary);
+        report.note(&path, None, what, Effect::Harmless);
     }
 }
 
@@ -242,7 +242,7 @@ impl<'a> Segments<'a> {
             self.report.note(&path, None, what, Effect::Lost(missing));
         } else if end > next {
             let what = format!("begins at offset {next}, but the segment before ends at {end}");
-            self.report.note(&path, None, what, Effect::OutOfService);
+            self.report.note(&path, None, what, Effect::Offline);
         }
     }
 
@@ -327,7 +327,7 @@ impl<'a> Segments<'a> {
         let effect = cost_of(hole, context);
         let bytes = hole.bytes;
         let reason = &hole.reason;
-        let what = if effect.is_damage() {
+        let what = if effect.needs_attention() {
             format!("{bytes} bytes are no valid batch: {reason}")
         } else {
             format!("{bytes} bytes behind the last batch: {reason}")

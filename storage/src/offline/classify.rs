@@ -33,7 +33,7 @@ pub(super) fn cost_of(hole: &Hole, context: SegmentContext) -> Effect {
         Some(_) => !context.is_sealed && hole.next_offset.is_none() && hole.first_offset >= end,
     };
     if is_truncated {
-        return Effect::Ordinary;
+        return Effect::Harmless;
     }
     Effect::Lost(hole.first_offset..end.max(hole.first_offset))
 }
@@ -158,8 +158,8 @@ mod tests {
             durable,
             is_sealed: false,
         };
-        assert_eq!(cost_of(&hole(10, None), last(10)), Effect::Ordinary);
-        assert_eq!(cost_of(&hole(10, Some(12)), last(10)), Effect::Ordinary);
+        assert_eq!(cost_of(&hole(10, None), last(10)), Effect::Harmless);
+        assert_eq!(cost_of(&hole(10, Some(12)), last(10)), Effect::Harmless);
         assert_eq!(cost_of(&hole(10, None), last(15)), Effect::Lost(10..15));
         assert_eq!(cost_of(&hole(10, Some(12)), last(15)), Effect::Lost(10..12));
         let middle = SegmentContext {
@@ -175,7 +175,7 @@ mod tests {
         };
         let lost = Effect::Lost(10..20);
         assert_eq!(cost_of(&hole(10, None), being_completed), lost);
-        assert_eq!(cost_of(&hole(20, None), being_completed), Effect::Ordinary);
+        assert_eq!(cost_of(&hole(20, None), being_completed), Effect::Harmless);
     }
 
     #[test]

@@ -18,11 +18,11 @@ pub struct Finding {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Effect {
     /// A normal result of a crash or shutdown, which the next startup handles.
-    Ordinary,
+    Harmless,
     /// The file is corrupt, but can be rebuilt from the log.
     Rebuildable,
     /// The partition stays offline, but no record is known to be lost.
-    OutOfService,
+    Offline,
     /// The records with these offsets are lost, unless compaction had already removed them.
     Lost(Range<i64>),
 }
@@ -30,17 +30,17 @@ pub enum Effect {
 impl Effect {
     /// Whether the finding needs the operator's attention.
     #[must_use]
-    pub fn is_damage(&self) -> bool {
-        *self != Self::Ordinary
+    pub fn needs_attention(&self) -> bool {
+        *self != Self::Harmless
     }
 }
 
 impl fmt::Display for Effect {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Ordinary => f.write_str("the next start sees to it"),
+            Self::Harmless => f.write_str("the next start sees to it"),
             Self::Rebuildable => f.write_str("nothing is lost, it can be made again"),
-            Self::OutOfService => f.write_str("out of service until it is repaired"),
+            Self::Offline => f.write_str("out of service until it is repaired"),
             Self::Lost(offsets) if offsets.is_empty() => f.write_str("no record is lost"),
             Self::Lost(offsets) => {
                 let first = offsets.start;

@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 
+use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 
 use super::finding::{Effect, Finding};
-use crate::inventory::{FILE, Inventory, PartitionId, is_of_shard};
+use crate::inventory::{FILE, Inventory, is_of_shard};
 use crate::log::directory;
 
 /// The partition directories that the inventory lists, and any corruption found in it.

@@ -8,10 +8,10 @@ use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
+use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 
 use super::inventory::removed;
-use crate::inventory::PartitionId;
 use crate::journal::format::{
     self, COMMIT_HEADER_BYTES, CommitHeader, EntryHeader, FormatError, PAGE_BYTES,
     SUPERBLOCKS_BYTES, Superblock,
@@ -26,7 +26,7 @@ pub struct JournalFile {
     pub path: PathBuf,
     pub superblock: Superblock,
     pub commits: Vec<Commit>,
-    pub damage: Vec<JournalDamage>,
+    pub corruption: Vec<JournalCorruption>,
     file: File,
 }
 
@@ -49,7 +49,7 @@ pub struct Entry {
 
 /// A run of missing or corrupt commits that is followed by a valid one.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct JournalDamage {
+pub struct JournalCorruption {
     /// Byte of the file at which the first of them should be.
     pub position: u64,
     /// Its sequence.
@@ -100,7 +100,7 @@ impl JournalFile {
             path: path.to_owned(),
             superblock,
             commits: Vec::new(),
-            damage: Vec::new(),
+            corruption: Vec::new(),
             file,
         };
         journal.read_commits()?;
@@ -125,7 +125,7 @@ impl JournalFile {
             if next.is_none() && !self.superblock.relaxed {
                 next = self.later_commit(position, sequence)?;
                 if let Some((_, later)) = &next {
-                    self.damage.push(JournalDamage {
+                    self.corruption.push(JournalCorruption {
                         position: SUPERBLOCKS_BYTES + position % region,
                         sequence,
                         later: later.header.sequence,
@@ -144,7 +144,7 @@ impl JournalFile {
 
     /// Drops the entries of these partitions.
     fn forget(&mut self, partitions: &BTreeSet<PartitionId>) {
-        let id_of = |entry: &Entry| (entry.header.topic_id, entry.header.partition);
+        let id_of = |entry: &Entry| PartitionId::new(entry.header.topic_id, entry.header.partition);
         for commit in &mut self.commits {
             let is_kept = |entry: &Entry| !partitions.contains(&id_of(entry));
             commit.entries.retain(is_kept);

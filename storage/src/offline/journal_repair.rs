@@ -11,7 +11,7 @@ use std::fs::File;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-use protocol::types::Uuid;
+use protocol::partition_id::PartitionId;
 
 use super::incomplete;
 use super::journal::{JournalFile, Journals};
@@ -41,7 +41,7 @@ impl JournalRepair {
             commits: None,
         });
         let with_corruption = journals.journals.iter();
-        let with_corruption = with_corruption.filter(|journal| !journal.damage.is_empty());
+        let with_corruption = with_corruption.filter(|journal| !journal.corruption.is_empty());
         let with_corruption = with_corruption.map(|journal| Self {
             path: journal.path.clone(),
             commits: Some(journal.commits.len()),
@@ -66,7 +66,9 @@ impl JournalRepair {
             };
             match (files.topic_id, &mentioned) {
                 (DirectoryTopic::Nothing, _) => false,
-                (DirectoryTopic::Is(id), Some(ids)) => ids.contains(&(id, files.partition)),
+                (DirectoryTopic::Is(id), Some(ids)) => {
+                    ids.contains(&PartitionId::new(id, files.partition))
+                }
                 (DirectoryTopic::Is(_) | DirectoryTopic::Unreadable, _) => true,
             }
         };
@@ -118,12 +120,12 @@ impl fmt::Display for JournalRepair {
     }
 }
 
-fn partitions_of(journal: &JournalFile) -> BTreeSet<(Uuid, i32)> {
+fn partitions_of(journal: &JournalFile) -> BTreeSet<PartitionId> {
     let whole = journal.commits.iter().flat_map(|commit| &commit.entries);
-    let corrupt = journal.damage.iter().flat_map(|damage| &damage.held);
+    let corrupt = journal.corruption.iter().flat_map(|damage| &damage.held);
     let headers = whole.map(|entry| &entry.header).chain(corrupt);
     headers
-        .map(|header| (header.topic_id, header.partition))
+        .map(|header| PartitionId::new(header.topic_id, header.partition))
         .collect()
 }
 

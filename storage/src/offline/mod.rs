@@ -21,7 +21,7 @@ mod segment_walk;
 pub use self::check::{PartitionReport, SegmentReport, bytes_of, check_partition};
 pub use self::finding::{Effect, Finding};
 pub use self::inventory::Listed;
-pub use self::journal::{Commit, Entry, JournalDamage, JournalFile, Journals};
+pub use self::journal::{Commit, Entry, JournalCorruption, JournalFile, Journals};
 pub use self::journal_repair::JournalRepair;
 pub use self::partition_files::{PartitionFiles, partitions_in};
 pub use self::repair::{RepairError, RepairOptions, RepairPlan, RepairStep};

@@ -174,14 +174,14 @@ impl RepairPlan {
         let end_offset = last.map_or(report.end_offset, |last| last.end_offset);
         let ends_early = !self.lost.is_empty() && end_offset < report.durable;
         let gaps_below = self.gaps_below(report, ends_early);
-        let is_damaged = |segment: &SegmentReport| {
+        let has_corruption = |segment: &SegmentReport| {
             let within = |lost: &Range<i64>| segment.base_offset <= lost.start;
             let next = |lost: &Range<i64>| lost.start <= segment.end_offset;
             !segment.holes.is_empty() && self.lost.iter().any(|lost| within(lost) && next(lost))
         };
         // The journal is not replayed into segments below `gaps_below`, so write its data in now.
         let rewritten = |segment: &&SegmentReport| {
-            is_damaged(segment) || (segment.in_journal && segment.base_offset < gaps_below)
+            has_corruption(segment) || (segment.in_journal && segment.base_offset < gaps_below)
         };
         let rewritten: Vec<&SegmentReport> = report.segments.iter().filter(rewritten).collect();
         let from_log = !rewritten.is_empty()
@@ -232,7 +232,7 @@ impl RepairPlan {
     fn plan_other_files(&mut self, report: &PartitionReport, from_log: bool) {
         let is_corrupt = |path: &Path| {
             let mut findings = report.findings.iter();
-            findings.any(|finding| finding.file == path && finding.effect.is_damage())
+            findings.any(|finding| finding.file == path && finding.effect.needs_attention())
         };
         for offset in &report.files.snapshots {
             let path = directory::snapshot_path(&self.dir, *offset);
@@ -397,7 +397,7 @@ fn walk<'a>(
 fn lost_of(finding: &super::Finding) -> Option<Range<i64>> {
     match &finding.effect {
         Effect::Lost(offsets) => Some(offsets.clone()),
-        Effect::Ordinary | Effect::Rebuildable | Effect::OutOfService => None,
+        Effect::Harmless | Effect::Rebuildable | Effect::Offline => None,
     }
 }
 

@@ -80,7 +80,7 @@ pub fn mark_in_cluster(data_dir: &Path) -> io::Result<()> {
 ///
 /// # Errors
 /// The mark cannot be read or written.
-pub fn mark_spread(data_dir: &Path) -> io::Result<()> {
+pub fn mark_data_elsewhere(data_dir: &Path) -> io::Result<()> {
     raise(data_dir, SPREAD)
 }
 

@@ -7,12 +7,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::{PartitionKey, Topics, displaced, is_notes};
-use crate::inventory::{self, Inventory, ListedPartition, PartitionId};
+use crate::inventory::{self, Inventory, ListedPartition};
 use crate::journal::format::EntryHeader;
 use crate::log::disk::write_file;
 use crate::log::partition_dir::has_log;
 use crate::log::tail_scan::DurableEnd;
 use crate::log::{DirectoryTopic, LogId, OpenError, directory, partition_dir};
+use protocol::partition_id::PartitionId;
 use runtime::extent::ExtentPool;
 use runtime::ring::Ring;
 
@@ -60,7 +61,7 @@ impl<'a> RecoveryInventory<'a> {
         }
         let before = recovery_inventory.inventory.listed.len();
         let listed = &mut recovery_inventory.inventory.listed;
-        listed.retain(|(topic_id, _), _| !(topics.is_deleted)(*topic_id));
+        listed.retain(|PartitionId { topic_id, .. }, _| !(topics.is_deleted)(*topic_id));
         recovery_inventory.changed |= listed.len() < before;
         displaced::check_unlisted(ring, recovery_inventory.unlisted().into_iter(), &topics).await?;
         Ok(recovery_inventory)
@@ -139,7 +140,7 @@ impl<'a> RecoveryInventory<'a> {
 
     /// Whether a partition must have files.
     pub(super) fn lists(&self, key: &PartitionKey) -> bool {
-        let id = (key.topic_id, key.partition);
+        let id = PartitionId::new(key.topic_id, key.partition);
         self.inventory.listed.contains_key(&id)
     }
 
@@ -150,7 +151,10 @@ impl<'a> RecoveryInventory<'a> {
             let path = self.path_of(&id);
             let name = path.file_name().and_then(|name| name.to_str());
             if name.is_some_and(|name| !self.directories.contains(name)) {
-                let (topic_id, partition) = id.partition_id();
+                let PartitionId {
+                    topic_id,
+                    index: partition,
+                } = id.partition_id();
                 let key = PartitionKey {
                     topic_id,
                     partition,
@@ -197,13 +201,13 @@ impl<'a> RecoveryInventory<'a> {
     /// Whether a journal entry is still valid. A note of an earlier startup is not if the log has
     /// been truncated since.
     pub(super) fn counts(&self, journal: &Path, entry: &EntryHeader) -> bool {
-        let id = (entry.topic_id, entry.partition);
+        let id = PartitionId::new(entry.topic_id, entry.partition);
         !is_notes(journal) || !self.inventory.removed.contains(&id)
     }
 
     /// Returns the sorted partitions, each with the durable end from its note.
     pub(super) fn into_listed(self, notes: &[EntryHeader]) -> Arc<[ListedPartition]> {
-        let id_of = |note: &EntryHeader| (note.topic_id, note.partition);
+        let id_of = |note: &EntryHeader| PartitionId::new(note.topic_id, note.partition);
         let durable: BTreeMap<PartitionId, &EntryHeader> =
             notes.iter().map(|note| (id_of(note), note)).collect();
         let listed = self.inventory.listed.into_keys().map(|id| {

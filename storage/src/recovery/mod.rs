@@ -19,10 +19,11 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use thiserror::Error;
 
-pub use self::format_mark::{FormatMarkError, check_format, mark_in_cluster, mark_spread};
+pub use self::format_mark::{FormatMarkError, check_format, mark_data_elsewhere, mark_in_cluster};
 use self::inventory::RecoveryInventory;
 use self::journal_scan::JournalScan;
 use self::redo::{Outcome, Redo};
@@ -76,9 +77,9 @@ pub struct RecoveryReport {
     /// Entries of deleted topics.
     pub skipped_entries: u64,
     /// Paths of partitions whose files are gone, or cannot be read or written.
-    pub refused: Vec<(String, OpenError)>,
+    pub errors: Vec<(String, OpenError)>,
     /// The ids of the same partitions. They must not be opened before a restart.
-    pub fenced: Vec<(Uuid, i32)>,
+    pub offline: Vec<PartitionId>,
     /// Partitions that have had a segment, sorted: for [`crate::store::Store::open`].
     pub listed: Arc<[ListedPartition]>,
 }
@@ -217,18 +218,22 @@ async fn keep_entries(
 
 impl RecoveryReport {
     fn take_offline(&mut self, key: &PartitionKey, error: OpenError) {
-        if self.fenced.contains(&(key.topic_id, key.partition)) {
+        if self
+            .offline
+            .contains(&PartitionId::new(key.topic_id, key.partition))
+        {
             return;
         }
         tracing::error!("partition offline (out of service) after log recovery: {error}");
-        self.fenced.push((key.topic_id, key.partition));
+        self.offline
+            .push(PartitionId::new(key.topic_id, key.partition));
         let name = match &error {
             OpenError::Io { path, .. }
             | OpenError::Corrupt { path, .. }
             | OpenError::Missing { path }
             | OpenError::RepairInProgress { path, .. } => path,
         };
-        self.refused.push((name.display().to_string(), error));
+        self.errors.push((name.display().to_string(), error));
     }
 }
 

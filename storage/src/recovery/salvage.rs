@@ -8,10 +8,10 @@ use std::path::{Path, PathBuf};
 
 use super::RecoveryError;
 use super::journal_scan::JournalScan;
-use crate::inventory::PartitionId;
 use crate::journal::format::{EntryHeader, PAGE_BYTES, SUPERBLOCKS_BYTES, Superblock};
 use crate::journal::staging::Staging;
 use crate::journal::{new_incarnation, put_superblock};
+use protocol::partition_id::PartitionId;
 use runtime::extent::ExtentPool;
 use runtime::ring::{DirEntry, File, FileOptions, Ring, WriteSync};
 
@@ -109,7 +109,9 @@ pub(crate) async fn drop_entries(
         path: data_dir.to_owned(),
         source,
     };
-    let is_kept = |entry: &EntryHeader| !partitions.contains(&(entry.topic_id, entry.partition));
+    let is_kept = |entry: &EntryHeader| {
+        !partitions.contains(&PartitionId::new(entry.topic_id, entry.partition))
+    };
     let files = ring.list_dir(data_dir).map_err(io)?;
     for file in files.iter().filter(|file| is_copy(file.name())) {
         let path = data_dir.join(&file.name);

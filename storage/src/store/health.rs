@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use super::Store;
-use crate::inventory::PartitionId;
 use crate::journal;
+use protocol::partition_id::PartitionId;
 
 impl Store {
     /// Whether a write has failed, of the journal or of any log. A log whose directory was deleted says nothing about the disk.

@@ -10,9 +10,10 @@ use std::io;
 use std::sync::Arc;
 
 use async_lock::Semaphore;
+use protocol::partition_id::PartitionId;
 
 use super::Store;
-use crate::inventory::{Change, ListedPartition, PartitionId, line, shard_path};
+use crate::inventory::{Change, ListedPartition, line, shard_path};
 use crate::log::LogId;
 use crate::log::tail_scan::DurableEnd;
 use runtime::ring::{File, FileOptions, WriteSync};

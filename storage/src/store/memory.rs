@@ -113,8 +113,8 @@ impl Store {
 
     /// Must be called every second. Frees the memory kept for lagging consumers once they have
     /// caught up.
-    pub fn second_passed(&self) {
-        self.memory.limit.borrow_mut().second_passed();
+    pub fn on_second_elapsed(&self) {
+        self.memory.limit.borrow_mut().on_second_elapsed();
         self.release_memory();
     }
 

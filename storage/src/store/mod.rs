@@ -26,6 +26,7 @@ use std::rc::{Rc, Weak};
 use std::sync::Arc;
 
 use async_lock::Semaphore;
+use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use thiserror::Error;
 
@@ -39,7 +40,7 @@ use self::notes::Notes;
 use self::open_files::OpenFiles;
 use self::pace::Pace;
 use self::space::DiskSpace;
-use crate::inventory::{ListedPartition, PartitionId};
+use crate::inventory::ListedPartition;
 use crate::journal::space::{NOTE_BYTES, append_bytes, entry_bytes};
 use crate::journal::{self, Journal, JournalError, JournalOptions};
 use crate::log::Log;

@@ -8,11 +8,11 @@ use std::io;
 use std::path::PathBuf;
 
 use super::Store;
-use crate::inventory::PartitionId;
 use crate::log::directory::{self, ASIDE_SUFFIX};
 use crate::log::partition_dir::{displace, topic_of};
 use crate::log::{DirectoryTopic, Log, LogId, incomplete};
 use crate::recovery::salvage;
+use protocol::partition_id::PartitionId;
 
 /// A partition's former directory.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -60,7 +60,7 @@ impl TailLimit {
         }
     }
 
-    pub(super) fn second_passed(&mut self) {
+    pub(super) fn on_second_elapsed(&mut self) {
         self.seconds_left = self.seconds_left.saturating_sub(1);
         if self.seconds_left == 0 {
             self.now = self.least;
@@ -100,10 +100,10 @@ mod tests {
         limit.note_filled(1000);
         limit.note_late_read();
         for _ in 1..SECONDS {
-            limit.second_passed();
+            limit.on_second_elapsed();
         }
         assert_eq!(limit.bytes(), 1250);
-        limit.second_passed();
+        limit.on_second_elapsed();
         assert_eq!(limit.bytes(), 1000);
     }
 }

@@ -207,7 +207,7 @@ fn the_latest_record_of_each_key_stays_at_its_offset() {
             dir.path(),
             Setup::default(),
             async |Broker { store, report }| {
-                assert!(report.refused.is_empty(), "{:?}", report.refused);
+                assert!(report.errors.is_empty(), "{:?}", report.errors);
                 let log = open(&store).await;
                 assert_eq!(records(&store, &log, 0).await, written);
                 assert!(round(&store, &log, NOW, LIMITS).await.is_none());
@@ -228,7 +228,7 @@ fn the_table_never_changes() {
             dir.path(),
             Setup::default(),
             async |Broker { store, report }| {
-                assert!(report.refused.is_empty(), "{:?}", report.refused);
+                assert!(report.errors.is_empty(), "{:?}", report.errors);
                 let log = open(&store).await;
                 assert_eq!(
                     table(&records(&store, &log, 0).await),
@@ -505,7 +505,7 @@ fn a_stop_at_every_step_of_a_swap_is_recovered_from() {
                 crashed.path(),
                 Setup::default(),
                 async |Broker { store, report }| {
-                    assert!(report.refused.is_empty(), "{:?}", report.refused);
+                    assert!(report.errors.is_empty(), "{:?}", report.errors);
                     let log = open(&store).await;
                     let found = records(&store, &log, 0).await;
                     assert_eq!(table(&found), table(&written), "after {from}");

@@ -32,7 +32,7 @@ fn append_until_killed(dir: &Path) {
         ..Setup::default()
     };
     run(dir, setup, async |Broker { store, report }| {
-        assert!(report.refused.is_empty(), "{:?}", report.refused);
+        assert!(report.errors.is_empty(), "{:?}", report.errors);
         let mut stores = vec![store];
         for shard in 1..shards {
             let options = StoreOptions {
@@ -170,7 +170,7 @@ fn run_and_kill(dir: &Path, round: u64, lifetime: Duration) -> Vec<((i32, i64), 
 
 fn verify(dir: &Path, acknowledged: &BTreeMap<(i32, i64), (u64, u64)>, lengths: &mut [usize]) {
     run(dir, Setup::default(), async |Broker { store, report }| {
-        assert!(report.refused.is_empty(), "{:?}", report.refused);
+        assert!(report.errors.is_empty(), "{:?}", report.errors);
         for partition in 0..PARTITIONS {
             let log = Log::open(&store, id(partition), small_segments(3 << 20))
                 .await

@@ -111,7 +111,7 @@ fn a_failed_journal_write_takes_the_whole_shard_offline() {
         dir.path(),
         Setup::default(),
         async |Broker { store, report }| {
-            assert!(report.refused.is_empty(), "{:?}", report.refused);
+            assert!(report.errors.is_empty(), "{:?}", report.errors);
             let expected: Vec<u64> = (0..20).collect();
             assert_eq!(all(&store, 0).await, expected);
             assert_eq!(all(&store, 1).await, expected);
@@ -173,7 +173,7 @@ fn a_failed_segment_write_takes_only_its_log_offline() {
         dir.path(),
         Setup::default(),
         async |Broker { store, report }| {
-            assert!(report.refused.is_empty(), "{:?}", report.refused);
+            assert!(report.errors.is_empty(), "{:?}", report.errors);
             assert_eq!(all(&store, 0).await, (0..110).collect::<Vec<_>>());
             assert_eq!(all(&store, 1).await, (0..others).collect::<Vec<_>>());
         },
@@ -237,7 +237,7 @@ fn a_failed_sync_of_a_segment_leaves_its_records_to_recovery() {
         dir.path(),
         Setup::default(),
         async |Broker { store, report }| {
-            assert!(report.refused.is_empty(), "{:?}", report.refused);
+            assert!(report.errors.is_empty(), "{:?}", report.errors);
             assert_eq!(all(&store, 0).await, (0..110).collect::<Vec<_>>());
             assert_eq!(all(&store, 1).await, (0..others).collect::<Vec<_>>());
         },

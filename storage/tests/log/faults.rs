@@ -213,7 +213,7 @@ fn a_read_reports_a_batch_in_the_last_page_that_extends_past_the_end() {
         let log = Log::open(&broker.store, id(0), config).await.unwrap();
         log.read(0, 1 << 20, log.end_offset(), true).await
     });
-    assert!(matches!(read, Err(ReadError::Damaged { .. })), "{read:?}");
+    assert!(matches!(read, Err(ReadError::Corrupt { .. })), "{read:?}");
 }
 
 #[test]

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::Mutex;
 
+use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use storage::log::retention::Retention;
 use storage::log::{Log, LogConfig, LogId};
@@ -160,7 +161,11 @@ async fn work(
     let Some(id) = metadata.lock().unwrap().any(random) else {
         return;
     };
-    if broker.report.fenced.contains(&(id.topic_id, 0)) {
+    if broker
+        .report
+        .offline
+        .contains(&PartitionId::new(id.topic_id, 0))
+    {
         return;
     }
     // a broker opens a partition once

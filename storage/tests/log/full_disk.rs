@@ -143,7 +143,7 @@ fn appends_are_rejected_while_the_disk_is_full_and_resume_afterwards() {
         total
     });
     run(dir, setup, async |Broker { store, report }| {
-        assert!(report.refused.is_empty(), "{:?}", report.refused);
+        assert!(report.errors.is_empty(), "{:?}", report.errors);
         let log = Log::open(&store, id(4), LogConfig::default())
             .await
             .unwrap();
@@ -181,7 +181,7 @@ fn a_store_closes_while_the_disk_is_full() {
     });
     free(dir);
     run(dir, Setup::default(), async |Broker { store, report }| {
-        assert!(report.refused.is_empty(), "{:?}", report.refused);
+        assert!(report.errors.is_empty(), "{:?}", report.errors);
         let small = Log::open(&store, id(1), LogConfig::default())
             .await
             .unwrap();

@@ -4,6 +4,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use protocol::partition_id::PartitionId;
 use storage::log::{Log, LogConfig, OpenError};
 
 use crate::harness::{Broker, Setup, append_durably, batch, id, numbers, read_all, run};
@@ -42,7 +43,12 @@ fn is_missing<T>(opened: &Result<T, OpenError>) -> bool {
 
 fn offline_partitions(data_dir: &Path) -> Vec<i32> {
     run(data_dir, Setup::default(), async |broker| {
-        broker.report.fenced.iter().map(|(_, at)| *at).collect()
+        broker
+            .report
+            .offline
+            .iter()
+            .map(|PartitionId { index: at, .. }| *at)
+            .collect()
     })
 }
 

@@ -87,7 +87,7 @@ fn run_until_stop(
         ..Setup::default()
     };
     run(dir, setup, async |Broker { store, report }| {
-        assert!(report.refused.is_empty(), "{:?}", report.refused);
+        assert!(report.errors.is_empty(), "{:?}", report.errors);
         let logs = open_all(&store, config, model).await;
         for (at, step) in steps.iter().enumerate() {
             match step {

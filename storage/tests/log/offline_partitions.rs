@@ -3,6 +3,7 @@
 
 use std::path::Path;
 
+use protocol::partition_id::PartitionId;
 use storage::log::{Log, LogConfig, OpenError};
 use storage::store::Store;
 
@@ -65,15 +66,15 @@ fn other_partitions_are_served_and_entries_are_kept_for_a_later_startup() {
             ..Setup::default()
         };
         run(dir.path(), setup, async |broker| {
-            assert_eq!(broker.report.fenced, [(TOPIC_ID, 1)]);
-            assert!(matches!(broker.report.refused[0].1, OpenError::Io { .. }));
+            assert_eq!(broker.report.offline, [PartitionId::new(TOPIC_ID, 1)]);
+            assert!(matches!(broker.report.errors[0].1, OpenError::Io { .. }));
             assert_eq!(records(&broker, 0).await, (0..20).collect::<Vec<_>>());
             fill(&broker.store, 2, 1).await;
         });
     }
     unblock(dir.path(), 1);
     run(dir.path(), Setup::default(), async |broker| {
-        assert!(broker.report.fenced.is_empty());
+        assert!(broker.report.offline.is_empty());
         assert_eq!(records(&broker, 1).await, (0..20).collect::<Vec<_>>());
         assert_eq!(records(&broker, 2).await, (0..22).collect::<Vec<_>>());
     });
@@ -97,7 +98,7 @@ fn corrupt_partition_offsets_take_the_partition_offline() {
     for text in ["version: 0\ngarbage\n", "version: 9\n"] {
         std::fs::write(&offsets, text).unwrap();
         run(dir.path(), Setup::default(), async |broker| {
-            assert_eq!(broker.report.fenced, [(TOPIC_ID, 1)]);
+            assert_eq!(broker.report.offline, [PartitionId::new(TOPIC_ID, 1)]);
             assert_eq!(records(&broker, 0).await, (0..10).collect::<Vec<_>>());
             let opened = Log::open(&broker.store, id(1), LogConfig::default()).await;
             assert!(matches!(opened, Err(OpenError::Io { .. })));
@@ -129,7 +130,7 @@ fn a_directory_without_a_valid_topic_id_is_not_removed() {
             None => std::fs::remove_file(&metadata).unwrap(),
         }
         run(dir.path(), Setup::default(), async |broker| {
-            assert_eq!(broker.report.fenced, [(TOPIC_ID, 0)]);
+            assert_eq!(broker.report.offline, [PartitionId::new(TOPIC_ID, 0)]);
             let opened = Log::open(&broker.store, id(0), LogConfig::default()).await;
             assert!(matches!(opened, Err(OpenError::Io { .. })));
             assert!(Log::exists(&broker.store, &id(0)));

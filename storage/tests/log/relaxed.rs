@@ -51,7 +51,7 @@ fn finish_first_lap(dir: &Path) {
 
 fn records(dir: &Path, setup: Setup) -> Vec<u64> {
     run(dir, setup, async |Broker { store, report }| {
-        assert!(report.refused.is_empty(), "{:?}", report.refused);
+        assert!(report.errors.is_empty(), "{:?}", report.errors);
         let log = Log::open(&store, id(0), LogConfig::default()).await;
         numbers(&read_all(&store, &log.unwrap(), 0, 1 << 20).await)
     })

@@ -51,7 +51,7 @@ fn lost(report: &PartitionReport) -> Vec<std::ops::Range<i64>> {
     let findings = report.findings.iter();
     let lost = findings.filter_map(|finding| match &finding.effect {
         Effect::Lost(lost) => Some(lost.clone()),
-        Effect::Ordinary | Effect::Rebuildable | Effect::OutOfService => None,
+        Effect::Harmless | Effect::Rebuildable | Effect::Offline => None,
     });
     lost.collect()
 }
@@ -75,7 +75,7 @@ fn bases(dir: &Path) -> Vec<i64> {
 /// The numbers of the records, read as a consumer does, and the end of the log.
 fn records(dir: &Path) -> (Vec<u64>, i64) {
     run(dir, Setup::default(), async |broker| {
-        assert!(broker.report.refused.is_empty(), "{:?}", broker.report);
+        assert!(broker.report.errors.is_empty(), "{:?}", broker.report);
         let log = Log::open(&broker.store, id(0), config()).await.unwrap();
         let mut all = Vec::new();
         let mut offset = log.start_offset();
@@ -98,7 +98,7 @@ fn an_intact_partition_has_no_findings() {
         let dir = tempfile::tempdir().unwrap();
         fill(dir.path(), RECORDS, cleanly);
         let (_, report) = check(dir.path());
-        assert!(!report.is_damaged(), "{:?}", report.findings);
+        assert!(!report.has_corruption(), "{:?}", report.findings);
         assert_eq!(report.end_offset, 60);
         assert!(report.segments.len() > 3);
         let plan = RepairPlan::new(&report, RepairOptions::default()).unwrap();
@@ -119,7 +119,7 @@ fn a_repair_of_a_sealed_segment_loses_only_the_corrupt_batch() {
     repair(dir.path(), RepairOptions::default());
     assert!(is_marked(dir.path()) && !clean_shutdown.exists());
     let (_, report) = check(dir.path());
-    assert!(!report.is_damaged(), "{:?}", report.findings);
+    assert!(!report.has_corruption(), "{:?}", report.findings);
     let gone = (base + 1).unsigned_abs();
     let left: Vec<u64> = (0..RECORDS).filter(|number| *number != gone).collect();
     assert_eq!(records(dir.path()), (left, 60));
@@ -167,7 +167,7 @@ fn a_truncated_log_continues_after_the_lost_offsets() {
     let after = left.into_iter().chain([60, 61]).collect();
     assert_eq!(records(dir.path()), (after, 62));
     let (_, report) = check(dir.path());
-    assert!(!report.is_damaged(), "{:?}", report.findings);
+    assert!(!report.has_corruption(), "{:?}", report.findings);
 }
 
 #[test]
@@ -200,14 +200,17 @@ fn indexes_and_snapshots_are_rebuilt() {
     let snapshot = partition(dir.path()).join(format!("{:020}.snapshot", 60));
     corrupt_byte(&snapshot, 20);
     let (_, report) = check(dir.path());
-    let corrupt = report.findings.iter().filter(|one| one.effect.is_damage());
+    let corrupt = report
+        .findings
+        .iter()
+        .filter(|one| one.effect.needs_attention());
     assert!(corrupt.clone().count() >= 2, "{:?}", report.findings);
     assert!(corrupt.clone().all(|one| one.effect == Effect::Rebuildable));
     repair(dir.path(), RepairOptions::default());
     assert!(!is_marked(dir.path()), "no record was dropped");
     assert_eq!(records(dir.path()), ((0..RECORDS).collect(), 60));
     let (_, report) = check(dir.path());
-    assert!(!report.is_damaged(), "{:?}", report.findings);
+    assert!(!report.has_corruption(), "{:?}", report.findings);
 }
 
 #[test]
@@ -276,7 +279,7 @@ fn a_corrupt_topic_id_must_be_given_by_the_operator() {
     assert_eq!(plan.steps, [RepairStep::WriteTopicId(topic_id)]);
     assert_eq!(records(dir.path()), ((0..RECORDS).collect(), 60));
     let (_, report) = check(dir.path());
-    assert!(!report.is_damaged(), "{:?}", report.findings);
+    assert!(!report.has_corruption(), "{:?}", report.findings);
 }
 
 /// Appends to two partitions in turn, each batch in a commit of its own, and crashes.
@@ -360,7 +363,7 @@ fn a_lost_log_continues_at_the_offset_from_the_operator() {
     fill(dir.path(), 3, false);
     std::fs::remove_dir_all(partition(dir.path())).unwrap();
     let (_, report) = check(dir.path());
-    assert!(report.is_damaged());
+    assert!(report.has_corruption());
     let rejected = RepairPlan::new(&report, RepairOptions::default());
     assert!(matches!(rejected, Err(RepairError::NeedsOffsetOfMissing)));
     let from = |offset| RepairOptions {
@@ -372,7 +375,7 @@ fn a_lost_log_continues_at_the_offset_from_the_operator() {
     assert!(matches!(rejected, Err(RepairError::OffsetAlreadyUsed { least }) if least == known));
     repair(dir.path(), from(100));
     assert!(is_marked(dir.path()));
-    assert!(!check(dir.path()).1.is_damaged());
+    assert!(!check(dir.path()).1.has_corruption());
     assert_eq!(records(dir.path()), (Vec::new(), 100));
     fill(dir.path(), 2, true);
     assert_eq!(records(dir.path()), (vec![100, 101], 102));

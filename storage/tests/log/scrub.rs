@@ -52,7 +52,7 @@ async fn check_all(store: &Store, log: &Log) -> Vec<ScrubResult> {
     for job in log.scrub_jobs() {
         let mut budget = Budget::new(1e9);
         let result = scrub(store.ring(), store.pool(), &job, &mut budget).await;
-        if let ScrubResult::Damaged(holes) = &result {
+        if let ScrubResult::Corrupt(holes) = &result {
             assert!(log.mark_corrupt_ranges(&job, holes));
         }
         found.push(result);
@@ -76,7 +76,7 @@ fn intact_segments_pass() {
         assert!(
             found
                 .iter()
-                .all(|found| matches!(found, ScrubResult::Sound)),
+                .all(|found| matches!(found, ScrubResult::Intact)),
             "{found:?}"
         );
         store.close().await.unwrap();
@@ -105,7 +105,7 @@ fn reads_fail_only_for_corrupt_ranges() {
             flip(&jobs[1].path, size + 200);
             let corrupt = jobs[1].base_offset + 10;
             let found = check_all(&store, &log).await;
-            let ScrubResult::Damaged(holes) = &found[1] else {
+            let ScrubResult::Corrupt(holes) = &found[1] else {
                 panic!("{found:?}");
             };
             assert_eq!(holes.len(), 1);
@@ -115,7 +115,7 @@ fn reads_fail_only_for_corrupt_ranges() {
             assert!(
                 others
                     .into_iter()
-                    .all(|(_, found)| matches!(found, ScrubResult::Sound))
+                    .all(|(_, found)| matches!(found, ScrubResult::Intact))
             );
             let before = log.read(jobs[1].base_offset, 1 << 20, i64::MAX, true).await;
             let before = before.unwrap();
@@ -127,7 +127,7 @@ fn reads_fail_only_for_corrupt_ranges() {
             for offset in [corrupt, corrupt + 9] {
                 let read = log.read(offset, 1 << 20, i64::MAX, true).await;
                 assert!(
-                    matches!(read, Err(ReadError::Damaged { position, .. }) if position == size)
+                    matches!(read, Err(ReadError::Corrupt { position, .. }) if position == size)
                 );
             }
             let behind = read_all(&store, &log, corrupt + 10, 1 << 20).await;
@@ -146,7 +146,7 @@ fn a_segment_that_was_truncated_is_corrupt_at_its_end() {
         let file = fs::OpenOptions::new().write(true).open(&job.path).unwrap();
         file.set_len(size).unwrap();
         let found = check_all(&store, &log).await;
-        let ScrubResult::Damaged(holes) = &found[0] else {
+        let ScrubResult::Corrupt(holes) = &found[0] else {
             panic!("{found:?}");
         };
         assert_eq!((holes[0].position, holes[0].first_offset), (size, 10));
@@ -188,7 +188,7 @@ fn offsets_of_a_missing_segment_are_not_skipped() {
         async |Broker { store, .. }| {
             let log = Log::open(&store, id(0), config()).await.unwrap();
             let read = log.read(job.base_offset, 1 << 20, i64::MAX, true).await;
-            assert!(matches!(read, Err(ReadError::Damaged { .. })), "{read:?}");
+            assert!(matches!(read, Err(ReadError::Corrupt { .. })), "{read:?}");
             let behind = numbers(&read_all(&store, &log, next, 1 << 20).await);
             let first = next.unsigned_abs();
             assert_eq!(behind, (first..BATCHES * 10).collect::<Vec<_>>());

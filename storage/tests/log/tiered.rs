@@ -56,7 +56,7 @@ fn a_follower_that_starts_after_the_remote_tier_knows_its_open_transactions() {
         open.txn_first_offset = Some(90);
         producers.restore(5, open);
         let epochs = LeaderEpochs::from_text("0\n2\n0 0\n3 50\n").unwrap();
-        log.restart_behind(TierEnd {
+        log.restart_after_tier(TierEnd {
             earliest_offset: 10,
             end_offset: 100,
             epochs,

@@ -150,7 +150,7 @@ async fn check_read(log: &Log, events: &[Event], from: u8, length: u8) {
 /// Runs steps until the next stop; returns where it came.
 fn run_until_stop(dir: &Path, config: LogConfig, events: &mut Vec<Event>, steps: &[Step]) -> usize {
     run(dir, Setup::default(), async |Broker { store, report }| {
-        assert!(report.refused.is_empty(), "{:?}", report.refused);
+        assert!(report.errors.is_empty(), "{:?}", report.errors);
         let log = Log::open(&store, id(0), config).await.unwrap();
         check_read(&log, events, 0, u8::MAX).await;
         for (at, step) in steps.iter().enumerate() {

@@ -188,7 +188,7 @@ fn truncated_at(end_offset: i64, crash_before: bool, close_after: bool) {
     });
     run(dir.path(), Setup::default(), async |broker| {
         let store = &broker.store;
-        assert!(broker.report.refused.is_empty(), "{:?}", broker.report);
+        assert!(broker.report.errors.is_empty(), "{:?}", broker.report);
         let (log, other) = (open(store, 0).await, open(store, 1).await);
         assert_same(store, &log, &other).await;
         follow(store, &log, &more).await;
@@ -197,7 +197,7 @@ fn truncated_at(end_offset: i64, crash_before: bool, close_after: bool) {
     });
     let reopened = async |broker: Broker| {
         let store = &broker.store;
-        assert!(broker.report.refused.is_empty(), "{:?}", broker.report);
+        assert!(broker.report.errors.is_empty(), "{:?}", broker.report);
         let (log, other) = (open(store, 0).await, open(store, 1).await);
         assert_eq!(log.end_offset(), header(&more[24]).next_offset());
         assert_same(store, &log, &other).await;
@@ -239,7 +239,7 @@ fn a_log_restarted_at_an_offset_is_empty_and_accepts_appends() {
         });
         let before = run(dir.path(), Setup::default(), async |broker| {
             let store = &broker.store;
-            assert!(broker.report.refused.is_empty(), "{:?}", broker.report);
+            assert!(broker.report.errors.is_empty(), "{:?}", broker.report);
             let log = open(store, 0).await;
             assert_eq!(
                 (log.start_offset(), log.end_offset()),
@@ -265,7 +265,7 @@ fn a_new_follower_begins_where_its_leader_does() {
         follow(&broker.store, &log, &batches).await;
     });
     run(dir.path(), Setup::default(), async |broker| {
-        assert!(broker.report.refused.is_empty(), "{:?}", broker.report);
+        assert!(broker.report.errors.is_empty(), "{:?}", broker.report);
         let log = open(&broker.store, 0).await;
         assert_eq!(log.start_offset(), 5_000);
         assert_eq!(log.end_offset(), header(&batches[9]).next_offset());
@@ -330,7 +330,7 @@ fn verification_finds_no_corruption_in_a_truncated_log() {
     let partition = dir.path().join("topic7-0");
     let topic = listed.topic_of(&partition);
     let report = check_partition(&partition, topic, &journals, &mut |_| {}).unwrap();
-    assert!(!report.is_damaged(), "{:?}", report.findings);
+    assert!(!report.has_corruption(), "{:?}", report.findings);
     assert_eq!(report.end_offset, 40);
 }
 
@@ -357,7 +357,7 @@ fn gaps_in_the_leaders_log_are_skipped() {
         facts(&broker.store, &log).await
     });
     run(dir.path(), Setup::default(), async |broker| {
-        assert!(broker.report.refused.is_empty(), "{:?}", broker.report);
+        assert!(broker.report.errors.is_empty(), "{:?}", broker.report);
         let log = open(&broker.store, 0).await;
         assert_eq!(facts(&broker.store, &log).await, before);
         assert_eq!(found(&broker.store, &log).await, offsets);

@@ -230,7 +230,10 @@ impl Catalog {
 
     /// The segments whose objects can be deleted now. An unfinished copy may still be uploading, so
     /// it must have been abandoned by `abandoned_before_ms`.
-    pub fn doomed(&self, abandoned_before_ms: i64) -> impl Iterator<Item = Arc<Segment>> {
+    pub fn ready_for_deletion(
+        &self,
+        abandoned_before_ms: i64,
+    ) -> impl Iterator<Item = Arc<Segment>> {
         let deleting = self
             .entries
             .values()
@@ -318,7 +321,10 @@ mod tests {
         );
         apply_state(&mut catalog, &torn, State::DeleteStarted);
         apply_state(&mut catalog, &torn, State::CopyFinished);
-        assert_eq!([499, 500].map(|time| catalog.doomed(time).count()), [0, 1]);
+        assert_eq!(
+            [499, 500].map(|time| catalog.ready_for_deletion(time).count()),
+            [0, 1]
+        );
     }
 
     #[test]

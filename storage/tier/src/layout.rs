@@ -7,6 +7,7 @@ use std::ops::Range;
 use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
 use protocol::codec::Reader;
+use protocol::partition_id::PartitionId;
 use serde::Deserialize;
 use serde_json::json;
 
@@ -58,7 +59,7 @@ struct IndexLocation {
 
 /// The prefix and the path in a segment's custom metadata have precedence, as in the plugin.
 pub(crate) fn key(prefix: &str, segment: &Segment, suffix: &str) -> Result<String> {
-    let (topic_id, index) = segment.partition;
+    let PartitionId { topic_id, index } = segment.partition;
     let directory = format!("{}-{topic_id}/{index}/", segment.topic);
     let mut prefix = prefix.to_owned();
     let mut path = format!("{directory}{:020}-{}", segment.offsets.start, segment.id);

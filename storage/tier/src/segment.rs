@@ -8,6 +8,7 @@ use protocol::messages::data::{
     remote_log_segment_metadata_record as segment_record,
     remote_log_segment_metadata_update_record as update,
 };
+use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use storage::log::Copyable;
 use storage::log::leader_epochs::EpochStart;
@@ -21,7 +22,7 @@ pub type Lineage<'a> = &'a dyn Fn(i32) -> Option<(i32, i64)>;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Segment {
     pub topic: String,
-    pub partition: (Uuid, i32),
+    pub partition: PartitionId,
     pub id: Uuid,
     pub offsets: Range<i64>,
     pub max_timestamp: i64,
@@ -56,7 +57,7 @@ impl Segment {
         epochs.truncate_from_start(local.base_offset);
         Self {
             topic: log.topic.to_string(),
-            partition: (log.topic_id, log.partition),
+            partition: PartitionId::new(log.topic_id, log.partition),
             id,
             offsets: local.base_offset..local.end_offset,
             max_timestamp: local.max_timestamp,
@@ -88,7 +89,13 @@ impl Segment {
 
     /// Encodes the value of the metadata record that moves the segment to `state`.
     pub fn record(&self, state: State, broker_id: i32, event_timestamp_ms: i64) -> Bytes {
-        let (name, (id, partition)) = (self.topic.clone(), self.partition);
+        let (
+            name,
+            PartitionId {
+                topic_id: id,
+                index: partition,
+            },
+        ) = (self.topic.clone(), self.partition);
         let mut writer = Writer::new();
         writer.raw(&[FRAME_VERSION, u8::from(state != State::CopyStarted), 0]);
         if state == State::CopyStarted {
@@ -157,7 +164,7 @@ impl Event {
                 let topic_partition = record.remote_log_segment_id.topic_id_partition;
                 Ok(Self {
                     segment: Segment {
-                        partition: (topic_partition.id, topic_partition.partition),
+                        partition: PartitionId::new(topic_partition.id, topic_partition.partition),
                         id,
                         custom_metadata: record.custom_metadata.unwrap_or_default().to_vec(),
                         ..Segment::default()
@@ -190,7 +197,7 @@ impl Event {
         epochs.sort_unstable_by_key(|run| run.epoch);
         let segment = Segment {
             topic: topic_partition.name,
-            partition: (topic_partition.id, topic_partition.partition),
+            partition: PartitionId::new(topic_partition.id, topic_partition.partition),
             id,
             offsets,
             max_timestamp: record.max_timestamp_ms,
@@ -209,7 +216,13 @@ impl Event {
 
 /// The partition of the metadata topic that stores a partition's records. As in Kafka, it is chosen
 /// by Java's hash of the two halves of the topic id and the partition index.
-pub fn metadata_partition((topic, index): (Uuid, i32), partitions: usize) -> i32 {
+pub fn metadata_partition(
+    PartitionId {
+        topic_id: topic,
+        index,
+    }: PartitionId,
+    partitions: usize,
+) -> i32 {
     let word = |at: usize| i32::from_be_bytes(topic.as_bytes().as_chunks().0[at]);
     let hash = [word(2) ^ word(3), word(0) ^ word(1), index]
         .into_iter()

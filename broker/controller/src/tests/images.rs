@@ -4,7 +4,7 @@ use host::logging::loggers::Loggers;
 use metadata::config_catalog::ConfigCatalog;
 use metadata::delta::{ApplyError, MetadataDelta};
 use metadata::describe_cluster::describe_cluster;
-use metadata::describe_configs::Described;
+use metadata::describe_configs::ConfigDescriber;
 use metadata::describe_topic_partitions::describe_topic_partitions;
 use metadata::describe_topics::{DescribeContext, describe_topics, missing_topics};
 use metadata::image::{ClusterImage, LogPosition};
@@ -248,8 +248,8 @@ fn every_kind_of_resource_is_described() {
             include_documentation: true,
         };
         let loggers = Loggers::read("info");
-        Described::new(&image, context(&catalog, "PLAINTEXT"), &loggers)
-            .answer(&request, &request.resources)
+        ConfigDescriber::new(&image, context(&catalog, "PLAINTEXT"), &loggers)
+            .describe(&request, &request.resources)
             .results
             .remove(0)
     };

@@ -14,7 +14,7 @@ use proptest::strategy::ValueTree as _;
 use proptest::test_runner::TestRunner;
 
 use crate::fixtures::settings;
-use crate::periodic_tasks::Upkeep;
+use crate::periodic_tasks::PeriodicTasks;
 use crate::tests::harness::Harness;
 use crate::unregister_broker::unregister_broker;
 
@@ -51,14 +51,14 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     prop::collection::vec(step, 1..80)
 }
 
-fn run(harness: &mut Harness, periodic_tasks: &mut Upkeep, step: Step) {
+fn run(harness: &mut Harness, periodic_tasks: &mut PeriodicTasks, step: Step) {
     match step {
         Step::Heartbeat(id, fence, stop) => drop(harness.heartbeat(id, (fence, stop))),
         Step::Register(id, was_clean) => drop(harness.register(id, was_clean)),
         Step::Wait(seconds) => harness.second += seconds / 20,
         Step::Upkeep => {
             while let Some((_, records)) =
-                harness.call(|image, context| periodic_tasks.next_duty(image, context))
+                harness.call(|image, context| periodic_tasks.run_next(image, context))
             {
                 harness.write(&records);
             }
@@ -121,7 +121,7 @@ fn run_history(history: History) -> Harness {
     ];
     let mut harness = Harness::at_levels(history.level, i16::from(history.has_elr));
     harness.create("t", &[&[1, 2, 3], &[4, 5], &[1]], &configs);
-    let mut periodic_tasks = Upkeep::new(&settings(), Duration::ZERO);
+    let mut periodic_tasks = PeriodicTasks::new(&settings(), Duration::ZERO);
     for step in history.steps {
         run(&mut harness, &mut periodic_tasks, step);
     }

@@ -23,7 +23,7 @@ use crate::broker_changes::{fence_broker, shut_down_local_broker};
 use crate::configs::incremental_alter_configs;
 use crate::fixtures::{registration, settings};
 use crate::heartbeats::broker_heartbeat;
-use crate::periodic_tasks::{Duty, Upkeep};
+use crate::periodic_tasks::{PeriodicTask, PeriodicTasks};
 use crate::reassignments::list_partition_reassignments;
 use crate::registration::{register_broker, register_controller};
 use crate::replica_directories::assign_replicas_to_dirs;
@@ -34,17 +34,17 @@ fn an_expired_broker_is_fenced_and_its_leadership_moves() {
     let mut harness = Harness::new(3, &[&[2, 3, 1], &[3, 2], &[2]], &[]);
     harness.second = 8;
     harness.heartbeat(3, (false, false));
-    let mut periodic_tasks = Upkeep::new(&settings(), Duration::ZERO);
+    let mut periodic_tasks = PeriodicTasks::new(&settings(), Duration::ZERO);
     let mut tasks = Vec::new();
     for second in [8, 10, 10] {
         harness.second = second;
-        let task = harness.call(|image, context| periodic_tasks.next_duty(image, context));
+        let task = harness.call(|image, context| periodic_tasks.run_next(image, context));
         if let Some((task, records)) = task {
             tasks.push(task);
             harness.write(&records);
         }
     }
-    assert_eq!(tasks, [Duty::FenceBroker(2)]);
+    assert_eq!(tasks, [PeriodicTask::FenceBroker(2)]);
     assert_eq!(harness.leader_and_isr(0), (3, [3, 1].as_slice()));
     assert_eq!(harness.leader_and_isr(1), (3, [3].as_slice()));
     assert_eq!(harness.leader_and_isr(2), (NO_LEADER, [].as_slice()));
@@ -374,7 +374,7 @@ fn a_reassignment_is_replaced_and_cancelled() {
     let mut replicas = harness.partition(0).replicas.clone();
     replicas.sort_unstable();
     assert_eq!(replicas, [2, 3, 5]);
-    assert!(!harness.partition(0).is_reassigned());
+    assert!(!harness.partition(0).is_reassigning());
 }
 
 #[test]
@@ -418,21 +418,21 @@ fn unclean_election_picks_a_replica_outside_the_isr() {
 #[test]
 fn preferred_leaders_return_after_a_while() {
     let mut harness = Harness::new(3, &[&[2, 3]], &[]);
-    let mut periodic_tasks = Upkeep::new(&settings(), Duration::ZERO);
+    let mut periodic_tasks = PeriodicTasks::new(&settings(), Duration::ZERO);
     harness.fence(2);
     harness.heartbeat(2, (false, false));
     harness.alter(0, &[3, 2]);
     harness.second = 300;
     harness.heartbeat(3, (false, false));
     harness.heartbeat(2, (false, false));
-    let task = harness.call(|image, context| periodic_tasks.next_duty(image, context));
+    let task = harness.call(|image, context| periodic_tasks.run_next(image, context));
     let (task, records) = task.unwrap();
     harness.write(&records);
     assert_eq!(
         (task, harness.partition(0).leader),
-        (Duty::BalanceLeaders, 2)
+        (PeriodicTask::BalanceLeaders, 2)
     );
-    let next = harness.call(|image, context| periodic_tasks.next_duty(image, context));
+    let next = harness.call(|image, context| periodic_tasks.run_next(image, context));
     assert_eq!(next, None);
     assert!(periodic_tasks.next_due() > Duration::from_secs(300));
 }

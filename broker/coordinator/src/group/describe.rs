@@ -5,7 +5,7 @@ use std::ops::Bound;
 use protocol::error_code::ErrorCode;
 use protocol::messages::describe_groups_response::DescribedGroup;
 use protocol::messages::list_groups_response::ListedGroup;
-use protocol::types::Uuid;
+use protocol::partition_id::PartitionId;
 
 use crate::group::consumer::embedded::PROTOCOL_TYPE;
 use crate::group::{Group, Groups, Kind};
@@ -37,7 +37,7 @@ pub struct GroupSummary {
     pub listed: ListedGroup,
     /// The member count, for classic and consumer groups only.
     pub members: Option<usize>,
-    pub offsets: Vec<((Uuid, i32), i64)>,
+    pub offsets: Vec<(PartitionId, i64)>,
 }
 
 impl Groups {
@@ -51,10 +51,12 @@ impl Groups {
             ))
             .next()?;
         let offsets = group.offsets.iter().flat_map(|(_, of_topic)| {
-            of_topic
-                .partitions
-                .iter()
-                .map(|(index, committed)| ((of_topic.topic_id, *index), committed.offset))
+            of_topic.partitions.iter().map(|(index, committed)| {
+                (
+                    PartitionId::new(of_topic.topic_id, *index),
+                    committed.offset,
+                )
+            })
         });
         let members = match &group.kind {
             Kind::Classic(group) => Some(group.member_count()),

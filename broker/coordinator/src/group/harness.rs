@@ -16,6 +16,7 @@ use controller::delete_topics::delete_topics;
 use controller::fixtures;
 use controller::topics::create_topics;
 use metadata::image::ClusterImage;
+use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 use protocol::messages::create_topics_request::CreateTopicsRequest;
 use protocol::messages::delete_topics_request::DeleteTopicsRequest;
@@ -24,13 +25,12 @@ use protocol::messages::join_group_response::JoinGroupResponse;
 use protocol::messages::leave_group_response::MemberResponse;
 use protocol::messages::sync_group_response::SyncGroupResponse;
 
-use crate::group::classic::delayed::{Answer, Token};
-use crate::group::classic::{ClassicGroup, Joining, Leaving, Protocol, Syncing};
-use crate::group::common::error::Refusal;
-use crate::group::offset_commit::{Committed, Committer, OffsetToCommit};
+use crate::group::classic::delayed::{DelayedResponse, Token};
+use crate::group::classic::{ClassicGroup, JoinRequest, LeavingMember, Protocol, SyncRequest};
+use crate::group::offset_commit::{CommitResult, Committer, OffsetToCommit};
 use crate::group::offset_fetch::{Fetcher, RequestedOffsets};
+use crate::group::operation::{IfMissing, OperationContext, ShareOrStreamsGroup};
 use crate::group::record::GroupRecord;
-use crate::group::turn::{IfMissing, Turn, TurnBasedGroup};
 use crate::group::{GroupDecision, Groups, Kind};
 use crate::machine::{Now, Replay, Transaction};
 
@@ -45,7 +45,7 @@ pub(crate) struct Harness {
     /// The records in the log.
     pub(crate) log: Vec<(GroupRecord, Option<Transaction>)>,
     waiting: BTreeSet<u64>,
-    responses: BTreeMap<u64, Answer>,
+    responses: BTreeMap<u64, DelayedResponse>,
     numbers: u64,
 }
 
@@ -94,8 +94,8 @@ fn with_topic(image: &ClusterImage, name: &str, seed: u64) -> ClusterImage {
 }
 
 /// A join of a new member that need not rejoin with an assigned id.
-pub(crate) fn joining() -> Joining {
-    Joining {
+pub(crate) fn joining() -> JoinRequest {
+    JoinRequest {
         token: Token {
             shard: 0,
             number: 0,
@@ -176,14 +176,14 @@ impl Harness {
         self.groups.end_transaction(transaction, commits);
     }
 
-    pub(crate) fn run_operation<G: TurnBasedGroup, R>(
+    pub(crate) fn run_operation<G: ShareOrStreamsGroup, R>(
         &mut self,
-        act: impl FnOnce(&mut G, &mut Turn<'_>) -> Result<R, Refusal>,
+        act: impl FnOnce(&mut G, &mut OperationContext<'_>) -> Result<R, ApiError>,
     ) -> Result<R, ErrorCode> {
-        let decision = self
-            .groups
-            .turn((GROUP, IfMissing::Create), (self.now, &self.image), act);
-        self.apply(decision).map_err(|refusal| refusal.error)
+        let decision =
+            self.groups
+                .run_operation((GROUP, IfMissing::Create), (self.now, &self.image), act);
+        self.apply(decision).map_err(|error| error.code)
     }
 
     pub(crate) fn apply<R>(&mut self, decision: GroupDecision<R>) -> R {
@@ -221,7 +221,7 @@ impl Harness {
     }
 
     /// Sends a join. Its response is stored under the returned number.
-    pub(crate) fn join(&mut self, mut joining: Joining) -> u64 {
+    pub(crate) fn join(&mut self, mut joining: JoinRequest) -> u64 {
         self.numbers += 1;
         let number = self.numbers;
         joining.token = Token { shard: 0, number };
@@ -242,7 +242,7 @@ impl Harness {
                 Bytes::copy_from_slice(assignment.as_bytes()),
             )
         });
-        self.sync_as(Syncing {
+        self.sync_as(SyncRequest {
             token: joining().token,
             member_id: joined.member_id.clone(),
             instance_id: None,
@@ -253,7 +253,7 @@ impl Harness {
         })
     }
 
-    pub(crate) fn sync_as(&mut self, mut syncing: Syncing) -> u64 {
+    pub(crate) fn sync_as(&mut self, mut syncing: SyncRequest) -> u64 {
         self.numbers += 1;
         let number = self.numbers;
         syncing.token = Token { shard: 0, number };
@@ -284,9 +284,9 @@ impl Harness {
     }
 
     pub(crate) fn leave(&mut self, leaving: &[(&str, Option<&str>)]) -> Vec<MemberResponse> {
-        let leaving: Vec<Leaving> = leaving
+        let leaving: Vec<LeavingMember> = leaving
             .iter()
-            .map(|(member_id, instance_id)| Leaving {
+            .map(|(member_id, instance_id)| LeavingMember {
                 member_id: (*member_id).to_owned(),
                 instance_id: instance_id.map(str::to_owned),
             })
@@ -300,7 +300,7 @@ impl Harness {
         member_id: &str,
         generation: i32,
         offsets: &[(&str, i32, i64)],
-    ) -> Committed {
+    ) -> CommitResult {
         let committed = self.groups.commit(
             &committer(member_id, generation),
             -1,
@@ -315,7 +315,7 @@ impl Harness {
         producer_id: i64,
         committer: &Committer,
         offsets: &[(&str, i32, i64)],
-    ) -> Committed {
+    ) -> CommitResult {
         let transaction = Transaction {
             producer_id,
             producer_epoch: 0,
@@ -390,14 +390,14 @@ impl Harness {
         self.waiting.len()
     }
 
-    pub(crate) fn take_response(&mut self, number: u64) -> Option<Answer> {
+    pub(crate) fn take_response(&mut self, number: u64) -> Option<DelayedResponse> {
         self.responses.remove(&number)
     }
 
     /// Returns the response to a join, which must have arrived.
     pub(crate) fn joined(&mut self, number: u64) -> JoinGroupResponse {
         match self.take_response(number) {
-            Some(Answer::Join(joined)) => joined,
+            Some(DelayedResponse::Join(joined)) => joined,
             other => panic!("join {number} has {other:?}"),
         }
     }
@@ -405,7 +405,7 @@ impl Harness {
     /// Returns the error and the assignment of a sync response, which must have arrived.
     pub(crate) fn synced(&mut self, number: u64) -> (ErrorCode, String) {
         match self.take_response(number) {
-            Some(Answer::Sync(SyncGroupResponse {
+            Some(DelayedResponse::Sync(SyncGroupResponse {
                 error_code,
                 assignment,
                 ..
@@ -426,7 +426,7 @@ impl Harness {
 
     /// A stable group: members that joined together, the first one leading, with assignments `a0`,
     /// `a1` and so on.
-    pub(crate) fn stable(&mut self, members: Vec<Joining>) -> Vec<JoinGroupResponse> {
+    pub(crate) fn stable(&mut self, members: Vec<JoinRequest>) -> Vec<JoinGroupResponse> {
         let joins: Vec<u64> = members
             .into_iter()
             .map(|member| self.join(member))

@@ -3,6 +3,7 @@
 use controller::fixtures;
 use controller::topics::create_topics;
 use metadata::image::ClusterImage;
+use protocol::api_error::ApiError;
 use protocol::codec::{Message, Writer};
 use protocol::error_code::ErrorCode;
 use protocol::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
@@ -13,9 +14,8 @@ use protocol::messages::data::consumer_protocol_assignment::{
 };
 use protocol::messages::data::consumer_protocol_subscription::ConsumerProtocolSubscription;
 
-use crate::group::classic::{Joining, Protocol, State};
-use crate::group::common::client::Sender;
-use crate::group::common::error::Refusal;
+use crate::group::classic::{JoinRequest, Protocol, State};
+use crate::group::common::client::ClientInfo;
 use crate::group::describe::ListFilter;
 use crate::group::harness::{GROUP, Harness, joining};
 
@@ -38,12 +38,12 @@ fn bytes<M: Message>(message: &M) -> Vec<u8> {
     writer.freeze().to_vec()
 }
 
-fn join_subscribed_to_t() -> Joining {
+fn join_subscribed_to_t() -> JoinRequest {
     let subscription = ConsumerProtocolSubscription {
         topics: vec!["t".to_owned()],
         ..Default::default()
     };
-    Joining {
+    JoinRequest {
         protocols: vec![Protocol {
             name: "range".to_owned(),
             metadata: bytes(&subscription).into(),
@@ -90,7 +90,7 @@ fn heartbeat(
     member: &str,
     epoch: i32,
     image: &ClusterImage,
-) -> Result<ConsumerGroupHeartbeatResponse, Refusal> {
+) -> Result<ConsumerGroupHeartbeatResponse, ApiError> {
     let mut request = ConsumerGroupHeartbeatRequest {
         group_id: GROUP.to_owned(),
         member_id: member.to_owned(),
@@ -102,7 +102,7 @@ fn heartbeat(
         request.subscribed_topic_names = Some(vec!["t".to_owned()]);
         request.topic_partitions = Some(Vec::new());
     }
-    let (sender, now) = (Sender::default(), harness.now);
+    let (sender, now) = (ClientInfo::default(), harness.now);
     let result = harness
         .groups
         .consumer_heartbeat(&request, 1, &sender, (now, image));
@@ -175,7 +175,7 @@ fn an_oversized_subscription_does_not_upgrade_the_group() {
         topic_partitions: Some(Vec::new()),
         ..Default::default()
     };
-    let (sender, now) = (Sender::default(), harness.now);
+    let (sender, now) = (ClientInfo::default(), harness.now);
     let result = harness
         .groups
         .consumer_heartbeat(&request, 1, &sender, (now, &image));
@@ -183,7 +183,7 @@ fn an_oversized_subscription_does_not_upgrade_the_group() {
         .apply(result)
         .map(|result| result.response)
         .unwrap_err();
-    assert_eq!(rejected.error, ErrorCode::UnknownServerError);
+    assert_eq!(rejected.code, ErrorCode::UnknownServerError);
     assert_eq!(harness.heartbeat(&first, 1), ErrorCode::None);
 }
 
@@ -194,10 +194,10 @@ fn a_classic_group_of_another_protocol_type_is_not_upgraded() {
     worker.protocol_type = "connect".to_owned();
     let joined = harness.stable(vec![worker]);
     let rejected = heartbeat(&mut harness, "new", 0, &image).unwrap_err();
-    assert_eq!(rejected.error, ErrorCode::GroupIdNotFound);
+    assert_eq!(rejected.code, ErrorCode::GroupIdNotFound);
     assert_eq!(harness.heartbeat(&joined[0].member_id, 1), ErrorCode::None);
     let none = heartbeat(&mut harness, "new", 3, &image).unwrap_err();
-    assert_eq!(none.error, ErrorCode::GroupIdNotFound);
+    assert_eq!(none.code, ErrorCode::GroupIdNotFound);
 }
 
 #[test]

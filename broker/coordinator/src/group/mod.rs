@@ -22,6 +22,7 @@ mod machine;
 pub mod offset_commit;
 pub mod offset_fetch;
 pub(crate) mod offsets;
+pub mod operation;
 mod outdated_offsets;
 pub mod record;
 mod retention;
@@ -34,7 +35,6 @@ mod tests;
 mod timer_queue;
 #[cfg(test)]
 mod topic_id_tests;
-pub mod turn;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -48,8 +48,6 @@ use protocol::messages::coordinator::offset_commit_key::OffsetCommitKey;
 use protocol::messages::coordinator::offset_commit_value::OffsetCommitValue;
 
 use self::classic::ClassicGroup;
-pub use self::classic::delayed as answer;
-pub use self::common::lists;
 use self::consumer::group::ConsumerGroup;
 use self::consumer::records::ConsumerRecord;
 use self::offsets::{CommittedOffset, Offsets, TopicIdPartition};

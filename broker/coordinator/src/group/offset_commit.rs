@@ -61,7 +61,7 @@ pub struct OffsetToCommit {
 }
 
 /// The result for each offset in request order, or one error for all of them.
-pub type Committed = Result<Vec<ErrorCode>, ErrorCode>;
+pub type CommitResult = Result<Vec<ErrorCode>, ErrorCode>;
 
 impl Groups {
     /// Commits offsets outside a transaction. `retention_ms` is -1 unless the client overrides the
@@ -72,7 +72,7 @@ impl Groups {
         retention_ms: i64,
         offsets: Vec<OffsetToCommit>,
         (now, image): (Now, &ClusterImage),
-    ) -> GroupDecision<Committed> {
+    ) -> GroupDecision<CommitResult> {
         let errors = match self.check_committer(committer, &offsets, false) {
             Ok(errors) => errors,
             Err(error) => return GroupDecision::only(Err(error)),
@@ -101,7 +101,7 @@ impl Groups {
         transaction: Transaction,
         offsets: Vec<OffsetToCommit>,
         (now, image): (Now, &ClusterImage),
-    ) -> GroupDecision<Committed> {
+    ) -> GroupDecision<CommitResult> {
         let errors = match self.check_committer(committer, &offsets, true) {
             Ok(errors) => errors,
             Err(error) => return GroupDecision::only(Err(error)),
@@ -158,7 +158,7 @@ impl Groups {
         offsets: Vec<(OffsetToCommit, ErrorCode)>,
         (commit_ms, expire_ms): (i64, i64),
         image: &ClusterImage,
-    ) -> GroupDecision<Committed> {
+    ) -> GroupDecision<CommitResult> {
         let mut known = None;
         let mut outcomes = Vec::with_capacity(offsets.len());
         let mut records = Vec::with_capacity(offsets.len());

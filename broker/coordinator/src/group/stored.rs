@@ -96,7 +96,7 @@ macro_rules! stored_records {
 
                 /// Applies the record immediately, so that the rest of the operation sees it, and
                 /// queues it.
-                fn write(&mut self, context: &mut $crate::group::turn::Turn<'_>, record: $record) {
+                fn write(&mut self, context: &mut $crate::group::operation::OperationContext<'_>, record: $record) {
                     self.apply_record(record.clone());
                     context.records.push(GroupRecord::$kind(context.group_id.to_owned(), record));
                 }

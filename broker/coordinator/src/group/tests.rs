@@ -8,8 +8,8 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::join_group_response::JoinGroupResponse;
 
 use crate::group::Kind;
-use crate::group::classic::delayed::Answer;
-use crate::group::classic::{Joining, State};
+use crate::group::classic::delayed::DelayedResponse;
+use crate::group::classic::{JoinRequest, State};
 use crate::group::describe::ListFilter;
 use crate::group::harness::{GROUP, Harness, committer, joining, settings};
 use crate::group::offset_commit::{Committer, OffsetToCommit};
@@ -73,7 +73,7 @@ fn only_members_of_this_generation_commit() {
         harness.commit(id, 1, &[("t", 0, 7)]).is_ok(),
         "what was processed may be committed before the rejoin"
     );
-    let rejoin = harness.join(Joining {
+    let rejoin = harness.join(JoinRequest {
         member_id: id.into(),
         ..joining()
     });
@@ -437,7 +437,7 @@ impl Run {
             return;
         }
         let instance_id = (index >= 3).then(|| format!("static-{index}"));
-        let number = self.harness.join(Joining {
+        let number = self.harness.join(JoinRequest {
             member_id: self.clients[index].member_id.clone(),
             needs_known_id: instance_id.is_none(),
             instance_id,
@@ -482,7 +482,7 @@ impl Run {
     fn take_responses(&mut self) {
         for index in 0..self.clients.len() {
             if let Some(number) = self.clients[index].joins
-                && let Some(Answer::Join(joined)) = self.harness.take_response(number)
+                && let Some(DelayedResponse::Join(joined)) = self.harness.take_response(number)
             {
                 self.clients[index].joins = None;
                 self.joined(index, &joined);

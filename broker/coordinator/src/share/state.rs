@@ -41,7 +41,7 @@ impl ShareKey {
             .into();
         Some(Self {
             group,
-            id: (topic, partition),
+            id: PartitionId::new(topic, partition),
         })
     }
 }
@@ -49,7 +49,7 @@ impl ShareKey {
 /// The text whose hash chooses the coordinator.
 impl fmt::Display for ShareKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}:{}", self.group, self.id.0, self.id.1)
+        write!(f, "{}:{}:{}", self.group, self.id.topic_id, self.id.index)
     }
 }
 
@@ -60,7 +60,7 @@ pub struct State {
     pub leader_epoch: i32,
     pub start_offset: i64,
     /// The number of acknowledged or archived offsets from the start offset on, or -1 if unknown.
-    pub finished: i32,
+    pub delivery_complete_count: i32,
     pub batches: Vec<StateBatch>,
 }
 

@@ -15,6 +15,7 @@ use protocol::messages::coordinator::share_snapshot_key::ShareSnapshotKey;
 use protocol::messages::coordinator::share_snapshot_value::ShareSnapshotValue;
 use protocol::messages::coordinator::share_update_key::ShareUpdateKey;
 use protocol::messages::coordinator::share_update_value::{self, ShareUpdateValue};
+use protocol::partition_id::PartitionId;
 
 use crate::codec::{decode_value, versioned};
 use crate::convert_state_batches;
@@ -38,7 +39,7 @@ pub struct Prune;
 
 /// The share coordinator's state machine for one partition.
 #[derive(Debug)]
-pub struct States {
+pub struct ShareStates {
     /// Each state, with the number of updates since its last snapshot.
     states: BTreeMap<ShareKey, (ShareSnapshotValue, usize)>,
     updates_max: usize,
@@ -49,7 +50,7 @@ pub struct States {
     records: usize,
 }
 
-impl States {
+impl ShareStates {
     pub fn empty(settings: &ShareGroupSettings) -> Self {
         Self {
             states: BTreeMap::new(),
@@ -122,7 +123,7 @@ impl States {
             // A delayed write that had timed out must not make finished records available again.
             if written.start_offset == NO_OFFSET || written.start_offset >= state.start_offset {
                 update.start_offset = state.start_offset.max(written.start_offset);
-                update.delivery_complete_count = written.finished;
+                update.delivery_complete_count = written.delivery_complete_count;
             }
             update.state_batches =
                 convert_state_batches!(written.batches, share_update_value::StateBatch);
@@ -139,7 +140,7 @@ impl States {
     pub fn state(&self, key: &ShareKey) -> State {
         let unknown = || State {
             start_offset: NO_OFFSET,
-            finished: -1,
+            delivery_complete_count: -1,
             ..State::default()
         };
         self.states
@@ -148,7 +149,7 @@ impl States {
                 state_epoch: snapshot.state_epoch,
                 leader_epoch: snapshot.leader_epoch,
                 start_offset: snapshot.start_offset,
-                finished: snapshot.delivery_complete_count,
+                delivery_complete_count: snapshot.delivery_complete_count,
                 batches: snapshot.state_batches.clone(),
             })
     }
@@ -163,7 +164,7 @@ impl States {
         let needed = self
             .states
             .keys()
-            .filter(|key| image.topic_by_id(key.id.0).is_some())
+            .filter(|key| image.topic_by_id(key.id.topic_id).is_some())
             .count();
         if self.records <= needed {
             return None;
@@ -181,7 +182,7 @@ impl States {
     ) -> Decision<Self, ()> {
         let records = keys.iter().filter_map(|key| {
             let (state, _) = self.states.get(key)?;
-            let topic = image.topic_by_id(key.id.0);
+            let topic = image.topic_by_id(key.id.topic_id);
             Some((
                 key.clone(),
                 topic.map_or(Change::End, |_| snapshot(state.clone(), now.wall_ms)),
@@ -218,7 +219,7 @@ fn updated(state: &ShareSnapshotValue, update: &ShareUpdateValue) -> ShareSnapsh
     }
 }
 
-impl Machine for States {
+impl Machine for ShareStates {
     type Record = (ShareKey, Change);
     type Effect = Prune;
 
@@ -235,8 +236,8 @@ impl Machine for States {
         };
         let key = ShareSnapshotKey {
             group_id: key.group.to_string(),
-            topic_id: key.id.0,
-            partition: key.id.1,
+            topic_id: key.id.topic_id,
+            partition: key.id.index,
         };
         EncodedRecord {
             key: versioned(kind, &key, 0),
@@ -256,7 +257,7 @@ impl Machine for States {
         Ok(Some((
             ShareKey {
                 group: key.group_id.into(),
-                id: (key.topic_id, key.partition),
+                id: PartitionId::new(key.topic_id, key.partition),
             },
             change,
         )))

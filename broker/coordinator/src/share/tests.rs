@@ -8,12 +8,13 @@ use config::share_groups::{DeliveryRules, Reset, ShareGroupSettings};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use protocol::error_code::ErrorCode;
+use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 
 use crate::machine::{Machine as _, Replay};
 use crate::share::acknowledgement::{self, AcknowledgeType};
 use crate::share::state::{Operation, ShareKey, State};
-use crate::share::states::States;
+use crate::share::states::ShareStates;
 use crate::share::window::{AcquireLimits, Holder, Window};
 
 const BATCH: i64 = 8;
@@ -28,15 +29,15 @@ const RULES: DeliveryRules = DeliveryRules {
 };
 
 fn key() -> ShareKey {
-    ShareKey::new(&"g:1".into(), (Uuid::from_u128(7), 0))
+    ShareKey::new(&"g:1".into(), PartitionId::new(Uuid::from_u128(7), 0))
 }
 
 /// Passes the change through its serialized form.
-fn execute(states: &mut States, operation: &Operation) -> Result<(), ErrorCode> {
+fn execute(states: &mut ShareStates, operation: &Operation) -> Result<(), ErrorCode> {
     if let Some(change) = states.decide(&key(), operation, 0)? {
-        let record = States::encode(&(key(), change));
+        let record = ShareStates::encode(&(key(), change));
         states.replay(
-            States::decode(&record.key, record.value.as_ref())
+            ShareStates::decode(&record.key, record.value.as_ref())
                 .unwrap()
                 .unwrap(),
             None,
@@ -46,11 +47,11 @@ fn execute(states: &mut States, operation: &Operation) -> Result<(), ErrorCode> 
     Ok(())
 }
 
-fn initialized() -> States {
+fn initialized() -> ShareStates {
     let layers = &Layers::default();
     let mut settings = ShareGroupSettings::read(&Reader { layers });
     settings.updates_per_snapshot = 3;
-    let mut states = States::empty(&settings);
+    let mut states = ShareStates::empty(&settings);
     execute(
         &mut states,
         &Operation::Initialize {
@@ -139,7 +140,7 @@ fn run(steps: &[(usize, String, usize, i64)]) {
         );
         assert_eq!(
             Ok(model.values().filter(|record| record.is_finished).count()),
-            usize::try_from(state.start_offset + i64::from(state.finished))
+            usize::try_from(state.start_offset + i64::from(state.delivery_complete_count))
         );
         if *kind == 0 {
             window = Window::new(state.start_offset, &state.batches); // a crash

@@ -272,7 +272,7 @@ impl Window {
         let finished: i64 = finished.map(|(first, span)| span.end - first).sum();
         State {
             start_offset: self.start,
-            finished: i32::try_from(finished).unwrap_or(i32::MAX),
+            delivery_complete_count: i32::try_from(finished).unwrap_or(i32::MAX),
             batches: combine_batches(&std::mem::take(&mut self.changes), self.start),
             ..State::default()
         }

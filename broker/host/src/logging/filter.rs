@@ -5,9 +5,10 @@ use tracing_subscriber::filter::ParseError;
 
 /// Loggers of the form `millrace::x`, each with the module path under which its crate logs. Operators use the logger's
 /// name, which does not depend on how the source is divided into crates.
-const CRATE_TARGETS: [(&str, &str); 4] = [
+const CRATE_TARGETS: [(&str, &str); 5] = [
     ("millrace::group", "millrace_coordinator::group"),
     ("millrace::host", "millrace_host"),
+    ("millrace::logging", "millrace_host::logging"),
     ("millrace::quorum", "millrace_quorum"),
     ("millrace::security", "millrace_security"),
 ];

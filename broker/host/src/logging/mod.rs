@@ -311,10 +311,7 @@ impl Visit for JsonFields {
 }
 
 /// Writes a JSON string, with its quotes.
-///
-/// # Errors
-/// The writer has failed.
-pub fn write_json_text(writer: &mut dyn fmt::Write, text: &str) -> fmt::Result {
+fn write_json_text(writer: &mut dyn fmt::Write, text: &str) -> fmt::Result {
     writer.write_char('"')?;
     for c in text.chars() {
         match c {

@@ -10,7 +10,7 @@ use protocol::error_code::ErrorCode;
 use protocol::records::Compression;
 use protocol::types::Uuid;
 
-use crate::client_metrics::subscriptions::Wanted;
+use crate::client_metrics::subscriptions::ClientSubscription;
 
 /// The maximum number of instances on one shard. The oldest is evicted first.
 const INSTANCES_MAX: usize = 16_384;
@@ -60,7 +60,12 @@ impl ClientInstances {
     ///
     /// # Errors
     /// `THROTTLING_QUOTA_EXCEEDED`: the push interval has not passed since the client's last request.
-    pub fn ask(&mut self, id: Uuid, interval_ms: i32, now_ms: i64) -> Result<(), ErrorCode> {
+    pub fn record_subscription(
+        &mut self,
+        id: Uuid,
+        interval_ms: i32,
+        now_ms: i64,
+    ) -> Result<(), ErrorCode> {
         let instance = self.instance(id);
         let last = instance.subscribed_ms.max(instance.pushed_ms);
         if !instance.must_resubscribe && !has_passed(last, interval_ms, now_ms) {
@@ -75,10 +80,10 @@ impl ClientInstances {
     ///
     /// # Errors
     /// Kafka's error code for the reason why the push is rejected.
-    pub fn send(
+    pub fn record_push(
         &mut self,
         push: Push,
-        wanted: &Wanted,
+        wanted: &ClientSubscription,
         bytes_max: usize,
         now_ms: i64,
     ) -> Result<(), ErrorCode> {
@@ -134,8 +139,8 @@ mod tests {
 
     const ID: Uuid = Uuid::from_u128(77);
 
-    fn wanted() -> Wanted {
-        Wanted {
+    fn wanted() -> ClientSubscription {
+        ClientSubscription {
             subscription_id: 5,
             interval_ms: 1_000,
             metrics: Vec::new(),
@@ -152,30 +157,37 @@ mod tests {
         }
     }
 
-    fn send(instances: &mut ClientInstances, push: Push, now_ms: i64) -> Option<ErrorCode> {
-        instances.send(push, &wanted(), 100, now_ms).err()
+    fn record_push(instances: &mut ClientInstances, push: Push, now_ms: i64) -> Option<ErrorCode> {
+        instances.record_push(push, &wanted(), 100, now_ms).err()
     }
 
     #[test]
     fn requests_within_the_push_interval_are_throttled() {
         let mut instances = ClientInstances::default();
         let throttled = Some(ErrorCode::ThrottlingQuotaExceeded);
-        assert_eq!(instances.ask(ID, 1_000, 0), Ok(()));
-        assert_eq!(instances.ask(ID, 1_000, 999).err(), throttled);
+        assert_eq!(instances.record_subscription(ID, 1_000, 0), Ok(()));
         assert_eq!(
-            send(&mut instances, push(), 500),
+            instances.record_subscription(ID, 1_000, 999).err(),
+            throttled
+        );
+        assert_eq!(
+            record_push(&mut instances, push(), 500),
             None,
             "the first comes early"
         );
-        assert_eq!(send(&mut instances, push(), 1_400), throttled);
-        assert_eq!(send(&mut instances, push(), 1_500), None);
+        assert_eq!(record_push(&mut instances, push(), 1_400), throttled);
+        assert_eq!(record_push(&mut instances, push(), 1_500), None);
         let last = Push {
             terminating: true,
             ..push()
         };
-        assert_eq!(send(&mut instances, last, 1_501), None, "the last one too");
+        assert_eq!(
+            record_push(&mut instances, last, 1_501),
+            None,
+            "the last one too"
+        );
         let invalid = Some(ErrorCode::InvalidRequest);
-        assert_eq!(send(&mut instances, push(), 9_000), invalid);
+        assert_eq!(record_push(&mut instances, push(), 9_000), invalid);
     }
 
     #[test]
@@ -183,7 +195,7 @@ mod tests {
         let wrong = |change: fn(&mut Push)| {
             let mut push = push();
             change(&mut push);
-            send(&mut ClientInstances::default(), push, 0)
+            record_push(&mut ClientInstances::default(), push, 0)
         };
         assert_eq!(
             wrong(|push| push.id = Uuid::ZERO),
@@ -206,20 +218,22 @@ mod tests {
     #[test]
     fn a_client_that_must_resubscribe_is_not_throttled() {
         let mut instances = ClientInstances::default();
-        instances.ask(ID, 1_000, 0).unwrap();
+        instances.record_subscription(ID, 1_000, 0).unwrap();
         let stale = Push {
             subscription_id: 6,
             ..push()
         };
-        assert!(send(&mut instances, stale, 10).is_some());
-        assert_eq!(instances.ask(ID, 1_000, 20), Ok(()));
+        assert!(record_push(&mut instances, stale, 10).is_some());
+        assert_eq!(instances.record_subscription(ID, 1_000, 20), Ok(()));
     }
 
     #[test]
     fn the_table_is_bounded() {
         let mut instances = ClientInstances::default();
         for number in 0..INSTANCES_MAX as u128 + 10 {
-            instances.ask(Uuid::from_u128(number), 1_000, 0).unwrap();
+            instances
+                .record_subscription(Uuid::from_u128(number), 1_000, 0)
+                .unwrap();
         }
         assert_eq!(instances.known.len(), INSTANCES_MAX);
         assert_ne!(instances.new_id(), instances.new_id());

@@ -28,7 +28,7 @@ impl Telemetry {
     }
 
     /// Invalidates the cached subscriptions after the image has changed.
-    pub fn forget(&self) {
+    pub fn invalidate(&self) {
         *self.subscriptions.borrow_mut() = None;
     }
 }

@@ -35,7 +35,7 @@ pub struct ClientAttributes(pub [String; 6]);
 
 /// The merged subscription of one client.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Wanted {
+pub struct ClientSubscription {
     /// Changes with the subscription, and differs between clients.
     pub subscription_id: i32,
     pub interval_ms: i32,
@@ -72,7 +72,7 @@ impl Subscriptions {
     }
 
     /// Merges the subscriptions that match the client.
-    pub fn subscription_for(&self, id: Uuid, client: &ClientAttributes) -> Wanted {
+    pub fn subscription_for(&self, id: Uuid, client: &ClientAttributes) -> ClientSubscription {
         let mut metrics = BTreeSet::new();
         let mut interval_ms = None;
         for subscription in self.all.iter().filter(|one| one.matches_client(client)) {
@@ -86,7 +86,7 @@ impl Subscriptions {
         let interval_ms = interval_ms.unwrap_or(INTERVAL_DEFAULT_MS);
         let hash = FixedState::default().hash_one((id.to_u128(), interval_ms, &metrics));
         let [first, second, third, fourth, ..] = hash.to_be_bytes();
-        Wanted {
+        ClientSubscription {
             subscription_id: i32::from_be_bytes([first, second, third, fourth]),
             interval_ms,
             metrics: metrics.into_iter().collect(),

@@ -68,9 +68,9 @@ impl ClientRequests {
             client_id,
         ) {
             let (windows, now) = (self.settings.mutation_quotas, context.now);
-            let rate = self
-                .mutations
-                .rate(limit, windows.one.saturating_mul(windows.count), now);
+            let rate =
+                self.mutations
+                    .rate(limit, windows.window.saturating_mul(windows.count), now);
             let mutations = Mutations {
                 image,
                 records: &mut records,

@@ -15,7 +15,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use config::access::AccessSettings;
 use controller::broker_changes::{fail_over, shut_down_local_broker};
-use controller::periodic_tasks::{Duty, Upkeep};
+use controller::periodic_tasks::{PeriodicTask, PeriodicTasks};
 use controller::sessions::Sessions;
 use controller::{ControllerContext, ControllerSettings, Random};
 use metadata::delta::{ApplyError, MetadataDelta};
@@ -51,7 +51,7 @@ pub(crate) struct ActiveController {
     /// The offset of the next record, and this controller's epoch.
     end: Position,
     sessions: Sessions,
-    periodic_tasks: Upkeep,
+    periodic_tasks: PeriodicTasks,
     clients: ClientRequests,
     deferred: VecDeque<DeferredResponse>,
 }
@@ -70,7 +70,7 @@ impl ActiveController {
             proposed: Arc::clone(image),
             end,
             sessions,
-            periodic_tasks: Upkeep::new(settings, now),
+            periodic_tasks: PeriodicTasks::new(settings, now),
             clients: ClientRequests::new(AccessSettings::read(
                 &settings.catalog.layers(image, settings.node_id),
             )),
@@ -201,18 +201,18 @@ impl ActiveController {
         if let Some(records) = self.clients.expire_tokens(&self.proposed, context.now) {
             return self.propose(&records).map(Some);
         }
-        let next = self.periodic_tasks.next_duty(&self.proposed, &mut context);
+        let next = self.periodic_tasks.run_next(&self.proposed, &mut context);
         let Some((duty, records)) = next else {
             return Ok(None);
         };
         let count = records.len();
         match duty {
-            Duty::FenceBroker(id) => {
+            PeriodicTask::FenceBroker(id) => {
                 tracing::warn!(
                     "fenced broker {id} after heartbeat timeout, {count} metadata records"
                 );
             }
-            Duty::BalanceLeaders | Duty::ElectUncleanLeaders => {
+            PeriodicTask::BalanceLeaders | PeriodicTask::ElectUncleanLeaders => {
                 tracing::info!(?duty, "elected new leaders for {count} partitions");
             }
         }

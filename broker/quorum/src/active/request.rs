@@ -61,7 +61,7 @@ pub trait ControllerApi: Request {
     fn into_control(self, version: i16) -> ControlRequest;
 
     /// Unwraps the response. Returns `None` if the controller was unreachable or could not write.
-    fn answer(response: ControlResponse) -> Option<Self::Response>;
+    fn unwrap_response(response: ControlResponse) -> Option<Self::Response>;
 }
 
 /// Invokes `$macro` with the name and request type of every API that the controller handles.
@@ -142,7 +142,7 @@ macro_rules! declare {
                 ControlRequest::$api(self, version)
             }
 
-            fn answer(response: ControlResponse) -> Option<Self::Response> {
+            fn unwrap_response(response: ControlResponse) -> Option<Self::Response> {
                 match response {
                     ControlResponse::$api(response) => Some(response),
                     _ => None,

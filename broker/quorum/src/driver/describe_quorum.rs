@@ -93,7 +93,7 @@ fn partition_data(status: &Status, leader: &Voter, now_ms: i64) -> PartitionData
     let observers = observers.filter(|(key, _)| !voters.has(*key));
     PartitionData {
         leader_id: leader.key.id,
-        leader_epoch: status.standing.epoch,
+        leader_epoch: status.epoch_state.epoch,
         high_watermark: status.high_watermark.unwrap_or(-1),
         current_voters: voters.iter().map(voter_state).collect(),
         observers: observers

@@ -94,7 +94,7 @@ impl InboundRequests {
                     reply: call.reply,
                 };
                 self.pending.insert(context, pending);
-                Routed::ForNode(Input::Asked { context, request })
+                Routed::ForNode(Input::Request { context, request })
             }
             Err(code) => {
                 let (api, name) = (call.request.key(), code.name());
@@ -119,26 +119,26 @@ impl InboundRequests {
         log_start: i64,
     ) {
         let leader = leader.as_ref();
-        let raft::Reply { context, answer } = reply;
+        let raft::Reply { context, response } = reply;
         let Some(PendingRequest { kind, reply, .. }) = self.pending.remove(&context) else {
             return;
         };
         reply(match kind {
             RequestKind::Vote => {
-                ControlResponse::Vote(incoming::build_vote_response(&answer, leader))
+                ControlResponse::Vote(incoming::build_vote_response(&response, leader))
             }
             RequestKind::BeginEpoch => ControlResponse::BeginQuorumEpoch(
-                incoming::build_begin_epoch_response(&answer, leader),
+                incoming::build_begin_epoch_response(&response, leader),
             ),
-            RequestKind::EndEpoch => {
-                ControlResponse::EndQuorumEpoch(incoming::build_end_epoch_response(&answer, leader))
-            }
+            RequestKind::EndEpoch => ControlResponse::EndQuorumEpoch(
+                incoming::build_end_epoch_response(&response, leader),
+            ),
             RequestKind::Fetch { bytes_max } => {
-                let records = match &answer.outcome {
+                let records = match &response.outcome {
                     Outcome::Records { from, .. } => log.read(*from, bytes_max).await,
-                    Outcome::Refused(_)
+                    Outcome::Rejected(_)
                     | Outcome::Vote { .. }
-                    | Outcome::Heard
+                    | Outcome::Acknowledged
                     | Outcome::Diverging(_)
                     | Outcome::Snapshot(_)
                     | Outcome::SnapshotPart { .. } => Ok(Bytes::new()),
@@ -146,7 +146,7 @@ impl InboundRequests {
                 match records {
                     Ok(records) => {
                         let response =
-                            incoming::build_fetch_response(&answer, leader, log_start, records);
+                            incoming::build_fetch_response(&response, leader, log_start, records);
                         ControlResponse::Fetch(response)
                     }
                     Err(error) => {
@@ -157,11 +157,11 @@ impl InboundRequests {
             }
             RequestKind::FetchSnapshot { bytes_max } => {
                 let newest = self.snapshot.as_ref().filter(|newest| {
-                    matches!(&answer.outcome, Outcome::SnapshotPart { snapshot, .. } if *snapshot == newest.end)
+                    matches!(&response.outcome, Outcome::SnapshotPart { snapshot, .. } if *snapshot == newest.end)
                 });
                 let data = newest.map(|snapshot| &snapshot.data);
                 let response =
-                    incoming::build_fetch_snapshot_response(&answer, leader, data, bytes_max);
+                    incoming::build_fetch_snapshot_response(&response, leader, data, bytes_max);
                 ControlResponse::FetchSnapshot(response)
             }
         });

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use host::tally::Tally;
+use host::process_metrics::ProcessMetric;
 use raft::{RoleKind, Status};
 use runtime::clock;
 
@@ -17,19 +17,19 @@ pub(crate) struct QuorumMetrics {
 impl QuorumMetrics {
     /// Updates the metrics after a round of the control thread that started at `round_start`.
     pub(crate) fn update(&mut self, status: &Status, round_start: Duration) {
-        let (standing, end) = (status.standing, status.log_end.offset);
+        let (epoch_state, end) = (status.epoch_state, status.log_end.offset);
         let since = |time| clock::monotonic().saturating_sub(time).as_micros();
-        Tally::QuorumRole.set(standing.role as u8);
-        Tally::QuorumLeader.set(standing.leader.unwrap_or(-1));
-        Tally::QuorumVote.set(status.voted.map_or(-1, |voter| voter.id));
-        Tally::QuorumEpoch.set(standing.epoch);
-        Tally::QuorumCommitted.set(status.committed);
-        Tally::QuorumLogEnd.set(end);
+        ProcessMetric::QuorumRole.set(epoch_state.role as u8);
+        ProcessMetric::QuorumLeader.set(epoch_state.leader.unwrap_or(-1));
+        ProcessMetric::QuorumVote.set(status.voted.map_or(-1, |voter| voter.id));
+        ProcessMetric::QuorumEpoch.set(epoch_state.epoch);
+        ProcessMetric::QuorumCommitted.set(status.committed);
+        ProcessMetric::QuorumLogEnd.set(end);
         if let appended @ 1.. = end - self.log_end.replace(end).unwrap_or(end) {
-            let counter = if standing.role == RoleKind::Leader {
-                Tally::QuorumAppended
+            let counter = if epoch_state.role == RoleKind::Leader {
+                ProcessMetric::QuorumAppended
             } else {
-                Tally::QuorumFetched
+                ProcessMetric::QuorumFetched
             };
             counter.add(appended);
             self.uncommitted.get_or_insert((end, round_start));
@@ -38,15 +38,15 @@ impl QuorumMetrics {
             .uncommitted
             .take_if(|(offset, _)| (*offset).min(end) <= status.committed)
         {
-            Tally::QuorumCommits.add(1);
-            Tally::QuorumCommitMicros.add(since(time));
+            ProcessMetric::QuorumCommits.add(1);
+            ProcessMetric::QuorumCommitMicros.add(since(time));
         }
-        Tally::QuorumBehindMicros.set(
+        ProcessMetric::QuorumBehindMicros.set(
             self.uncommitted
                 .map_or(0, |(_, appended_at)| since(appended_at)),
         );
-        Tally::QuorumElectionMicrosMax.raise(self.leaderless_since.map_or(0, since));
-        self.leaderless_since = standing
+        ProcessMetric::QuorumElectionMicrosMax.raise(self.leaderless_since.map_or(0, since));
+        self.leaderless_since = epoch_state
             .leader
             .is_none()
             .then(|| self.leaderless_since.unwrap_or(round_start));

@@ -23,7 +23,7 @@ use std::sync::mpsc::SyncSender;
 use std::time::Duration;
 
 use async_channel::Sender;
-use controller::initial_features::first_records;
+use controller::initial_features::bootstrap_records;
 use controller::{ControllerSettings, Random};
 use metadata::delta::ApplyError;
 use metadata::image::LogPosition;
@@ -32,7 +32,7 @@ use metadata::snapshot::image_records;
 use protocol::messages::metadata::abort_transaction_record::AbortTransactionRecord;
 use protocol::types::Uuid;
 use raft::{
-    Batch, Input, Node, Output, Position, Quorum, RecoveryError, RoleKind, Snapshot, Standing,
+    Batch, EpochState, Input, Node, Output, Position, Quorum, RecoveryError, RoleKind, Snapshot,
     Voter,
 };
 use runtime::clock;
@@ -49,7 +49,7 @@ use crate::driver::rpc::incoming::Leader;
 use crate::driver::rpc::outgoing::{self, OutboundRequest};
 
 use crate::log::batches::{self, MetadataBatchError};
-use crate::log::checkpoint::{CheckpointError, Contents};
+use crate::log::checkpoint::{CheckpointError, SnapshotContents};
 use crate::log::codec;
 use crate::log::loader::{ImageUpdate, LoadError, Loader};
 use crate::log::metadata_log::{DIRECTORY, MetadataLog, MetadataLogError, ReservedSpace};
@@ -288,7 +288,7 @@ impl RaftDriver {
                     self.step(std::mem::take(&mut inputs)).await?;
                     self.handle_probe_result(change, kraft_versions).await?;
                 }
-                Event::Asked(controller_call) => {
+                Event::Request(controller_call) => {
                     match self.inbound.route(controller_call, &self.cluster_id) {
                         Routed::Rejected => {}
                         Routed::ForNode(input) => inputs.push(input),
@@ -311,21 +311,24 @@ impl RaftDriver {
     }
 
     fn handle_response(&mut self, call: u64, raft_response: outgoing::RaftResponse) -> Input {
-        let outgoing::RaftResponse { mut answer, leader } = raft_response;
-        if let raft::Outcome::Records { high_watermark, .. } = &answer.outcome
+        let outgoing::RaftResponse {
+            mut response,
+            leader,
+        } = raft_response;
+        if let raft::Outcome::Records { high_watermark, .. } = &response.outcome
             && *high_watermark > 0
         {
             self.leader_watermark.get_or_insert(*high_watermark);
         }
-        if let Some(id) = answer.leader {
+        if let Some(id) = response.leader {
             if let Some(address) = leader {
                 self.peers.learn(id, address);
             }
             if id != self.local.key.id && self.peers.address(id, &self.quorum.voters).is_none() {
-                answer.leader = None; // A leader without an address cannot be followed.
+                response.leader = None; // A leader without an address cannot be followed.
             }
         }
-        Input::Answered { call, answer }
+        Input::Response { call, response }
     }
 
     fn log_space_change(&mut self, space: ReservedSpace) {
@@ -446,7 +449,10 @@ impl RaftDriver {
             for reply in replies {
                 let listener = self.inbound.listener_of(reply.context);
                 let listener = listener.unwrap_or(&self.listener);
-                let leader = reply.answer.leader.and_then(|id| self.leader(id, listener));
+                let leader = reply
+                    .response
+                    .leader
+                    .and_then(|id| self.leader(id, listener));
                 let responding = self.inbound.respond(reply, leader, &self.log, log_start);
                 responding.await;
             }
@@ -472,11 +478,11 @@ impl RaftDriver {
 
     /// Processes the output of a step, apart from its writes and messages.
     fn process_output(&mut self, output: Output) -> Result<(), DriverError> {
-        if let Some(fault) = output.fault {
+        if let Some(fault) = output.protocol_error {
             tracing::error!("rejected invalid Raft message from another controller: {fault}");
         }
-        if let Some(standing) = output.standing {
-            tracing::debug!(?standing, "metadata quorum");
+        if let Some(epoch_state) = output.epoch_state {
+            tracing::debug!(standing = ?epoch_state, "metadata quorum");
         }
         if let Some(snapshot) = output.install {
             self.load(&snapshot)?;
@@ -489,8 +495,8 @@ impl RaftDriver {
             .changes
             .into_iter()
             .for_each(|changed| self.complete_change(changed));
-        let leads = self.node.standing().role == RoleKind::Leader;
-        if (!leads || output.refused.is_some())
+        let leads = self.node.epoch_state().role == RoleKind::Leader;
+        if (!leads || output.rejected_append.is_some())
             && let Some(mut active) = self.active.take()
         {
             tracing::info!("this node is no longer the active controller");
@@ -509,7 +515,7 @@ impl RaftDriver {
         );
         if let Some(active) = &mut self.active {
             assert_eq!(
-                status.standing.role,
+                status.epoch_state.role,
                 RoleKind::Leader,
                 "only the leader is the active controller"
             );
@@ -523,14 +529,14 @@ impl RaftDriver {
                 let batches = codec::encode(&[record], status.log_end, clock::now_ms());
                 return Box::pin(self.append(batches)).await;
             }
-            let epoch = status.standing.epoch;
+            let epoch = status.epoch_state.epoch;
             if !self.quorum.voters.is_only(self.local.key) {
                 tracing::info!("this node is the active controller, epoch {epoch}");
             }
             let image = self.loader.image();
             let mut active = ActiveController::new(&self.settings, image, status.log_end);
             let mut initial_records = if image.features.is_empty() {
-                first_records(image, &self.settings, std::mem::take(&mut self.bootstrap))
+                bootstrap_records(image, &self.settings, std::mem::take(&mut self.bootstrap))
             } else {
                 Vec::new()
             };
@@ -543,7 +549,7 @@ impl RaftDriver {
         }
         self.clear_loss_if_recovered().await?;
         self.notify_caught_up();
-        self.notify_active(status.standing);
+        self.notify_active(status.epoch_state);
         self.notify_resigned();
         Ok(())
     }
@@ -561,9 +567,9 @@ impl RaftDriver {
         }
     }
 
-    fn notify_active(&mut self, standing: Standing) {
-        let (voters, epoch) = (&self.quorum.voters, standing.epoch);
-        let other = standing
+    fn notify_active(&mut self, epoch_state: EpochState) {
+        let (voters, epoch) = (&self.quorum.voters, epoch_state.epoch);
+        let other = epoch_state
             .leader
             .filter(|leader| *leader != self.local.key.id);
         let at = match &self.active {
@@ -632,7 +638,7 @@ impl RaftDriver {
             return Ok(());
         }
         let image = Arc::clone(self.loader.image());
-        let contents = Contents {
+        let contents = SnapshotContents {
             records: image_records(&image),
             quorum: self.quorum.clone(),
         };
@@ -649,7 +655,7 @@ impl RaftDriver {
 
     /// Completes a pending `Event::Resign` once this node no longer leads, or at once if it is the only voter.
     fn notify_resigned(&mut self) {
-        let role = self.node.standing().role;
+        let role = self.node.epoch_state().role;
         let leads = matches!(role, RoleKind::Leader | RoleKind::Resigned);
         if !leads || self.quorum.voters.is_only(self.local.key) {
             self.resigning = None;

@@ -59,7 +59,7 @@ impl Peers {
     pub(crate) fn find(&mut self, peer: Peer, voters: &VoterSet) -> Option<Address> {
         match peer {
             Peer::Node(node) => self.address(node, voters),
-            Peer::Anyone => self.next(voters),
+            Peer::Any => self.next(voters),
         }
     }
 
@@ -119,7 +119,7 @@ mod tests {
         let found = [2, 3, 4, 5].map(|id| port(peers.find(Peer::Node(id), &voters)));
         assert_eq!(found, [Some(1), Some(3), Some(4), None]);
         let mut ports: Vec<_> = (0..3)
-            .map(|_| port(peers.find(Peer::Anyone, &voters)).unwrap())
+            .map(|_| port(peers.find(Peer::Any, &voters)).unwrap())
             .collect();
         ports.sort_unstable();
         assert_eq!(ports, [1, 3, 9]);
@@ -128,6 +128,6 @@ mod tests {
     #[test]
     fn a_sole_voter_has_no_peers() {
         let mut peers = Peers::new(1, String::from("C"), vec![configured(Some(1), 1)]);
-        assert_eq!(peers.find(Peer::Anyone, &VoterSet::default()), None);
+        assert_eq!(peers.find(Peer::Any, &VoterSet::default()), None);
     }
 }

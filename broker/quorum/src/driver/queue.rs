@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use atomic_waker::AtomicWaker;
 use crossbeam_queue::ArrayQueue;
-use host::tally::Tally;
+use host::process_metrics::ProcessMetric;
 use runtime::clock;
 use security::principal::Requester;
 
@@ -26,7 +26,7 @@ const EVENTS_MAX: usize = 1024;
 /// An input of the control thread.
 #[derive(Debug)]
 pub enum Event {
-    Asked(ControllerCall),
+    Request(ControllerCall),
     /// Another controller has responded.
     RaftResponse {
         call: u64,
@@ -51,7 +51,7 @@ pub enum Event {
 
 impl Event {
     pub(crate) fn reject(self) {
-        if let Self::Asked(call) = self {
+        if let Self::Request(call) = self {
             (call.reply)(ControlResponse::Unavailable);
         }
     }
@@ -118,7 +118,7 @@ impl ControlHandle {
 
     /// Enqueues a request. `reply` is called exactly once: immediately with `Unavailable` if the queue is full.
     pub fn submit(&self, request: ControlRequest, requester: Option<Box<Requester>>, reply: Reply) {
-        self.enqueue(Event::Asked(ControllerCall {
+        self.enqueue(Event::Request(ControllerCall {
             request,
             listener: self.listener.clone(),
             requester,
@@ -198,8 +198,9 @@ impl ControlQueue {
 
     pub fn take(&self) -> Option<Event> {
         let (event, enqueued_at) = self.shared.events.pop()?;
-        Tally::ControlEvents.add(1);
-        Tally::ControlQueueMicros.add(clock::monotonic().saturating_sub(enqueued_at).as_micros());
+        ProcessMetric::ControlEvents.add(1);
+        ProcessMetric::ControlQueueMicros
+            .add(clock::monotonic().saturating_sub(enqueued_at).as_micros());
         Some(event)
     }
 }

@@ -19,8 +19,8 @@ use crate::driver::DriverError;
 use crate::driver::startup::{ControlError, recover_quorums};
 use crate::driver::thread::ControlOptions;
 use crate::executor;
-use crate::format::bootstrap::Formatted;
-use crate::format::initial_quorum::Found;
+use crate::format::bootstrap::BootstrapMetadata;
+use crate::format::initial_quorum::QuorumSources;
 use crate::format::meta_properties::{MetaProperties, MetaPropertiesError};
 use crate::log::batches;
 use crate::log::disk_full::DiskFullPolicy;
@@ -35,7 +35,7 @@ use crate::log::voters::{ControlBatches, voter};
 pub(crate) const EPOCHS_AHEAD: i32 = 1_000;
 
 #[derive(Debug)]
-pub struct Survivor {
+pub struct SurvivingVoter {
     options: ControlOptions,
     directory: PathBuf,
     local: Voter,
@@ -47,7 +47,7 @@ pub struct Survivor {
     pub written_at: Option<i64>,
 }
 
-impl Survivor {
+impl SurvivingVoter {
     /// Reads the node's state without modifying it.
     ///
     /// # Errors
@@ -73,12 +73,12 @@ impl Survivor {
         {
             return Err(ControlError::HalfInstalled);
         }
-        let found = Found {
+        let found = QuorumSources {
             own: &local,
             listener: &options.listener,
             configured: &options.configured,
-            formatted: Formatted::read(&options.data_dir)?.quorum,
-            is_alone: false,
+            formatted: BootstrapMetadata::read(&options.data_dir)?.quorum,
+            is_standalone: false,
         };
         let (_, snapshot_quorum) = recover_quorums(found, &log, log.snapshot.as_ref())?;
         let latest_voters = log
@@ -99,7 +99,7 @@ impl Survivor {
     }
 
     /// Whether this node is already the only voter.
-    pub fn is_alone(&self) -> bool {
+    pub fn is_sole_voter(&self) -> bool {
         self.voters.is_only(self.local.key)
     }
 
@@ -107,7 +107,7 @@ impl Survivor {
     ///
     /// # Errors
     /// The log cannot be written.
-    pub fn lead_alone(self) -> Result<(), ControlError> {
+    pub fn become_sole_voter(self) -> Result<(), ControlError> {
         markers::mark_loss(&self.directory).map_err(MetadataLogError::Io)?;
         let recovered = metadata_log::recover(&self.directory, self.local.key)?;
         let epoch = recovered.vote.epoch.saturating_add(EPOCHS_AHEAD);

@@ -22,11 +22,11 @@ use runtime::clock;
 use crate::driver::peers::Peers;
 use crate::driver::thread::ControlOptions;
 use crate::driver::{DriverError, InitialState, QuorumEvent, RaftDriver};
-use crate::format::bootstrap::{BootstrapError, Formatted};
-use crate::format::initial_quorum::{Found, NotFormatted, first_quorum};
+use crate::format::bootstrap::{BootstrapError, BootstrapMetadata};
+use crate::format::initial_quorum::{NotFormatted, QuorumSources, initial_quorum};
 use crate::format::meta_properties::{MetaProperties, MetaPropertiesError};
 use crate::log::batches::{self, Entry};
-use crate::log::checkpoint::Contents;
+use crate::log::checkpoint::SnapshotContents;
 use crate::log::disk_full::DiskFullPolicy;
 use crate::log::metadata_log::{self, MetadataLog, MetadataLogError, RecoveredLog};
 use crate::log::voters::{ControlBatches, replica_key, voter};
@@ -88,10 +88,10 @@ impl Prepared {
             return empty;
         }
         let first = match &self.recovered.snapshot {
-            Some(snapshot) => Contents::decode(&snapshot.data)
+            Some(snapshot) => SnapshotContents::decode(&snapshot.data)
                 .ok()
                 .map(|contents| contents.records),
-            None => Formatted::read(&self.options.data_dir)
+            None => BootstrapMetadata::read(&self.options.data_dir)
                 .ok()
                 .map(|formatted| formatted.records),
         };
@@ -135,12 +135,12 @@ pub fn check_identity(settings: &Settings) -> Result<(), ControlError> {
     if let Some(identity) = MetaProperties::load(&settings.metadata_dir)? {
         return Ok(identity.check(settings.node_id, settings.cluster_id.as_deref())?);
     }
-    first_quorum(Found {
+    initial_quorum(QuorumSources {
         own: &voter(settings.node_id, directories::UNASSIGNED, &[]),
         listener: &cluster.controller_listener,
         configured: &cluster.controllers,
-        formatted: Formatted::read(&settings.metadata_dir)?.quorum,
-        is_alone: true,
+        formatted: BootstrapMetadata::read(&settings.metadata_dir)?.quorum,
+        is_standalone: true,
     })?;
     Ok(())
 }
@@ -245,14 +245,14 @@ pub(crate) fn start(
         directory,
         mut recovered,
     } = prepared;
-    let formatted = Formatted::read(&options.data_dir)?;
+    let formatted = BootstrapMetadata::read(&options.data_dir)?;
     let snapshot = recovered.snapshot.take();
-    let found = Found {
+    let found = QuorumSources {
         own: &local,
         listener: &options.listener,
         configured: &options.configured,
         formatted: formatted.quorum,
-        is_alone: is_new,
+        is_standalone: is_new,
     };
     let (configured, quorum) = recover_quorums(found, &recovered, snapshot.as_ref())?;
     let state = RecoveredState {
@@ -306,13 +306,13 @@ pub(crate) fn start(
 /// Returns the initial quorum, which applies if neither log nor snapshot names voters, and the quorum as of the
 /// snapshot.
 pub(crate) fn recover_quorums(
-    mut found: Found<'_>,
+    mut found: QuorumSources<'_>,
     recovered: &RecoveredLog,
     snapshot: Option<&Snapshot>,
 ) -> Result<(Quorum, Quorum), ControlError> {
     let snapshot_quorum = match snapshot {
         Some(snapshot) => {
-            Contents::decode(&snapshot.data)
+            SnapshotContents::decode(&snapshot.data)
                 .map_err(DriverError::from)?
                 .quorum
         }
@@ -321,8 +321,8 @@ pub(crate) fn recover_quorums(
     let mut batches = recovered.batches.iter();
     let has_voter_records =
         snapshot_quorum.kraft_version > 0 || batches.any(|batch| batch.voters.is_some());
-    found.is_alone |= !has_voter_records && recovered.vote.voted == Some(found.own.key);
-    let configured = first_quorum(found)?;
+    found.is_standalone |= !has_voter_records && recovered.vote.voted == Some(found.own.key);
+    let configured = initial_quorum(found)?;
     Ok(match snapshot_quorum.kraft_version {
         0 => (configured.clone(), configured),
         _ => (configured, snapshot_quorum),

@@ -13,8 +13,8 @@ use std::time::Duration;
 use async_channel::Receiver;
 use config::cluster::{ControllerAddress, QuorumTimeouts};
 use controller::ControllerSettings;
+use host::process_metrics::ProcessMetric;
 use host::random::random_source;
-use host::tally::Tally;
 use metadata::image::BrokerEndpoint;
 use metadata::image::ClusterImage;
 use protocol::types::Uuid;
@@ -162,7 +162,7 @@ fn run(
                 report(Ok(local));
                 if let Err(error) = serve(&mut driver, &queue).await {
                     tracing::error!(%error, "metadata log failed; this node rejects all metadata changes");
-                    Tally::MetadataErrors.add(1);
+                    ProcessMetric::MetadataErrors.add(1);
                     driver.fail(&error);
                     reject_all(&queue).await;
                 } else if let Err(error) = driver.close().await {
@@ -189,8 +189,8 @@ async fn serve(driver: &mut RaftDriver, queue: &ControlQueue) -> Result<(), Driv
             .collect();
         if !round.is_empty() {
             driver.handle(round, &mut random).await?;
-            Tally::ControlRounds.add(1);
-            Tally::ControlRoundMicros.add((clock::monotonic() - started_at).as_micros());
+            ProcessMetric::ControlRounds.add(1);
+            ProcessMetric::ControlRoundMicros.add((clock::monotonic() - started_at).as_micros());
         } else if queue.is_stopped() {
             return Ok(());
         }
@@ -199,7 +199,7 @@ async fn serve(driver: &mut RaftDriver, queue: &ControlQueue) -> Result<(), Driv
         }
         let status = driver.status();
         queue.record_round();
-        queue.set_leader(status.standing.leader);
+        queue.set_leader(status.epoch_state.leader);
         metrics.update(&status, started_at);
     }
 }

@@ -10,7 +10,7 @@ use protocol::messages::remove_raft_voter_response::RemoveRaftVoterResponse;
 use protocol::messages::update_raft_voter_request::UpdateRaftVoterRequest;
 use protocol::messages::update_raft_voter_response::{CurrentLeader, UpdateRaftVoterResponse};
 use protocol::types::Uuid;
-use raft::{ChangeError, Endpoint, ReplicaKey, Standing, Voter, VoterSet};
+use raft::{ChangeError, Endpoint, EpochState, ReplicaKey, Voter, VoterSet};
 
 use crate::log::voters::{replica_key, uuid_of};
 
@@ -122,13 +122,13 @@ pub(crate) fn remove_response(result: Result<(), ApiError>) -> RemoveRaftVoterRe
 
 pub(crate) fn update_response(
     result: Result<(), ErrorCode>,
-    standing: Standing,
+    epoch_state: EpochState,
 ) -> UpdateRaftVoterResponse {
     UpdateRaftVoterResponse {
         error_code: result.err().map_or(0, ErrorCode::code),
         current_leader: CurrentLeader {
-            leader_id: standing.leader.unwrap_or(-1),
-            leader_epoch: standing.epoch,
+            leader_id: epoch_state.leader.unwrap_or(-1),
+            leader_epoch: epoch_state.epoch,
             ..Default::default()
         },
         ..Default::default()
@@ -185,7 +185,7 @@ pub(crate) fn api_error(error: &ChangeError, operation: &str, voters: &VoterSet)
             let text = format!("Node {id} doesn't support the finalized version of kraft.version");
             (ErrorCode::InvalidRequest, Some(text))
         }
-        ChangeError::Behind(key) => {
+        ChangeError::NotCaughtUp(key) => {
             let key = text(*key);
             let text = format!("Aborted add voter operation for {key} since it is lagging behind");
             (ErrorCode::RequestTimedOut, Some(text))
@@ -198,6 +198,6 @@ pub(crate) fn api_error(error: &ChangeError, operation: &str, voters: &VoterSet)
     };
     match message {
         Some(text) => ApiError::new(code, text),
-        None => ApiError::silent(code),
+        None => ApiError::from(code),
     }
 }

@@ -7,7 +7,7 @@ use protocol::messages::add_raft_voter_request::AddRaftVoterRequest;
 use protocol::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
 use protocol::messages::update_features_response::UpdateFeaturesResponse;
 use protocol::messages::update_raft_voter_request::UpdateRaftVoterRequest;
-use raft::{ChangeError, Changed, Input, Quorum, Voter, VoterChange};
+use raft::{ChangeError, ChangeResult, Input, Quorum, Voter, VoterChange};
 
 use crate::active::call::{ControllerCall, Reply};
 use crate::active::request::{ControlRequest, ControlResponse};
@@ -18,7 +18,7 @@ use crate::driver::{DriverError, QuorumEvent, RaftDriver};
 pub(super) enum PendingChange {
     Add {
         voter: Voter,
-        is_answered_early: bool,
+        responds_before_commit: bool,
         reply: Reply,
     },
     Remove {
@@ -84,7 +84,7 @@ impl RaftDriver {
                 let address = address.unwrap_or_default();
                 let change = self.track_change(PendingChange::Add {
                     voter,
-                    is_answered_early: !request.ack_when_committed,
+                    responds_before_commit: !request.ack_when_committed,
                     reply,
                 });
                 self.notify(QuorumEvent::Probe { change, address });
@@ -117,7 +117,7 @@ impl RaftDriver {
     ) -> Result<(), DriverError> {
         match voter_changes::validate_update(request, &self.cluster_id) {
             Err(code) => {
-                let response = voter_changes::update_response(Err(code), self.node.standing());
+                let response = voter_changes::update_response(Err(code), self.node.epoch_state());
                 reply(ControlResponse::UpdateRaftVoter(response));
                 Ok(())
             }
@@ -171,28 +171,28 @@ impl RaftDriver {
     ) -> Result<(), DriverError> {
         let Some(PendingChange::Add {
             voter,
-            is_answered_early,
+            responds_before_commit,
             ..
         }) = self.changes.get_mut(&change)
         else {
             return Ok(());
         };
         let Some(kraft_versions) = kraft_versions else {
-            let result = Err(ChangeError::Behind(voter.key));
+            let result = Err(ChangeError::NotCaughtUp(voter.key));
             let context = change;
-            self.complete_change(Changed { context, result });
+            self.complete_change(ChangeResult { context, result });
             return Ok(());
         };
         voter.kraft_versions = kraft_versions;
         let add = VoterChange::Add {
             voter: voter.clone(),
-            is_answered_early: *is_answered_early,
+            responds_before_commit: *responds_before_commit,
         };
         self.change(change, add).await
     }
 
-    pub(super) fn complete_change(&mut self, changed: Changed) {
-        let Changed { context, result } = changed;
+    pub(super) fn complete_change(&mut self, changed: ChangeResult) {
+        let ChangeResult { context, result } = changed;
         match self.changes.remove(&context) {
             None => {}
             Some(PendingChange::Add { reply, .. }) => {
@@ -208,7 +208,7 @@ impl RaftDriver {
             }
             Some(PendingChange::Update { reply }) => {
                 let result = result.map_err(|error| self.api_error(&error, "updating").code);
-                let response = voter_changes::update_response(result, self.node.standing());
+                let response = voter_changes::update_response(result, self.node.epoch_state());
                 reply(ControlResponse::UpdateRaftVoter(response));
             }
             Some(PendingChange::Upgrade { remainder }) => match result {

@@ -12,7 +12,7 @@ use raft::Quorum;
 use runtime::clock;
 use storage::durable_file;
 
-use crate::log::checkpoint::{self, CheckpointError, Contents};
+use crate::log::checkpoint::{self, CheckpointError, SnapshotContents};
 use crate::log::metadata_log::{BOOTSTRAP_SNAPSHOT, DIRECTORY};
 
 /// The file with the bootstrap records.
@@ -30,14 +30,14 @@ pub enum BootstrapError {
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Formatted {
+pub struct BootstrapMetadata {
     /// The initial voters of a dynamic quorum.
     pub quorum: Option<Quorum>,
     /// The bootstrap records. If there are none, the defaults of this release apply.
     pub records: Vec<MetadataRecord>,
 }
 
-impl Formatted {
+impl BootstrapMetadata {
     /// Reads the files from the metadata directory.
     ///
     /// # Errors
@@ -57,9 +57,9 @@ impl Formatted {
     /// # Errors
     /// The directory cannot be written to.
     pub fn write(self, directory: &Path) -> io::Result<()> {
-        let bytes = |contents: Contents| contents.encode(0, clock::now_ms(), 0);
+        let bytes = |contents: SnapshotContents| contents.encode(0, clock::now_ms(), 0);
         let Self { quorum, records } = self;
-        let first = Contents {
+        let first = SnapshotContents {
             records,
             quorum: Quorum::default(),
         };
@@ -71,15 +71,15 @@ impl Formatted {
         fs::create_dir_all(&log)?;
         durable_file::sync_directory(directory)?;
         let records = Vec::new();
-        let voters = bytes(Contents { records, quorum });
+        let voters = bytes(SnapshotContents { records, quorum });
         durable_file::replace(&log, &checkpoint::file_name(BOOTSTRAP_SNAPSHOT), &voters)
     }
 }
 
-fn read(directory: &Path, file: &str) -> Result<Option<Contents>, BootstrapError> {
+fn read(directory: &Path, file: &str) -> Result<Option<SnapshotContents>, BootstrapError> {
     let file = file.to_owned();
     match fs::read(directory.join(&file)) {
-        Ok(bytes) => match Contents::decode(&Bytes::from(bytes)) {
+        Ok(bytes) => match SnapshotContents::decode(&Bytes::from(bytes)) {
             Ok(contents) => Ok(Some(contents)),
             Err(source) => Err(BootstrapError::Corrupt { file, source }),
         },
@@ -133,20 +133,20 @@ mod tests {
     fn the_bootstrap_files_round_trip() {
         let folder = tempfile::tempdir().unwrap();
         assert_eq!(
-            Formatted::read(folder.path()).unwrap(),
-            Formatted::default()
+            BootstrapMetadata::read(folder.path()).unwrap(),
+            BootstrapMetadata::default()
         );
         let voters = VoterSet::new([voter(1, Uuid::from_u128(7), &[])]);
         let quorum = Quorum {
             kraft_version: 1,
             voters: Arc::new(voters),
         };
-        let formatted = Formatted {
+        let formatted = BootstrapMetadata {
             quorum: Some(quorum),
             records: vec![level(METADATA_VERSION, 30), level("group.version", 1)],
         };
         formatted.clone().write(folder.path()).unwrap();
-        assert_eq!(Formatted::read(folder.path()).unwrap(), formatted);
+        assert_eq!(BootstrapMetadata::read(folder.path()).unwrap(), formatted);
     }
 
     #[test]

@@ -170,7 +170,7 @@ pub fn check(data: &Path, metadata: &Path) -> Result<(), DataDirsError> {
 ///
 /// # Errors
 /// The directory is Kafka's, or cannot be read.
-pub fn check_joining(data: &Path) -> Result<(), DataDirsError> {
+pub fn check_broker_only(data: &Path) -> Result<(), DataDirsError> {
     let path = data.to_owned();
     match inspect(data) {
         Ok(found) if found.has_kafka_files && !found.has_served => {
@@ -185,7 +185,7 @@ pub fn check_joining(data: &Path) -> Result<(), DataDirsError> {
 ///
 /// # Errors
 /// The directory has partitions, and there is no metadata log.
-pub fn check_known(additional: &Path, metadata: &Path) -> Result<(), DataDirsError> {
+pub fn check_additional(additional: &Path, metadata: &Path) -> Result<(), DataDirsError> {
     let partition = inspect(additional)
         .ok()
         .filter(|found| found.has_served)
@@ -229,7 +229,7 @@ fn check_identity(data: &Path, metadata: &Path) -> Result<(), DataDirsError> {
 ///
 /// # Errors
 /// A file cannot be read or written.
-pub fn tie(data: &Path, metadata: &Path) -> Result<(), DataDirsError> {
+pub fn copy_identity(data: &Path, metadata: &Path) -> Result<(), DataDirsError> {
     match identity(metadata)? {
         Some(metadata_identity) if identity(data)?.as_ref() != Some(&metadata_identity) => {
             metadata_identity
@@ -319,7 +319,7 @@ fn metadata_writer(directory: &Path) -> io::Result<MetadataWriter> {
 ///
 /// # Errors
 /// The files belong to another user.
-pub fn keep_private(metadata_dir: &Path) -> io::Result<()> {
+pub fn restrict_permissions(metadata_dir: &Path) -> io::Result<()> {
     for path in [DIRECTORY, BOOTSTRAP].map(|name| metadata_dir.join(name)) {
         if let Ok(found) = fs::metadata(&path) {
             fs::set_permissions(
@@ -411,7 +411,7 @@ mod tests {
             let checked = [
                 check(&dir, &dir),
                 check(&dir, &missing_dir),
-                check_joining(&dir),
+                check_broker_only(&dir),
             ];
             for rejected in checked {
                 let rejected = rejected.unwrap_err().to_string();
@@ -475,7 +475,7 @@ mod tests {
             fill_metadata(&at(metadata));
             put(&at(metadata), &[("meta.properties", &identity_text(id))]);
             check(&at(data), &at(metadata)).unwrap();
-            tie(&at(data), &at(metadata)).unwrap();
+            copy_identity(&at(data), &at(metadata)).unwrap();
             check(&at(data), &at(metadata)).unwrap();
         }
         let swapped = check(&at("d1"), &at("m2")).unwrap_err();

@@ -8,7 +8,7 @@ use raft::{DirectoryId, Endpoint, Quorum, ReplicaKey, Voter, VoterSet};
 
 /// What is known about the quorum at startup.
 #[derive(Debug)]
-pub struct Found<'a> {
+pub struct QuorumSources<'a> {
     pub own: &'a Voter,
     /// The listener that controllers use to connect to each other.
     pub listener: &'a str,
@@ -17,7 +17,7 @@ pub struct Found<'a> {
     pub formatted: Option<Quorum>,
     /// The node has not been assigned to a quorum: the directory is new, or the node has led a log that names
     /// no voters.
-    pub is_alone: bool,
+    pub is_standalone: bool,
 }
 
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
@@ -30,13 +30,13 @@ pub struct NotFormatted;
 
 /// # Errors
 /// Other nodes are configured without their ids, and the directory is not formatted.
-pub fn first_quorum(found: Found<'_>) -> Result<Quorum, NotFormatted> {
-    let Found {
+pub fn initial_quorum(found: QuorumSources<'_>) -> Result<Quorum, NotFormatted> {
+    let QuorumSources {
         own,
         listener,
         configured,
         formatted,
-        is_alone,
+        is_standalone,
     } = found;
     if let Some(formatted) = formatted {
         return Ok(formatted);
@@ -56,10 +56,10 @@ pub fn first_quorum(found: Found<'_>) -> Result<Quorum, NotFormatted> {
     };
     // Kafka's sample configuration has one address, which users often leave unchanged when they change the
     // listener's port.
-    let is_another = |address| !is_alone && !is_local(address);
+    let is_another = |address| !is_standalone && !is_local(address);
     let has_other_nodes = configured.len() > 1 || configured.iter().any(is_another);
     if voters.is_empty() && has_other_nodes {
-        return if is_alone {
+        return if is_standalone {
             Err(NotFormatted)
         } else {
             // Formatted without initial controllers, so the node joins an existing quorum.
@@ -104,7 +104,7 @@ mod tests {
 
     fn decide(
         configured: &[ControllerAddress],
-        is_alone: bool,
+        is_standalone: bool,
     ) -> Result<(i16, Vec<i32>), NotFormatted> {
         let endpoint = BrokerEndpoint {
             listener: String::from("CONTROLLER"),
@@ -112,12 +112,12 @@ mod tests {
             port: 9093,
             security_protocol: 0,
         };
-        let quorum = first_quorum(Found {
+        let quorum = initial_quorum(QuorumSources {
             own: &voter(1, Uuid::from_u128(5), &[endpoint]),
             listener: "CONTROLLER",
             configured,
             formatted: None,
-            is_alone,
+            is_standalone,
         })?;
         Ok((quorum.kraft_version, quorum.voters.ids().collect()))
     }

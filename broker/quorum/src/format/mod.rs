@@ -5,8 +5,3 @@ pub mod bootstrap;
 pub mod data_dirs;
 pub mod initial_quorum;
 pub mod meta_properties;
-
-// Temporary: the former paths.
-pub use self::bootstrap as formatted;
-pub use self::initial_quorum as first_quorum;
-pub use crate::driver::quorum_recovery as survivor;

@@ -6,21 +6,21 @@ use std::time::Duration;
 use crate::driver::queue::ControlHandle;
 use crate::driver::thread::Control;
 use crate::link::metadata_thread::MetadataThread;
-use crate::link::{JoinError, Observer};
+use crate::link::{JoinError, LifecycleManager};
 
 #[derive(Debug)]
 pub struct ClusterLink {
-    pub observer: Observer,
+    pub lifecycle: LifecycleManager,
     pub control: Option<Control>,
 }
 
 impl ClusterLink {
     pub fn metadata(&self) -> &MetadataThread {
-        &self.observer.metadata
+        &self.lifecycle.metadata
     }
 
     /// A handle to the controller in this process.
-    pub fn own_controller(&self) -> Option<ControlHandle> {
+    pub fn local_controller(&self) -> Option<ControlHandle> {
         self.control.as_ref().map(Control::handle)
     }
 
@@ -30,13 +30,13 @@ impl ClusterLink {
     /// # Errors
     /// The link thread has died.
     pub fn serve(&self, should_stop: impl FnMut() -> bool) -> Result<bool, JoinError> {
-        self.observer.serve(should_stop)
+        self.lifecycle.serve(should_stop)
     }
 
     /// Performs a controlled shutdown: moves partition leadership away, then resigns as quorum leader if
     /// necessary. The shards must still be running, because they carry the traffic between controllers.
-    pub fn leave(&self, limit: Duration) {
-        self.observer.controlled_shutdown(limit);
+    pub fn controlled_shutdown(&self, limit: Duration) {
+        self.lifecycle.controlled_shutdown(limit);
         if let Some(control) = &self.control {
             control.resign();
         }
@@ -44,8 +44,8 @@ impl ClusterLink {
 
     /// Stops both threads. `is_clean` means that all acknowledged data is on disk.
     pub fn stop(self, is_clean: bool) {
-        let Self { observer, control } = self;
-        observer.stop(is_clean);
+        let Self { lifecycle, control } = self;
+        lifecycle.stop(is_clean);
         drop(control);
     }
 }

@@ -10,8 +10,8 @@ use async_channel::Receiver;
 use client::{Connection, ConnectionError};
 use config::cluster::ControllerAddress;
 use futures_lite::future;
+use host::process_metrics::ProcessMetric;
 use host::resolver::resolve;
-use host::tally::Tally;
 use protocol::codec::Request;
 use runtime::event::Event;
 use runtime::ring::Ring;
@@ -19,7 +19,7 @@ use runtime::tasks;
 use security::SharedSecurity;
 use security::principal::Requester;
 
-use super::ObserverOptions;
+use super::LinkOptions;
 use super::observer::LeaderAddress;
 use crate::active::call::Reply;
 use crate::active::request::{ControlRequest, ControlResponse, ControllerApi};
@@ -55,7 +55,7 @@ impl CallError {
         is_tls_error
             || matches!(
                 self,
-                Self::Security(_) | Self::Connection(ConnectionError::Login { .. })
+                Self::Security(_) | Self::Connection(ConnectionError::Authentication { .. })
             )
     }
 
@@ -112,7 +112,7 @@ impl ControllerChannel {
                 if response == ControlResponse::NotController {
                     return Err(CallError::NotController);
                 }
-                R::answer(response).ok_or(CallError::Unavailable)
+                R::unwrap_response(response).ok_or(CallError::Unavailable)
             }
         }
     }
@@ -164,7 +164,7 @@ pub(super) struct Controllers {
 
 impl Controllers {
     /// `options` must name at least one controller unless `local` is given.
-    pub(super) fn new(ring: Ring, options: &ObserverOptions, local: Option<ControlHandle>) -> Self {
+    pub(super) fn new(ring: Ring, options: &LinkOptions, local: Option<ControlHandle>) -> Self {
         Self {
             ring,
             client_id: format!("millrace-{}", options.node_id),
@@ -308,9 +308,9 @@ pub(super) async fn call<R: Request>(
     let address = connection.address();
     let before = connection.traffic();
     let result = tasks::timeout(REQUEST_TIMEOUT, Box::pin(connection.call(request))).await;
-    Tally::QuorumRequests.add(1);
-    Tally::QuorumResponses.add(matches!(result, Ok(Ok(_))));
-    Tally::QuorumBytesOut.add(connection.traffic().0 - before.0);
-    Tally::QuorumBytesIn.add(connection.traffic().1 - before.1);
+    ProcessMetric::QuorumRequests.add(1);
+    ProcessMetric::QuorumResponses.add(matches!(result, Ok(Ok(_))));
+    ProcessMetric::QuorumBytesOut.add(connection.traffic().0 - before.0);
+    ProcessMetric::QuorumBytesIn.add(connection.traffic().1 - before.1);
     Ok(result.map_err(|_| CallError::Timeout { address })??)
 }

@@ -15,10 +15,9 @@ use metadata::image::{BrokerImage, ClusterImage};
 use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
 use protocol::messages::broker_registration_request::Feature;
 
+use crate::active::BrokerIdAndEpoch;
 use crate::driver::peers::Address;
 use crate::driver::queue::{ControlHandle, Event};
-// Temporarily `pub`, for the former path.
-pub use crate::active::BrokerIdAndEpoch;
 
 const SETTING: &str = "millrace.fast.failure.detection.enable";
 /// The feature that a broker registers to opt out of probes. It has only level 0, which every controller
@@ -37,20 +36,20 @@ static PROBES_IN_FLIGHT: AtomicU32 = AtomicU32::new(0);
 
 /// What fast failure detection may do on this node.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Detection {
+pub struct FailureDetection {
     /// Its controller probes brokers.
     pub probes: bool,
     /// Its broker may be probed.
     pub(crate) may_be_probed: bool,
 }
 
-impl Detection {
+impl FailureDetection {
     /// Resolves the advertised host names, so it may block.
     pub fn of(settings: &Settings) -> Self {
         let probes = is_enabled(settings);
         let cluster = &settings.cluster;
         let is_proxied =
-            probes && cluster.has_broker && cluster.needs_others() && is_proxied(settings);
+            probes && cluster.has_broker && cluster.needs_other_nodes() && is_proxied(settings);
         if is_proxied {
             tracing::info!(
                 "fast failure detection is off for this broker: it advertises the address of a proxy or a mapped port"
@@ -219,7 +218,7 @@ fn refuses(host: &str, port: u16) -> io::Result<bool> {
 }
 
 /// Builds the shutdown heartbeat that the dead broker did not get to send.
-pub fn last_heartbeat(registration: BrokerIdAndEpoch) -> BrokerHeartbeatRequest {
+pub fn shutdown_heartbeat(registration: BrokerIdAndEpoch) -> BrokerHeartbeatRequest {
     BrokerHeartbeatRequest {
         broker_id: registration.id,
         broker_epoch: registration.epoch,

@@ -33,7 +33,7 @@ use protocol::messages::vote_request::VoteRequest;
 use runtime::clock;
 use runtime::ring::{Listener, Ring, Socket};
 use runtime::tasks::{self, Task};
-use security::authentication::{Known, Session, Step, framed};
+use security::authentication::{AuthenticationContext, Session, Step, encode_response};
 use security::authorizer::{self, Action, Rule};
 use security::principal::{Caller, Principal};
 use security::{ListenerSecurity, audit};
@@ -170,11 +170,11 @@ impl EarlyListener {
         if let Some(server) = &self.security.tls {
             let handshake = Box::new(Handshake::server(Arc::clone(&server.config)).ok()?);
             let certificate = peer.wire.secure(handshake).await.ok()?;
-            if self.security.logins.is_none() {
-                peer.caller.principal = server.user_of(certificate.as_deref())?;
+            if self.security.sasl.is_none() {
+                peer.caller.principal = server.principal_of(certificate.as_deref())?;
             }
         }
-        while self.security.logins.is_some() && !peer.session.is_open() {
+        while self.security.sasl.is_some() && !peer.session.is_open() {
             self.handle_request(peer).await?;
         }
         Some(())
@@ -185,7 +185,7 @@ impl EarlyListener {
         let reply = match self.authenticate(peer, &frame).await? {
             Step::Serve => self.respond(frame, peer).await?,
             Step::Reply(reply) => reply,
-            Step::Welcome(reply, principal) => {
+            Step::Authenticated(reply, principal) => {
                 peer.caller.principal = principal;
                 let Some(reply) = reply else {
                     return Some(());
@@ -198,19 +198,19 @@ impl EarlyListener {
     }
 
     async fn authenticate(&self, peer: &mut Peer, frame: &Bytes) -> Option<Step> {
-        let Some(logins) = &self.security.logins else {
+        let Some(logins) = &self.security.sasl else {
             return Some(Step::Serve);
         };
         let image = self
             .image()
             .unwrap_or_else(|| Arc::clone(&self.stored_users));
-        let known = Known {
+        let known = AuthenticationContext {
             image: &image,
             tokens: self.access.tokens.as_ref(),
             wall_ms: clock::now_ms(),
             now: clock::monotonic(),
         };
-        let mut step = peer.session.take(frame, logins, known);
+        let mut step = peer.session.process_frame(frame, logins, known);
         if let Ok(Step::VerifyTicket(acceptor, token)) = &step {
             let verified = acceptor.accept(token.clone()).await;
             step = peer.session.ticket_verified(verified, known);
@@ -250,11 +250,11 @@ impl EarlyListener {
         };
         let image = self.image();
         let rule = match &image {
-            Some(image) => authorizer::decide(authorizer, &image.acls, caller, action),
+            Some(image) => authorizer::authorize(authorizer, &image.acls, caller, action),
             None if authorizer::is_super_user(authorizer, caller) => Rule::SuperUser,
             None => Rule::DefaultDeny,
         };
-        audit::note(caller, key, action, rule);
+        audit::log_authorization(caller, key, action, rule);
         rule.allows()
     }
 
@@ -268,12 +268,15 @@ impl EarlyListener {
                     api_version: 0,
                     ..header
                 };
-                framed::<ApiVersionsRequest>(&oldest, &versions(ErrorCode::UnsupportedVersion))
+                encode_response::<ApiVersionsRequest>(
+                    &oldest,
+                    &versions(ErrorCode::UnsupportedVersion),
+                )
             });
         }
         if key == ApiKey::ApiVersions {
             let served = versions(ErrorCode::None);
-            return Some(framed::<ApiVersionsRequest>(&header, &served));
+            return Some(encode_response::<ApiVersionsRequest>(&header, &served));
         }
         if !self.is_authorized(&peer.caller, key) {
             return None;
@@ -303,8 +306,8 @@ impl EarlyListener {
     ) -> Option<Bytes> {
         let request = R::decode(&mut reader, header.api_version).ok()?;
         let request = request.into_control(header.api_version);
-        let response = R::answer(submit_for_node(&self.controller, request).await)?;
-        Some(framed::<R>(header, &response))
+        let response = R::unwrap_response(submit_for_node(&self.controller, request).await)?;
+        Some(encode_response::<R>(header, &response))
     }
 }
 

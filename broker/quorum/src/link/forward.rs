@@ -85,7 +85,7 @@ pub(super) async fn run(state: Rc<LinkState>, queue: ControlQueue) {
     while !queue.is_stopped() {
         queue.ready().await;
         while let Some(event) = queue.take() {
-            let Event::Asked(ControllerCall {
+            let Event::Request(ControllerCall {
                 request,
                 requester,
                 reply,

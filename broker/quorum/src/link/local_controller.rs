@@ -22,7 +22,7 @@ use crate::driver::peers::Address;
 use crate::driver::queue::{ControlHandle, Event};
 use crate::driver::rpc::outgoing::{self, OutboundRequest, RaftResponse, ResponseError};
 use crate::driver::{ActiveLocation, QuorumEvent};
-use crate::link::dead_broker::{self, Detection};
+use crate::link::dead_broker::{self, FailureDetection};
 
 /// How often this node checks that its registration and voter entry are up to date.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -59,7 +59,7 @@ pub(super) async fn process_events(
     controller: ControlHandle,
     events: Receiver<QuorumEvent>,
     quorum: async_channel::Sender<raft::Quorum>,
-    detection: Detection,
+    detection: FailureDetection,
 ) {
     let idle = IdleConnections::default();
     while let Ok(event) = events.recv().await {

@@ -42,7 +42,7 @@ impl MetadataThread {
     }
 
     /// The image at startup, which includes this broker's registration.
-    pub fn first_image(&self) -> &Arc<ClusterImage> {
+    pub fn initial_image(&self) -> &Arc<ClusterImage> {
         &self.first.image
     }
 

@@ -62,7 +62,7 @@ use crate::driver::queue::{ControlQueue, channel};
 use crate::driver::startup::random_id;
 use crate::driver::thread::LocalController;
 use crate::format::meta_properties::MetaPropertiesError;
-use crate::link::dead_broker::Detection;
+use crate::link::dead_broker::FailureDetection;
 use crate::link::metadata_thread::{InitialMetadata, MetadataThread};
 use crate::link::registration::{broker_registration, controller_registration};
 
@@ -97,7 +97,7 @@ pub enum JoinError {
 }
 
 #[derive(Debug, Clone)]
-pub struct ObserverOptions {
+pub struct LinkOptions {
     pub node_id: i32,
     pub data_dir: PathBuf,
     pub dirs: LogDirs,
@@ -112,7 +112,7 @@ pub struct ObserverOptions {
     pub ring: RingOptions,
     pub security: SharedSecurity,
     pub access: AccessSettings,
-    pub detection: Detection,
+    pub detection: FailureDetection,
     pub fatal: Fatal,
 }
 
@@ -125,14 +125,14 @@ struct Joined {
 
 /// A handle to the running link thread.
 #[derive(Debug)]
-pub struct Observer {
+pub struct LifecycleManager {
     pub(super) metadata: MetadataThread,
     epoch: Option<i64>,
     dirs: LogDirs,
     commands: Sender<LifecycleCommand>,
 }
 
-impl Observer {
+impl LifecycleManager {
     /// Joins the cluster. Returns once the shards have the first image, which includes this broker's
     /// registration, or with `None` on shutdown. `local` is this process's controller, if any. `publish` is
     /// called on the link thread.
@@ -140,7 +140,7 @@ impl Observer {
     /// # Errors
     /// The cluster rejects this broker, or requires something that it does not support.
     pub fn start(
-        options: ObserverOptions,
+        options: LinkOptions,
         local: Option<LocalController>,
         publish: Publish,
         should_stop: impl FnMut() -> bool,
@@ -196,7 +196,7 @@ impl Observer {
 
     /// Closes the early listeners, because the shards now accept connections, including those of other
     /// controllers.
-    pub fn hand_over(&self) {
+    pub fn close_early_listeners(&self) {
         // If the thread has exited, there is nothing to hand over.
         drop(
             self.commands
@@ -261,7 +261,7 @@ fn wait_for<T>(
 
 /// Where the metadata comes from, and where it goes.
 struct Source {
-    options: ObserverOptions,
+    options: LinkOptions,
     local: Option<LocalController>,
     publish: Publish,
 }
@@ -358,7 +358,7 @@ async fn join(
 /// Starts the tasks of a node that gets the metadata from its own controller.
 fn start_with_local_controller(
     ring: &Ring,
-    options: &ObserverOptions,
+    options: &LinkOptions,
     local: LocalController,
     publisher: Publisher,
 ) -> (Rc<LinkState>, Vec<tasks::Task<()>>) {
@@ -400,7 +400,10 @@ fn start_with_local_controller(
     if !options.controllers.is_empty() {
         let incarnation_id = random_id(&mut random_source());
         let registration = controller_registration(node_id, incarnation_id, &options.controllers);
-        let (joins, has_broker) = (options.cluster.joins_quorum, options.cluster.has_broker);
+        let (joins, has_broker) = (
+            options.cluster.auto_joins_quorum,
+            options.cluster.has_broker,
+        );
         // A node whose broker was unregistered does not rejoin the quorum automatically.
         let may_join = move |image: &ClusterImage| {
             joins && (!has_broker || image.brokers.contains_key(&node_id))
@@ -419,7 +422,7 @@ fn start_with_local_controller(
 
 /// Checks the cluster's requirements and registers this broker. Returns the broker epoch once the image has the
 /// registration.
-async fn register(state: &LinkState, options: &ObserverOptions) -> Result<i64, JoinError> {
+async fn register(state: &LinkState, options: &LinkOptions) -> Result<i64, JoinError> {
     state.caught_up().await;
     let node_id = options.node_id;
     requirements::check(&state.image(), node_id, &options.listener)?;

@@ -37,13 +37,13 @@ pub fn parse_name(file_name: &str) -> Option<Position> {
 
 /// What a snapshot holds.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Contents {
+pub struct SnapshotContents {
     pub records: Vec<MetadataRecord>,
     /// The quorum at the snapshot's end offset.
     pub quorum: Quorum,
 }
 
-impl Contents {
+impl SnapshotContents {
     /// Encodes a snapshot. `metadata_version` is the image's finalized level.
     pub(crate) fn encode(&self, metadata_version: i16, timestamp: i64, epoch: i32) -> Bytes {
         let options = |base_offset: usize| BatchOptions {
@@ -138,11 +138,11 @@ mod tests {
         };
         for quorum in [Quorum::default(), dynamic] {
             let records = image_records(&cluster(3));
-            let contents = Contents { records, quorum };
+            let contents = SnapshotContents { records, quorum };
             let bytes = contents.encode(30, 5, 2);
-            assert_eq!(Contents::decode(&bytes).unwrap(), contents);
+            assert_eq!(SnapshotContents::decode(&bytes).unwrap(), contents);
             for length in [0, 1, 70, bytes.len() / 2, bytes.len() - 1] {
-                let truncated = Contents::decode(&bytes.slice(..length));
+                let truncated = SnapshotContents::decode(&bytes.slice(..length));
                 assert!(truncated.is_err(), "cut at {length}");
             }
         }

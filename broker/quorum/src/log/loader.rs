@@ -203,7 +203,7 @@ pub(crate) mod tests {
     use super::*;
     use crate::log::batches::split;
     use crate::log::batches::tests::{batch, empty_record};
-    use crate::log::checkpoint::Contents;
+    use crate::log::checkpoint::SnapshotContents;
 
     const BEGIN: u32 = 23;
     const END: u32 = 24;
@@ -219,9 +219,9 @@ pub(crate) mod tests {
     }
 
     pub(crate) fn snapshot_of(image: &ClusterImage) -> Bytes {
-        let contents = Contents {
+        let contents = SnapshotContents {
             records: image_records(image),
-            ..Contents::default()
+            ..SnapshotContents::default()
         };
         contents.encode(30, 5, 3)
     }

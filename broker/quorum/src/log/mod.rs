@@ -13,7 +13,4 @@ pub mod quorum_state;
 mod reader;
 pub mod voters;
 
-// Temporary: the former path.
-pub use self::codec as log_batches;
-
 pub(crate) mod disk_full;

@@ -20,7 +20,7 @@ use protocol::types::Uuid;
 use crate::active::request::{ControlRequest, ControlResponse};
 use crate::driver::startup::ControlError;
 use crate::driver::thread::ControlOptions;
-use crate::log::checkpoint::Contents;
+use crate::log::checkpoint::SnapshotContents;
 use crate::log::voters::apply_control_record;
 use crate::tests::{Running, create, metadata_files, options, send, start_with};
 
@@ -281,7 +281,7 @@ fn a_new_follower_gets_the_snapshot_and_then_the_log() {
         }
     }
     assert_eq!(voter_ports(&control_records(&snapshot)), [9093]);
-    let contents = Contents::decode(&Bytes::from(snapshot)).unwrap();
+    let contents = SnapshotContents::decode(&Bytes::from(snapshot)).unwrap();
     assert!(contents.records.len() > 100);
     (at.offset, at.last_epoch) = (id.end_offset, id.epoch);
     let (reached, _) = follow(&control, at);

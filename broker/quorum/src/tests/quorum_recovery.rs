@@ -8,9 +8,9 @@ use metadata::image::BrokerEndpoint;
 use protocol::types::Uuid;
 use raft::{Position, Quorum, VoterSet};
 
-use crate::driver::quorum_recovery::{EPOCHS_AHEAD, Survivor};
+use crate::driver::quorum_recovery::{EPOCHS_AHEAD, SurvivingVoter};
 use crate::driver::thread::ControlOptions;
-use crate::format::bootstrap::Formatted;
+use crate::format::bootstrap::BootstrapMetadata;
 use crate::format::meta_properties::MetaProperties;
 use crate::log::voters::voter;
 use crate::tests::{create, metadata_files, options, start_with};
@@ -42,21 +42,21 @@ fn the_last_of_three_voters_recovers_as_sole_voter() {
         voters: Arc::new(VoterSet::new(voters)),
     });
     let records = Vec::new();
-    let formatted = Formatted { quorum, records };
+    let formatted = BootstrapMetadata { quorum, records };
     formatted.write(directory.path()).unwrap();
     identity.store(directory.path()).unwrap();
 
     let before = metadata_files(directory.path(), "");
-    let survivor = Survivor::find(controller_options(directory.path())).unwrap();
+    let survivor = SurvivingVoter::find(controller_options(directory.path())).unwrap();
     assert_eq!((survivor.voters.len(), survivor.end.offset), (3, 0));
     assert_eq!(
         metadata_files(directory.path(), ""),
         before,
         "it only reads"
     );
-    survivor.lead_alone().unwrap();
-    let survivor = Survivor::find(controller_options(directory.path())).unwrap();
-    assert!(survivor.is_alone());
+    survivor.become_sole_voter().unwrap();
+    let survivor = SurvivingVoter::find(controller_options(directory.path())).unwrap();
+    assert!(survivor.is_sole_voter());
     assert_eq!(
         survivor.end,
         Position {

@@ -3,7 +3,7 @@
 
 use anyhow::Context as _;
 use client::Credentials;
-use config::of_listener::OfListener;
+use config::listener_config::ListenerConfig;
 use runtime::clock;
 use sasl::jaas::Module;
 use sasl::{Mechanism, Secret};
@@ -20,10 +20,10 @@ const DEFAULT_MECHANISM: &str = "GSSAPI";
 const UNSIGNED_SECONDS: i64 = 3600;
 
 /// `chosen_by` is the setting that names the mechanism.
-pub(crate) fn load(settings: &OfListener<'_>, chosen_by: &str) -> anyhow::Result<Credentials> {
+pub(crate) fn load(settings: &ListenerConfig<'_>, chosen_by: &str) -> anyhow::Result<Credentials> {
     let name = settings.get(chosen_by).unwrap_or(DEFAULT_MECHANISM);
     let mechanism = mechanism(chosen_by, name)?;
-    let settings = &settings.of_mechanism(mechanism.name());
+    let settings = &settings.for_mechanism(mechanism.name());
     let module = module(settings, mechanism)?;
     class(
         settings,

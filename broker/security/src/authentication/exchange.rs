@@ -18,7 +18,7 @@ use crate::principal::{Principal, kind_and_name};
 
 /// The state that authentication needs in addition to the listener's configuration.
 #[derive(Clone, Copy, Debug)]
-pub struct Known<'a> {
+pub struct AuthenticationContext<'a> {
     pub image: &'a ClusterImage,
     pub tokens: Option<&'a TokenSettings>,
     /// Tokens expire by the wall clock, sessions by the monotonic one.
@@ -57,7 +57,7 @@ impl SaslExchange {
         self,
         verifier: &Verifier,
         message: &[u8],
-        context: Known<'_>,
+        context: AuthenticationContext<'_>,
     ) -> Result<(Vec<u8>, Progress), Denied> {
         let authenticated = |user: &str, expires_ms| {
             Ok((
@@ -91,7 +91,7 @@ impl SaslExchange {
                         authenticated(&subject, Some(ends))
                     }
                     Ok((subject, _)) => Err(Denied {
-                        told: format!(
+                        message: format!(
                             "Authentication failed: Client requested an authorization id ({identity}) that is different from the token's principal name ({subject})"
                         ),
                         ..Denied::other_identity()
@@ -154,7 +154,11 @@ fn decoy_secret(image: &ClusterImage) -> Secret {
 
 /// Returns the SCRAM credential to verify against, and the resulting identity. An unknown user gets
 /// a decoy credential and fails like a wrong password.
-fn credential(scram: Scram, greeting: &Greeting<'_>, context: Known<'_>) -> (Credential, Identity) {
+fn credential(
+    scram: Scram,
+    greeting: &Greeting<'_>,
+    context: AuthenticationContext<'_>,
+) -> (Credential, Identity) {
     let name = greeting.user.as_str();
     // with one decoy for both, only existing users would have a second salt when they are named as a token
     let kind = if greeting.is_token { "token" } else { "user" };

@@ -14,6 +14,6 @@ mod session;
 mod tests;
 mod token_validation;
 
-pub use self::exchange::Known;
+pub use self::exchange::AuthenticationContext;
 pub use self::server_config::SaslServerConfig;
-pub use self::session::{Failure, Session, Step, framed};
+pub use self::session::{AuthenticationError, Session, Step, encode_response};

@@ -4,7 +4,7 @@
 //! admit clients that it would reject.
 
 use anyhow::{Context as _, bail, ensure};
-use config::of_listener::OfListener;
+use config::listener_config::ListenerConfig;
 use sasl::Mechanism;
 use sasl::jaas::{self, Module};
 
@@ -26,7 +26,10 @@ pub(super) fn mechanism(setting: &str, name: &str) -> anyhow::Result<Mechanism> 
 }
 
 /// The login module with this process's own credentials.
-pub(super) fn module(settings: &OfListener<'_>, mechanism: Mechanism) -> anyhow::Result<Module> {
+pub(super) fn module(
+    settings: &ListenerConfig<'_>,
+    mechanism: Mechanism,
+) -> anyhow::Result<Module> {
     let (name, class) = (mechanism.name(), mechanism.login_module());
     let first = modules(settings, mechanism)?.into_iter().next();
     first.with_context(|| format!("{FILE}: {name} needs the module {class}"))
@@ -34,7 +37,7 @@ pub(super) fn module(settings: &OfListener<'_>, mechanism: Mechanism) -> anyhow:
 
 /// The login modules of a mechanism: from its own setting, or else from the JAAS file, which may have none or several.
 pub(super) fn modules(
-    settings: &OfListener<'_>,
+    settings: &ListenerConfig<'_>,
     mechanism: Mechanism,
 ) -> anyhow::Result<Vec<Module>> {
     let (own, class) = (settings.own_name(SETTING), mechanism.login_module());
@@ -72,7 +75,7 @@ pub(super) fn modules(
 }
 
 /// Usually the mechanism was not meant to be GSSAPI at all.
-fn no_kerberos_entry(settings: &OfListener<'_>) -> String {
+fn no_kerberos_entry(settings: &ListenerConfig<'_>) -> String {
     let choice = match settings.listener() {
         "" => "sasl.mechanism",
         _ => {
@@ -100,7 +103,7 @@ fn section(path: &str, listener: &str) -> anyhow::Result<Vec<Module>> {
 
 /// Which of these classes of Apache Kafka a setting names, if it names any.
 pub(super) fn class<'a>(
-    settings: &OfListener<'a>,
+    settings: &ListenerConfig<'a>,
     name: &str,
     built_in: &[&str],
 ) -> anyhow::Result<Option<&'a str>> {

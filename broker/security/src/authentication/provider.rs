@@ -11,7 +11,7 @@ use anyhow::{Context as _, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use config::layers::Layers;
-use config::of_listener::OfListener;
+use config::listener_config::ListenerConfig;
 use runtime::clock;
 use rustls::crypto::aws_lc_rs;
 use sasl::Secret;
@@ -33,7 +33,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const FILE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) fn key_set(
-    settings: &OfListener<'_>,
+    settings: &ListenerConfig<'_>,
     module: &Module,
 ) -> anyhow::Result<Refreshed<KeySet>> {
     let endpoint = Endpoint::new(settings, JWKS_URL, module)?;
@@ -77,7 +77,7 @@ pub(super) fn key_set(
 
 /// Fetches a token with the client credentials grant, and refreshes it at half of its lifetime.
 pub(super) fn own_token(
-    settings: &OfListener<'_>,
+    settings: &ListenerConfig<'_>,
     module: &Module,
 ) -> anyhow::Result<Refreshed<Secret>> {
     let endpoint = Endpoint::new(settings, TOKEN_URL, module)?;
@@ -133,7 +133,7 @@ enum Endpoint {
 impl Endpoint {
     /// As in Kafka, the `ssl.` options of the JAAS module set the trust store. The default is the
     /// system's.
-    fn new(settings: &OfListener<'_>, name: &str, module: &Module) -> anyhow::Result<Self> {
+    fn new(settings: &ListenerConfig<'_>, name: &str, module: &Module) -> anyhow::Result<Self> {
         let url = settings
             .get(name)
             .with_context(|| format!("OAUTHBEARER needs {name}"))?;
@@ -143,7 +143,7 @@ impl Endpoint {
             ));
         }
         let options = Layers::of(module.options_after(""));
-        let trusted = trusted_or_system(&OfListener::of_client(&options))?;
+        let trusted = trusted_or_system(&ListenerConfig::for_client(&options))?;
         let trusted = trusted
             .iter()
             .map(|der| Certificate::from_der(der).to_owned());
@@ -175,7 +175,7 @@ fn text_of(source: impl Read) -> io::Result<String> {
     io::read_to_string(source.take(RESPONSE_BYTES_MAX))
 }
 
-fn backoff(settings: &OfListener<'_>, prefix: &str) -> Backoff {
+fn backoff(settings: &ListenerConfig<'_>, prefix: &str) -> Backoff {
     Backoff {
         first: settings.millis(&format!("{prefix}.retry.backoff.ms")),
         max: settings.millis(&format!("{prefix}.retry.backoff.max.ms")),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::ensure;
-use config::of_listener::OfListener;
+use config::listener_config::ListenerConfig;
 use sasl::Mechanism;
 use sasl::plain::Users;
 use sasl::scram::Scram;
@@ -53,7 +53,7 @@ impl SaslServerConfig {
     ///
     /// # Errors
     /// The error names the invalid setting.
-    pub fn load(settings: &OfListener<'_>, before: Option<&Self>) -> anyhow::Result<Self> {
+    pub fn load(settings: &ListenerConfig<'_>, before: Option<&Self>) -> anyhow::Result<Self> {
         let setting = "sasl.enabled.mechanisms";
         let mut mechanisms = Vec::new();
         for name in settings.list(setting) {
@@ -62,10 +62,10 @@ impl SaslServerConfig {
             mechanisms.extend(match kept.filter(|_| mechanism != Mechanism::Plain) {
                 Some(kept) => Some(EnabledMechanism::reloaded(
                     kept,
-                    &settings.of_mechanism(name),
+                    &settings.for_mechanism(name),
                 )?),
                 None => {
-                    EnabledMechanism::load(&settings.of_mechanism(name), mechanism)?.map(Arc::new)
+                    EnabledMechanism::load(&settings.for_mechanism(name), mechanism)?.map(Arc::new)
                 }
             });
         }
@@ -75,7 +75,7 @@ impl SaslServerConfig {
         );
         Ok(Self {
             mechanisms,
-            message_bytes_max: settings.login_bytes_max(),
+            message_bytes_max: settings.unauthenticated_bytes_max(),
             failure_delay: settings.millis("connection.failed.authentication.delay.ms"),
         })
     }
@@ -120,7 +120,7 @@ impl SaslServerConfig {
 }
 
 impl EnabledMechanism {
-    fn reloaded(before: &Arc<Self>, settings: &OfListener<'_>) -> anyhow::Result<Arc<Self>> {
+    fn reloaded(before: &Arc<Self>, settings: &ListenerConfig<'_>) -> anyhow::Result<Arc<Self>> {
         let Verifier::Kerberos(server) = &before.verifier else {
             return Ok(Arc::clone(before));
         };
@@ -132,7 +132,7 @@ impl EnabledMechanism {
     }
 
     /// `None` when the JAAS file has no login module for the mechanism: Kafka starts then, and authenticates nobody by it.
-    fn load(settings: &OfListener<'_>, mechanism: Mechanism) -> anyhow::Result<Option<Self>> {
+    fn load(settings: &ListenerConfig<'_>, mechanism: Mechanism) -> anyhow::Result<Option<Self>> {
         let modules = modules(settings, mechanism)?;
         let Some(module) = modules.first() else {
             tracing::warn!(

@@ -23,7 +23,7 @@ use protocol::messages::sasl_handshake_request::SaslHandshakeRequest;
 use protocol::messages::sasl_handshake_response::SaslHandshakeResponse;
 use sasl::{Denied, Mechanism};
 
-use super::exchange::{Identity, Known, Progress, SaslExchange, kerberos_progress};
+use super::exchange::{AuthenticationContext, Identity, Progress, SaslExchange, kerberos_progress};
 use super::server_config::{EnabledMechanism, SaslServerConfig, Verifier};
 use crate::principal::Principal;
 
@@ -39,7 +39,7 @@ pub enum Step {
     Reply(Bytes),
     /// Authentication succeeded as this principal. Send the mechanism's final response, if it has
     /// one.
-    Welcome(Option<Bytes>, Principal),
+    Authenticated(Option<Bytes>, Principal),
     /// Verify this Kerberos token, which may block, and pass the result to
     /// [`Session::ticket_verified`].
     VerifyTicket(Arc<Acceptor>, Bytes),
@@ -48,14 +48,14 @@ pub enum Step {
 /// An error that closes the connection.
 #[derive(Debug, thiserror::Error)]
 #[error("{reason}")]
-pub struct Failure {
+pub struct AuthenticationError {
     reason: String,
     pub reply: Option<Bytes>,
     /// Whether the failure is delayed by `connection.failed.authentication.delay.ms`.
     pub is_delayed: bool,
 }
 
-impl Failure {
+impl AuthenticationError {
     pub fn immediate(reason: &str) -> Self {
         Self {
             reason: reason.to_owned(),
@@ -137,12 +137,12 @@ impl Session {
 
     /// # Errors
     /// The connection has to be closed; every later frame fails too.
-    pub fn take(
+    pub fn process_frame(
         &mut self,
         frame: &Bytes,
         config: &SaslServerConfig,
-        context: Known<'_>,
-    ) -> Result<Step, Failure> {
+        context: AuthenticationContext<'_>,
+    ) -> Result<Step, AuthenticationError> {
         if self.is_authenticated_for(frame, || context.now) {
             return Ok(Step::Serve);
         }
@@ -175,7 +175,7 @@ impl Session {
                 Ok(Step::Serve)
             }
             (State::New { .. } | State::VerifyingTicket { .. } | State::Failed, _) => {
-                Err(Failure::immediate(
+                Err(AuthenticationError::immediate(
                     "a request came before its login: is its security.protocol one with SASL?",
                 ))
             }
@@ -187,7 +187,7 @@ impl Session {
                 self.state = State::Open;
                 Ok(Step::Serve)
             }
-            (State::Open, _) => Err(Failure::immediate(
+            (State::Open, _) => Err(AuthenticationError::immediate(
                 "the SASL session expired without re-authentication",
             )),
         }
@@ -197,14 +197,14 @@ impl Session {
         &mut self,
         config: &SaslServerConfig,
         (header, request): &(RequestHeader, SaslHandshakeRequest),
-    ) -> Result<Step, Failure> {
+    ) -> Result<Step, AuthenticationError> {
         let reply = |error: ErrorCode| {
             let mechanisms = config
                 .mechanisms
                 .iter()
                 .map(|enabled| enabled.mechanism.name().to_owned())
                 .collect();
-            framed::<SaslHandshakeRequest>(
+            encode_response::<SaslHandshakeRequest>(
                 header,
                 &SaslHandshakeResponse {
                     error_code: error.code(),
@@ -214,7 +214,7 @@ impl Session {
         };
         let Some(enabled) = config.find(&request.mechanism).cloned() else {
             let reply = reply(ErrorCode::UnsupportedSaslMechanism);
-            return Err(Failure::delayed(
+            return Err(AuthenticationError::delayed(
                 "its mechanism is not in sasl.enabled.mechanisms",
                 Some(reply),
             ));
@@ -233,14 +233,14 @@ impl Session {
         exchange: SaslExchange,
         is_raw: bool,
         frame: &Bytes,
-        context: Known<'_>,
-    ) -> Result<Step, Failure> {
+        context: AuthenticationContext<'_>,
+    ) -> Result<Step, AuthenticationError> {
         if self
             .first
             .as_ref()
             .is_some_and(|(first, _)| *first != enabled.mechanism)
         {
-            return Err(Failure::delayed(
+            return Err(AuthenticationError::delayed(
                 "the mechanism changed during re-authentication",
                 None,
             ));
@@ -249,7 +249,7 @@ impl Session {
             _ if is_raw => (None, frame.clone()),
             Some((header, request)) => (Some(header), request.auth_bytes),
             None => {
-                return Err(Failure::delayed(
+                return Err(AuthenticationError::delayed(
                     "unexpected request during SASL authentication",
                     illegal_state_response(frame),
                 ));
@@ -271,8 +271,8 @@ impl Session {
     pub fn ticket_verified(
         &mut self,
         result: Result<ServerStep, gssapi::Error>,
-        context: Known<'_>,
-    ) -> Result<Step, Failure> {
+        context: AuthenticationContext<'_>,
+    ) -> Result<Step, AuthenticationError> {
         let State::VerifyingTicket { enabled, header } =
             mem::replace(&mut self.state, State::Failed)
         else {
@@ -291,8 +291,8 @@ impl Session {
         enabled: Arc<EnabledMechanism>,
         header: Option<&RequestHeader>,
         outcome: Result<(Vec<u8>, Progress), Denied>,
-        context: Known<'_>,
-    ) -> Result<Step, Failure> {
+        context: AuthenticationContext<'_>,
+    ) -> Result<Step, AuthenticationError> {
         let is_reauthentication = self.first.is_some();
         let failure_of = |mut denied: Denied| {
             if is_reauthentication {
@@ -300,11 +300,12 @@ impl Session {
             }
             let response = SaslAuthenticateResponse {
                 error_code: ErrorCode::SaslAuthenticationFailed.code(),
-                error_message: Some(denied.told.clone()),
+                error_message: Some(denied.message.clone()),
                 ..Default::default()
             };
-            let reply = header.map(|header| framed::<SaslAuthenticateRequest>(header, &response));
-            Failure::delayed(&denied.to_string(), reply)
+            let reply =
+                header.map(|header| encode_response::<SaslAuthenticateRequest>(header, &response));
+            AuthenticationError::delayed(&denied.to_string(), reply)
         };
         let (token, progress) = outcome.map_err(failure_of)?;
         match progress {
@@ -323,7 +324,7 @@ impl Session {
                 // a raw GSSAPI exchange ends with the client's message
                 let has_reply = header.is_some() || enabled.mechanism != Mechanism::Gssapi;
                 let reply = has_reply.then(|| reply(header, token, lifetime));
-                Ok(Step::Welcome(reply, identity.principal))
+                Ok(Step::Authenticated(reply, identity.principal))
             }
         }
     }
@@ -333,7 +334,7 @@ impl Session {
         &mut self,
         enabled: &EnabledMechanism,
         identity: &Identity,
-        context: Known<'_>,
+        context: AuthenticationContext<'_>,
     ) -> Result<Option<Duration>, Denied> {
         let (_, first) = self
             .first
@@ -382,7 +383,7 @@ fn reply(header: Option<&RequestHeader>, token: Vec<u8>, lifetime: Option<Durati
             .unwrap_or(i64::MAX),
         ..Default::default()
     };
-    framed::<SaslAuthenticateRequest>(header, &response)
+    encode_response::<SaslAuthenticateRequest>(header, &response)
 }
 
 /// Builds the `ILLEGAL_SASL_STATE` response. Other APIs than these two are not even decoded for an
@@ -390,7 +391,7 @@ fn reply(header: Option<&RequestHeader>, token: Vec<u8>, lifetime: Option<Durati
 fn illegal_state_response(frame: &Bytes) -> Option<Bytes> {
     let error_code = ErrorCode::IllegalSaslState.code();
     if let Some((header, _)) = read::<SaslHandshakeRequest>(frame) {
-        return Some(framed::<SaslHandshakeRequest>(
+        return Some(encode_response::<SaslHandshakeRequest>(
             &header,
             &SaslHandshakeResponse {
                 error_code,
@@ -399,7 +400,7 @@ fn illegal_state_response(frame: &Bytes) -> Option<Bytes> {
         ));
     }
     let (header, _) = read::<ApiVersionsRequest>(frame)?;
-    Some(framed::<ApiVersionsRequest>(
+    Some(encode_response::<ApiVersionsRequest>(
         &header,
         &ApiVersionsResponse {
             error_code,
@@ -409,7 +410,7 @@ fn illegal_state_response(frame: &Bytes) -> Option<Bytes> {
 }
 
 /// A response with its length and header.
-pub fn framed<R: Request>(header: &RequestHeader, response: &R::Response) -> Bytes {
+pub fn encode_response<R: Request>(header: &RequestHeader, response: &R::Response) -> Bytes {
     let mut writer = Writer::new();
     writer.i32(0);
     let correlation_id = header.correlation_id;

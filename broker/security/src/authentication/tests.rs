@@ -8,7 +8,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 use bytes::Bytes;
 use config::layers::Layers;
-use config::of_listener::OfListener;
+use config::listener_config::ListenerConfig;
 use metadata::image::ClusterImage;
 use protocol::codec::{Request, Writer};
 use protocol::frame::RequestHeader;
@@ -21,7 +21,7 @@ use serde_json::{Value, json};
 
 use super::jwks::KeySet;
 use super::jwt::{self, ClaimRules};
-use super::{Known, SaslServerConfig, Session, Step};
+use super::{AuthenticationContext, SaslServerConfig, Session, Step};
 
 fn frame<R: Request>(request: &R, api_version: i16) -> Bytes {
     let mut writer = Writer::new();
@@ -48,12 +48,12 @@ fn run(script: &str) -> String {
         ("listener.name.l.plain.sasl.jaas.config", &jaas),
     ];
     let config = SaslServerConfig::load(
-        &OfListener::new(&Layers::of(settings.into_iter()), "L"),
+        &ListenerConfig::new(&Layers::of(settings.into_iter()), "L"),
         None,
     )
     .unwrap();
     let image = ClusterImage::empty("c".into());
-    let mut context = Known {
+    let mut context = AuthenticationContext {
         image: &image,
         tokens: None,
         wall_ms: 0,
@@ -86,10 +86,10 @@ fn run(script: &str) -> String {
                 continue;
             }
         };
-        seen.push(match session.take(&frame, &config, context) {
+        seen.push(match session.process_frame(&frame, &config, context) {
             Ok(Step::Serve) => String::from("served"),
             Ok(Step::Reply(_)) => String::from("ok"),
-            Ok(Step::Welcome(_, user)) => user.to_string(),
+            Ok(Step::Authenticated(_, user)) => user.to_string(),
             Ok(Step::VerifyTicket(..)) => String::from("ticket"),
             Err(failure) if failure.reply.is_some() => String::from("rejected"),
             Err(_) => String::from("closed"),

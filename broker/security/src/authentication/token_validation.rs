@@ -1,7 +1,7 @@
 //! How a listener validates OAUTHBEARER tokens, from its settings. Shell: it fetches the provider's keys.
 
 use anyhow::ensure;
-use config::of_listener::OfListener;
+use config::listener_config::ListenerConfig;
 use sasl::jaas::Module;
 
 use super::jwt::ClaimRules;
@@ -13,7 +13,7 @@ const VALIDATING_HANDLER: &str = "OAuthBearerValidatorCallbackHandler";
 const AUDIENCE: &str = "sasl.oauthbearer.expected.audience";
 const ISSUER: &str = "sasl.oauthbearer.expected.issuer";
 
-pub(super) fn load(settings: &OfListener<'_>, module: &Module) -> anyhow::Result<Verifier> {
+pub(super) fn load(settings: &ListenerConfig<'_>, module: &Module) -> anyhow::Result<Verifier> {
     let handlers = [
         VALIDATING_HANDLER,
         "OAuthBearerUnsecuredValidatorCallbackHandler",
@@ -24,7 +24,7 @@ pub(super) fn load(settings: &OfListener<'_>, module: &Module) -> anyhow::Result
     }
 }
 
-fn signed_tokens(settings: &OfListener<'_>, module: &Module) -> anyhow::Result<Verifier> {
+fn signed_tokens(settings: &ListenerConfig<'_>, module: &Module) -> anyhow::Result<Verifier> {
     class(
         settings,
         "sasl.oauthbearer.jwt.validator.class",
@@ -60,7 +60,7 @@ fn signed_tokens(settings: &OfListener<'_>, module: &Module) -> anyhow::Result<V
 
 /// Kafka's default accepts unsigned tokens, so a client can claim any principal. It is enabled only
 /// if an option explicitly asks for it.
-fn unsigned_tokens(settings: &OfListener<'_>, module: &Module) -> anyhow::Result<Verifier> {
+fn unsigned_tokens(settings: &ListenerConfig<'_>, module: &Module) -> anyhow::Result<Verifier> {
     ensure!(
         module.options_after("unsecured").next().is_some()
             && settings.own(provider::JWKS_URL).is_none(),

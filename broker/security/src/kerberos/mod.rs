@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::{env, fs, process};
 
 use anyhow::{Context as _, anyhow, bail, ensure};
-use config::of_listener::OfListener;
+use config::listener_config::ListenerConfig;
 use gssapi::{Acceptor, Initiator, Keytab, TicketSource};
 use host::host_name;
 use runtime::clock;
@@ -31,7 +31,7 @@ pub struct KerberosServer {
 impl KerberosServer {
     /// # Errors
     /// Names the rule, the option or the keytab that is wrong.
-    pub(crate) fn load(settings: &OfListener<'_>, module: &Module) -> anyhow::Result<Self> {
+    pub(crate) fn load(settings: &ListenerConfig<'_>, module: &Module) -> anyhow::Result<Self> {
         let keytab = keytab(module)?;
         let default_realm = gssapi::default_realm()?;
         if default_realm.is_none() && settings.list(RULES).any(|rule| rule == "DEFAULT") {
@@ -48,7 +48,7 @@ impl KerberosServer {
     ///
     /// # Errors
     /// Names the invalid rule.
-    pub(crate) fn with_current_rules(&self, settings: &OfListener<'_>) -> anyhow::Result<Self> {
+    pub(crate) fn with_current_rules(&self, settings: &ListenerConfig<'_>) -> anyhow::Result<Self> {
         Self::new(
             settings,
             Arc::clone(&self.acceptor),
@@ -57,7 +57,7 @@ impl KerberosServer {
     }
 
     fn new(
-        settings: &OfListener<'_>,
+        settings: &ListenerConfig<'_>,
         acceptor: Arc<Acceptor>,
         default_realm: Option<String>,
     ) -> anyhow::Result<Self> {
@@ -117,7 +117,10 @@ fn warn_of_unwritable_replay_cache(listener: &str) {
 ///
 /// # Errors
 /// Names the setting, the option or the keytab that is wrong.
-pub(crate) fn initiator(settings: &OfListener<'_>, module: &Module) -> anyhow::Result<Initiator> {
+pub(crate) fn initiator(
+    settings: &ListenerConfig<'_>,
+    module: &Module,
+) -> anyhow::Result<Initiator> {
     let service = service_name(settings, module)?;
     let source = match keytab(module) {
         Ok(keytab) => TicketSource::Keytab(keytab),
@@ -131,7 +134,7 @@ pub(crate) fn initiator(settings: &OfListener<'_>, module: &Module) -> anyhow::R
     Ok(Initiator::new(source, service, host_name::of_peer)?)
 }
 
-fn service_name<'a>(settings: &OfListener<'a>, module: &'a Module) -> anyhow::Result<&'a str> {
+fn service_name<'a>(settings: &ListenerConfig<'a>, module: &'a Module) -> anyhow::Result<&'a str> {
     match (module.option("serviceName"), settings.get(SERVICE_NAME)) {
         (Some(option), Some(setting)) if option != setting => bail!(
             "{} is {setting}, but the serviceName of Krb5LoginModule is {option}",

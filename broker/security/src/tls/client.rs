@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use config::of_listener::OfListener;
+use config::listener_config::ListenerConfig;
 use rustls::client::Resumption;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
@@ -17,7 +17,7 @@ use super::warnings::Warnings;
 
 /// # Errors
 /// The error names the invalid setting.
-pub fn client_config(settings: &OfListener<'_>) -> anyhow::Result<ClientConfig> {
+pub fn client_config(settings: &ListenerConfig<'_>) -> anyhow::Result<ClientConfig> {
     config(settings, false)
 }
 
@@ -25,11 +25,11 @@ pub fn client_config(settings: &OfListener<'_>) -> anyhow::Result<ClientConfig> 
 ///
 /// # Errors
 /// As [`client_config`].
-pub fn console_config(settings: &OfListener<'_>) -> anyhow::Result<ClientConfig> {
+pub fn console_config(settings: &ListenerConfig<'_>) -> anyhow::Result<ClientConfig> {
     config(settings, true)
 }
 
-fn config(settings: &OfListener<'_>, is_console: bool) -> anyhow::Result<ClientConfig> {
+fn config(settings: &ListenerConfig<'_>, is_console: bool) -> anyhow::Result<ClientConfig> {
     let provider = Arc::new(provider(settings)?);
     let mut own = KeyMaterial::load(settings, &provider)?
         .own

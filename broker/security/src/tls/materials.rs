@@ -6,8 +6,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context as _, anyhow, bail, ensure};
-use config::of_listener::OfListener;
-use config::of_listener::client_auth;
+use config::listener_config::ListenerConfig;
+use config::listener_config::client_auth;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::CertificateDer;
 use rustls::sign::CertifiedKey;
@@ -49,7 +49,7 @@ impl KeyMaterial {
     /// # Errors
     /// Names the setting and what is wrong with its file.
     pub(crate) fn load(
-        settings: &OfListener<'_>,
+        settings: &ListenerConfig<'_>,
         provider: &CryptoProvider,
     ) -> anyhow::Result<Self> {
         let own = own_keys(settings)?.into_iter();
@@ -82,7 +82,7 @@ impl KeyMaterial {
     }
 }
 
-fn own_keys(settings: &OfListener<'_>) -> anyhow::Result<Vec<KeyEntry>> {
+fn own_keys(settings: &ListenerConfig<'_>) -> anyhow::Result<Vec<KeyEntry>> {
     let [key, chain] = ["ssl.keystore.key", "ssl.keystore.certificate.chain"];
     let key_password = settings.get("ssl.key.password");
     match (settings.get(key), settings.get(chain)) {
@@ -129,7 +129,7 @@ fn own_keys(settings: &OfListener<'_>) -> anyhow::Result<Vec<KeyEntry>> {
 /// Returns the certificates that this process trusts as a client: the trust store, or else the
 /// system's CAs.
 pub(crate) fn trusted_or_system(
-    settings: &OfListener<'_>,
+    settings: &ListenerConfig<'_>,
 ) -> anyhow::Result<Vec<CertificateDer<'static>>> {
     let trusted = trusted(settings, true)?;
     Ok(if trusted.is_empty() {
@@ -141,7 +141,7 @@ pub(crate) fn trusted_or_system(
 
 /// A trust store that is not used must open, but may be empty.
 fn trusted(
-    settings: &OfListener<'_>,
+    settings: &ListenerConfig<'_>,
     is_used: bool,
 ) -> anyhow::Result<Vec<CertificateDer<'static>>> {
     let (text, location) = ("ssl.truststore.certificates", TRUST_STORE.location);
@@ -167,7 +167,11 @@ fn trusted(
     Ok(trusted)
 }
 
-fn check_text_alone(settings: &OfListener<'_>, text: &str, location: &str) -> anyhow::Result<()> {
+fn check_text_alone(
+    settings: &ListenerConfig<'_>,
+    text: &str,
+    location: &str,
+) -> anyhow::Result<()> {
     let is_alone = settings.get(location).is_none();
     let (text, location) = (settings.name_of(text), settings.name_of(location));
     ensure!(is_alone, "{text}: cannot be given together with {location}");
@@ -175,7 +179,7 @@ fn check_text_alone(settings: &OfListener<'_>, text: &str, location: &str) -> an
 }
 
 fn read_store<Entry>(
-    settings: &OfListener<'_>,
+    settings: &ListenerConfig<'_>,
     names: &StoreSettings,
     open: impl FnOnce(&[u8], Option<&str>) -> Result<Store<Entry>, StoreError>,
 ) -> anyhow::Result<Option<Vec<Entry>>> {
@@ -225,7 +229,7 @@ fn read_store<Entry>(
 
 /// The entries of a store. The warnings tell an administrator what would stop a Kafka broker with the same configuration.
 fn with_warnings_logged<Entry>(
-    settings: &OfListener<'_>,
+    settings: &ListenerConfig<'_>,
     names: &StoreSettings,
     setting: &str,
     format: Format,

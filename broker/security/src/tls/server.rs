@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use anyhow::{anyhow, bail, ensure};
-use config::of_listener::{OfListener, client_auth};
+use config::listener_config::{ListenerConfig, client_auth};
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
 use rustls::pki_types::CertificateDer;
 use rustls::server::danger::ClientCertVerifier;
@@ -39,7 +39,7 @@ impl TlsServer {
     ///
     /// # Errors
     /// The error names the invalid setting.
-    pub fn load(settings: &OfListener<'_>, has_sasl: bool) -> anyhow::Result<Self> {
+    pub fn load(settings: &ListenerConfig<'_>, has_sasl: bool) -> anyhow::Result<Self> {
         let provider = Arc::new(provider(settings)?);
         let materials = KeyMaterial::load(settings, &provider)?;
         let has_key = !materials.own.is_empty();
@@ -105,7 +105,7 @@ impl TlsServer {
     pub(crate) fn check_names(
         &self,
         before: &Self,
-        settings: &OfListener<'_>,
+        settings: &ListenerConfig<'_>,
     ) -> anyhow::Result<()> {
         let (new, old) = (&self.subject, &before.subject);
         let may_change = |name| settings.text(name).eq_ignore_ascii_case("true");
@@ -124,7 +124,7 @@ impl TlsServer {
 
     /// Returns the principal of a client with these certificates, which is anonymous without any.
     /// Returns `None` if no mapping rule matches.
-    pub fn user_of(&self, presented: Option<&[CertificateDer<'_>]>) -> Option<Principal> {
+    pub fn principal_of(&self, presented: Option<&[CertificateDer<'_>]>) -> Option<Principal> {
         let Some([certificate, ..]) = presented else {
             return Some(Principal::anonymous());
         };
@@ -134,7 +134,7 @@ impl TlsServer {
     }
 }
 
-pub(super) fn provider(settings: &OfListener<'_>) -> anyhow::Result<CryptoProvider> {
+pub(super) fn provider(settings: &ListenerConfig<'_>) -> anyhow::Result<CryptoProvider> {
     let name = "ssl.cipher.suites";
     let (cipher_suites, unknown) = cipher_suites::chosen(settings.list(name));
     let (name, unknown) = (settings.name_of(name), unknown.join(", "));
@@ -153,7 +153,7 @@ pub(super) fn provider(settings: &OfListener<'_>) -> anyhow::Result<CryptoProvid
 
 /// Returns the enabled TLS versions. Those before 1.2 are disabled, as they are in Java.
 pub(super) fn versions(
-    settings: &OfListener<'_>,
+    settings: &ListenerConfig<'_>,
 ) -> anyhow::Result<Vec<&'static SupportedProtocolVersion>> {
     let name = "ssl.enabled.protocols";
     let named: Vec<_> = settings.list(name).collect();
@@ -171,7 +171,7 @@ pub(super) fn versions(
 /// All of them are malformed.
 pub(super) fn trust_store(
     trusted: Vec<CertificateDer<'static>>,
-    settings: &OfListener<'_>,
+    settings: &ListenerConfig<'_>,
     provider: &CryptoProvider,
 ) -> anyhow::Result<TrustStore> {
     let (store, errors) = TrustStore::new(trusted, provider.signature_verification_algorithms);
@@ -190,7 +190,7 @@ pub(super) fn trust_store(
 }
 
 /// Java opens a store with some of these certificates, and with others it does not, even if the store is not used.
-fn warn_about_malformed(errors: &[rustls::Error], settings: &OfListener<'_>) {
+fn warn_about_malformed(errors: &[rustls::Error], settings: &ListenerConfig<'_>) {
     for error in errors.iter().map(tls::describe) {
         tracing::warn!(
             listener = settings.listener(),

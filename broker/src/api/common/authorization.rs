@@ -56,7 +56,7 @@ impl RequestAuthorizer<'_> {
             resource,
             name,
         };
-        authorizer::decide(settings, &image.acls, self.caller, action).allows()
+        authorizer::authorize(settings, &image.acls, self.caller, action).allows()
     }
 
     pub(crate) fn is_allowed_on_cluster(self, operation: Operation) -> bool {
@@ -84,8 +84,8 @@ impl RequestAuthorizer<'_> {
             resource,
             name,
         };
-        let rule = authorizer::decide(authorizer, &image.acls, self.caller, action);
-        audit::note(self.caller, self.key, action, rule);
+        let rule = authorizer::authorize(authorizer, &image.acls, self.caller, action);
+        audit::log_authorization(self.caller, self.key, action, rule);
         rule.allows().then_some(()).ok_or(match resource {
             Resource::Topic => ErrorCode::TopicAuthorizationFailed,
             Resource::Group => ErrorCode::GroupAuthorizationFailed,

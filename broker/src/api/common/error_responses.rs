@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use controller::acls::{creations_refused, deletions_refused};
+use controller::acls::{create_acls_error, delete_acls_error};
 use protocol::api_error::ApiError;
 use protocol::codec::Request;
 use protocol::error_code::ErrorCode;
@@ -139,13 +139,13 @@ impl ErrorResponse for DescribeClientQuotasRequest {
 
 impl ErrorResponse for CreateAclsRequest {
     fn error_response(self, error: ErrorCode) -> Self::Response {
-        creations_refused(&self, ApiError::new(error, error.message()))
+        create_acls_error(&self, ApiError::new(error, error.message()))
     }
 }
 
 impl ErrorResponse for DeleteAclsRequest {
     fn error_response(self, error: ErrorCode) -> Self::Response {
-        deletions_refused(&self, ApiError::new(error, error.message()))
+        delete_acls_error(&self, ApiError::new(error, error.message()))
     }
 }
 

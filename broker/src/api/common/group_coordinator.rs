@@ -5,15 +5,15 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use coordinator::group::Groups;
-use coordinator::group::consumer::requests::Sender;
-use coordinator::group::consumer::step::Refusal;
+use coordinator::group::common::client::ClientInfo;
+use coordinator::group::operation::{IfMissing, OperationContext, ShareOrStreamsGroup};
 use coordinator::group::share::ShareGroup;
-use coordinator::group::share::states::Change;
-use coordinator::group::turn::{IfMissing, Turn, TurnBasedGroup};
+use coordinator::group::share::states::StateOperations;
 use coordinator::share::state::ShareKey;
 use futures_lite::future;
 use metadata::acls::Operation::Describe;
 use metadata::image::ClusterImage;
+use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 use protocol::partition_id::PartitionId;
 
@@ -40,15 +40,15 @@ pub(crate) async fn run<R, Fut>(
     shard: &Rc<Shard>,
     group_id: &str,
     operation: impl FnOnce(GroupCoordinator) -> Fut + Send + 'static,
-) -> Result<R, Refusal>
+) -> Result<R, ApiError>
 where
     R: Send + 'static,
-    Fut: Future<Output = Result<R, Refusal>> + 'static,
+    Fut: Future<Output = Result<R, ApiError>> + 'static,
 {
     if group_id.is_empty() {
         return Err(ErrorCode::InvalidGroupId.into());
     }
-    let location = coordinator_runtime::place_of::<Groups>(shard, group_id)?;
+    let location = coordinator_runtime::locate::<Groups>(shard, group_id)?;
     let group_id = group_id.into();
     let on_owner = move |shard: Rc<Shard>| async move {
         let groups = coordinator_runtime::active::<Groups>(&shard, location.index).await?;
@@ -60,15 +60,15 @@ where
         }))
         .await
     };
-    shard.ask(location.owner, on_owner).await
+    shard.call(location.owner, on_owner).await
 }
 
 /// Reads the group's durable state.
-pub(crate) async fn read<G: TurnBasedGroup + 'static, R: Send + 'static>(
+pub(crate) async fn read<G: ShareOrStreamsGroup + 'static, R: Send + 'static>(
     shard: &Rc<Shard>,
     group_id: &str,
     query: fn(&G, &ClusterImage) -> R,
-) -> Result<R, Refusal> {
+) -> Result<R, ApiError> {
     run(shard, group_id, move |coordinator| async move {
         coordinator
             .groups
@@ -84,19 +84,19 @@ pub(crate) async fn read<G: TurnBasedGroup + 'static, R: Send + 'static>(
 }
 
 /// A group is not described at all if the client may not describe one of its topics.
-pub(crate) fn authorize_group_topic(call: &Call, topic: &str) -> Result<(), Refusal> {
+pub(crate) fn authorize_group_topic(call: &Call, topic: &str) -> Result<(), ApiError> {
     call.authorizer()
         .authorize_topic(Describe, topic)
         .map_err(|error| {
-            Refusal::new(
+            ApiError::new(
                 error,
                 "The client may not describe all topics of the group.",
             )
         })
 }
 
-pub(crate) fn sender(call: &Call) -> Sender {
-    Sender {
+pub(crate) fn sender(call: &Call) -> ClientInfo {
+    ClientInfo {
         client_id: call.header.client_id.clone().unwrap_or_default(),
         client_host: java_address(call.connection.peer.ip()),
         fresh_id: String::new(),
@@ -104,14 +104,14 @@ pub(crate) fn sender(call: &Call) -> Sender {
 }
 
 impl GroupCoordinator {
-    pub(crate) async fn turn<G: TurnBasedGroup, R>(
+    pub(crate) async fn turn<G: ShareOrStreamsGroup, R>(
         &self,
         if_missing: IfMissing,
-        operation: impl FnOnce(&mut G, &mut Turn<'_>) -> Result<R, Refusal>,
-    ) -> Result<R, Refusal> {
+        operation: impl FnOnce(&mut G, &mut OperationContext<'_>) -> Result<R, ApiError>,
+    ) -> Result<R, ApiError> {
         self.groups
             .write(&self.shard, |groups, now| {
-                groups.turn(
+                groups.run_operation(
                     (&self.group_id, if_missing),
                     (now, &self.shard.image()),
                     operation,
@@ -124,8 +124,11 @@ impl GroupCoordinator {
     pub(crate) async fn change_states(
         &self,
         if_missing: IfMissing,
-        begin: impl FnOnce(&mut ShareGroup, &mut Turn<'_>) -> Result<Change, Refusal>,
-    ) -> Result<StateChangeResults, Refusal> {
+        begin: impl FnOnce(
+            &mut ShareGroup,
+            &mut OperationContext<'_>,
+        ) -> Result<StateOperations, ApiError>,
+    ) -> Result<StateChangeResults, ApiError> {
         let mut has_begun = false;
         let begun = self.turn(if_missing, |group: &mut ShareGroup, turn| {
             let change = begin(group, turn)?;
@@ -134,7 +137,7 @@ impl GroupCoordinator {
         });
         let begun = begun.await;
         if has_begun && begun.is_err() {
-            let cancelled = self.turn(IfMissing::Refuse, |group: &mut ShareGroup, _| {
+            let cancelled = self.turn(IfMissing::Reject, |group: &mut ShareGroup, _| {
                 group.cancel_change();
                 Ok(())
             });
@@ -148,12 +151,12 @@ impl GroupCoordinator {
         let requests = change
             .iter()
             .map(|(id, operation)| (ShareKey::new(&self.group_id, *id), operation.clone()));
-        let results = persister::ask_all(&self.shard, requests.collect()).await;
+        let results = persister::execute_all(&self.shard, requests.collect()).await;
         let changed: StateChangeResults = results
             .into_iter()
             .map(|(key, result)| (key.id, result.map(drop)))
             .collect();
-        self.turn(IfMissing::Refuse, |group: &mut ShareGroup, turn| {
+        self.turn(IfMissing::Reject, |group: &mut ShareGroup, turn| {
             group.end_change(turn, &change, |id| changed.get(id) != Some(&Ok(())))
         })
         .await?;

@@ -1,6 +1,6 @@
 //! Builds the list of groups in a `ShareGroupDescribe` or `StreamsGroupDescribe` response. Shell.
 
-use coordinator::group::consumer::step::Refusal;
+use protocol::api_error::ApiError;
 use protocol::messages::{share_group_describe_response, streams_group_describe_response};
 
 use crate::api::Call;
@@ -10,7 +10,7 @@ use crate::api::describe_groups::ENTRIES_PER_GROUP;
 pub(crate) trait GroupDescription: Default {
     fn set_group_id(&mut self, group_id: String);
     fn set_authorized_operations(&mut self, operations: i32);
-    fn set_error(&mut self, refusal: Refusal);
+    fn set_error(&mut self, error: ApiError);
 }
 
 macro_rules! group_description {
@@ -24,9 +24,9 @@ macro_rules! group_description {
                 self.authorized_operations = operations;
             }
 
-            fn set_error(&mut self, refusal: Refusal) {
-                self.error_code = refusal.error.code();
-                self.error_message = refusal.detail();
+            fn set_error(&mut self, error: ApiError) {
+                self.error_code = error.code.code();
+                self.error_message = error.custom_message();
             }
         }
     };
@@ -40,7 +40,7 @@ pub(crate) async fn describe_all<G: GroupDescription>(
     call: &Call,
     group_ids: Vec<String>,
     include_authorized_operations: bool,
-    describe_one: impl AsyncFn(&Call, &str) -> Result<G, Refusal>,
+    describe_one: impl AsyncFn(&Call, &str) -> Result<G, ApiError>,
 ) -> Vec<G> {
     let mut groups = Vec::new();
     let mut pieces = call.connection.shard.long_work.pieces();
@@ -54,7 +54,7 @@ pub(crate) async fn describe_all<G: GroupDescription>(
                     group.set_authorized_operations(call.authorizer().group_operations(&group_id));
                 }
             }
-            Err(refusal) => group.set_error(refusal),
+            Err(error) => group.set_error(error),
         }
         group.set_group_id(group_id);
         groups.push(group);

@@ -8,7 +8,8 @@ use std::rc::Rc;
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
-use quorum::link::dead_broker::{self, BrokerIdAndEpoch};
+use quorum::active::BrokerIdAndEpoch;
+use quorum::link::dead_broker;
 
 use crate::api::common::forwarding::send_to_controller;
 use crate::api::{Call, CloseReason, Outcome};
@@ -24,7 +25,7 @@ pub(super) async fn is_connected(shard: &Rc<Shard>, broker_id: BrokerIdAndEpoch)
                 .map(|(_, connection)| connection.heartbeating_broker.get());
             broker_ids.any(|broker| broker == Some(broker_id))
         };
-        if shard.ask(index, is_connected_here).await {
+        if shard.call(index, is_connected_here).await {
             return true;
         }
     }

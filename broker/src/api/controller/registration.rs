@@ -6,7 +6,8 @@
 
 use metadata::image::BrokerImage;
 use protocol::messages::broker_registration_request::BrokerRegistrationRequest;
-use quorum::link::dead_broker::{BrokerIdAndEpoch, last_heartbeat};
+use quorum::active::BrokerIdAndEpoch;
+use quorum::link::dead_broker::shutdown_heartbeat;
 
 use super::heartbeat::is_connected;
 use crate::api::common::forwarding::{forward, send_to_controller};
@@ -23,7 +24,7 @@ pub(super) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
             epoch: previous.epoch,
         };
         if !is_connected(shard, previous_broker).await {
-            let last = last_heartbeat(previous_broker);
+            let last = shutdown_heartbeat(previous_broker);
             send_to_controller(&call, last, 0).await?;
         }
     }

@@ -31,7 +31,7 @@ use crate::partition::{Bounds, Isolation};
 use crate::replication::leader::{self, Follower};
 use crate::shard::Shard;
 use crate::shard::fetch_sessions::{
-    PartitionKey, ReportedState, SessionFetch, SessionRequest, Wanted,
+    PartitionFetch, PartitionKey, ReportedState, SessionFetch, SessionRequest,
 };
 use crate::shard::owners::{by_owner, on_owners};
 
@@ -151,7 +151,7 @@ fn fetch_params(
 
 /// Returns a broker in the consumer's rack, if rack-aware replica selection is enabled.
 fn broker_in_rack(shard: &Shard, rack: &str) -> Option<i32> {
-    if rack.is_empty() || !shard.settings.replication.finds_replica_in_rack {
+    if rack.is_empty() || !shard.settings.replication.has_rack_aware_selector {
         return None;
     }
     let image = shard.image();
@@ -191,20 +191,20 @@ fn rejected_partition(partition: i32, error: ErrorCode) -> FetchOutcome {
 }
 
 fn session_request(call: &Call, request: &FetchRequest, is_follower: bool) -> SessionRequest {
-    let wanted = request.partitions.iter().map(|partition| {
+    let partition_fetch = request.partitions.iter().map(|partition| {
         let topic = request.topic_of(partition).clone();
         let key = PartitionKey {
             topic,
             partition: partition.partition,
         };
-        let wanted = Wanted {
+        let partition_fetch = PartitionFetch {
             fetch_offset: partition.fetch_offset,
             current_leader_epoch: partition.current_leader_epoch,
             last_fetched_epoch: partition.last_fetched_epoch,
             log_start_offset: partition.log_start_offset,
             bytes_max: partition.partition_max_bytes,
         };
-        (key, wanted)
+        (key, partition_fetch)
     });
     let forgotten = request.forgotten_topics.iter().flat_map(|span| {
         let partitions = &request.forgotten_partitions[span.partitions()];
@@ -219,7 +219,7 @@ fn session_request(call: &Call, request: &FetchRequest, is_follower: bool) -> Se
         user: Arc::clone(call.caller.principal.text()),
         is_follower,
         uses_topic_ids: call.header.api_version >= TOPIC_IDS_FROM_VERSION,
-        wanted: wanted.collect(),
+        params: partition_fetch.collect(),
         forgotten: forgotten.collect(),
     }
 }
@@ -267,8 +267,8 @@ impl Fetch {
                     Ok(id) => reads.push(PartitionRead {
                         position,
                         id,
-                        wanted: requested.wanted,
-                        last_sent: requested.told,
+                        partition_fetch: requested.params,
+                        last_sent: requested.sent,
                     }),
                     Err(error) => fetch.unreadable.push((position, error)),
                 }
@@ -292,7 +292,7 @@ impl Fetch {
                 return found;
             }
             let time = self.deadline.saturating_sub(now);
-            watches::any_passes(
+            watches::wait_for_any(
                 shard,
                 self.watched_offsets(&found),
                 time,
@@ -320,10 +320,10 @@ impl Fetch {
                     Ok(position)
                         if matches!(found[position].result, Ok(Records::RemotePending)) =>
                     {
-                        read.wanted.fetch_offset
+                        read.partition_fetch.fetch_offset
                     }
                     Ok(position) => found[position].bounds.readable_end(self.params.isolation),
-                    Err(_) => read.wanted.fetch_offset, // the client is already at the end
+                    Err(_) => read.partition_fetch.fetch_offset, // the client is already at the end
                 },
                 isolation: self.params.isolation,
             }
@@ -356,7 +356,7 @@ impl Fetch {
             let Ok(Records::Slice(slice) | Records::Committed(slice, _)) = &mut found.result else {
                 continue;
             };
-            let partition_max = usize::try_from(found.read.wanted.bytes_max).unwrap_or(0);
+            let partition_max = usize::try_from(found.read.partition_fetch.bytes_max).unwrap_or(0);
             let room = self
                 .bytes_max
                 .saturating_sub(total_bytes)
@@ -380,7 +380,7 @@ impl Fetch {
             {
                 leader::sent(shard, found.read.id, follower, found.bytes());
             }
-            let (topic, mut meters) = (found.read.id.0, shard.meters.borrow_mut());
+            let (topic, mut meters) = (found.read.id.topic_id, shard.meters.borrow_mut());
             let bytes = if self.params.follower.is_none() {
                 found.bytes() as u64
             } else {
@@ -428,7 +428,7 @@ impl Fetch {
             .fetches
             .sessions
             .borrow_mut()
-            .tell(id, key, reported_state);
+            .record_sent(id, key, reported_state);
     }
 
     fn outcome(
@@ -484,7 +484,7 @@ fn id_in(topic: &TopicImage, partition: i32) -> Result<PartitionId, ErrorCode> {
     if partition_state.leader < 0 {
         return Err(ErrorCode::NotLeaderOrFollower);
     }
-    Ok((topic.id, partition))
+    Ok(PartitionId::new(topic.id, partition))
 }
 
 fn to_wire_format(aborted: &[AbortedTransaction]) -> Vec<protocol::fetch::AbortedTransaction> {

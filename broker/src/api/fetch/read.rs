@@ -16,7 +16,7 @@ use crate::partition::{Bounds, Isolation, Partition};
 use crate::replication::leader::{self, Follower};
 use crate::replication::throttle::Reservation;
 use crate::shard::Shard;
-use crate::shard::fetch_sessions::{ReportedState, SentBounds, Wanted};
+use crate::shard::fetch_sessions::{PartitionFetch, ReportedState, SentBounds};
 use crate::tiering::fetches;
 
 /// The number of partitions read before yielding to the shard's other tasks.
@@ -53,7 +53,7 @@ pub(super) struct PartitionRead {
     /// The index of the partition in the fetch.
     pub(super) position: usize,
     pub(super) id: PartitionId,
-    pub(super) wanted: Wanted,
+    pub(super) partition_fetch: PartitionFetch,
     /// The offsets that the session last sent to the client.
     pub(super) last_sent: SentBounds,
 }
@@ -89,7 +89,7 @@ impl ReadResult {
 
     /// Returns `None` if the client has read the partition to its end and nothing has changed.
     fn if_needed_in_response(self, isolation: Isolation) -> Option<Self> {
-        let at_end = self.read.wanted.fetch_offset == self.bounds.readable_end(isolation);
+        let at_end = self.read.partition_fetch.fetch_offset == self.bounds.readable_end(isolation);
         (!at_end || self.has_changed()).then_some(self)
     }
 
@@ -125,8 +125,8 @@ struct Limit {
 
 impl Limit {
     /// The maximum number of bytes for this partition.
-    fn bytes(self, wanted: Wanted) -> usize {
-        usize::try_from(wanted.bytes_max)
+    fn bytes(self, partition_fetch: PartitionFetch) -> usize {
+        usize::try_from(partition_fetch.bytes_max)
             .unwrap_or(0)
             .min(self.bytes_left)
     }
@@ -153,7 +153,7 @@ pub(super) async fn read_here(
         };
         let found = read_one(Rc::clone(&shard), *read, limit, params);
         if total_bytes > 0 && is_on_disk(&shard, read) {
-            total_bytes += limit.bytes(read.wanted); // assume that the read reaches its limit
+            total_bytes += limit.bytes(read.partition_fetch); // assume that the read reaches its limit
             from_disk.push_back(tasks::spawn(found));
             if from_disk.len() < CONCURRENT_DISK_READS_MAX {
                 continue;
@@ -177,7 +177,11 @@ pub(super) async fn read_here(
 
 fn is_on_disk(shard: &Shard, read: &PartitionRead) -> bool {
     let partition = shard.partitions.get(read.id);
-    partition.is_some_and(|partition| partition.log().is_on_disk(read.wanted.fetch_offset))
+    partition.is_some_and(|partition| {
+        partition
+            .log()
+            .is_on_disk(read.partition_fetch.fetch_offset)
+    })
 }
 
 async fn read_one(
@@ -226,7 +230,7 @@ async fn read_for(
     limit: Limit,
     params: FetchParams,
 ) -> Result<Records, ErrorCode> {
-    let offset = read.wanted.fetch_offset;
+    let offset = read.partition_fetch.fetch_offset;
     let Some(follower) = params.follower else {
         if let Some(broker_in_client_rack) = params.broker_in_client_rack
             && let Some(preferred) =
@@ -234,7 +238,14 @@ async fn read_for(
         {
             return Ok(Records::PreferredReplica(preferred));
         }
-        return read_partition(shard, partition, read.wanted, limit, params.isolation).await;
+        return read_partition(
+            shard,
+            partition,
+            read.partition_fetch,
+            limit,
+            params.isolation,
+        )
+        .await;
     };
     leader::check(shard, read.id, follower)?;
     // a throttled fetch gets no records, but is validated and counts for the ISR
@@ -247,26 +258,33 @@ async fn read_for(
     } else {
         limit
     };
-    let mut found = read_partition(shard, partition, read.wanted, limit, params.isolation).await?;
+    let mut found = read_partition(
+        shard,
+        partition,
+        read.partition_fetch,
+        limit,
+        params.isolation,
+    )
+    .await?;
     let Records::Slice(slice) = &mut found else {
         return Ok(found);
     };
-    let last_epoch = read.wanted.last_fetched_epoch;
+    let last_epoch = read.partition_fetch.last_fetched_epoch;
     if !slice.is_empty()
-        && let Some(rest) = leader::rest_of_gap(shard, partition, offset, last_epoch).await
+        && let Some(rest) = leader::gap_remainder(shard, partition, offset, last_epoch).await
     {
         *slice = rest;
     }
     // The reads may have waited for the disk. What was validated before them proves nothing in a later leader or broker epoch.
-    partition.check_leader_epoch(read.wanted.current_leader_epoch)?;
+    partition.check_leader_epoch(read.partition_fetch.current_leader_epoch)?;
     leader::check(shard, read.id, follower)?;
     if let Some(start) =
-        tombstones::check_follower(shard, read.id, partition, follower.id, read.wanted)?
+        tombstones::check_follower(shard, read.id, partition, follower.id, read.partition_fetch)?
     {
         return Ok(Records::Diverging(start));
     }
     if params.is_first_read {
-        let offsets = (read.wanted.log_start_offset, offset);
+        let offsets = (read.partition_fetch.log_start_offset, offset);
         leader::fetched(shard, read.id, partition, follower, offsets);
     }
     Ok(found)
@@ -275,37 +293,40 @@ async fn read_for(
 async fn read_partition(
     shard: &Rc<Shard>,
     partition: &Partition,
-    wanted: Wanted,
+    partition_fetch: PartitionFetch,
     limit: Limit,
     isolation: Isolation,
 ) -> Result<Records, ErrorCode> {
-    partition.check_leader_epoch(wanted.current_leader_epoch)?;
-    if let Some(end) = partition.divergence(wanted.last_fetched_epoch, wanted.fetch_offset)? {
+    partition.check_leader_epoch(partition_fetch.current_leader_epoch)?;
+    if let Some(end) = partition.divergence(
+        partition_fetch.last_fetched_epoch,
+        partition_fetch.fetch_offset,
+    )? {
         return Ok(Records::Diverging(end));
     }
-    if wanted.fetch_offset == partition.readable_end(isolation).get() {
+    if partition_fetch.fetch_offset == partition.readable_end(isolation).get() {
         return Ok(Records::Slice(LogSlice::default())); // the case for most partitions of a fetch
     }
-    let found = read_local(partition, wanted, limit, isolation).await;
+    let found = read_local(partition, partition_fetch, limit, isolation).await;
     // Checked after the read, because the local segment may have been deleted meanwhile.
-    if !partition.log().is_remote(wanted.fetch_offset) {
+    if !partition.log().is_remote(partition_fetch.fetch_offset) {
         return found;
     }
     if isolation == Isolation::LogEnd {
         return Err(ErrorCode::OffsetMovedToTieredStorage);
     }
-    let bytes_max = usize::try_from(wanted.bytes_max).unwrap_or(0);
-    let Some(piece) = fetches::look(
+    let bytes_max = usize::try_from(partition_fetch.bytes_max).unwrap_or(0);
+    let Some(piece) = fetches::poll(
         shard,
         partition.log(),
-        wanted.fetch_offset,
+        partition_fetch.fetch_offset,
         bytes_max,
         isolation,
     ) else {
         return Ok(Records::RemotePending);
     };
     let (batches, aborted) = piece?;
-    let slice = fetches::slice(&batches, limit.bytes(wanted), limit.min_one_batch);
+    let slice = fetches::slice(&batches, limit.bytes(partition_fetch), limit.min_one_batch);
     Ok(if isolation == Isolation::ReadCommitted {
         Records::Committed(slice, aborted)
     } else {
@@ -315,11 +336,11 @@ async fn read_partition(
 
 async fn read_local(
     partition: &Partition,
-    wanted: Wanted,
+    partition_fetch: PartitionFetch,
     limit: Limit,
     isolation: Isolation,
 ) -> Result<Records, ErrorCode> {
-    let (offset, bytes_max) = (wanted.fetch_offset, limit.bytes(wanted));
+    let (offset, bytes_max) = (partition_fetch.fetch_offset, limit.bytes(partition_fetch));
     let records = match isolation {
         Isolation::ReadUncommitted => {
             let slice = partition
@@ -339,7 +360,7 @@ async fn read_local(
             Records::Committed(slice, aborted)
         }
     };
-    if wanted.bytes_max < 0 && offset < partition.readable_end(isolation).get() {
+    if partition_fetch.bytes_max < 0 && offset < partition.readable_end(isolation).get() {
         // Kafka returns the same generic error
         return Err(ErrorCode::UnknownServerError);
     }

@@ -25,7 +25,7 @@ use super::share_group::{MEMBER_ID_MAX, check_offered};
 use super::{Call, CloseReason, HandlerResult, Outcome};
 use crate::api::common::error_responses::ErrorResponse as _;
 use crate::share::leader::{self, Deliveries, Delivery, Fetch};
-use crate::share::session::{FIRST_EPOCH, LAST_EPOCH, Session, Whose};
+use crate::share::session::{FINAL_EPOCH, INITIAL_EPOCH, Session, SessionKey};
 
 const BATCH_OPTIMIZED: i8 = 0;
 const RECORD_LIMIT: i8 = 1;
@@ -52,7 +52,10 @@ macro_rules! acks {
                     )
                 });
                 let read = acknowledgement::read(batches, $request.is_renew_ack);
-                acks.insert((topic.topic_id, partition.partition_index), read);
+                acks.insert(
+                    PartitionId::new(topic.topic_id, partition.partition_index),
+                    read,
+                );
             }
         }
         acks
@@ -65,7 +68,7 @@ struct SessionRequest {
     holder: Holder,
     rules: DeliveryRules,
     /// The key of the session, if this request closes it.
-    closed: Option<Whose>,
+    closed: Option<SessionKey>,
 }
 
 pub(super) async fn acknowledge(mut call: Call) -> Result<HandlerResult, CloseReason> {
@@ -76,7 +79,7 @@ pub(super) async fn acknowledge(mut call: Call) -> Result<HandlerResult, CloseRe
         request.member_id.as_deref(),
     )
     .and_then(|session_key| match request.share_session_epoch {
-        FIRST_EPOCH => Err(ErrorCode::InvalidShareSessionEpoch),
+        INITIAL_EPOCH => Err(ErrorCode::InvalidShareSessionEpoch),
         epoch => enter(&call, &session_key, epoch, |_| ()),
     });
     let (accepted, acks) = match accepted {
@@ -179,7 +182,11 @@ fn pending(held_bytes: usize, outcome: impl Future<Output = Outcome> + 'static) 
     }
 }
 
-fn session_key(call: &Call, group: Option<&str>, member: Option<&str>) -> Result<Whose, ErrorCode> {
+fn session_key(
+    call: &Call,
+    group: Option<&str>,
+    member: Option<&str>,
+) -> Result<SessionKey, ErrorCode> {
     check_offered(call)?;
     let group = group.ok_or(ErrorCode::InvalidRequest)?;
     call.authorizer().authorize_group(Read, group)?;
@@ -194,7 +201,7 @@ fn check(
     call: &Call,
     request: &ShareFetchRequest,
     acks: &AcksByPartition,
-) -> Result<Whose, ErrorCode> {
+) -> Result<SessionKey, ErrorCode> {
     let session_key = session_key(
         call,
         request.group_id.as_deref(),
@@ -208,7 +215,7 @@ fn check(
     ] != [0; 4];
     let renews_and_fetches = request.is_renew_ack && fetches;
     let acknowledges_in_new_session =
-        request.share_session_epoch == FIRST_EPOCH && !acks.is_empty();
+        request.share_session_epoch == INITIAL_EPOCH && !acks.is_empty();
     if renews_and_fetches || acknowledges_in_new_session {
         return Err(ErrorCode::InvalidRequest);
     }
@@ -217,22 +224,22 @@ fn check(
 
 fn enter(
     call: &Call,
-    session_key: &Whose,
+    session_key: &SessionKey,
     epoch: i32,
     update: impl FnOnce(&mut Session),
 ) -> Result<SessionRequest, ErrorCode> {
     let shard = &call.connection.shard;
     let mut sessions = call.connection.share_sessions.borrow_mut();
     let settings = &shard.settings.groups.share;
-    let session = sessions.enter(session_key, epoch, settings.sessions_max)?;
-    if epoch != LAST_EPOCH {
+    let session = sessions.get_or_open(session_key, epoch, settings.sessions_max)?;
+    if epoch != FINAL_EPOCH {
         update(session);
     }
     Ok(SessionRequest {
         group: Arc::clone(&session.group),
         holder: session.holder.clone(),
         rules: settings.delivery(&session_key.0, shard.image().as_ref()),
-        closed: (epoch == LAST_EPOCH).then(|| session_key.clone()),
+        closed: (epoch == FINAL_EPOCH).then(|| session_key.clone()),
     })
 }
 
@@ -250,7 +257,7 @@ fn update(
         topic
             .partitions
             .iter()
-            .map(|partition| (topic.topic_id, partition.partition_index))
+            .map(|partition| PartitionId::new(topic.topic_id, partition.partition_index))
     });
     reported.extend(
         named
@@ -259,7 +266,9 @@ fn update(
     );
     for topic in &request.forgotten_topics_data {
         for index in &topic.partitions {
-            session.fetched.remove(&(topic.topic_id, *index));
+            session
+                .fetched
+                .remove(&PartitionId::new(topic.topic_id, *index));
         }
     }
     session.fetched.retain(|id| {
@@ -278,7 +287,13 @@ fn update(
     (partitions, reported)
 }
 
-fn may_read(call: &Call, (topic, index): PartitionId) -> Result<(), ErrorCode> {
+fn may_read(
+    call: &Call,
+    PartitionId {
+        topic_id: topic,
+        index,
+    }: PartitionId,
+) -> Result<(), ErrorCode> {
     let image = call.connection.shard.image.borrow();
     let topic = call.authorizer().resolve_topic(
         &call.connection.authorized_topics,

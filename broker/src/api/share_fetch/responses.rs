@@ -21,7 +21,7 @@ const NO_HINT: (i32, i32) = (-1, -1);
 fn leader_hint(
     image: &ClusterImage,
     listener: &str,
-    (topic_id, index): PartitionId,
+    PartitionId { topic_id, index }: PartitionId,
     errors: &[ErrorCode],
 ) -> Option<(i32, i32)> {
     let redirects = [ErrorCode::NotLeaderOrFollower, ErrorCode::FencedLeaderEpoch];
@@ -39,8 +39,8 @@ macro_rules! build_response {
         let image = $call.connection.shard.image();
         let listener = $call.describe_context().listener;
         let (mut responses, mut nodes) = (Vec::<$api::$topic>::new(), BTreeMap::new());
-        for ((topic_id, index), errors, mut partition) in $partitions {
-            let hint = leader_hint(&image, listener, (topic_id, index), &errors);
+        for (PartitionId { topic_id, index }, errors, mut partition) in $partitions {
+            let hint = leader_hint(&image, listener, PartitionId::new(topic_id, index), &errors);
             let (leader_id, leader_epoch) = hint.unwrap_or(NO_HINT);
             partition.current_leader.leader_id = leader_id;
             partition.current_leader.leader_epoch = leader_epoch;
@@ -86,7 +86,7 @@ pub(super) fn of_acknowledge(
             *id,
             [*error],
             acknowledge::PartitionData {
-                partition_index: id.1,
+                partition_index: id.index,
                 error_code: error.code(),
                 error_message: error_message(*error),
                 ..Default::default()
@@ -118,7 +118,7 @@ pub(super) fn of_fetch(
             all => all.concat().into(),
         };
         let partition = fetch::PartitionData {
-            partition_index: id.1,
+            partition_index: id.index,
             error_code: error.code(),
             error_message: error_message(error),
             acknowledge_error_code: acknowledged.code(),

@@ -53,7 +53,10 @@ async fn check_all(shard: &Shard, round: u128, before: &FollowerPositions) -> Fo
     let mut positions = FollowerPositions::new();
     for (id, partition) in open {
         pieces.spend(1).await;
-        let (topic, index) = id;
+        let PartitionId {
+            topic_id: topic,
+            index,
+        } = id;
         let turn = topic.to_u128().wrapping_add(index.unsigned_abs().into());
         check_log(shard, partition.log(), turn % rounds == round % rounds);
         for offset in lagging_followers(&partition) {

@@ -7,6 +7,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use metadata::image::{ClusterImage, NO_LEADER, PartitionImage};
+use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use runtime::{clock, tasks};
 use storage::store::{SetAside, Store};
@@ -48,8 +49,9 @@ impl Leftovers {
             });
             for directory in found {
                 let topic_id = image.topic(&directory.topic).map(|topic| topic.id);
-                let owner =
-                    topic_id.map(|topic_id| shard.owner_of((topic_id, directory.partition)));
+                let owner = topic_id.map(|topic_id| {
+                    shard.owner_of(PartitionId::new(topic_id, directory.partition))
+                });
                 if owner.unwrap_or(UNKNOWN_OWNER) == shard.index {
                     self.add(disk, topic_id, directory);
                 }
@@ -101,7 +103,10 @@ impl Leftovers {
 
 impl Leftover {
     fn assignment<'a>(&self, image: &'a ClusterImage) -> Option<&'a PartitionImage> {
-        super::partition_in(image, (self.topic_id?, self.directory.partition))
+        super::partition_in(
+            image,
+            PartitionId::new(self.topic_id?, self.directory.partition),
+        )
     }
 
     fn is_obsolete(&self, shard: &Shard, image: &ClusterImage) -> bool {
@@ -109,7 +114,7 @@ impl Leftover {
         let Some(topic_id) = self.topic_id else {
             return is_old;
         };
-        let id = (topic_id, self.directory.partition);
+        let id = PartitionId::new(topic_id, self.directory.partition);
         let Some(assignment) = self.assignment(image) else {
             return true;
         };

@@ -92,7 +92,13 @@ fn try_acquire_line() -> bool {
     LINES.try_acquire_line(clock::monotonic().as_secs())
 }
 
-fn partition_in(image: &ClusterImage, (topic, index): PartitionId) -> Option<&PartitionImage> {
+fn partition_in(
+    image: &ClusterImage,
+    PartitionId {
+        topic_id: topic,
+        index,
+    }: PartitionId,
+) -> Option<&PartitionImage> {
     image.topic_by_id(topic)?.partition(index)
 }
 

@@ -85,7 +85,7 @@ async fn release_journals(
         }
         Ok::<(), io::Error>(())
     };
-    shard.ask(SALVAGE_OWNER, drop_entries).await
+    shard.call(SALVAGE_OWNER, drop_entries).await
 }
 
 async fn set_aside(shard: &Shard, id: &LogId) -> io::Result<()> {

@@ -16,7 +16,7 @@ use runtime::clock;
 use crate::disks::healing;
 use crate::partition::Partition;
 use crate::shard::Shard;
-use crate::shard::fetch_sessions::Wanted;
+use crate::shard::fetch_sessions::PartitionFetch;
 use crate::shard::stalls::{Activity, StallDetail};
 
 /// The compacted partitions that a shard leads without a full ISR.
@@ -58,7 +58,7 @@ impl Tombstones {
 /// The offset below which the cleaner may remove expired tombstones and markers of a partition now.
 pub(super) fn removable_below(shard: &Shard, id: PartitionId) -> i64 {
     let image = shard.image();
-    let (topic_id, index) = id;
+    let PartitionId { topic_id, index } = id;
     let assignment = image
         .topic_by_id(topic_id)
         .and_then(|topic| topic.partition(index));
@@ -77,7 +77,7 @@ pub(crate) fn check_follower(
     id: PartitionId,
     partition: &Partition,
     follower: i32,
-    params: Wanted,
+    params: PartitionFetch,
 ) -> Result<Option<EpochEndOffset>, ErrorCode> {
     let Some(purge_offset) = missed_purge_offset(shard, id, partition, follower, params) else {
         return Ok(None);
@@ -101,14 +101,14 @@ fn missed_purge_offset(
     id: PartitionId,
     partition: &Partition,
     follower: i32,
-    params: Wanted,
+    params: PartitionFetch,
 ) -> Option<i64> {
     let fetch_offset = params.fetch_offset;
     if fetch_offset >= partition.high_watermark().get() {
         return None; // every fetch of an in-sync replica
     }
     let image = shard.image();
-    let (topic_id, index) = id;
+    let PartitionId { topic_id, index } = id;
     let topic = image.topic_by_id(topic_id)?;
     if !shard.topic_config(&image, topic).cleanup_policy.compact {
         return None;
@@ -150,7 +150,7 @@ pub(super) fn report_missing_replica(
     let Some((replica, delete_retention)) = awaited_replica(shard, image, id) else {
         return;
     };
-    let (topic_id, index) = id;
+    let PartitionId { topic_id, index } = id;
     let topic = image.topic_by_id(topic_id);
     let assignment = topic.and_then(|topic| topic.partition(index));
     let is_in_isr =
@@ -190,7 +190,7 @@ pub(super) fn forget_complete(shard: &Shard) {
 fn awaited_replica(
     shard: &Shard,
     image: &ClusterImage,
-    (topic_id, index): PartitionId,
+    PartitionId { topic_id, index }: PartitionId,
 ) -> Option<(i32, Duration)> {
     let topic = image.topic_by_id(topic_id)?;
     let assignment = topic.partition(index)?;

@@ -1,7 +1,7 @@
 //! The groups and transactions that this broker coordinates. Pure.
 
 use coordinator::group::describe::GroupSummary;
-use host::tally::Tally;
+use host::process_metrics::ProcessMetric;
 use protocol::partition_id::PartitionId;
 
 use super::partition_label;
@@ -109,8 +109,13 @@ fn by_partition(
     ] {
         out.many(&format!("kafka_{kind}_{name}{ending}"), help, |family| {
             for (group, values) in groups {
-                for run in values.chunk_by(|one, next| is_summed && one.0.0 == next.0.0) {
-                    let (topic, index) = run[0].0;
+                for run in
+                    values.chunk_by(|one, next| is_summed && one.0.topic_id == next.0.topic_id)
+                {
+                    let PartitionId {
+                        topic_id: topic,
+                        index,
+                    } = run[0].0;
                     let Some(topic) = scrape.image.topic_by_id(topic) else {
                         continue;
                     };
@@ -136,14 +141,14 @@ pub(super) fn transactions(scrape: &Scrape<'_>, out: &mut Exposition) {
         (
             "partition_load_time_max",
             "Longest time to load a partition of the transaction state topic, in milliseconds.",
-            scrape.tally(Tally::TransactionLoadMicrosMax) / 1e3,
+            scrape.tally(ProcessMetric::TransactionLoadMicrosMax) / 1e3,
         ),
         (
             "partition_load_time_avg",
             "Mean time to load a partition of the transaction state topic, in milliseconds.",
-            scrape.tally(Tally::TransactionLoadMicros)
+            scrape.tally(ProcessMetric::TransactionLoadMicros)
                 / 1e3
-                / scrape.tally(Tally::TransactionLoads).max(1.0),
+                / scrape.tally(ProcessMetric::TransactionLoads).max(1.0),
         ),
     ] {
         out.one(

@@ -13,7 +13,7 @@ use std::path::Path;
 
 use config::Settings;
 use foldhash::HashMap;
-use host::tally::Tally;
+use host::process_metrics::ProcessMetric;
 use host::usage::ProcessUsage;
 use metadata::image::ClusterImage;
 use protocol::partition_id::PartitionId;
@@ -54,7 +54,7 @@ impl Scrape<'_> {
         self.shards.iter().map(of).sum()
     }
 
-    fn tally(&self, which: Tally) -> f64 {
+    fn tally(&self, which: ProcessMetric) -> f64 {
         self.window.now.tally(which)
     }
 }

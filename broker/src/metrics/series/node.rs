@@ -1,6 +1,6 @@
 //! Metrics of the process, its disks, the controller and the quorum. Pure.
 
-use host::tally::Tally;
+use host::process_metrics::ProcessMetric;
 use metadata::image::PartitionImage;
 
 use crate::metrics::exposition::Exposition;
@@ -180,7 +180,7 @@ fn shards(scrape: &Scrape<'_>, out: &mut Exposition) {
 fn controller(scrape: &Scrape<'_>, out: &mut Exposition) {
     let image = scrape.image;
     let is_active =
-        f64::from(scrape.tally(Tally::QuorumLeader) == f64::from(scrape.settings.node_id));
+        f64::from(scrape.tally(ProcessMetric::QuorumLeader) == f64::from(scrape.settings.node_id));
     // dashboards add these up over all controllers
     let partitions = |counts: fn(&PartitionImage) -> bool| {
         is_active
@@ -236,12 +236,12 @@ fn controller(scrape: &Scrape<'_>, out: &mut Exposition) {
     one(
         "metadataerrorcount",
         "1 if the metadata log has failed, otherwise 0.",
-        scrape.tally(Tally::MetadataErrors),
+        scrape.tally(ProcessMetric::MetadataErrors),
     );
     one(
         "lastappliedrecordlagms",
         "How long a metadata record has been waiting to be applied, in milliseconds.",
-        scrape.tally(Tally::QuorumBehindMicros) / 1e3,
+        scrape.tally(ProcessMetric::QuorumBehindMicros) / 1e3,
     );
     controller_work(scrape, out);
 }
@@ -251,18 +251,26 @@ fn controller_work(scrape: &Scrape<'_>, out: &mut Exposition) {
         out.one(
             &format!("kafka_controller_controllerstats_uncleanleaderelections{ending}"),
             "Number of unclean leader elections, which choose a leader outside the ISR.",
-            scrape.tally(Tally::UncleanElections),
+            scrape.tally(ProcessMetric::UncleanElections),
         );
     }
     out.one(
         "kafka_controller_controllereventmanager_eventqueuetimems",
         "Mean time that a request waits in the controller's queue, in milliseconds.",
-        mean_ms(scrape, Tally::ControlQueueMicros, Tally::ControlEvents),
+        mean_ms(
+            scrape,
+            ProcessMetric::ControlQueueMicros,
+            ProcessMetric::ControlEvents,
+        ),
     );
     out.one(
         "kafka_controller_controllereventmanager_eventqueueprocessingtimems",
         "Mean time that the controller takes to process a round of requests, in milliseconds.",
-        mean_ms(scrape, Tally::ControlRoundMicros, Tally::ControlRounds),
+        mean_ms(
+            scrape,
+            ProcessMetric::ControlRoundMicros,
+            ProcessMetric::ControlRounds,
+        ),
     );
 }
 
@@ -277,7 +285,7 @@ fn quorum(scrape: &Scrape<'_>, out: &mut Exposition) {
         |family| {
             for (_, role) in (0..)
                 .zip(ROLES)
-                .filter(|(index, _)| f64::from(*index) == tally(Tally::QuorumRole))
+                .filter(|(index, _)| f64::from(*index) == tally(ProcessMetric::QuorumRole))
             {
                 family.add(&[("current_state", &role)], 1.0);
             }
@@ -287,47 +295,51 @@ fn quorum(scrape: &Scrape<'_>, out: &mut Exposition) {
     one(
         "current_leader",
         "Id of the quorum leader, or -1 if unknown.",
-        tally(Tally::QuorumLeader),
+        tally(ProcessMetric::QuorumLeader),
     );
     one(
         "current_vote",
         "Id of the candidate that this node voted for, or -1.",
-        tally(Tally::QuorumVote),
+        tally(ProcessMetric::QuorumVote),
     );
     one(
         "current_epoch",
         "Current quorum epoch.",
-        tally(Tally::QuorumEpoch),
+        tally(ProcessMetric::QuorumEpoch),
     );
     one(
         "high_watermark",
         "High watermark of the metadata log.",
-        tally(Tally::QuorumCommitted),
+        tally(ProcessMetric::QuorumCommitted),
     );
     one(
         "log_end_offset",
         "Log end offset of the metadata log.",
-        tally(Tally::QuorumLogEnd),
+        tally(ProcessMetric::QuorumLogEnd),
     );
     one(
         "append_records_rate",
         "Metadata records appended per second as leader.",
-        rate(Tally::QuorumAppended),
+        rate(ProcessMetric::QuorumAppended),
     );
     one(
         "fetch_records_rate",
         "Metadata records fetched per second as follower.",
-        rate(Tally::QuorumFetched),
+        rate(ProcessMetric::QuorumFetched),
     );
     one(
         "commit_latency_avg",
         "Mean time to commit a metadata record, in milliseconds.",
-        mean_ms(scrape, Tally::QuorumCommitMicros, Tally::QuorumCommits),
+        mean_ms(
+            scrape,
+            ProcessMetric::QuorumCommitMicros,
+            ProcessMetric::QuorumCommits,
+        ),
     );
     one(
         "election_latency_max",
         "Longest time without a quorum leader, in milliseconds.",
-        tally(Tally::QuorumElectionMicrosMax) / 1e3,
+        tally(ProcessMetric::QuorumElectionMicrosMax) / 1e3,
     );
     quorum_channel(scrape, out);
 }
@@ -337,22 +349,22 @@ fn quorum_channel(scrape: &Scrape<'_>, out: &mut Exposition) {
         (
             "request",
             "Number of requests sent to other controllers.",
-            Tally::QuorumRequests,
+            ProcessMetric::QuorumRequests,
         ),
         (
             "response",
             "Number of responses received from other controllers.",
-            Tally::QuorumResponses,
+            ProcessMetric::QuorumResponses,
         ),
         (
             "outgoing_byte",
             "Bytes sent on the connections to other controllers.",
-            Tally::QuorumBytesOut,
+            ProcessMetric::QuorumBytesOut,
         ),
         (
             "incoming_byte",
             "Bytes received on the connections to other controllers.",
-            Tally::QuorumBytesIn,
+            ProcessMetric::QuorumBytesIn,
         ),
     ] {
         out.one(
@@ -363,7 +375,7 @@ fn quorum_channel(scrape: &Scrape<'_>, out: &mut Exposition) {
     }
 }
 
-fn mean_ms(scrape: &Scrape<'_>, micros: Tally, count: Tally) -> f64 {
+fn mean_ms(scrape: &Scrape<'_>, micros: ProcessMetric, count: ProcessMetric) -> f64 {
     scrape
         .window
         .ratio(|totals| totals.tally(micros), |totals| totals.tally(count))

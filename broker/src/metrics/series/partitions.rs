@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use config::listeners::HostPort;
-use host::tally::Tally;
+use host::process_metrics::ProcessMetric;
 use metadata::image::{PartitionImage, TopicImage};
+use protocol::partition_id::PartitionId;
 
 use super::partition_label;
 use crate::metrics::exposition::Exposition;
@@ -219,7 +220,7 @@ fn replicas<'a>(scrape: &Scrape<'_>, topics: &[&'a Arc<TopicImage>]) -> Vec<Repl
             partition,
             is_led: partition.leader == own,
             min_isr: min_isr.min(partition.replicas.len()),
-            log: scrape.logs.get(&(topic.id, index)).copied(),
+            log: scrape.logs.get(&PartitionId::new(topic.id, index)).copied(),
         }));
     }
     all
@@ -266,12 +267,12 @@ fn replication(scrape: &Scrape<'_>, out: &mut Exposition) {
         (
             "isrshrinks",
             "Number of ISR shrinks of partitions that this broker leads.",
-            Tally::IsrShrinks,
+            ProcessMetric::IsrShrinks,
         ),
         (
             "isrexpands",
             "Number of ISR expansions of partitions that this broker leads.",
-            Tally::IsrExpands,
+            ProcessMetric::IsrExpands,
         ),
     ] {
         for ending in ["_total", "persec"] {

@@ -3,7 +3,7 @@
 use std::iter;
 use std::ops::Range;
 
-use host::tally::Tally;
+use host::process_metrics::ProcessMetric;
 use protocol::error_code::ErrorCode;
 
 use crate::metrics::exposition::{Exposition, label_text};
@@ -123,7 +123,7 @@ fn times(scrape: &Scrape<'_>, out: &mut Exposition) {
     out.one(
         "millrace_slow_requests_total",
         "Number of requests slower than millrace.slow.request.ms.",
-        scrape.tally(Tally::SlowRequests),
+        scrape.tally(ProcessMetric::SlowRequests),
     );
     out.one(
         "kafka_server_fetchsessioncache_numincrementalfetchsessions",
@@ -225,7 +225,7 @@ fn connections(scrape: &Scrape<'_>, out: &mut Exposition) {
     out.one(
         "kafka_network_acceptor_acceptorblockedpercent",
         "Fraction of time that new connections were blocked by a connection limit.",
-        window.rate(|totals| totals.tally(Tally::AcceptorBlockedMicros)) / 1e6,
+        window.rate(|totals| totals.tally(ProcessMetric::AcceptorBlockedMicros)) / 1e6,
     );
 }
 

@@ -1,6 +1,6 @@
 //! Tiered storage metrics, summed over all topics. Pure.
 
-use host::tally::Tally;
+use host::process_metrics::ProcessMetric;
 
 use super::Scrape;
 use crate::metrics::exposition::Exposition;
@@ -11,37 +11,37 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
         (
             "copyrequests",
             "Number of segments copied to remote storage.",
-            Tally::RemoteCopies,
+            ProcessMetric::RemoteCopies,
         ),
         (
             "copybytes",
             "Bytes copied to remote storage.",
-            Tally::RemoteCopyBytes,
+            ProcessMetric::RemoteCopyBytes,
         ),
         (
             "copyerrors",
             "Number of failed runs of a partition's tiering task.",
-            Tally::RemoteCopyErrors,
+            ProcessMetric::RemoteCopyErrors,
         ),
         (
             "fetchrequests",
             "Number of reads from remote storage.",
-            Tally::RemoteFetches,
+            ProcessMetric::RemoteFetches,
         ),
         (
             "fetchbytes",
             "Bytes read from remote storage.",
-            Tally::RemoteFetchBytes,
+            ProcessMetric::RemoteFetchBytes,
         ),
         (
             "fetcherrors",
             "Number of failed reads from remote storage.",
-            Tally::RemoteFetchErrors,
+            ProcessMetric::RemoteFetchErrors,
         ),
         (
             "deleterequests",
             "Number of segments deleted from remote storage.",
-            Tally::RemoteDeletes,
+            ProcessMetric::RemoteDeletes,
         ),
     ] {
         out.one(

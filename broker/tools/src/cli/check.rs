@@ -92,7 +92,7 @@ pub(super) fn check(arguments: &CheckArguments) -> anyhow::Result<u8> {
         (
             "descriptors",
             Resource::Descriptors,
-            host::DESCRIPTORS_WANTED,
+            host::DESCRIPTORS_REQUESTED,
         ),
         (
             "locked memory",
@@ -240,7 +240,7 @@ fn machine_checks(data: &Path) -> anyhow::Result<Vec<Check>> {
         Check {
             name: "io".into(),
             found: ring.features().to_string(),
-            advice: ring.refusal().map(ToString::to_string),
+            advice: ring.fallback_reason().map(ToString::to_string),
         },
         Check {
             name: "cores".into(),

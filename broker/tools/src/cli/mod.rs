@@ -9,7 +9,6 @@ mod cluster;
 mod generate;
 mod json;
 mod log;
-mod node_options;
 mod preflight;
 mod row;
 mod show;

@@ -48,19 +48,19 @@ pub type TopicPartition = (String, i32);
 
 /// How to connect to a cluster.
 #[derive(Debug, Clone)]
-pub struct Route {
+pub struct ConnectOptions {
     pub servers: Vec<(String, u16)>,
     pub security: Security,
     pub client_id: String,
     /// The addresses on which the first server listens, if known. Inside a container, its advertised address may be
     /// unreachable.
-    pub shortcut: Vec<SocketAddr>,
+    pub local_addresses: Vec<SocketAddr>,
 }
 
 #[derive(Debug)]
 pub struct Cluster {
     ring: Ring,
-    route: Route,
+    route: ConnectOptions,
     pub(crate) retry_timeout: Duration,
     pub memory: MemoryLimit,
     /// On the monotonic clock. Every request fails from then on.
@@ -74,7 +74,7 @@ pub struct Cluster {
 
 impl Cluster {
     /// Creates a client without connecting. `retry_timeout` is how long retriable errors are retried.
-    pub fn new(route: Route, retry_timeout: Duration) -> Result<Self> {
+    pub fn new(route: ConnectOptions, retry_timeout: Duration) -> Result<Self> {
         // setting up and tearing down an io_uring would take longer than most commands run
         let ring = Ring::new(&RingOptions {
             fallback: Fallback::EPOLL,
@@ -213,11 +213,12 @@ impl Cluster {
         let route = &self.route;
         let mut failure = anyhow!("no bootstrap server is configured");
         for server in servers {
-            let addresses = if !route.shortcut.is_empty() && route.servers.first() == Some(server) {
-                Ok(route.shortcut.clone().into_iter())
-            } else {
-                server.to_socket_addrs()
-            };
+            let addresses =
+                if !route.local_addresses.is_empty() && route.servers.first() == Some(server) {
+                    Ok(route.local_addresses.clone().into_iter())
+                } else {
+                    server.to_socket_addrs()
+                };
             let addresses =
                 addresses.inspect_err(|error| failure = anyhow!("{}: {error}", server.0));
             for address in addresses.unwrap_or_default() {
@@ -228,7 +229,7 @@ impl Cluster {
                     &route.security,
                 );
                 match run_until(&self.ring, self.deadline, opening)? {
-                    Err(error) if error.may_pass() => failure = error.into(),
+                    Err(error) if error.is_retriable() => failure = error.into(),
                     opened => return Ok(opened?),
                 }
             }
@@ -284,7 +285,9 @@ async fn exchange<R: Request>(
 }
 
 fn is_retriable(error: &anyhow::Error) -> bool {
-    error.downcast_ref().is_some_and(ConnectionError::may_pass)
+    error
+        .downcast_ref()
+        .is_some_and(ConnectionError::is_retriable)
         || BrokerError::code_of(error).is_some_and(ErrorCode::is_retriable)
 }
 

@@ -140,8 +140,8 @@ impl Ring {
         ))
     }
 
-    fn polled(refusal: Option<RingError>) -> Result<Self, RingError> {
-        let polled = Polled::new(refusal).map_err(RingError::from_setup)?;
+    fn polled(fallback_reason: Option<RingError>) -> Result<Self, RingError> {
+        let polled = Polled::new(fallback_reason).map_err(RingError::from_setup)?;
         let notifier = Notifier::new(polled.fd()).map_err(RingError::from_setup)?;
         Ok(Self::with(
             Driver::Polled(polled),
@@ -152,9 +152,9 @@ impl Ring {
     }
 
     /// Why this ring fell back from io_uring to epoll, and how to enable io_uring.
-    pub fn refusal(&self) -> Option<&RingError> {
+    pub fn fallback_reason(&self) -> Option<&RingError> {
         match &self.0.driver {
-            Driver::Polled(polled) => polled.refusal.as_ref(),
+            Driver::Polled(polled) => polled.fallback_reason.as_ref(),
             Driver::Kernel(_) | Driver::Simulated(_) => None,
         }
     }

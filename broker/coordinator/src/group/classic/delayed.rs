@@ -17,7 +17,7 @@ pub struct Token {
 
 /// The response to a waiting request.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Answer {
+pub enum DelayedResponse {
     Join(JoinGroupResponse),
     Sync(SyncGroupResponse),
 }
@@ -26,7 +26,7 @@ pub enum Answer {
 #[derive(Debug, Clone, PartialEq)]
 pub struct Reply {
     pub token: Token,
-    pub response: Answer,
+    pub response: DelayedResponse,
 }
 
 impl Reply {
@@ -34,8 +34,10 @@ impl Reply {
     pub fn into_not_coordinator(self) -> Self {
         let error = ErrorCode::NotCoordinator;
         let response = match self.response {
-            Answer::Join(join) => Answer::Join(join_error_response(&join.member_id, error)),
-            Answer::Sync(_) => Answer::Sync(sync_error_response(error)),
+            DelayedResponse::Join(join) => {
+                DelayedResponse::Join(join_error_response(&join.member_id, error))
+            }
+            DelayedResponse::Sync(_) => DelayedResponse::Sync(sync_error_response(error)),
         };
         Self { response, ..self }
     }

@@ -20,7 +20,7 @@ const PENDING_MEMBERS_MAX: usize = 10_000;
 
 /// A `JoinGroup` request, with the identity of its client.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Joining {
+pub struct JoinRequest {
     pub token: Token,
     /// Empty for a new member.
     pub member_id: String,
@@ -41,7 +41,7 @@ pub struct Joining {
 
 impl ClassicGroup {
     /// Handles a join. The response is sent immediately, or when all members have joined.
-    pub(crate) fn join(&mut self, request: Joining, context: &mut Context<'_>) {
+    pub(crate) fn join(&mut self, request: JoinRequest, context: &mut Context<'_>) {
         let token = request.token;
         let exceeds_metadata_limit = self.exceeds_metadata_limit(&request, context);
         if exceeds_metadata_limit || !self.accepts_member(&request.member_id, context) {
@@ -78,7 +78,7 @@ impl ClassicGroup {
 
     /// Bounds the memory for the members' protocol metadata. The limit exceeds the record size,
     /// because only the selected protocol's metadata is written.
-    fn exceeds_metadata_limit(&self, request: &Joining, context: &Context<'_>) -> bool {
+    fn exceeds_metadata_limit(&self, request: &JoinRequest, context: &Context<'_>) -> bool {
         const PROTOCOLS: usize = 4;
         let member = self.members.get(request.member_id.as_str());
         let before = self.protocol_bytes - member.map_or(0, Member::protocol_bytes);
@@ -104,7 +104,7 @@ impl ClassicGroup {
     }
 
     /// Whether the joining member supports a protocol that all current members support.
-    fn supports_protocols(&self, request: &Joining) -> bool {
+    fn supports_protocols(&self, request: &JoinRequest) -> bool {
         if self.is_empty() {
             return !request.protocol_type.is_empty() && !request.protocols.is_empty();
         }
@@ -116,7 +116,7 @@ impl ClassicGroup {
             && request.protocols.iter().any(supported_by_all)
     }
 
-    fn add_pending_member(&mut self, request: &Joining, context: &mut Context<'_>) {
+    fn add_pending_member(&mut self, request: &JoinRequest, context: &mut Context<'_>) {
         if self.pending.len() >= PENDING_MEMBERS_MAX {
             return context.fail_join(request.token, "", ErrorCode::GroupMaxSizeReached);
         }
@@ -130,7 +130,7 @@ impl ClassicGroup {
         context.fail_join(request.token, &request.fresh_id, error);
     }
 
-    fn add(&mut self, request: Joining, context: &mut Context<'_>) {
+    fn add(&mut self, request: JoinRequest, context: &mut Context<'_>) {
         let id: MemberId = if request.member_id.is_empty() {
             request.fresh_id.into()
         } else {
@@ -163,7 +163,7 @@ impl ClassicGroup {
     }
 
     /// Handles a join that carries the id of an existing member.
-    fn rejoin(&mut self, request: Joining, context: &mut Context<'_>) {
+    fn rejoin(&mut self, request: JoinRequest, context: &mut Context<'_>) {
         let member_id = request.member_id.as_str();
         if let Err(error) = self.check_member(member_id, request.instance_id.as_deref()) {
             return context.fail_join(request.token, member_id, error);
@@ -194,7 +194,7 @@ impl ClassicGroup {
         }
     }
 
-    fn update(&mut self, request: Joining, context: &mut Context<'_>) {
+    fn update(&mut self, request: JoinRequest, context: &mut Context<'_>) {
         let id = Rc::from(request.member_id.as_str());
         self.update_member(&id, request, context);
         self.rebalance_or_complete(context);
@@ -204,7 +204,7 @@ impl ClassicGroup {
     pub(super) fn update_member(
         &mut self,
         member_id: &MemberId,
-        request: Joining,
+        request: JoinRequest,
         context: &mut Context<'_>,
     ) {
         let Some(member) = self.members.get_mut(member_id) else {

@@ -29,15 +29,15 @@ use protocol::messages::coordinator::group_metadata_value::GroupMetadataValue;
 use protocol::messages::join_group_response::JoinGroupResponse;
 use protocol::messages::sync_group_response::SyncGroupResponse;
 
-pub use self::join::Joining;
+pub use self::join::JoinRequest;
 pub use self::member::Protocol;
 use self::member::{Member, MemberId, Session};
 pub(crate) use self::migrate::MigratedMember;
 use self::rebalance::Phase;
-pub use self::session::Leaving;
-pub use self::sync::Syncing;
+pub use self::session::LeavingMember;
+pub use self::sync::SyncRequest;
 use crate::group::GroupId;
-use crate::group::classic::delayed::{Answer, Reply, Token};
+use crate::group::classic::delayed::{DelayedResponse, Reply, Token};
 use crate::group::offset_commit::Committer;
 use crate::group::record::GroupRecord;
 use crate::group::timer_queue::{TimerKind, TimerQueue};
@@ -115,12 +115,12 @@ pub(crate) struct Context<'a> {
 
 impl Context<'_> {
     fn reply_join(&mut self, token: Token, response: JoinGroupResponse) {
-        let response = Answer::Join(response);
+        let response = DelayedResponse::Join(response);
         self.replies.push(Reply { token, response });
     }
 
     fn reply_sync(&mut self, token: Token, response: SyncGroupResponse) {
-        let response = Answer::Sync(response);
+        let response = DelayedResponse::Sync(response);
         self.replies.push(Reply { token, response });
     }
 
@@ -259,11 +259,11 @@ impl ClassicGroup {
     fn fail_waiting_requests(&mut self, error: ErrorCode, replies: &mut Vec<Reply>) {
         for member in self.members.values_mut() {
             if let Some(token) = member.awaits_join.take() {
-                let response = Answer::Join(join_error_response(&member.id, error));
+                let response = DelayedResponse::Join(join_error_response(&member.id, error));
                 replies.push(Reply { token, response });
             }
             if let Some(token) = member.awaits_sync.take() {
-                let response = Answer::Sync(sync_error_response(error));
+                let response = DelayedResponse::Sync(sync_error_response(error));
                 replies.push(Reply { token, response });
             }
         }

@@ -6,9 +6,10 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::heartbeat_request::HeartbeatRequest;
 use protocol::messages::leave_group_response::MemberResponse;
 
-use crate::group::classic::delayed::{Answer, Reply};
+use crate::group::classic::delayed::{DelayedResponse, Reply};
 use crate::group::classic::{
-    ClassicGroup, Context, Joining, Leaving, Syncing, join_error_response, sync_error_response,
+    ClassicGroup, Context, JoinRequest, LeavingMember, SyncRequest, join_error_response,
+    sync_error_response,
 };
 
 use crate::group::{GroupDecision, Groups, Kind};
@@ -38,14 +39,14 @@ impl Groups {
     pub fn join(
         &mut self,
         group_id: &str,
-        request: Joining,
+        request: JoinRequest,
         (now, image): (Now, &ClusterImage),
     ) -> GroupDecision<()> {
         if self.consumer(group_id).is_some() {
             return self.join_consumer(group_id, &request, (now, image));
         }
         let reject = |member_id: &str, error: ErrorCode| {
-            let response = Answer::Join(join_error_response(member_id, error));
+            let response = DelayedResponse::Join(join_error_response(member_id, error));
             let token = request.token;
             GroupDecision {
                 effects: vec![Reply { token, response }],
@@ -83,7 +84,7 @@ impl Groups {
     pub fn sync(
         &mut self,
         group_id: &str,
-        request: Syncing,
+        request: SyncRequest,
         (now, image): (Now, &ClusterImage),
     ) -> GroupDecision<()> {
         if self.consumer(group_id).is_some() {
@@ -94,7 +95,7 @@ impl Groups {
         synced.unwrap_or_else(|| GroupDecision {
             effects: vec![Reply {
                 token,
-                response: Answer::Sync(sync_error_response(ErrorCode::UnknownMemberId)),
+                response: DelayedResponse::Sync(sync_error_response(ErrorCode::UnknownMemberId)),
             }],
             ..GroupDecision::only(())
         })
@@ -120,7 +121,7 @@ impl Groups {
     pub fn leave(
         &mut self,
         group_id: &str,
-        leaving: &[Leaving],
+        leaving: &[LeavingMember],
         (now, image): (Now, &ClusterImage),
     ) -> GroupDecision<Vec<MemberResponse>> {
         if self.consumer(group_id).is_some() {

@@ -11,7 +11,7 @@ use crate::group::timer_queue::TimerKind;
 
 /// A member to remove. An administrator may identify it by its instance id alone.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Leaving {
+pub struct LeavingMember {
     pub member_id: String,
     pub instance_id: Option<String>,
 }
@@ -54,7 +54,7 @@ impl ClassicGroup {
     /// Removes members, and starts a single rebalance for all of them.
     pub(crate) fn leave(
         &mut self,
-        leaving: &[Leaving],
+        leaving: &[LeavingMember],
         context: &mut Context<'_>,
     ) -> Vec<MemberResponse> {
         let mut responses = Vec::with_capacity(leaving.len());
@@ -74,7 +74,11 @@ impl ClassicGroup {
         responses
     }
 
-    fn leave_one(&mut self, leaving: &Leaving, context: &mut Context<'_>) -> Result<(), ErrorCode> {
+    fn leave_one(
+        &mut self,
+        leaving: &LeavingMember,
+        context: &mut Context<'_>,
+    ) -> Result<(), ErrorCode> {
         let instance_id = leaving.instance_id.as_deref();
         let member_id: MemberId = if leaving.member_id.is_empty() {
             let member = instance_id.and_then(|id| self.static_members.get(id));

@@ -6,13 +6,13 @@ use std::rc::Rc;
 use protocol::error_code::ErrorCode;
 
 use super::member::{MemberId, Session};
-use super::{ClassicGroup, Context, Joining, State};
+use super::{ClassicGroup, Context, JoinRequest, State};
 
 impl ClassicGroup {
     pub(super) fn replace_static(
         &mut self,
         current: &MemberId,
-        request: Joining,
+        request: JoinRequest,
         context: &mut Context<'_>,
     ) {
         let id: MemberId = request.fresh_id.as_str().into();

@@ -10,7 +10,7 @@ use crate::group::classic::delayed::Token;
 
 /// A sync request.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Syncing {
+pub struct SyncRequest {
     pub token: Token,
     pub member_id: String,
     pub instance_id: Option<String>,
@@ -24,7 +24,7 @@ pub struct Syncing {
 impl ClassicGroup {
     /// Handles a sync. The response is sent immediately, or when the leader has sent the
     /// assignment.
-    pub(crate) fn sync(&mut self, request: Syncing, context: &mut Context<'_>) {
+    pub(crate) fn sync(&mut self, request: SyncRequest, context: &mut Context<'_>) {
         let (token, member_id) = (request.token, request.member_id.as_str());
         if let Err(error) = self.check_sync(&request) {
             return context.fail_sync(token, error);
@@ -47,7 +47,7 @@ impl ClassicGroup {
         }
     }
 
-    fn check_sync(&self, request: &Syncing) -> Result<(), ErrorCode> {
+    fn check_sync(&self, request: &SyncRequest) -> Result<(), ErrorCode> {
         self.check_member(&request.member_id, request.instance_id.as_deref())?;
         self.check_generation(request.generation)?;
         let differs = |requested: &Option<String>, selected: &Option<String>| {

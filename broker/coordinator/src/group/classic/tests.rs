@@ -5,7 +5,7 @@ use std::time::Duration;
 use protocol::error_code::ErrorCode;
 use protocol::messages::join_group_response::JoinGroupResponse;
 
-use super::{Joining, State};
+use super::{JoinRequest, State};
 use crate::group::harness::{Harness, joining, protocol, settings};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -14,15 +14,15 @@ fn error_of(joined: &JoinGroupResponse) -> ErrorCode {
     ErrorCode::from_code(joined.error_code).unwrap()
 }
 
-fn member(member_id: &str) -> Joining {
-    Joining {
+fn member(member_id: &str) -> JoinRequest {
+    JoinRequest {
         member_id: member_id.into(),
         ..joining()
     }
 }
 
-fn static_member(instance_id: &str, fresh_id: &str) -> Joining {
-    Joining {
+fn static_member(instance_id: &str, fresh_id: &str) -> JoinRequest {
+    JoinRequest {
         instance_id: Some(instance_id.into()),
         fresh_id: fresh_id.into(),
         ..joining()
@@ -51,7 +51,7 @@ fn a_first_member_leads_after_the_initial_delay() {
 #[test]
 fn new_members_extend_the_initial_delay_within_the_rebalance_timeout() {
     let mut harness = Harness::new();
-    let short = || Joining {
+    let short = || JoinRequest {
         rebalance_timeout_ms: 7_000,
         ..joining()
     };
@@ -68,7 +68,7 @@ fn new_members_extend_the_initial_delay_within_the_rebalance_timeout() {
 #[test]
 fn a_new_member_must_rejoin_with_its_id() {
     let mut harness = Harness::new();
-    let needs_id = Joining {
+    let needs_id = JoinRequest {
         needs_known_id: true,
         ..joining()
     };
@@ -86,7 +86,7 @@ fn a_new_member_must_rejoin_with_its_id() {
 #[test]
 fn a_pending_member_expires_and_so_does_its_group() {
     let mut harness = Harness::new();
-    harness.join(Joining {
+    harness.join(JoinRequest {
         needs_known_id: true,
         ..joining()
     });
@@ -272,7 +272,7 @@ fn a_leader_that_joins_again_begins_a_rebalance_and_a_follower_does_not() {
 fn a_follower_with_other_metadata_begins_a_rebalance() {
     let mut harness = Harness::new();
     let joined = harness.stable(vec![joining(), joining()]);
-    let follower = harness.join(Joining {
+    let follower = harness.join(JoinRequest {
         protocols: vec![protocol("range", "other")],
         ..member(&joined[1].member_id)
     });
@@ -305,7 +305,7 @@ fn a_second_join_of_one_member_fails_the_first() {
 #[test]
 fn the_protocol_that_most_members_prefer_is_chosen() {
     let mut harness = Harness::new();
-    let supporting = |names: &[&str]| Joining {
+    let supporting = |names: &[&str]| JoinRequest {
         protocols: names.iter().map(|name| protocol(name, name)).collect(),
         ..joining()
     };
@@ -321,7 +321,7 @@ fn the_protocol_that_most_members_prefer_is_chosen() {
         error_of(&harness.joined(unknown)),
         ErrorCode::InconsistentGroupProtocol
     );
-    let other_type = harness.join(Joining {
+    let other_type = harness.join(JoinRequest {
         protocol_type: "connect".into(),
         ..supporting(&["a"])
     });
@@ -432,7 +432,7 @@ fn a_static_leader_that_rejoins_skips_the_assignment() {
     assert!(back.skip_assignment);
     assert_eq!(back.leader, "one-b");
     assert_eq!(back.members.len(), 2, "it may still watch their topics");
-    let old_client = Joining {
+    let old_client = JoinRequest {
         can_skip_assignment: false,
         ..static_member("one", "one-c")
     };
@@ -470,7 +470,7 @@ fn two_clients_with_one_instance_id_fence_each_other() {
     );
     harness.advance(SECOND * 7);
     assert_eq!(harness.joined(second).member_id, "one-b");
-    let old = harness.join(Joining {
+    let old = harness.join(JoinRequest {
         member_id: "one-a".into(),
         ..static_member("one", "")
     });
@@ -480,13 +480,13 @@ fn two_clients_with_one_instance_id_fence_each_other() {
 #[test]
 fn a_static_member_that_does_not_rejoin_is_kept_until_its_session_ends() {
     let mut harness = Harness::new();
-    let long = |instance: &str| Joining {
+    let long = |instance: &str| JoinRequest {
         session_timeout_ms: 50_000,
         rebalance_timeout_ms: 10_000,
         ..static_member(instance, instance)
     };
     harness.stable(vec![long("one"), long("two")]);
-    let new_member = harness.join(Joining {
+    let new_member = harness.join(JoinRequest {
         rebalance_timeout_ms: 10_000,
         ..joining()
     });
@@ -546,7 +546,7 @@ fn an_assignment_that_cannot_be_written_is_rejected() {
 #[test]
 fn metadata_that_could_never_be_written_is_rejected() {
     let mut harness = Harness::new();
-    let join = harness.join(Joining {
+    let join = harness.join(JoinRequest {
         protocols: vec![protocol("range", &"x".repeat(200_000))],
         ..joining()
     });
@@ -560,7 +560,7 @@ fn metadata_that_could_never_be_written_is_rejected() {
 #[test]
 fn members_that_exceed_the_metadata_limit_are_rejected() {
     let mut harness = Harness::new();
-    let with_large_metadata = || Joining {
+    let with_large_metadata = || JoinRequest {
         protocols: vec![protocol("range", &"x".repeat(90_000))],
         ..joining()
     };

@@ -2,7 +2,7 @@
 
 /// The identity of the client that sent a request.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Sender {
+pub struct ClientInfo {
     pub client_id: String,
     pub client_host: String,
     /// The id to assign to a member that has none.

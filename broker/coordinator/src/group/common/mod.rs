@@ -1,7 +1,6 @@
 //! What several group types share. Nothing here depends on a group type. Pure.
 
 pub mod client;
-pub mod error;
 pub mod lists;
 pub(crate) mod member_timers;
 pub(crate) mod metadata_hash;

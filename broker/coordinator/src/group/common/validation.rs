@@ -1,18 +1,17 @@
 //! Request checks that several group types share. Pure.
 
+use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
-
-use crate::group::common::error::Refusal;
 
 /// The first version of `OffsetCommit` that carries a member epoch.
 pub(crate) const EPOCHS_FROM_VERSION: i16 = 9;
 
 /// Fails with `error` and `message` unless the condition holds.
-pub(crate) fn require(condition: bool, error: ErrorCode, message: &str) -> Result<(), Refusal> {
+pub(crate) fn require(condition: bool, error: ErrorCode, message: &str) -> Result<(), ApiError> {
     if condition {
         Ok(())
     } else {
-        Err(Refusal::new(error, message))
+        Err(ApiError::new(error, message))
     }
 }
 
@@ -20,7 +19,7 @@ pub(crate) fn check_ids(
     member_id: &str,
     group_id: &str,
     rack_id: Option<&str>,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     let check =
         |id: &str, message| require(!id.trim().is_empty(), ErrorCode::InvalidRequest, message);
     check(member_id, "MemberId can't be empty.")?;
@@ -28,7 +27,7 @@ pub(crate) fn check_ids(
     rack_id.map_or(Ok(()), |id| check(id, "RackId can't be empty."))
 }
 
-pub(crate) fn check_epoch(is_valid: bool) -> Result<(), Refusal> {
+pub(crate) fn check_epoch(is_valid: bool) -> Result<(), ApiError> {
     require(
         is_valid,
         ErrorCode::FencedMemberEpoch,

@@ -8,14 +8,14 @@
 
 use std::collections::BTreeSet;
 
+use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 use protocol::messages::data::consumer_protocol_subscription::ConsumerProtocolSubscription;
 use protocol::messages::join_group_response::JoinGroupResponse;
 use protocol::messages::leave_group_response::MemberResponse;
 use protocol::messages::sync_group_response::SyncGroupResponse;
 
-use crate::group::classic::{Joining, Leaving, Syncing};
-use crate::group::common::error::Refusal;
+use crate::group::classic::{JoinRequest, LeavingMember, SyncRequest};
 use crate::group::common::member_timers::{Timer, TimerChange};
 use crate::group::consumer::embedded::{self, PROTOCOL_TYPE};
 use crate::group::consumer::group::ConsumerGroup;
@@ -33,9 +33,9 @@ use crate::group::consumer::subscription::Preview;
 /// Kafka's error for a member that may not join.
 pub(crate) fn join(
     group: &ConsumerGroup,
-    request: &Joining,
+    request: &JoinRequest,
     context: Context<'_>,
-) -> Result<Step<JoinGroupResponse>, Refusal> {
+) -> Result<Step<JoinGroupResponse>, ApiError> {
     let is_unknown = request.member_id.is_empty();
     let member_id = if is_unknown {
         &request.fresh_id
@@ -90,7 +90,7 @@ fn update_and_reconcile(
     before: &Member,
     member: &Member,
     subscription: &ConsumerProtocolSubscription,
-) -> Result<Member, Refusal> {
+) -> Result<Member, ApiError> {
     let replaced = member
         .instance_id
         .as_deref()
@@ -131,9 +131,9 @@ fn empty_join_response() -> JoinGroupResponse {
 /// classic members support, because the group may be downgraded to the classic protocol.
 fn check_protocols(
     group: &ConsumerGroup,
-    request: &Joining,
+    request: &JoinRequest,
     member_id: &str,
-) -> Result<ConsumerProtocolSubscription, Refusal> {
+) -> Result<ConsumerProtocolSubscription, ApiError> {
     let classic = || group.members().filter_map(|member| member.classic.as_ref());
     let all_offer = |name: &str| {
         classic().all(|member| member.protocols.iter().any(|(offered, _)| offered == name))
@@ -146,17 +146,17 @@ fn check_protocols(
     let first = request.protocols.first().filter(|_| fits);
     let Some(first) = first else {
         let message = format!("Member {member_id}'s protocols are not supported.");
-        return Err(Refusal::new(ErrorCode::InconsistentGroupProtocol, message));
+        return Err(ApiError::new(ErrorCode::InconsistentGroupProtocol, message));
     };
     embedded::subscription(&first.metadata).map_err(|_| {
         let message = format!("Member {member_id}'s subscription is malformed.");
-        Refusal::new(ErrorCode::UnknownServerError, message)
+        ApiError::new(ErrorCode::UnknownServerError, message)
     })
 }
 
 fn with_request(
     before: &Member,
-    request: &Joining,
+    request: &JoinRequest,
     subscription: &ConsumerProtocolSubscription,
     context: Context<'_>,
 ) -> Member {
@@ -194,19 +194,19 @@ fn classic_member<'g>(
     group: &'g ConsumerGroup,
     group_id: &str,
     (member_id, instance): (&str, Option<&str>),
-) -> Result<(&'g Member, &'g ClassicMember), Refusal> {
+) -> Result<(&'g Member, &'g ClassicMember), ApiError> {
     let member = match instance {
         Some(instance) => static_member::find(group, instance, member_id)?,
         None => known_member(group, group_id, member_id)?,
     };
     let classic = member.classic.as_ref().ok_or_else(|| {
         let message = format!("Member {member_id} does not use the classic protocol.");
-        Refusal::new(ErrorCode::UnknownMemberId, message)
+        ApiError::new(ErrorCode::UnknownMemberId, message)
     })?;
     Ok((member, classic))
 }
 
-fn check_generation(member: &Member, generation: i32) -> Result<(), Refusal> {
+fn check_generation(member: &Member, generation: i32) -> Result<(), ApiError> {
     if member.epoch == generation {
         return Ok(());
     }
@@ -214,7 +214,7 @@ fn check_generation(member: &Member, generation: i32) -> Result<(), Refusal> {
         "The request generation id {generation} is not equal to the member epoch {} of member {}.",
         member.epoch, member.id
     );
-    Err(Refusal::new(ErrorCode::IllegalGeneration, message))
+    Err(ApiError::new(ErrorCode::IllegalGeneration, message))
 }
 
 /// Handles `SyncGroup`, which returns the member's current assignment.
@@ -224,9 +224,9 @@ fn check_generation(member: &Member, generation: i32) -> Result<(), Refusal> {
 pub(crate) fn sync(
     group: &ConsumerGroup,
     group_id: &str,
-    request: &Syncing,
+    request: &SyncRequest,
     context: Context<'_>,
-) -> Result<Step<SyncGroupResponse>, Refusal> {
+) -> Result<Step<SyncGroupResponse>, ApiError> {
     let identity = (request.member_id.as_str(), request.instance_id.as_deref());
     let (member, classic) = classic_member(group, group_id, identity)?;
     check_generation(member, request.generation)?;
@@ -237,7 +237,7 @@ pub(crate) fn sync(
     let given_name = request.protocol.as_deref();
     if wrong_type || given_name.is_some_and(|given| Some(given) != protocol_name(member)) {
         let message = format!("The protocol does not match that of member {}.", member.id);
-        return Err(Refusal::new(ErrorCode::InconsistentGroupProtocol, message));
+        return Err(ApiError::new(ErrorCode::InconsistentGroupProtocol, message));
     }
     let mut builder = StepBuilder::new(group, context);
     // A member that is revoking partitions has already joined for this epoch and must finish first.
@@ -274,7 +274,7 @@ pub(crate) fn heartbeat(
     identity: (&str, Option<&str>),
     generation: i32,
     context: Context<'_>,
-) -> Result<Step<ErrorCode>, Refusal> {
+) -> Result<Step<ErrorCode>, ApiError> {
     let (member, classic) = classic_member(group, group_id, identity)?;
     check_generation(member, generation)?;
     let mut builder = StepBuilder::new(group, context);
@@ -320,7 +320,7 @@ fn rejoin_timer(builder: &StepBuilder<'_>, member: &Member) -> TimerChange {
 pub(crate) fn leaving(
     group: &ConsumerGroup,
     group_id: &str,
-    identities: &[Leaving],
+    identities: &[LeavingMember],
 ) -> (BTreeSet<String>, Vec<MemberResponse>) {
     let mut removed = BTreeSet::new();
     let mut responses = Vec::new();
@@ -329,10 +329,7 @@ pub(crate) fn leaving(
         responses.push(MemberResponse {
             member_id: identity.member_id.clone(),
             group_instance_id: identity.instance_id.clone(),
-            error_code: found
-                .as_ref()
-                .err()
-                .map_or(0, |refusal| refusal.error.code()),
+            error_code: found.as_ref().err().map_or(0, |error| error.code.code()),
         });
         removed.extend(found.ok().map(|member| member.id.clone()));
     }
@@ -344,8 +341,8 @@ pub(crate) fn leaving(
 fn member_to_remove<'g>(
     group: &'g ConsumerGroup,
     group_id: &str,
-    identity: &Leaving,
-) -> Result<&'g Member, Refusal> {
+    identity: &LeavingMember,
+) -> Result<&'g Member, ApiError> {
     let Some(instance) = &identity.instance_id else {
         return known_member(group, group_id, &identity.member_id);
     };

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use config::consumer_groups::Settings;
+use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 use protocol::messages::consumer_group_heartbeat_request::{
     ConsumerGroupHeartbeatRequest as Request, TopicPartitions as ReportedPartitions,
@@ -12,7 +13,6 @@ use protocol::messages::consumer_group_heartbeat_response::{
     Assignment as ResponseAssignment, ConsumerGroupHeartbeatResponse as Response, TopicPartitions,
 };
 
-use crate::group::common::error::Refusal;
 use crate::group::common::member_timers::Timer;
 use crate::group::consumer::fence;
 use crate::group::consumer::group::ConsumerGroup;
@@ -31,7 +31,7 @@ pub(crate) fn validate(
     request: &Request,
     version: i16,
     settings: &Settings,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     let epoch = request.member_epoch;
     let needs_id = version >= 1 || epoch > 0 || epoch == LEAVE_EPOCH;
     let is_blank = |text: &str| text.trim().is_empty();
@@ -62,14 +62,14 @@ pub(crate) fn validate(
     } else {
         return validate_assignor(request, settings);
     };
-    Err(Refusal::new(ErrorCode::InvalidRequest, message))
+    Err(ApiError::new(ErrorCode::InvalidRequest, message))
 }
 
 fn is_subscribed(request: &Request) -> bool {
     request.subscribed_topic_names.is_some() || request.subscribed_topic_regex.is_some()
 }
 
-fn validate_assignor(request: &Request, settings: &Settings) -> Result<(), Refusal> {
+fn validate_assignor(request: &Request, settings: &Settings) -> Result<(), ApiError> {
     let Some(wanted) = &request.server_assignor else {
         return Ok(());
     };
@@ -85,7 +85,7 @@ fn validate_assignor(request: &Request, settings: &Settings) -> Result<(), Refus
         "ServerAssignor {wanted} is not supported. Supported assignors: {}.",
         offered.join(", ")
     );
-    Err(Refusal::new(ErrorCode::UnsupportedAssignor, message))
+    Err(ApiError::new(ErrorCode::UnsupportedAssignor, message))
 }
 
 /// Processes a request that has passed [`validate`].
@@ -96,7 +96,7 @@ pub(crate) fn heartbeat(
     group: &ConsumerGroup,
     request: &Request,
     context: Context<'_>,
-) -> Result<Step<Response>, Refusal> {
+) -> Result<Step<Response>, ApiError> {
     if request.member_epoch < 0 {
         leave(group, request, context)
     } else {
@@ -108,7 +108,7 @@ fn leave(
     group: &ConsumerGroup,
     request: &Request,
     context: Context<'_>,
-) -> Result<Step<Response>, Refusal> {
+) -> Result<Step<Response>, ApiError> {
     let response = Response {
         member_id: Some(request.member_id.clone()),
         member_epoch: request.member_epoch,
@@ -144,7 +144,7 @@ fn join_or_update(
     group: &ConsumerGroup,
     request: &Request,
     context: Context<'_>,
-) -> Result<Step<Response>, Refusal> {
+) -> Result<Step<Response>, ApiError> {
     let member_id = if request.member_id.is_empty() {
         context.new_member_id
     } else {
@@ -217,8 +217,8 @@ fn assignment_of(member: &Member) -> ResponseAssignment {
     ResponseAssignment { topic_partitions }
 }
 
-pub(super) fn group_full(members_max: usize) -> Refusal {
-    Refusal::new(
+pub(super) fn group_full(members_max: usize) -> ApiError {
+    ApiError::new(
         ErrorCode::GroupMaxSizeReached,
         format!("The consumer group has reached its maximum capacity of {members_max} members."),
     )
@@ -232,10 +232,10 @@ pub(super) fn known_member<'g>(
     group: &'g ConsumerGroup,
     group_id: &str,
     member_id: &str,
-) -> Result<&'g Member, Refusal> {
+) -> Result<&'g Member, ApiError> {
     group.member(member_id).ok_or_else(|| {
         let message = format!("Member {member_id} is not a member of group {group_id}.");
-        Refusal::new(ErrorCode::UnknownMemberId, message)
+        ApiError::new(ErrorCode::UnknownMemberId, message)
     })
 }
 
@@ -244,7 +244,7 @@ fn find_or_create(
     builder: &mut StepBuilder<'_>,
     request: &Request,
     member_id: &str,
-) -> Result<Member, Refusal> {
+) -> Result<Member, ApiError> {
     let joins = request.member_epoch == 0;
     let reported = request.topic_partitions.as_deref();
     if let Some(instance) = &request.instance_id {
@@ -272,7 +272,7 @@ fn check_epoch(
     member: &Member,
     epoch: i32,
     reported: Option<&[ReportedPartitions]>,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     let missed_response =
         epoch == member.previous_epoch && reported.is_some_and(|owned| member.covers(owned));
     let relation = if epoch == 0 || epoch == member.epoch {
@@ -289,7 +289,7 @@ fn check_epoch(
          the group coordinator ({}). The member must abandon all its partitions and rejoin.",
         member.epoch
     );
-    Err(Refusal::new(ErrorCode::FencedMemberEpoch, message))
+    Err(ApiError::new(ErrorCode::FencedMemberEpoch, message))
 }
 
 /// Returns the member updated from the request. Omitted fields keep their values.

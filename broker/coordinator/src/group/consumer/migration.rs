@@ -4,11 +4,11 @@
 
 use std::collections::BTreeSet;
 
+use protocol::api_error::ApiError;
 use protocol::codec::DecodeError;
 use protocol::error_code::ErrorCode;
 
 use crate::group::classic::{ClassicGroup, MigratedMember, Protocol};
-use crate::group::common::error::Refusal;
 use crate::group::common::member_timers::{Timer, TimerChange};
 use crate::group::consumer::assignor::Assignment;
 use crate::group::consumer::embedded;
@@ -27,11 +27,11 @@ pub(crate) fn upgraded(
     group_id: &str,
     classic: &ClassicGroup,
     context: Context<'_>,
-) -> Result<(ConsumerGroup, Vec<ConsumerRecord>), Refusal> {
+) -> Result<(ConsumerGroup, Vec<ConsumerRecord>), ApiError> {
     let cannot_upgrade = |cause: &str| {
         let message =
             format!("Cannot upgrade classic group {group_id} to consumer group because {cause}.");
-        Refusal::new(ErrorCode::GroupIdNotFound, message)
+        ApiError::new(ErrorCode::GroupIdNotFound, message)
     };
     if !context.settings.migration.upgrade {
         return Err(cannot_upgrade("online upgrade is disabled"));

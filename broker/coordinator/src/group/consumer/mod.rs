@@ -31,7 +31,7 @@ pub(crate) mod records;
 pub mod requests;
 pub(crate) mod resolution;
 mod static_member;
-pub mod step;
+mod step;
 pub(crate) mod subscription;
 mod target;
 

@@ -8,18 +8,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use config::consumer_groups::Settings;
 use metadata::image::ClusterImage;
+use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 use protocol::messages::consumer_group_describe_response::DescribedGroup;
 use protocol::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
 use protocol::messages::consumer_group_heartbeat_response::ConsumerGroupHeartbeatResponse;
 use protocol::messages::leave_group_response::MemberResponse;
 
-use crate::group::classic::delayed::{Answer, Reply, Token};
+use crate::group::classic::delayed::{DelayedResponse, Reply, Token};
 use crate::group::classic::{
-    ClassicGroup, Joining, Leaving, Syncing, join_error_response, sync_error_response,
+    ClassicGroup, JoinRequest, LeavingMember, SyncRequest, join_error_response, sync_error_response,
 };
-pub use crate::group::common::client::Sender;
-use crate::group::common::error::Refusal;
+use crate::group::common::client::ClientInfo;
 use crate::group::consumer::group::ConsumerGroup;
 use crate::group::consumer::heartbeat::{heartbeat, validate};
 use crate::group::consumer::records::ConsumerRecord;
@@ -37,7 +37,7 @@ const BATCH_OVERHEAD_BYTES: usize = 61;
 
 /// A heartbeat response, and the patterns that must now be resolved.
 #[derive(Debug)]
-pub struct Heard {
+pub struct HeartbeatResult {
     pub response: ConsumerGroupHeartbeatResponse,
     pub resolve: BTreeSet<String>,
 }
@@ -53,9 +53,9 @@ impl Groups {
         &mut self,
         request: &ConsumerGroupHeartbeatRequest,
         version: i16,
-        sender: &Sender,
+        sender: &ClientInfo,
         (now, image): (Now, &ClusterImage),
-    ) -> GroupDecision<Result<Heard, Refusal>> {
+    ) -> GroupDecision<Result<HeartbeatResult, ApiError>> {
         let group_id = request.group_id.as_str();
         let settings = self.settings.consumer.of(group_id, image);
         let context = context(&settings, sender, now, image);
@@ -64,7 +64,7 @@ impl Groups {
             .and_then(|()| self.new_group(group_id, joins, context));
         let mut new_group = match begun {
             Ok(new_group) => new_group,
-            Err(refusal) => return GroupDecision::only(Err(refusal)),
+            Err(error) => return GroupDecision::only(Err(error)),
         };
         let known = self.consumer(group_id);
         let Some(group) = new_group
@@ -76,7 +76,7 @@ impl Groups {
         };
         let step = match heartbeat(group, request, context) {
             Ok(step) => step,
-            Err(refusal) => return GroupDecision::only(Err(refusal)),
+            Err(error) => return GroupDecision::only(Err(error)),
         };
         let records = new_group
             .iter()
@@ -92,7 +92,7 @@ impl Groups {
         decision.records.splice(0..0, records);
         decision.effects.splice(0..0, replies);
         with_response(decision, |(response, resolve)| {
-            Ok(Heard { response, resolve })
+            Ok(HeartbeatResult { response, resolve })
         })
     }
 
@@ -102,21 +102,21 @@ impl Groups {
         group_id: &str,
         joins: bool,
         context: Context<'_>,
-    ) -> Result<Option<NewGroup>, Refusal> {
+    ) -> Result<Option<NewGroup>, ApiError> {
         let empty = |records| {
             let group = ConsumerGroup::default();
             Ok(Some(NewGroup { group, records }))
         };
         match self.get(group_id).map(|group| &group.kind) {
             Some(Kind::Consumer(_)) => Ok(None),
-            Some(Kind::Share(_) | Kind::Streams(_)) => Err(Refusal::new(
+            Some(Kind::Share(_) | Kind::Streams(_)) => Err(ApiError::new(
                 ErrorCode::GroupIdNotFound,
                 format!("Group {group_id} is not a consumer group."),
             )),
             None | Some(Kind::Classic(_)) if !joins => Err(not_found(group_id)),
             None if self.groups.len() >= self.settings.groups_max => {
                 let message = "The coordinator has reached its maximum number of groups.";
-                Err(Refusal::new(ErrorCode::GroupMaxSizeReached, message))
+                Err(ApiError::new(ErrorCode::GroupMaxSizeReached, message))
             }
             None => empty(Vec::new()),
             Some(Kind::Classic(classic)) if classic.is_empty() => {
@@ -220,10 +220,10 @@ impl Groups {
     fn run_consumer_step<R>(
         &mut self,
         group_id: &str,
-        sender: &Sender,
+        sender: &ClientInfo,
         (now, image): (Now, &ClusterImage),
-        act: impl FnOnce(&ConsumerGroup, Context<'_>) -> Result<Step<R>, Refusal>,
-    ) -> GroupDecision<Result<R, Refusal>> {
+        act: impl FnOnce(&ConsumerGroup, Context<'_>) -> Result<Step<R>, ApiError>,
+    ) -> GroupDecision<Result<R, ApiError>> {
         let settings = self.settings.consumer.of(group_id, image);
         let context = context(&settings, sender, now, image);
         let Some(group) = self.consumer(group_id) else {
@@ -234,7 +234,7 @@ impl Groups {
                 let decision = self.apply_step(group_id, step, context);
                 with_response(decision, |(response, _)| Ok(response))
             }
-            Err(refusal) => GroupDecision::only(Err(refusal)),
+            Err(error) => GroupDecision::only(Err(error)),
         }
     }
 
@@ -242,10 +242,10 @@ impl Groups {
     pub(in crate::group) fn join_consumer(
         &mut self,
         group_id: &str,
-        joining: &Joining,
+        joining: &JoinRequest,
         at: (Now, &ClusterImage),
     ) -> GroupDecision<()> {
-        let sender = Sender {
+        let sender = ClientInfo {
             client_id: joining.client_id.clone(),
             client_host: joining.client_host.clone(),
             fresh_id: joining.fresh_id.clone(),
@@ -255,21 +255,24 @@ impl Groups {
         });
         let member_id = joining.member_id.as_str();
         reply(joined, joining.token, |joined| {
-            Answer::Join(joined.unwrap_or_else(|error| join_error_response(member_id, error)))
+            DelayedResponse::Join(
+                joined.unwrap_or_else(|error| join_error_response(member_id, error)),
+            )
         })
     }
 
     pub(in crate::group) fn sync_consumer(
         &mut self,
         group_id: &str,
-        syncing: &Syncing,
+        syncing: &SyncRequest,
         at: (Now, &ClusterImage),
     ) -> GroupDecision<()> {
-        let synced = self.run_consumer_step(group_id, &Sender::default(), at, |group, context| {
-            classic_member::sync(group, group_id, syncing, context)
-        });
+        let synced =
+            self.run_consumer_step(group_id, &ClientInfo::default(), at, |group, context| {
+                classic_member::sync(group, group_id, syncing, context)
+            });
         reply(synced, syncing.token, |synced| {
-            Answer::Sync(synced.unwrap_or_else(sync_error_response))
+            DelayedResponse::Sync(synced.unwrap_or_else(sync_error_response))
         })
     }
 
@@ -280,25 +283,25 @@ impl Groups {
         generation: i32,
         at: (Now, &ClusterImage),
     ) -> GroupDecision<ErrorCode> {
-        let result = self.run_consumer_step(group_id, &Sender::default(), at, |group, context| {
-            classic_member::heartbeat(group, group_id, identity, generation, context)
-        });
-        with_response(result, |result| {
-            result.unwrap_or_else(|refusal| refusal.error)
-        })
+        let result =
+            self.run_consumer_step(group_id, &ClientInfo::default(), at, |group, context| {
+                classic_member::heartbeat(group, group_id, identity, generation, context)
+            });
+        with_response(result, |result| result.unwrap_or_else(|error| error.code))
     }
 
     pub(in crate::group) fn leave_consumer(
         &mut self,
         group_id: &str,
-        leaving: &[Leaving],
+        leaving: &[LeavingMember],
         at: (Now, &ClusterImage),
     ) -> GroupDecision<Vec<MemberResponse>> {
-        let left = self.run_consumer_step(group_id, &Sender::default(), at, |group, context| {
-            let (removed, responses) = classic_member::leaving(group, group_id, leaving);
-            let removed = removed.iter().map(String::as_str).collect();
-            Ok(fence::fence(group, &removed, context, responses))
-        });
+        let left =
+            self.run_consumer_step(group_id, &ClientInfo::default(), at, |group, context| {
+                let (removed, responses) = classic_member::leaving(group, group_id, leaving);
+                let removed = removed.iter().map(String::as_str).collect();
+                Ok(fence::fence(group, &removed, context, responses))
+            });
         with_response(left, Result::unwrap_or_default)
     }
 
@@ -310,7 +313,7 @@ impl Groups {
         at: (Now, &ClusterImage),
     ) -> GroupDecision<()> {
         let resolved =
-            self.run_consumer_step(group_id, &Sender::default(), at, |group, context| {
+            self.run_consumer_step(group_id, &ClientInfo::default(), at, |group, context| {
                 Ok(resolution::resolved(group, topics, context))
             });
         // The group may have been deleted in the meantime.
@@ -339,7 +342,7 @@ impl Groups {
         let removed = due.iter().map(String::as_str).collect();
         let fenced = self.run_consumer_step(
             group_id,
-            &Sender::default(),
+            &ClientInfo::default(),
             (now, image),
             |group, context| Ok(fence::fence(group, &removed, context, ())),
         );
@@ -356,7 +359,7 @@ impl Groups {
             return;
         }
         let settings = self.settings.consumer.of(group_id, image);
-        let sender = Sender::default();
+        let sender = ClientInfo::default();
         let context = context(&settings, &sender, now, image);
         let Some(Kind::Consumer(group)) =
             self.groups.get_mut(group_id).map(|group| &mut group.kind)
@@ -399,7 +402,7 @@ impl Groups {
 
 fn context<'a>(
     settings: &'a Settings,
-    sender: &'a Sender,
+    sender: &'a ClientInfo,
     now: Now,
     image: &'a ClusterImage,
 ) -> Context<'a> {
@@ -413,14 +416,14 @@ fn context<'a>(
     }
 }
 
-fn not_found(group_id: &str) -> Refusal {
+fn not_found(group_id: &str) -> ApiError {
     let message = format!("Group {group_id} not found.");
-    Refusal::new(ErrorCode::GroupIdNotFound, message)
+    ApiError::new(ErrorCode::GroupIdNotFound, message)
 }
 
-fn too_large() -> Refusal {
+fn too_large() -> ApiError {
     let message = "The group's records would exceed the maximum batch size.";
-    Refusal::new(ErrorCode::UnknownServerError, message)
+    ApiError::new(ErrorCode::UnknownServerError, message)
 }
 
 fn classic_tombstone(group_id: &str) -> GroupRecord {
@@ -459,13 +462,13 @@ fn with_response<R, S>(
 
 /// Turns the response of a decision into a reply to the waiting request.
 fn reply<R>(
-    decision: GroupDecision<Result<R, Refusal>>,
+    decision: GroupDecision<Result<R, ApiError>>,
     token: Token,
-    respond: impl FnOnce(Result<R, ErrorCode>) -> Answer,
+    respond: impl FnOnce(Result<R, ErrorCode>) -> DelayedResponse,
 ) -> GroupDecision<()> {
     let mut delayed = None;
     let mut decision = with_response(decision, |result| {
-        delayed = Some(respond(result.map_err(|refusal| refusal.error)));
+        delayed = Some(respond(result.map_err(|error| error.code)));
     });
     decision
         .effects

@@ -10,9 +10,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use config::pattern::Pattern;
+use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 
-use crate::group::common::error::Refusal;
 use crate::group::common::member_timers::TimerChange;
 use crate::group::common::metadata_hash::hash_topics;
 use crate::group::consumer::group::ConsumerGroup;
@@ -44,7 +44,7 @@ pub(super) fn on_heartbeat(
     preview: Preview<'_>,
     before: Option<&str>,
     member: &Member,
-) -> Result<PatternChange, Refusal> {
+) -> Result<PatternChange, ApiError> {
     let group = builder.group;
     let after = member.pattern();
     let mut is_new = false;
@@ -60,7 +60,7 @@ pub(super) fn on_heartbeat(
             Some(text) if is_new => {
                 Pattern::compile(text).map_err(|invalid| {
                     let message = format!("SubscribedTopicRegex {invalid}");
-                    Refusal::new(ErrorCode::InvalidRegularExpression, message)
+                    ApiError::new(ErrorCode::InvalidRegularExpression, message)
                 })?;
                 PatternChange::Unresolved
             }

@@ -1,9 +1,9 @@
 //! Static members, which have an instance id. They may leave temporarily and rejoin with another
 //! member id without a rebalance. Pure.
 
+use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 
-use crate::group::common::error::Refusal;
 use crate::group::consumer::group::ConsumerGroup;
 use crate::group::consumer::member::{LEAVE_STATIC_EPOCH, Member};
 use crate::group::consumer::records::ConsumerRecord;
@@ -17,17 +17,17 @@ pub(super) fn find<'g>(
     group: &'g ConsumerGroup,
     instance: &str,
     member_id: &str,
-) -> Result<&'g Member, Refusal> {
+) -> Result<&'g Member, ApiError> {
     let Some(member) = group.static_member(instance) else {
         let message = format!("Instance id {instance} is unknown.");
-        return Err(Refusal::new(ErrorCode::UnknownMemberId, message));
+        return Err(ApiError::new(ErrorCode::UnknownMemberId, message));
     };
     if member.id != member_id {
         let message = format!(
             "Static member {member_id} with instance id {instance} was fenced by member {}.",
             member.id
         );
-        return Err(Refusal::new(ErrorCode::FencedInstanceId, message));
+        return Err(ApiError::new(ErrorCode::FencedInstanceId, message));
     }
     Ok(member)
 }
@@ -43,7 +43,7 @@ pub(super) fn join(
     instance: &str,
     member_id: &str,
     joins_by_classic: bool,
-) -> Result<Member, Refusal> {
+) -> Result<Member, ApiError> {
     let Some(old) = builder.group.static_member(instance) else {
         // An existing member that only now sends an instance id keeps its state.
         return Ok(builder
@@ -59,7 +59,7 @@ pub(super) fn join(
              the instance id is owned by {} member.",
             old.id
         );
-        return Err(Refusal::new(ErrorCode::UnreleasedInstanceId, message));
+        return Err(ApiError::new(ErrorCode::UnreleasedInstanceId, message));
     }
     let mut new = old.clone();
     member_id.clone_into(&mut new.id);

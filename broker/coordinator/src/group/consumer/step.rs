@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use config::consumer_groups::Settings;
 use metadata::image::ClusterImage;
+use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 use protocol::messages::consumer_group_heartbeat_request::TopicPartitions as ReportedPartitions;
 
-pub use crate::group::common::error::Refusal;
 use crate::group::common::member_timers::{Timer, TimerChange};
 use crate::group::consumer::assignor::Assignment;
 use crate::group::consumer::group::ConsumerGroup;
@@ -152,7 +152,7 @@ impl<'a> StepBuilder<'a> {
         (target_epoch, target): (i32, &Assignment),
         subscription_changed: bool,
         reported: Option<&[ReportedPartitions]>,
-    ) -> Result<Member, Refusal> {
+    ) -> Result<Member, ApiError> {
         if !subscription_changed && member.is_reconciled_to(target_epoch) {
             return Ok(member);
         }
@@ -172,7 +172,7 @@ impl<'a> StepBuilder<'a> {
         .map_err(|_| {
             let message = "The consumer group member is in a unknown state. The member must \
                            abandon all its partitions and rejoin.";
-            Refusal::new(ErrorCode::FencedMemberEpoch, message)
+            ApiError::new(ErrorCode::FencedMemberEpoch, message)
         })?;
         if next != member {
             self.records.push(ConsumerRecord::current(&next));

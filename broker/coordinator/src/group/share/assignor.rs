@@ -29,7 +29,7 @@ pub(super) fn assign(members: &[Subscriber], ready: &Partitions) -> Vec<Partitio
         pools
             .entry(subscribers)
             .or_default()
-            .extend(ready.range((topic, 0)..=(topic, i32::MAX)));
+            .extend(ready.range(PartitionId::new(topic, 0)..=PartitionId::new(topic, i32::MAX)));
     }
     let mut assigned = vec![Partitions::new(); members.len()];
     for (mut subscribers, pool) in pools.into_iter().filter(|(_, pool)| !pool.is_empty()) {

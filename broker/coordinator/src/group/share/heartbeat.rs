@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 use protocol::messages::coordinator::share_group_current_member_assignment_value as current;
 use protocol::messages::coordinator::share_group_target_assignment_member_value::TopicPartition;
@@ -14,13 +15,12 @@ use protocol::messages::share_group_heartbeat_response::{
 };
 
 use super::assignor::{self, Subscriber};
-use super::states::Change;
+use super::states::StateOperations;
 use super::{Assigned, Current, ShareGroup, ShareRecord, Target, partition_ids};
-use crate::group::common::client::Sender;
-use crate::group::common::error::Refusal;
+use crate::group::common::client::ClientInfo;
 use crate::group::common::lists::by_key;
 use crate::group::common::validation::{check_epoch, check_ids, require};
-use crate::group::turn::{Turn, TurnBasedGroup as _};
+use crate::group::operation::{OperationContext, ShareOrStreamsGroup as _};
 
 const LEAVE_EPOCH: i32 = -1;
 
@@ -28,7 +28,7 @@ const LEAVE_EPOCH: i32 = -1;
 ///
 /// # Errors
 /// A field is missing or invalid.
-pub fn validate(request: &Request) -> Result<(), Refusal> {
+pub fn validate(request: &Request) -> Result<(), ApiError> {
     let check = |condition, message| require(condition, ErrorCode::InvalidRequest, message);
     check_ids(
         &request.member_id,
@@ -52,12 +52,12 @@ impl ShareGroup {
     ///
     /// # Errors
     /// The member is unknown or fenced, the group is full, or a record would be too large.
-    pub fn hear(
+    pub fn begin_heartbeat(
         &mut self,
-        context: &mut Turn<'_>,
+        context: &mut OperationContext<'_>,
         request: &Request,
-        sender: &Sender,
-    ) -> Result<Change, Refusal> {
+        sender: &ClientInfo,
+    ) -> Result<StateOperations, ApiError> {
         let id = &request.member_id;
         let before = self.stored.members.get(id);
         match (before, request.member_epoch) {
@@ -66,7 +66,7 @@ impl ShareGroup {
             (Some(_), 0) => {}
             (Some(_), LEAVE_EPOCH) => {
                 self.remove_member(context, id);
-                return Ok(Change::new());
+                return Ok(StateOperations::new());
             }
             (Some(_), epoch) => check_epoch(self.stored.current.get(id).is_some_and(|current| {
                 [current.member_epoch, current.previous_member_epoch].contains(&epoch)
@@ -100,11 +100,11 @@ impl ShareGroup {
     ///
     /// # Errors
     /// The member was removed after the first phase.
-    pub fn answer(
+    pub fn finish_heartbeat(
         &mut self,
-        context: &mut Turn<'_>,
+        context: &mut OperationContext<'_>,
         request: &Request,
-    ) -> Result<Response, Refusal> {
+    ) -> Result<Response, ApiError> {
         let id = &request.member_id;
         if request.member_epoch == LEAVE_EPOCH {
             return Ok(Response {
@@ -160,7 +160,7 @@ impl ShareGroup {
     /// computed.
     fn next_partitions(
         &self,
-        context: &Turn<'_>,
+        context: &OperationContext<'_>,
         request: &Request,
         before: &Current,
     ) -> Vec<current::TopicPartitions> {
@@ -197,7 +197,7 @@ impl ShareGroup {
         assigned
     }
 
-    fn assign(&mut self, context: &mut Turn<'_>) {
+    fn assign(&mut self, context: &mut OperationContext<'_>) {
         let subscribers = self.stored.members.iter().map(|(id, member)| {
             let target = self
                 .stored

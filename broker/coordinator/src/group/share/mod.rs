@@ -13,8 +13,8 @@ mod tests;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use config::group_overrides::Membership;
 use config::groups::GroupSettings;
-use config::of_group::Membership;
 use metadata::image::ClusterImage;
 use protocol::messages::coordinator::share_group_current_member_assignment_value::ShareGroupCurrentMemberAssignmentValue as Current;
 use protocol::messages::coordinator::share_group_member_metadata_value::ShareGroupMemberMetadataValue as Member;
@@ -28,8 +28,8 @@ use protocol::types::Uuid;
 use crate::group::Kind;
 use crate::group::common::member_timers::MemberTimers;
 use crate::group::common::metadata_hash::hash_topics;
+use crate::group::operation::{OperationContext, ShareOrStreamsGroup};
 use crate::group::stored::stored_records;
-use crate::group::turn::{Turn, TurnBasedGroup};
 
 stored_records! {
     Share, ShareRecord,
@@ -81,7 +81,7 @@ impl ShareGroup {
         hash_topics(self.topic_names().into_iter(), image)
     }
 
-    fn bump_epoch(&mut self, context: &mut Turn<'_>) {
+    fn bump_epoch(&mut self, context: &mut OperationContext<'_>) {
         let epoch = Epoch {
             epoch: self.stored.group_epoch() + 1,
             metadata_hash: self.metadata_hash(context.image),
@@ -90,7 +90,7 @@ impl ShareGroup {
     }
 }
 
-impl TurnBasedGroup for ShareGroup {
+impl ShareOrStreamsGroup for ShareGroup {
     const NAME: &str = "share";
     const REPLACES_CLASSIC: bool = false;
 
@@ -122,7 +122,7 @@ impl TurnBasedGroup for ShareGroup {
         &mut self.timers
     }
 
-    fn remove_member(&mut self, context: &mut Turn<'_>, member_id: &str) {
+    fn remove_member(&mut self, context: &mut OperationContext<'_>, member_id: &str) {
         for tombstone in ShareRecord::member_tombstones(member_id) {
             self.stored.write(context, tombstone);
         }
@@ -130,7 +130,7 @@ impl TurnBasedGroup for ShareGroup {
         self.bump_epoch(context);
     }
 
-    fn loaded(&mut self, context: &Turn<'_>) {
+    fn loaded(&mut self, context: &OperationContext<'_>) {
         for member_id in self.stored.members.keys() {
             context.renew_session(&mut self.timers, member_id);
         }
@@ -138,5 +138,7 @@ impl TurnBasedGroup for ShareGroup {
 }
 
 fn partition_ids(topic: Uuid, indexes: &[i32]) -> impl Iterator<Item = PartitionId> {
-    indexes.iter().map(move |index| (topic, *index))
+    indexes
+        .iter()
+        .map(move |index| PartitionId::new(topic, *index))
 }

@@ -15,6 +15,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use metadata::image::{ClusterImage, TopicImage};
+use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 use protocol::messages::coordinator::share_group_state_partition_metadata_value::{
     TopicInfo, TopicPartitionsInfo,
@@ -23,15 +24,14 @@ use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 
 use super::{Partitions, ShareGroup, ShareRecord, States, partition_ids};
-use crate::group::common::error::Refusal;
 use crate::group::common::lists::by_key;
 use crate::group::common::validation::require;
-use crate::group::turn::Turn;
+use crate::group::operation::OperationContext;
 use crate::share::state::{NO_OFFSET, Operation};
 
 /// Operations for the share coordinators. [`ShareGroup::end_change`] must follow unless it is
 /// empty.
-pub type Change = Vec<(PartitionId, Operation)>;
+pub type StateOperations = Vec<(PartitionId, Operation)>;
 
 /// The group's state partition metadata, restricted to existing topics.
 struct StateMetadata {
@@ -43,7 +43,7 @@ struct StateMetadata {
 impl StateMetadata {
     fn has_topic(&self, topic_id: Uuid) -> bool {
         let of_topic = |set: &Partitions| {
-            set.range((topic_id, 0)..=(topic_id, i32::MAX))
+            set.range(PartitionId::new(topic_id, 0)..=PartitionId::new(topic_id, i32::MAX))
                 .next()
                 .is_some()
         };
@@ -52,7 +52,7 @@ impl StateMetadata {
 
     /// Returns the start offset for a partition that has no state yet.
     fn start_offset(&self, id: PartitionId) -> i64 {
-        let was_added = self.has_topic(id.0) && !self.initializing.contains(&id);
+        let was_added = self.has_topic(id.topic_id) && !self.initializing.contains(&id);
         if was_added { 0 } else { NO_OFFSET }
     }
 }
@@ -86,7 +86,11 @@ impl ShareGroup {
 
     /// Records the metadata and bumps the group epoch, so that a later change fences one still in
     /// flight.
-    fn record(&mut self, context: &mut Turn<'_>, metadata: StateMetadata) -> Result<(), Refusal> {
+    fn record(
+        &mut self,
+        context: &mut OperationContext<'_>,
+        metadata: StateMetadata,
+    ) -> Result<(), ApiError> {
         let name = |id| {
             context
                 .image
@@ -119,16 +123,16 @@ impl ShareGroup {
         Ok(())
     }
 
-    pub(super) fn is_busy(&self, context: &Turn<'_>) -> bool {
+    pub(super) fn is_busy(&self, context: &OperationContext<'_>) -> bool {
         context.now.monotonic < self.busy_until
     }
 
     fn begin(
         &mut self,
-        context: &mut Turn<'_>,
+        context: &mut OperationContext<'_>,
         metadata: StateMetadata,
-        change: Change,
-    ) -> Result<Change, Refusal> {
+        change: StateOperations,
+    ) -> Result<StateOperations, ApiError> {
         if !change.is_empty() {
             self.record(context, metadata)?;
             self.busy_until = context.now.monotonic + context.settings.share.initialize_retry;
@@ -138,12 +142,12 @@ impl ShareGroup {
 
     fn initialize(
         &mut self,
-        context: &mut Turn<'_>,
+        context: &mut OperationContext<'_>,
         starts: Vec<(PartitionId, i64)>,
-    ) -> Result<Change, Refusal> {
+    ) -> Result<StateOperations, ApiError> {
         let mut metadata = self.metadata(context.image);
         let state_epoch = self.stored.group_epoch() + 1;
-        for ((topic_id, _), _) in &starts {
+        for (PartitionId { topic_id, .. }, _) in &starts {
             if !metadata.has_topic(*topic_id)
                 && let Some(topic) = context.image.topic_by_id(*topic_id)
             {
@@ -164,10 +168,13 @@ impl ShareGroup {
     }
 
     /// Handles subscribed topics that were created, deleted or expanded.
-    pub(super) fn refresh_topics(&mut self, context: &mut Turn<'_>) -> Result<Change, Refusal> {
+    pub(super) fn refresh_topics(
+        &mut self,
+        context: &mut OperationContext<'_>,
+    ) -> Result<StateOperations, ApiError> {
         let position = (context.image.applied.offset, self.stored.group_epoch());
         if self.is_busy(context) || self.complete_at == Some(position) {
-            return Ok(Change::new());
+            return Ok(StateOperations::new());
         }
         let metadata = self.metadata(context.image);
         let subscribed = self
@@ -187,10 +194,10 @@ impl ShareGroup {
             self.bump_epoch(context);
         }
         self.complete_at = Some((context.image.applied.offset, self.stored.group_epoch()));
-        Ok(Change::new())
+        Ok(StateOperations::new())
     }
 
-    fn check_idle(&self, context: &Turn<'_>) -> Result<(), Refusal> {
+    fn check_idle(&self, context: &OperationContext<'_>) -> Result<(), ApiError> {
         require(
             self.stored.is_empty(),
             ErrorCode::NonEmptyGroup,
@@ -209,9 +216,9 @@ impl ShareGroup {
     /// The group has members, or another change is in progress.
     pub fn begin_reset(
         &mut self,
-        context: &mut Turn<'_>,
+        context: &mut OperationContext<'_>,
         starts: Vec<(PartitionId, i64)>,
-    ) -> Result<Change, Refusal> {
+    ) -> Result<StateOperations, ApiError> {
         self.check_idle(context)?;
         self.initialize(context, starts)
     }
@@ -222,16 +229,16 @@ impl ShareGroup {
     /// As [`Self::begin_reset`].
     pub fn begin_deletion(
         &mut self,
-        context: &mut Turn<'_>,
+        context: &mut OperationContext<'_>,
         is_selected: impl Fn(&Uuid) -> bool,
-    ) -> Result<Change, Refusal> {
+    ) -> Result<StateOperations, ApiError> {
         self.check_idle(context)?;
         let mut metadata = self.metadata(context.image);
         for set in [&mut metadata.initializing, &mut metadata.initialized] {
             metadata
                 .deleting
-                .extend(set.iter().map(|id| id.0).filter(&is_selected));
-            set.retain(|id| !is_selected(&id.0));
+                .extend(set.iter().map(|id| id.topic_id).filter(&is_selected));
+            set.retain(|id| !is_selected(&id.topic_id));
         }
         let topics = metadata
             .deleting
@@ -258,25 +265,25 @@ impl ShareGroup {
     /// The record would exceed the maximum batch size.
     pub fn end_change(
         &mut self,
-        context: &mut Turn<'_>,
-        change: &Change,
+        context: &mut OperationContext<'_>,
+        change: &StateOperations,
         has_failed: impl Fn(&PartitionId) -> bool,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         let mut metadata = self.metadata(context.image);
         let unfinished: BTreeSet<Uuid> = change
             .iter()
             .filter(|(id, _)| has_failed(id))
-            .map(|(id, _)| id.0)
+            .map(|(id, _)| id.topic_id)
             .collect();
         for (id, operation) in change.iter().filter(|(id, _)| !has_failed(id)) {
             if *operation != Operation::Delete {
                 // The topic's state may have been deleted in the meantime.
-                if metadata.has_topic(id.0) {
+                if metadata.has_topic(id.topic_id) {
                     metadata.initializing.remove(id);
                     metadata.initialized.insert(*id);
                 }
-            } else if !unfinished.contains(&id.0) {
-                metadata.deleting.remove(&id.0);
+            } else if !unfinished.contains(&id.topic_id) {
+                metadata.deleting.remove(&id.topic_id);
             }
         }
         if !unfinished.is_empty() {
@@ -299,5 +306,5 @@ impl ShareGroup {
 }
 
 fn all_partitions(topic: &TopicImage) -> impl Iterator<Item = PartitionId> {
-    (0..topic.partition_count()).map(|index| (topic.id, index))
+    (0..topic.partition_count()).map(|index| PartitionId::new(topic.id, index))
 }

@@ -8,11 +8,12 @@ use metadata::records::MetadataRecord;
 use protocol::error_code::ErrorCode;
 use protocol::messages::metadata::partition_record::PartitionRecord;
 use protocol::messages::share_group_heartbeat_request::ShareGroupHeartbeatRequest;
+use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 
 use super::assignor::{Subscriber, assign};
 use super::{Partitions, ShareGroup};
-use crate::group::common::client::Sender;
+use crate::group::common::client::ClientInfo;
 use crate::group::harness::{GROUP, Harness};
 use crate::share::state::{NO_OFFSET, Operation};
 
@@ -31,11 +32,11 @@ fn send_heartbeat(
         subscribed_topic_names: Some(vec!["t".into()]),
     };
     let response = harness.run_operation(|group: &mut ShareGroup, context| {
-        let change = group.hear(context, &request, &Sender::default())?;
+        let change = group.begin_heartbeat(context, &request, &ClientInfo::default())?;
         if !change.is_empty() {
             group.end_change(context, &change, |_| fails)?;
         }
-        group.answer(context, &request)
+        group.finish_heartbeat(context, &request)
     })?;
     Ok((
         response.member_epoch,
@@ -74,11 +75,11 @@ fn initialized_by_join(harness: &mut Harness, fails: impl Fn(i32) -> bool) -> Ve
         ..Default::default()
     };
     let change = harness.run_operation(|group: &mut ShareGroup, context| {
-        let change = group.hear(context, &request, &Sender::default())?;
-        group.end_change(context, &change, |id| fails(id.1))?;
+        let change = group.begin_heartbeat(context, &request, &ClientInfo::default())?;
+        group.end_change(context, &change, |id| fails(id.index))?;
         Ok(change)
     });
-    let start_of = |((_, index), operation)| {
+    let start_of = |(PartitionId { index, .. }, operation)| {
         let Operation::Initialize { start_offset, .. } = operation else {
             panic!("{operation:?}");
         };
@@ -93,7 +94,7 @@ fn only_added_partitions_start_at_offset_zero() {
     let topic_id = harness.image.topic("t").unwrap().id;
     // neither a reset of one partition nor a failed attempt makes the others count as added
     let reset = harness.run_operation(|group: &mut ShareGroup, context| {
-        let change = group.begin_reset(context, vec![((topic_id, 0), 7)])?;
+        let change = group.begin_reset(context, vec![(PartitionId::new(topic_id, 0), 7)])?;
         group.end_change(context, &change, |_| false)
     });
     reset.unwrap();
@@ -176,7 +177,9 @@ fn an_interrupted_deletion_is_remembered() {
 #[test]
 fn every_member_and_every_partition_is_assigned() {
     for count in 1..20 {
-        let ready: Partitions = (0..count).map(|index| (Uuid::ZERO, index)).collect();
+        let ready: Partitions = (0..count)
+            .map(|index| PartitionId::new(Uuid::ZERO, index))
+            .collect();
         let mut assigned = Vec::new();
         for members in (1..30).chain([7, 25, 2]) {
             assigned.resize(members, Partitions::new());

@@ -2,6 +2,7 @@
 
 use std::rc::Rc;
 
+use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 use protocol::messages::coordinator::streams_group_metadata_value::LastAssignmentConfig;
 use protocol::messages::coordinator::streams_group_target_assignment_member_value as target;
@@ -17,10 +18,9 @@ use super::reconcile::UNRELEASED;
 use super::request::{self, LEAVE_EPOCH};
 use super::tasks::{self, Tasks};
 use super::{Assigned, Epoch, StreamsGroup, StreamsRecord, Target, Topology};
-use crate::group::common::client::Sender;
-use crate::group::common::error::Refusal;
+use crate::group::common::client::ClientInfo;
 use crate::group::common::validation::{check_epoch, require};
-use crate::group::turn::{Turn, TurnBasedGroup as _};
+use crate::group::operation::{OperationContext, ShareOrStreamsGroup as _};
 
 const STALE_TOPOLOGY: i8 = 0;
 const SHUTDOWN_APPLICATION: i8 = 4;
@@ -34,10 +34,10 @@ impl StreamsGroup {
     /// record would be too large.
     pub fn heartbeat(
         &mut self,
-        context: &mut Turn<'_>,
+        context: &mut OperationContext<'_>,
         request: &Request,
-        sender: &Sender,
-    ) -> Result<(Response, Vec<CreatableTopic>), Refusal> {
+        sender: &ClientInfo,
+    ) -> Result<(Response, Vec<CreatableTopic>), ApiError> {
         let id = &request.member_id;
         let owned = request::owned_tasks(request);
         let before = self.stored.current.get(id).cloned().unwrap_or_default();
@@ -112,11 +112,11 @@ impl StreamsGroup {
     /// changed.
     fn update_member(
         &mut self,
-        context: &mut Turn<'_>,
+        context: &mut OperationContext<'_>,
         request: &Request,
-        sender: &Sender,
+        sender: &ClientInfo,
         owned: Option<&Tasks>,
-    ) -> Result<Rc<Layout>, Refusal> {
+    ) -> Result<Rc<Layout>, ApiError> {
         let id = &request.member_id;
         let sent_topology = request::topology(request);
         let member = request::member(request, sender, self.stored.members.get(id));
@@ -189,7 +189,11 @@ impl StreamsGroup {
     }
 
     /// Computes a new target assignment if one is due. Returns the reason if it is delayed.
-    fn assign_if_due(&mut self, context: &mut Turn<'_>, layout: &Layout) -> Option<&'static str> {
+    fn assign_if_due(
+        &mut self,
+        context: &mut OperationContext<'_>,
+        layout: &Layout,
+    ) -> Option<&'static str> {
         if context.now.monotonic < self.delayed_until {
             return Some("initial rebalance delay");
         }

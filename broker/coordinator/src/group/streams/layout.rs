@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use metadata::image::ClusterImage;
+use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 use protocol::messages::coordinator::streams_group_topology_value::{Subtopology, TopicInfo};
 use protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
@@ -13,7 +14,6 @@ use protocol::messages::streams_group_heartbeat_response::Status;
 use super::request::TASKS_MAX;
 use super::tasks::Tasks;
 use super::{MISSING_INTERNAL_TOPICS, Topology};
-use crate::group::common::error::Refusal;
 use crate::group::common::metadata_hash::hash_topics;
 use crate::group::common::validation::require;
 
@@ -66,7 +66,7 @@ impl Layout {
     ///
     /// # Errors
     /// The topology is invalid regardless of which topics exist.
-    pub(super) fn new(topology: &Topology, image: &ClusterImage) -> Result<Self, Refusal> {
+    pub(super) fn new(topology: &Topology, image: &ClusterImage) -> Result<Self, ApiError> {
         let all = &topology.subtopologies;
         let changelogs = all
             .iter()
@@ -86,13 +86,13 @@ impl Layout {
                 })
             }
             Err(LayoutError::Invalid(message)) => {
-                return Err(Refusal::new(ErrorCode::StreamsInvalidTopology, message));
+                return Err(ApiError::new(ErrorCode::StreamsInvalidTopology, message));
             }
         }
         Ok(layout)
     }
 
-    pub(super) fn check_tasks(&self, owned: &Tasks) -> Result<(), Refusal> {
+    pub(super) fn check_tasks(&self, owned: &Tasks) -> Result<(), ApiError> {
         let are_known = owned.keys().all(|(_, (subtopology, partition))| {
             self.subtopologies
                 .get(subtopology)

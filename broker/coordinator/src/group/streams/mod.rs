@@ -14,8 +14,8 @@ mod tests;
 use std::rc::Rc;
 use std::time::Duration;
 
+use config::group_overrides::Membership;
 use config::groups::GroupSettings;
-use config::of_group::Membership;
 use metadata::image::ClusterImage;
 use protocol::messages::coordinator::streams_group_current_member_assignment_value::StreamsGroupCurrentMemberAssignmentValue as Current;
 use protocol::messages::coordinator::streams_group_member_metadata_value::StreamsGroupMemberMetadataValue as Member;
@@ -27,8 +27,8 @@ use protocol::messages::coordinator::streams_group_topology_value::StreamsGroupT
 use self::layout::Layout;
 use crate::group::Kind;
 use crate::group::common::member_timers::MemberTimers;
+use crate::group::operation::{OperationContext, ShareOrStreamsGroup};
 use crate::group::stored::stored_records;
-use crate::group::turn::{Turn, TurnBasedGroup};
 
 stored_records! {
     Streams, StreamsRecord,
@@ -93,7 +93,7 @@ impl StreamsGroup {
     }
 }
 
-impl TurnBasedGroup for StreamsGroup {
+impl ShareOrStreamsGroup for StreamsGroup {
     const NAME: &str = "streams";
     const REPLACES_CLASSIC: bool = true;
 
@@ -125,7 +125,7 @@ impl TurnBasedGroup for StreamsGroup {
         &mut self.timers
     }
 
-    fn remove_member(&mut self, context: &mut Turn<'_>, member_id: &str) {
+    fn remove_member(&mut self, context: &mut OperationContext<'_>, member_id: &str) {
         self.bump_endpoint_epoch(member_id);
         let epoch = Epoch {
             epoch: self.stored.group_epoch() + 1,
@@ -142,7 +142,7 @@ impl TurnBasedGroup for StreamsGroup {
         }
     }
 
-    fn loaded(&mut self, context: &Turn<'_>) {
+    fn loaded(&mut self, context: &OperationContext<'_>) {
         for member_id in self.stored.members.keys() {
             context.renew_session(&mut self.timers, member_id);
             self.stored

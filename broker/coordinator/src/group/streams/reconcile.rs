@@ -3,13 +3,13 @@
 //! A member revokes tasks first, and receives a task only when it is free: no two members run it,
 //! and no two members of one process use its state directory.
 
-use config::of_group::millis;
+use config::group_overrides::millis;
 use protocol::messages::coordinator::streams_group_current_member_assignment_value::TaskIds;
 
 use super::tasks::{self, Role, Tasks};
 use super::{Current, Stored, StreamsGroup, StreamsRecord};
 use crate::group::common::member_timers::{MemberTimers, Timer};
-use crate::group::turn::Turn;
+use crate::group::operation::OperationContext;
 
 pub(super) const STABLE: i8 = 1;
 /// The member keeps its epoch until it has revoked tasks.
@@ -22,7 +22,7 @@ impl StreamsGroup {
     /// any.
     pub(super) fn reconcile(
         &mut self,
-        context: &mut Turn<'_>,
+        context: &mut OperationContext<'_>,
         id: &str,
         before: &Current,
         owned: Option<&Tasks>,
@@ -103,7 +103,7 @@ impl StreamsGroup {
 impl Stored {
     pub(super) fn update_revocation_timer(
         &self,
-        context: &Turn<'_>,
+        context: &OperationContext<'_>,
         timers: &mut MemberTimers,
         id: &str,
     ) {

@@ -2,6 +2,7 @@
 
 use metadata::image::is_internal_topic;
 use metadata::topic_names;
+use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 use protocol::messages::coordinator::streams_group_member_metadata_value::{Endpoint, KeyValue};
 use protocol::messages::coordinator::streams_group_topology_value::{
@@ -13,8 +14,7 @@ use protocol::messages::streams_group_heartbeat_request::{
 
 use super::tasks::{self, Tasks};
 use super::{Member, Topology};
-use crate::group::common::client::Sender;
-use crate::group::common::error::Refusal;
+use crate::group::common::client::ClientInfo;
 use crate::group::common::validation::{check_ids, require};
 
 /// The epoch with which a member leaves. The next lower one would be a static member's temporary
@@ -50,7 +50,7 @@ pub fn topics(request: &Request) -> impl Iterator<Item = &String> {
 ///
 /// # Errors
 /// A field or the topology is invalid or unsupported.
-pub fn validate(request: &Request) -> Result<(), Refusal> {
+pub fn validate(request: &Request) -> Result<(), ApiError> {
     let of_topology =
         |condition, message| require(condition, ErrorCode::StreamsInvalidTopology, message);
     of_topology(
@@ -70,7 +70,7 @@ pub fn validate(request: &Request) -> Result<(), Refusal> {
     )
 }
 
-fn validate_member(request: &Request) -> Result<(), Refusal> {
+fn validate_member(request: &Request) -> Result<(), ApiError> {
     let check = |condition, message| require(condition, ErrorCode::InvalidRequest, message);
     check(
         request.instance_id.is_none(),
@@ -143,7 +143,7 @@ pub(super) fn owned_tasks(request: &Request) -> Option<Tasks> {
 }
 
 /// Returns the member updated from the request. Omitted fields keep their values.
-pub(super) fn member(request: &Request, sender: &Sender, before: Option<&Member>) -> Member {
+pub(super) fn member(request: &Request, sender: &ClientInfo, before: Option<&Member>) -> Member {
     let new = || Member {
         rack_id: None,
         user_endpoint: None,

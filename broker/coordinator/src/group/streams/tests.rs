@@ -13,7 +13,7 @@ use super::assignor::{Candidate, assign};
 use super::layout::{Layout, SubtopologyLayout};
 use super::tasks::{Role, Tasks};
 use super::{StreamsGroup, request};
-use crate::group::common::client::Sender;
+use crate::group::common::client::ClientInfo;
 use crate::group::harness::{GROUP, Harness, joining};
 
 fn reading(id: &str, topic: &str) -> Subtopology {
@@ -48,7 +48,7 @@ fn send_heartbeat(
         ..Default::default()
     };
     let (response, _) = harness.run_operation(|group: &mut StreamsGroup, context| {
-        group.heartbeat(context, &request, &Sender::default())
+        group.heartbeat(context, &request, &ClientInfo::default())
     })?;
     Ok((
         response.member_epoch,
@@ -169,7 +169,7 @@ fn internal_topics_follow_their_sources() {
             ..Default::default()
         };
         let layout = Layout::new(&request::topology(&sent).unwrap(), &Harness::new().image)
-            .map_err(|refusal| refusal.error)?;
+            .map_err(|error| error.code)?;
         Ok((
             layout.not_ready.unwrap().status_code,
             layout

@@ -20,7 +20,7 @@ use protocol::messages::fetch_snapshot_response::{self, FetchSnapshotResponse, P
 use protocol::messages::vote_request::VoteRequest;
 use protocol::messages::vote_response::{self, VoteResponse};
 use protocol::types::Uuid;
-use raft::{Answer, Outcome, Position, ReplicaKey, Request};
+use raft::{Outcome, Position, ReplicaKey, Request, Response};
 
 use crate::driver::peers::Address;
 use crate::driver::rpc::code_of;
@@ -93,7 +93,7 @@ macro_rules! endpoints {
 }
 
 fn error_of(outcome: &Outcome) -> i16 {
-    let code = if let Outcome::Refused(refusal) = outcome {
+    let code = if let Outcome::Rejected(refusal) = outcome {
         code_of(*refusal)
     } else {
         ErrorCode::None
@@ -126,13 +126,13 @@ pub(crate) fn vote(request: &VoteRequest, cluster_id: &str) -> Result<Request, E
     }))
 }
 
-pub(crate) fn build_vote_response(answer: &Answer, leader: Option<&Leader>) -> VoteResponse {
+pub(crate) fn build_vote_response(response: &Response, leader: Option<&Leader>) -> VoteResponse {
     let partition = vote_response::PartitionData {
         partition_index: 0,
-        error_code: error_of(&answer.outcome),
+        error_code: error_of(&response.outcome),
         leader_id: id_of(leader),
-        leader_epoch: answer.epoch,
-        vote_granted: answer.outcome == Outcome::Vote { granted: true },
+        leader_epoch: response.epoch,
+        vote_granted: response.outcome == Outcome::Vote { granted: true },
     };
     VoteResponse {
         topics: vec![vote_response::TopicData {
@@ -165,14 +165,14 @@ pub(crate) fn begin_epoch(
 }
 
 pub(crate) fn build_begin_epoch_response(
-    answer: &Answer,
+    response: &Response,
     leader: Option<&Leader>,
 ) -> BeginQuorumEpochResponse {
     let partition = begin_quorum_epoch_response::PartitionData {
         partition_index: 0,
-        error_code: error_of(&answer.outcome),
+        error_code: error_of(&response.outcome),
         leader_id: id_of(leader),
-        leader_epoch: answer.epoch,
+        leader_epoch: response.epoch,
     };
     BeginQuorumEpochResponse {
         topics: vec![begin_quorum_epoch_response::TopicData {
@@ -213,14 +213,14 @@ pub(crate) fn end_epoch(
 }
 
 pub(crate) fn build_end_epoch_response(
-    answer: &Answer,
+    response: &Response,
     leader: Option<&Leader>,
 ) -> EndQuorumEpochResponse {
     let partition = end_quorum_epoch_response::PartitionData {
         partition_index: 0,
-        error_code: error_of(&answer.outcome),
+        error_code: error_of(&response.outcome),
         leader_id: id_of(leader),
-        leader_epoch: answer.epoch,
+        leader_epoch: response.epoch,
     };
     EndQuorumEpochResponse {
         topics: vec![end_quorum_epoch_response::TopicData {
@@ -269,30 +269,30 @@ pub(crate) fn fetch(
 
 /// Builds a `Fetch` response. `records` were read from the offset that `answer` names.
 pub(crate) fn build_fetch_response(
-    answer: &Answer,
+    response: &Response,
     leader: Option<&Leader>,
     log_start: i64,
     records: Bytes,
 ) -> FetchResponse {
     let mut partition = PartitionData {
-        error_code: error_of(&answer.outcome),
+        error_code: error_of(&response.outcome),
         high_watermark: -1,
         log_start_offset: log_start,
         current_leader: LeaderIdAndEpoch {
             leader_id: id_of(leader),
-            leader_epoch: answer.epoch,
+            leader_epoch: response.epoch,
         },
         records: Some(records),
         ..Default::default()
     };
-    if let Outcome::Records { high_watermark, .. } = &answer.outcome {
+    if let Outcome::Records { high_watermark, .. } = &response.outcome {
         partition.high_watermark = *high_watermark;
-    } else if let Outcome::Diverging(end) = &answer.outcome {
+    } else if let Outcome::Diverging(end) = &response.outcome {
         partition.diverging_epoch = EpochEndOffset {
             epoch: end.epoch,
             end_offset: end.offset,
         };
-    } else if let Outcome::Snapshot(end) = &answer.outcome {
+    } else if let Outcome::Snapshot(end) = &response.outcome {
         partition.snapshot_id = SnapshotId {
             epoch: end.epoch,
             end_offset: end.offset,
@@ -335,16 +335,16 @@ pub(crate) fn fetch_snapshot(
 
 /// Builds a `FetchSnapshot` response. `snapshot` is the requested snapshot, if it is still available.
 pub(crate) fn build_fetch_snapshot_response(
-    answer: &Answer,
+    response: &Response,
     leader: Option<&Leader>,
     snapshot: Option<&Bytes>,
     bytes_max: usize,
 ) -> FetchSnapshotResponse {
     let mut partition = PartitionSnapshot {
-        error_code: error_of(&answer.outcome),
+        error_code: error_of(&response.outcome),
         current_leader: fetch_snapshot_response::LeaderIdAndEpoch {
             leader_id: id_of(leader),
-            leader_epoch: answer.epoch,
+            leader_epoch: response.epoch,
         },
         ..Default::default()
     };
@@ -352,7 +352,7 @@ pub(crate) fn build_fetch_snapshot_response(
         snapshot: id,
         position,
         ..
-    } = answer.outcome
+    } = response.outcome
     {
         match snapshot {
             None => partition.error_code = ErrorCode::SnapshotNotFound.code(),

@@ -5,29 +5,29 @@ pub(crate) mod incoming;
 pub(crate) mod outgoing;
 
 use protocol::error_code::ErrorCode;
-use raft::Refusal;
+use raft::Rejection;
 
-fn code_of(refusal: Refusal) -> ErrorCode {
-    match refusal {
-        Refusal::FencedEpoch => ErrorCode::FencedLeaderEpoch,
-        Refusal::UnknownEpoch => ErrorCode::UnknownLeaderEpoch,
-        Refusal::NotLeader => ErrorCode::NotLeaderOrFollower,
-        Refusal::Invalid => ErrorCode::InvalidRequest,
-        Refusal::OtherVoter => ErrorCode::InvalidVoterKey,
-        Refusal::SnapshotNotFound => ErrorCode::SnapshotNotFound,
-        Refusal::Unavailable => ErrorCode::BrokerNotAvailable,
+fn code_of(rejection: Rejection) -> ErrorCode {
+    match rejection {
+        Rejection::FencedEpoch => ErrorCode::FencedLeaderEpoch,
+        Rejection::UnknownEpoch => ErrorCode::UnknownLeaderEpoch,
+        Rejection::NotLeader => ErrorCode::NotLeaderOrFollower,
+        Rejection::Invalid => ErrorCode::InvalidRequest,
+        Rejection::InvalidVoterKey => ErrorCode::InvalidVoterKey,
+        Rejection::SnapshotNotFound => ErrorCode::SnapshotNotFound,
+        Rejection::Unavailable => ErrorCode::BrokerNotAvailable,
     }
 }
 
-fn refusal_of(code: i16) -> Option<Refusal> {
+fn refusal_of(code: i16) -> Option<Rejection> {
     match ErrorCode::from_code(code) {
         Some(ErrorCode::None) => None,
-        Some(ErrorCode::FencedLeaderEpoch) => Some(Refusal::FencedEpoch),
-        Some(ErrorCode::UnknownLeaderEpoch) => Some(Refusal::UnknownEpoch),
-        Some(ErrorCode::NotLeaderOrFollower) => Some(Refusal::NotLeader),
-        Some(ErrorCode::InvalidRequest) => Some(Refusal::Invalid),
-        Some(ErrorCode::InvalidVoterKey) => Some(Refusal::OtherVoter),
-        Some(ErrorCode::SnapshotNotFound) => Some(Refusal::SnapshotNotFound),
-        _ => Some(Refusal::Unavailable),
+        Some(ErrorCode::FencedLeaderEpoch) => Some(Rejection::FencedEpoch),
+        Some(ErrorCode::UnknownLeaderEpoch) => Some(Rejection::UnknownEpoch),
+        Some(ErrorCode::NotLeaderOrFollower) => Some(Rejection::NotLeader),
+        Some(ErrorCode::InvalidRequest) => Some(Rejection::Invalid),
+        Some(ErrorCode::InvalidVoterKey) => Some(Rejection::InvalidVoterKey),
+        Some(ErrorCode::SnapshotNotFound) => Some(Rejection::SnapshotNotFound),
+        _ => Some(Rejection::Unavailable),
     }
 }

@@ -15,7 +15,7 @@ use protocol::messages::fetch_snapshot_response::FetchSnapshotResponse;
 use protocol::messages::vote_request::{self, VoteRequest};
 use protocol::messages::vote_response::VoteResponse;
 use protocol::types::Uuid;
-use raft::{Answer, Endpoint, Outcome, Position, ReplicaKey, Request};
+use raft::{Endpoint, Outcome, Position, ReplicaKey, Request, Response};
 
 use crate::driver::rpc::refusal_of;
 use crate::log::batches::{self, MetadataBatchError};
@@ -36,7 +36,7 @@ pub(crate) enum OutboundRequest {
 /// A parsed response, with the address of the leader that it names.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RaftResponse {
-    pub answer: Answer,
+    pub response: Response,
     pub leader: Option<(String, u16)>,
 }
 
@@ -228,13 +228,13 @@ fn raft_response(
         leader: id,
         epoch,
     } = *status;
-    let outcome = refusal_of(error).map_or(outcome, Outcome::Refused);
-    let answer = Answer {
+    let outcome = refusal_of(error).map_or(outcome, Outcome::Rejected);
+    let response = Response {
         epoch,
         leader: (id >= 0).then_some(id),
         outcome,
     };
-    RaftResponse { answer, leader }
+    RaftResponse { response, leader }
 }
 
 fn check_top_level_error(error: i16) -> Result<(), ResponseError> {
@@ -272,13 +272,13 @@ pub(crate) fn parse_vote_response(response: &VoteResponse) -> Result<RaftRespons
 pub(crate) fn parse_begin_epoch_response(
     response: &BeginQuorumEpochResponse,
 ) -> Result<RaftResponse, ResponseError> {
-    parse_epoch_response!(response, |partition| Outcome::Heard)
+    parse_epoch_response!(response, |partition| Outcome::Acknowledged)
 }
 
 pub(crate) fn parse_end_epoch_response(
     response: &EndQuorumEpochResponse,
 ) -> Result<RaftResponse, ResponseError> {
-    parse_epoch_response!(response, |partition| Outcome::Heard)
+    parse_epoch_response!(response, |partition| Outcome::Acknowledged)
 }
 
 /// Parses a `Fetch` response. `from` is the request's fetch offset.
@@ -338,7 +338,7 @@ pub(crate) fn parse_fetch_snapshot_response(
     let leader = leader.map(|node| (node.host.clone(), node.port));
     let number = |number: i64| usize::try_from(number).map_err(|_| ResponseError::NegativeValue);
     let outcome = match refusal_of(part.error_code) {
-        Some(refusal) => Outcome::Refused(refusal),
+        Some(refusal) => Outcome::Rejected(refusal),
         None => Outcome::SnapshotPart {
             snapshot: position(part.snapshot_id.epoch, part.snapshot_id.end_offset)?,
             position: number(part.position)?,

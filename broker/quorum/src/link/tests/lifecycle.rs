@@ -13,7 +13,7 @@ use protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequ
 use runtime::ring::RingOptions;
 use security::principal::{Caller, Principal, Requester};
 
-use super::super::{JoinError, Observer, ObserverOptions, UnmetRequirement, clean_shutdown};
+use super::super::{JoinError, LifecycleManager, LinkOptions, UnmetRequirement, clean_shutdown};
 use super::mock_controller::{InjectedFault, MockController};
 use crate::active::request::{ControlRequest, ControlResponse};
 
@@ -28,8 +28,8 @@ fn client() -> Option<Box<Requester>> {
     }))
 }
 
-fn options(data_dir: &Path, port: u16) -> ObserverOptions {
-    ObserverOptions {
+fn options(data_dir: &Path, port: u16) -> LinkOptions {
+    LinkOptions {
         dirs: [host::log_dir::LogDir::new(data_dir)].into(),
         node_id: 2,
         data_dir: data_dir.to_owned(),
@@ -49,7 +49,7 @@ fn options(data_dir: &Path, port: u16) -> ObserverOptions {
                 request: TIMEOUT,
                 retry_backoff: TIMEOUT,
             },
-            joins_quorum: false,
+            auto_joins_quorum: false,
             heartbeat_interval: Duration::from_millis(100),
             session_timeout: Duration::from_secs(9),
             registration_timeout: TIMEOUT,
@@ -75,13 +75,13 @@ fn options(data_dir: &Path, port: u16) -> ObserverOptions {
     }
 }
 
-fn start(options: ObserverOptions) -> Result<Observer, JoinError> {
-    let started = Observer::start(options, None, Box::new(|_, _| {}), || false);
+fn start(options: LinkOptions) -> Result<LifecycleManager, JoinError> {
+    let started = LifecycleManager::start(options, None, Box::new(|_, _| {}), || false);
     started.map(|manager| manager.expect("no shutdown was requested"))
 }
 
 /// Requests a topic and returns whether the controller created it.
-fn creates(manager: &Observer, name: &str) -> bool {
+fn creates(manager: &LifecycleManager, name: &str) -> bool {
     let request = CreateTopicsRequest {
         topics: vec![CreatableTopic {
             name: name.to_owned(),
@@ -119,7 +119,7 @@ fn a_broker_registers_forwards_and_shuts_down_despite_faults() {
     apis.into_iter()
         .for_each(|key| controller.inject(key, &all));
     let manager = start(options(folder.path(), controller.port)).unwrap();
-    let broker = &manager.metadata.first_image().brokers[&2];
+    let broker = &manager.metadata.initial_image().brokers[&2];
     assert!(broker.fenced);
     let epoch = broker.epoch;
     let dirs = options(folder.path(), controller.port).dirs;
@@ -180,6 +180,6 @@ fn a_failed_startup_reports_the_reason() {
         late.contains("within 1 s: no response from any controller yet"),
         "{late}"
     );
-    let stopped = Observer::start(options, None, Box::new(|_, _| {}), || true);
+    let stopped = LifecycleManager::start(options, None, Box::new(|_, _| {}), || true);
     assert!(matches!(stopped, Ok(None)));
 }

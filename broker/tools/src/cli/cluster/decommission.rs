@@ -7,7 +7,7 @@ use std::io::{self, Write as _};
 use std::time::Duration;
 
 use anyhow::{anyhow, bail};
-use client::Refusal;
+use client::ResponseError;
 use protocol::error_code::ErrorCode;
 use protocol::messages::alter_partition_reassignments_request::{
     AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
@@ -167,7 +167,7 @@ fn reassign(cluster: &mut Cluster, moves: Vec<Move>) -> anyhow::Result<()> {
     });
     let results = of_partitions.chain([(response.error_code, response.error_message.clone())]);
     for (code, message) in results {
-        match Refusal::check(code) {
+        match ResponseError::check(code) {
             // The next poll shows whether the reassignment is still needed.
             Err(refusal) if refusal.is_retriable() => {}
             _ => check_response(code, message)?,
@@ -220,7 +220,7 @@ fn unregister(cluster: &mut Cluster, id: i32) -> anyhow::Result<()> {
 }
 
 fn check_response(code: i16, message: Option<String>) -> anyhow::Result<()> {
-    Refusal::check(code).map_err(|refusal| match message {
+    ResponseError::check(code).map_err(|refusal| match message {
         Some(message) => anyhow!("{message}"),
         None => refusal.into(),
     })

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::Refusal;
+use client::ResponseError;
 use metadata::image::METADATA_TOPIC;
 use protocol::messages::describe_cluster_request::DescribeClusterRequest;
 use protocol::messages::describe_quorum_request::{
@@ -27,7 +27,7 @@ pub(super) fn describe_cluster(cluster: &mut Cluster) -> anyhow::Result<ClusterS
         ..Default::default()
     };
     let described = cluster.call_with_failover(&request)?;
-    Refusal::check(described.error_code)?;
+    ResponseError::check(described.error_code)?;
     let quorum = describe_quorum(cluster)?;
     let mut reassignments = None;
     if quorum.is_some() {

@@ -22,7 +22,7 @@ use config::client_properties::{read_properties, to_layers};
 use security::outbound;
 
 use self::arguments::{ClusterArguments, ClusterCommand};
-use crate::cluster::{Cluster, Route};
+use crate::cluster::{Cluster, ConnectOptions};
 
 /// Exit code of `status` for an unhealthy cluster.
 const UNHEALTHY: u8 = 3;
@@ -51,11 +51,11 @@ fn open(arguments: &ClusterArguments) -> anyhow::Result<Cluster> {
 
 /// Creates a client without connecting. `servers` is `host:port,...`. The commands do their own retries.
 fn new_client(servers: &str, security: Security) -> anyhow::Result<Cluster> {
-    let route = Route {
+    let route = ConnectOptions {
         servers: parse_servers(servers).context("--bootstrap-server: expected host:port,...")?,
         security,
         client_id: "millrace-cluster".to_owned(),
-        shortcut: Vec::new(),
+        local_addresses: Vec::new(),
     };
     Cluster::new(route, Duration::ZERO)
 }

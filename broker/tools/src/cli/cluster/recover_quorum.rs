@@ -5,13 +5,13 @@ use std::fmt::Write as _;
 
 use anyhow::bail;
 use host::directory::DirectoryLock;
+use quorum::driver::quorum_recovery::SurvivingVoter;
 use quorum::format::data_dirs;
-use quorum::format::survivor::Survivor;
+use quorum::node_options::control_options;
 use runtime::clock;
 
 use super::arguments::RecoverQuorumArguments;
 use crate::cli::arguments::StartArguments;
-use crate::cli::node_options::control_options;
 use crate::cli::{Environment, configure, print};
 
 const DATA_LOSS_WARNING: &str = "What the others have decided after that is lost: topics, settings, users, who leads a partition and who is in \
@@ -36,15 +36,15 @@ pub(super) fn run(arguments: &RecoverQuorumArguments) -> anyhow::Result<()> {
     }
     data_dirs::check(&settings.data_dir, &settings.metadata_dir)?;
     let _lock = DirectoryLock::take(&settings.metadata_dir)?;
-    let survivor = Survivor::find(options)?;
+    let survivor = SurvivingVoter::find(options)?;
     print(&describe_survivor(&survivor));
-    if survivor.is_alone() {
+    if survivor.is_sole_voter() {
         print("It decides alone already: nothing to recover.\n");
         return Ok(());
     }
     print(DATA_LOSS_WARNING);
     if arguments.execute {
-        survivor.lead_alone()?;
+        survivor.become_sole_voter()?;
         print(NEXT_STEPS);
     } else {
         print("Nothing was changed; --execute does it.\n");
@@ -52,7 +52,7 @@ pub(super) fn run(arguments: &RecoverQuorumArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn describe_survivor(survivor: &Survivor) -> String {
+fn describe_survivor(survivor: &SurvivingVoter) -> String {
     let own = survivor.identity.node_id;
     let mut text = format!("cluster {}\nvoters:\n", survivor.identity.cluster_id);
     for voter in survivor.voters.iter() {

@@ -5,7 +5,7 @@ use std::path::Path;
 use bytes::Bytes;
 use coordinator::group::record::GroupRecord;
 use coordinator::machine::Machine as _;
-use coordinator::share::states::States;
+use coordinator::share::states::ShareStates;
 use coordinator::txn::record::TransactionRecord;
 use metadata::config_catalog::ConfigCatalog;
 use metadata::image::ResourceType;
@@ -38,7 +38,7 @@ impl Decoder {
             Self::Auto | Self::Raw => None,
             Self::Offsets => describe(GroupRecord::decode(&key, value.as_ref())),
             Self::Transactions => describe(TransactionRecord::decode(&key, value.as_ref())),
-            Self::Shares => describe(States::decode(&key, value.as_ref())),
+            Self::Shares => describe(ShareStates::decode(&key, value.as_ref())),
             Self::Metadata => {
                 describe(MetadataRecord::decode(value?).map(|record| Some(without_secrets(record))))
             }

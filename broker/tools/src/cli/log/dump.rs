@@ -333,7 +333,7 @@ fn dump_journal(path: &Path, arguments: &DumpArguments, output: &mut Output) -> 
         .with("relaxed", superblock.relaxed)
         .with("prewritten", superblock.prewritten);
     output.row(&row.at_depth(1))?;
-    for damage in &journal.damage {
+    for damage in &journal.corruption {
         let row = Row::new("damage")
             .with("position", damage.position)
             .with("sequence", damage.sequence)

@@ -130,7 +130,7 @@ impl Repairer {
         for finding in report
             .findings
             .iter()
-            .filter(|finding| finding.effect.is_damage())
+            .filter(|finding| finding.effect.needs_attention())
         {
             output.row(&row_of(finding).at_depth(1))?;
         }

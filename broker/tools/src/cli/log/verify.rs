@@ -7,7 +7,7 @@ use std::path::Path;
 use bytes::Bytes;
 use quorum::format::meta_properties::MetaProperties;
 use quorum::log::checkpoint;
-use quorum::log::log_batches;
+use quorum::log::codec;
 use quorum::log::metadata_log;
 use quorum::log::quorum_state;
 use storage::offline::{Effect, Finding, Journals, bytes_of, check_partition};
@@ -43,7 +43,7 @@ pub(super) fn run(target: &Target, arguments: &VerifyArguments) -> anyhow::Resul
         let mut read = |bytes| progress.add(bytes, &name);
         match check_partition(dir, target.listed.topic_of(dir), &journals, &mut read) {
             Ok(report) => {
-                count.corrupt_partitions += u64::from(report.is_damaged());
+                count.corrupt_partitions += u64::from(report.has_corruption());
                 for finding in &report.findings {
                     print_finding(&mut output, &mut count, finding)?;
                 }
@@ -82,14 +82,14 @@ struct Totals {
 
 fn print_finding(output: &mut Output, count: &mut Totals, finding: &Finding) -> anyhow::Result<()> {
     count.findings += 1;
-    count.corruptions += u64::from(finding.effect.is_damage());
+    count.corruptions += u64::from(finding.effect.needs_attention());
     output.row(&row_of(finding))?;
     Ok(())
 }
 
 /// A finding as a row.
 pub(super) fn row_of(finding: &Finding) -> Row {
-    let kind = if finding.effect.is_damage() {
+    let kind = if finding.effect.needs_attention() {
         "damage"
     } else {
         "note"
@@ -103,7 +103,7 @@ pub(super) fn row_of(finding: &Finding) -> Row {
         Effect::Lost(offsets) if !offsets.is_empty() => row
             .with("firstLostOffset", offsets.start)
             .with("lastLostOffset", offsets.end - 1),
-        Effect::Lost(_) | Effect::Ordinary | Effect::Rebuildable | Effect::OutOfService => row,
+        Effect::Lost(_) | Effect::Harmless | Effect::Rebuildable | Effect::Offline => row,
     }
 }
 
@@ -114,7 +114,7 @@ pub(super) fn journal_findings(journals: &Journals) -> Vec<Finding> {
         findings.push(unusable(path, reason.clone()));
     }
     for journal in &journals.journals {
-        for damage in &journal.damage {
+        for damage in &journal.corruption {
             let what = format!(
                 "commits {} to {} are damaged, the one behind them is not{}",
                 damage.sequence,
@@ -125,7 +125,7 @@ pub(super) fn journal_findings(journals: &Journals) -> Vec<Finding> {
                 file: journal.path.clone(),
                 position: Some(damage.position),
                 what,
-                effect: Effect::OutOfService,
+                effect: Effect::Offline,
             });
         }
     }
@@ -133,7 +133,7 @@ pub(super) fn journal_findings(journals: &Journals) -> Vec<Finding> {
 }
 
 /// Describes the contents of a corrupt commit. Its checksum is wrong, so this is only a hint.
-fn describe_contents(damage: &storage::offline::JournalDamage) -> String {
+fn describe_contents(damage: &storage::offline::JournalCorruption) -> String {
     if damage.held.is_empty() {
         return "; which partitions they were of cannot be read".to_owned();
     }
@@ -181,7 +181,7 @@ fn metadata_corruption(path: &Path) -> Option<String> {
     if let Some(base) = name.strip_suffix(".log") {
         let first: i64 = base.parse().ok()?;
         return match bytes() {
-            Ok(bytes) => log_batches::decode(&bytes, first)
+            Ok(bytes) => codec::decode(&bytes, first)
                 .err()
                 .map(|error| error.to_string()),
             Err(error) => Some(error.to_string()),
@@ -189,7 +189,7 @@ fn metadata_corruption(path: &Path) -> Option<String> {
     }
     checkpoint::parse_name(name)?;
     match bytes() {
-        Ok(bytes) => checkpoint::Contents::decode(&bytes)
+        Ok(bytes) => checkpoint::SnapshotContents::decode(&bytes)
             .err()
             .map(|error| error.to_string()),
         Err(error) => Some(error.to_string()),
@@ -201,6 +201,6 @@ fn unusable(path: &Path, what: String) -> Finding {
         file: path.to_owned(),
         position: None,
         what,
-        effect: Effect::OutOfService,
+        effect: Effect::Offline,
     }
 }

@@ -9,22 +9,22 @@ use std::sync::Arc;
 use anyhow::{Context as _, anyhow, bail};
 use bytes::Bytes;
 use config::Settings;
-use controller::first_features::{Chosen, first_levels};
+use controller::initial_features::{FeatureOptions, initial_levels};
 use host::random::random_source;
 use metadata::records::MetadataRecord;
 use protocol::releases::name_of;
 use protocol::types::Uuid;
 use quorum::driver::startup::random_id;
+use quorum::format::bootstrap::BootstrapMetadata;
 use quorum::format::data_dirs;
-use quorum::format::first_quorum::{Found, first_quorum};
-use quorum::format::formatted::Formatted;
+use quorum::format::initial_quorum::{QuorumSources, initial_quorum};
 use quorum::format::meta_properties::MetaProperties;
 use quorum::log::voters::{uuid_of, voter};
+use quorum::node_options::controller_endpoints;
 use raft::{Quorum, Voter, VoterSet};
 
 use super::{directories, initial_controllers, scram};
 use crate::cli::arguments::FormatArguments;
-use crate::cli::node_options::controller_endpoints;
 
 /// The first `metadata.version` level that supports SCRAM credentials.
 const SCRAM_LEVEL: i16 = 11;
@@ -34,7 +34,7 @@ pub(crate) fn format(settings: &Settings, arguments: &FormatArguments) -> anyhow
     if settings.cluster.has_controller {
         data_dirs::check(&settings.data_dir, &settings.metadata_dir)?
     } else {
-        data_dirs::check_joining(&settings.data_dir)?
+        data_dirs::check_broker_only(&settings.data_dir)?
     }
     let bootstrap = Bootstrap::new(settings, arguments)?;
     let mut cluster_id = arguments.cluster_id.clone();
@@ -148,7 +148,7 @@ impl Bootstrap {
         };
         let records = self.records.clone();
         let written = std::fs::create_dir_all(directory)
-            .and_then(|()| Formatted { quorum, records }.write(directory));
+            .and_then(|()| BootstrapMetadata { quorum, records }.write(directory));
         written.with_context(|| directory.display().to_string())?;
         identity.store(directory)?; // written last, because it marks the directory as formatted
         Ok(kind)
@@ -182,14 +182,14 @@ fn initial_voters(
             return Ok(None);
         }
         None => {
-            let found = Found {
+            let found = QuorumSources {
                 own,
                 listener,
                 configured: &cluster.controllers,
                 formatted: None,
-                is_alone: true,
+                is_standalone: true,
             };
-            return Ok(Some(first_quorum(found)?).filter(|quorum| quorum.kraft_version > 0));
+            return Ok(Some(initial_quorum(found)?).filter(|quorum| quorum.kraft_version > 0));
         }
     };
     // The voters are not recorded if the node has no controller listener.
@@ -205,12 +205,12 @@ fn initial_records(
     arguments: &FormatArguments,
     has_dynamic_quorum: bool,
 ) -> anyhow::Result<(i16, Vec<MetadataRecord>)> {
-    let chosen = Chosen {
+    let chosen = FeatureOptions {
         release: arguments.release_version.as_deref(),
         levels: &arguments.feature,
         has_dynamic_quorum,
     };
-    let mut records = first_levels(&chosen).map_err(anyhow::Error::msg)?;
+    let mut records = initial_levels(&chosen).map_err(anyhow::Error::msg)?;
     let level = match records.first() {
         Some(MetadataRecord::FeatureLevel(version)) => version.feature_level,
         _ => 0,

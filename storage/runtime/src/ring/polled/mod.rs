@@ -31,11 +31,11 @@ pub(super) struct Polled {
     done: RefCell<Vec<(u64, i32)>>,
     held: Cell<Option<OwnedFd>>,
     /// Why there is no io_uring, unless none was wanted.
-    pub(super) refusal: Option<RingError>,
+    pub(super) fallback_reason: Option<RingError>,
 }
 
 impl Polled {
-    pub(super) fn new(refusal: Option<RingError>) -> io::Result<Self> {
+    pub(super) fn new(fallback_reason: Option<RingError>) -> io::Result<Self> {
         let epoll = sys::epoll()?;
         let finished = Notifier::new(epoll.as_fd())?;
         // Edge-triggered: each write is an event, so the eventfd is never read.
@@ -54,7 +54,7 @@ impl Polled {
             descriptors: RefCell::default(),
             done: RefCell::default(),
             held: Cell::new(None),
-            refusal,
+            fallback_reason,
         })
     }
 

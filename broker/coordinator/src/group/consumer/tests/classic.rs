@@ -9,7 +9,7 @@ use protocol::messages::join_group_response::JoinGroupResponse;
 
 use super::*;
 use crate::group::classic::delayed::Token;
-use crate::group::classic::{Joining, Leaving, Protocol, Syncing};
+use crate::group::classic::{JoinRequest, LeavingMember, Protocol, SyncRequest};
 use crate::group::consumer::classic_member;
 
 const TOKEN: Token = Token {
@@ -17,7 +17,7 @@ const TOKEN: Token = Token {
     number: 0,
 };
 
-fn join_request(member: &str, topics: &[&str], owned: &[(&str, &[i32])]) -> Joining {
+fn join_request(member: &str, topics: &[&str], owned: &[(&str, &[i32])]) -> JoinRequest {
     let owned = owned.iter().map(|(topic, partitions)| TopicPartition {
         topic: (*topic).to_owned(),
         partitions: partitions.to_vec(),
@@ -30,7 +30,7 @@ fn join_request(member: &str, topics: &[&str], owned: &[(&str, &[i32])]) -> Join
     let mut writer = Writer::new();
     writer.i16(3);
     subscription.encode(&mut writer, 3);
-    Joining {
+    JoinRequest {
         token: TOKEN,
         member_id: member.to_owned(),
         fresh_id: "fresh".to_owned(),
@@ -49,7 +49,7 @@ fn join_request(member: &str, topics: &[&str], owned: &[(&str, &[i32])]) -> Join
     }
 }
 
-fn join(harness: &mut Harness, request: &Joining) -> Result<JoinGroupResponse, Refusal> {
+fn join(harness: &mut Harness, request: &JoinRequest) -> Result<JoinGroupResponse, ApiError> {
     harness.step(|group, context| classic_member::join(group, request, context))
 }
 
@@ -58,7 +58,7 @@ fn sync(
     member: &str,
     generation: i32,
 ) -> Result<Vec<(String, Vec<i32>)>, ErrorCode> {
-    let request = Syncing {
+    let request = SyncRequest {
         token: TOKEN,
         member_id: member.to_owned(),
         instance_id: None,
@@ -69,7 +69,7 @@ fn sync(
     };
     let response = harness
         .step(|group, context| classic_member::sync(group, GROUP, &request, context))
-        .map_err(|refusal| refusal.error)?;
+        .map_err(|error| error.code)?;
     if response.error_code != 0 {
         return Err(ErrorCode::from_code(response.error_code).unwrap());
     }
@@ -86,7 +86,7 @@ fn send_heartbeat(harness: &mut Harness, member: &str, generation: i32) -> Error
     let result = harness.step(|group, context| {
         classic_member::heartbeat(group, GROUP, (member, None), generation, context)
     });
-    result.unwrap_or_else(|refusal| refusal.error)
+    result.unwrap_or_else(|error| error.code)
 }
 
 #[test]
@@ -200,24 +200,24 @@ fn wrong_generations_members_and_protocols_get_distinct_errors() {
     let mut other = join_request("c", &["t"], &[]);
     other.protocols[0].name = "custom".to_owned();
     assert_eq!(
-        join(&mut harness, &other).unwrap_err().error,
+        join(&mut harness, &other).unwrap_err().code,
         ErrorCode::InconsistentGroupProtocol
     );
     other.protocols.clear();
     assert_eq!(
-        join(&mut harness, &other).unwrap_err().error,
+        join(&mut harness, &other).unwrap_err().code,
         ErrorCode::InconsistentGroupProtocol
     );
     let mut connect = join_request("c", &["t"], &[]);
     connect.protocol_type = "connect".to_owned();
     assert_eq!(
-        join(&mut harness, &connect).unwrap_err().error,
+        join(&mut harness, &connect).unwrap_err().code,
         ErrorCode::InconsistentGroupProtocol
     );
     let mut garbage = join_request("c", &["t"], &[]);
     garbage.protocols[0].metadata = Bytes::from_static(&[0, 3, 127, 255, 255, 255]);
     assert_eq!(
-        join(&mut harness, &garbage).unwrap_err().error,
+        join(&mut harness, &garbage).unwrap_err().code,
         ErrorCode::UnknownServerError
     );
 }
@@ -227,7 +227,7 @@ fn members_leave_in_one_request() {
     let mut harness = Harness::new(&[("t", 4)]);
     harness.send(&joining("a", &["t"])).unwrap();
     join(&mut harness, &join_request("b", &["t"], &[])).unwrap();
-    let identity = |member: &str| Leaving {
+    let identity = |member: &str| LeavingMember {
         member_id: member.to_owned(),
         instance_id: None,
     };

@@ -15,6 +15,7 @@ use config::pattern::Pattern;
 use controller::fixtures;
 use controller::topics::create_topics;
 use metadata::image::ClusterImage;
+use protocol::api_error::ApiError;
 use protocol::codec::Reader;
 use protocol::error_code::ErrorCode;
 use protocol::messages::consumer_group_heartbeat_request::{
@@ -30,7 +31,6 @@ use super::heartbeat::{heartbeat, validate};
 use super::records::{ConsumerRecord, is_consumer_key};
 use super::resolution;
 use super::step::{Context, Step};
-use crate::group::common::error::Refusal;
 use crate::machine::Now;
 
 const GROUP: &str = "g";
@@ -145,21 +145,21 @@ impl Harness {
 
     fn step<R>(
         &mut self,
-        decide: impl FnOnce(&ConsumerGroup, Context<'_>) -> Result<Step<R>, Refusal>,
-    ) -> Result<R, Refusal> {
+        decide: impl FnOnce(&ConsumerGroup, Context<'_>) -> Result<Step<R>, ApiError>,
+    ) -> Result<R, ApiError> {
         self.ids += 1;
         let new_id = format!("new-{}", self.ids);
         let step = decide(&self.group, self.context(&new_id))?;
         Ok(self.apply_step(step))
     }
 
-    fn send(&mut self, request: &Request) -> Result<Response, Refusal> {
+    fn send(&mut self, request: &Request) -> Result<Response, ApiError> {
         validate(request, 1, &self.settings)?;
         self.step(|group, context| heartbeat(group, request, context))
     }
 
     fn rejected(&mut self, request: &Request) -> ErrorCode {
-        self.send(request).unwrap_err().error
+        self.send(request).unwrap_err().code
     }
 
     /// Fences the members whose deadlines have passed.

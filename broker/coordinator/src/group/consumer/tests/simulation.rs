@@ -40,7 +40,7 @@ struct Client {
     wakes_at: Duration,
     /// The last response may have been lost, so the next request is a full one.
     needs_full_request: bool,
-    responses: VecDeque<(Duration, Result<Response, Refusal>)>,
+    responses: VecDeque<(Duration, Result<Response, ApiError>)>,
 }
 
 impl Client {
@@ -67,7 +67,7 @@ impl Client {
         request
     }
 
-    fn handle_response(&mut self, response: Result<Response, Refusal>) {
+    fn handle_response(&mut self, response: Result<Response, ApiError>) {
         self.needs_full_request = false;
         match response {
             Ok(response) => {

@@ -5,9 +5,10 @@ use config::effective::Listener;
 use controller::{ControllerSettings, TopicLimits};
 use metadata::config_catalog::ConfigCatalog;
 use metadata::image::BrokerEndpoint;
-use quorum::ControlOptions;
 
-fn endpoints<'a>(listeners: impl Iterator<Item = &'a Listener>) -> Vec<BrokerEndpoint> {
+use crate::driver::thread::ControlOptions;
+
+pub fn endpoints<'a>(listeners: impl Iterator<Item = &'a Listener>) -> Vec<BrokerEndpoint> {
     let endpoint = |listener: &Listener| BrokerEndpoint {
         listener: listener.endpoint.name.clone(),
         host: listener.advertised_host.clone(),
@@ -18,12 +19,12 @@ fn endpoints<'a>(listeners: impl Iterator<Item = &'a Listener>) -> Vec<BrokerEnd
 }
 
 /// Where other nodes reach the controller of this one.
-pub(super) fn controller_endpoints(settings: &Settings) -> Vec<BrokerEndpoint> {
+pub fn controller_endpoints(settings: &Settings) -> Vec<BrokerEndpoint> {
     let listeners = settings.listeners.iter();
     endpoints(listeners.filter(|listener| listener.controller))
 }
 
-pub(super) fn control_options(settings: &Settings) -> ControlOptions {
+pub fn control_options(settings: &Settings) -> ControlOptions {
     let cluster = &settings.cluster;
     ControlOptions {
         data_dir: settings.metadata_dir.clone(),

@@ -8,12 +8,12 @@
 
 use std::collections::BTreeSet;
 
+use config::group_overrides::{Membership, millis};
 use config::groups::GroupSettings;
-use config::of_group::{Membership, millis};
 use metadata::image::ClusterImage;
+use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 
-use crate::group::common::error::Refusal;
 use crate::group::common::member_timers::{MemberTimers, Timer};
 use crate::group::common::validation::require;
 use crate::group::record::GroupRecord;
@@ -28,7 +28,7 @@ pub const WAITING_INTERVAL_MS: i32 = 250;
 
 /// The inputs of one operation, and the records that it has written.
 #[derive(Debug)]
-pub struct Turn<'a> {
+pub struct OperationContext<'a> {
     pub(super) group_id: &'a str,
     pub(super) settings: &'a GroupSettings,
     pub(super) membership: Membership,
@@ -38,7 +38,7 @@ pub struct Turn<'a> {
 }
 
 /// A group type whose operations change it in place.
-pub trait TurnBasedGroup: Default {
+pub trait ShareOrStreamsGroup: Default {
     const NAME: &str;
     /// Whether this type may replace an empty classic group and inherit its offsets.
     const REPLACES_CLASSIC: bool;
@@ -48,16 +48,16 @@ pub trait TurnBasedGroup: Default {
     fn into_kind(self) -> Kind;
     fn membership(settings: &GroupSettings, group_id: &str, image: &ClusterImage) -> Membership;
     fn timers(&mut self) -> &mut MemberTimers;
-    fn remove_member(&mut self, context: &mut Turn<'_>, member_id: &str);
+    fn remove_member(&mut self, context: &mut OperationContext<'_>, member_id: &str);
     /// Starts the members' timers after a load.
-    fn loaded(&mut self, context: &Turn<'_>);
+    fn loaded(&mut self, context: &OperationContext<'_>);
 }
 
 /// What an operation does if the group does not exist.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum IfMissing {
     Create,
-    Refuse,
+    Reject,
 }
 
 impl IfMissing {
@@ -65,13 +65,13 @@ impl IfMissing {
         if member_epoch == 0 {
             Self::Create
         } else {
-            Self::Refuse
+            Self::Reject
         }
     }
 }
 
-impl Turn<'_> {
-    pub(super) fn check_fits(&self, record: &EncodedRecord) -> Result<(), Refusal> {
+impl OperationContext<'_> {
+    pub(super) fn check_fits(&self, record: &EncodedRecord) -> Result<(), ApiError> {
         let bytes = record.key.len() + record.value.as_ref().map_or(0, bytes::Bytes::len);
         require(
             bytes + OVERHEAD_BYTES <= self.settings.record_bytes_max,
@@ -80,7 +80,7 @@ impl Turn<'_> {
         )
     }
 
-    pub(super) fn check_group_size(&self, members: usize) -> Result<(), Refusal> {
+    pub(super) fn check_group_size(&self, members: usize) -> Result<(), ApiError> {
         require(
             members < self.membership.members_max,
             ErrorCode::GroupMaxSizeReached,
@@ -88,8 +88,8 @@ impl Turn<'_> {
         )
     }
 
-    pub(super) fn unknown_member(&self, member_id: &str) -> Refusal {
-        Refusal::new(
+    pub(super) fn unknown_member(&self, member_id: &str) -> ApiError {
+        ApiError::new(
             ErrorCode::UnknownMemberId,
             format!(
                 "Member {member_id} is not a member of group {}.",
@@ -128,10 +128,10 @@ impl Groups {
     ///
     /// # Errors
     /// The group does not exist or has another type.
-    pub fn find<G: TurnBasedGroup>(&self, group_id: &str) -> Result<&G, Refusal> {
+    pub fn find<G: ShareOrStreamsGroup>(&self, group_id: &str) -> Result<&G, ApiError> {
         let group = self.get(group_id);
         group.and_then(|group| G::of(&group.kind)).ok_or_else(|| {
-            Refusal::new(
+            ApiError::new(
                 ErrorCode::GroupIdNotFound,
                 match group {
                     Some(_) => format!("Group {group_id} is not a {} group.", G::NAME),
@@ -142,17 +142,17 @@ impl Groups {
     }
 
     /// Runs `act` on a group. A new group is added only if `act` writes a record.
-    pub fn turn<G: TurnBasedGroup, R>(
+    pub fn run_operation<G: ShareOrStreamsGroup, R>(
         &mut self,
         (group_id, if_missing): (&str, IfMissing),
         (now, image): (Now, &ClusterImage),
-        act: impl FnOnce(&mut G, &mut Turn<'_>) -> Result<R, Refusal>,
-    ) -> GroupDecision<Result<R, Refusal>> {
-        if let Err(refusal) = self.check_group_type::<G>(group_id, if_missing) {
-            return GroupDecision::only(Err(refusal));
+        act: impl FnOnce(&mut G, &mut OperationContext<'_>) -> Result<R, ApiError>,
+    ) -> GroupDecision<Result<R, ApiError>> {
+        if let Err(error) = self.check_group_type::<G>(group_id, if_missing) {
+            return GroupDecision::only(Err(error));
         }
         let (settings, mut new_group) = (&self.settings, None);
-        let mut context = Turn {
+        let mut context = OperationContext {
             group_id,
             settings,
             membership: G::membership(settings, group_id, image),
@@ -184,11 +184,11 @@ impl Groups {
         decision
     }
 
-    fn check_group_type<G: TurnBasedGroup>(
+    fn check_group_type<G: ShareOrStreamsGroup>(
         &self,
         group_id: &str,
         if_missing: IfMissing,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         match (self.get(group_id).map(|group| &group.kind), if_missing) {
             (None, IfMissing::Create) => require(
                 self.groups.len() < self.settings.groups_max,
@@ -205,13 +205,13 @@ impl Groups {
     }
 
     /// Fences the members whose deadlines have passed, if the group has type `G`.
-    pub(super) fn fence_expired<G: TurnBasedGroup>(
+    pub(super) fn fence_expired<G: ShareOrStreamsGroup>(
         &mut self,
         group_id: &str,
         at: (Now, &ClusterImage),
     ) -> Vec<GroupRecord> {
-        let fenced = self.turn(
-            (group_id, IfMissing::Refuse),
+        let fenced = self.run_operation(
+            (group_id, IfMissing::Reject),
             at,
             |group: &mut G, context| {
                 let expired: BTreeSet<String> = group.timers().take_expired(context.now.monotonic);
@@ -229,13 +229,13 @@ impl Groups {
         fenced.records
     }
 
-    pub(super) fn start_timers<G: TurnBasedGroup>(
+    pub(super) fn start_timers<G: ShareOrStreamsGroup>(
         &mut self,
         group_id: &str,
         at: (Now, &ClusterImage),
     ) {
-        drop(self.turn(
-            (group_id, IfMissing::Refuse),
+        drop(self.run_operation(
+            (group_id, IfMissing::Reject),
             at,
             |group: &mut G, context| {
                 group.loaded(context);

@@ -8,14 +8,14 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::task::{Poll, Waker};
 
-use coordinator::group::classic::delayed::{Answer, Token};
+use coordinator::group::classic::delayed::{DelayedResponse, Token};
 use foldhash::HashMap;
 
 use crate::shard::Shard;
 
 #[derive(Debug, Default)]
 struct Slot {
-    response: Option<Answer>,
+    response: Option<DelayedResponse>,
     waiter: Option<Waker>,
 }
 
@@ -27,12 +27,12 @@ pub(crate) struct DelayedRequests {
 }
 
 /// A slot for a delayed response. Dropping it frees the slot.
-pub(crate) struct Parked {
+pub(crate) struct DelayedRequest {
     shard: Rc<Shard>,
     number: u64,
 }
 
-impl Parked {
+impl DelayedRequest {
     pub(crate) fn open(shard: &Rc<Shard>) -> Self {
         let delayed = &shard.groups.delayed;
         let number = delayed.number_next.get();
@@ -52,7 +52,10 @@ impl Parked {
     }
 
     /// Waits for the response. Returns `None` if `cancelled` resolves first.
-    pub(crate) async fn answered(&self, cancelled: impl Future<Output = ()>) -> Option<Answer> {
+    pub(crate) async fn response(
+        &self,
+        cancelled: impl Future<Output = ()>,
+    ) -> Option<DelayedResponse> {
         let slots = &self.shard.groups.delayed.slots;
         let arrived = std::future::poll_fn(|context| {
             let mut slots = slots.borrow_mut();
@@ -71,7 +74,7 @@ impl Parked {
     }
 }
 
-impl Drop for Parked {
+impl Drop for DelayedRequest {
     fn drop(&mut self) {
         let mut slots = self.shard.groups.delayed.slots.borrow_mut();
         slots.remove(&self.number);
@@ -79,7 +82,7 @@ impl Drop for Parked {
 }
 
 /// Sends a response to the shard that waits for it.
-pub(crate) fn deliver(shard: &Rc<Shard>, token: Token, response: Answer) {
+pub(crate) fn deliver(shard: &Rc<Shard>, token: Token, response: DelayedResponse) {
     if token.shard == shard.index {
         shard.groups.delayed.store_response(token.number, response);
         return;
@@ -92,14 +95,14 @@ pub(crate) fn deliver(shard: &Rc<Shard>, token: Token, response: Answer) {
                 .delayed
                 .store_response(token.number, response);
         };
-        shard.ask(token.shard, store_response).await;
+        shard.call(token.shard, store_response).await;
     })
     .detach();
 }
 
 impl DelayedRequests {
     /// Stores a response in its slot, or drops it if the request no longer waits.
-    fn store_response(&self, number: u64, response: Answer) {
+    fn store_response(&self, number: u64, response: DelayedResponse) {
         if let Some(slot) = self.slots.borrow_mut().get_mut(&number) {
             slot.response = Some(response);
             if let Some(waiter) = slot.waiter.take() {

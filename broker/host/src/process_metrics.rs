@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicI64, Ordering};
 
 #[derive(Debug, Clone, Copy)]
-pub enum Tally {
+pub enum ProcessMetric {
     IsrShrinks,
     IsrExpands,
     UncleanElections,
@@ -42,11 +42,11 @@ pub enum Tally {
     ControlQueueMicros,
 }
 
-const COUNT: usize = Tally::ControlQueueMicros as usize + 1;
+const COUNT: usize = ProcessMetric::ControlQueueMicros as usize + 1;
 
 static NUMBERS: [AtomicI64; COUNT] = [const { AtomicI64::new(0) }; COUNT];
 
-impl Tally {
+impl ProcessMetric {
     pub fn add(self, amount: impl TryInto<i64>) {
         NUMBERS[self as usize].fetch_add(amount.try_into().unwrap_or(0), Ordering::Relaxed);
     }

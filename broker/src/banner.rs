@@ -99,7 +99,7 @@ pub(crate) fn text(settings: &Settings, started: &Started) -> String {
         first.get_or_insert((advertised, protocol));
     }
     line("data", &settings.data_dir.display().to_string());
-    for directory in settings.further_dirs() {
+    for directory in settings.additional_dirs() {
         line("data", &directory.display().to_string());
     }
     line("shards", &shards);

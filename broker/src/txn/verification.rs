@@ -13,7 +13,7 @@ use coordinator::txn::transaction::{ProducerIdentity, Topics, TransactionVersion
 use protocol::error_code::ErrorCode;
 use protocol::partition_id::PartitionId;
 
-use crate::partition::{Admission, Standing};
+use crate::partition::{Admission, TransactionStatus};
 use crate::shard::Shard;
 use crate::shard::owners::query_owners;
 use crate::txn::{remote_coordinator, requests};
@@ -27,7 +27,7 @@ const ADDS_FROM_OFFSET_COMMIT: i16 = 5;
 
 /// A partition that a transaction wants to write to.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Entrance {
+pub(crate) struct TransactionalWrite {
     pub(crate) id: PartitionId,
     pub(crate) topic: Rc<str>,
     pub(crate) producer: ProducerIdentity,
@@ -35,7 +35,7 @@ pub(crate) struct Entrance {
 
 /// The client's capabilities, derived from the request version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Client {
+pub(crate) enum ClientCapability {
     /// It adds its partitions itself, and does not know `TRANSACTION_ABORTABLE`.
     ExplicitAddWithoutAbortable,
     /// It adds its partitions itself.
@@ -44,7 +44,7 @@ pub(crate) enum Client {
     ImplicitAdd,
 }
 
-impl Client {
+impl ClientCapability {
     pub(crate) fn of_produce(version: i16) -> Self {
         match version {
             ..ABORTABLE_FROM_PRODUCE => Self::ExplicitAddWithoutAbortable,
@@ -63,14 +63,18 @@ impl Client {
 }
 
 /// Adds or verifies the partitions of one transaction. Returns the results in the same order.
-pub(crate) async fn admit(
+pub(crate) async fn verify_writes(
     shard: &Rc<Shard>,
     transactional_id: &str,
-    writes: Vec<Entrance>,
-    client: Client,
+    writes: Vec<TransactionalWrite>,
+    client: ClientCapability,
 ) -> Vec<Result<Admission, ErrorCode>> {
-    let verifies = shard.settings_now.borrow().transactions.verifies_partitions;
-    if client != Client::ImplicitAdd && !verifies {
+    let verifies = shard
+        .current_settings
+        .borrow()
+        .transactions
+        .verifies_partitions;
+    if client != ClientCapability::ImplicitAdd && !verifies {
         return vec![Ok(Admission::Unchecked); writes.len()];
     }
     if has_several_producers(&writes) {
@@ -80,7 +84,7 @@ pub(crate) async fn admit(
     let standings = query_owners(shard, lookups.collect(), standing).await;
     let mut request = None;
     for (write, standing) in writes.iter().zip(&standings) {
-        if let Ok(Standing::Closed(_)) = standing {
+        if let Ok(TransactionStatus::Closed(_)) = standing {
             let request = request.get_or_insert_with(|| PartitionsRequest {
                 transactional_id: transactional_id.to_owned(),
                 producer: write.producer,
@@ -88,7 +92,7 @@ pub(crate) async fn admit(
                 version: version_of(client),
             });
             let partitions = request.topics.entry(write.topic.to_string()).or_default();
-            partitions.insert(write.id.1);
+            partitions.insert(write.id.index);
         }
     }
     let verification = match request {
@@ -97,19 +101,19 @@ pub(crate) async fn admit(
     };
     let admitted = writes.iter().zip(standings).map(|(write, standing)| {
         let last_marker = match standing? {
-            Standing::Open => return Ok(Admission::Open),
-            Standing::Closed(last_marker) => last_marker,
+            TransactionStatus::Open => return Ok(Admission::Open),
+            TransactionStatus::Closed(last_marker) => last_marker,
         };
         let missing = verification
             .as_ref()
             .map_err(|error| to_produce_error(*error, client))?;
         let missing = missing.get(write.topic.as_ref());
-        if missing.is_some_and(|missing| missing.contains(&write.id.1)) {
+        if missing.is_some_and(|missing| missing.contains(&write.id.index)) {
             return Err(to_produce_error(ErrorCode::TransactionAbortable, client));
         }
         Ok(match client {
-            Client::ImplicitAdd => Admission::Added,
-            Client::ExplicitAddWithoutAbortable | Client::ExplicitAdd => {
+            ClientCapability::ImplicitAdd => Admission::Added,
+            ClientCapability::ExplicitAddWithoutAbortable | ClientCapability::ExplicitAdd => {
                 Admission::Verified(last_marker)
             }
         })
@@ -118,7 +122,7 @@ pub(crate) async fn admit(
 }
 
 /// A request may write for only one producer.
-fn has_several_producers(writes: &[Entrance]) -> bool {
+fn has_several_producers(writes: &[TransactionalWrite]) -> bool {
     writes
         .windows(2)
         .any(|pair| pair[0].producer != pair[1].producer)
@@ -129,51 +133,55 @@ async fn standing(
     shard: Rc<Shard>,
     id: PartitionId,
     producer: ProducerIdentity,
-) -> Result<Standing, ErrorCode> {
+) -> Result<TransactionStatus, ErrorCode> {
     let partition = shard.partition(id).await?;
-    partition.standing(producer.id, producer.epoch)
+    partition.transaction_status(producer.id, producer.epoch)
 }
 
 /// Adds or verifies partitions at the coordinator. Returns those that are not in the transaction.
 async fn add_or_verify(
     shard: &Rc<Shard>,
     request: PartitionsRequest,
-    client: Client,
+    client: ClientCapability,
 ) -> Result<Topics, ErrorCode> {
     if let Some(other) = remote_coordinator::coordinator_of(shard, &request.transactional_id) {
         return remote_coordinator::add_or_verify(shard, other, &request).await;
     }
     match client {
-        Client::ImplicitAdd => {
+        ClientCapability::ImplicitAdd => {
             let added = requests::add_partitions(shard, request).await;
             added.map(|()| Topics::new())
         }
-        Client::ExplicitAddWithoutAbortable | Client::ExplicitAdd => {
+        ClientCapability::ExplicitAddWithoutAbortable | ClientCapability::ExplicitAdd => {
             requests::missing_partitions(shard, request).await
         }
     }
 }
 
-fn version_of(client: Client) -> TransactionVersion {
+fn version_of(client: ClientCapability) -> TransactionVersion {
     match client {
-        Client::ExplicitAddWithoutAbortable | Client::ExplicitAdd => TransactionVersion::Classic,
-        Client::ImplicitAdd => TransactionVersion::EpochBump,
+        ClientCapability::ExplicitAddWithoutAbortable | ClientCapability::ExplicitAdd => {
+            TransactionVersion::Classic
+        }
+        ClientCapability::ImplicitAdd => TransactionVersion::EpochBump,
     }
 }
 
 /// Maps a coordinator error to the error of a produce response. Older clients treat some retriable
 /// coordinator errors as fatal.
-fn to_produce_error(error: ErrorCode, client: Client) -> ErrorCode {
+fn to_produce_error(error: ErrorCode, client: ClientCapability) -> ErrorCode {
     #[expect(
         clippy::wildcard_enum_match_arm,
         reason = "all other errors are returned unchanged"
     )]
     match error {
         ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch,
-        ErrorCode::TransactionAbortable if client == Client::ExplicitAddWithoutAbortable => {
+        ErrorCode::TransactionAbortable
+            if client == ClientCapability::ExplicitAddWithoutAbortable =>
+        {
             ErrorCode::InvalidTxnState
         }
-        ErrorCode::ConcurrentTransactions if client == Client::ImplicitAdd => error,
+        ErrorCode::ConcurrentTransactions if client == ClientCapability::ImplicitAdd => error,
         ErrorCode::ConcurrentTransactions
         | ErrorCode::CoordinatorLoadInProgress
         | ErrorCode::CoordinatorNotAvailable

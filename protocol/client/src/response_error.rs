@@ -5,9 +5,9 @@ use std::fmt;
 use protocol::error_code::ErrorCode;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub struct Refusal(i16);
+pub struct ResponseError(i16);
 
-impl Refusal {
+impl ResponseError {
     /// # Errors
     /// The code is not `NONE`.
     pub fn check(code: i16) -> Result<(), Self> {
@@ -29,7 +29,7 @@ impl Refusal {
     }
 }
 
-impl fmt::Display for Refusal {
+impl fmt::Display for ResponseError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match ErrorCode::from_code(self.0) {
             Some(code) => write!(f, "{} ({})", code.name(), code.message()),
@@ -44,11 +44,11 @@ mod tests {
 
     #[test]
     fn error_codes_are_named_where_they_have_a_name() {
-        assert_eq!(Refusal::check(0), Ok(()));
-        let refusal = Refusal::check(6).unwrap_err();
+        assert_eq!(ResponseError::check(0), Ok(()));
+        let refusal = ResponseError::check(6).unwrap_err();
         assert!(refusal.is_retriable() && refusal.is(ErrorCode::NotLeaderOrFollower));
         assert!(refusal.to_string().starts_with("NOT_LEADER_OR_FOLLOWER"));
-        let unknown = Refusal::check(9999).unwrap_err();
+        let unknown = ResponseError::check(9999).unwrap_err();
         assert_eq!(unknown.to_string(), "error code 9999");
         assert!(!unknown.is_retriable());
     }

@@ -15,7 +15,7 @@ pub const LISTENER_PREFIX: &str = "listener.name.";
 
 /// Reads validated values for one listener.
 #[derive(Clone, Debug)]
-pub struct OfListener<'a> {
+pub struct ListenerConfig<'a> {
     layers: &'a Layers,
     /// In lower case.
     listener: String,
@@ -23,7 +23,7 @@ pub struct OfListener<'a> {
     prefixes: Vec<String>,
 }
 
-impl<'a> OfListener<'a> {
+impl<'a> ListenerConfig<'a> {
     pub fn new(layers: &'a Layers, listener: &str) -> Self {
         let listener = listener.to_ascii_lowercase();
         let prefixes = vec![format!("{LISTENER_PREFIX}{listener}.")];
@@ -35,7 +35,7 @@ impl<'a> OfListener<'a> {
     }
 
     /// Reads a client's settings, which have the same names without a prefix.
-    pub fn of_client(layers: &'a Layers) -> Self {
+    pub fn for_client(layers: &'a Layers) -> Self {
         Self {
             layers,
             listener: String::new(),
@@ -43,7 +43,7 @@ impl<'a> OfListener<'a> {
         }
     }
 
-    pub fn of_mechanism(&self, mechanism: &str) -> Self {
+    pub fn for_mechanism(&self, mechanism: &str) -> Self {
         let mut narrower = self.clone();
         if !self.listener.is_empty() {
             narrower
@@ -101,7 +101,7 @@ impl<'a> OfListener<'a> {
     }
 
     /// The maximum message size before authentication. Two settings can set it.
-    pub fn login_bytes_max(&self) -> usize {
+    pub fn unauthenticated_bytes_max(&self) -> usize {
         let layers = self.layers;
         let own = "millrace.unauthenticated.request.bytes";
         if layers.is_given(own) {
@@ -121,7 +121,7 @@ impl<'a> OfListener<'a> {
 }
 
 /// Whether certificates of clients are required; `None` when none is asked for.
-pub fn client_auth(settings: &OfListener<'_>, has_sasl: bool) -> Option<bool> {
+pub fn client_auth(settings: &ListenerConfig<'_>, has_sasl: bool) -> Option<bool> {
     let name = "ssl.client.auth";
     let text = if has_sasl {
         settings.own(name).unwrap_or_default()
