@@ -14,11 +14,11 @@ const BATCH_RECORDS_MAX: usize = 10_000;
 pub enum LogError {
     #[error("metadata log is corrupt at byte {position}: a valid batch follows at byte {next}")]
     CorruptMiddle { position: usize, next: usize },
-    #[error("metadata log has offset {decoded_batches} at byte {position} instead of {expected}")]
+    #[error("metadata log has offset {found} at byte {position} instead of {expected}")]
     OffsetGap {
         position: usize,
         expected: i64,
-        decoded_batches: i64,
+        found: i64,
     },
     #[error("metadata log has an invalid batch at byte {position}: {source}")]
     InvalidBatch {
@@ -78,7 +78,7 @@ pub fn decode(log: &Bytes, mut expected: i64) -> Result<DecodedLog, LogError> {
             return Err(LogError::OffsetGap {
                 position,
                 expected,
-                decoded_batches: header.base_offset,
+                found: header.base_offset,
             });
         }
         let bytes = log.slice(position..position + header.size_bytes());
