@@ -491,7 +491,7 @@ fn link_to_cluster(
     options: LinkOptions,
     controller_sockets: Vec<(usize, String, TcpListener)>,
     shards: &Shards,
-    should_stop: impl FnMut() -> bool,
+    should_stop: &mut dyn FnMut() -> bool,
 ) -> anyhow::Result<Option<ClusterLink>> {
     let lanes = Arc::clone(&shards.lanes);
     let publish = move |image: Arc<ClusterImage>, change: Arc<ImageChange>| {
@@ -515,11 +515,8 @@ fn link_to_cluster(
     } else {
         (None, None)
     };
-    let observer = LifecycleManager::start(options, own, Box::new(publish), should_stop)?;
-    Ok(observer.map(|observer| ClusterLink {
-        lifecycle: observer,
-        control,
-    }))
+    let lifecycle = LifecycleManager::start(options, own, Box::new(publish), should_stop)?;
+    Ok(lifecycle.map(|lifecycle| ClusterLink { lifecycle, control }))
 }
 
 fn observer_options(

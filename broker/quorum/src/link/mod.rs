@@ -143,7 +143,7 @@ impl LifecycleManager {
         options: LinkOptions,
         local: Option<LocalController>,
         publish: Publish,
-        should_stop: impl FnMut() -> bool,
+        should_stop: &mut dyn FnMut() -> bool, // not generic, or the caller's crate would compile the whole thread
     ) -> Result<Option<Self>, JoinError> {
         let dirs = Arc::clone(&options.dirs);
         let (handle, queue) = channel();

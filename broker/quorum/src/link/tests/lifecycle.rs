@@ -76,7 +76,7 @@ fn options(data_dir: &Path, port: u16) -> LinkOptions {
 }
 
 fn start(options: LinkOptions) -> Result<LifecycleManager, JoinError> {
-    let started = LifecycleManager::start(options, None, Box::new(|_, _| {}), || false);
+    let started = LifecycleManager::start(options, None, Box::new(|_, _| {}), &mut || false);
     started.map(|manager| manager.expect("no shutdown was requested"))
 }
 
@@ -180,6 +180,6 @@ fn a_failed_startup_reports_the_reason() {
         late.contains("within 1 s: no response from any controller yet"),
         "{late}"
     );
-    let stopped = LifecycleManager::start(options, None, Box::new(|_, _| {}), || true);
+    let stopped = LifecycleManager::start(options, None, Box::new(|_, _| {}), &mut || true);
     assert!(matches!(stopped, Ok(None)));
 }
