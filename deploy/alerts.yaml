@@ -6,12 +6,12 @@ groups:
         expr: up{job="millrace"} == 0
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "{{ $labels.instance }} does not answer"}
+        annotations: {summary: "{{ $labels.instance }} does not respond"}
       - alert: NoActiveController
         expr: sum by (job) (kafka_controller_kafkacontroller_activecontrollercount) != 1
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "No single controller leads"}
+        annotations: {summary: "The cluster does not have exactly one active controller"}
       - alert: PartitionsOffline
         expr: kafka_controller_kafkacontroller_offlinepartitionscount > 0
         for: 1m
@@ -21,12 +21,12 @@ groups:
         expr: kafka_server_replicamanager_underminisrpartitioncount > 0
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "{{ $value }} partitions refuse acks=all"}
+        annotations: {summary: "{{ $value }} partitions are below min.insync.replicas and reject acks=all"}
       - alert: UnderReplicated
         expr: kafka_server_replicamanager_underreplicatedpartitions > 0
         for: 10m
         labels: {severity: warning}
-        annotations: {summary: "{{ $value }} partitions miss a replica"}
+        annotations: {summary: "{{ $value }} partitions are under-replicated"}
       - alert: PartitionsStalled
         expr: millrace_stalled_partitions > 0
         for: 5m
@@ -36,7 +36,7 @@ groups:
         expr: kafka_server_replicamanager_offlinereplicacount + kafka_log_logmanager_offlinelogdirectorycount > 0
         for: 0m
         labels: {severity: critical}
-        annotations: {summary: "{{ $labels.instance }} has lost logs or a directory"}
+        annotations: {summary: "{{ $labels.instance }} has offline logs or an offline log directory"}
       - alert: DiskFilling
         expr: redpanda_storage_disk_free_bytes / redpanda_storage_disk_total_bytes < 0.15
         for: 5m
@@ -46,17 +46,17 @@ groups:
         expr: rate(redpanda_cpu_busy_seconds_total[5m]) > 0.9
         for: 15m
         labels: {severity: warning}
-        annotations: {summary: "Shard {{ $labels.shard }} of {{ $labels.instance }} has no time left"}
+        annotations: {summary: "Shard {{ $labels.shard }} of {{ $labels.instance }} is saturated"}
       - alert: SlowRequests
         expr: rate(millrace_slow_requests_total[5m]) > 1
         for: 10m
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.instance }} answers late"}
+        annotations: {summary: "{{ $labels.instance }} responds slowly"}
       - alert: GroupFallsBehind
         expr: kafka_consumergroup_lag_sum > 10000 and deriv(kafka_consumergroup_lag_sum[15m]) > 0
         for: 15m
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.consumergroup }} falls behind in {{ $labels.topic }}"}
+        annotations: {summary: "{{ $labels.consumergroup }} has a growing lag on {{ $labels.topic }}"}
       - alert: TierFails
         expr: rate(kafka_server_brokertopicmetrics_remotecopyerrors_total[5m]) + rate(kafka_server_brokertopicmetrics_remotefetcherrors_total[5m]) > 0
         for: 15m

@@ -1,4 +1,4 @@
-//! One process of a broker on a simulated machine, from its start to its exit: real shards, and a model of the observer thread.
+//! One process of a broker on a simulated machine, from its start to its exit: real shards, and a model of the link thread.
 
 use std::cell::{Cell, RefCell};
 use std::rc::{Rc, Weak};

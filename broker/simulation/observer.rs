@@ -1,4 +1,4 @@
-//! A model of the observer thread: it follows the metadata, keeps the broker registered, and forwards the shards' requests to
+//! A model of the link thread: it follows the metadata, keeps the broker registered, and forwards the shards' requests to
 //! the controller. Messages replace its connections, and [`Identity`] replaces its files.
 
 use std::cell::{Cell, RefCell};

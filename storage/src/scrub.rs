@@ -2,7 +2,7 @@
 //! from disk at a given rate, bypassing the page cache, and verifies its checksum. Shell.
 //!
 //! The caller runs this on its own thread and ring. A log hands out [`ScrubJob`]s and receives the
-//! results (`log::damage`). Corrupt ranges are located by the same scan that `millrace log verify`
+//! results (`log::corruption`). Corrupt ranges are located by the same scan that `millrace log verify`
 //! uses.
 
 use std::io;

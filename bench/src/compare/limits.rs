@@ -8,7 +8,7 @@ use super::metrics::METRICS;
 #[derive(Debug, Clone, PartialEq)]
 struct Limit {
     metric: &'static str,
-    /// Whether a change above `part` is a failure, rather than one below it.
+    /// Whether a change above `fraction` is a failure, rather than one below it.
     above: bool,
     fraction: f64,
 }

@@ -38,7 +38,7 @@ impl Connections {
         }
     }
 
-    /// A new response is always sent, so slow readers block nobody: older unread responses are
+    /// A new response is always sent, so slow readers block no other client: older unread responses are
     /// evicted.
     pub(crate) fn admit_response(&mut self, has_request: &HasRequest, bytes: usize) {
         if bytes <= SMALL_BYTES {

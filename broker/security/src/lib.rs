@@ -128,7 +128,7 @@ impl Security {
             .zip(&self.listeners)
             .map(|(listener, before)| {
                 load_listener(listener, layers, Some(before)).unwrap_or_else(|error| {
-                    tracing::error!("changed keys and certificates are not taken up: {error:#}");
+                    tracing::error!("failed to reload changed keys and certificates: {error:#}");
                     all_loaded = false;
                     before.with_current_users(&ListenerConfig::new(layers, &listener.endpoint.name))
                 })

@@ -1,6 +1,6 @@
 //! A node's metrics. Each shard counts in its own plain counters (`meters`, `timing`), and rare
-//! events go to process-wide atomics (`tally`). The HTTP server's threads request copies from the
-//! shards (`gather`), then aggregate and format them (`monitor`, `series`). Shell.
+//! events go to process-wide atomics (`host::process_metrics`). The HTTP server's threads request
+//! copies from the shards (`gather`), then aggregate and format them (`monitor`, `series`). Shell.
 
 mod console_access;
 mod exposition;

@@ -299,7 +299,7 @@ unsafe fn copy_to_cold_memory(from: &[u8], to: *mut u8) {
         let at = number * PIECE_BYTES;
         let ahead = (at + AHEAD_BYTES).min(end);
         prefetch(to, ahead..(ahead + PIECE_BYTES).min(end));
-        // SAFETY: the piece's place lies in the caller's memory.
+        // SAFETY: the piece's destination is within the caller's memory.
         let to = unsafe { to.add(at) };
         // SAFETY: the caller's promise.
         unsafe { to.copy_from_nonoverlapping(piece.as_ptr(), piece.len()) };
@@ -363,7 +363,7 @@ impl ExtentWriter {
             Arc::get_mut(&mut self.block).is_some(),
             "the extent has slices"
         );
-        // SAFETY: initialised bytes of a block that nobody else refers to.
+        // SAFETY: initialised bytes of a block with no other reference.
         unsafe { std::slice::from_raw_parts_mut(self.block.start.as_ptr(), self.len) }
     }
 

@@ -16,7 +16,7 @@ use crate::recovery::salvage;
 use runtime::tasks;
 
 /// One in this many logs is checkpointed concurrently, within the bounds below. The ring batches
-/// their syncs (`ring::together`).
+/// their syncs (`ring::sync_batching`).
 const LOGS_SHARE: usize = 8;
 const LOGS_AT_ONCE_MIN: usize = LOGS_PER_WRITE;
 const LOGS_AT_ONCE_MAX: usize = 512;

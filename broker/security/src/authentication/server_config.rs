@@ -131,7 +131,7 @@ impl EnabledMechanism {
         }))
     }
 
-    /// `None` when the JAAS file has no login module for the mechanism: Kafka starts then, and authenticates nobody by it.
+    /// `None` when the JAAS file has no login module for the mechanism: Kafka then starts with the mechanism disabled.
     fn load(settings: &ListenerConfig<'_>, mechanism: Mechanism) -> anyhow::Result<Option<Self>> {
         let modules = modules(settings, mechanism)?;
         let Some(module) = modules.first() else {

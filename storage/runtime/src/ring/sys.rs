@@ -6,7 +6,7 @@ use std::mem::{ManuallyDrop, MaybeUninit};
 use std::os::fd::{AsRawFd, BorrowedFd, FromRawFd, OwnedFd};
 use std::time::Duration;
 
-/// `fcntl`: which signal tells of a broken lease. The libc crate lacks it.
+/// `fcntl`: sets the signal that reports a broken lease. The libc crate lacks it.
 const F_SETSIG: i32 = 10;
 
 /// Turns a system call's -1 into the error behind it.
@@ -24,7 +24,7 @@ pub(super) fn limit(resource: libc::__rlimit_resource_t) -> u64 {
     limit.rlim_cur
 }
 
-/// In blocking mode: a ring read of a non-blocking one answers EAGAIN instead of waiting.
+/// In blocking mode: a ring read of a non-blocking one returns EAGAIN instead of waiting.
 pub(super) fn eventfd() -> io::Result<OwnedFd> {
     // SAFETY: no pointers.
     let fd = unsafe { libc::eventfd(0, libc::EFD_CLOEXEC) };

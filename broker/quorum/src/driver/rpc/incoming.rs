@@ -267,7 +267,7 @@ pub(crate) fn fetch(
     }))
 }
 
-/// Builds a `Fetch` response. `records` were read from the offset that `answer` names.
+/// Builds a `Fetch` response. `records` were read from the offset that `response` names.
 pub(crate) fn build_fetch_response(
     response: &Response,
     leader: Option<&Leader>,

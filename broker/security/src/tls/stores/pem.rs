@@ -1,6 +1,6 @@
 //! PEM: keys and certificates with any text between them, also in one line as settings have them. Pure.
 //!
-//! A trust store that Kafka opens has exactly the certificates that Kafka finds in it. A key store admits nobody, so it may
+//! A trust store that Kafka opens has exactly the certificates that Kafka finds in it. A key store grants no access, so it may
 //! also have the forms that OpenSSL and certificate managers write.
 
 use std::sync::LazyLock;
