@@ -64,7 +64,7 @@ pub(crate) fn group_tombstones(group: &ConsumerGroup) -> Vec<ConsumerRecord> {
     let patterns = group.resolved_patterns();
     records.extend(patterns.map(|(text, _)| ConsumerRecord::Pattern(text.clone(), None)));
     if group.has_partitions_record() {
-        records.push(ConsumerRecord::PartitionsTombstone);
+        records.push(ConsumerRecord::PartitionsEnd);
     }
     records.push(ConsumerRecord::Group(None));
     records

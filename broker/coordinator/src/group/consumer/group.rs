@@ -226,7 +226,7 @@ impl ConsumerGroup {
             }
             ConsumerRecord::Group(None) => {}
             ConsumerRecord::Partitions => self.has_partitions_record = true,
-            ConsumerRecord::PartitionsTombstone => self.has_partitions_record = false,
+            ConsumerRecord::PartitionsEnd => self.has_partitions_record = false,
             ConsumerRecord::Member(id, Some(value)) => {
                 self.change_subscription(&id, |member| member.set_metadata(value));
             }

@@ -29,13 +29,14 @@ use crate::group::consumer::member::Member;
 const VALUE_VERSION: i16 = 0;
 
 /// A record of one consumer group, without the group id. A `None` value is a tombstone.
+/// `millrace log dump` prints the names of the variants.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ConsumerRecord {
     /// The group epoch. Its tombstone deletes the group.
     Group(Option<GroupValue>),
     /// Releases before 4.1 kept partition metadata in this record. Only its tombstone is still
     /// written.
-    PartitionsTombstone,
+    PartitionsEnd,
     Partitions,
     Member(String, Option<MemberValue>),
     TargetEpoch(Option<TargetEpochValue>),
@@ -64,7 +65,7 @@ impl ConsumerRecord {
         matches!(
             self,
             Self::Group(None)
-                | Self::PartitionsTombstone
+                | Self::PartitionsEnd
                 | Self::Member(_, None)
                 | Self::TargetEpoch(None)
                 | Self::Target(_, None)
@@ -134,7 +135,7 @@ impl ConsumerRecord {
         let group_id = group_id.to_owned();
         match self {
             Self::Group(value) => pair(GroupKey::TYPE, &GroupKey { group_id }, value.as_ref()),
-            Self::PartitionsTombstone | Self::Partitions => {
+            Self::PartitionsEnd | Self::Partitions => {
                 let key = PartitionsKey { group_id };
                 pair::<_, GroupValue>(PartitionsKey::TYPE, &key, None)
             }
@@ -192,7 +193,7 @@ impl ConsumerRecord {
                 Self::Group(value_of(value)?),
             ),
             PartitionsKey::TYPE => {
-                let record = value.map_or(Self::PartitionsTombstone, |_| Self::Partitions);
+                let record = value.map_or(Self::PartitionsEnd, |_| Self::Partitions);
                 (key_of::<PartitionsKey>(key)?.group_id, record)
             }
             MemberKey::TYPE => {

@@ -105,7 +105,7 @@ impl<'a> StepBuilder<'a> {
             group_epoch: next,
         });
         if self.group.has_partitions_record() {
-            self.records.push(ConsumerRecord::PartitionsTombstone);
+            self.records.push(ConsumerRecord::PartitionsEnd);
         }
         next
     }

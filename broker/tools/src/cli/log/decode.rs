@@ -108,6 +108,16 @@ mod tests {
         );
     }
 
+    /// The text comes from `Debug`, so renaming a variant or a field changes the command's output.
+    #[test]
+    fn a_group_record_is_shown_with_its_type() {
+        let key = [0, 4, 0, 1, b'g'];
+        assert_eq!(
+            Decoder::Offsets.record(Some(&key), None).as_deref(),
+            Some(r#"Consumer { group: "g", record: PartitionsEnd }"#)
+        );
+    }
+
     #[test]
     fn unprintable_bytes_are_shown_in_hexadecimal() {
         assert_eq!(readable("caf\u{e9}".as_bytes()), "caf\u{e9}");
