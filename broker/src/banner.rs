@@ -1,4 +1,4 @@
-//! The banner that a broker prints at startup. Pure but for [`show`].
+//! The banner that a broker prints at startup. Pure but for [`show`], which prints or logs it.
 
 use std::fmt::Write as _;
 use std::io::{self, Write};

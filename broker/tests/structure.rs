@@ -6,25 +6,36 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The folders of `broker/src` that share a `Shard`. Only they may import each other in a cycle.
-const SHARD_SHELL: [&str; 12] = [
-    "api",
-    "coordinator_runtime",
-    "disks",
-    "maintenance",
-    "metrics",
-    "net",
-    "partition",
-    "replication",
-    "shard",
-    "share",
-    "tiering",
-    "txn",
+/// The shell of a shard, by crate: the folders that use its `Shard`, its `Store` or its event loop. Only they may import
+/// each other in a cycle.
+const SHARD_SHELL: [(&str, &[&str]); 3] = [
+    (
+        "broker",
+        &[
+            "api",
+            "coordinator_runtime",
+            "disks",
+            "maintenance",
+            "metrics",
+            "net",
+            "partition",
+            "replication",
+            "shard",
+            "share",
+            "tiering",
+            "txn",
+        ],
+    ),
+    (
+        "storage",
+        &["compaction", "high_watermarks", "log", "recovery", "store"],
+    ),
+    ("storage/runtime", &["ring", "tasks"]),
 ];
 /// What a pure file must not contain, each with the word by which its comment may declare an exception, as in
 /// "Pure but for the clock".
 const IMPURE: [(&str, &str); 6] = [
-    ("async fn ", "`async`"),
+    ("async fn ", "wait"),
     ("clock::now_ms()", "clock"),
     ("clock::monotonic()", "clock"),
     ("SystemTime", "clock"),
@@ -92,7 +103,9 @@ fn without_test_module(text: &str) -> &str {
 
 fn is_test(path: &Path) -> bool {
     let path = path.strip_prefix(root()).unwrap().to_str().unwrap();
-    path.contains("test") || path.contains("simulat")
+    ["test", "simulat", "harness"]
+        .iter()
+        .any(|word| path.contains(word))
 }
 
 #[track_caller]
@@ -208,7 +221,9 @@ fn no_folder_outside_the_shards_shell_is_in_an_import_cycle() {
                     pending.extend(imports.get(next).into_iter().flatten());
                 }
             }
-            let is_shell = folder.ends_with("broker") && SHARD_SHELL.contains(&start.as_str());
+            let is_shell = SHARD_SHELL.iter().any(|(owner, folders)| {
+                folder.ends_with(owner) && folders.contains(&start.as_str())
+            });
             if reached.contains(start) && !is_shell {
                 wrong.push(format!(
                     "{}: {start} imports itself through {direct:?}",

@@ -49,7 +49,7 @@ def configuration_page() -> str:
     return page(
         "Configuration reference",
         "Every setting that Millrace knows, as `millrace config --doc` prints them. Settings that begin with `millrace.` are\n"
-        "its own; the others are Apache Kafka's. [Running Millrace](README.md) says where settings come from.",
+        "its own; the others are Apache Kafka's. [Operating Millrace](README.md) says where settings come from.",
         sections.strip())
 
 

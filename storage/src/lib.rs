@@ -11,3 +11,4 @@ pub mod offline;
 pub mod recovery;
 pub mod scrub;
 pub mod store;
+mod units;

@@ -9,9 +9,10 @@ use std::io;
 use std::path::PathBuf;
 
 use crate::budget::Budget;
+use crate::log::Hole;
 use crate::log::scan::{ScanError, SegmentScan};
 use crate::log::tail_scan::EndReason;
-use crate::offline::{Hole, Piece, SegmentBytes, SegmentWalk};
+use crate::offline::{Piece, SegmentBytes, SegmentWalk};
 use runtime::extent::ExtentPool;
 use runtime::ring::Ring;
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use runtime::clock;
 use runtime::ring::is_shortage;
-use storage::offline::Hole;
+use storage::log::Hole;
 use storage::scrub::{ScrubJob, ScrubResult};
 
 use crate::maintenance::retention;

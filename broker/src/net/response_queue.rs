@@ -1,4 +1,4 @@
-//! The response queue of one connection, in request order. Pure but for its wakers and the clock.
+//! The response queue of one connection, in request order. Pure but for its waits and the clock.
 //!
 //! This bounded queue connects the connection's reader to its writer. When it is full the reader stops reading
 //! requests, so TCP backpressure slows a client that pipelines without reading its responses. Both the number of

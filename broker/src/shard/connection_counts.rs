@@ -1,7 +1,7 @@
 //! Connection counts by shard, listener and IP address, with which the acceptor balances and limits connections.
 //!
 //! Only the instance on shard 0, the acceptor, is used. It counts new connections, and the other shards notify it
-//! of closed ones. Pure but for the look-up of names and the wakers.
+//! of closed ones. Pure but for name lookups, its log lines and the wait for a free connection.
 
 use std::cell::RefCell;
 use std::net::{IpAddr, ToSocketAddrs};

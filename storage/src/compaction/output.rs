@@ -9,7 +9,7 @@ use protocol::records::BatchHeader;
 use crate::log::aborted::{AbortedIndex, AbortedTransaction};
 use crate::log::directory;
 use crate::log::index::{BatchLocation, Index};
-use crate::log::units::{page_ceil, to_usize};
+use crate::units::{page_ceil, to_usize};
 use runtime::extent::{ExtentPool, PAGE_BYTES};
 use runtime::ring::{File, FileOptions, Ring, WriteSync};
 use runtime::tasks::{self, Task};

@@ -24,7 +24,7 @@ use self::format::{FormatError, PAGE_BYTES, SUPERBLOCKS_BYTES, Superblock};
 use self::prewrite::Prewriter;
 use self::space::{GROWTH_MAX, JournalSpace};
 use self::staging::Staging;
-use crate::log::units::to_usize;
+use crate::units::to_usize;
 use runtime::extent::{ExtentPool, ExtentSlice};
 use runtime::ring::{File, FileOptions, Ring, WriteSync};
 

@@ -11,8 +11,8 @@ use crate::journal::space::{NOTE_BYTES, entry_bytes};
 use crate::journal::staging::Staging;
 use crate::log::segment::{PageWrite, Segment};
 use crate::log::state::{Note, State};
-use crate::log::units::page_floor;
 use crate::log::{Log, is_full};
+use crate::units::page_floor;
 
 /// The minimum size of a separate write of whole pages. 1 MiB showed no clear gain.
 pub(crate) const FLUSH_BYTES_MIN: u64 = 256 * 1024;

@@ -9,8 +9,8 @@ use std::ops::Range;
 use protocol::records::{BatchIter, check_crc};
 use runtime::ring::{FileOptions, is_shortage};
 
+use crate::log::Hole;
 use crate::log::{Log, ReadError, directory};
-use crate::offline::Hole;
 use crate::scrub::ScrubJob;
 
 /// As much as a follower fetches of one partition by default.

@@ -15,9 +15,9 @@ use futures_lite::future::zip;
 
 use crate::log::partition_dir::make_dir;
 use crate::log::segment::PageWrite;
-use crate::log::units::page_floor;
 use crate::log::{LogId, directory};
 use crate::store::{OpenFile, Store};
+use crate::units::page_floor;
 use runtime::event::Event;
 use runtime::extent::{ExtentPool, ExtentSlice, PAGE_BYTES};
 use runtime::ring::{File, FileOptions, Ring, WriteSync};

@@ -17,6 +17,7 @@ pub(crate) mod disk;
 mod expire;
 pub mod gap;
 mod high_watermark;
+mod hole;
 mod id;
 pub mod incomplete;
 pub mod index;
@@ -52,7 +53,6 @@ mod tiered;
 mod timestamps;
 pub mod transactions;
 mod truncate;
-pub(crate) mod units;
 pub(crate) mod window;
 mod writer;
 
@@ -70,6 +70,7 @@ pub use self::config::LogConfig;
 pub(crate) use self::disk::SegmentWriter;
 pub use self::disk::is_full;
 pub use self::expire::RetentionError;
+pub use self::hole::Hole;
 pub use self::id::LogId;
 pub use self::moving::Move;
 pub use self::open_error::OpenError;
@@ -413,7 +414,7 @@ impl Log {
         let mut state = self.state.borrow_mut();
         let unwritten = state
             .unsealed()
-            .any(|segment| units::page_floor(segment.gathered) > segment.issued);
+            .any(|segment| crate::units::page_floor(segment.gathered) > segment.issued);
         if unwritten && !std::mem::replace(&mut state.listed.flush, true) {
             self.store.list_for_flush(self);
         }

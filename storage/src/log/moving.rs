@@ -20,9 +20,9 @@ use crate::log::delete::remove_in_background;
 use crate::log::directory::{self, FUTURE_SUFFIX};
 use crate::log::disk::PartitionDir;
 use crate::log::partition_dir::{displace, make_dir, own_files, set_aside, topic_of};
-use crate::log::units::to_usize;
 use crate::log::{DirectoryTopic, Log, LogId};
 use crate::store::Store;
+use crate::units::to_usize;
 
 /// The size of one copy operation. It is small because journal writes queue behind it.
 const PIECE_BYTES: usize = 256 << 10;

@@ -28,10 +28,10 @@ use crate::log::tail_scan::{
 };
 use crate::log::tiered;
 use crate::log::transactions::{TransactionEnd, Unsettled};
-use crate::log::units::{page_floor, to_usize};
 use crate::log::window::Window;
 use crate::log::{Log, LogConfig, LogId, OpenError, directory, swap};
 use crate::store::Store;
+use crate::units::{page_floor, to_usize};
 use runtime::extent::{ExtentPool, PAGE_BYTES};
 use runtime::ring::{File, FileOptions, Ring};
 

@@ -11,8 +11,8 @@ use crate::log::index::{Index, IndexEntry};
 use crate::log::segment::{Segment, Stage};
 use crate::log::slice::{FileRange, LogPart, LogSlice, read_pages, read_pieces};
 use crate::log::state::State;
-use crate::log::units::to_usize;
 use crate::log::{Log, ReadError};
+use crate::units::to_usize;
 use runtime::extent::ExtentSlice;
 use runtime::ring::File;
 

@@ -16,7 +16,7 @@ use crate::log::index::{ENTRY_BYTES, Index};
 use crate::log::producers::Producers;
 use crate::log::slice::SegmentFile;
 use crate::log::tail::Tail;
-use crate::log::units::page_floor;
+use crate::units::page_floor;
 use runtime::extent::{ExtentPool, ExtentSlice, PAGE_BYTES};
 
 /// `gathered <= appended`; `flushed <= issued` (whole pages) `<= appended`.

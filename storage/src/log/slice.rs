@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::log::page_cache;
-use crate::log::units::{page_ceil, page_floor, to_usize};
+use crate::units::{page_ceil, page_floor, to_usize};
 use runtime::extent::{ExtentPool, ExtentSlice};
 use runtime::ring::{File, Ring};
 

@@ -259,7 +259,7 @@ impl Commits {
 
     /// Records that one part is durable. Returns the new durable offset if it has advanced.
     pub(crate) fn part_done(&mut self, id: u64) -> Option<i64> {
-        let at = crate::log::units::to_usize(id - self.first_id);
+        let at = crate::units::to_usize(id - self.first_id);
         if let Some(commit) = self.in_flight.get_mut(at) {
             commit.parts_left -= 1;
         }

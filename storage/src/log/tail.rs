@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 use std::ops::Range;
 
 use crate::log::tail_scan::CLOSING_HEADER;
-use crate::log::units::{page_floor, to_usize};
+use crate::units::{page_floor, to_usize};
 use runtime::extent::{ExtentPool, ExtentSlice, ExtentWriter};
 
 /// A new block is half the size of the data already in memory, up to this limit, because each of

@@ -228,7 +228,7 @@ pub(crate) mod tests {
     use protocol::types::Uuid;
 
     use super::*;
-    use crate::log::units::to_usize;
+    use crate::units::to_usize;
 
     #[test]
     fn a_later_first_segment_needs_a_recorded_reason() {

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use crate::log::units::{page_floor, to_usize};
+use crate::units::{page_floor, to_usize};
 use runtime::extent::{ExtentPool, ExtentWriter};
 use runtime::ring::{File, Ring};
 use runtime::tasks::{self, Task};

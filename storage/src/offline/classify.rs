@@ -7,7 +7,7 @@ use foldhash::HashMap;
 use protocol::records::BatchHeader;
 
 use super::finding::Effect;
-use super::segment_walk::Hole;
+use crate::log::Hole;
 use crate::log::aborted::AbortedIndex;
 use crate::log::index::IndexEntry;
 use crate::log::transactions::TransactionEnd;

@@ -17,8 +17,8 @@ use crate::journal::format::{
     SUPERBLOCKS_BYTES, Superblock,
 };
 use crate::log::tail_scan::DurableEnd;
-use crate::log::units::to_usize;
 use crate::recovery;
+use crate::units::to_usize;
 
 /// One journal.
 #[derive(Debug)]

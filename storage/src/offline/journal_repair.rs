@@ -21,8 +21,8 @@ use crate::durable_file::sync_directory;
 use crate::journal::format::{COMMIT_HEADER_BYTES, CommitHeader, PAGE_BYTES, Superblock};
 use crate::journal::new_incarnation;
 use crate::log::DirectoryTopic;
-use crate::log::units::to_usize;
 use crate::recovery::{SALVAGE_SHARD, salvage};
+use crate::units::to_usize;
 
 /// The repair of one corrupt or unreadable journal.
 #[derive(Debug)]

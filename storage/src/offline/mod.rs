@@ -26,4 +26,4 @@ pub use self::journal_repair::JournalRepair;
 pub use self::partition_files::{PartitionFiles, partitions_in};
 pub use self::repair::{RepairError, RepairOptions, RepairPlan, RepairStep};
 pub use self::segment_bytes::SegmentBytes;
-pub use self::segment_walk::{Hole, Piece, SegmentWalk};
+pub use self::segment_walk::{Piece, SegmentWalk};

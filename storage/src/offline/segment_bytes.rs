@@ -12,7 +12,7 @@ use std::path::Path;
 
 use super::journal::Patch;
 use crate::journal::format::PAGE_BYTES;
-use crate::log::units::to_usize;
+use crate::units::to_usize;
 
 /// A segment file with the journals' data overlaid.
 #[derive(Debug)]

@@ -11,8 +11,9 @@ use std::ops::Range;
 use protocol::records::{BATCH_HEADER_BYTES, BatchHeader, MAGIC, MAGIC_POSITION, check_crc};
 
 use super::segment_bytes::SegmentBytes;
+use crate::log::Hole;
 use crate::log::tail_scan::{EndReason, Found, TailScan};
-use crate::log::units::to_usize;
+use crate::units::to_usize;
 
 const WINDOW_BYTES: usize = 1024 * 1024;
 
@@ -21,18 +22,6 @@ const WINDOW_BYTES: usize = 1024 * 1024;
 pub enum Piece {
     Batch { position: u64, header: BatchHeader },
     Hole(Hole),
-}
-
-/// A byte range that is not a valid batch.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Hole {
-    pub position: u64,
-    pub bytes: u64,
-    /// The offset that should follow here.
-    pub first_offset: i64,
-    /// Base offset of the batch behind the hole; `None` when no batch follows in the segment.
-    pub next_offset: Option<i64>,
-    pub reason: EndReason,
 }
 
 /// An iterator over the batches and holes of a segment.

@@ -8,7 +8,7 @@ use crate::journal::format::{
     self, CommitHeader, EntryHeader, FormatError, PAGE_BYTES, SUPERBLOCKS_BYTES, Superblock,
 };
 use crate::journal::{new_incarnation, open_direct, put_superblock, read_superblock};
-use crate::log::units::to_usize;
+use crate::units::to_usize;
 use runtime::extent::{ExtentPool, ExtentSlice};
 use runtime::ring::{File, Ring};
 

@@ -10,9 +10,9 @@ use async_lock::Semaphore;
 use super::{Events, Store, StoreError};
 use crate::journal::format::EntryHeader;
 use crate::journal::{self, JournalMark};
-use crate::log::units::to_usize;
 use crate::log::{FLUSH_BYTES_MIN, Log, is_full};
 use crate::recovery::salvage;
+use crate::units::to_usize;
 use runtime::tasks;
 
 /// One in this many logs is checkpointed concurrently, within the bounds below. The ring batches

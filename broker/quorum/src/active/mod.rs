@@ -1,5 +1,5 @@
 //! The state of the active controller: the image including uncommitted records, the broker sessions, and the
-//! responses that wait for their records to commit. Pure, but for the clock.
+//! responses that wait for their records to commit. Pure, but for the clock and its log lines.
 //!
 //! Each request is handled against the state that earlier requests produced, so it does not wait for their
 //! commit.

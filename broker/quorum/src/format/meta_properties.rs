@@ -1,5 +1,5 @@
 //! `meta.properties`, in Kafka's format: the cluster and node that a data directory belongs to. Pure but for
-//! `load` and `store`.
+//! `load` and `store`, which access the file.
 
 use std::fs;
 use std::io;

@@ -1,5 +1,5 @@
 //! Encodes and decodes the voter set (Kafka's `VotersRecord`) and the quorum's control batches. Pure, but for
-//! record timestamps.
+//! the clock of record timestamps.
 
 use std::sync::Arc;
 
