@@ -5,11 +5,13 @@ use tracing_subscriber::filter::ParseError;
 
 /// Loggers of the form `millrace::x`, each with the module path under which its crate logs. Operators use the logger's
 /// name, which does not depend on how the source is divided into crates.
-const CRATE_TARGETS: [(&str, &str); 5] = [
+const CRATE_TARGETS: [(&str, &str); 7] = [
     ("millrace::group", "millrace_coordinator::group"),
     ("millrace::host", "millrace_host"),
     ("millrace::logging", "millrace_host::logging"),
     ("millrace::quorum", "millrace_quorum"),
+    ("millrace::quorum::observer", "millrace_quorum::link"),
+    ("millrace::quorum::raft_driver", "millrace_quorum::driver"),
     ("millrace::security", "millrace_security"),
 ];
 

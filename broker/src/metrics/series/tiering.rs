@@ -20,7 +20,7 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
         ),
         (
             "copyerrors",
-            "Number of failed runs of a partition's tiering task.",
+            "Number of failed copies and deletions of segments in tiered storage.",
             ProcessMetric::RemoteCopyErrors,
         ),
         (
