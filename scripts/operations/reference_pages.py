@@ -2,6 +2,7 @@
 import argparse
 import difflib
 import fnmatch
+import glob
 import re
 import sys
 from collections import defaultdict
@@ -31,7 +32,7 @@ PUSHED_METRICS = re.compile(r"kafka_client_.*|.*KIP-714.*")
 HISTOGRAM_SUFFIX = re.compile(r"_(bucket|sum|count)$")
 # In Rust source: a comment, a character or a string. Only the string is captured.
 RUST_STRING = re.compile(r'''//.*|'(?:\\.|[^'\\])'|"((?:\\.|[^"\\])*)"''')
-HELP_TEXT = re.compile(r"[A-Z0-9].* .*\.")
+HELP_TEXT = re.compile(r"[A-Z0-9{].* .*\.")
 METRIC_NAME = re.compile(r"\b(?:kafka|millrace|process|redpanda)_[\w{}]+")
 
 
@@ -80,17 +81,23 @@ def strings_of_metric_definitions() -> set[str]:
     return {text for source in sources if "&mut Exposition" in source for text in RUST_STRING.findall(source)}
 
 
+def as_pattern(template: str) -> str:
+    """Converts a Rust format string to a pattern for fnmatch."""
+    return re.sub(r"\{\w*\}", "*", glob.escape(template))
+
+
 def undocumented_metrics(names: set[str], help_texts: set[str]) -> list[str]:
     """Returns the names of metrics or labels, and the help texts, that the source defines and the page lacks.
 
-    Many names are assembled at run time, so `{...}` matches anything and a name may be a prefix. The help text identifies those metrics."""
+    Many names and texts are assembled at run time, so `{...}` matches anything and a name may be a prefix. The help text identifies those metrics."""
     strings = {text for text in strings_of_metric_definitions() if not PUSHED_METRICS.fullmatch(text)}
     defined_help = {text for text in strings if HELP_TEXT.fullmatch(text)}
-    if unknown := help_texts - defined_help:
+    texts_of = {template: set(fnmatch.filter(help_texts, as_pattern(template))) for template in defined_help}
+    if unknown := help_texts.difference(*texts_of.values()):
         sys.exit(f"cannot find where these metrics are defined; update strings_of_metric_definitions: {sorted(unknown)}")
     defined_names = {name for text in strings - defined_help for name in METRIC_NAME.findall(text)}
-    absent = [name for name in defined_names if not fnmatch.filter(names, re.sub(r"\{\w*\}", "*", name) + "*")]
-    return sorted([*absent, *(defined_help - help_texts)])
+    absent = [name for name in defined_names if not fnmatch.filter(names, as_pattern(name) + "*")]
+    return sorted([*absent, *(template for template, texts in texts_of.items() if not texts)])
 
 
 def metrics_page(exposition: str) -> str:
