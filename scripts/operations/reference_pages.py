@@ -89,7 +89,8 @@ def as_pattern(template: str) -> str:
 def undocumented_metrics(names: set[str], help_texts: set[str]) -> list[str]:
     """Returns the names of metrics or labels, and the help texts, that the source defines and the page lacks.
 
-    Many names and texts are assembled at run time, so `{...}` matches anything and a name may be a prefix. The help text identifies those metrics."""
+    Many names and texts are assembled at run time, so `{...}` matches anything and a name may be a prefix.
+    The help text identifies those metrics."""
     strings = {text for text in strings_of_metric_definitions() if not PUSHED_METRICS.fullmatch(text)}
     defined_help = {text for text in strings if HELP_TEXT.fullmatch(text)}
     texts_of = {template: set(fnmatch.filter(help_texts, as_pattern(template))) for template in defined_help}
