@@ -87,7 +87,9 @@ class Ledger:
         """Reads to the end, or so many records, and compares every byte; returns how many."""
         if partition is None:
             return sum(self.check(first, count, it) for it in range(len(self.numbers)))
-        expected, seen = sorted(it for it in self.numbers[partition].items() if it[0] >= first)[:count], 0
+        acknowledged = self.numbers[partition].copy()  # the thread of `writing` may be adding to it
+        expected = sorted((offset, number) for offset, number in acknowledged.items() if offset >= first)[:count]
+        seen = 0
         with self.consumer() as consumer:
             consumer.assign([TopicPartition(self.topic, partition, first or OFFSET_BEGINNING)])
             while seen != count:
