@@ -248,7 +248,7 @@ pub(crate) mod tests {
         assert!(!classify(Some(60), 40, 0, 90));
         assert!(classify(Some(40), 0, 40, 90), "a repair left it out");
         assert!(classify(Some(40), 0, 0, 0), "nothing was acknowledged");
-        assert!(classify(None, 0, 0, 90), "judged where it ends");
+        assert!(classify(None, 0, 0, 90), "classified by where it ends");
     }
 
     pub(crate) fn batch(base_offset: i64, value: &[u8]) -> Vec<u8> {

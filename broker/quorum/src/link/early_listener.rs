@@ -198,7 +198,7 @@ impl EarlyListener {
     }
 
     async fn authenticate(&self, peer: &mut Peer, frame: &Bytes) -> Option<Step> {
-        let Some(logins) = &self.security.sasl else {
+        let Some(sasl_config) = &self.security.sasl else {
             return Some(Step::Serve);
         };
         let image = self
@@ -210,7 +210,7 @@ impl EarlyListener {
             wall_ms: clock::now_ms(),
             now: clock::monotonic(),
         };
-        let mut step = peer.session.process_frame(frame, logins, known);
+        let mut step = peer.session.process_frame(frame, sasl_config, known);
         if let Ok(Step::VerifyTicket(acceptor, token)) = &step {
             let verified = acceptor.accept(token.clone()).await;
             step = peer.session.ticket_verified(verified, known);
@@ -222,7 +222,7 @@ impl EarlyListener {
                     let cause = audit::one_line(&failure);
                     tracing::warn!(peer = %peer.caller.address, "connection closed: {cause}");
                 }
-                tasks::sleep(logins.failure_delay).await;
+                tasks::sleep(sasl_config.failure_delay).await;
                 drop(peer.wire.outgoing.send(vec![failure.reply?.into()]).await);
                 None
             }
