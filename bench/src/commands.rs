@@ -24,7 +24,7 @@ use crate::run::search::{self, SearchPlan};
 
 use crate::run::{runner, setup, verify};
 use crate::self_test::{self, floor};
-use crate::workload::{Workload, presets};
+use crate::workload::{Workload, client_config, presets};
 
 /// What the shell expects of a program that SIGINT ended.
 const INTERRUPTED: u8 = 130;
@@ -96,8 +96,11 @@ fn interruption() -> io::Result<Arc<AtomicBool>> {
 }
 
 fn quick(target: &TargetArguments) -> Result<ExitCode, Failure> {
-    let workload = presets::find("quick", false).map_err(Failure::Other)?;
-    run_one(&workload, &target.options())
+    let config = target.security.read().map_err(Failure::Other)?;
+    let mut workload = presets::find("quick", false).map_err(Failure::Other)?;
+    client_config::apply_known(&config.properties, &mut workload);
+    let options = target.options(&config, None).map_err(Failure::Other)?;
+    run_one(&workload, &options)
 }
 
 fn run(arguments: &RunArguments) -> Result<ExitCode, Failure> {
@@ -117,16 +120,13 @@ fn run(arguments: &RunArguments) -> Result<ExitCode, Failure> {
     run_one(&workload, &options)
 }
 
-/// The workload and the run's options. A driver file's bootstrap servers replace the default ones.
+/// The workload and the run's options.
 fn resolve(arguments: &RunArguments, base: Workload) -> Result<(Workload, RunOptions), Failure> {
-    let (workload, bootstrap) = arguments.load.workload(base).map_err(Failure::Usage)?;
-    let mut options = arguments.target.options();
-    if let Some(bootstrap) = bootstrap
-        && options.bootstrap == "127.0.0.1:9092"
-    {
-        options.bootstrap = bootstrap;
-    }
-    Ok((workload, options))
+    let config = arguments.target.security.read().map_err(Failure::Other)?;
+    let read = arguments.load.workload(base, &config.properties);
+    let (workload, bootstrap) = read.map_err(Failure::Usage)?;
+    let options = arguments.target.options(&config, bootstrap);
+    Ok((workload, options.map_err(Failure::Other)?))
 }
 
 fn run_one(workload: &Workload, options: &RunOptions) -> Result<ExitCode, Failure> {
@@ -144,7 +144,7 @@ fn begin(options: &RunOptions) -> Result<(Arc<AtomicBool>, Live), Failure> {
     if let Some(directory) = &options.report {
         files::prepare(directory)?;
     }
-    if let Some(pid) = options.broker_pid {
+    for &pid in &options.broker_pids {
         let cost = Cost::of(pid);
         cost.map_err(|error| Failure::Other(format!("--broker-pid {pid}: {error}")))?;
     }

@@ -127,9 +127,15 @@ pub(crate) struct LoadArguments {
 
 impl LoadArguments {
     /// Returns the workload, and the bootstrap servers if a driver file names them. The options
-    /// override the named workload, or `base` if none is named.
-    pub(crate) fn workload(&self, base: Workload) -> Result<(Workload, Option<String>), String> {
+    /// override the driver file, the properties of `--command-config`, and the named workload, or `base` if
+    /// none is named.
+    pub(crate) fn workload(
+        &self,
+        base: Workload,
+        client_properties: &Settings,
+    ) -> Result<(Workload, Option<String>), String> {
         let mut workload = self.named(base)?;
+        client_config::apply_known(client_properties, &mut workload);
         let mut bootstrap = None;
         if let Some(driver) = &self.driver {
             bootstrap = driver::apply(driver, &mut workload)?;
@@ -246,7 +252,7 @@ fn put_all(settings: &mut Settings, pairs: &[(String, String)]) {
     settings.extend(pairs.iter().cloned());
 }
 
-fn pair(text: &str) -> Result<(String, String), String> {
+pub(super) fn pair(text: &str) -> Result<(String, String), String> {
     let (name, value) = text.split_once('=').ok_or("NAME=VALUE")?;
     Ok((name.trim().to_owned(), value.trim().to_owned()))
 }

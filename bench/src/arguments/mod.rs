@@ -1,6 +1,7 @@
 //! The command-line syntax and its help. Pure: parses arguments into a command.
 
 mod load;
+mod target;
 
 use std::ffi::OsString;
 use std::net::SocketAddr;
@@ -11,8 +12,8 @@ use clap::error::ErrorKind;
 use clap::{Args, CommandFactory, Parser, Subcommand};
 
 pub(crate) use load::LoadArguments;
+pub(crate) use target::TargetArguments;
 
-use crate::run::options::{Fault, RunOptions};
 use crate::run::slo::Slo;
 use crate::workload::units;
 
@@ -47,7 +48,7 @@ struct CommandLine {
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     /// Run a 20 s load with default settings and print a one-screen summary
-    Quick(TargetArguments),
+    Quick(Box<TargetArguments>),
     /// Run a load: a preset, a workload file, or options alone
     Run(Box<RunArguments>),
     /// Find the highest rate that meets an SLO, and show latency at each rate tried
@@ -64,42 +65,6 @@ pub(crate) enum Command {
     Floor(FloorArguments),
     /// Compare report directories
     Compare(CompareArguments),
-}
-
-#[derive(Args, Clone, Debug)]
-pub(crate) struct TargetArguments {
-    /// Bootstrap servers
-    #[arg(
-        long,
-        visible_alias = "bootstrap-server",
-        value_name = "HOST:PORT,...",
-        default_value = "127.0.0.1:9092"
-    )]
-    pub(crate) bootstrap: String,
-    /// Process id of a local broker whose CPU, memory and disk usage to measure
-    #[arg(long, value_name = "PID")]
-    pub(crate) broker_pid: Option<u32>,
-    /// Number of generator threads
-    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=256))]
-    pub(crate) threads: u16,
-    /// Write a report into this directory
-    #[arg(long, value_name = "DIR")]
-    pub(crate) report: Option<PathBuf>,
-    /// Do not delete the topics that the run created
-    #[arg(long)]
-    pub(crate) keep_topics: bool,
-    /// How long to retry an unavailable broker before giving up on it
-    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = units::duration)]
-    pub(crate) give_up: Duration,
-    /// Print one JSON object instead of text
-    #[arg(long)]
-    pub(crate) json: bool,
-    /// Do not show progress during the run
-    #[arg(long)]
-    pub(crate) quiet: bool,
-    /// Run a command at a given time during the load: '30s: kill -9 1234'
-    #[arg(long, value_name = "TIME: COMMAND")]
-    pub(crate) fault: Vec<Fault>,
 }
 
 #[derive(Args, Clone, Debug)]
@@ -182,24 +147,6 @@ pub(crate) struct CompareArguments {
     pub(crate) html: Option<PathBuf>,
 }
 
-impl TargetArguments {
-    pub(crate) fn options(&self) -> RunOptions {
-        let mut faults = self.fault.clone();
-        faults.sort_by_key(|fault| fault.at);
-        RunOptions {
-            bootstrap: self.bootstrap.clone(),
-            threads: usize::from(self.threads),
-            broker_pid: self.broker_pid,
-            report: self.report.clone(),
-            keep_topics: self.keep_topics,
-            give_up: self.give_up,
-            json: self.json,
-            quiet: self.quiet,
-            faults,
-        }
-    }
-}
-
 /// Reads the command line; the error is also what `--help` and `--version` print.
 pub(crate) fn parse(
     arguments: impl IntoIterator<Item = impl Into<OsString> + Clone>,
@@ -215,7 +162,7 @@ pub(crate) fn conflict(why: &str) -> clap::Error {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::workload::Workload;
+    use crate::workload::{Settings, Workload};
 
     fn workload(line: &str) -> Result<Workload, String> {
         let words = format!("millrace-bench run {line}");
@@ -223,7 +170,9 @@ mod tests {
         let Command::Run(arguments) = command else {
             return Err("another command".to_owned());
         };
-        let read = arguments.load.workload(Workload::default());
+        let read = arguments
+            .load
+            .workload(Workload::default(), &Settings::new());
         read.map(|(workload, _)| workload)
     }
 

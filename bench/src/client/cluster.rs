@@ -6,7 +6,6 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
 use std::time::Duration;
 
 use client::{Connection, ConnectionError, ResponseError};
@@ -27,7 +26,7 @@ use protocol::types::Uuid;
 use runtime::ring::Ring;
 use runtime::{clock, tasks};
 
-use super::CLIENT_ID;
+use super::connector::{Connector, Endpoint};
 
 /// How long to wait for leaders, and the backoff between attempts.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
@@ -85,7 +84,8 @@ pub(crate) struct Topic {
     pub(crate) name: String,
     /// Zero where the broker has no topic ids.
     pub(crate) id: Uuid,
-    pub(crate) leaders: Vec<SocketAddr>,
+    pub(crate) replication_factor: usize,
+    pub(crate) leaders: Vec<Endpoint>,
 }
 
 /// The topics to create.
@@ -105,41 +105,6 @@ pub(crate) struct Identity {
     pub(crate) brokers: usize,
     /// The node id of each broker.
     pub(crate) node_ids: Vec<i32>,
-}
-
-/// Of several addresses of a host, the first that accepts a connection.
-pub(crate) fn resolve(address: &str) -> Result<SocketAddr, ClusterError> {
-    const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-    let failed = |error| ClusterError::Address(address.to_owned(), error);
-    let found: Vec<SocketAddr> = address.to_socket_addrs().map_err(failed)?.collect();
-    let (last, others) = found
-        .split_last()
-        .ok_or_else(|| failed(io::ErrorKind::NotFound.into()))?;
-    let accepts = |other: &&SocketAddr| TcpStream::connect_timeout(other, CONNECT_TIMEOUT).is_ok();
-    Ok(*others.iter().find(accepts).unwrap_or(last))
-}
-
-/// Connects to the first reachable bootstrap server.
-pub(crate) async fn bootstrap(ring: &Ring, servers: &str) -> Result<Connection, ClusterError> {
-    let mut last = ClusterError::Address(servers.to_owned(), io::ErrorKind::InvalidInput.into());
-    for server in servers
-        .split(',')
-        .map(str::trim)
-        .filter(|server| !server.is_empty())
-    {
-        let address = match resolve(server) {
-            Ok(address) => address,
-            Err(error) => {
-                last = error;
-                continue;
-            }
-        };
-        match Connection::open(ring.clone(), address, CLIENT_ID).await {
-            Ok(connection) => return Ok(connection),
-            Err(error) => last = error.into(),
-        }
-    }
-    Err(last)
 }
 
 /// Creates topics. Existing ones are left unchanged.
@@ -242,11 +207,19 @@ async fn fetch_metadata(
             found.push(Topic {
                 name: name.clone(),
                 id: topic.topic_id,
+                replication_factor: replication_factor(topic),
                 leaders: leaders(topic, &response, name)?,
             });
         }
     }
     Ok(found)
+}
+
+/// The fewest replicas that a partition has. A reassignment adds some for a while.
+fn replication_factor(topic: &MetadataResponseTopic) -> usize {
+    let partitions = topic.partitions.iter();
+    let replicas = partitions.map(|partition| partition.replica_nodes.len());
+    replicas.min().unwrap_or(0)
 }
 
 fn metadata_request(names: Option<&[String]>) -> MetadataRequest {
@@ -265,7 +238,7 @@ fn leaders(
     topic: &MetadataResponseTopic,
     response: &MetadataResponse,
     name: &str,
-) -> Result<Vec<SocketAddr>, ClusterError> {
+) -> Result<Vec<Endpoint>, ClusterError> {
     let refused = |refusal| ClusterError::Refused {
         name: name.to_owned(),
         refusal,
@@ -274,7 +247,7 @@ fn leaders(
     let mut leaders = Vec::with_capacity(topic.partitions.len());
     let mut described: Vec<_> = topic.partitions.iter().collect();
     described.sort_unstable_by_key(|described| described.partition_index);
-    let mut addresses = BTreeMap::new();
+    let mut endpoints: BTreeMap<i32, Endpoint> = BTreeMap::new();
     for (partition, described) in (0..).zip(described) {
         if described.partition_index != partition {
             return Err(ClusterError::Missing(name.to_owned()));
@@ -285,16 +258,16 @@ fn leaders(
             refusal,
         })?;
         let leader = described.leader_id;
-        if let Some(address) = addresses.get(&leader) {
-            leaders.push(*address);
+        if let Some(endpoint) = endpoints.get(&leader) {
+            leaders.push(endpoint.clone());
             continue;
         }
         let mut brokers = response.brokers.iter();
         let broker = brokers.find(|broker| broker.node_id == leader);
         let broker = broker.ok_or(ClusterError::UnknownBroker(partition))?;
-        let address = resolve(&format!("{}:{}", broker.host, broker.port))?;
-        addresses.insert(leader, address);
-        leaders.push(address);
+        let endpoint = Endpoint::resolve(&broker.host, broker.port)?;
+        endpoints.insert(leader, endpoint.clone());
+        leaders.push(endpoint);
     }
     if leaders.is_empty() {
         return Err(ClusterError::Missing(name.to_owned()));
@@ -348,12 +321,12 @@ pub(crate) async fn configs(
 }
 
 /// Groups all partitions by their leader's address, as pairs of topic index and partition.
-pub(crate) fn by_leader(topics: &[Topic]) -> BTreeMap<SocketAddr, Vec<(usize, i32)>> {
-    let mut by_leader: BTreeMap<SocketAddr, Vec<(usize, i32)>> = BTreeMap::new();
+pub(crate) fn by_leader(topics: &[Topic]) -> BTreeMap<&Endpoint, Vec<(usize, i32)>> {
+    let mut by_leader: BTreeMap<&Endpoint, Vec<(usize, i32)>> = BTreeMap::new();
     for (topic_index, topic) in topics.iter().enumerate() {
         for (partition, leader) in (0..).zip(&topic.leaders) {
             by_leader
-                .entry(*leader)
+                .entry(leader)
                 .or_default()
                 .push((topic_index, partition));
         }
@@ -365,13 +338,14 @@ pub(crate) fn by_leader(topics: &[Topic]) -> BTreeMap<SocketAddr, Vec<(usize, i3
 /// are the leaders.
 pub(crate) async fn offsets(
     ring: &Ring,
+    connector: &Connector,
     topics: &[Topic],
     timestamp: i64,
 ) -> Result<Vec<Vec<i64>>, ClusterError> {
     let empty = topics.iter().map(|topic| vec![0; topic.leaders.len()]);
     let mut offsets: Vec<Vec<i64>> = empty.collect();
     for (leader, partitions) in by_leader(topics) {
-        let mut connection = Connection::open(ring.clone(), leader, CLIENT_ID).await?;
+        let mut connection = connector.open(ring, leader).await?;
         let began = clock::monotonic();
         loop {
             let listed =

@@ -1,7 +1,6 @@
 //! Finds group and transaction coordinators, and requests producer ids. Shell. Retries while a
 //! coordinator is loading.
 
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use client::{Connection, ConnectionError, ResponseError};
@@ -10,8 +9,8 @@ use protocol::messages::init_producer_id_request::InitProducerIdRequest;
 use runtime::ring::Ring;
 use runtime::{clock, tasks};
 
-use super::CLIENT_ID;
-use super::cluster::{self, ClusterError};
+use super::cluster::ClusterError;
+use super::connector::{Connector, Endpoint};
 
 /// How long to wait for a coordinator, and the backoff between attempts.
 const READY_TIMEOUT: Duration = Duration::from_secs(30);
@@ -47,11 +46,11 @@ pub(crate) struct ProducerId {
 /// Finds the coordinator of a group or a transactional id and connects to it.
 pub(crate) async fn connect(
     ring: &Ring,
-    bootstrap: &str,
+    connector: &Connector,
     kind: CoordinatorType,
     name: &str,
 ) -> Result<Connection, CoordinatorError> {
-    let mut connection = cluster::bootstrap(ring, bootstrap).await?;
+    let mut connection = connector.open_any(ring).await?;
     let began = clock::monotonic();
     loop {
         let found = find(&mut connection, kind, name).await;
@@ -61,7 +60,7 @@ pub(crate) async fn connect(
                 tasks::sleep(RETRY_BACKOFF).await;
             }
             Err(error) => return Err(error),
-            Ok(address) => return Ok(Connection::open(ring.clone(), address, CLIENT_ID).await?),
+            Ok(endpoint) => return Ok(connector.open(ring, &endpoint).await?),
         }
     }
 }
@@ -70,7 +69,7 @@ async fn find(
     connection: &mut Connection,
     kind: CoordinatorType,
     name: &str,
-) -> Result<SocketAddr, CoordinatorError> {
+) -> Result<Endpoint, CoordinatorError> {
     let request = FindCoordinatorRequest {
         key: name.to_owned(),
         key_type: match kind {
@@ -86,7 +85,7 @@ async fn find(
     };
     ResponseError::check(code)
         .map_err(|refusal| CoordinatorError::None(name.to_owned(), refusal))?;
-    Ok(cluster::resolve(&format!("{host}:{port}"))?)
+    Ok(Endpoint::resolve(host, port)?)
 }
 
 /// Sends `InitProducerId`, to get a producer id or bump the epoch of a transactional id.

@@ -408,12 +408,18 @@ fn decode_assignment(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::client::connector::Endpoint;
 
     fn topic(name: &str, partitions: usize) -> Topic {
+        let leader = Endpoint {
+            host: "localhost".to_owned(),
+            address: ([127, 0, 0, 1], 9092).into(),
+        };
         Topic {
             name: name.to_owned(),
             id: Uuid::ZERO,
-            leaders: vec![([127, 0, 0, 1], 9092).into(); partitions],
+            replication_factor: 1,
+            leaders: vec![leader; partitions],
         }
     }
 

@@ -2,9 +2,11 @@
 //! Shell, around small rules. The connections come from the `client` crate.
 
 pub(crate) mod cluster;
+pub(crate) mod command_config;
+pub(crate) mod connector;
 pub(crate) mod coordinator;
 pub(crate) mod membership;
 pub(crate) mod produce_frame;
 
 /// The `client.id` of all requests.
-pub(crate) const CLIENT_ID: &str = "millrace-bench";
+const CLIENT_ID: &str = "millrace-bench";

@@ -50,7 +50,8 @@ pub(crate) async fn run(context: Rc<Context>, plan: ConsumerPlan) {
                     Position::new(*partition, start, end)
                 });
                 let positions = positions.collect();
-                let fetcher = Fetcher::new(Rc::clone(&context), plan.topic, *leader, positions);
+                let fetcher =
+                    Fetcher::new(Rc::clone(&context), plan.topic, leader.clone(), positions);
                 fetchers.push(tasks::spawn(fetcher.run()));
             }
             for fetcher in fetchers {
@@ -99,9 +100,9 @@ async fn run_member(
 ) -> Result<(), ConsumerError> {
     let setup = Rc::clone(context);
     let setup = &setup.setup;
-    let bootstrap = &setup.bootstrap;
+    let connector = &setup.connector;
     let connected =
-        coordinator::connect(&context.ring, bootstrap, CoordinatorType::Group, group).await;
+        coordinator::connect(&context.ring, connector, CoordinatorType::Group, group).await;
     let mut member = Member::new(connected?, group.to_owned());
     let topics = &setup.topics[plan.topic..=plan.topic];
     let mut last: BTreeMap<i32, i64> = BTreeMap::new();
@@ -143,7 +144,7 @@ fn start_fetchers(context: &Rc<Context>, topic: usize, positions: Vec<Position>)
         .collect();
     let led = positions.keys().filter_map(|partition| {
         let index = usize::try_from(*partition).ok()?;
-        Some((*partition, *leaders.get(index)?))
+        Some((*partition, leaders.get(index)?))
     });
     let led = by_leader(led);
     let (progress, stop) = (Progress::default(), Rc::new(Cell::new(false)));

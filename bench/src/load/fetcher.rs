@@ -3,12 +3,11 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::rc::Rc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use client::{Connection, ConnectionError, ResponseError};
+use client::{ConnectionError, ResponseError};
 use foldhash::{HashMap, HashMapExt};
 use protocol::error_code::ErrorCode;
 use protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
@@ -17,7 +16,7 @@ use runtime::tasks;
 
 use super::context::Context;
 use super::position::{BYTES_PER_YIELD, PartitionCursor, Position, ReadError, Received};
-use crate::client::CLIENT_ID;
+use crate::client::connector::Endpoint;
 use crate::measure::now;
 
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
@@ -68,7 +67,7 @@ struct Session {
 pub(crate) struct Fetcher {
     context: Rc<Context>,
     topic: usize,
-    leader: SocketAddr,
+    leader: Endpoint,
     positions: Vec<Position>,
     /// Maps a partition to its index in `positions`.
     indexes: HashMap<i32, usize>,
@@ -85,7 +84,7 @@ impl Fetcher {
     pub(crate) fn new(
         context: Rc<Context>,
         topic: usize,
-        leader: SocketAddr,
+        leader: Endpoint,
         positions: Vec<Position>,
     ) -> Self {
         let mut indexes = HashMap::with_capacity(positions.len());
@@ -146,8 +145,8 @@ impl Fetcher {
     }
 
     async fn read_all(&mut self) -> Result<(), FetchError> {
-        let mut connection =
-            Connection::open(self.context.ring.clone(), self.leader, CLIENT_ID).await?;
+        let connector = &self.context.setup.connector;
+        let mut connection = connector.open(&self.context.ring, &self.leader).await?;
         while !self.context.control.released.load(Ordering::Relaxed) {
             if self.is_done() {
                 return Ok(());

@@ -8,8 +8,8 @@ use protocol::messages::api_versions_request::ApiVersionsRequest;
 use runtime::tasks;
 
 use super::context::Context;
-use crate::client::CLIENT_ID;
-use crate::client::cluster::{self, ClusterError};
+use crate::client::cluster::ClusterError;
+use crate::client::connector::Endpoint;
 
 /// As often as members of groups send heartbeats.
 const INTERVAL: Duration = Duration::from_secs(3);
@@ -18,19 +18,28 @@ const OPENING_MAX: u32 = 64;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Opens `count` connections.
-pub(crate) async fn open(context: &Context, count: u32) -> Result<Vec<Connection>, ClusterError> {
+pub(crate) async fn open(
+    context: &Rc<Context>,
+    count: u32,
+) -> Result<Vec<Connection>, ClusterError> {
     let mut connections = Vec::new();
     if count == 0 {
         return Ok(connections);
     }
-    let address = cluster::bootstrap(&context.ring, &context.setup.bootstrap)
-        .await?
-        .address();
+    let first = context.setup.connector.open_any(&context.ring).await?;
+    let endpoint = Endpoint {
+        host: first.host().to_owned(),
+        address: first.address(),
+    };
+    drop(first);
+    let open_one = |_| {
+        let (context, endpoint) = (Rc::clone(context), endpoint.clone());
+        tasks::spawn(async move { context.setup.connector.open(&context.ring, &endpoint).await })
+    };
     let mut left = count;
     while left > 0 {
         let wave = left.min(OPENING_MAX);
-        let opening = (0..wave)
-            .map(|_| tasks::spawn(Connection::open(context.ring.clone(), address, CLIENT_ID)));
+        let opening = (0..wave).map(open_one);
         for opened in opening.collect::<Vec<_>>() {
             connections.push(opened.await?);
         }

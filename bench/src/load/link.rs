@@ -6,7 +6,6 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
-use std::net::SocketAddr;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -22,7 +21,7 @@ use runtime::tasks;
 use super::accumulator::LaneBatch;
 use super::producer::Producer;
 use super::signal::Signal;
-use crate::client::CLIENT_ID;
+use crate::client::connector::Endpoint;
 use crate::client::produce_frame::{self, TopicBatches};
 use crate::measure::now;
 
@@ -55,7 +54,7 @@ struct InFlight {
 #[derive(Debug)]
 pub(crate) struct Link {
     number: usize,
-    address: SocketAddr,
+    endpoint: Endpoint,
     in_flight: RefCell<VecDeque<InFlight>>,
     /// Batches to retry, which are sent before any others.
     retries: RefCell<VecDeque<LaneBatch>>,
@@ -68,10 +67,10 @@ pub(crate) struct Link {
 }
 
 impl Link {
-    pub(crate) fn new(number: usize, address: SocketAddr) -> Self {
+    pub(crate) fn new(number: usize, endpoint: Endpoint) -> Self {
         Self {
             number,
-            address,
+            endpoint,
             in_flight: RefCell::default(),
             retries: RefCell::default(),
             send: Signal::default(),
@@ -81,7 +80,12 @@ impl Link {
     }
 
     pub(crate) async fn connect(&self, producer: &Producer) -> Result<Connection, LinkError> {
-        Ok(Connection::open(producer.context.ring.clone(), self.address, CLIENT_ID).await?)
+        let context = &producer.context;
+        Ok(context
+            .setup
+            .connector
+            .open(&context.ring, &self.endpoint)
+            .await?)
     }
 
     /// Sends until the producer is done. Reconnects after a failure, until the broker has been

@@ -1,11 +1,11 @@
 //! The plan of a run: distributes producers and consumers over threads, and defines the state that
 //! all threads share. Pure.
 
-use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use crate::client::cluster::Topic;
+use crate::client::connector::{Connector, Endpoint};
 use crate::workload::Workload;
 use crate::workload::client_config::{ConsumerConfig, ProducerConfig};
 
@@ -15,7 +15,7 @@ pub(crate) struct Setup {
     pub(crate) workload: Workload,
     pub(crate) producer: ProducerConfig,
     pub(crate) consumer: ConsumerConfig,
-    pub(crate) bootstrap: String,
+    pub(crate) connector: Connector,
     pub(crate) topics: Vec<Topic>,
     /// Where consumers begin, and where the logs ended, by topic and partition.
     pub(crate) starts: Vec<Vec<i64>>,
@@ -92,7 +92,7 @@ pub(crate) struct ProducerPlan {
 }
 
 /// A broker, and the partitions that are read there.
-pub(crate) type LeaderPartitions = (SocketAddr, Vec<i32>);
+pub(crate) type LeaderPartitions = (Endpoint, Vec<i32>);
 
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct ConsumerPlan {
@@ -183,23 +183,23 @@ fn consumers(setup: &Setup) -> Vec<ConsumerPlan> {
 
 /// The partitions of consumer `number` out of `consumer_count`.
 fn assigned_partitions(
-    leaders: &[SocketAddr],
+    leaders: &[Endpoint],
     number: usize,
     consumer_count: usize,
 ) -> Vec<LeaderPartitions> {
     let partitions = (0..).zip(leaders).skip(number).step_by(consumer_count);
-    by_leader(partitions.map(|(partition, leader)| (partition, *leader)))
+    by_leader(partitions)
 }
 
 /// Partitions gathered under their leaders.
-pub(crate) fn by_leader(
-    partitions: impl Iterator<Item = (i32, SocketAddr)>,
+pub(crate) fn by_leader<'a>(
+    partitions: impl Iterator<Item = (i32, &'a Endpoint)>,
 ) -> Vec<LeaderPartitions> {
     let mut led: Vec<LeaderPartitions> = Vec::new();
     for (partition, leader) in partitions {
-        match led.iter_mut().find(|(address, _)| *address == leader) {
+        match led.iter_mut().find(|(address, _)| address == leader) {
             Some((_, partitions)) => partitions.push(partition),
-            None => led.push((leader, vec![partition])),
+            None => led.push((leader.clone(), vec![partition])),
         }
     }
     led
@@ -219,14 +219,18 @@ mod tests {
         let topic = |number: u32| Topic {
             name: number.to_string(),
             id: Uuid::ZERO,
+            replication_factor: 1,
             leaders: (0..partitions)
-                .map(|partition| ([127, 0, 0, 1], 9000 + partition % 3).into())
+                .map(|partition| Endpoint {
+                    host: "localhost".to_owned(),
+                    address: ([127, 0, 0, 1], 9000 + partition % 3).into(),
+                })
                 .collect(),
         };
         Setup {
             producer: ProducerConfig::new(&BTreeMap::new()).unwrap(),
             consumer: ConsumerConfig::new(&BTreeMap::new()).unwrap(),
-            bootstrap: String::new(),
+            connector: Connector::default(),
             topics: (0..workload.topics).map(topic).collect(),
             starts: Vec::new(),
             ends: Vec::new(),

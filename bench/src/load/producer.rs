@@ -141,11 +141,11 @@ impl Producer {
         let setup = &context.setup;
         let (workload, config) = (&setup.workload, &setup.producer);
         let leaders = &setup.topics[plan.topic].leaders;
-        let led = by_leader((0..).zip(leaders.iter().copied()));
+        let led = by_leader((0..).zip(leaders));
         let link_of = |leader| led.iter().position(|(address, _)| address == leader);
         let link_of: Vec<usize> = leaders.iter().filter_map(link_of).collect();
         let links = led.iter().enumerate();
-        let links = links.map(|(number, (address, _))| Rc::new(Link::new(number, *address)));
+        let links = links.map(|(number, (address, _))| Rc::new(Link::new(number, address.clone())));
         let of_number = |id: &String| format!("{id}-{:08x}-{}", setup.run, plan.number);
         let first = plan.number as usize / setup.topics.len();
         Self {

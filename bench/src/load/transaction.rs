@@ -54,10 +54,10 @@ impl Transactions {
     /// Finds the coordinator and gets a producer id, which aborts any transaction that an earlier
     /// producer left open.
     pub(crate) async fn begin(context: &Context, id: String) -> Result<Self, TransactionError> {
-        let bootstrap = &context.setup.bootstrap;
+        let connector = &context.setup.connector;
         let ring = &context.ring;
         let connected =
-            coordinator::connect(ring, bootstrap, CoordinatorType::Transaction, &id).await;
+            coordinator::connect(ring, connector, CoordinatorType::Transaction, &id).await;
         let mut coordinator = connected?;
         let identity = coordinator::producer_id(&mut coordinator, Some(&id)).await?;
         let features = &coordinator.versions().features;

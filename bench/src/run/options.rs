@@ -3,12 +3,14 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use crate::client::connector::Connector;
+
 #[derive(Debug, Clone)]
 pub(crate) struct RunOptions {
-    pub(crate) bootstrap: String,
+    pub(crate) connector: Connector,
     pub(crate) threads: usize,
-    /// A broker on this machine, whose resource usage is reported.
-    pub(crate) broker_pid: Option<u32>,
+    /// Brokers on this machine, whose resource usage is reported.
+    pub(crate) broker_pids: Vec<u32>,
     pub(crate) report: Option<PathBuf>,
     pub(crate) keep_topics: bool,
     /// How long to retry an unavailable broker before giving up on it.
@@ -17,6 +19,23 @@ pub(crate) struct RunOptions {
     pub(crate) quiet: bool,
     /// Commands that are run while the load is on, and when.
     pub(crate) faults: Vec<Fault>,
+}
+
+impl RunOptions {
+    /// One thread in this process, no report and no faults.
+    pub(crate) fn new(connector: Connector) -> Self {
+        Self {
+            connector,
+            threads: 1,
+            broker_pids: Vec::new(),
+            report: None,
+            keep_topics: false,
+            give_up: Duration::from_secs(10),
+            json: false,
+            quiet: false,
+            faults: Vec::new(),
+        }
+    }
 }
 
 /// A command of the shell at a moment of the run.

@@ -394,7 +394,11 @@ impl Runner<'_> {
     }
 
     fn costs_now(&self) -> Sample {
-        let broker = self.options.broker_pid.and_then(|pid| Cost::of(pid).ok());
+        let broker = self
+            .options
+            .broker_pids
+            .first()
+            .and_then(|pid| Cost::of(*pid).ok());
         let generator = Cost::of(std::process::id()).unwrap_or_default();
         Sample {
             broker: broker.unwrap_or_default(),
@@ -442,7 +446,7 @@ impl Runner<'_> {
         let seconds = at.saturating_sub(self.costs.last_at) as f64 / 1e9;
         let cores = |cost: Cost, last: Cost| (cost - last).cpu_seconds() / seconds.max(1e-3);
         let usage = Usage {
-            broker_cores: (self.options.broker_pid.is_some())
+            broker_cores: (!self.options.broker_pids.is_empty())
                 .then(|| cores(sample.broker, self.costs.last.broker)),
             broker_rss_bytes: sample.broker.rss_bytes,
             generator_cores: cores(sample.generator, self.costs.last.generator),
@@ -521,7 +525,11 @@ impl Runner<'_> {
             is_accounted,
             has_unstamped: pool.has_unstamped,
             timeline: self.timeline,
-            broker: self.options.broker_pid.map(|_| until.broker - from.broker),
+            broker: self
+                .options
+                .broker_pids
+                .first()
+                .map(|_| until.broker - from.broker),
             generator: until.generator - from.generator,
             compressibility: pool.compressibility,
             events: self.events,

@@ -46,7 +46,7 @@ async fn prepare_on(
 ) -> Result<(Setup, Target, Vec<String>), SetupError> {
     let producer = ProducerConfig::new(&workload.producer_config).map_err(SetupError::Workload)?;
     let consumer = ConsumerConfig::new(&workload.consumer_config).map_err(SetupError::Workload)?;
-    let mut first = cluster::bootstrap(ring, &options.bootstrap).await?;
+    let mut first = options.connector.open_any(ring).await?;
     let run = run_number();
     let mut created_topics = Vec::new();
     let names = if workload.existing_topics.is_empty() {
@@ -66,10 +66,10 @@ async fn prepare_on(
         workload.existing_topics.clone()
     };
     let topics = cluster::find(&mut first, &names, !created_topics.is_empty()).await?;
-    let ends = cluster::offsets(ring, &topics, LATEST).await?;
+    let ends = cluster::offsets(ring, &options.connector, &topics, LATEST).await?;
     let reads_only = workload.producers_per_topic == 0;
     let starts = if reads_only || consumer.from_beginning {
-        cluster::offsets(ring, &topics, EARLIEST).await?
+        cluster::offsets(ring, &options.connector, &topics, EARLIEST).await?
     } else {
         ends.clone()
     };
@@ -78,7 +78,7 @@ async fn prepare_on(
         workload: workload.clone(),
         producer,
         consumer,
-        bootstrap: options.bootstrap.clone(),
+        connector: options.connector.clone(),
         topics,
         starts,
         ends,
@@ -98,13 +98,13 @@ async fn describe(first: &mut Connection, options: &RunOptions, names: &[String]
     let topic = names.first().map(String::as_str);
     let configs = cluster::configs(first, node, topic).await;
     let [broker_config, topic_config] = configs.unwrap_or_default();
-    let command = options.broker_pid.and_then(|pid| {
+    let command = options.broker_pids.first().and_then(|pid| {
         let command = fs::read(format!("/proc/{pid}/cmdline")).ok()?;
         let command = String::from_utf8_lossy(&command).replace('\0', " ");
         Some(command.trim_end().to_owned())
     });
     Target {
-        bootstrap: options.bootstrap.clone(),
+        bootstrap: options.connector.bootstrap.clone(),
         cluster_id: identity.cluster_id,
         brokers: identity.brokers,
         features: first.versions().features.clone(),
@@ -123,7 +123,7 @@ pub(crate) fn clean_up(options: &RunOptions, created_topics: &[String]) {
         return;
     };
     let deleting = async {
-        let mut connection = cluster::bootstrap(&ring, &options.bootstrap).await?;
+        let mut connection = options.connector.open_any(&ring).await?;
         cluster::delete(&mut connection, created_topics).await
     };
     drop(tasks::block_on(&ring, deleting));

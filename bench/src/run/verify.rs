@@ -3,7 +3,6 @@
 
 use std::sync::atomic::AtomicBool;
 
-use client::Connection;
 use protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
 use protocol::messages::join_group_request::JoinGroupRequest;
 use runtime::ring::{Ring, RingOptions};
@@ -14,8 +13,8 @@ use super::options::RunOptions;
 use super::outcome::Outcome;
 use super::runner;
 use super::setup::{self, SetupError};
-use crate::client::CLIENT_ID;
-use crate::client::cluster::{self, ClusterError, Topic};
+use crate::client::cluster::{ClusterError, Topic};
+use crate::client::connector::Connector;
 use crate::load::ledger::DeliveryCheck;
 use crate::load::position::{PartitionCursor, Position};
 use crate::workload::Workload;
@@ -100,7 +99,13 @@ pub(crate) fn verify(
         .extend(reread.failures.by_message.keys().cloned());
     verified.reread = Some(reread.delivery);
     live.say("reading at random places");
-    match read_at_random(&topics, &starts, &ends, read_seed(workload)) {
+    match read_at_random(
+        &options.connector,
+        &topics,
+        &starts,
+        &ends,
+        read_seed(workload),
+    ) {
         Ok((reads, errors)) => {
             verified.random_reads = reads;
             verified.errors.extend(errors);
@@ -118,13 +123,14 @@ fn read_seed(workload: &Workload) -> u64 {
 fn has_groups(options: &RunOptions) -> Result<bool, SetupError> {
     let ring = Ring::new(&RingOptions::default())?;
     let query = async {
-        let connection = cluster::bootstrap(&ring, &options.bootstrap).await?;
+        let connection = options.connector.open_any(&ring).await?;
         Ok::<_, ClusterError>(connection.versions().newest::<JoinGroupRequest>().is_some())
     };
     Ok(tasks::block_on(&ring, query)?)
 }
 
 fn read_at_random(
+    connector: &Connector,
     topics: &[Topic],
     starts: &[Vec<i64>],
     ends: &[Vec<i64>],
@@ -143,7 +149,7 @@ fn read_at_random(
             }
             let offset = random.i64(start..end);
             reads += 1;
-            let read = Box::pin(read_one(&ring, topic, partition, offset));
+            let read = Box::pin(read_one(&ring, connector, topic, partition, offset));
             if let Err(error) = tasks::block_on(&ring, read)
                 && errors.len() < 10
             {
@@ -155,10 +161,17 @@ fn read_at_random(
 }
 
 /// Reads one batch at an offset and checks it.
-async fn read_one(ring: &Ring, topic: &Topic, partition: usize, offset: i64) -> Result<(), String> {
-    let leader = topic.leaders[partition];
+async fn read_one(
+    ring: &Ring,
+    connector: &Connector,
+    topic: &Topic,
+    partition: usize,
+    offset: i64,
+) -> Result<(), String> {
+    let leader = &topic.leaders[partition];
     let failed = |error: &dyn std::fmt::Display| format!("{} at {offset}: {error}", topic.name);
-    let mut connection = Connection::open(ring.clone(), leader, CLIENT_ID)
+    let mut connection = connector
+        .open(ring, leader)
         .await
         .map_err(|error| failed(&error))?;
     let partition = i32::try_from(partition).unwrap_or(i32::MAX);

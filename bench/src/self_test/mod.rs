@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
+use crate::client::connector::Connector;
 use crate::run::live::Live;
 use crate::run::options::RunOptions;
 use crate::run::outcome::Outcome;
@@ -165,15 +166,9 @@ fn against_sink(
     workload.test_duration_minutes = hold.as_secs_f64() / 60.0;
     let sink = Sink::start(stall)?;
     let options = RunOptions {
-        bootstrap: format!("127.0.0.1:{}", sink.port),
-        threads: 1,
-        broker_pid: None,
-        report: None,
         keep_topics: true,
-        give_up: Duration::from_secs(10),
-        json: false,
         quiet: true,
-        faults: Vec::new(),
+        ..RunOptions::new(Connector::plaintext(format!("127.0.0.1:{}", sink.port)))
     };
     let (setup, target, _) = setup::prepare(&workload, &options)?;
     Ok(runner::run(setup, target, &options, live, interrupted)?)

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 
 use protocol::records::Compression;
 
+use super::Workload;
+
 /// Brokers remember this many batches of an idempotent producer. With more in flight, they could be
 /// stored out of order.
 const IDEMPOTENT_IN_FLIGHT_MAX: u32 = 5;
@@ -34,6 +36,47 @@ const WITHOUT_EFFECT: [&str; 22] = [
     "session.timeout.ms",
     "check.crcs",
 ];
+
+/// The settings that [`ProducerConfig`] reads.
+const OF_PRODUCER: [&str; 13] = [
+    "acks",
+    "batch.size",
+    "buffer.memory",
+    "compression.gzip.level",
+    "compression.lz4.level",
+    "compression.type",
+    "compression.zstd.level",
+    "enable.idempotence",
+    "linger.ms",
+    "max.in.flight.requests.per.connection",
+    "max.request.size",
+    "request.timeout.ms",
+    "transactional.id",
+];
+/// The settings that [`ConsumerConfig`] reads.
+const OF_CONSUMER: [&str; 9] = [
+    "auto.commit.interval.ms",
+    "auto.offset.reset",
+    "enable.auto.commit",
+    "fetch.max.bytes",
+    "fetch.max.wait.ms",
+    "fetch.min.bytes",
+    "heartbeat.interval.ms",
+    "isolation.level",
+    "max.partition.fetch.bytes",
+];
+
+/// Copies the producer and consumer settings of a client's properties into the workload. Nothing
+/// else is copied, so that no password reaches a report.
+pub(crate) fn apply_known(properties: &BTreeMap<String, String>, workload: &mut Workload) {
+    for (name, value) in properties {
+        if OF_PRODUCER.contains(&name.as_str()) {
+            workload.producer_config.insert(name.clone(), value.clone());
+        } else if OF_CONSUMER.contains(&name.as_str()) {
+            workload.consumer_config.insert(name.clone(), value.clone());
+        }
+    }
+}
 
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct ProducerConfig {

@@ -1,0 +1,95 @@
+//! The command-line options that name the cluster and say how a run is made. Pure, but for reading
+//! the files they name.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+
+use super::load::pair;
+use crate::client::command_config::CommandConfig;
+use crate::client::connector::Connector;
+use crate::run::options::{Fault, RunOptions};
+use crate::workload::units;
+
+const DEFAULT_BOOTSTRAP: &str = "127.0.0.1:9092";
+
+/// The client's TLS and SASL settings.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct SecurityArguments {
+    /// Properties file of a Java client: security.protocol, ssl.*, sasl.*
+    #[arg(long, value_name = "FILE")]
+    command_config: Option<PathBuf>,
+    /// A client property that overrides the file; may be repeated
+    #[arg(long, value_name = "NAME=VALUE", value_parser = pair)]
+    command_property: Vec<(String, String)>,
+}
+
+#[derive(Args, Clone, Debug)]
+pub(crate) struct TargetArguments {
+    /// Bootstrap servers [default: 127.0.0.1:9092]
+    #[arg(long, visible_alias = "bootstrap-server", value_name = "HOST:PORT,...")]
+    bootstrap: Option<String>,
+    #[command(flatten)]
+    pub(crate) security: SecurityArguments,
+    /// Process ids of local brokers; their CPU, memory and disk usage is summed
+    #[arg(long, value_name = "PID,...", value_delimiter = ',')]
+    broker_pid: Vec<u32>,
+    /// Number of generator threads
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=256))]
+    threads: u16,
+    /// Write a report into this directory
+    #[arg(long, value_name = "DIR")]
+    report: Option<PathBuf>,
+    /// Do not delete the topics that the run created
+    #[arg(long)]
+    keep_topics: bool,
+    /// How long to retry an unavailable broker before giving up on it
+    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = units::duration)]
+    give_up: Duration,
+    /// Print one JSON object instead of text
+    #[arg(long)]
+    json: bool,
+    /// Do not show progress during the run
+    #[arg(long)]
+    quiet: bool,
+    /// Run a command at a given time during the load: '30s: kill -9 1234'
+    #[arg(long, value_name = "TIME: COMMAND")]
+    fault: Vec<Fault>,
+}
+
+impl SecurityArguments {
+    pub(crate) fn read(&self) -> Result<CommandConfig, String> {
+        let read = CommandConfig::read(self.command_config.as_deref(), &self.command_property);
+        read.map_err(|error| format!("--command-config: {error:#}"))
+    }
+}
+
+impl TargetArguments {
+    /// The bootstrap servers come from the option, else from the driver file, else from the
+    /// client's properties.
+    pub(crate) fn options(
+        &self,
+        config: &CommandConfig,
+        of_driver: Option<String>,
+    ) -> Result<RunOptions, String> {
+        let of_properties = config.properties.get("bootstrap.servers").cloned();
+        let bootstrap = self.bootstrap.clone().or(of_driver).or(of_properties);
+        let mut faults = self.fault.clone();
+        faults.sort_by_key(|fault| fault.at);
+        Ok(RunOptions {
+            connector: Connector {
+                bootstrap: bootstrap.unwrap_or_else(|| DEFAULT_BOOTSTRAP.to_owned()),
+                security: config.security.clone(),
+            },
+            threads: usize::from(self.threads),
+            broker_pids: self.broker_pid.clone(),
+            report: self.report.clone(),
+            keep_topics: self.keep_topics,
+            give_up: self.give_up,
+            json: self.json,
+            quiet: self.quiet,
+            faults,
+        })
+    }
+}

@@ -1,0 +1,110 @@
+//! Opens connections to a cluster, with the TLS and SASL settings of the run. Shell.
+
+use std::io;
+use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
+use std::time::Duration;
+
+use client::{Connection, ConnectionError, Security};
+use runtime::ring::Ring;
+use serde::{Deserialize, Serialize};
+
+use super::CLIENT_ID;
+use super::cluster::ClusterError;
+
+/// How long to try each address of a host that has several.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// A broker's address, and the host name that its certificate must match.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Endpoint {
+    pub(crate) host: String,
+    pub(crate) address: SocketAddr,
+}
+
+impl Endpoint {
+    /// Resolves a host. Of several addresses, it takes the first that accepts a connection.
+    pub(crate) fn resolve(host: &str, port: i32) -> Result<Self, ClusterError> {
+        let failed = |error| ClusterError::Address(format!("{host}:{port}"), error);
+        let port = u16::try_from(port).map_err(|_| failed(io::Error::other("invalid port")))?;
+        let found: Vec<SocketAddr> = (host, port).to_socket_addrs().map_err(failed)?.collect();
+        let (last, others) = found
+            .split_last()
+            .ok_or_else(|| failed(io::ErrorKind::NotFound.into()))?;
+        let accepts =
+            |other: &&SocketAddr| TcpStream::connect_timeout(other, PROBE_TIMEOUT).is_ok();
+        Ok(Self {
+            host: host.to_owned(),
+            address: *others.iter().find(accepts).unwrap_or(last),
+        })
+    }
+
+    /// Resolves `host:port`, `[IPv6]:port` or `LISTENER://host:port`.
+    fn of_server(server: &str) -> Result<Self, ClusterError> {
+        let without_scheme = server.split_once("://").map_or(server, |(_, after)| after);
+        let parts = without_scheme.rsplit_once(':');
+        let parts = parts.and_then(|(host, port)| Some((host, port.parse().ok()?)));
+        let (host, port) = parts.ok_or_else(|| {
+            ClusterError::Address(server.to_owned(), io::Error::other("expected HOST:PORT"))
+        })?;
+        Self::resolve(host.trim_matches(['[', ']']), port)
+    }
+}
+
+/// The bootstrap servers of a cluster, and how to authenticate to it.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Connector {
+    /// `host:port,...`
+    pub(crate) bootstrap: String,
+    pub(crate) security: Security,
+}
+
+impl Connector {
+    pub(crate) fn plaintext(bootstrap: String) -> Self {
+        Self {
+            bootstrap,
+            security: Security::default(),
+        }
+    }
+
+    pub(crate) async fn open(
+        &self,
+        ring: &Ring,
+        endpoint: &Endpoint,
+    ) -> Result<Connection, ConnectionError> {
+        let target = (endpoint.host.as_str(), endpoint.address);
+        Connection::open_secured(ring.clone(), target, CLIENT_ID, &self.security).await
+    }
+
+    /// Connects to the first reachable bootstrap server.
+    pub(crate) async fn open_any(&self, ring: &Ring) -> Result<Connection, ClusterError> {
+        let no_server = io::Error::other("expected HOST:PORT");
+        let mut last = ClusterError::Address(self.bootstrap.clone(), no_server);
+        let servers = self.bootstrap.split(',').map(str::trim);
+        for server in servers.filter(|server| !server.is_empty()) {
+            match Endpoint::of_server(server) {
+                Ok(endpoint) => match self.open(ring, &endpoint).await {
+                    Ok(connection) => return Ok(connection),
+                    Err(error) => last = error.into(),
+                },
+                Err(error) => last = error,
+            }
+        }
+        Err(last)
+    }
+
+    /// The security protocol and how the client authenticates, such as `SASL_SSL (SCRAM-SHA-512)`.
+    pub(crate) fn security_name(&self) -> String {
+        let Security { tls, credentials } = &self.security;
+        let has_certificate = tls
+            .as_ref()
+            .is_some_and(|config| config.client_auth_cert_resolver.has_certs());
+        let mechanism = credentials.as_ref().map(|found| found.mechanism().name());
+        match (tls, mechanism) {
+            (None, None) => "PLAINTEXT".to_owned(),
+            (None, Some(mechanism)) => format!("SASL_PLAINTEXT ({mechanism})"),
+            (Some(_), Some(mechanism)) => format!("SASL_SSL ({mechanism})"),
+            (Some(_), None) if has_certificate => "SSL (mTLS)".to_owned(),
+            (Some(_), None) => "SSL".to_owned(),
+        }
+    }
+}
