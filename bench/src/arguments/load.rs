@@ -10,7 +10,9 @@ use crate::workload::content::Content;
 use crate::workload::keys::Keys;
 use crate::workload::sizes::Sizes;
 use crate::workload::units::{self, Rate};
-use crate::workload::{Settings, Workload, client_config, driver, presets};
+use crate::workload::{Settings, Workload, client_config, driver, payloads, presets};
+
+const MIN_ISR: &str = "min.insync.replicas";
 
 #[derive(Args, Clone, Debug)]
 pub(crate) struct LoadArguments {
@@ -21,7 +23,7 @@ pub(crate) struct LoadArguments {
     /// An OpenMessaging Benchmark driver file with client settings
     #[arg(long, value_name = "FILE")]
     pub(crate) driver: Option<PathBuf>,
-    /// Use the preset's published size instead of its size for two cores
+    /// Use the preset's full size instead of its size for two cores
     #[arg(long)]
     pub(crate) full: bool,
 
@@ -34,6 +36,7 @@ pub(crate) struct LoadArguments {
     /// Partitions of each new topic
     #[arg(long, value_name = "N", help_heading = "Topology")]
     pub(crate) partitions: Option<u32>,
+    /// Replicas of each new partition; lowers a preset's min.insync.replicas if necessary
     #[arg(long, value_name = "N", help_heading = "Topology")]
     pub(crate) replication_factor: Option<i16>,
     /// A topic configuration for the new topics
@@ -91,12 +94,15 @@ pub(crate) struct LoadArguments {
     /// Value size in bytes: 1024, 'uniform 100..2000', 'normal 1000 50', 'lognormal 500 0.5'
     #[arg(long, value_name = "SIZES", help_heading = "Data")]
     pub(crate) record_size: Option<Sizes>,
-    /// random, zeros, text or 'ratio 0.5' (that fraction is random)
+    /// random, zeros, text, json or 'ratio 0.5' (that fraction is random)
     #[arg(long, value_name = "KIND", help_heading = "Data")]
     pub(crate) content: Option<Content>,
     /// Use this file as the value of every record
     #[arg(long, value_name = "FILE", help_heading = "Data")]
     pub(crate) payload_file: Option<PathBuf>,
+    /// Use each line of this UTF-8 file as a record value, after a 28-byte stamp
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["payload_file", "record_size", "content"], help_heading = "Data")]
+    pub(crate) payload_lines: Option<PathBuf>,
     /// none, 'round-robin N', 'uniform N', 'zipf S N' or sequential
     #[arg(long, value_name = "KEYS", help_heading = "Data")]
     pub(crate) keys: Option<Keys>,
@@ -128,23 +134,28 @@ pub(crate) struct LoadArguments {
 impl LoadArguments {
     /// Returns the workload, and the bootstrap servers if a driver file names them. The options
     /// override the driver file, the properties of `--command-config`, and the named workload, or `base` if
-    /// none is named.
+    /// none is named. If the payload file cannot be used, [`payloads::load`] returns the error.
     pub(crate) fn workload(
         &self,
         base: Workload,
         client_properties: &Settings,
     ) -> Result<(Workload, Option<String>), String> {
-        let mut workload = self.named(base)?;
+        let (mut workload, preset_min_isr) = self.named(base)?;
         client_config::apply_known(client_properties, &mut workload);
         let mut bootstrap = None;
         if let Some(driver) = &self.driver {
             bootstrap = driver::apply(driver, &mut workload)?;
         }
         self.put_topology(&mut workload);
+        if let Some(min_isr) = preset_min_isr {
+            put_min_isr(&mut workload, min_isr);
+        }
         self.put_data(&mut workload);
-        self.put_load(&mut workload);
         put_all(&mut workload.producer_config, &self.producer_config);
         put_all(&mut workload.consumer_config, &self.consumer_config);
+        // A rate in bytes depends on the size of the values.
+        payloads::read_once(&mut workload);
+        self.put_load(&mut workload);
         put(&mut workload.transaction_records, self.transaction_records);
         put(&mut workload.abort_ratio, self.abort_ratio);
         if client_config::ProducerConfig::new(&workload.producer_config)?
@@ -157,15 +168,19 @@ impl LoadArguments {
         Ok((workload, bootstrap))
     }
 
-    fn named(&self, base: Workload) -> Result<Workload, String> {
+    /// Returns the named workload. A preset's `min.insync.replicas` is returned separately, because
+    /// it depends on the final replication factor.
+    fn named(&self, base: Workload) -> Result<(Workload, Option<i16>), String> {
         let Some(name) = &self.workload else {
-            return Ok(base);
+            return Ok((base, None));
         };
         let path = Path::new(name);
         if path.extension().is_some() || path.exists() {
-            return Workload::read(path);
+            return Ok((Workload::read(path)?, None));
         }
-        presets::find(name, self.full)
+        let mut preset = presets::find(name, self.full)?;
+        let min_isr = preset.topic_config.remove(MIN_ISR);
+        Ok((preset, min_isr.and_then(|text| text.parse().ok())))
     }
 
     fn put_topology(&self, workload: &mut Workload) {
@@ -194,11 +209,17 @@ impl LoadArguments {
     fn put_data(&self, workload: &mut Workload) {
         if self.record_size.is_some() {
             workload.message_sizes = self.record_size;
-            workload.payload_file = None;
         }
         put(&mut workload.content, self.content);
-        if self.payload_file.is_some() {
+        let replaces_files = self.record_size.is_some()
+            || self.content == Some(Content::Json)
+            || self.payload_file.is_some()
+            || self.payload_lines.is_some();
+        if replaces_files {
             workload.payload_file.clone_from(&self.payload_file);
+        }
+        if replaces_files || self.content.is_some() {
+            workload.payload_lines.clone_from(&self.payload_lines);
         }
         put(&mut workload.key_distributor, self.keys);
         put(&mut workload.tombstone_ratio, self.tombstones);
@@ -242,6 +263,15 @@ impl LoadArguments {
     }
 }
 
+/// Sets a preset's `min.insync.replicas`, at most to the replication factor, unless the user set
+/// one.
+fn put_min_isr(workload: &mut Workload, of_preset: i16) {
+    let replicas = workload.replication_factor.filter(|replicas| *replicas > 0);
+    let min_isr = replicas.map_or(of_preset, |replicas| replicas.min(of_preset));
+    let entry = workload.topic_config.entry(MIN_ISR.to_owned());
+    entry.or_insert_with(|| min_isr.to_string());
+}
+
 fn put<T>(field: &mut T, value: Option<T>) {
     if let Some(value) = value {
         *field = value;
@@ -255,4 +285,53 @@ fn put_all(settings: &mut Settings, pairs: &[(String, String)]) {
 pub(super) fn pair(text: &str) -> Result<(String, String), String> {
     let (name, value) = text.split_once('=').ok_or("NAME=VALUE")?;
     Ok((name.trim().to_owned(), value.trim().to_owned()))
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::*;
+
+    #[derive(Parser)]
+    struct Command {
+        #[command(flatten)]
+        load: LoadArguments,
+    }
+
+    fn workload(line: &str) -> Workload {
+        let command = Command::try_parse_from(format!("run {line}").split(' ')).unwrap();
+        let read = command.load.workload(Workload::default(), &Settings::new());
+        read.unwrap().0
+    }
+
+    #[test]
+    fn only_a_presets_min_isr_follows_the_replication_factor() {
+        for (options, expected) in [
+            ("--seed 1", "2"),
+            ("--replication-factor 1", "1"),
+            ("--replication-factor 5", "2"),
+            ("--replication-factor=-1", "2"),
+            (
+                "--replication-factor 1 --topic-config min.insync.replicas=2",
+                "2",
+            ),
+        ] {
+            let workload = workload(&format!("production-lz4 {options}"));
+            assert_eq!(workload.topic_config[MIN_ISR], expected, "{options}");
+        }
+    }
+
+    #[test]
+    fn a_rate_in_bytes_counts_the_lines_and_their_stamps() {
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("load.yaml");
+        std::fs::write(&file, "payloadLines: beside.txt").unwrap();
+        std::fs::write(directory.path().join("beside.txt"), "a\nbcd\n").unwrap();
+        let file = file.display();
+        let of_lines = workload(&format!("{file} --rate 3MB/s"));
+        assert_eq!(of_lines.producer_rate, 100_000.0);
+        let generated = workload(&format!("{file} --rate 3MB/s --record-size 1000"));
+        assert_eq!(generated.producer_rate, 3000.0);
+    }
 }

@@ -75,7 +75,7 @@ impl FromStr for Profile {
     fn from_str(text: &str) -> Result<Self, String> {
         let factor = |text: &str| match units::quantity(text) {
             Ok(factor) if factor > 0.0 => Ok(factor),
-            Ok(_) | Err(_) => Err(format!("'{text}' is no factor above 0")),
+            Ok(_) | Err(_) => Err(format!("'{text}' is not a factor above 0")),
         };
         let words: Vec<&str> = text.split_whitespace().collect();
         match words.as_slice() {
@@ -91,12 +91,12 @@ impl FromStr for Profile {
             ["sine", amplitude, period] => {
                 let (amplitude, period) = (factor(amplitude)?, factor(period)?);
                 if amplitude >= 1.0 {
-                    return Err("the amplitude of a sine is below 1".to_owned());
+                    return Err("the amplitude of a sine must be below 1".to_owned());
                 }
                 Ok(Self::Sine(amplitude, period))
             }
             _ => Err(format!(
-                "'{text}' is no profile: constant, 'ramp FROM..TO', 'steps A,B,C' or \
+                "'{text}' is not a profile: constant, 'ramp FROM..TO', 'steps A,B,C' or \
                  'sine AMPLITUDE SECONDS', in factors of the rate"
             )),
         }

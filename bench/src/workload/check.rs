@@ -1,10 +1,13 @@
 //! The rules between the fields of a workload. Pure.
 
-use super::Workload;
 use super::client_config::{ConsumerConfig, ProducerConfig};
+use super::content::Content;
+use super::sizes::Sizes;
+use super::{Workload, events};
 
 const ACTORS_MAX: u64 = 50_000;
 const PARTITIONS_MAX: u64 = 1_000_000;
+const SECURITY_PROTOCOLS: [&str; 4] = ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"];
 
 impl Workload {
     /// Validates the workload as a whole.
@@ -12,6 +15,13 @@ impl Workload {
         let producer = ProducerConfig::new(&self.producer_config)?;
         ConsumerConfig::new(&self.consumer_config)?;
         self.check_topology()?;
+        self.check_values()?;
+        if let Some(protocol) = &self.security_protocol
+            && !SECURITY_PROTOCOLS.contains(&protocol.as_str())
+        {
+            let protocols = SECURITY_PROTOCOLS.join(", ");
+            return Err(format!("securityProtocol must be one of {protocols}"));
+        }
         if !self.producer_rate.is_finite() || self.producer_rate < 0.0 {
             return Err("the rate must not be negative".to_owned());
         }
@@ -28,16 +38,34 @@ impl Workload {
         }
         if producer.transactional_id.is_some() {
             if self.transaction_records == 0 {
-                return Err("a transaction has one record at least".to_owned());
+                return Err("a transaction must have at least one record".to_owned());
             }
             if !self.is_closed() {
-                return Err("transactional producers run closed: arrivals: closed".to_owned());
+                return Err("transactional producers need arrivals: closed".to_owned());
             }
         }
         if self.headers > 100 {
-            return Err("a record has 100 headers at most".to_owned());
+            return Err("a record can have at most 100 headers".to_owned());
         }
         Ok(())
+    }
+
+    fn check_values(&self) -> Result<(), String> {
+        match (&self.payload_file, &self.payload_lines) {
+            (Some(_), Some(_)) => Err("set only one of payloadFile and payloadLines".to_owned()),
+            (None, None) if self.content == Content::Json => match self.sizes() {
+                Sizes::Fixed(largest) | Sizes::Uniform(_, largest)
+                    if (largest as usize) < events::BYTES_MIN =>
+                {
+                    let smallest = events::BYTES_MIN;
+                    Err(format!("JSON records need at least {smallest} bytes"))
+                }
+                Sizes::Fixed(_) | Sizes::Uniform(..) | Sizes::Normal(..) | Sizes::Lognormal(..) => {
+                    Ok(())
+                }
+            },
+            _ => Ok(()),
+        }
     }
 
     fn check_topology(&self) -> Result<(), String> {
@@ -75,6 +103,9 @@ mod tests {
             ("producersPerTopic: 60000", "at most"),
             ("producerRate: -1", "negative"),
             ("testDurationMinutes: 0", "neither a duration"),
+            ("{payloadFile: a, payloadLines: b}", "only one"),
+            ("{content: json, messageSize: 64}", "at least 65 bytes"),
+            ("securityProtocol: TLS", "SASL_SSL"),
             ("abortRatio: 2", "abortRatio"),
             ("producerConfig: {acks: 7}", "acks"),
             ("producerConfig: {transactional.id: t}", "closed"),

@@ -37,42 +37,17 @@ const WITHOUT_EFFECT: [&str; 22] = [
     "check.crcs",
 ];
 
-/// The settings that [`ProducerConfig`] reads.
-const OF_PRODUCER: [&str; 13] = [
-    "acks",
-    "batch.size",
-    "buffer.memory",
-    "compression.gzip.level",
-    "compression.lz4.level",
-    "compression.type",
-    "compression.zstd.level",
-    "enable.idempotence",
-    "linger.ms",
-    "max.in.flight.requests.per.connection",
-    "max.request.size",
-    "request.timeout.ms",
-    "transactional.id",
-];
-/// The settings that [`ConsumerConfig`] reads.
-const OF_CONSUMER: [&str; 9] = [
-    "auto.commit.interval.ms",
-    "auto.offset.reset",
-    "enable.auto.commit",
-    "fetch.max.bytes",
-    "fetch.max.wait.ms",
-    "fetch.min.bytes",
-    "heartbeat.interval.ms",
-    "isolation.level",
-    "max.partition.fetch.bytes",
-];
+const ASSIGNMENT_STRATEGY: &str = "partition.assignment.strategy";
+/// The range assignor's names in librdkafka and in the Java client.
+const RANGE_ASSIGNOR: [&str; 2] = ["range", "org.apache.kafka.clients.consumer.RangeAssignor"];
 
 /// Copies the producer and consumer settings of a client's properties into the workload. Nothing
 /// else is copied, so that no password reaches a report.
 pub(crate) fn apply_known(properties: &BTreeMap<String, String>, workload: &mut Workload) {
     for (name, value) in properties {
-        if OF_PRODUCER.contains(&name.as_str()) {
+        if is_read(ProducerConfig::parse, name, value) {
             workload.producer_config.insert(name.clone(), value.clone());
-        } else if OF_CONSUMER.contains(&name.as_str()) {
+        } else if is_read(ConsumerConfig::parse, name, value) {
             workload.consumer_config.insert(name.clone(), value.clone());
         }
     }
@@ -136,30 +111,56 @@ impl Settings {
             .map_err(|_| format!("{name} cannot be '{text}'"))
     }
 
+    /// Rejects the settings that are left, unless they are known to have no effect. The errors have
+    /// no values, which may be passwords.
     fn reject_unknown(&self, of: &str) -> Result<(), String> {
-        if let Some(protocol) = self.0.get("security.protocol")
-            && protocol != "PLAINTEXT"
-        {
+        let is_security = |(name, value): &(&String, &String)| match name.as_str() {
+            "security.protocol" => !value.eq_ignore_ascii_case("PLAINTEXT"),
+            name => name.starts_with("ssl.") || name.starts_with("sasl."),
+        };
+        if let Some((name, _)) = self.0.iter().find(is_security) {
             return Err(format!(
-                "security.protocol cannot be '{protocol}': only PLAINTEXT is spoken"
+                "{name} is a security setting: put it in a file and pass that with --command-config"
             ));
         }
         let mut unknown = self.0.keys();
         let unknown = unknown.find(|name| !WITHOUT_EFFECT.contains(&name.as_str()));
         match unknown {
-            Some(name) => Err(format!(
-                "{name} is no setting of the {of} that is offered here"
-            )),
+            Some(name) => Err(format!("{name} is not a supported {of} setting")),
             None => Ok(()),
         }
     }
+
+    /// Takes the levels of all codecs, and returns that of `codec`.
+    fn take_level(&mut self, codec: &str) -> Result<Option<i32>, String> {
+        let mut chosen = None;
+        for name in ["gzip", "lz4", "zstd"] {
+            let level = self.take(&format!("compression.{name}.level"), i32::MIN)?;
+            if name == codec && level != i32::MIN {
+                chosen = Some(level);
+            }
+        }
+        Ok(chosen)
+    }
+}
+
+/// Whether `parse` reads this setting: given no other, it either takes it or rejects it.
+fn is_read<T>(parse: fn(&mut Settings) -> Result<T, String>, name: &str, value: &str) -> bool {
+    let mut settings = Settings([(name.to_owned(), value.to_owned())].into());
+    parse(&mut settings).is_err() || settings.0.is_empty()
 }
 
 impl ProducerConfig {
     /// # Errors
-    /// A setting that is unknown, has no such value, or does not go with another one.
+    /// A setting that is unknown, has an invalid value, or conflicts with another one.
     pub(crate) fn new(settings: &BTreeMap<String, String>) -> Result<Self, String> {
         let mut settings = Settings(settings.clone());
+        let config = Self::parse(&mut settings)?;
+        settings.reject_unknown("producer")?;
+        Ok(config)
+    }
+
+    fn parse(settings: &mut Settings) -> Result<Self, String> {
         let acks = settings.take("acks", "all".to_owned())?;
         let acks = match acks.as_str() {
             "all" | "-1" => -1,
@@ -173,7 +174,7 @@ impl ProducerConfig {
         let allows_idempotence = acks == -1 && in_flight <= IDEMPOTENT_IN_FLIGHT_MAX;
         let idempotent = settings.take("enable.idempotence", allows_idempotence)?;
         if in_flight == 0 {
-            return Err("max.in.flight.requests.per.connection must be 1 at least".to_owned());
+            return Err("max.in.flight.requests.per.connection must be at least 1".to_owned());
         }
         if idempotent && !allows_idempotence {
             return Err(format!(
@@ -191,13 +192,12 @@ impl ProducerConfig {
         }
         let codec = settings.take("compression.type", "none".to_owned())?;
         let compression = compression(&codec)?;
-        let level = settings.take(&format!("compression.{codec}.level"), i32::MIN)?;
         let config = Self {
             batch_size: settings.take("batch.size", 16_384)?,
             linger_ms: settings.take("linger.ms", 5.0)?,
             acks,
             compression,
-            compression_level: (level != i32::MIN).then_some(level),
+            compression_level: settings.take_level(&codec)?,
             idempotent,
             in_flight,
             buffer_memory: settings.take("buffer.memory", 32 << 20)?,
@@ -205,7 +205,6 @@ impl ProducerConfig {
             request_timeout_ms: settings.take("request.timeout.ms", 30_000)?,
             transactional_id,
         };
-        settings.reject_unknown("producer")?;
         if !(0.0..=3.6e6).contains(&config.linger_ms) {
             return Err("linger.ms must be between 0 and one hour".to_owned());
         }
@@ -215,9 +214,24 @@ impl ProducerConfig {
 
 impl ConsumerConfig {
     /// # Errors
-    /// A setting that is unknown or has no such value.
+    /// A setting that is unknown or has an invalid value.
     pub(crate) fn new(settings: &BTreeMap<String, String>) -> Result<Self, String> {
         let mut settings = Settings(settings.clone());
+        let config = Self::parse(&mut settings)?;
+        if let Some(strategies) = settings.0.remove(ASSIGNMENT_STRATEGY) {
+            // A group whose members all have the same list uses the first.
+            let preferred = strategies.split(',').next().unwrap_or_default();
+            if !RANGE_ASSIGNOR.contains(&preferred.trim()) {
+                return Err(format!(
+                    "{ASSIGNMENT_STRATEGY} cannot be '{strategies}': only range is supported"
+                ));
+            }
+        }
+        settings.reject_unknown("consumer")?;
+        Ok(config)
+    }
+
+    fn parse(settings: &mut Settings) -> Result<Self, String> {
         let isolation = settings.take("isolation.level", "read_uncommitted".to_owned())?;
         let read_committed = match isolation.as_str() {
             "read_committed" => true,
@@ -230,7 +244,7 @@ impl ConsumerConfig {
             "latest" => false,
             other => return Err(format!("auto.offset.reset cannot be '{other}'")),
         };
-        let config = Self {
+        Ok(Self {
             fetch_min_bytes: settings.take("fetch.min.bytes", 1)?,
             fetch_max_wait_ms: settings.take("fetch.max.wait.ms", 500)?,
             fetch_max_bytes: settings.take("fetch.max.bytes", 50 << 20)?,
@@ -240,9 +254,7 @@ impl ConsumerConfig {
             commit_interval_ms: settings.take("auto.commit.interval.ms", 5000)?,
             auto_commit: settings.take("enable.auto.commit", true)?,
             heartbeat_interval_ms: settings.take("heartbeat.interval.ms", 3000)?,
-        };
-        settings.reject_unknown("consumer")?;
-        Ok(config)
+        })
     }
 }
 
@@ -258,13 +270,13 @@ fn compression(name: &str) -> Result<Compression, String> {
 
 /// `name=value` lines or pairs, as properties files have them.
 pub(crate) fn properties(text: &str) -> Result<BTreeMap<String, String>, String> {
-    let lines = text.lines().map(str::trim);
-    let settings = lines.filter(|line| !line.is_empty() && !line.starts_with(['#', '!']));
+    let lines = text.lines().map(str::trim).zip(1..);
+    let settings = lines.filter(|(line, _)| !line.is_empty() && !line.starts_with(['#', '!']));
     settings
-        .map(|line| {
+        .map(|(line, number)| {
             let (name, value) = line
                 .split_once('=')
-                .ok_or_else(|| format!("'{line}' is not NAME=VALUE"))?;
+                .ok_or_else(|| format!("line {number} of a list of settings is not NAME=VALUE"))?;
             Ok((name.trim().to_owned(), value.trim().to_owned()))
         })
         .collect()
@@ -310,6 +322,66 @@ mod tests {
         );
         assert!(producer("acks=1 enable.idempotence=true").is_err());
         assert!(producer("acks=1 transactional.id=t").is_err());
+    }
+
+    #[test]
+    fn only_producer_and_consumer_settings_are_copied_from_properties() {
+        let text = "acks=1 linger.ms=soon compression.gzip.level=9 transactional.id=t \
+                    isolation.level=read_committed ssl.key.password=secret group.id=g other=1";
+        let mut workload = Workload::default();
+        apply_known(
+            &properties(&text.replace(' ', "\n")).unwrap(),
+            &mut workload,
+        );
+        assert_eq!(
+            Vec::from_iter(workload.producer_config.keys()),
+            [
+                "acks",
+                "compression.gzip.level",
+                "linger.ms",
+                "transactional.id"
+            ]
+        );
+        assert_eq!(
+            Vec::from_iter(workload.consumer_config.keys()),
+            ["isolation.level"]
+        );
+    }
+
+    #[test]
+    fn only_the_level_of_the_chosen_codec_applies() {
+        let levels = "compression.gzip.level=9 compression.zstd.level=2";
+        for (codec, level) in [("gzip", Some(9)), ("zstd", Some(2)), ("lz4", None)] {
+            let config = producer(&format!("{levels} compression.type={codec}")).unwrap();
+            assert_eq!(config.compression_level, level);
+        }
+    }
+
+    #[test]
+    fn security_settings_are_rejected_without_their_values() {
+        for name in ["security.protocol", "ssl.key.password", "sasl.jaas.config"] {
+            let settings = properties(&format!("a=1\n{name}=secret")).unwrap();
+            let of_producer = ProducerConfig::new(&settings).unwrap_err();
+            assert_eq!(ConsumerConfig::new(&settings).unwrap_err(), of_producer);
+            assert!(of_producer.starts_with(name) && of_producer.ends_with("--command-config"));
+            assert!(!of_producer.contains("secret"));
+        }
+        assert!(producer("security.protocol=PLAINTEXT").is_ok());
+        assert!(
+            !properties("password: secret")
+                .unwrap_err()
+                .contains("secret")
+        );
+    }
+
+    #[test]
+    fn range_is_the_only_assignment_strategy() {
+        let consumer = |strategy: &str| {
+            ConsumerConfig::new(&[(ASSIGNMENT_STRATEGY.to_owned(), strategy.to_owned())].into())
+        };
+        assert!(consumer("range,roundrobin").is_ok());
+        assert!(consumer("org.apache.kafka.clients.consumer.RangeAssignor").is_ok());
+        assert!(consumer("roundrobin").unwrap_err().contains("only range"));
     }
 
     #[test]

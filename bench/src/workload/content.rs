@@ -21,15 +21,20 @@ pub(crate) enum Content {
     Text,
     /// This fraction is random, and the rest is zeros.
     Ratio(f64),
+    /// JSON events.
+    Json,
 }
 
 impl Content {
-    pub(crate) fn fill(self, bytes: &mut [u8], random: &mut fastrand::Rng) {
+    /// Generates a value of this size.
+    pub(crate) fn value(self, size: usize, random: &mut fastrand::Rng) -> Vec<u8> {
+        let mut bytes = vec![0; size];
         match self {
-            Self::Random => random.fill(bytes),
-            Self::Zeros => bytes.fill(0),
+            Self::Random => random.fill(&mut bytes),
+            Self::Zeros => {}
+            Self::Json => bytes = super::events::event(size, random).into_bytes(),
             Self::Text => {
-                let mut rest = bytes;
+                let mut rest = bytes.as_mut_slice();
                 while !rest.is_empty() {
                     let word = WORDS[random.usize(..WORDS.len())].as_bytes();
                     let len = word.len().min(rest.len());
@@ -42,12 +47,12 @@ impl Content {
                 }
             }
             Self::Ratio(ratio) => {
-                bytes.fill(0);
                 let part = super::units::to_whole(bytes.len() as f64 * ratio.clamp(0.0, 1.0));
                 let part = usize::try_from(part).unwrap_or(0).min(bytes.len());
                 random.fill(&mut bytes[..part]);
             }
         }
+        bytes
     }
 }
 
@@ -59,11 +64,14 @@ impl FromStr for Content {
             ["random"] => Ok(Self::Random),
             ["zeros"] => Ok(Self::Zeros),
             ["text"] => Ok(Self::Text),
+            ["json"] => Ok(Self::Json),
             ["ratio", ratio] => match ratio.parse() {
                 Ok(ratio) if (0.0..=1.0).contains(&ratio) => Ok(Self::Ratio(ratio)),
-                Ok(_) | Err(_) => Err(format!("'{ratio}' is no part between 0 and 1")),
+                Ok(_) | Err(_) => Err(format!("'{ratio}' is not a fraction between 0 and 1")),
             },
-            _ => Err(format!("'{text}' is not random, zeros, text or 'ratio R'")),
+            _ => Err(format!(
+                "'{text}' is not random, zeros, text, json or 'ratio R'"
+            )),
         }
     }
 }
@@ -74,6 +82,7 @@ impl fmt::Display for Content {
             Self::Random => write!(f, "random"),
             Self::Zeros => write!(f, "zeros"),
             Self::Text => write!(f, "text"),
+            Self::Json => write!(f, "json"),
             Self::Ratio(ratio) => write!(f, "ratio {ratio}"),
         }
     }
@@ -100,13 +109,12 @@ mod tests {
     #[test]
     fn contents_are_what_they_say() {
         let mut random = fastrand::Rng::with_seed(1);
-        let mut bytes = [9; 1000];
-        Content::Ratio(0.25).fill(&mut bytes, &mut random);
+        let bytes = Content::Ratio(0.25).value(1000, &mut random);
         let zeros = bytes.iter().filter(|byte| **byte == 0).count();
         assert!((750..760).contains(&zeros), "{zeros}");
-        Content::Text.fill(&mut bytes, &mut random);
+        let bytes = Content::Text.value(1000, &mut random);
         assert!(bytes.is_ascii() && !bytes.contains(&0));
-        for text in ["random", "zeros", "text", "ratio 0.5"] {
+        for text in ["random", "zeros", "text", "json", "ratio 0.5"] {
             assert_eq!(text.parse::<Content>().unwrap().to_string(), text);
         }
         assert!("ratio 2".parse::<Content>().is_err());

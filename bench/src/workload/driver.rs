@@ -25,7 +25,9 @@ pub(crate) fn apply(path: &Path, workload: &mut Workload) -> Result<Option<Strin
 }
 
 fn merge(text: &str, workload: &mut Workload) -> Result<Option<String>, String> {
-    let driver: Driver = serde_saphyr::from_str(text).map_err(|error| error.to_string())?;
+    // The snippet of an error quotes the file, which may hold passwords.
+    let driver = serde_saphyr::from_str::<Driver>(text);
+    let driver = driver.map_err(|error| error.without_snippet().to_string())?;
     if driver.replication_factor.is_some() {
         workload.replication_factor = driver.replication_factor;
     }
@@ -66,6 +68,7 @@ producerConfig: |
 consumerConfig: |
   auto.offset.reset=earliest
   enable.auto.commit=false
+  partition.assignment.strategy=range
 ";
         let mut workload = Workload::default();
         let bootstrap = merge(text, &mut workload).unwrap();
@@ -75,5 +78,15 @@ consumerConfig: |
         assert_eq!(workload.producer_config["batch.size"], "1048576");
         assert_eq!(workload.consumer_config["auto.offset.reset"], "earliest");
         assert!(workload.check().is_ok());
+    }
+
+    #[test]
+    fn a_syntax_error_does_not_quote_the_file() {
+        let text = "commonConfig: |\n  ssl.key.password=secret\nreplicationFactor: [\n";
+        let error = merge(text, &mut Workload::default()).unwrap_err();
+        assert!(
+            error.contains("line") && !error.contains("secret"),
+            "{error}"
+        );
     }
 }

@@ -1,6 +1,8 @@
 //! The keys of the records. Pure.
 
+use std::cell::RefCell;
 use std::fmt;
+use std::rc::Rc;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
@@ -31,19 +33,36 @@ pub(crate) struct KeySource {
     keys: Keys,
     next: u64,
     /// The shares of a Zipf distribution, summed up.
-    cumulative: Vec<f64>,
+    cumulative: Rc<[f64]>,
+}
+
+thread_local! {
+    /// The Zipf table that was built last. It has up to 8 MiB, so the producers of a thread share
+    /// it.
+    static ZIPF_TABLE: RefCell<(Keys, Rc<[f64]>)> = RefCell::new((Keys::None, Rc::default()));
+}
+
+fn zipf_table(count: u32, exponent: f64) -> Rc<[f64]> {
+    ZIPF_TABLE.with_borrow_mut(|(keys, table)| {
+        if *keys != Keys::Zipf(count, exponent) {
+            let mut sum = 0.0;
+            let sums = (1..=count).map(|rank| {
+                sum += f64::from(rank).powf(-exponent);
+                sum
+            });
+            (*keys, *table) = (Keys::Zipf(count, exponent), sums.collect());
+        }
+        Rc::clone(table)
+    })
 }
 
 impl KeySource {
     pub(crate) fn new(keys: Keys) -> Self {
-        let mut cumulative = Vec::new();
-        if let Keys::Zipf(count, exponent) = keys {
-            let mut sum = 0.0;
-            for rank in 1..=count {
-                sum += f64::from(rank).powf(-exponent);
-                cumulative.push(sum);
-            }
-        }
+        let cumulative = if let Keys::Zipf(count, exponent) = keys {
+            zipf_table(count, exponent)
+        } else {
+            Rc::default()
+        };
         Self {
             keys,
             next: 0,
@@ -92,7 +111,7 @@ impl FromStr for Keys {
             }
             ["sequential"] => Ok(Self::Sequential),
             _ => Err(format!(
-                "'{text}' is no distribution of keys: none, 'round-robin N', 'uniform N', \
+                "'{text}' is not a key distribution: none, 'round-robin N', 'uniform N', \
                  'zipf S N' or sequential"
             )),
         }
@@ -150,6 +169,35 @@ mod tests {
         }
         for text in ["", "uniform 0", "zipf 1", "uniform 2M", "hot"] {
             assert!(text.parse::<Keys>().is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn producers_of_a_thread_share_the_zipf_table() {
+        let [first, second, other] = [1.0, 1.0, 2.0].map(|s| KeySource::new(Keys::Zipf(2, s)));
+        assert!(Rc::ptr_eq(&first.cumulative, &second.cumulative));
+        assert_eq!(*first.cumulative, [1.0, 1.5]);
+        assert_eq!(*other.cumulative, [1.0, 1.25]);
+    }
+
+    /// Producers' seeds differ only in a few bits, from bit 32 on.
+    #[test]
+    fn uniform_keys_are_independent_between_producers() {
+        let keys_of = |producer: u64| -> Vec<u64> {
+            let mut source = KeySource::new(Keys::Uniform(16));
+            let mut random = fastrand::Rng::with_seed(1 ^ (producer << 32));
+            (0..16_000)
+                .filter_map(|_| source.next(&mut random))
+                .collect()
+        };
+        let first = keys_of(0);
+        for producer in [1, 2, 3, 64, 199] {
+            let mut differences = [0; 16];
+            for (one, other) in first.iter().zip(keys_of(producer)) {
+                differences[usize::try_from((16 + one - other) % 16).unwrap()] += 1;
+            }
+            let is_even = differences.iter().all(|count| (870..1130).contains(count));
+            assert!(is_even, "{producer}: {differences:?}");
         }
     }
 

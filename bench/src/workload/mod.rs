@@ -7,7 +7,11 @@ mod check;
 pub(crate) mod client_config;
 pub(crate) mod content;
 pub(crate) mod driver;
+pub(crate) mod events;
+pub(crate) mod hex;
 pub(crate) mod keys;
+mod lines;
+pub(crate) mod payloads;
 pub(crate) mod presets;
 pub(crate) mod sizes;
 pub(crate) mod units;
@@ -21,6 +25,7 @@ use serde::{Deserialize, Serialize};
 use arrivals::{Arrivals, Profile};
 use content::Content;
 use keys::Keys;
+use payloads::Payloads;
 use sizes::Sizes;
 
 pub(crate) type Settings = BTreeMap<String, String>;
@@ -39,13 +44,16 @@ pub(crate) struct Workload {
     pub(crate) replication_factor: Option<i16>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) topic_config: Settings,
+    /// The `security.protocol` that the connections must use.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) security_protocol: Option<String>,
 
     pub(crate) producers_per_topic: u32,
     pub(crate) subscriptions_per_topic: u32,
     pub(crate) consumer_per_subscription: u32,
     /// Whether subscriptions are consumer groups. Otherwise partitions are assigned manually.
     pub(crate) groups: bool,
-    /// Connections beside the load that do nothing.
+    /// Additional connections that stay idle.
     pub(crate) idle_connections: u32,
 
     /// Records a second of all producers; 0 means a search for the highest rate.
@@ -73,6 +81,12 @@ pub(crate) struct Workload {
     pub(crate) content: Content,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) payload_file: Option<PathBuf>,
+    /// A file with one record value a line.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) payload_lines: Option<PathBuf>,
+    /// The contents of either file, after [`payloads::load`].
+    #[serde(skip)]
+    pub(crate) payloads: Payloads,
     pub(crate) use_randomized_payloads: bool,
     pub(crate) random_bytes_ratio: f64,
     pub(crate) randomized_payload_pool_size: u32,
@@ -100,6 +114,7 @@ impl Default for Workload {
             existing_topics: Vec::new(),
             replication_factor: None,
             topic_config: Settings::new(),
+            security_protocol: None,
             producers_per_topic: 1,
             subscriptions_per_topic: 0,
             consumer_per_subscription: 1,
@@ -118,6 +133,8 @@ impl Default for Workload {
             message_sizes: None,
             content: Content::Random,
             payload_file: None,
+            payload_lines: None,
+            payloads: Payloads::None,
             use_randomized_payloads: false,
             random_bytes_ratio: 1.0,
             randomized_payload_pool_size: 1000,
@@ -142,9 +159,8 @@ impl Workload {
         let mut workload =
             Self::parse(&text).map_err(|error| format!("{}: {error}", path.display()))?;
         let directory = path.parent().unwrap_or_else(|| Path::new(""));
-        if let Some(file) = &mut workload.payload_file
-            && !file.exists()
-        {
+        let files = [&mut workload.payload_file, &mut workload.payload_lines];
+        for file in files.into_iter().flatten().filter(|file| !file.exists()) {
             let mut candidates =
                 [directory.join(&file), directory.join("..").join(&file)].into_iter();
             if let Some(found) = candidates.find(|candidate| candidate.exists()) {

@@ -79,7 +79,7 @@ producerConfig: {linger.ms: '0'}
     },
     Preset {
         name: "one-in-flight",
-        about: "end-to-end latency with a single record under way",
+        about: "end-to-end latency with a single record in flight",
         yaml: "
 partitionsPerTopic: 1
 producersPerTopic: 1
@@ -278,16 +278,97 @@ producerConfig: {linger.ms: '1', batch.size: '131072'}
     },
 ];
 
+/// What the production presets have in common. Their own keys override these.
+const PRODUCTION_BASE: &str = "
+partitionsPerTopic: 96
+replicationFactor: 3
+topicConfig: {min.insync.replicas: '2'}
+producersPerTopic: 200
+subscriptionsPerTopic: 1
+consumerPerSubscription: 6
+groups: true
+producerRate: 5000
+arrivals: poisson
+content: json
+messageSizes: lognormal 380 0.3
+keyDistributor: uniform 1000000
+testDurationMinutes: 0.25
+warmupDurationMinutes: 0.08333333333333333
+producerConfig: {acks: all, compression.type: lz4, linger.ms: '20'}
+consumerConfig: {partition.assignment.strategy: range}
+";
+
+/// For three brokers with 32 cores each.
+const PRODUCTION_FULL: &str = "
+producersPerTopic: 400
+consumerPerSubscription: 48
+producerRate: 300000
+testDurationMinutes: 5
+warmupDurationMinutes: 1
+";
+
+const PRODUCTION: &[Preset] = &[
+    Preset {
+        name: "production-lz4",
+        about: "keyed 400 B JSON with lz4, 3 replicas, 200 producers, a group, 5,000 records/s",
+        yaml: "{}",
+        full: PRODUCTION_FULL,
+    },
+    Preset {
+        name: "production-zstd",
+        about: "production-lz4 with zstd",
+        yaml: "producerConfig: {acks: all, compression.type: zstd, linger.ms: '20'}",
+        full: PRODUCTION_FULL,
+    },
+    Preset {
+        name: "production-tls",
+        about: "production-lz4 over TLS with SCRAM; needs --command-config",
+        yaml: "securityProtocol: SASL_SSL",
+        full: PRODUCTION_FULL,
+    },
+    Preset {
+        name: "production-skewed",
+        about: "production-lz4 with Zipf keys: the hottest of 96 partitions gets 14% of the records",
+        yaml: "keyDistributor: zipf 1.1 100000",
+        full: PRODUCTION_FULL,
+    },
+    Preset {
+        name: "production-throughput",
+        about: "the records of production-lz4 in full batches from 8 producers, as fast as it goes",
+        yaml: "
+partitionsPerTopic: 48
+producersPerTopic: 8
+producerRate: 0
+arrivals: closed
+outstanding: 192
+producerConfig: {acks: all, compression.type: lz4, linger.ms: '100'}
+",
+        full: "
+partitionsPerTopic: 96
+producersPerTopic: 96
+consumerPerSubscription: 48
+outstanding: 384
+testDurationMinutes: 5
+warmupDurationMinutes: 1
+",
+    },
+];
+
 /// Names and what they are, in order.
 pub(crate) fn list() -> impl Iterator<Item = (&'static str, &'static str)> {
-    PRESETS.iter().map(|preset| (preset.name, preset.about))
+    let presets = PRESETS.iter().chain(PRODUCTION);
+    presets.map(|preset| (preset.name, preset.about))
 }
 
 /// A workload by its name, for two cores or at the published size.
 pub(crate) fn find(name: &str, full: bool) -> Result<Workload, String> {
-    let preset = PRESETS.iter().find(|preset| preset.name == name);
-    let preset = preset.ok_or_else(|| format!("there is no preset '{name}': see `list`"))?;
-    let mut workload = Workload::parse(preset.yaml)?;
+    let named = |presets: &'static [Preset]| presets.iter().find(|preset| preset.name == name);
+    let (preset, mut workload) = match (named(PRESETS), named(PRODUCTION)) {
+        (Some(preset), _) => (preset, Workload::default()),
+        (None, Some(preset)) => (preset, Workload::parse(PRODUCTION_BASE)?),
+        (None, None) => return Err(format!("there is no preset '{name}': see `list`")),
+    };
+    overlay(preset.yaml, &mut workload)?;
     if full && !preset.full.is_empty() {
         overlay(preset.full, &mut workload)?;
     }
@@ -311,7 +392,39 @@ fn overlay(text: &str, workload: &mut Workload) -> Result<(), String> {
 
 #[cfg(test)]
 mod tests {
+    use protocol::partitioner::partition_of;
+
     use super::*;
+    use crate::workload::keys::KeySource;
+
+    #[test]
+    fn the_hottest_partition_of_the_skewed_preset_has_the_stated_share() {
+        let workload = find("production-skewed", false).unwrap();
+        let mut keys = KeySource::new(workload.key_distributor);
+        let mut random = fastrand::Rng::with_seed(1);
+        let mut counts = vec![0; workload.partitions_per_topic as usize];
+        for _ in 0..100_000 {
+            let key = keys.next(&mut random).unwrap().to_string();
+            let partition = partition_of(key.as_bytes(), counts.len());
+            counts[partition] += 1;
+        }
+        counts.sort_unstable_by(|one, other| other.cmp(one));
+        assert!((13_500..14_500).contains(&counts[0]), "{counts:?}");
+    }
+
+    #[test]
+    fn the_tls_preset_differs_from_lz4_only_in_security() {
+        for full in [false, true] {
+            let expected = Workload {
+                name: "production-tls".to_owned(),
+                security_protocol: Some("SASL_SSL".to_owned()),
+                ..find("production-lz4", full).unwrap()
+            };
+            assert_eq!(find("production-tls", full).unwrap(), expected);
+        }
+        let warm_up = find("production-tls", false).unwrap().warm_up();
+        assert_eq!(warm_up.as_millis(), 5000);
+    }
 
     #[test]
     fn every_preset_is_a_workload_in_both_sizes() {

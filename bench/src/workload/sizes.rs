@@ -52,7 +52,7 @@ impl FromStr for Sizes {
                 let (low, high) = range.split_once("..").ok_or("uniform LOW..HIGH")?;
                 let (low, high) = (bytes(low)?, bytes(high)?);
                 if low > high {
-                    return Err(format!("{low}..{high} holds nothing"));
+                    return Err(format!("the range {low}..{high} is empty"));
                 }
                 Ok(Self::Uniform(low, high))
             }
@@ -63,12 +63,12 @@ impl FromStr for Sizes {
             ["lognormal", median, sigma] => {
                 let sigma = units::quantity(sigma)?;
                 if sigma > 5.0 {
-                    return Err("a sigma above 5 is no distribution of sizes".to_owned());
+                    return Err("sigma must be at most 5".to_owned());
                 }
                 Ok(Self::Lognormal(f64::from(bytes(median)?), sigma))
             }
             _ => Err(format!(
-                "'{text}' is no size: BYTES, 'uniform LOW..HIGH', 'normal MEAN DEVIATION' or \
+                "'{text}' is not a size: BYTES, 'uniform LOW..HIGH', 'normal MEAN DEVIATION' or \
                  'lognormal MEDIAN SIGMA'"
             )),
         }
@@ -78,7 +78,7 @@ impl FromStr for Sizes {
 fn bytes(text: &str) -> Result<u32, String> {
     let bytes = units::whole(text)?;
     if bytes > VALUE_BYTES_MAX {
-        return Err(format!("a record has {VALUE_BYTES_MAX} bytes at most"));
+        return Err(format!("a record can have at most {VALUE_BYTES_MAX} bytes"));
     }
     Ok(u32::try_from(bytes).unwrap_or(u32::MAX))
 }
