@@ -247,10 +247,9 @@ mod tests {
         let stamped: Vec<u8> = (0..100)
             .flat_map(|sequence| pool.stamped(&stamp(3, sequence)).0.to_vec())
             .collect();
-        for (codec, expected) in [(Compression::Lz4, 2.3..2.9), (Compression::Zstd, 3.8..4.8)] {
+        for (codec, expected) in [(Compression::Lz4, 2.3..3.0), (Compression::Zstd, 3.8..5.0)] {
             for values in [&stamped, &pool.sample()] {
                 let ratio = ratio(codec, &values[..BATCH_BYTES]);
-                println!("RATIO {codec:?} {ratio}");
                 assert!(expected.contains(&ratio), "{codec:?}: {ratio}");
             }
         }

@@ -155,7 +155,8 @@ pub(crate) struct Schedule {
 
 impl Schedule {
     pub(crate) fn new(plan: Plan) -> Self {
-        let random = fastrand::Rng::with_seed(plan.seed);
+        // Producers have similar seeds, which without the fork would give correlated gaps.
+        let random = fastrand::Rng::with_seed(plan.seed).fork();
         let mut schedule = Self {
             random,
             next: 0.0,

@@ -23,7 +23,6 @@ const TYPES: [&str; 6] = [
     "shipment.dispatched",
     "order.cancelled",
 ];
-const SOURCES: [&str; 3] = ["checkout-service", "payment-service", "warehouse-service"];
 const STATUSES: [&str; 4] = ["CONFIRMED", "PENDING", "COMPLETED", "FAILED"];
 const CURRENCIES: [&str; 4] = ["USD", "EUR", "GBP", "JPY"];
 const COUNTRIES: [&str; 8] = ["US", "DE", "GB", "FR", "JP", "BR", "IN", "CA"];
@@ -90,7 +89,7 @@ fn id(random: &mut Rng) -> String {
 }
 
 /// The fields before the items, each with its leading comma.
-fn fields(random: &mut Rng) -> [String; 8] {
+fn fields(random: &mut Rng) -> [String; 7] {
     let (second, milli) = (random.u32(..60), random.u32(..1000));
     let (first, last) = (pick(&FIRST_NAMES, random), pick(&LAST_NAMES, random));
     let (customer, country) = (random.u32(100_000..1_000_000), pick(&COUNTRIES, random));
@@ -99,11 +98,10 @@ fn fields(random: &mut Rng) -> [String; 8] {
         format!(r#","type":"{}""#, pick(&TYPES, random)),
         format!(r#","timestamp":"2026-01-15T09:41:{second:02}.{milli:03}Z""#),
         format!(r#","orderId":"ORD-48{:06}""#, random.u32(..1_000_000)),
+        format!(r#","spanId":"{:016x}""#, random.u64(..)),
         format!(r#","status":"{}""#, pick(&STATUSES, random)),
         format!(r#","amount":{amount},"currency":"{currency}""#),
         format!(r#","customer":{{"id":{customer},"name":"{first} {last}","country":"{country}"}}"#),
-        format!(r#","source":"{}""#, pick(&SOURCES, random)),
-        format!(r#","spanId":"{:016x}""#, random.u64(..)),
     ]
 }
 

@@ -34,6 +34,9 @@ pub(crate) struct KeySource {
     next: u64,
     /// The shares of a Zipf distribution, summed up.
     cumulative: Rc<[f64]>,
+    /// Forked from the producer's generator. The producers' own generators have similar seeds, and
+    /// the numbers that they draw are correlated.
+    random: Option<fastrand::Rng>,
 }
 
 thread_local! {
@@ -67,6 +70,7 @@ impl KeySource {
             keys,
             next: 0,
             cumulative,
+            random: None,
         }
     }
 
@@ -79,10 +83,10 @@ impl KeySource {
                 self.next = (key + 1) % u64::from(count);
                 Some(key)
             }
-            Keys::Uniform(count) => Some(random.u64(0..u64::from(count))),
+            Keys::Uniform(count) => Some(self.forked(random).u64(0..u64::from(count))),
             Keys::Zipf(..) => {
                 let sum = self.cumulative.last().copied().unwrap_or(0.0);
-                let target = random.f64() * sum;
+                let target = self.forked(random).f64() * sum;
                 Some(self.cumulative.partition_point(|below| *below < target) as u64)
             }
             Keys::Sequential => {
@@ -90,6 +94,10 @@ impl KeySource {
                 Some(self.next - 1)
             }
         }
+    }
+
+    fn forked(&mut self, random: &mut fastrand::Rng) -> &mut fastrand::Rng {
+        self.random.get_or_insert_with(|| random.fork())
     }
 }
 
