@@ -174,6 +174,39 @@ fn errors_and_invalid_responses_fail_the_load() {
     }
 }
 
+/// One request is in flight, because the fake broker does not check sequence numbers.
+#[test]
+fn producers_and_consumers_follow_leaders_that_move() {
+    for fault in [Fault::MovesLeaders, Fault::LosesLeaders] {
+        let broker = FakeBroker::start(fault, NEWEST);
+        let load = "--threads 1 --producers 1 --consumers 2 --rate 2k --records 1200 --keys sequential \
+                    --record-size 100 -P batch.size=1500 -P linger.ms=50 \
+                    -P max.in.flight.requests.per.connection=1";
+        let (code, output) = bench(&broker, load);
+        let is_exact = output.contains("0 lost, 0 duplicated, 0 out of order, 0 damaged");
+        assert!(code == Some(0) && is_exact, "{fault:?}: {output}");
+        assert_eq!(broker.produced(), 1200);
+        assert!((0..PARTITIONS).all(|partition| broker.leader(partition).1 >= 2));
+    }
+}
+
+#[test]
+fn the_producers_of_a_thread_share_metadata_requests() {
+    let broker = FakeBroker::start(Fault::MovesLeaders, NEWEST);
+    let (code, output) = bench(&broker, "--threads 1 --producers 60 --closed --records 60");
+    assert_eq!((code, broker.produced()), (Some(0), 60), "{output}");
+    let requests = broker.metadata_requests();
+    assert!(requests < 20, "{requests}");
+}
+
+#[test]
+fn a_missing_acl_is_reported_once_for_all_producers() {
+    let broker = FakeBroker::start(Fault::Rejects(ErrorCode::TopicAuthorizationFailed), NEWEST);
+    let (code, output) = bench(&broker, "--producers 50 --rate 5k --duration 1h");
+    let shown = output.matches("millrace-bench: error: a producer: TOPIC_AUTHORIZATION_FAILED");
+    assert_eq!((code, shown.count()), (Some(1), 1), "{output}");
+}
+
 #[test]
 fn lost_duplicated_and_corrupt_records_are_detected() {
     for (fault, expected) in [

@@ -26,14 +26,14 @@ use protocol::types::Uuid;
 use runtime::ring::Ring;
 use runtime::{clock, tasks};
 
-use super::connector::{Connector, Endpoint};
+use super::connector::{self, Connector, Endpoint, PROTOCOL_HINT};
 
 /// How long to wait for leaders, and the backoff between attempts.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
 const RETRY_BACKOFF: Duration = Duration::from_millis(20);
 const REQUEST_TIMEOUT_MS: i32 = 30_000;
 /// The topics and partitions per request. Brokers limit how many one request may create.
-const TOPICS_PER_REQUEST: usize = 500;
+pub(super) const TOPICS_PER_REQUEST: usize = 500;
 const PARTITIONS_PER_REQUEST: usize = 5000;
 const RESOURCE_TOPIC: i8 = 2;
 const RESOURCE_BROKER: i8 = 4;
@@ -47,8 +47,10 @@ pub(crate) const LATEST: i64 = -1;
 pub(crate) enum ClusterError {
     #[error("{0}: {1}")]
     Address(String, io::Error),
-    #[error(transparent)]
-    Connection(#[from] ConnectionError),
+    #[error("{}", with_hint(.0))]
+    Connection(ConnectionError),
+    #[error("cannot create topic {name}: {reason}")]
+    NotCreated { name: String, reason: String },
     #[error("topic {name}: {refusal}")]
     Refused {
         name: String,
@@ -66,14 +68,35 @@ pub(crate) enum ClusterError {
     UnknownBroker(i32),
 }
 
+impl From<ConnectionError> for ClusterError {
+    fn from(error: ConnectionError) -> Self {
+        Self::Connection(error)
+    }
+}
+
+/// A SASL listener answers `ApiVersions`, and disconnects at the next request of a client that has
+/// not authenticated.
+fn with_hint(error: &ConnectionError) -> String {
+    if matches!(error, ConnectionError::Closed { .. }) {
+        return format!("{error}; {PROTOCOL_HINT}");
+    }
+    error.to_string()
+}
+
 impl ClusterError {
+    /// Whether the broker may become reachable again.
+    pub(super) fn is_unreachable(&self) -> bool {
+        matches!(self, Self::Address(..))
+            || matches!(self, Self::Connection(error) if connector::is_retriable(error))
+    }
+
     fn is_retriable(&self) -> bool {
         match self {
             Self::Refused { refusal, .. } | Self::Partition { refusal, .. } => {
                 refusal.is_retriable()
             }
             Self::Missing(_) | Self::UnknownBroker(_) => true,
-            Self::Address(..) | Self::Connection(_) => false,
+            Self::Address(..) | Self::Connection(_) | Self::NotCreated { .. } => false,
         }
     }
 }
@@ -139,14 +162,31 @@ pub(crate) async fn create(
         for result in response.topics {
             match ResponseError::check(result.error_code) {
                 Err(refusal) if !refusal.is(ErrorCode::TopicAlreadyExists) => {
-                    let name = result.name;
-                    return Err(ClusterError::Refused { name, refusal });
+                    return Err(ClusterError::NotCreated {
+                        name: result.name,
+                        reason: creation_failure(refusal, result.error_message.as_deref()),
+                    });
                 }
                 Err(_) | Ok(()) => {}
             }
         }
     }
     Ok(())
+}
+
+/// The error, the broker's explanation, and the option that avoids the error.
+fn creation_failure(refusal: ResponseError, message: Option<&str>) -> String {
+    let mut reason = refusal.to_string();
+    if let Some(message) = message.filter(|message| !message.is_empty()) {
+        let line = message.replace(char::is_control, " ");
+        reason = format!("{reason}: {}", line.trim_end_matches('.'));
+    }
+    if refusal.is(ErrorCode::InvalidReplicationFactor) {
+        reason.push_str("; set --replication-factor to at most the number of brokers");
+    } else if refusal.is(ErrorCode::TopicAuthorizationFailed) {
+        reason.push_str("; use an existing topic with --topic");
+    }
+    reason
 }
 
 /// Deletes topics, ignoring per-topic errors.
@@ -222,7 +262,7 @@ fn replication_factor(topic: &MetadataResponseTopic) -> usize {
     replicas.min().unwrap_or(0)
 }
 
-fn metadata_request(names: Option<&[String]>) -> MetadataRequest {
+pub(super) fn metadata_request(names: Option<&[String]>) -> MetadataRequest {
     let topic = |name: &String| MetadataRequestTopic {
         topic_id: Uuid::ZERO,
         name: Some(name.clone()),

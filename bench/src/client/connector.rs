@@ -1,5 +1,6 @@
 //! Opens connections to a cluster, with the TLS and SASL settings of the run. Shell.
 
+use std::fmt::Display;
 use std::io;
 use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
 use std::time::Duration;
@@ -13,6 +14,11 @@ use super::cluster::ClusterError;
 
 /// How long to try each address of a host that has several.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+pub(super) const PROTOCOL_HINT: &str =
+    "check that security.protocol in --command-config matches the listener";
+/// How the `client` crate reports a disconnect in the handshake. Its other errors without an OS
+/// error code come from TLS itself.
+const CLOSED_IN_HANDSHAKE: &str = "connection closed during the TLS handshake";
 
 /// A broker's address, and the host name that its certificate must match.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -50,6 +56,35 @@ impl Endpoint {
     }
 }
 
+/// Whether another attempt may succeed. TLS and authentication failures are final.
+pub(crate) fn is_retriable(error: &ConnectionError) -> bool {
+    let is_invalid = |source: &io::Error| source.kind() == io::ErrorKind::InvalidData;
+    error.is_retriable()
+        && !matches!(error, ConnectionError::Io { source, .. } if is_invalid(source))
+}
+
+/// Adds the likely cause to an error of a new connection, and marks the final ones as
+/// `InvalidData`.
+fn explain(error: ConnectionError, address: SocketAddr) -> ConnectionError {
+    let hinted = |what: &dyn Display| format!("{what}; {PROTOCOL_HINT}");
+    let source = if let ConnectionError::Io { source, .. } = &error {
+        if source.get_ref().is_some() && source.to_string() != CLOSED_IN_HANDSHAKE {
+            io::Error::new(io::ErrorKind::InvalidData, format!("TLS: {source}"))
+        } else {
+            io::Error::other(hinted(source))
+        }
+    } else if matches!(error, ConnectionError::Length(_)) {
+        let what = "the response is not in the Kafka protocol, and may be TLS";
+        io::Error::new(io::ErrorKind::InvalidData, hinted(&what))
+    } else if matches!(error, ConnectionError::Timeout(_)) {
+        let source = io::ErrorKind::TimedOut.into();
+        return ConnectionError::Connect { address, source };
+    } else {
+        return error;
+    };
+    ConnectionError::Io { address, source }
+}
+
 /// The bootstrap servers of a cluster, and how to authenticate to it.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Connector {
@@ -72,24 +107,33 @@ impl Connector {
         endpoint: &Endpoint,
     ) -> Result<Connection, ConnectionError> {
         let target = (endpoint.host.as_str(), endpoint.address);
-        Connection::open_secured(ring.clone(), target, CLIENT_ID, &self.security).await
+        let opened = Connection::open_secured(ring.clone(), target, CLIENT_ID, &self.security);
+        let opened = opened.await;
+        opened.map_err(|error| explain(error, endpoint.address))
     }
 
-    /// Connects to the first reachable bootstrap server.
+    /// Connects to the first reachable bootstrap server. A TLS or authentication failure ends the
+    /// search. Otherwise the error of a server that accepted the connection takes precedence.
     pub(crate) async fn open_any(&self, ring: &Ring) -> Result<Connection, ClusterError> {
-        let no_server = io::Error::other("expected HOST:PORT");
-        let mut last = ClusterError::Address(self.bootstrap.clone(), no_server);
+        let (mut unreachable, mut disconnected) = (None, None);
         let servers = self.bootstrap.split(',').map(str::trim);
         for server in servers.filter(|server| !server.is_empty()) {
             match Endpoint::of_server(server) {
                 Ok(endpoint) => match self.open(ring, &endpoint).await {
                     Ok(connection) => return Ok(connection),
-                    Err(error) => last = error.into(),
+                    Err(error) if !is_retriable(&error) => return Err(error.into()),
+                    Err(error @ ConnectionError::Connect { .. }) => {
+                        unreachable = Some(error.into())
+                    }
+                    Err(error) => disconnected = Some(error.into()),
                 },
-                Err(error) => last = error,
+                Err(error) => unreachable = Some(error),
             }
         }
-        Err(last)
+        Err(disconnected.or(unreachable).unwrap_or_else(|| {
+            let no_server = io::Error::other("expected HOST:PORT");
+            ClusterError::Address(self.bootstrap.clone(), no_server)
+        }))
     }
 
     /// The security protocol and how the client authenticates, such as `SASL_SSL (SCRAM-SHA-512)`.

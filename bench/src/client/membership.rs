@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{Connection, ConnectionError, ResponseError};
+use client::ResponseError;
 use protocol::codec::{DecodeError, Message, Reader, Writer};
 use protocol::error_code::ErrorCode;
 use protocol::messages::data::consumer_protocol_assignment::{
@@ -19,17 +19,22 @@ use protocol::messages::leave_group_request::{LeaveGroupRequest, MemberIdentity}
 use protocol::messages::offset_commit_request::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
+use protocol::messages::offset_commit_response::OffsetCommitResponse;
 use protocol::messages::offset_fetch_request::{
     OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
 };
+use protocol::messages::offset_fetch_response::OffsetFetchResponse;
 use protocol::messages::sync_group_request::{SyncGroupRequest, SyncGroupRequestAssignment};
 use protocol::types::Uuid;
-use runtime::tasks;
+use runtime::{clock, tasks};
 
 use super::cluster::Topic;
+use super::coordinator::{Coordinator, CoordinatorError, first_error};
 
 const SESSION_TIMEOUT_MS: i32 = 45_000;
 const REBALANCE_TIMEOUT_MS: i32 = 60_000;
+/// How long a member keeps joining a group whose rebalances do not complete.
+const JOIN_TIMEOUT: Duration = Duration::from_secs(120);
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 const PROTOCOL_TYPE: &str = "consumer";
 const PROTOCOL: &str = "range";
@@ -41,7 +46,7 @@ const OFFSETS_BY_NAME: i16 = 9;
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum MembershipError {
     #[error(transparent)]
-    Connection(#[from] ConnectionError),
+    Coordinator(#[from] CoordinatorError),
     #[error("group {group}: {operation}: {refusal}")]
     Refused {
         group: String,
@@ -57,16 +62,16 @@ pub(crate) type PartitionKey = (usize, i32);
 
 #[derive(Debug)]
 pub(crate) struct Member {
-    connection: Connection,
+    coordinator: Coordinator,
     group: String,
     member_id: String,
     generation: i32,
 }
 
 impl Member {
-    pub(crate) fn new(connection: Connection, group: String) -> Self {
+    pub(crate) fn new(coordinator: Coordinator, group: String) -> Self {
         Self {
-            connection,
+            coordinator,
             group,
             member_id: String::new(),
             generation: -1,
@@ -78,6 +83,7 @@ impl Member {
         &mut self,
         topics: &[Topic],
     ) -> Result<Vec<PartitionKey>, MembershipError> {
+        let deadline = clock::monotonic() + JOIN_TIMEOUT;
         loop {
             let joined = self.send_join_group(topics).await?;
             let refused = match ResponseError::check(joined.error_code) {
@@ -92,14 +98,17 @@ impl Member {
                 Err(refusal) => {
                     if refusal.is(ErrorCode::MemberIdRequired) {
                         self.member_id = joined.member_id;
-                        continue;
+                        if clock::monotonic() < deadline {
+                            continue;
+                        }
                     }
                     refusal
                 }
             };
             if refused.is(ErrorCode::UnknownMemberId) {
                 self.member_id.clear();
-            } else if !refused.is(ErrorCode::RebalanceInProgress) && !refused.is_retriable() {
+            }
+            if !requires_rejoin(refused) || clock::monotonic() >= deadline {
                 return Err(self.refused("joining", refused));
             }
             tasks::sleep(RETRY_BACKOFF).await;
@@ -126,7 +135,10 @@ impl Member {
             }],
             ..JoinGroupRequest::default()
         };
-        Ok(self.connection.call(&request).await?)
+        let response = self
+            .coordinator
+            .call(&request, i16::MAX, |response| response.error_code);
+        Ok(response.await?)
     }
 
     async fn sync(
@@ -154,7 +166,10 @@ impl Member {
             protocol_name: Some(PROTOCOL.to_owned()),
             assignments,
         };
-        let response = self.connection.call(&request).await?;
+        let response = self
+            .coordinator
+            .call(&request, i16::MAX, |response| response.error_code);
+        let response = response.await?;
         if let Err(refusal) = ResponseError::check(response.error_code) {
             return Ok(Err(refusal));
         }
@@ -174,7 +189,10 @@ impl Member {
             member_id: self.member_id.clone(),
             group_instance_id: None,
         };
-        let response = self.connection.call(&request).await?;
+        let response = self
+            .coordinator
+            .call(&request, i16::MAX, |response| response.error_code);
+        let response = response.await?;
         self.is_member(response.error_code, "a heartbeat")
     }
 
@@ -208,16 +226,10 @@ impl Member {
             topics: committed.into_iter().map(of_topic).collect(),
         };
         let response = self
-            .connection
-            .call_up_to(&request, OFFSETS_BY_NAME)
-            .await?;
-        let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
-        for partition in partitions {
-            if !self.is_member(partition.error_code, "a commit")? {
-                return Ok(false);
-            }
-        }
-        Ok(true)
+            .coordinator
+            .call(&request, OFFSETS_BY_NAME, commit_error);
+        let code = commit_error(&response.await?);
+        self.is_member(code, "a commit")
     }
 
     /// Fetches the group's committed offsets for these partitions.
@@ -251,9 +263,11 @@ impl Member {
             require_stable: false,
         };
         let response = self
-            .connection
-            .call_up_to(&request, OFFSETS_BY_NAME)
-            .await?;
+            .coordinator
+            .call(&request, OFFSETS_BY_NAME, offset_fetch_error);
+        let response = response.await?;
+        ResponseError::check(offset_fetch_error(&response))
+            .map_err(|refusal| self.refused("fetching offsets", refusal))?;
         let mut found = Vec::new();
         for topic in &response.topics {
             let partitions = topic.partitions.iter();
@@ -297,20 +311,17 @@ impl Member {
                 ..MemberIdentity::default()
             }],
         };
-        self.connection.call(&request).await?;
+        let response = self
+            .coordinator
+            .call(&request, i16::MAX, |response| response.error_code);
+        response.await?;
         Ok(())
     }
 
     fn is_member(&self, code: i16, operation: &'static str) -> Result<bool, MembershipError> {
         match ResponseError::check(code) {
             Ok(()) => Ok(true),
-            Err(refusal)
-                if refusal.is(ErrorCode::RebalanceInProgress)
-                    || refusal.is(ErrorCode::IllegalGeneration)
-                    || refusal.is(ErrorCode::UnknownMemberId) =>
-            {
-                Ok(false)
-            }
+            Err(refusal) if requires_rejoin(refusal) => Ok(false),
             Err(refusal) => Err(self.refused(operation, refusal)),
         }
     }
@@ -322,6 +333,22 @@ impl Member {
             refusal,
         }
     }
+}
+
+fn requires_rejoin(refusal: ResponseError) -> bool {
+    refusal.is(ErrorCode::RebalanceInProgress)
+        || refusal.is(ErrorCode::IllegalGeneration)
+        || refusal.is(ErrorCode::UnknownMemberId)
+}
+
+fn commit_error(response: &OffsetCommitResponse) -> i16 {
+    let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
+    first_error(partitions.map(|partition| partition.error_code))
+}
+
+fn offset_fetch_error(response: &OffsetFetchResponse) -> i16 {
+    let of_groups = response.groups.iter().map(|group| group.error_code);
+    first_error(of_groups.chain([response.error_code]))
 }
 
 /// The range assignor: each member gets one range of each topic's partitions. Pure.

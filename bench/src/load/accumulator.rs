@@ -3,17 +3,24 @@
 //!
 //! It follows the Java client: a batch is sent when it is full or `linger.ms` has passed, a request
 //! takes one batch per partition, and records without a key stick to one partition for a batch's
-//! worth of bytes.
+//! worth of bytes. With compression, `batch.size` applies to the estimated compressed size.
 
 use std::collections::VecDeque;
+use std::rc::Rc;
 
 use protocol::partitioner::partition_of;
-use protocol::records::{BatchBuilder, BatchOptions, NO_PRODUCER_ID, NO_SEQUENCE};
+use protocol::records::{
+    BATCH_HEADER_BYTES, BatchBuilder, BatchOptions, Compression, NO_PRODUCER_ID, NO_SEQUENCE,
+};
 
 use super::batch::{Batch, NewRecord, OpenBatch};
+use crate::client::compression_ratio::CompressionRatio;
 use crate::client::coordinator::ProducerId;
-
 use crate::workload::client_config::ProducerConfig;
+
+/// A compressed batch is closed at this uncompressed size, however well it compresses, because its
+/// records are held uncompressed until then.
+const UNCOMPRESSED_BYTES_MAX: usize = 16 << 20;
 
 /// A lane index and one of its batches.
 pub(crate) type LaneBatch = (usize, Batch);
@@ -31,6 +38,8 @@ pub(crate) struct Lane {
     pub(crate) next_offset: i64,
     /// The last request that took a batch of this lane.
     round: u64,
+    /// The uncompressed size of the last batch.
+    last_bytes: usize,
 }
 
 /// The lanes of one broker that have something to send.
@@ -42,11 +51,28 @@ struct Queue {
     open: VecDeque<(usize, u64)>,
 }
 
+/// A request that is being filled.
+#[derive(Debug, Default)]
+struct Request {
+    batches: Vec<LaneBatch>,
+    bytes: usize,
+}
+
+#[derive(Debug)]
+enum Admission {
+    Take,
+    Skip,
+    /// The request is complete without the batch.
+    End,
+}
+
 #[derive(Debug)]
 pub(crate) struct Accumulator {
     pub(crate) lanes: Vec<Lane>,
     queues: Vec<Queue>,
     options: BatchOptions,
+    /// `None` without compression.
+    ratio: Option<Rc<CompressionRatio>>,
     batch_size: usize,
     linger: u64,
     max_request_size: usize,
@@ -58,13 +84,20 @@ pub(crate) struct Accumulator {
     pub(crate) held: bool,
     sticky: usize,
     sticky_bytes: usize,
+    /// The number of batches closed so far.
+    closed: u64,
     round: u64,
 }
 
 impl Accumulator {
     /// `links` maps each partition to the connection to its leader. The producer starts with the
     /// partition `first`.
-    pub(crate) fn new(config: &ProducerConfig, links: &[usize], first: usize) -> Self {
+    pub(crate) fn new(
+        config: &ProducerConfig,
+        links: &[usize],
+        first: usize,
+        ratio: Rc<CompressionRatio>,
+    ) -> Self {
         let lane = |(partition, link): (i32, &usize)| Lane {
             partition,
             link: *link,
@@ -73,6 +106,7 @@ impl Accumulator {
             next_sequence: 0,
             next_number: 0,
             next_offset: 0,
+            last_bytes: 0,
             round: 0,
         };
         let queues = links.iter().max().map_or(0, |max| max + 1);
@@ -86,6 +120,7 @@ impl Accumulator {
                 is_transactional: config.transactional_id.is_some(),
                 ..BatchOptions::default()
             },
+            ratio: (config.compression != Compression::None).then_some(ratio),
             batch_size: bytes(config.batch_size),
             linger: crate::workload::units::to_whole(config.linger_ms * 1e6),
             max_request_size: bytes(config.max_request_size),
@@ -94,6 +129,7 @@ impl Accumulator {
             held: false,
             sticky: first % links.len().max(1),
             sticky_bytes: 0,
+            closed: 0,
             round: 0,
         }
     }
@@ -129,51 +165,61 @@ impl Accumulator {
     /// batch became ready or started to linger.
     pub(crate) fn append(&mut self, lane: usize, record: &NewRecord<'_>, now: u64) -> bool {
         let bytes = record.size_bytes();
-        let open = self.lanes[lane].open.as_ref();
-        let mut closed = open.is_some_and(|open| open.size_bytes() + bytes > self.batch_size);
-        if closed {
+        let mut before = self.estimated_bytes(lane);
+        if before > 0 && before + bytes > self.batch_size {
             self.close(lane);
+            before = 0;
         }
-        let before = self.open_bytes(lane);
-        closed |= before == 0;
+        let mut should_wake = before == 0 || self.linger == 0;
         let state = &mut self.lanes[lane];
-        let base_sequence = if self.options.producer_id == NO_PRODUCER_ID {
-            NO_SEQUENCE
-        } else {
-            state.next_sequence
-        };
+        let uncompressed_before = state.open.as_ref().map_or(0, OpenBatch::size_bytes);
         let open = state.open.get_or_insert_with(|| {
             self.queues[state.link].open.push_back((lane, now));
             self.outstanding += 1;
-            let options = BatchOptions {
-                base_sequence,
-                ..self.options
+            let mut options = self.options;
+            options.base_sequence = match options.producer_id {
+                NO_PRODUCER_ID => NO_SEQUENCE,
+                _ => state.next_sequence,
             };
-            let builder = BatchBuilder::with_capacity(options, self.batch_size.max(bytes));
-            OpenBatch::new(builder, now, state.next_number)
+            // Keys spread records over many open batches, most of which stay small.
+            let capacity = match record.key {
+                Some(_) => state.last_bytes + state.last_bytes / 4,
+                None => self.batch_size.max(state.last_bytes),
+            };
+            let builder = BatchBuilder::with_capacity(options, capacity.max(bytes));
+            let ratio = self.ratio.as_deref().map(CompressionRatio::expected);
+            OpenBatch::new(builder, now, state.next_number, ratio)
         });
         open.append(record);
-        let size = open.size_bytes();
+        let (uncompressed, estimated) = (open.size_bytes(), open.estimated_bytes());
         state.next_number += u64::from(record.numbered);
-        self.buffered += size - before;
-        if size >= self.batch_size {
+        self.buffered += uncompressed - uncompressed_before;
+        let is_too_large = self.ratio.is_some() && uncompressed >= UNCOMPRESSED_BYTES_MAX;
+        if estimated >= self.batch_size || is_too_large {
             self.close(lane);
-            closed = true;
+            should_wake = true;
         }
         if record.key.is_none() {
-            self.advance_sticky(bytes);
+            self.advance_sticky(bytes, estimated - before);
         }
-        closed || self.linger == 0
+        should_wake
     }
 
-    fn open_bytes(&self, lane: usize) -> usize {
+    /// The expected size of a lane's open batch, or 0 if it has none.
+    fn estimated_bytes(&self, lane: usize) -> usize {
         let open = self.lanes[lane].open.as_ref();
-        open.map_or(0, OpenBatch::size_bytes)
+        open.map_or(0, OpenBatch::estimated_bytes)
     }
 
-    fn advance_sticky(&mut self, bytes: usize) {
-        self.sticky_bytes += bytes;
-        if self.sticky_bytes >= self.batch_size {
+    /// Counts a record of `bytes`, which added `estimated` to its batch.
+    fn advance_sticky(&mut self, bytes: usize, estimated: usize) {
+        // A compressed batch has room only for a record that fits uncompressed.
+        let (added, reserve) = match self.ratio {
+            Some(_) => (estimated, bytes),
+            None => (bytes, 0),
+        };
+        self.sticky_bytes += added;
+        if self.sticky_bytes + reserve >= self.batch_size {
             self.next_lane();
         }
     }
@@ -197,7 +243,13 @@ impl Accumulator {
         let state = &mut self.lanes[lane];
         let open = state.open.take()?;
         let open_bytes = open.size_bytes();
-        let batch = open.close();
+        let batch = open.close(self.closed);
+        self.closed += 1;
+        state.last_bytes = open_bytes;
+        if let Some(ratio) = &self.ratio {
+            let records_bytes = |bytes: usize| (bytes - BATCH_HEADER_BYTES) as f64;
+            ratio.observe(records_bytes(batch.bytes.len()) / records_bytes(open_bytes));
+        }
         // Sequences wrap to 0.
         let records = u32::try_from(batch.records()).unwrap_or(u32::MAX);
         state.next_sequence = state.next_sequence.wrapping_add_unsigned(records) & i32::MAX;
@@ -208,37 +260,83 @@ impl Accumulator {
     /// Takes the batches for the next request to a broker; empty if none is due. `flush` ignores
     /// `linger.ms`.
     pub(crate) fn take_request(&mut self, link: usize, now: u64, flush: bool) -> Vec<LaneBatch> {
-        if self.held || !self.is_due(link, now, flush) {
+        if !self.is_due(link, now, flush) {
             return Vec::new();
         }
         self.round += 1;
-        let mut taken = Vec::new();
-        let mut bytes = 0;
-        while let Some(lane) = self.queues[link].full.front().copied() {
-            let state = &mut self.lanes[lane];
-            let size = state.ready.front().map_or(0, |batch| batch.bytes.len());
-            if state.round == self.round || (bytes > 0 && bytes + size > self.max_request_size) {
-                return taken;
-            }
-            state.round = self.round;
-            bytes += size;
-            self.queues[link].full.pop_front();
-            taken.extend(state.ready.pop_front().map(|batch| (lane, batch)));
+        let mut request = Request::default();
+        if self.take_closed(link, &mut request) {
+            self.take_open(link, &mut request);
         }
-        while let Some(lane) = self.first_open(link) {
-            let size = self.open_bytes(lane);
-            let taken_before = self.lanes[lane].round == self.round;
-            if taken_before || (bytes > 0 && bytes + size > self.max_request_size) {
-                return taken;
-            }
-            self.lanes[lane].round = self.round;
-            bytes += size;
-            taken.extend(self.seal(lane).map(|batch| (lane, batch)));
-        }
-        taken
+        request.batches
     }
 
-    fn is_due(&mut self, link: usize, now: u64, flush: bool) -> bool {
+    /// What to do with a lane's next batch. The Java client skips a partition that the request
+    /// already has. Without compression the request ends there, as in the published measurements.
+    fn admit(&self, lane: usize, size: usize, request: &Request) -> Admission {
+        let is_repeated = self.lanes[lane].round == self.round;
+        let is_too_large = request.bytes > 0 && request.bytes + size > self.max_request_size;
+        if is_repeated && self.ratio.is_some() {
+            Admission::Skip
+        } else if is_repeated || is_too_large {
+            Admission::End
+        } else {
+            Admission::Take
+        }
+    }
+
+    /// Adds closed batches to the request. Returns whether it can take more.
+    fn take_closed(&mut self, link: usize, request: &mut Request) -> bool {
+        let mut index = 0;
+        while let Some(lane) = self.queues[link].full.get(index).copied() {
+            let size = self.lanes[lane]
+                .ready
+                .front()
+                .map_or(0, |batch| batch.bytes.len());
+            match self.admit(lane, size, request) {
+                Admission::End => return false,
+                Admission::Skip => index += 1,
+                Admission::Take => {
+                    self.queues[link].full.remove(index);
+                    let state = &mut self.lanes[lane];
+                    state.round = self.round;
+                    request.bytes += size;
+                    request
+                        .batches
+                        .extend(state.ready.pop_front().map(|batch| (lane, batch)));
+                }
+            }
+        }
+        true
+    }
+
+    /// Closes open batches and adds them to the request, oldest first.
+    fn take_open(&mut self, link: usize, request: &mut Request) {
+        let mut skipped = Vec::new();
+        while let Some(lane) = self.first_open(link) {
+            let size = self.estimated_bytes(lane);
+            match self.admit(lane, size, request) {
+                Admission::End => break,
+                Admission::Skip => skipped.extend(self.queues[link].open.pop_front()),
+                Admission::Take => {
+                    self.lanes[lane].round = self.round;
+                    request.bytes += size;
+                    request
+                        .batches
+                        .extend(self.seal(lane).map(|batch| (lane, batch)));
+                }
+            }
+        }
+        for entry in skipped.into_iter().rev() {
+            self.queues[link].open.push_front(entry);
+        }
+    }
+
+    /// Whether a request to a broker is due.
+    pub(crate) fn is_due(&mut self, link: usize, now: u64, flush: bool) -> bool {
+        if self.held {
+            return false;
+        }
         if !self.queues[link].full.is_empty() {
             return true;
         }
@@ -288,6 +386,28 @@ impl Accumulator {
         self.lanes[lane].link
     }
 
+    /// Sends a lane's batches through another link from now on. None of them may be in flight.
+    pub(crate) fn move_lane(&mut self, lane: usize, link: usize) {
+        if self.queues.len() <= link {
+            self.queues.resize_with(link + 1, Queue::default);
+        }
+        let state = &mut self.lanes[lane];
+        let old = &mut self.queues[state.link];
+        old.full.retain(|queued| *queued != lane);
+        old.open.retain(|(queued, _)| *queued != lane);
+        state.link = link;
+        // Without `acks=all`, the new leader's log may be shorter.
+        state.next_offset = 0;
+        let new = &mut self.queues[link];
+        new.full.extend(state.ready.iter().map(|_| lane));
+        if let Some(open) = &state.open {
+            let place = new
+                .open
+                .partition_point(|(_, opened)| *opened <= open.opened);
+            new.open.insert(place, (lane, open.opened));
+        }
+    }
+
     /// Whether the lane has an open batch.
     pub(crate) fn is_open(&self, lane: usize) -> bool {
         self.lanes[lane].open.is_some()
@@ -305,7 +425,12 @@ mod tests {
     fn accumulator(settings: &str, links: &[usize]) -> Accumulator {
         let settings =
             crate::workload::client_config::properties(&settings.replace(' ', "\n")).unwrap();
-        let mut accumulator = Accumulator::new(&ProducerConfig::new(&settings).unwrap(), links, 0);
+        let mut accumulator = Accumulator::new(
+            &ProducerConfig::new(&settings).unwrap(),
+            links,
+            0,
+            Rc::default(),
+        );
         accumulator.set_producer_id(Some(ProducerId { id: 9, epoch: 0 }));
         accumulator
     }
@@ -382,6 +507,51 @@ mod tests {
             (expected, accumulator.buffered, accumulator.outstanding),
             (20, 0, 0)
         );
+    }
+
+    #[test]
+    fn compressed_batches_grow_until_their_compressed_size_nears_the_batch_size() {
+        let mut accumulator = accumulator("batch.size=4000 compression.type=lz4", &[0, 0]);
+        let mut random = fastrand::Rng::with_seed(1);
+        let mut batches = Vec::new();
+        while batches.len() < 300 {
+            let mut value = [0; 100];
+            random.fill(&mut value[..20]);
+            append(&mut accumulator, &value, 0);
+            batches.extend(accumulator.take_request(0, 0, false));
+        }
+        let largest =
+            |batches: &[LaneBatch]| batches.iter().map(|(_, batch)| batch.records()).max();
+        assert!(largest(&batches[..4]) < Some(40));
+        assert!(largest(&batches[290..]) > Some(90));
+        assert!(batches.iter().all(|(_, batch)| batch.bytes.len() <= 4000));
+    }
+
+    #[test]
+    fn a_backlog_of_compressed_batches_does_not_hold_up_other_partitions() {
+        let mut accumulator = accumulator("batch.size=1000 compression.type=lz4", &[0, 0]);
+        for (lane, bytes) in [(0, 2000), (0, 2000), (0, 10), (1, 10)] {
+            accumulator.sticky = lane;
+            append(&mut accumulator, &vec![1; bytes], 0);
+        }
+        let mut next = || sizes(&accumulator.take_request(0, 0, true));
+        assert_eq!(next(), [(0, 1), (1, 1)]);
+        assert_eq!(
+            [next(), next(), next()],
+            [vec![(0, 1)], vec![(0, 1)], vec![]]
+        );
+    }
+
+    #[test]
+    fn a_moved_lane_takes_its_closed_and_open_batches_along() {
+        let mut accumulator = accumulator("batch.size=300", &[0]);
+        for _ in 0..3 {
+            append(&mut accumulator, &[1; 150], 0);
+        }
+        accumulator.move_lane(0, 1);
+        let mut next = |link| sizes(&accumulator.take_request(link, 0, true));
+        assert_eq!([next(0), next(1)], [vec![], vec![(0, 1)]]);
+        assert_eq!([next(1), next(1), next(1)].concat(), [(0, 1), (0, 1)]);
     }
 
     #[test]

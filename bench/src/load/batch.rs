@@ -1,7 +1,9 @@
 //! A producer batch: open while records are appended, then closed until it is acknowledged. Pure.
 
 use bytes::Bytes;
-use protocol::records::{BatchBuilder, Header};
+use protocol::records::{BATCH_HEADER_BYTES, BatchBuilder, Header};
+
+use crate::workload::units::to_whole;
 
 /// The approximate size of a record without its key and value.
 const RECORD_OVERHEAD_BYTES: usize = 24;
@@ -34,6 +36,8 @@ impl NewRecord<'_> {
 pub(crate) struct OpenBatch {
     builder: BatchBuilder,
     pub(crate) opened: u64,
+    /// The expected compression ratio, if the batch is compressed.
+    ratio: Option<f64>,
     first_number: u64,
     numbered: u64,
     intended: Vec<u64>,
@@ -51,13 +55,23 @@ pub(crate) struct Batch {
     numbered: u64,
     /// The total size of the values.
     pub(crate) value_bytes: u64,
+    /// Its place among the producer's batches, which retries keep.
+    pub(crate) order: u64,
+    /// When its first attempt failed.
+    pub(crate) failing_since: Option<u64>,
 }
 
 impl OpenBatch {
-    pub(crate) fn new(builder: BatchBuilder, opened: u64, first_number: u64) -> Self {
+    pub(crate) fn new(
+        builder: BatchBuilder,
+        opened: u64,
+        first_number: u64,
+        ratio: Option<f64>,
+    ) -> Self {
         Self {
             builder,
             opened,
+            ratio,
             first_number,
             numbered: 0,
             intended: Vec::new(),
@@ -74,12 +88,24 @@ impl OpenBatch {
         self.value_bytes += value.map_or(0, <[u8]>::len) as u64;
     }
 
+    /// The uncompressed size.
     pub(crate) fn size_bytes(&self) -> usize {
         self.builder.size_bytes()
     }
 
-    pub(crate) fn close(self) -> Batch {
+    /// The size that the batch is expected to have when it is closed.
+    pub(crate) fn estimated_bytes(&self) -> usize {
+        let Some(ratio) = self.ratio else {
+            return self.size_bytes();
+        };
+        let records = to_whole((self.size_bytes() - BATCH_HEADER_BYTES) as f64 * ratio);
+        BATCH_HEADER_BYTES.saturating_add(usize::try_from(records).unwrap_or(usize::MAX))
+    }
+
+    pub(crate) fn close(self, order: u64) -> Batch {
         Batch {
+            order,
+            failing_since: None,
             bytes: self.builder.build(),
             intended: self.intended,
             first_number: self.first_number,

@@ -1,62 +1,40 @@
 //! One consumer. It reads manually assigned partitions, or those that its group assigns. Shell.
 
-use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use futures_lite::future;
 use runtime::tasks;
 
 use super::context::Context;
-use super::fetcher::Fetcher;
-use super::plan::{ConsumerPlan, Reading, by_leader};
+use super::fetcher::{Fetchers, Progress};
+use super::plan::{ConsumerPlan, Reading};
 use super::position::Position;
 use super::worker::Message;
-use crate::client::coordinator::{self, CoordinatorError, CoordinatorType};
+use crate::client::coordinator::{Coordinator, CoordinatorType};
 use crate::client::membership::{Member, MembershipError};
 use crate::measure::now;
 
 /// The heartbeat interval before the run starts, short so that members notice rebalances quickly.
 const STARTUP_HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);
+/// How long a member may take to commit and leave after the run has ended.
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How often a member checks whether it should stop.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-
-#[derive(Debug, thiserror::Error)]
-enum ConsumerError {
-    #[error(transparent)]
-    Coordinator(#[from] CoordinatorError),
-    #[error(transparent)]
-    Membership(#[from] MembershipError),
-}
-
-type Progress = Rc<RefCell<BTreeMap<i32, i64>>>;
-
-/// The fetchers of a member between two rebalances.
-struct Fetchers {
-    running: Vec<tasks::Task<Vec<Position>>>,
-    progress: Progress,
-    stop: Rc<Cell<bool>>,
-}
 
 /// Consumes until the run ends, and records what it received.
 pub(crate) async fn run(context: Rc<Context>, plan: ConsumerPlan) {
     match &plan.reading {
         Reading::Assigned(led) => {
-            let mut fetchers = Vec::new();
-            for (leader, partitions) in led {
-                let positions = partitions.iter().map(|partition| {
-                    let (start, end) = bounds(&context, plan.topic, *partition);
-                    Position::new(*partition, start, end)
-                });
-                let positions = positions.collect();
-                let fetcher =
-                    Fetcher::new(Rc::clone(&context), plan.topic, leader.clone(), positions);
-                fetchers.push(tasks::spawn(fetcher.run()));
-            }
-            for fetcher in fetchers {
-                record_consumed(&context, &plan, fetcher.await);
-            }
+            let partitions = led.iter().flat_map(|(_, partitions)| partitions);
+            let positions = partitions.map(|partition| {
+                let (start, end) = bounds(&context, plan.topic, *partition);
+                Position::new(*partition, start, end)
+            });
+            let fetchers = Fetchers::start(&context, plan.topic, positions.collect()).await;
+            record_consumed(&context, &plan, fetchers.join().await);
         }
         Reading::Group(group) => {
             if let Err(error) = run_member(&context, &plan, group).await {
@@ -97,18 +75,21 @@ async fn run_member(
     context: &Rc<Context>,
     plan: &ConsumerPlan,
     group: &str,
-) -> Result<(), ConsumerError> {
-    let setup = Rc::clone(context);
-    let setup = &setup.setup;
-    let connector = &setup.connector;
-    let connected =
-        coordinator::connect(&context.ring, connector, CoordinatorType::Group, group).await;
-    let mut member = Member::new(connected?, group.to_owned());
+) -> Result<(), MembershipError> {
+    let (setup, kind) = (&context.setup, CoordinatorType::Group);
+    let coordinator = Coordinator::new(&context.ring, &setup.connector, kind, group, setup.give_up);
+    let mut member = Member::new(coordinator, group.to_owned());
     let topics = &setup.topics[plan.topic..=plan.topic];
     let mut last: BTreeMap<i32, i64> = BTreeMap::new();
     while !context.consumers_stop() {
-        let assigned = member.join(topics).await?;
-        let committed = member.committed(topics, &assigned).await?;
+        let joining = async {
+            let assigned = member.join(topics).await?;
+            let committed = member.committed(topics, &assigned).await?;
+            Ok((assigned, committed))
+        };
+        let Some((assigned, committed)) = within_run(context, Box::pin(joining)).await? else {
+            return Ok(());
+        };
         // Sending fails only if the runner has stopped listening.
         drop(context.out.send(Message::Assigned {
             group: group.to_owned(),
@@ -122,46 +103,38 @@ async fn run_member(
             let offset = offset.max(last.get(partition).copied()).unwrap_or(start);
             Position::new(*partition, offset, end)
         });
-        let fetchers = start_fetchers(context, plan.topic, positions.collect());
-        let outcome = heartbeat_loop(context, &mut member, topics, &fetchers.progress).await;
-        fetchers.stop.set(true);
-        for running in fetchers.running {
-            record_consumed(context, plan, running.await);
+        let fetchers = Fetchers::start(context, plan.topic, positions.collect()).await;
+        let heartbeats = heartbeat_loop(context, &mut member, topics, &fetchers.progress);
+        let outcome = within_run(context, Box::pin(heartbeats)).await;
+        fetchers.stop();
+        record_consumed(context, plan, fetchers.join().await);
+        if outcome?.is_none() {
+            return Ok(());
         }
-        outcome?;
         last.clone_from(&fetchers.progress.borrow());
-        commit(context, &mut member, topics, &fetchers.progress).await?;
+        let committing = commit(context, &mut member, topics, &fetchers.progress);
+        if within_run(context, Box::pin(committing)).await?.is_none() {
+            return Ok(());
+        }
     }
-    member.leave().await?;
+    within_run(context, Box::pin(member.leave())).await?;
     Ok(())
 }
 
-fn start_fetchers(context: &Rc<Context>, topic: usize, positions: Vec<Position>) -> Fetchers {
-    let leaders = &context.setup.topics[topic].leaders;
-    let mut positions: BTreeMap<i32, Position> = positions
-        .into_iter()
-        .map(|position| (position.partition, position))
-        .collect();
-    let led = positions.keys().filter_map(|partition| {
-        let index = usize::try_from(*partition).ok()?;
-        Some((*partition, leaders.get(index)?))
-    });
-    let led = by_leader(led);
-    let (progress, stop) = (Progress::default(), Rc::new(Cell::new(false)));
-    let running = led.into_iter().map(|(leader, partitions)| {
-        let led_positions = partitions
-            .iter()
-            .filter_map(|partition| positions.remove(partition));
-        let mut fetcher = Fetcher::new(Rc::clone(context), topic, leader, led_positions.collect());
-        fetcher.progress = Rc::clone(&progress);
-        fetcher.stop = Rc::clone(&stop);
-        tasks::spawn(fetcher.run())
-    });
-    Fetchers {
-        running: running.collect(),
-        progress,
-        stop,
-    }
+/// Waits for a step of a member. Returns `None` if the run has ended and the coordinator does not
+/// answer in time.
+async fn within_run<T>(
+    context: &Context,
+    step: impl Future<Output = Result<T, MembershipError>>,
+) -> Result<Option<T>, MembershipError> {
+    let ended = async {
+        while !context.consumers_stop() {
+            tasks::sleep(LEAVE_TIMEOUT).await;
+        }
+        tasks::sleep(LEAVE_TIMEOUT).await;
+        Ok(None)
+    };
+    future::or(async { step.await.map(Some) }, ended).await
 }
 
 /// Heartbeats and commits until the group changes or the run is over.

@@ -14,10 +14,12 @@ use super::ledger::{Consumed, Produced};
 use super::plan::{Control, Setup};
 use super::pool::Pool;
 use super::worker::Message;
+use crate::client::thread_state::ThreadState;
 use crate::measure::failures::Failures;
 use crate::measure::interval::{Counts, Interval, Series};
 
 pub(crate) struct Context {
+    pub(crate) clients: ThreadState,
     pub(crate) ring: Ring,
     pub(crate) setup: Arc<Setup>,
     pub(crate) control: Arc<Control>,
@@ -57,6 +59,7 @@ impl Context {
     ) -> Rc<Self> {
         let pool = Pool::new(&setup.workload);
         Rc::new(Self {
+            clients: ThreadState::new(&ring, &setup.connector, &setup.topics),
             ring,
             all_stamped: pool.all_stamped(),
             pool: pool.into(),

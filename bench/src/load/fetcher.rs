@@ -1,5 +1,5 @@
-//! Fetches some partitions of one topic from their leader, one request at a time, in a fetch
-//! session. Shell.
+//! Fetches a consumer's partitions: one fetcher for each leader, with one request at a time in a
+//! fetch session. A partition whose leader changes is handed to that leader's fetcher. Shell.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use client::{ConnectionError, ResponseError};
+use client::{Connection, ConnectionError, ResponseError};
 use foldhash::{HashMap, HashMapExt};
 use protocol::error_code::ErrorCode;
 use protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
@@ -15,11 +15,13 @@ use protocol::messages::fetch_response::FetchResponse;
 use runtime::tasks;
 
 use super::context::Context;
+use super::link::describe_refusal;
 use super::position::{BYTES_PER_YIELD, PartitionCursor, Position, ReadError, Received};
-use crate::client::connector::Endpoint;
+use crate::client::connector::{self, Endpoint};
 use crate::measure::now;
 
-const RETRY_BACKOFF: Duration = Duration::from_millis(50);
+/// How often a fetcher that is held back checks whether it may begin.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The session epochs that request a new fetch session, and no session.
 const NEW_SESSION: i32 = 0;
 const NO_SESSION: i32 = -1;
@@ -30,7 +32,7 @@ pub(crate) enum FetchError {
     Connection(#[from] ConnectionError),
     #[error("the fetch failed: {0}")]
     Fetch(ResponseError),
-    #[error("partition {partition}: {refusal}")]
+    #[error("{}", describe_refusal(*partition, *refusal))]
     Refused {
         partition: i32,
         refusal: ResponseError,
@@ -44,7 +46,7 @@ pub(crate) enum FetchError {
 impl FetchError {
     fn is_retriable(&self) -> bool {
         match self {
-            Self::Connection(error) => error.is_retriable(),
+            Self::Connection(error) => connector::is_retriable(error),
             Self::Fetch(refusal) | Self::Refused { refusal, .. } => {
                 refusal.is_retriable() || is_session_error(*refusal)
             }
@@ -63,103 +65,190 @@ struct Session {
     epoch: i32,
 }
 
+/// The fetch offsets by partition, which a group member commits.
+pub(crate) type Progress = RefCell<BTreeMap<i32, i64>>;
+
+/// The fetchers of one consumer.
 #[derive(Debug)]
-pub(crate) struct Fetcher {
+pub(crate) struct Fetchers {
     context: Rc<Context>,
     topic: usize,
+    /// For each running fetcher, the partitions that it has yet to take over.
+    incoming: RefCell<BTreeMap<Endpoint, Vec<Position>>>,
+    tasks: RefCell<Vec<tasks::Task<Vec<Position>>>>,
+    pub(crate) progress: Progress,
+    is_stopped: Cell<bool>,
+}
+
+impl Fetchers {
+    pub(crate) async fn start(
+        context: &Rc<Context>,
+        topic: usize,
+        positions: Vec<Position>,
+    ) -> Rc<Self> {
+        context.clients.leaders.refresh_once().await;
+        let fetchers = Rc::new(Self {
+            context: Rc::clone(context),
+            topic,
+            incoming: RefCell::default(),
+            tasks: RefCell::default(),
+            progress: RefCell::default(),
+            is_stopped: Cell::new(false),
+        });
+        for position in positions {
+            fetchers.assign(position);
+        }
+        fetchers
+    }
+
+    /// Hands a partition to the fetcher of its leader, which is started if necessary.
+    fn assign(self: &Rc<Self>, position: Position) {
+        let leader = self
+            .context
+            .clients
+            .leaders
+            .of(self.topic, position.partition);
+        let mut incoming = self.incoming.borrow_mut();
+        let of_leader = incoming
+            .entry(leader.endpoint)
+            .or_insert_with_key(|leader| {
+                let fetcher = Fetcher::new(Rc::clone(self), leader.clone());
+                self.tasks.borrow_mut().push(tasks::spawn(fetcher.run()));
+                Vec::new()
+            });
+        of_leader.push(position);
+    }
+
+    pub(crate) fn stop(&self) {
+        self.is_stopped.set(true);
+    }
+
+    /// Waits until all fetchers have ended. The positions record what they received.
+    pub(crate) async fn join(&self) -> Vec<Position> {
+        let mut positions = Vec::new();
+        let next = || self.tasks.borrow_mut().pop();
+        while let Some(task) = next() {
+            positions.extend(task.await);
+        }
+        positions
+    }
+}
+
+#[derive(Debug)]
+struct Fetcher {
+    context: Rc<Context>,
+    consumer: Rc<Fetchers>,
     leader: Endpoint,
+    connection: Option<Connection>,
     positions: Vec<Position>,
+    /// The leader epoch of each position.
+    epochs: Vec<i32>,
     /// Maps a partition to its index in `positions`.
     indexes: HashMap<i32, usize>,
     /// The indexes of the positions that have changed since the last request.
     moved: Vec<usize>,
     session: Session,
-    /// The fetch offsets, shared with the group member that commits them. It sets `stop` to end the
-    /// fetcher.
-    pub(crate) progress: Rc<RefCell<BTreeMap<i32, i64>>>,
-    pub(crate) stop: Rc<Cell<bool>>,
 }
 
 impl Fetcher {
-    pub(crate) fn new(
-        context: Rc<Context>,
-        topic: usize,
-        leader: Endpoint,
-        positions: Vec<Position>,
-    ) -> Self {
-        let mut indexes = HashMap::with_capacity(positions.len());
-        for (index, position) in positions.iter().enumerate() {
-            indexes.insert(position.partition, index);
-        }
+    fn new(consumer: Rc<Fetchers>, leader: Endpoint) -> Self {
         Self {
-            context,
-            topic,
+            context: Rc::clone(&consumer.context),
+            consumer,
             leader,
-            positions,
-            indexes,
+            connection: None,
+            positions: Vec::new(),
+            epochs: Vec::new(),
+            indexes: HashMap::new(),
             moved: Vec::new(),
             session: Session {
                 id: 0,
                 epoch: NEW_SESSION,
             },
-            progress: Rc::default(),
-            stop: Rc::default(),
         }
     }
 
-    /// Fetches until it is done or fails. The returned positions record what it received.
-    pub(crate) async fn run(mut self) -> Vec<Position> {
+    /// Fetches until it is done, fails, or has no partitions left.
+    async fn run(mut self) -> Vec<Position> {
         let mut failing_since: Option<u64> = None;
-        while !self.is_done() {
-            let before = now();
-            let Err(error) = self.read_all().await else {
+        loop {
+            self.take_over();
+            if self.is_done() {
                 break;
-            };
-            // After a long enough time without errors, this error starts a new retry period.
-            if failing_since
-                .is_some_and(|since| before.saturating_sub(since) > 2 * self.retry_timeout())
-            {
-                failing_since = None;
             }
-            let since = *failing_since.get_or_insert_with(now);
-            if !error.is_retriable() || now().saturating_sub(since) > self.retry_timeout() {
+            let Err(error) = self.fetch().await else {
+                failing_since = None;
+                continue;
+            };
+            let failing = now().saturating_sub(*failing_since.get_or_insert_with(now));
+            if !error.is_retriable() || Duration::from_nanos(failing) > self.context.setup.give_up {
                 self.context.consumer_failed(&error);
                 break;
             }
-            self.session.epoch = NEW_SESSION;
-            self.session.id = 0;
-            tasks::sleep(RETRY_BACKOFF).await;
+            self.context.clients.leaders.refresh().await;
+            self.follow_leaders();
         }
+        let incoming = self.consumer.incoming.borrow_mut().remove(&self.leader);
+        self.positions.extend(incoming.unwrap_or_default());
         self.positions
     }
 
-    fn retry_timeout(&self) -> u64 {
-        u64::try_from(self.context.setup.give_up.as_nanos()).unwrap_or(u64::MAX)
+    /// Adds the partitions that were handed to this fetcher.
+    fn take_over(&mut self) {
+        let mut all = self.consumer.incoming.borrow_mut();
+        if let Some(incoming) = all.get_mut(&self.leader)
+            && !incoming.is_empty()
+        {
+            self.positions.append(incoming);
+            drop(all);
+            self.follow_leaders();
+        }
+    }
+
+    /// Hands over the partitions that another broker leads, and starts a new session for the rest.
+    fn follow_leaders(&mut self) {
+        self.session.epoch = NEW_SESSION;
+        self.epochs.clear();
+        self.indexes.clear();
+        for position in std::mem::take(&mut self.positions) {
+            let leaders = &self.context.clients.leaders;
+            let leader = leaders.of(self.consumer.topic, position.partition);
+            if leader.endpoint == self.leader {
+                self.indexes
+                    .insert(position.partition, self.positions.len());
+                self.epochs.push(leader.epoch);
+                self.positions.push(position);
+            } else {
+                self.consumer.assign(position);
+            }
+        }
     }
 
     fn is_done(&self) -> bool {
         let at_ends = || self.positions.iter().all(Position::is_at_end);
-        self.stop.get()
+        self.positions.is_empty()
+            || self.consumer.is_stopped.get()
             || self.context.consumers_stop()
             || (self.context.setup.stop_at_ends && at_ends())
     }
 
-    async fn read_all(&mut self) -> Result<(), FetchError> {
+    /// Sends one request, or waits a moment if consumers are still held back.
+    async fn fetch(&mut self) -> Result<(), FetchError> {
         let connector = &self.context.setup.connector;
-        let mut connection = connector.open(&self.context.ring, &self.leader).await?;
-        while !self.context.control.released.load(Ordering::Relaxed) {
-            if self.is_done() {
-                return Ok(());
-            }
-            tasks::sleep(RETRY_BACKOFF).await;
+        let mut connection = match self.connection.take() {
+            Some(connection) => connection,
+            None => Box::pin(connector.open(&self.context.ring, &self.leader)).await?,
+        };
+        if !self.context.control.released.load(Ordering::Relaxed) {
+            self.connection = Some(connection);
+            tasks::sleep(POLL_INTERVAL).await;
+            return Ok(());
         }
-        while !self.is_done() {
-            let request = self.request();
-            let sent = now();
-            let response = connection.call(&request).await?;
-            self.process_response(&response, sent, now()).await?;
-        }
-        Ok(())
+        let request = self.request();
+        let sent = now();
+        let response = connection.call(&request).await?;
+        self.connection = Some(connection);
+        self.process_response(&response, sent, now()).await
     }
 
     /// Builds a full fetch at first, and then incremental fetches with the positions that changed.
@@ -169,22 +258,24 @@ impl Fetcher {
         if stop_at_ends {
             self.session.epoch = NO_SESSION;
         }
-        let wanted = |position: &Position| FetchPartition {
-            partition: position.partition,
-            fetch_offset: position.offset,
+        // Without the epoch, a former leader would go on serving the partition as a follower.
+        let wanted = |index: usize| FetchPartition {
+            current_leader_epoch: self.epochs[index],
+            partition: self.positions[index].partition,
+            fetch_offset: self.positions[index].offset,
             partition_max_bytes: config.max_partition_fetch_bytes,
             ..FetchPartition::default()
         };
         let partitions: Vec<_> = if self.session.epoch > NEW_SESSION {
-            let moved = self.moved.iter();
-            moved.map(|index| wanted(&self.positions[*index])).collect()
+            self.moved.iter().copied().map(wanted).collect()
         } else {
-            let positions = self.positions.iter();
-            let unfinished = positions.filter(|position| !stop_at_ends || !position.is_at_end());
+            let indexes = 0..self.positions.len();
+            let unfinished =
+                indexes.filter(|index| !stop_at_ends || !self.positions[*index].is_at_end());
             unfinished.map(wanted).collect()
         };
         self.moved.clear();
-        let topic = &self.context.setup.topics[self.topic];
+        let topic = &self.context.setup.topics[self.consumer.topic];
         let topics = FetchTopic {
             topic: topic.name.clone(),
             topic_id: topic.id,
@@ -226,11 +317,14 @@ impl Fetcher {
             },
         };
         let (mut has_records, mut bytes_since_yield) = (false, 0);
+        let mut outcome = Ok(());
         let topics = response.responses.iter();
         for data in topics.flat_map(|topic| &topic.partitions) {
             let partition = data.partition_index;
-            ResponseError::check(data.error_code)
-                .map_err(|refusal| FetchError::Refused { partition, refusal })?;
+            if let Err(refusal) = ResponseError::check(data.error_code) {
+                outcome = Err(FetchError::Refused { partition, refusal });
+                continue;
+            }
             let index = self.indexes.get(&partition);
             let index = *index.ok_or(FetchError::UnexpectedPartition(partition))?;
             let before = self.positions[index].offset;
@@ -249,7 +343,10 @@ impl Fetcher {
             let offset = self.positions[index].offset;
             if offset != before {
                 self.moved.push(index);
-                self.progress.borrow_mut().insert(partition, offset);
+                self.consumer
+                    .progress
+                    .borrow_mut()
+                    .insert(partition, offset);
             }
         }
         if has_records {
@@ -258,7 +355,7 @@ impl Fetcher {
             self.context
                 .record(now, |series| series.fetch.record(now - sent));
         }
-        Ok(())
+        outcome
     }
 
     fn record_received(&self, received: &Received, now: u64) {

@@ -39,8 +39,10 @@ pub(crate) async fn open(
     let mut left = count;
     while left > 0 {
         let wave = left.min(OPENING_MAX);
-        let opening = (0..wave).map(open_one);
-        for opened in opening.collect::<Vec<_>>() {
+        // All tasks of a wave start before the first is awaited.
+        let mut opening = Vec::new();
+        opening.extend((0..wave).map(open_one));
+        for opened in opening {
             connections.push(opened.await?);
         }
         left -= wave;

@@ -2,10 +2,11 @@
 //! completes batches as responses arrive. Shell.
 //!
 //! After a disconnect or a retriable error, unacknowledged batches are resent in their original
-//! order.
+//! order. Before that, while nothing is in flight, partitions with a new leader move to its link.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::collections::VecDeque;
+use std::io;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -21,19 +22,21 @@ use runtime::tasks;
 use super::accumulator::LaneBatch;
 use super::producer::Producer;
 use super::signal::Signal;
-use crate::client::connector::Endpoint;
+use crate::client::connector::{self, Endpoint};
 use crate::client::produce_frame::{self, TopicBatches};
 use crate::measure::now;
 
 /// The backoff before reconnecting or retrying a batch.
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
+/// The attempts at the first connection, which may time out while many clients authenticate.
+const CONNECT_ATTEMPTS: u32 = 3;
 
 /// Why a link failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum LinkError {
     #[error(transparent)]
     Connection(#[from] ConnectionError),
-    #[error("partition {partition}: {refusal}")]
+    #[error("{}", describe_refusal(*partition, *refusal))]
     Refused {
         partition: i32,
         refusal: ResponseError,
@@ -44,6 +47,22 @@ pub(crate) enum LinkError {
     OutOfOrder(i32),
 }
 
+/// An authorization failure concerns the whole topic, so it reads the same for all partitions.
+pub(super) fn describe_refusal(partition: i32, refusal: ResponseError) -> String {
+    if refusal.is(ErrorCode::TopicAuthorizationFailed) {
+        return format!("{refusal}; check the topic's ACLs");
+    }
+    format!("partition {partition}: {refusal}")
+}
+
+/// Why a link has stopped sending. Nothing is in flight then.
+#[derive(Debug)]
+enum Pause {
+    Done,
+    /// The broker has refused batches with a retriable error.
+    Refused,
+}
+
 /// An in-flight request.
 #[derive(Debug)]
 struct InFlight {
@@ -51,19 +70,27 @@ struct InFlight {
     sent: u64,
 }
 
+impl InFlight {
+    fn is_retry(&self) -> bool {
+        self.batches
+            .first()
+            .is_some_and(|(_, batch)| batch.failing_since.is_some())
+    }
+}
+
 #[derive(Debug)]
 pub(crate) struct Link {
     number: usize,
-    endpoint: Endpoint,
+    pub(crate) endpoint: Endpoint,
     in_flight: RefCell<VecDeque<InFlight>>,
-    /// Batches to retry, which are sent before any others.
+    /// Batches to retry, in their original order. They are sent before any others.
     retries: RefCell<VecDeque<LaneBatch>>,
     /// Raised when there is something to send, or room for another request.
     pub(crate) send: Signal,
     /// Raised when a request has been sent.
     sent: Signal,
-    /// When the current series of failures started.
-    failing_since: Cell<Option<u64>>,
+    /// The retriable error of a response, until the link has recovered from it.
+    refusal: RefCell<Option<LinkError>>,
 }
 
 impl Link {
@@ -75,125 +102,213 @@ impl Link {
             retries: RefCell::default(),
             send: Signal::default(),
             sent: Signal::default(),
-            failing_since: Cell::new(None),
+            refusal: RefCell::new(None),
         }
     }
 
-    pub(crate) async fn connect(&self, producer: &Producer) -> Result<Connection, LinkError> {
+    async fn connect(&self, producer: &Producer) -> Result<Connection, ConnectionError> {
         let context = &producer.context;
-        Ok(context
-            .setup
-            .connector
-            .open(&context.ring, &self.endpoint)
-            .await?)
+        Box::pin(context.setup.connector.open(&context.ring, &self.endpoint)).await
     }
 
-    /// Sends until the producer is done. Reconnects after a failure, until the broker has been
-    /// unavailable for too long.
-    pub(crate) async fn run(
-        self: Rc<Self>,
-        producer: Rc<Producer>,
-        connection: Connection,
-    ) -> Result<(), LinkError> {
-        let mut next = Some(connection);
-        loop {
-            let error = match self.reconnect(&producer, &mut next).await {
-                Ok(connection) => match self.run_connection(&producer, connection).await {
-                    Ok(()) => return Ok(()),
-                    Err(error) => error,
-                },
-                Err(error) => error,
-            };
-            let is_retriable =
-                matches!(&error, LinkError::Connection(error) if error.is_retriable());
-            if !is_retriable || producer.is_stopped() || !self.can_retry(&producer, &error) {
-                return Err(error);
+    /// Connects before the run begins. Only a timeout is retried.
+    pub(crate) async fn connect_first(&self, producer: &Producer) -> Result<Connection, LinkError> {
+        for _ in 1..CONNECT_ATTEMPTS {
+            match self.connect(producer).await {
+                Err(ConnectionError::Connect { source, .. })
+                    if source.kind() == io::ErrorKind::TimedOut => {}
+                result => return Ok(result?),
             }
-            self.requeue_in_flight();
-            tasks::sleep(RETRY_BACKOFF).await;
         }
+        Ok(self.connect(producer).await?)
+    }
+
+    /// Sends until the producer is done. Without a connection, it connects when a request is due.
+    pub(crate) async fn run(
+        &self,
+        producer: &Rc<Producer>,
+        mut connection: Option<Connection>,
+    ) -> Result<(), LinkError> {
+        while connection.is_some() || self.wait_for_request(producer).await {
+            match self.run_connection(producer, connection.take()).await {
+                Err(LinkError::Connection(error)) if connector::is_retriable(&error) => {
+                    self.requeue_in_flight();
+                    // The timeout runs for batches, so one must have failed.
+                    if self.retries.borrow().is_empty() {
+                        let mut accumulator = producer.accumulator.borrow_mut();
+                        self.requeue(accumulator.take_request(self.number, now(), true));
+                    }
+                    self.recover(producer, error.into()).await?;
+                }
+                result => return result,
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns true when a request is due, and false when the producer is done.
+    async fn wait_for_request(&self, producer: &Producer) -> bool {
+        while !producer.is_finished() {
+            let (at, flush) = (now(), producer.is_flushing());
+            let is_due = producer
+                .accumulator
+                .borrow_mut()
+                .is_due(self.number, at, flush);
+            if is_due || !self.retries.borrow().is_empty() {
+                return true;
+            }
+            self.send
+                .wait_until(self.linger_deadline(producer, at))
+                .await;
+        }
+        false
+    }
+
+    /// When a batch will have lingered long enough, if that is after `at`.
+    fn linger_deadline(&self, producer: &Producer, at: u64) -> Option<u64> {
+        let deadline = producer
+            .accumulator
+            .borrow_mut()
+            .linger_deadline(self.number);
+        deadline.filter(|deadline| *deadline > at)
     }
 
     async fn run_connection(
         &self,
-        producer: &Producer,
-        connection: Connection,
+        producer: &Rc<Producer>,
+        connection: Option<Connection>,
     ) -> Result<(), LinkError> {
+        let mut connection = match connection {
+            Some(connection) => connection,
+            None => self.connect(producer).await?,
+        };
         let version = producer.version(connection.outlet.version::<ProduceRequest>()?);
-        let Connection { outlet, inlet, .. } = connection;
-        let sending = self.send_all(producer, outlet, version);
-        let receiving = self.receive_all(producer, inlet, version);
-        future::or(sending, receiving).await
-    }
-
-    /// Whether the `--give-up` timeout still allows a retry. Reports the first error of a series.
-    fn can_retry(&self, producer: &Producer, why: &LinkError) -> bool {
-        let limit = producer.context.setup.give_up;
-        let since = self.failing_since.get().unwrap_or_else(|| {
-            let seconds = limit.as_secs();
-            producer
-                .context
-                .note(format!("{why}; trying again for {seconds} s"));
-            now()
-        });
-        self.failing_since.set(Some(since));
-        u128::from(now().saturating_sub(since)) <= limit.as_nanos()
-    }
-
-    async fn reconnect(
-        &self,
-        producer: &Producer,
-        next: &mut Option<Connection>,
-    ) -> Result<Connection, LinkError> {
-        match next.take() {
-            Some(connection) => Ok(connection),
-            None => self.connect(producer).await,
-        }
-    }
-
-    /// Moves the in-flight batches to the front of the retry queue.
-    fn requeue_in_flight(&self) {
-        let mut retries = self.retries.borrow_mut();
-        for request in self.in_flight.borrow_mut().drain(..).rev() {
-            for loaded in request.batches.into_iter().rev() {
-                retries.push_front(loaded);
+        loop {
+            let sending = self.send_all(producer, &mut connection.outlet, version);
+            let receiving = self.receive_all(producer, &mut connection.inlet, version);
+            match future::or(sending, receiving).await? {
+                Pause::Done => return Ok(()),
+                Pause::Refused => {
+                    if let Some(refusal) = self.refusal.take() {
+                        self.recover(producer, refusal).await?;
+                    }
+                }
             }
         }
     }
 
+    /// Prepares the retries after an error, or returns it if a batch has been failing for longer
+    /// than `--give-up`. Nothing may be in flight.
+    async fn recover(&self, producer: &Rc<Producer>, error: LinkError) -> Result<(), LinkError> {
+        let context = &producer.context;
+        let limit = context.setup.give_up;
+        self.refusal.take();
+        let failing_since = |(_, batch): &LaneBatch| batch.failing_since;
+        let since = self.retries.borrow().iter().filter_map(failing_since).min();
+        let failing = Duration::from_nanos(since.map_or(0, |since| now() - since));
+        if failing > limit || producer.is_stopped() {
+            return Err(error);
+        }
+        let cause = match &error {
+            LinkError::Refused { refusal, .. } => format!("{}: {refusal}", self.endpoint.address),
+            LinkError::Connection(_) | LinkError::Mismatch | LinkError::OutOfOrder(_) => {
+                error.to_string()
+            }
+        };
+        let note = format!("{cause}; trying again for {} s", limit.as_secs());
+        if context.clients.is_new(&note) {
+            context.note(note);
+        }
+        // Another client of the thread may have learned of the new leader already.
+        if !self.follow_leaders(producer) {
+            context.clients.leaders.refresh().await;
+            if !self.follow_leaders(producer) {
+                tasks::sleep(RETRY_BACKOFF).await;
+            }
+        }
+        Ok(())
+    }
+
+    /// Moves the lanes that another broker leads to its link. Returns whether there were any.
+    fn follow_leaders(&self, producer: &Rc<Producer>) -> bool {
+        let mut accumulator = producer.accumulator.borrow_mut();
+        let mut has_moved = false;
+        for lane in 0..accumulator.lanes.len() {
+            if accumulator.link_of(lane) != self.number {
+                continue;
+            }
+            let partition = accumulator.lanes[lane].partition;
+            let leader = producer
+                .context
+                .clients
+                .leaders
+                .of(producer.plan.topic, partition);
+            if leader.endpoint == self.endpoint {
+                continue;
+            }
+            let link = producer.link_to(leader.endpoint);
+            accumulator.move_lane(lane, link.number);
+            let retries = self.retries.take().into_iter();
+            let (moving, staying): (VecDeque<_>, _) =
+                retries.partition(|(queued, _)| *queued == lane);
+            self.retries.replace(staying);
+            link.requeue(moving);
+            link.send.raise();
+            has_moved = true;
+        }
+        has_moved
+    }
+
+    /// Queues batches for a retry.
+    fn requeue(&self, batches: impl IntoIterator<Item = LaneBatch>) {
+        let mut retries = self.retries.borrow_mut();
+        for (lane, mut batch) in batches {
+            batch.failing_since.get_or_insert_with(now);
+            let place = retries.partition_point(|(_, queued)| queued.order < batch.order);
+            retries.insert(place, (lane, batch));
+        }
+    }
+
+    fn requeue_in_flight(&self) {
+        let requests = self.in_flight.take().into_iter();
+        self.requeue(requests.flat_map(|request| request.batches));
+    }
+
+    /// Sends until there is a reason to pause and the last response has arrived.
     async fn send_all(
         &self,
         producer: &Producer,
-        mut outlet: WriteHalf,
+        outlet: &mut WriteHalf,
         version: i16,
-    ) -> Result<(), LinkError> {
+    ) -> Result<Pause, LinkError> {
         let in_flight_max = producer.context.setup.producer.in_flight as usize;
         loop {
             // Both checks use the same time. Otherwise a batch whose linger time ends between them
             // would be missed.
             let at = now();
             let in_flight = self.in_flight.borrow().len();
-            let batches = if in_flight < in_flight_max {
-                self.next_request(producer, in_flight, at)
+            let pause = if producer.is_finished() {
+                Some(Pause::Done)
+            } else if self.refusal.borrow().is_some() {
+                Some(Pause::Refused)
             } else {
-                Vec::new()
+                None
             };
-            if !batches.is_empty() {
-                self.send_one(producer, &mut outlet, version, batches)
-                    .await?;
+            if pause.is_some() || in_flight >= in_flight_max {
+                match pause {
+                    Some(pause) if in_flight == 0 => return Ok(pause),
+                    Some(_) | None => self.send.wait().await,
+                }
                 continue;
             }
-            if producer.is_ending() && in_flight == 0 && producer.is_empty() {
-                return Ok(());
+            let batches = self.next_request(producer, in_flight, at);
+            if batches.is_empty() {
+                self.send
+                    .wait_until(self.linger_deadline(producer, at))
+                    .await;
+            } else {
+                self.send_one(producer, outlet, version, batches).await?;
             }
-            let deadline = producer
-                .accumulator
-                .borrow_mut()
-                .linger_deadline(self.number);
-            // A batch that cannot be sent although its linger time is over waits for a response.
-            let is_ahead = |deadline: &u64| in_flight < in_flight_max && *deadline > at;
-            let deadline = deadline.filter(is_ahead);
-            self.send.wait_until(deadline).await;
         }
     }
 
@@ -201,6 +316,15 @@ impl Link {
     /// flight, which preserves their order.
     fn next_request(&self, producer: &Producer, in_flight: usize, at: u64) -> Vec<LaneBatch> {
         if self.retries.borrow().is_empty() {
+            // Brokers recognize a duplicate only among a producer's last five batches.
+            if self
+                .in_flight
+                .borrow()
+                .front()
+                .is_some_and(InFlight::is_retry)
+            {
+                return Vec::new();
+            }
             let flush = producer.is_flushing();
             let mut accumulator = producer.accumulator.borrow_mut();
             return accumulator.take_request(self.number, at, flush);
@@ -262,9 +386,9 @@ impl Link {
     async fn receive_all(
         &self,
         producer: &Producer,
-        mut inlet: ReadHalf,
+        inlet: &mut ReadHalf,
         version: i16,
-    ) -> Result<(), LinkError> {
+    ) -> Result<Pause, LinkError> {
         let limit =
             u64::try_from(producer.context.setup.producer.request_timeout_ms).unwrap_or(30_000);
         let limit = Duration::from_millis(limit);
@@ -280,25 +404,22 @@ impl Link {
             };
             let now = now();
             producer.context.count(now, |counts| counts.requests += 1);
-            let needs_retry = self.complete_request(producer, request, &response, now)?;
-            if needs_retry {
-                tasks::sleep(RETRY_BACKOFF).await;
-            }
+            self.complete_request(producer, request, &response, now)?;
             self.send.raise();
             producer.room.raise();
         }
     }
 
-    /// Completes the batches of a request. Returns true if some must be retried.
+    /// Completes the batches of a request, or queues them for a retry.
     fn complete_request(
         &self,
         producer: &Producer,
         request: InFlight,
         response: &ProduceResponse,
         now: u64,
-    ) -> Result<bool, LinkError> {
+    ) -> Result<(), LinkError> {
         let topic = response.responses.first().ok_or(LinkError::Mismatch)?;
-        let mut needs_retry = false;
+        let mut outcome = Ok(());
         for (index, (lane, batch)) in request.batches.into_iter().enumerate() {
             let partition = producer.accumulator.borrow().lanes[lane].partition;
             let of_partition = |stored: &&PartitionProduceResponse| stored.index == partition;
@@ -312,33 +433,29 @@ impl Link {
                 .any(|(queued, _)| *queued == lane);
             match ResponseError::check(stored.error_code) {
                 Ok(()) => {
-                    self.failing_since.set(None);
-                    producer.check_offset(lane, stored.base_offset, batch.records())?;
+                    producer.check_offset(lane, stored.base_offset, &batch)?;
                     producer.acknowledged(lane, batch, request.sent, now);
                 }
                 Err(refusal) if refusal.is(ErrorCode::DuplicateSequenceNumber) => {
                     producer.acknowledged(lane, batch, request.sent, now);
                 }
                 Err(refusal) if refusal.is_retriable() || follows_a_retry => {
-                    self.retries.borrow_mut().push_back((lane, batch));
+                    self.requeue([(lane, batch)]);
                     let refused = LinkError::Refused { partition, refusal };
-                    if !self.can_retry(producer, &refused) {
-                        return Err(refused);
-                    }
-                    needs_retry = true;
+                    self.refusal.borrow_mut().get_or_insert(refused);
                 }
                 Err(refusal) => {
                     producer.on_batch_failed(&batch);
-                    if producer.is_idempotent() {
-                        return Err(LinkError::Refused { partition, refusal });
+                    let refused = LinkError::Refused { partition, refusal };
+                    if producer.is_idempotent() || refusal.is(ErrorCode::TopicAuthorizationFailed) {
+                        outcome = outcome.and(Err(refused));
+                    } else {
+                        producer.report(&refused);
                     }
-                    producer
-                        .context
-                        .fail(&LinkError::Refused { partition, refusal });
                 }
             }
         }
-        Ok(needs_retry)
+        outcome
     }
 
     /// Takes the in-flight and retry batches after the link has ended. They stay unacknowledged.

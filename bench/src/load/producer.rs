@@ -19,6 +19,7 @@ use super::plan::{ProducerPlan, by_leader};
 use super::signal::Signal;
 use super::stamp::Stamp;
 use super::transaction::{self, TransactionError, Transactions};
+use crate::client::connector::Endpoint;
 use crate::client::coordinator::{self, CoordinatorError};
 use crate::client::produce_frame::ProduceOptions;
 use crate::measure::now;
@@ -49,7 +50,9 @@ pub(crate) struct Producer {
     pub(crate) plan: ProducerPlan,
     pub(crate) options: ProduceOptions,
     pub(crate) accumulator: RefCell<Accumulator>,
-    pub(crate) links: Vec<Rc<Link>>,
+    /// One for each broker that has led a partition.
+    links: RefCell<Vec<Rc<Link>>>,
+    link_tasks: RefCell<Vec<tasks::Task<()>>>,
     /// Something was acknowledged, or the producer is to stop.
     pub(crate) room: Signal,
     pub(crate) transactions: Option<Transactions>,
@@ -85,9 +88,10 @@ pub(crate) async fn prepare(
     plan: ProducerPlan,
 ) -> Result<Prepared, ProducerError> {
     let mut producer = Producer::new(context, plan);
-    let mut connections = Vec::with_capacity(producer.links.len());
-    for link in &producer.links {
-        connections.push(link.connect(&producer).await?);
+    let links = producer.links.borrow().clone();
+    let mut connections = Vec::with_capacity(links.len());
+    for link in links {
+        connections.push(link.connect_first(&producer).await?);
     }
     if let Some(transactional_id) = producer.options.transactional_id.clone() {
         let transactions = Transactions::begin(&producer.context, transactional_id).await?;
@@ -97,7 +101,7 @@ pub(crate) async fn prepare(
     } else if producer.is_idempotent()
         && let Some(any) = connections.first_mut()
     {
-        let identity = coordinator::producer_id(any, None).await?;
+        let identity = coordinator::producer_id(any).await?;
         producer
             .accumulator
             .borrow_mut()
@@ -113,23 +117,16 @@ impl Prepared {
     /// Runs the producer to completion and enters its results in the ledger.
     pub(crate) async fn run(self) {
         let producer = self.producer;
-        let connections = producer.links.iter().cloned().zip(self.connections);
-        let links: Vec<_> = connections
-            .map(|(link, connection)| {
-                let producer = Rc::clone(&producer);
-                tasks::spawn(async move {
-                    let ended = link.run(Rc::clone(&producer), connection).await;
-                    if let Err(error) = ended {
-                        producer.fail(&error);
-                    }
-                })
-            })
-            .collect();
+        let links = producer.links.borrow().clone();
+        for (link, connection) in links.into_iter().zip(self.connections) {
+            producer.start_link(link, Some(connection));
+        }
         if let Err(error) = producer.produce_all().await {
             producer.fail(&error);
         }
         producer.end();
-        for link in links {
+        let next = || producer.link_tasks.borrow_mut().pop();
+        while let Some(link) = next() {
             link.await;
         }
         producer.record_results();
@@ -147,6 +144,7 @@ impl Producer {
         let links = led.iter().enumerate();
         let links = links.map(|(number, (address, _))| Rc::new(Link::new(number, address.clone())));
         let of_number = |id: &String| format!("{id}-{:08x}-{}", setup.run, plan.number);
+        let ratio = Rc::clone(&context.clients.compression_ratios[plan.topic]);
         let first = plan.number as usize / setup.topics.len();
         Self {
             options: ProduceOptions {
@@ -154,8 +152,9 @@ impl Producer {
                 acks: config.acks,
                 timeout_ms: config.request_timeout_ms,
             },
-            accumulator: Accumulator::new(config, &link_of, first).into(),
-            links: links.collect(),
+            accumulator: Accumulator::new(config, &link_of, first, ratio).into(),
+            links: RefCell::new(links.collect()),
+            link_tasks: RefCell::default(),
             room: Signal::default(),
             transactions: None,
             stored: RefCell::default(),
@@ -172,6 +171,27 @@ impl Producer {
             plan,
             context,
         }
+    }
+
+    fn start_link(self: &Rc<Self>, link: Rc<Link>, connection: Option<Connection>) {
+        let producer = Rc::clone(self);
+        self.link_tasks.borrow_mut().push(tasks::spawn(async move {
+            if let Err(error) = link.run(&producer, connection).await {
+                producer.fail(&error);
+            }
+        }));
+    }
+
+    /// The link to a broker, which is started if there is none.
+    pub(crate) fn link_to(self: &Rc<Self>, endpoint: Endpoint) -> Rc<Link> {
+        let mut links = self.links.borrow_mut();
+        if let Some(link) = links.iter().find(|link| link.endpoint == endpoint) {
+            return Rc::clone(link);
+        }
+        let link = Rc::new(Link::new(links.len(), endpoint));
+        links.push(Rc::clone(&link));
+        self.start_link(Rc::clone(&link), None);
+        link
     }
 
     async fn produce_all(&self) -> Result<(), ProducerError> {
@@ -304,7 +324,7 @@ impl Producer {
         };
         let should_wake = accumulator.append(lane, &record, now);
         if should_wake {
-            self.links[accumulator.link_of(lane)].send.raise();
+            self.links.borrow()[accumulator.link_of(lane)].send.raise();
         }
         self.remaining.set(self.remaining.get() - 1);
         context.count(now, |counts| counts.sent += 1);
@@ -390,17 +410,17 @@ impl Producer {
         &self,
         lane: usize,
         base_offset: i64,
-        records: u64,
+        batch: &Batch,
     ) -> Result<(), LinkError> {
         let lane = &mut self.accumulator.borrow_mut().lanes[lane];
-        // The response to a duplicate batch may have no offset.
-        if base_offset < 0 {
+        // The response to a duplicate batch has the offset of its first attempt, or none.
+        if base_offset < 0 || batch.failing_since.is_some() {
             return Ok(());
         }
         if base_offset < lane.next_offset {
             return Err(LinkError::OutOfOrder(lane.partition));
         }
-        let records = i64::try_from(records).unwrap_or(i64::MAX);
+        let records = i64::try_from(batch.records()).unwrap_or(i64::MAX);
         lane.next_offset = base_offset.saturating_add(records);
         Ok(())
     }
@@ -409,7 +429,7 @@ impl Producer {
     fn wake_if_drained(&self) {
         if self.accumulator.borrow().outstanding == 0 {
             self.room.raise();
-            for link in &self.links {
+            for link in self.links.borrow().iter() {
                 link.send.raise();
             }
         }
@@ -418,7 +438,7 @@ impl Producer {
     /// While flushing, batches are sent without waiting for `linger.ms`.
     pub(crate) fn set_flushing(&self, flushing: bool) {
         self.flushing.set(flushing);
-        for link in &self.links {
+        for link in self.links.borrow().iter() {
             link.send.raise();
         }
     }
@@ -430,16 +450,25 @@ impl Producer {
 
     fn fail(&self, why: &dyn std::fmt::Display) {
         if !self.failed.replace(true) {
-            self.context
-                .fail(&format!("producer {}: {why}", self.plan.number));
+            self.report(why);
         }
         self.room.raise();
         self.end();
     }
 
+    /// Counts an error, and shows it unless another producer of the thread has.
+    pub(crate) fn report(&self, why: &dyn std::fmt::Display) {
+        let message = format!("a producer: {why}");
+        if self.context.clients.is_new(&message) {
+            self.context.fail(&message);
+        } else {
+            self.context.failures.borrow_mut().add(&message);
+        }
+    }
+
     fn record_results(&self) {
         let mut unacknowledged = 0;
-        for link in &self.links {
+        for link in self.links.borrow().iter() {
             let batches = link.abandon();
             unacknowledged += batches
                 .iter()
@@ -480,8 +509,9 @@ impl Producer {
         self.failed.get()
     }
 
-    pub(crate) fn is_ending(&self) -> bool {
-        self.ending.get()
+    /// Whether the links have nothing more to send.
+    pub(crate) fn is_finished(&self) -> bool {
+        self.failed.get() || (self.ending.get() && self.is_empty())
     }
 
     pub(crate) fn is_flushing(&self) -> bool {

@@ -5,18 +5,19 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
-use std::time::Duration;
 
-use client::{Connection, ConnectionError, ResponseError};
+use client::ResponseError;
 use protocol::messages::add_partitions_to_txn_request::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnTopic,
 };
+use protocol::messages::add_partitions_to_txn_response::AddPartitionsToTxnResponse;
 use protocol::messages::end_txn_request::EndTxnRequest;
-use runtime::tasks;
 
 use super::context::Context;
 use super::producer::Producer;
-use crate::client::coordinator::{self, CoordinatorError, CoordinatorType, ProducerId};
+use crate::client::coordinator::{
+    Coordinator, CoordinatorError, CoordinatorType, ProducerId, first_error,
+};
 use crate::measure::now;
 
 /// The newest versions of the older protocol; newer requests mean the newer one.
@@ -26,15 +27,11 @@ const V1_PRODUCE_MAX: i16 = 11;
 /// The feature, and its level, that enables the newer protocol.
 const FEATURE: &str = "transaction.version";
 const V2_LEVEL: i16 = 2;
-/// The retry backoff, needed because the previous transaction may still be completing.
-const RETRY_BACKOFF_NANOS: u64 = 2_000_000;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum TransactionError {
     #[error(transparent)]
     Coordinator(#[from] CoordinatorError),
-    #[error(transparent)]
-    Connection(#[from] ConnectionError),
     #[error("{operation}: {refusal}")]
     Refused {
         operation: &'static str,
@@ -44,7 +41,7 @@ pub(crate) enum TransactionError {
 
 #[derive(Debug)]
 pub(crate) struct Transactions {
-    coordinator: RefCell<Option<Connection>>,
+    coordinator: RefCell<Option<Coordinator>>,
     id: String,
     identity: Cell<ProducerId>,
     is_v2: bool,
@@ -54,16 +51,11 @@ impl Transactions {
     /// Finds the coordinator and gets a producer id, which aborts any transaction that an earlier
     /// producer left open.
     pub(crate) async fn begin(context: &Context, id: String) -> Result<Self, TransactionError> {
-        let connector = &context.setup.connector;
-        let ring = &context.ring;
-        let connected =
-            coordinator::connect(ring, connector, CoordinatorType::Transaction, &id).await;
-        let mut coordinator = connected?;
-        let identity = coordinator::producer_id(&mut coordinator, Some(&id)).await?;
-        let features = &coordinator.versions().features;
-        let is_v2 = features
-            .get(FEATURE)
-            .is_some_and(|level| *level >= V2_LEVEL);
+        let (setup, kind) = (&context.setup, CoordinatorType::Transaction);
+        let mut coordinator =
+            Coordinator::new(&context.ring, &setup.connector, kind, &id, setup.give_up);
+        let identity = coordinator.producer_id().await?;
+        let is_v2 = coordinator.feature_level(FEATURE) >= Some(V2_LEVEL);
         Ok(Self {
             coordinator: RefCell::new(Some(coordinator)),
             id,
@@ -87,7 +79,7 @@ impl Transactions {
     /// Sends `AddPartitionsToTxn`, which the newer protocol does not need.
     async fn add(
         &self,
-        coordinator: &mut Connection,
+        coordinator: &mut Coordinator,
         topic: &str,
         partitions: Vec<i32>,
     ) -> Result<(), TransactionError> {
@@ -105,30 +97,16 @@ impl Transactions {
             }],
             ..AddPartitionsToTxnRequest::default()
         };
-        loop {
-            let response = coordinator
-                .call_up_to(&request, V1_ADD_PARTITIONS_MAX)
-                .await?;
-            let topics = response.results_by_topic_v3_and_below.iter();
-            let mut codes = topics
-                .flat_map(|topic| &topic.results_by_partition)
-                .map(|partition| partition.partition_error_code);
-            let refused = codes.find_map(|code| ResponseError::check(code).err());
-            match refused {
-                None => return Ok(()),
-                Some(refusal) if refusal.is_retriable() => back_off().await,
-                Some(refusal) => {
-                    let operation = "adding partitions to a transaction";
-                    return Err(TransactionError::Refused { operation, refusal });
-                }
-            }
-        }
+        let response = coordinator.call(&request, V1_ADD_PARTITIONS_MAX, add_error);
+        let operation = "adding partitions to a transaction";
+        ResponseError::check(add_error(&response.await?))
+            .map_err(|refusal| TransactionError::Refused { operation, refusal })
     }
 
     /// Commits or aborts the transaction, and stores the producer id and epoch for the next one.
     async fn end(
         &self,
-        coordinator: &mut Connection,
+        coordinator: &mut Coordinator,
         committed: bool,
     ) -> Result<(), TransactionError> {
         let identity = self.identity.get();
@@ -139,30 +117,25 @@ impl Transactions {
             committed,
         };
         let newest = if self.is_v2 { i16::MAX } else { V1_END_TXN_MAX };
-        loop {
-            let response = coordinator.call_up_to(&request, newest).await?;
-            match ResponseError::check(response.error_code) {
-                Ok(()) => {
-                    if self.is_v2 && response.producer_id >= 0 {
-                        self.identity.set(ProducerId {
-                            id: response.producer_id,
-                            epoch: response.producer_epoch,
-                        });
-                    }
-                    return Ok(());
-                }
-                Err(refusal) if refusal.is_retriable() => back_off().await,
-                Err(refusal) => {
-                    let operation = "ending a transaction";
-                    return Err(TransactionError::Refused { operation, refusal });
-                }
-            }
+        let response = coordinator.call(&request, newest, |response| response.error_code);
+        let response = response.await?;
+        let operation = "ending a transaction";
+        ResponseError::check(response.error_code)
+            .map_err(|refusal| TransactionError::Refused { operation, refusal })?;
+        if self.is_v2 && response.producer_id >= 0 {
+            self.identity.set(ProducerId {
+                id: response.producer_id,
+                epoch: response.producer_epoch,
+            });
         }
+        Ok(())
     }
 }
 
-async fn back_off() {
-    tasks::sleep_until(Duration::from_nanos(now() + RETRY_BACKOFF_NANOS)).await;
+fn add_error(response: &AddPartitionsToTxnResponse) -> i16 {
+    let topics = response.results_by_topic_v3_and_below.iter();
+    let partitions = topics.flat_map(|topic| &topic.results_by_partition);
+    first_error(partitions.map(|partition| partition.partition_error_code))
 }
 
 /// Runs transactions until the producer is done.

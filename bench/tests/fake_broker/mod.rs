@@ -45,6 +45,8 @@ pub(crate) const PARTITIONS: i32 = 3;
 pub(crate) const STORED: i64 = 40;
 /// One in this many batches is lost or stored twice.
 const FAULT_EVERY: i64 = 7;
+/// The batches that a partition stores in each leader epoch, if leaders move.
+const BATCHES_PER_EPOCH: usize = 10;
 const TOPIC_ID: Uuid = Uuid::from_u128(77);
 
 /// The fault that the broker injects.
@@ -63,10 +65,17 @@ pub(crate) enum Fault {
     LosesBatches,
     /// Some batches are stored twice.
     StoresTwice,
+    /// Two brokers serve the logs, and every so often the other one becomes the leader.
+    MovesLeaders,
+    /// As `MovesLeaders`, but the former leader closes the connection instead of responding.
+    LosesLeaders,
 }
 
 pub(crate) struct FakeBroker {
     pub(crate) port: u16,
+    /// The port of node 2, which leads only if leaders move.
+    second_port: u16,
+    metadata_requests: AtomicI64,
     fault: Fault,
     /// The newest `ApiVersions` it knows, and the newest Produce.
     newest: (i16, i16),
@@ -106,7 +115,10 @@ impl Log {
 impl FakeBroker {
     pub(crate) fn start(fault: Fault, newest: (i16, i16)) -> Arc<Self> {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let second = TcpListener::bind("127.0.0.1:0").unwrap();
         let broker = Arc::new(Self {
+            second_port: second.local_addr().unwrap().port(),
+            metadata_requests: AtomicI64::new(0),
             port: listener.local_addr().unwrap().port(),
             fault,
             newest,
@@ -115,13 +127,15 @@ impl FakeBroker {
             produced: AtomicI64::new(0),
             is_stopped: AtomicBool::new(false),
         });
-        let accepting = Arc::clone(&broker);
-        thread::spawn(move || {
-            for stream in listener.incoming() {
-                let broker = Arc::clone(&accepting);
-                thread::spawn(move || broker.serve(stream.unwrap()));
-            }
-        });
+        for (node, listener) in [(1, listener), (2, second)] {
+            let accepting = Arc::clone(&broker);
+            thread::spawn(move || {
+                for stream in listener.incoming() {
+                    let broker = Arc::clone(&accepting);
+                    thread::spawn(move || broker.serve(node, stream.unwrap()));
+                }
+            });
+        }
         broker
     }
 
@@ -146,11 +160,29 @@ impl FakeBroker {
         self.produced.load(Ordering::SeqCst)
     }
 
-    fn serve(&self, mut stream: TcpStream) {
+    pub(crate) fn metadata_requests(&self) -> i64 {
+        self.metadata_requests.load(Ordering::SeqCst)
+    }
+
+    fn moves_leaders(&self) -> bool {
+        matches!(self.fault, Fault::MovesLeaders | Fault::LosesLeaders)
+    }
+
+    /// The leader of a partition, and its epoch.
+    pub(crate) fn leader(&self, partition: i32) -> (i32, i32) {
+        if !self.moves_leaders() {
+            return (1, 0);
+        }
+        let log = &self.logs[usize::try_from(partition).unwrap()];
+        let epoch = i32::try_from(log.lock().unwrap().batches.len() / BATCHES_PER_EPOCH).unwrap();
+        (1 + epoch % 2, epoch)
+    }
+
+    fn serve(&self, node: i32, mut stream: TcpStream) {
         while let Ok(frame) = read_frame(&mut stream)
             && !self.is_stopped.load(Ordering::SeqCst)
         {
-            let Some(response) = self.handle(frame) else {
+            let Some(response) = self.handle(node, frame) else {
                 return;
             };
             let length = i32::try_from(response.len()).unwrap().to_be_bytes();
@@ -163,7 +195,7 @@ impl FakeBroker {
         }
     }
 
-    fn handle(&self, frame: Bytes) -> Option<Vec<u8>> {
+    fn handle(&self, node: i32, frame: Bytes) -> Option<Vec<u8>> {
         let mut reader = Reader::new(frame);
         let header = RequestHeader::decode(&mut reader).unwrap();
         let key = ApiKey::from_code(header.api_key).unwrap();
@@ -198,10 +230,14 @@ impl FakeBroker {
             ApiKey::Produce => {
                 let request = ProduceRequest::decode(&mut reader, header.api_version).unwrap();
                 let by_id = header.api_version >= 13;
-                Some(encode::<ProduceRequest>(
-                    &header,
-                    &self.produce(&request, by_id),
-                ))
+                let mut partitions = request.topic_data[0].partition_data.iter();
+                if self.fault == Fault::LosesLeaders
+                    && partitions.any(|data| self.leader(data.index).0 != node)
+                {
+                    return None;
+                }
+                let response = self.produce(node, &request, by_id);
+                Some(encode::<ProduceRequest>(&header, &response))
             }
             ApiKey::Fetch => {
                 let request = FetchRequest::decode(&mut reader, header.api_version).unwrap();
@@ -230,18 +266,28 @@ impl FakeBroker {
     }
 
     fn metadata(&self) -> MetadataResponse {
-        let partition = |partition_index| MetadataResponsePartition {
-            partition_index,
-            leader_id: 1,
-            ..MetadataResponsePartition::default()
+        self.metadata_requests.fetch_add(1, Ordering::SeqCst);
+        let partition = |partition_index| {
+            let (leader_id, leader_epoch) = self.leader(partition_index);
+            MetadataResponsePartition {
+                partition_index,
+                leader_id,
+                leader_epoch,
+                ..MetadataResponsePartition::default()
+            }
         };
+        let broker = |node_id, port| MetadataResponseBroker {
+            node_id,
+            host: "127.0.0.1".to_owned(),
+            port: i32::from(port),
+            rack: None,
+        };
+        let mut brokers = vec![broker(1, self.port)];
+        if self.moves_leaders() {
+            brokers.push(broker(2, self.second_port));
+        }
         MetadataResponse {
-            brokers: vec![MetadataResponseBroker {
-                node_id: 1,
-                host: "127.0.0.1".to_owned(),
-                port: i32::from(self.port),
-                rack: None,
-            }],
+            brokers,
             topics: vec![MetadataResponseTopic {
                 name: Some(TOPIC.to_owned()),
                 topic_id: TOPIC_ID,
@@ -252,7 +298,7 @@ impl FakeBroker {
         }
     }
 
-    fn produce(&self, request: &ProduceRequest, by_id: bool) -> ProduceResponse {
+    fn produce(&self, node: i32, request: &ProduceRequest, by_id: bool) -> ProduceResponse {
         let topic = &request.topic_data[0];
         if by_id {
             assert_eq!(topic.topic_id, TOPIC_ID);
@@ -260,8 +306,11 @@ impl FakeBroker {
             assert_eq!(topic.name, TOPIC);
         }
         let stored = topic.partition_data.iter().map(|data| {
-            let (error_code, base_offset) =
-                self.store(data.index, data.records.as_deref().unwrap());
+            let (error_code, base_offset) = if self.leader(data.index).0 == node {
+                self.store(data.index, data.records.as_deref().unwrap())
+            } else {
+                (ErrorCode::NotLeaderOrFollower, -1)
+            };
             PartitionProduceResponse {
                 index: data.index,
                 error_code: error_code.code(),
@@ -311,6 +360,13 @@ impl FakeBroker {
         let mut any = false;
         let wanted = request.topics.iter().flat_map(|topic| &topic.partitions);
         let partitions = wanted.map(|wanted| {
+            if wanted.current_leader_epoch != self.leader(wanted.partition).1 {
+                return PartitionData {
+                    partition_index: wanted.partition,
+                    error_code: ErrorCode::FencedLeaderEpoch.code(),
+                    ..PartitionData::default()
+                };
+            }
             let log = self.logs[usize::try_from(wanted.partition).unwrap()]
                 .lock()
                 .unwrap();
