@@ -1,6 +1,7 @@
 //! Runs each command, prints its result and chooses the exit code. Shell.
 
 use std::io::{self, Write};
+use std::net::TcpListener;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,22 +10,24 @@ use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::flag;
 
 use crate::arguments::{
-    Command, CompareArguments, DEFAULT_SLO, RunArguments, SearchArguments, SelfTestArguments,
-    TargetArguments,
+    Command, CompareArguments, DEFAULT_SLO, PayloadsArguments, RunArguments, SearchArguments,
+    SelfTestArguments, TargetArguments, WorkerArguments,
 };
 use crate::compare::{self, Limits};
+use crate::load::results::Results;
 use crate::measure::interval::Series;
-use crate::measure::process::Cost;
+use crate::remote::secret::Secret;
+use crate::remote::worker::Worker;
 use crate::report::json::Report;
+use crate::report::workers::Measured;
 use crate::report::{files, text};
 use crate::run::live::Live;
 use crate::run::options::RunOptions;
 use crate::run::outcome::{Ended, Outcome};
 use crate::run::search::{self, SearchPlan};
-
-use crate::run::{runner, setup, verify};
+use crate::run::{run_once, verify};
 use crate::self_test::{self, floor};
-use crate::workload::{Workload, client_config, presets};
+use crate::workload::{Settings, Workload, client_config, payloads, presets};
 
 /// What the shell expects of a program that SIGINT ended.
 const INTERRUPTED: u8 = 130;
@@ -60,6 +63,8 @@ pub(crate) fn execute(command: Command) -> Result<ExitCode, Failure> {
         Command::Run(arguments) => run(&arguments),
         Command::Search(arguments) => search(&arguments),
         Command::Verify(arguments) => verify(&arguments),
+        Command::Worker(arguments) => worker(&arguments),
+        Command::Payloads(arguments) => print_payloads(&arguments),
         Command::List => list(),
         Command::Show(arguments) => {
             let workload = presets::find(&arguments.name, arguments.full);
@@ -124,16 +129,15 @@ fn run(arguments: &RunArguments) -> Result<ExitCode, Failure> {
 fn resolve(arguments: &RunArguments, base: Workload) -> Result<(Workload, RunOptions), Failure> {
     let config = arguments.target.security.read().map_err(Failure::Other)?;
     let read = arguments.load.workload(base, &config.properties);
-    let (workload, bootstrap) = read.map_err(Failure::Usage)?;
+    let (mut workload, bootstrap) = read.map_err(Failure::Usage)?;
+    payloads::load(&mut workload).map_err(Failure::Other)?;
     let options = arguments.target.options(&config, bootstrap);
     Ok((workload, options.map_err(Failure::Other)?))
 }
 
 fn run_one(workload: &Workload, options: &RunOptions) -> Result<ExitCode, Failure> {
     let (interrupted, mut live) = begin(options)?;
-    let (setup, target, created_topics) = setup::prepare(workload, options)?;
-    let outcome = runner::run(setup, target, options, &mut live, &interrupted)?;
-    setup::clean_up(options, &created_topics);
+    let outcome = run_once(workload, options, &mut live, &interrupted)?;
     let report = Report::new(&outcome);
     print_result(options, &report, &outcome.series, &text::of_run(&outcome))?;
     Ok(code_of(&outcome, &outcome.complaints()))
@@ -143,10 +147,6 @@ fn run_one(workload: &Workload, options: &RunOptions) -> Result<ExitCode, Failur
 fn begin(options: &RunOptions) -> Result<(Arc<AtomicBool>, Live), Failure> {
     if let Some(directory) = &options.report {
         files::prepare(directory)?;
-    }
-    for &pid in &options.broker_pids {
-        let cost = Cost::of(pid);
-        cost.map_err(|error| Failure::Other(format!("--broker-pid {pid}: {error}")))?;
     }
     Ok((interruption()?, Live::new(options.quiet || options.json)))
 }
@@ -212,9 +212,11 @@ fn search_with(
         return Ok(ExitCode::from(INTERRUPTED));
     }
     let mut steps = found.steps.iter().map(|step| &step.outcome);
-    let is_violated =
-        steps.any(|outcome| outcome.ended == Ended::Completed && !outcome.violations().is_empty());
-    Ok(if found.best.is_some() && !is_violated {
+    let has_failed = steps.any(|outcome| {
+        let is_violated = outcome.ended == Ended::Completed && !outcome.violations().is_empty();
+        is_violated || outcome.ended == Ended::Incomplete
+    });
+    Ok(if found.best.is_some() && !has_failed {
         ExitCode::SUCCESS
     } else {
         ExitCode::FAILURE
@@ -233,6 +235,43 @@ fn verify(arguments: &RunArguments) -> Result<ExitCode, Failure> {
     let text = text::of_verification(&verified);
     print_result(&options, &report, &verified.first.series, &text)?;
     Ok(code_of(&verified.first, &verified.complaints()))
+}
+
+fn worker(arguments: &WorkerArguments) -> Result<ExitCode, Failure> {
+    let secret = Secret::read(&arguments.secret_file).map_err(Failure::Other)?;
+    let config = arguments.security.read().map_err(Failure::Other)?;
+    let listener = TcpListener::bind(&arguments.listen)
+        .map_err(|error| Failure::Other(format!("--listen {}: {error}", arguments.listen)))?;
+    print(&format!("listening on {}\n", listener.local_addr()?))?;
+    let json = arguments.json;
+    let print_part = move |results: &Results| {
+        let counts = results.counts;
+        let line = if json {
+            serde_json::to_string(&Measured::new(counts, &results.series)).unwrap_or_default()
+        } else {
+            format!(
+                "{} records acknowledged, {} received",
+                counts.acked, counts.received
+            )
+        };
+        // The coordinator has the results, so a closed standard output is not a failure.
+        drop(print(&(line + "\n")));
+    };
+    Worker::new(secret, config.security, Box::new(print_part)).serve(&listener)
+}
+
+fn print_payloads(arguments: &PayloadsArguments) -> Result<ExitCode, Failure> {
+    let read = arguments
+        .load
+        .workload(Workload::default(), &Settings::new());
+    let (mut workload, _) = read.map_err(Failure::Usage)?;
+    payloads::load(&mut workload).map_err(Failure::Other)?;
+    let mut out = io::BufWriter::new(io::stdout().lock());
+    let written = crate::load::write_payloads(&workload, arguments.count, &mut out);
+    match written.and_then(|()| out.flush()) {
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error.into()),
+        Ok(()) | Err(_) => Ok(ExitCode::SUCCESS),
+    }
 }
 
 fn self_test(arguments: &SelfTestArguments) -> Result<ExitCode, Failure> {

@@ -2,7 +2,7 @@
 //! next to the broker that it measures.
 //!
 //! `arguments` parses the command line, `workload` describes a load, `load` generates it, `run`
-//! coordinates a run, and `report` presents the results.
+//! coordinates a run, `remote` spreads it over several machines, and `report` presents the results.
 
 mod arguments;
 mod client;
@@ -10,6 +10,7 @@ mod commands;
 mod compare;
 mod load;
 mod measure;
+mod remote;
 mod report;
 mod run;
 mod self_test;
@@ -18,11 +19,18 @@ mod workload;
 use std::io::{self, Write};
 use std::process::ExitCode;
 
+use host::Resource;
+
+/// Enough for the largest workload: each producer has a connection to each broker.
+const OPEN_FILES: u64 = 1 << 20;
+
 fn main() -> ExitCode {
     let command = match arguments::parse(std::env::args_os()) {
         Ok(command) => command,
         Err(error) => return wrong_usage(&error),
     };
+    // If the limit stays too low, connecting fails with an error that says so.
+    drop(host::raise(Resource::Descriptors, OPEN_FILES));
     match commands::execute(command) {
         Ok(code) => code,
         Err(commands::Failure::Usage(why)) => wrong_usage(&arguments::conflict(&why)),

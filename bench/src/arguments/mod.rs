@@ -12,7 +12,7 @@ use clap::error::ErrorKind;
 use clap::{Args, CommandFactory, Parser, Subcommand};
 
 pub(crate) use load::LoadArguments;
-pub(crate) use target::TargetArguments;
+pub(crate) use target::{TargetArguments, WorkerArguments};
 
 use crate::run::slo::Slo;
 use crate::workload::units;
@@ -55,10 +55,14 @@ pub(crate) enum Command {
     Search(Box<SearchArguments>),
     /// Produce records, consume them in several ways, and account for every one
     Verify(Box<RunArguments>),
+    /// Generate a part of the load of runs that name this process in --workers
+    Worker(WorkerArguments),
     /// List the presets
     List,
     /// Print a preset as a workload file
     Show(ShowArguments),
+    /// Print the record values of a workload, one a line, for other clients to send
+    Payloads(Box<PayloadsArguments>),
     /// Measure the generator's own limits, and check that a stall shows in its latencies
     SelfTest(SelfTestArguments),
     /// Run a minimal baseline broker that only receives, validates, writes durably and responds
@@ -102,6 +106,15 @@ pub(crate) struct ShowArguments {
     /// Use the preset's published size instead of its size for two cores
     #[arg(long)]
     pub(crate) full: bool,
+}
+
+#[derive(Args, Clone, Debug)]
+pub(crate) struct PayloadsArguments {
+    #[command(flatten)]
+    pub(crate) load: LoadArguments,
+    /// Number of values
+    #[arg(long, value_name = "N", default_value = "10", value_parser = units::whole)]
+    pub(crate) count: u64,
 }
 
 #[derive(Args, Clone, Debug)]

@@ -9,6 +9,8 @@ use clap::Args;
 use super::load::pair;
 use crate::client::command_config::CommandConfig;
 use crate::client::connector::Connector;
+use crate::remote::coordinator::Workers;
+use crate::remote::secret::Secret;
 use crate::run::options::{Fault, RunOptions};
 use crate::workload::units;
 
@@ -35,7 +37,26 @@ pub(crate) struct TargetArguments {
     /// Process ids of local brokers; their CPU, memory and disk usage is summed
     #[arg(long, value_name = "PID,...", value_delimiter = ',')]
     broker_pid: Vec<u32>,
-    /// Number of generator threads
+    /// Prometheus endpoints of brokers on other machines; their CPU, memory and disk usage is summed
+    #[arg(
+        long,
+        value_name = "HOST:PORT|URL,...",
+        value_delimiter = ',',
+        conflicts_with = "broker_pid"
+    )]
+    broker_metrics: Vec<String>,
+    /// Generate the load on these workers (see `worker`) instead of in this process
+    #[arg(
+        long,
+        value_name = "HOST:PORT,...",
+        value_delimiter = ',',
+        requires = "secret_file"
+    )]
+    workers: Vec<String>,
+    /// A file with the secret that the workers were started with
+    #[arg(long, value_name = "FILE", requires = "workers")]
+    secret_file: Option<PathBuf>,
+    /// Number of generator threads, on each worker if there are workers
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=256))]
     threads: u16,
     /// Write a report into this directory
@@ -58,6 +79,21 @@ pub(crate) struct TargetArguments {
     fault: Vec<Fault>,
 }
 
+#[derive(Args, Clone, Debug)]
+pub(crate) struct WorkerArguments {
+    /// The address to listen on; 0.0.0.0:9650 accepts coordinators on other machines
+    #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:9650")]
+    pub(crate) listen: String,
+    /// A file with a secret of at least 16 bytes, which a coordinator must also have
+    #[arg(long, value_name = "FILE")]
+    pub(crate) secret_file: PathBuf,
+    #[command(flatten)]
+    pub(crate) security: SecurityArguments,
+    /// After each run, print this worker's counts and histograms as one line of JSON
+    #[arg(long)]
+    pub(crate) json: bool,
+}
+
 impl SecurityArguments {
     pub(crate) fn read(&self) -> Result<CommandConfig, String> {
         let read = CommandConfig::read(self.command_config.as_deref(), &self.command_property);
@@ -77,13 +113,19 @@ impl TargetArguments {
         let bootstrap = self.bootstrap.clone().or(of_driver).or(of_properties);
         let mut faults = self.fault.clone();
         faults.sort_by_key(|fault| fault.at);
+        let secret = self.secret_file.as_deref().map(Secret::read).transpose()?;
         Ok(RunOptions {
+            workers: secret.map(|secret| Workers {
+                addresses: distinct(&self.workers),
+                secret,
+            }),
             connector: Connector {
                 bootstrap: bootstrap.unwrap_or_else(|| DEFAULT_BOOTSTRAP.to_owned()),
                 security: config.security.clone(),
             },
             threads: usize::from(self.threads),
-            broker_pids: self.broker_pid.clone(),
+            broker_pids: distinct(&self.broker_pid),
+            broker_metrics: distinct(&self.broker_metrics),
             report: self.report.clone(),
             keep_topics: self.keep_topics,
             give_up: self.give_up,
@@ -92,4 +134,15 @@ impl TargetArguments {
             faults,
         })
     }
+}
+
+/// The values in their order, each once, so that nothing is counted twice.
+fn distinct<T: Clone + PartialEq>(values: &[T]) -> Vec<T> {
+    let mut distinct = Vec::new();
+    for value in values {
+        if !distinct.contains(value) {
+            distinct.push(value.clone());
+        }
+    }
+    distinct
 }

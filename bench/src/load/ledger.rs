@@ -5,8 +5,10 @@
 
 use std::collections::BTreeMap;
 
+use serde::{Deserialize, Serialize};
+
 /// A set of numbers, stored as half-open ranges.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Ranges(Vec<(u64, u64)>);
 
 impl Ranges {
@@ -107,14 +109,14 @@ impl Ranges {
 pub(crate) type Route = (u32, usize);
 
 /// One producer's acknowledged and aborted records in one partition.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct ProducedRecords {
     pub(crate) acked: Ranges,
     pub(crate) aborted: Ranges,
 }
 
 /// The records that one subscription received from one producer in one partition.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct ConsumedRecords {
     numbers: Ranges,
     highest: Option<u64>,

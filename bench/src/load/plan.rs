@@ -1,6 +1,7 @@
 //! The plan of a run: distributes producers and consumers over threads, and defines the state that
 //! all threads share. Pure.
 
+use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -8,6 +9,9 @@ use crate::client::cluster::Topic;
 use crate::client::connector::{Connector, Endpoint};
 use crate::workload::Workload;
 use crate::workload::client_config::{ConsumerConfig, ProducerConfig};
+
+/// How often those who watch a run's [`Control`] check it.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// What does not change during a run.
 #[derive(Debug)]
@@ -74,6 +78,29 @@ impl Default for Control {
 }
 
 impl Control {
+    /// The measurement window, once the start time is known.
+    pub(crate) fn window(&self) -> Option<Range<u64>> {
+        let has_begun = self.begin.load(Ordering::Acquire) > 0;
+        let from = self.measure_from.load(Ordering::Relaxed);
+        has_begun.then(|| from..self.measure_until.load(Ordering::Relaxed))
+    }
+
+    /// The time until the next poll, shortened so as to wake exactly at the start and end of the
+    /// measurement.
+    pub(crate) fn until_next_poll(&self, now: u64) -> Duration {
+        let moments = self.window().map(|window| [window.start, window.end]);
+        let next = moments.into_iter().flatten().filter(|at| *at > now).min();
+        next.map_or(POLL_INTERVAL, |at| {
+            Duration::from_nanos(at - now).min(POLL_INTERVAL)
+        })
+    }
+
+    /// Stops producers and consumers.
+    pub(crate) fn stop(&self) {
+        self.producers_stop.store(true, Ordering::Relaxed);
+        self.consumers_stop.store(true, Ordering::Relaxed);
+    }
+
     pub(crate) fn is_measured(&self, at: u64) -> bool {
         let from = self.measure_from.load(Ordering::Relaxed);
         from <= at && at < self.measure_until.load(Ordering::Relaxed)
@@ -152,7 +179,7 @@ fn producers(setup: &Setup) -> Vec<ProducerPlan> {
     (0..count).map(each).collect()
 }
 
-fn consumers(setup: &Setup) -> Vec<ConsumerPlan> {
+pub(crate) fn consumers(setup: &Setup) -> Vec<ConsumerPlan> {
     let workload = &setup.workload;
     let mut consumers = Vec::new();
     for (topic, described) in setup.topics.iter().enumerate() {
@@ -181,13 +208,19 @@ fn consumers(setup: &Setup) -> Vec<ConsumerPlan> {
     consumers
 }
 
-/// The partitions of consumer `number` out of `consumer_count`.
+/// The partitions of consumer `number` out of `consumer_count`, as the range assignor gives them.
 fn assigned_partitions(
     leaders: &[Endpoint],
     number: usize,
     consumer_count: usize,
 ) -> Vec<LeaderPartitions> {
-    let partitions = (0..).zip(leaders).skip(number).step_by(consumer_count);
+    let (even, remainder) = (
+        leaders.len() / consumer_count,
+        leaders.len() % consumer_count,
+    );
+    let first = number * even + number.min(remainder);
+    let count = even + usize::from(number < remainder);
+    let partitions = (0..).zip(leaders).skip(first).take(count);
     by_leader(partitions)
 }
 
@@ -252,6 +285,21 @@ mod tests {
         let records: u64 = producers.iter().filter_map(|plan| plan.records).sum();
         let rate: f64 = producers.iter().filter_map(|plan| plan.rate).sum();
         assert_eq!((records, rate), (100, 600.0));
+    }
+
+    #[test]
+    fn consumers_without_a_group_read_ranges() {
+        let setup = setup("{partitionsPerTopic: 7}");
+        let of_consumer = |number| {
+            let led = assigned_partitions(&setup.topics[0].leaders, number, 3).into_iter();
+            let mut partitions: Vec<i32> = led.flat_map(|(_, partitions)| partitions).collect();
+            partitions.sort_unstable();
+            partitions
+        };
+        assert_eq!(
+            [0, 1, 2].map(of_consumer),
+            [vec![0, 1, 2], vec![3, 4], vec![5, 6]]
+        );
     }
 
     #[test]

@@ -10,15 +10,14 @@ use std::time::Duration;
 
 use runtime::ring::{Ring, RingOptions};
 use runtime::tasks;
+use serde::{Deserialize, Serialize};
 
 use super::context::Context;
-use super::ledger::{Consumed, Produced};
 use super::plan::{Control, Setup, Share};
 use super::producer::{self, Prepared};
+use super::results::Results;
 use super::{consumer, idle};
-use crate::measure::failures::Failures;
-use crate::measure::interval::{Counts, INTERVAL_NANOS, Interval, Series};
-use crate::measure::now;
+use crate::measure::interval::{INTERVAL_NANOS, Interval};
 
 /// Producers that connect at once. The broker's listen backlog may be short.
 const CONNECTING_MAX: usize = 32;
@@ -26,8 +25,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// Socket buffers that all connections of a thread share.
 const RECEIVE_BUFFERS: u16 = 512;
 
-/// A message from a worker thread to the runner.
-#[derive(Debug)]
+/// A message to the runner, from a thread or from all threads of a process.
+#[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Message {
     /// Everything is connected; members of groups may still be settling.
     Ready,
@@ -43,23 +42,9 @@ pub(crate) enum Message {
         interval: Box<Interval>,
     },
     ProducersDone,
-    Done(Box<WorkerResults>),
+    Done(Box<Results>),
     /// The thread could not begin.
     Failed(String),
-}
-
-/// The final results of a thread.
-#[derive(Debug)]
-pub(crate) struct WorkerResults {
-    pub(crate) series: Series,
-    pub(crate) counts: Counts,
-    pub(crate) failures: Failures,
-    pub(crate) produced: Produced,
-    pub(crate) consumed: Consumed,
-    pub(crate) corrupt: u64,
-    pub(crate) consumers_failed: bool,
-    /// When the last record was acknowledged or read, in nanoseconds of the monotonic clock.
-    pub(crate) last: u64,
 }
 
 pub(crate) fn spawn(
@@ -117,6 +102,7 @@ async fn run(context: &Rc<Context>, share: Share) {
         consumer_tasks.map(|plan| tasks::spawn(consumer::run(Rc::clone(context), plan)));
     let consumer_tasks: Vec<_> = consumer_tasks.collect();
     notify(context, Message::Ready);
+    let _reporting = tasks::spawn(report_intervals(Rc::clone(context)));
     run_producers(context, prepared).await;
     for task in consumer_tasks.into_iter().chain(idle_tasks) {
         task.await;
@@ -126,14 +112,9 @@ async fn run(context: &Rc<Context>, share: Share) {
 
 /// Waits for the start signal, then runs the producers to their end.
 async fn run_producers(context: &Rc<Context>, prepared: Vec<Prepared>) {
-    while context.control.begin.load(Ordering::Acquire) == 0 {
-        if context.producers_stop() {
-            return notify(context, Message::ProducersDone);
-        }
-        tasks::sleep_until(Duration::from_nanos(now()) + POLL_INTERVAL).await;
-    }
-    let begin = context.control.begin.load(Ordering::Acquire);
-    tasks::spawn(report_intervals(Rc::clone(context), begin)).detach();
+    let Some(begin) = begin_time(context).await else {
+        return notify(context, Message::ProducersDone);
+    };
     tasks::sleep_until(Duration::from_nanos(begin)).await;
     let running: Vec<_> = prepared
         .into_iter()
@@ -145,7 +126,21 @@ async fn run_producers(context: &Rc<Context>, prepared: Vec<Prepared>) {
     notify(context, Message::ProducersDone);
 }
 
-async fn report_intervals(context: Rc<Context>, begin: u64) {
+/// Waits until the start time is known. `None` if the run is stopped before.
+async fn begin_time(context: &Context) -> Option<u64> {
+    loop {
+        match context.control.begin.load(Ordering::Acquire) {
+            0 if context.producers_stop() => return None,
+            0 => tasks::sleep(POLL_INTERVAL).await,
+            begin => return Some(begin),
+        }
+    }
+}
+
+async fn report_intervals(context: Rc<Context>) {
+    let Some(begin) = begin_time(&context).await else {
+        return;
+    };
     for number in 0.. {
         let end = begin + (number + 1) * INTERVAL_NANOS;
         tasks::sleep_until(Duration::from_nanos(end)).await;
@@ -154,8 +149,8 @@ async fn report_intervals(context: Rc<Context>, begin: u64) {
     }
 }
 
-fn collect_results(context: &Context) -> WorkerResults {
-    WorkerResults {
+fn collect_results(context: &Context) -> Results {
+    Results {
         series: context.series.take(),
         counts: context.counts.take(),
         failures: context.failures.take(),
@@ -164,6 +159,7 @@ fn collect_results(context: &Context) -> WorkerResults {
         corrupt: context.corrupt.get(),
         consumers_failed: context.consumers_failed.get(),
         last: context.last.get(),
+        ..Results::default()
     }
 }
 

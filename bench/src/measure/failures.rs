@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use serde::{Deserialize, Serialize};
+
 /// The number of distinct messages that are kept. Further ones only add to the total.
 const MESSAGES_MAX: usize = 20;
 
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Failures {
     pub(crate) by_message: BTreeMap<String, u64>,
     pub(crate) total: u64,

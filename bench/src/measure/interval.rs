@@ -1,12 +1,16 @@
 //! What one thread counts, an interval at a time. Pure.
 
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
 use super::latencies::Latencies;
 
 /// The length of an interval.
 pub(crate) const INTERVAL_NANOS: u64 = 1_000_000_000;
 
 /// One histogram for each kind of latency.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Series {
     /// From the intended start of a record to its acknowledgement: the primary metric.
     pub(crate) response: Latencies,
@@ -23,7 +27,7 @@ pub(crate) struct Series {
 }
 
 /// Counts of an interval or of a whole run.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Counts {
     /// Records made.
     pub(crate) sent: u64,
@@ -45,13 +49,31 @@ pub(crate) struct Counts {
     pub(crate) retries: u64,
 }
 
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Interval {
     pub(crate) counts: Counts,
     pub(crate) series: Series,
+    /// The CPU seconds a second that the generator used.
+    pub(crate) generator_cores: f64,
 }
 
+/// The intervals that not all threads or workers have reported yet.
+#[derive(Debug, Default)]
+pub(crate) struct PendingIntervals(BTreeMap<u64, (usize, Interval)>);
+
 impl Series {
+    /// The kinds of latency under the names that files and fields have.
+    pub(crate) fn named(&self) -> [(&'static str, &Latencies); 6] {
+        [
+            ("response", &self.response),
+            ("service", &self.service),
+            ("end_to_end", &self.end_to_end),
+            ("slip", &self.slip),
+            ("fetch", &self.fetch),
+            ("transaction", &self.transaction),
+        ]
+    }
+
     pub(crate) fn merge(&mut self, other: &Self) {
         self.response.merge(&other.response);
         self.service.merge(&other.service);
@@ -84,5 +106,19 @@ impl Interval {
     pub(crate) fn merge(&mut self, other: &Self) {
         self.counts.add(&other.counts);
         self.series.merge(&other.series);
+        self.generator_cores += other.generator_cores;
+    }
+}
+
+impl PendingIntervals {
+    /// Adds one of the `parts` of an interval. Returns the merged interval with the last of them.
+    pub(crate) fn add(&mut self, number: u64, part: &Interval, parts: usize) -> Option<Interval> {
+        let (reported, merged) = self.0.entry(number).or_default();
+        *reported += 1;
+        merged.merge(part);
+        if *reported < parts {
+            return None;
+        }
+        self.0.remove(&number).map(|(_, merged)| merged)
     }
 }

@@ -2,6 +2,7 @@
 //! Those of threads and intervals are merged; percentiles are never averaged.
 
 use hdrhistogram::Histogram;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 const MAX_US: u64 = 3_600_000_000;
 
@@ -26,6 +27,24 @@ impl Default for Latencies {
     )]
     fn default() -> Self {
         Self(Histogram::new_with_bounds(1, MAX_US, 3).expect("a histogram"))
+    }
+}
+
+/// Pairs of a bucket's upper bound and its count, from which the same histogram is rebuilt.
+impl Serialize for Latencies {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        let buckets = self.0.iter_recorded();
+        to.collect_seq(buckets.map(|bucket| (bucket.value_iterated_to(), bucket.count_at_value())))
+    }
+}
+
+impl<'de> Deserialize<'de> for Latencies {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        let mut latencies = Self::default();
+        for (micros, count) in Vec::<(u64, u64)>::deserialize(from)? {
+            latencies.0.saturating_record_n(micros, count);
+        }
+        Ok(latencies)
     }
 }
 
@@ -121,6 +140,22 @@ mod tests {
         }
         let p99 = first.at(0.99);
         assert!((989_500..=991_000).contains(&p99), "{p99}");
+    }
+
+    #[test]
+    fn a_histogram_is_serialized_without_loss() {
+        let mut latencies = Latencies::default();
+        let mut random = fastrand::Rng::with_seed(1);
+        for shift in 0..10_000 {
+            latencies.record(random.u64(..) >> (shift % 64));
+        }
+        let json = serde_json::to_string(&latencies).unwrap();
+        let read: Latencies = serde_json::from_str(&json).unwrap();
+        assert_eq!(read.steps(), latencies.steps());
+        assert_eq!(
+            (read.max(), read.mean()),
+            (latencies.max(), latencies.mean())
+        );
     }
 
     #[test]

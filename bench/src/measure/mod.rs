@@ -1,9 +1,11 @@
 //! Measurements: latencies, counters per interval, and the resource usage of processes.
 
+pub(crate) mod brokers;
 pub(crate) mod failures;
 pub(crate) mod interval;
 pub(crate) mod latencies;
 pub(crate) mod process;
+mod scrape;
 
 use runtime::clock;
 

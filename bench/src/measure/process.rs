@@ -3,15 +3,20 @@
 
 use std::fs;
 use std::io;
-use std::ops::Sub;
+use std::iter::Sum;
+use std::ops::{Add, Sub};
+
+use serde::{Deserialize, Serialize};
 
 /// What `sysconf(_SC_CLK_TCK)` is on every Linux.
 const TICKS_PER_SECOND: f64 = 100.0;
 
-#[derive(Debug, Clone, Copy, Default, PartialEq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Cost {
     pub(crate) user_seconds: f64,
     pub(crate) system_seconds: f64,
+    /// CPU time from metrics, which do not split it into user and system time.
+    pub(crate) scraped_seconds: f64,
     pub(crate) rss_bytes: u64,
     pub(crate) peak_rss_bytes: u64,
     /// Summed over the threads that are still alive.
@@ -24,7 +29,12 @@ pub(crate) struct Cost {
 
 impl Cost {
     pub(crate) fn cpu_seconds(&self) -> f64 {
-        self.user_seconds + self.system_seconds
+        self.user_seconds + self.system_seconds + self.scraped_seconds
+    }
+
+    /// The cores that this CPU time keeps busy for `nanos`.
+    pub(crate) fn cores(&self, nanos: u64) -> f64 {
+        self.cpu_seconds() / (nanos as f64 / 1e9).max(1e-3)
     }
 
     /// Reads the resource usage of a process.
@@ -74,6 +84,7 @@ impl Sub for Cost {
         Self {
             user_seconds: (self.user_seconds - earlier.user_seconds).max(0.0),
             system_seconds: (self.system_seconds - earlier.system_seconds).max(0.0),
+            scraped_seconds: (self.scraped_seconds - earlier.scraped_seconds).max(0.0),
             voluntary_switches: self
                 .voluntary_switches
                 .saturating_sub(earlier.voluntary_switches),
@@ -84,6 +95,31 @@ impl Sub for Cost {
             written_bytes: self.written_bytes.saturating_sub(earlier.written_bytes),
             ..self
         }
+    }
+}
+
+/// The usage of two processes together.
+impl Add for Cost {
+    type Output = Self;
+
+    fn add(self, other: Self) -> Self {
+        Self {
+            user_seconds: self.user_seconds + other.user_seconds,
+            system_seconds: self.system_seconds + other.system_seconds,
+            scraped_seconds: self.scraped_seconds + other.scraped_seconds,
+            rss_bytes: self.rss_bytes.saturating_add(other.rss_bytes),
+            peak_rss_bytes: self.peak_rss_bytes + other.peak_rss_bytes,
+            voluntary_switches: self.voluntary_switches + other.voluntary_switches,
+            involuntary_switches: self.involuntary_switches + other.involuntary_switches,
+            read_bytes: self.read_bytes.saturating_add(other.read_bytes),
+            written_bytes: self.written_bytes.saturating_add(other.written_bytes),
+        }
+    }
+}
+
+impl Sum for Cost {
+    fn sum<I: Iterator<Item = Self>>(costs: I) -> Self {
+        costs.fold(Self::default(), Add::add)
     }
 }
 

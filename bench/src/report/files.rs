@@ -7,7 +7,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::html;
-use super::json::{self, Report};
+use super::json::Report;
 use crate::measure::interval::Series;
 use crate::measure::latencies::Latencies;
 
@@ -44,7 +44,7 @@ pub(crate) fn write(directory: &Path, report: &Report, series: &Series) -> Resul
     put("workload.yaml", &report.workload.to_yaml())?;
     let environment = serde_json::to_string_pretty(&(&report.environment, &report.target));
     put("env.json", &environment.unwrap_or_default())?;
-    for (name, latencies) in json::named(series) {
+    for (name, latencies) in series.named() {
         if !latencies.is_empty() {
             put(&format!("{name}.hgrm"), &percentiles(latencies))?;
         }

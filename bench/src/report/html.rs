@@ -3,8 +3,10 @@
 
 use std::fmt::Write;
 
-use super::json::{CostFigures, Report, Second, named};
+use super::head::value_sizes;
+use super::json::{CostFigures, Report, Second};
 use super::svg::{self, Axes, Line, Scale, escaped, short};
+use super::workers::COLUMNS;
 use crate::measure::interval::Series;
 use crate::measure::latencies::{Latencies, QUANTILES};
 use crate::run::timeline::row_begin;
@@ -38,8 +40,9 @@ pub(crate) fn page(report: &Report, series: &Series) -> String {
     // Writing to a string does not fail.
     let _ = write!(
         body,
-        "<h1>{}</h1><p class=\"soft\">{} at {}</p><p class=\"soft\">{}</p>",
+        "<h1>{}</h1><p>{}</p><p class=\"soft\">{} at {}</p><p class=\"soft\">{}</p>",
         escaped(&report.workload.name),
+        escaped(&report.target.conditions.to_line()),
         escaped(&load_line(report)),
         escaped(&report.target.bootstrap),
         escaped(&report.environment.to_line())
@@ -54,6 +57,7 @@ pub(crate) fn page(report: &Report, series: &Series) -> String {
     }
     body.push_str("</div>");
     write_latencies(&mut body, series);
+    write_workers(&mut body, report);
     write_account(&mut body, report);
     write_costs(&mut body, report);
     write_details(&mut body, report);
@@ -86,13 +90,16 @@ fn load_line(report: &Report) -> String {
         workload.producers(),
         workload.subscriptions_per_topic,
         workload.consumer_per_subscription,
-        workload.sizes()
+        value_sizes(workload, report.mean_value_bytes)
     )
 }
 
 fn write_complaints(body: &mut String, report: &Report) {
     for complaint in &report.complaints {
         let _ = write!(body, "<p class=\"bad\">Wrong: {}</p>", escaped(complaint));
+    }
+    for warning in &report.warnings {
+        let _ = write!(body, "<p class=\"bad\">Note: {}</p>", escaped(warning));
     }
     if report.ended == "interrupted" {
         body.push_str("<p class=\"bad\">The run was interrupted: the figures are of its part.</p>");
@@ -231,7 +238,7 @@ fn charts(report: &Report, series: &Series) -> Vec<String> {
         load_curve(report),
         svg::lines(&axes("CPU", "cores", Scale::Linear), &cores),
         svg::lines(
-            &axes("Records under way", "records", Scale::Linear),
+            &axes("Records in flight", "records", Scale::Linear),
             &behind,
         ),
     ]
@@ -239,7 +246,8 @@ fn charts(report: &Report, series: &Series) -> Vec<String> {
 
 /// Latency over 1/(1-p), so that the tail has room.
 fn percentile_curve(series: &Series) -> String {
-    let lines: Vec<Line> = named(series)
+    let lines: Vec<Line> = series
+        .named()
         .into_iter()
         .filter(|(name, latencies)| !latencies.is_empty() && *name != "slip")
         .map(|(name, latencies)| Line {
@@ -305,13 +313,44 @@ fn load_curve(report: &Report) -> String {
     svg::lines(&axes, &lines)
 }
 
+fn write_workers(body: &mut String, report: &Report) {
+    let Some(distributed) = &report.distributed else {
+        return;
+    };
+    body.push_str("<h2>Workers</h2><div class=\"card scroll\"><table><tr><th></th>");
+    for title in COLUMNS {
+        let _ = write!(body, "<th>{title}</th>");
+    }
+    body.push_str("</tr>");
+    for worker in &distributed.workers {
+        let _ = write!(body, "<tr><td>{}</td>", escaped(&worker.address));
+        let cells = match &worker.lost {
+            Some(why) => format!(
+                "<td class=\"bad\" colspan=\"{}\">lost: {}</td>",
+                COLUMNS.len(),
+                escaped(why)
+            ),
+            None => worker
+                .cells()
+                .map(|cell| format!("<td>{cell}</td>"))
+                .concat(),
+        };
+        let _ = write!(body, "{cells}</tr>");
+    }
+    let _ = write!(
+        body,
+        "</table><p class=\"soft\">{}</p></div>",
+        escaped(&distributed.clock_line())
+    );
+}
+
 fn write_latencies(body: &mut String, series: &Series) {
     body.push_str("<h2>Latency, ms</h2><div class=\"card scroll\"><table><tr><th></th>");
     for (name, _) in QUANTILES {
         let _ = write!(body, "<th>{name}</th>");
     }
     body.push_str("<th>max</th><th>mean</th><th>count</th></tr>");
-    for (name, latencies) in named(series) {
+    for (name, latencies) in series.named() {
         if latencies.is_empty() {
             continue;
         }

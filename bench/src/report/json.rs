@@ -14,6 +14,8 @@ use crate::run::search::SearchResult;
 use crate::workload::Workload;
 
 use super::environment::Environment;
+use super::head::Conditions;
+use super::workers::Distributed;
 
 const SCHEMA_VERSION: u32 = 1;
 
@@ -45,8 +47,13 @@ pub(crate) struct Report {
     pub(crate) errors: u64,
     pub(crate) failures: BTreeMap<String, u64>,
     pub(crate) complaints: Vec<String>,
+    /// Limits of the figures, which do not fail the run.
+    #[serde(default)]
+    pub(crate) warnings: Vec<String>,
     /// The size of the values after zstd compression, as a fraction of the original.
     pub(crate) compressibility: f64,
+    #[serde(default)]
+    pub(crate) mean_value_bytes: f64,
     pub(crate) target: TargetFigures,
     pub(crate) environment: Environment,
     pub(crate) series: Vec<Second>,
@@ -54,6 +61,8 @@ pub(crate) struct Report {
     pub(crate) events: Vec<(f64, String)>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) load_curve: Vec<CurvePoint>,
+    #[serde(flatten)]
+    pub(crate) distributed: Option<Distributed>,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -96,6 +105,8 @@ pub(crate) struct TargetFigures {
     pub(crate) bootstrap: String,
     pub(crate) cluster_id: Option<String>,
     pub(crate) brokers: usize,
+    #[serde(flatten)]
+    pub(crate) conditions: Conditions,
     pub(crate) command: Option<String>,
     pub(crate) features: BTreeMap<String, i16>,
     pub(crate) broker_config: BTreeMap<String, String>,
@@ -171,11 +182,14 @@ impl Report {
             errors: outcome.failures.total,
             failures: outcome.failures.by_message.clone(),
             complaints: outcome.complaints(),
+            warnings: outcome.warnings.clone(),
             compressibility: outcome.compressibility,
+            mean_value_bytes: outcome.mean_value_bytes,
             target: TargetFigures {
                 bootstrap: target.bootstrap.clone(),
                 cluster_id: target.cluster_id.clone(),
                 brokers: target.brokers,
+                conditions: Conditions::of(outcome),
                 command: target.command.clone(),
                 features: target.features.clone(),
                 broker_config: target.broker_config.clone(),
@@ -185,6 +199,7 @@ impl Report {
             series: seconds(outcome),
             events: outcome.events.clone(),
             load_curve: Vec::new(),
+            distributed: Distributed::of(outcome),
         }
     }
 
@@ -192,6 +207,11 @@ impl Report {
     pub(crate) fn of_search(found: &SearchResult) -> Option<Self> {
         let step = found.steps.get(found.best.unwrap_or(0))?;
         let mut report = Self::new(&step.outcome);
+        let mut outcomes = found.steps.iter().map(|step| &step.outcome);
+        if let Some(incomplete) = outcomes.find(|outcome| outcome.ended == Ended::Incomplete) {
+            report.ended = ended(incomplete.ended).to_owned();
+            report.complaints = incomplete.complaints();
+        }
         report.load_curve = found
             .steps
             .iter()
@@ -255,6 +275,7 @@ fn ended(ended: Ended) -> &'static str {
         Ended::Interrupted => "interrupted",
         Ended::Failed => "failed",
         Ended::NotDrained => "not drained",
+        Ended::Incomplete => "incomplete",
     }
 }
 
@@ -275,24 +296,12 @@ fn account(delivery: &DeliveryCheck, outcome: &Outcome) -> Account {
 
 fn latencies(series: &Series) -> BTreeMap<String, BTreeMap<String, f64>> {
     let mut kinds = BTreeMap::new();
-    for (name, latencies) in named(series) {
+    for (name, latencies) in series.named() {
         if !latencies.is_empty() {
             kinds.insert(name.to_owned(), quantiles(latencies));
         }
     }
     kinds
-}
-
-/// The kinds of latency under the names that files and fields have.
-pub(crate) fn named(series: &Series) -> [(&'static str, &Latencies); 6] {
-    [
-        ("response", &series.response),
-        ("service", &series.service),
-        ("end_to_end", &series.end_to_end),
-        ("slip", &series.slip),
-        ("fetch", &series.fetch),
-        ("transaction", &series.transaction),
-    ]
 }
 
 fn quantiles(latencies: &Latencies) -> BTreeMap<String, f64> {

@@ -2,6 +2,8 @@
 
 use std::fmt::{self, Write};
 
+use super::head::{Conditions, value_sizes};
+use super::workers::{COLUMNS, Distributed};
 use crate::measure::latencies::Latencies;
 use crate::run::outcome::{Ended, Outcome};
 use crate::run::search::SearchResult;
@@ -21,7 +23,7 @@ fn write_run(out: &mut String, outcome: &Outcome) -> fmt::Result {
     if outcome.target.cluster_id.is_some() {
         writeln!(out, "{}", target(outcome))?;
     }
-    writeln!(out)?;
+    writeln!(out, "{}\n", Conditions::of(outcome).to_line())?;
     if counts.acked > 0 || counts.sent > 0 {
         writeln!(
             out,
@@ -63,6 +65,7 @@ fn write_run(out: &mut String, outcome: &Outcome) -> fmt::Result {
             writeln!(out, "{name:<14}{}", figures(latencies))?;
         }
     }
+    write_workers(out, outcome)?;
     write_cost(out, outcome)?;
     write_account(out, outcome)?;
     write_notes(out, outcome)
@@ -94,7 +97,7 @@ fn headline(outcome: &Outcome) -> String {
         workload.producers(),
         readers * workload.topics(),
         if workload.groups { " in groups" } else { "" },
-        workload.sizes(),
+        value_sizes(workload, outcome.mean_value_bytes),
         if settings.is_empty() {
             "client defaults".to_owned()
         } else {
@@ -123,30 +126,65 @@ fn figures(latencies: &Latencies) -> String {
     all.iter().map(column).collect()
 }
 
+fn write_workers(out: &mut String, outcome: &Outcome) -> fmt::Result {
+    let Some(distributed) = Distributed::of(outcome) else {
+        return Ok(());
+    };
+    let titles = COLUMNS.map(|title| format!("{title:>13}")).concat();
+    writeln!(out, "\n{:<24}{titles}", "worker")?;
+    for worker in &distributed.workers {
+        let cells = match &worker.lost {
+            Some(why) => format!(" lost: {why}"),
+            None => worker.cells().map(|cell| format!("{cell:>13}")).concat(),
+        };
+        writeln!(out, "{:<24}{cells}", worker.address)?;
+    }
+    writeln!(out, "{}", distributed.clock_line())
+}
+
 fn write_cost(out: &mut String, outcome: &Outcome) -> fmt::Result {
     let per = |amount: f64, unit: f64| if unit > 0.0 { amount / unit } else { 0.0 };
     let (millions, gigabytes) = (outcome.records() as f64 / 1e6, outcome.bytes() as f64 / 1e9);
     writeln!(out)?;
     if let Some(broker) = &outcome.broker {
         let cpu = broker.cpu_seconds();
+        // Metrics have neither the split of CPU time, nor peak memory, nor context switches.
+        let is_local = broker.peak_rss_bytes > 0;
+        let split = if is_local {
+            format!(
+                "{:.2} user, {:.2} system",
+                broker.user_seconds, broker.system_seconds
+            )
+        } else {
+            "from metrics".to_owned()
+        };
         writeln!(
             out,
-            "broker     {cpu:.2} CPU s ({:.2} user, {:.2} system), {:.0} % of a core: {:.3} s per million records, {:.3} s per GB",
-            broker.user_seconds,
-            broker.system_seconds,
+            "broker     {cpu:.2} CPU s ({split}), {:.0} % of a core: {:.3} s per million records, {:.3} s per GB",
             outcome.per_second(cpu) * 100.0,
             per(cpu, millions),
             per(cpu, gigabytes)
         )?;
         let switches = broker.voluntary_switches + broker.involuntary_switches;
-        writeln!(
-            out,
-            "           RSS {:.0} MiB (peak {:.0}), {:.0} context switches a second, {:.2} bytes written to disk per byte sent",
-            mebi(broker.rss_bytes),
-            mebi(broker.peak_rss_bytes),
-            outcome.per_second(switches as f64),
-            outcome.write_amplification(broker)
-        )?;
+        write!(out, "           RSS {:.0} MiB", mebi(broker.rss_bytes))?;
+        if is_local {
+            let (peak, rate) = (
+                mebi(broker.peak_rss_bytes),
+                outcome.per_second(switches as f64),
+            );
+            write!(
+                out,
+                " (peak {peak:.0}), {rate:.0} context switches a second"
+            )?;
+        }
+        if is_local || broker.written_bytes > 0 {
+            let amplification = outcome.write_amplification(broker);
+            write!(
+                out,
+                ", {amplification:.2} bytes written to disk per byte sent"
+            )?;
+        }
+        writeln!(out)?;
     }
     writeln!(
         out,
@@ -209,6 +247,9 @@ fn write_notes(out: &mut String, outcome: &Outcome) -> fmt::Result {
             "note: the run was interrupted; the figures are of its part"
         )?;
     }
+    for warning in &outcome.warnings {
+        writeln!(out, "note: {warning}")?;
+    }
     for (why, count) in &outcome.failures.by_message {
         writeln!(out, "error, {count} times: {why}")?;
     }
@@ -258,6 +299,16 @@ fn write_search(out: &mut String, found: &SearchResult) -> fmt::Result {
             ms(response.max()),
             cpu
         )?;
+    }
+    if let Some(last) = found.steps.last() {
+        writeln!(out, "\n{}", Conditions::of(&last.outcome).to_line())?;
+    }
+    for lost in found
+        .steps
+        .iter()
+        .flat_map(|step| step.outcome.lost_workers())
+    {
+        writeln!(out, "WRONG: {lost}")?;
     }
     match found.best.and_then(|best| found.steps.get(best)) {
         Some(best) => writeln!(

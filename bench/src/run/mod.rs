@@ -1,6 +1,8 @@
 //! One run from its preparation to its outcome, and what is made of several: the search for the
 //! highest rate, and the verification.
 
+mod faults;
+mod generators;
 pub(crate) mod live;
 pub(crate) mod options;
 pub(crate) mod outcome;
@@ -11,3 +13,18 @@ pub(crate) mod setup;
 pub(crate) mod slo;
 pub(crate) mod timeline;
 pub(crate) mod verify;
+
+use std::sync::atomic::AtomicBool;
+
+use crate::workload::Workload;
+
+/// Creates the topics, runs the load, and deletes the topics, also after an error.
+pub(crate) fn run_once(
+    workload: &Workload,
+    options: &options::RunOptions,
+    live: &mut live::Live,
+    interrupted: &AtomicBool,
+) -> Result<outcome::Outcome, setup::SetupError> {
+    let (setup, target, _topics) = setup::prepare(workload, options)?;
+    runner::run(setup, target, options, live, interrupted)
+}

@@ -4,13 +4,20 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::client::connector::Connector;
+use crate::measure::brokers::Sources;
+use crate::remote::coordinator::Workers;
 
 #[derive(Debug, Clone)]
 pub(crate) struct RunOptions {
     pub(crate) connector: Connector,
+    /// The threads of this process, or of each worker.
     pub(crate) threads: usize,
+    /// With workers, this process generates no load itself.
+    pub(crate) workers: Option<Workers>,
     /// Brokers on this machine, whose resource usage is reported.
     pub(crate) broker_pids: Vec<u32>,
+    /// The metrics endpoints of brokers on other machines, for the same purpose.
+    pub(crate) broker_metrics: Vec<String>,
     pub(crate) report: Option<PathBuf>,
     pub(crate) keep_topics: bool,
     /// How long to retry an unavailable broker before giving up on it.
@@ -27,13 +34,22 @@ impl RunOptions {
         Self {
             connector,
             threads: 1,
+            workers: None,
             broker_pids: Vec::new(),
+            broker_metrics: Vec::new(),
             report: None,
             keep_topics: false,
             give_up: Duration::from_secs(10),
             json: false,
             quiet: false,
             faults: Vec::new(),
+        }
+    }
+
+    pub(crate) fn cost_sources(&self) -> Sources<'_> {
+        Sources {
+            pids: &self.broker_pids,
+            metrics: &self.broker_metrics,
         }
     }
 }

@@ -23,14 +23,21 @@ pub(crate) enum Ended {
     Failed,
     /// Consumers did not come to the end of what was acknowledged.
     NotDrained,
+    /// A worker was lost, and its results with it.
+    Incomplete,
 }
 
 /// The cluster that was measured.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Target {
     pub(crate) bootstrap: String,
+    /// The security protocol and mechanism of the connections.
+    pub(crate) security: String,
     pub(crate) cluster_id: Option<String>,
     pub(crate) brokers: usize,
+    pub(crate) replication_factor: usize,
+    /// The shards of each Millrace broker whose cost is measured.
+    pub(crate) shards: Vec<usize>,
     /// The finalized feature levels, if reported. `metadata.version` identifies the release.
     pub(crate) features: BTreeMap<String, i16>,
     pub(crate) broker_config: BTreeMap<String, String>,
@@ -39,11 +46,27 @@ pub(crate) struct Target {
     pub(crate) command: Option<String>,
 }
 
+/// One worker's part of a run.
+#[derive(Debug, Clone)]
+pub(crate) struct WorkerPart {
+    pub(crate) address: String,
+    pub(crate) threads: usize,
+    /// Why the worker was lost; its figures are then empty.
+    pub(crate) lost: Option<String>,
+    /// The largest possible error of its clock against the coordinator's, in nanoseconds.
+    pub(crate) clock_error: u64,
+    pub(crate) counts: Counts,
+    pub(crate) series: Series,
+    pub(crate) cost: Cost,
+}
+
 #[derive(Debug, Clone)]
 pub(crate) struct Outcome {
     pub(crate) workload: Workload,
     pub(crate) target: Target,
+    /// The threads of all generators together.
     pub(crate) threads: usize,
+    pub(crate) workers: Vec<WorkerPart>,
     pub(crate) began_ms: i64,
     pub(crate) ended: Ended,
     /// The length of the measurement window.
@@ -59,12 +82,16 @@ pub(crate) struct Outcome {
     /// Some values were too short to carry a stamp.
     pub(crate) has_unstamped: bool,
     pub(crate) timeline: Vec<Point>,
+    /// The sum over the measured brokers.
     pub(crate) broker: Option<Cost>,
     pub(crate) generator: Cost,
     /// How the values compress with zstd, as a part of their size.
     pub(crate) compressibility: f64,
+    pub(crate) mean_value_bytes: f64,
     /// What happened, and at which second.
     pub(crate) events: Vec<(f64, String)>,
+    /// Limits of the figures, which do not fail the run.
+    pub(crate) warnings: Vec<String>,
 }
 
 impl Outcome {
@@ -119,12 +146,27 @@ impl Outcome {
 
     /// The fraction of its threads' time that the generator was busy.
     pub(crate) fn generator_share(&self) -> f64 {
-        let cores = self.threads.max(1) as f64;
-        self.per_second(self.generator.cpu_seconds()) / cores
+        self.share_of(&self.generator, self.threads)
+    }
+
+    pub(crate) fn share_of(&self, cost: &Cost, threads: usize) -> f64 {
+        self.per_second(cost.cpu_seconds()) / threads.max(1) as f64
     }
 
     pub(crate) fn is_generator_busy(&self) -> bool {
+        let mut workers = self.workers.iter();
         self.generator_share() > BUSY_SHARE
+            || workers.any(|part| self.share_of(&part.cost, part.threads) > BUSY_SHARE)
+    }
+
+    /// Describes each worker that was lost.
+    pub(crate) fn lost_workers(&self) -> impl Iterator<Item = String> {
+        self.workers.iter().filter_map(|part| {
+            let (address, why) = (&part.address, part.lost.as_ref()?);
+            Some(format!(
+                "the run is incomplete: worker {address} was lost: {why}"
+            ))
+        })
     }
 
     /// Describes each violated delivery guarantee.
@@ -163,6 +205,7 @@ impl Outcome {
             Ended::NotDrained => {
                 complaints.push("consumers did not come to the end of what was written".to_owned());
             }
+            Ended::Incomplete => complaints.extend(self.lost_workers()),
             Ended::Completed | Ended::Interrupted => {}
         }
         if self.failures.total > 0 && complaints.is_empty() {

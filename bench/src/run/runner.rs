@@ -1,34 +1,32 @@
-//! Coordinates a run: starts and stops the worker threads, collects their counters, and samples the
-//! resource usage of processes. Shell, around the rules of `phases`.
+//! Coordinates a run: starts and stops the generators, collects their counters, and measures the
+//! brokers. Shell, around the rules of `phases`.
 
-use std::collections::BTreeMap;
-use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
-use std::thread::JoinHandle;
+use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Duration;
 
 use runtime::clock;
 
+use super::faults::Faults;
+use super::generators::{self, Event, Generator};
 use super::live::Live;
 use super::options::RunOptions;
 use super::outcome::{Ended, Outcome, Target};
 use super::phases::{Drain, Drained, Groups};
 use super::setup::SetupError;
-use super::timeline::{Point, Usage};
-use crate::load::ledger::{Consumed, DeliveryCheck, Produced};
+use super::timeline::Point;
+use crate::load::ledger::{DeliveryCheck, Produced};
 use crate::load::plan::{self, Control, Reading, Setup};
-use crate::load::worker::{self, Message, WorkerResults};
-use crate::measure::failures::Failures;
-use crate::measure::interval::{Counts, INTERVAL_NANOS, Interval, Series};
+use crate::load::worker::Message;
+use crate::measure::brokers::BrokerMeter;
+use crate::measure::interval::{INTERVAL_NANOS, Interval, PendingIntervals};
 use crate::measure::now;
-use crate::measure::process::Cost;
 
-/// The delay between announcing the start time and the start.
-const LEAD_NANOS: u64 = 20_000_000;
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// How long threads may take to connect, and to end.
+/// The delay between announcing the start time and the start, without workers and with them.
+const LOCAL_LEAD_NANOS: u64 = 20_000_000;
+const REMOTE_LEAD_NANOS: u64 = 300_000_000;
+/// How long generators may take to connect, and to end.
 const CONNECT_TIMEOUT_NANOS: u64 = 120_000_000_000;
 const SHUTDOWN_TIMEOUT_NANOS: u64 = 60_000_000_000;
 
@@ -42,7 +40,7 @@ enum Phase {
 }
 
 #[derive(Debug)]
-pub(crate) struct Runner<'a> {
+struct Runner<'a> {
     setup: Arc<Setup>,
     options: &'a RunOptions,
     control: Arc<Control>,
@@ -51,68 +49,17 @@ pub(crate) struct Runner<'a> {
     phase: Phase,
     groups: Groups,
     members: usize,
-    threads: usize,
-    ready: usize,
-    producers_done: usize,
-    worker_results: Vec<WorkerResults>,
+    /// A group rebalanced during the run, so its members may have read some records twice.
+    has_rebalanced: bool,
+    generators: Vec<Generator>,
     began: u64,
     phase_began: u64,
     ended: Ended,
-    intervals: BTreeMap<u64, (usize, Interval)>,
+    intervals: PendingIntervals,
     timeline: Vec<Point>,
-    costs: Costs,
+    brokers: BrokerMeter<'a>,
     events: Vec<(f64, String)>,
-    faults: Vec<Child>,
-    faults_done: usize,
-}
-
-/// The merged results of all threads.
-#[derive(Debug, Default)]
-struct Total {
-    series: Series,
-    counts: Counts,
-    failures: Failures,
-    produced: Produced,
-    consumed: Consumed,
-    corrupt: u64,
-    consumers_failed: bool,
-    last: u64,
-}
-
-impl Total {
-    fn add(&mut self, results: WorkerResults) {
-        self.series.merge(&results.series);
-        self.counts.add(&results.counts);
-        self.failures.merge(&results.failures);
-        self.produced.extend(results.produced);
-        for (subscription, by_route) in results.consumed {
-            let merged = self.consumed.entry(subscription).or_default();
-            for (route, records) in by_route {
-                merged.entry(route).or_default().merge(&records);
-            }
-        }
-        self.corrupt += results.corrupt;
-        self.consumers_failed |= results.consumers_failed;
-        self.last = self.last.max(results.last);
-    }
-}
-
-/// The resource usage of both processes at one point in time.
-#[derive(Debug, Clone, Copy, Default)]
-struct Sample {
-    broker: Cost,
-    generator: Cost,
-}
-
-/// Samples of resource usage.
-#[derive(Debug, Default)]
-struct Costs {
-    /// At the start and at the end of the measurement.
-    from: Option<Sample>,
-    until: Option<Sample>,
-    /// At the last interval.
-    last: Sample,
-    last_at: u64,
+    faults: Faults<'a>,
 }
 
 /// Runs a load to its outcome.
@@ -137,22 +84,16 @@ pub(crate) fn run_expecting(
 ) -> Result<Outcome, SetupError> {
     let setup = Arc::new(setup);
     let control = Arc::new(Control::default());
-    let (out, messages) = mpsc::channel();
     let mut groups = Groups::default();
     let mut members = 0;
-    let shares = plan::shares(&setup, options.threads);
-    for consumer in shares.iter().flat_map(|share| &share.consumers) {
-        if let Reading::Group(group) = &consumer.reading {
+    for consumer in plan::consumers(&setup) {
+        if let Reading::Group(group) = consumer.reading {
             members += 1;
-            groups.expect(group.clone(), setup.topics[consumer.topic].leaders.len());
+            groups.expect(group, setup.topics[consumer.topic].leaders.len());
         }
     }
     let began_ms = clock::now_ms();
-    let handles: Vec<JoinHandle<()>> = shares
-        .into_iter()
-        .map(|share| worker::spawn(share, Arc::clone(&setup), Arc::clone(&control), out.clone()))
-        .collect();
-    drop(out);
+    let (generators, events) = generators::start(&setup, &control, options)?;
     let mut runner = Runner {
         options,
         live,
@@ -160,40 +101,37 @@ pub(crate) fn run_expecting(
         phase: Phase::Connecting,
         groups,
         members,
-        threads: handles.len(),
-        ready: 0,
-        producers_done: 0,
-        worker_results: Vec::new(),
+        has_rebalanced: false,
+        generators,
         began: 0,
         phase_began: now(),
         ended: Ended::Completed,
-        intervals: BTreeMap::new(),
+        intervals: PendingIntervals::default(),
         timeline: Vec::new(),
-        costs: Costs::default(),
+        brokers: BrokerMeter::new(options.cost_sources()),
         events: Vec::new(),
-        faults: Vec::new(),
-        faults_done: 0,
+        faults: Faults::new(&options.faults),
         setup,
         control,
     };
-    let result = runner.run(&messages);
-    runner.stop_everything();
-    for handle in handles {
-        if result.is_ok() {
-            drop(handle.join());
-        }
-    }
+    let result = runner.run(&events);
+    runner.control.stop();
+    runner.live.finish();
     result?;
     Ok(runner.outcome(target, began_ms, expected))
 }
 
 impl Runner<'_> {
-    fn run(&mut self, messages: &Receiver<Message>) -> Result<(), SetupError> {
+    fn run(&mut self, events: &Receiver<Event>) -> Result<(), SetupError> {
         loop {
-            match messages.recv_timeout(self.until_next_poll()) {
-                Ok(message) => self.handle_message(message)?,
+            match events.recv_timeout(self.control.until_next_poll(now())) {
+                Ok((generator, Ok(message))) => self.handle_message(generator, message)?,
+                Ok((generator, Err(why))) => self.handle_loss(generator, why)?,
                 Err(RecvTimeoutError::Timeout) => {}
-                Err(RecvTimeoutError::Disconnected) => return Ok(()),
+                Err(RecvTimeoutError::Disconnected) => {
+                    let why = "the load ended without results".to_owned();
+                    return Err(SetupError::Generator(why));
+                }
             }
             if self.poll()? {
                 return Ok(());
@@ -201,36 +139,49 @@ impl Runner<'_> {
         }
     }
 
-    /// The time until the next poll, shortened so as to wake exactly at the start and end of the
-    /// measurement.
-    fn until_next_poll(&self) -> Duration {
-        let now = now();
-        let moments = [&self.control.measure_from, &self.control.measure_until];
-        let next = moments.into_iter().map(|at| at.load(Ordering::Relaxed));
-        let next = next.filter(|at| *at > now && *at < u64::MAX).min();
-        next.map_or(POLL_INTERVAL, |at| {
-            Duration::from_nanos(at - now).min(POLL_INTERVAL)
-        })
-    }
-
-    fn handle_message(&mut self, message: Message) -> Result<(), SetupError> {
+    fn handle_message(&mut self, index: usize, message: Message) -> Result<(), SetupError> {
+        let generator = &mut self.generators[index];
         match message {
-            Message::Ready => self.ready += 1,
+            Message::Ready => generator.is_ready = true,
             Message::Note(text) => {
-                self.events.push((self.second(), text.clone()));
-                self.live.note(&text);
+                let text = generator.label(&text);
+                self.note(text);
             }
             Message::Assigned {
                 group,
                 member,
                 partitions,
-            } => self.groups.assigned(group, member, partitions, now()),
+            } => {
+                self.has_rebalanced |= self.began > 0;
+                self.groups.assigned(group, member, partitions, now());
+            }
             Message::Interval { number, interval } => self.add_interval(number, &interval),
-            Message::ProducersDone => self.producers_done += 1,
-            Message::Done(results) => self.worker_results.push(*results),
-            Message::Failed(why) => return Err(SetupError::Threads(why)),
+            Message::ProducersDone => generator.producers_done = true,
+            Message::Done(results) => generator.end = Some(Ok(*results)),
+            Message::Failed(why) => return Err(SetupError::Generator(generator.label(&why))),
         }
         Ok(())
+    }
+
+    /// Ends the run, because without this worker the load is not the one that was requested.
+    fn handle_loss(&mut self, index: usize, why: String) -> Result<(), SetupError> {
+        let text = self.generators[index].label(&format!("lost: {why}"));
+        if self.began == 0 {
+            return Err(SetupError::Generator(text));
+        }
+        self.note(text);
+        self.generators[index].end = Some(Err(why));
+        self.ended = Ended::Incomplete;
+        let now = now();
+        self.close_measurement(now);
+        self.control.stop();
+        self.enter(Phase::Ending, now);
+        Ok(())
+    }
+
+    fn note(&mut self, text: String) {
+        self.live.note(&text);
+        self.events.push((self.second(), text));
     }
 
     /// Advances the run's state machine. Returns true when the run is over.
@@ -245,9 +196,21 @@ impl Runner<'_> {
                 self.control.consumers_stop.store(true, Ordering::Relaxed);
             }
         }
-        self.sample_costs(now);
-        self.run_faults();
-        if self.worker_results.len() == self.threads {
+        if let Some(window) = self.control.window() {
+            if now >= window.start {
+                self.brokers.start();
+            }
+            if now >= window.end {
+                self.brokers.stop();
+            }
+            for line in self.faults.start_due(self.second()) {
+                self.note(line);
+            }
+        }
+        if self.all(|generator| generator.end.is_some()) {
+            if matches!(self.phase, Phase::Running) {
+                self.check_produced(now);
+            }
             self.close_measurement(now);
             return Ok(true);
         }
@@ -257,30 +220,45 @@ impl Runner<'_> {
             Phase::Draining(_) => self.check_drained(now),
             Phase::Ending => {
                 if now.saturating_sub(self.phase_began) > SHUTDOWN_TIMEOUT_NANOS {
-                    let why = "the threads of the load do not end".to_owned();
-                    return Err(SetupError::Threads(why));
+                    let why = "timed out waiting for the load to stop";
+                    return Err(self.blame(|generator| generator.end.is_none(), why));
                 }
             }
         }
         Ok(false)
     }
 
+    fn all(&self, condition: impl Fn(&Generator) -> bool) -> bool {
+        self.generators.iter().all(condition)
+    }
+
+    /// An error that names the first generator to which `is_late` applies.
+    fn blame(&self, is_late: impl Fn(&&Generator) -> bool, why: &str) -> SetupError {
+        let late = self.generators.iter().find(is_late);
+        SetupError::Generator(late.map_or_else(|| why.to_owned(), |late| late.label(why)))
+    }
+
     fn check_connected(&mut self, now: u64) -> Result<(), SetupError> {
-        if self.ready < self.threads || !self.groups.are_settled(self.members, now) {
+        let is_ready = self.all(|generator| generator.is_ready);
+        if !is_ready || !self.groups.are_settled(self.members, now) {
             if now.saturating_sub(self.phase_began) > CONNECT_TIMEOUT_NANOS {
-                let why = "the connections are not up, or a group has not settled".to_owned();
-                return Err(SetupError::Threads(why));
+                let why = "timed out waiting for the connections, or for a group to rebalance";
+                return Err(self.blame(|generator| !generator.is_ready, why));
             }
             return Ok(());
         }
         let workload = &self.setup.workload;
         let nanos = |duration: Duration| u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
-        self.began = now + LEAD_NANOS;
-        let from = self.began + nanos(workload.warm_up());
+        let lead = match self.options.workers {
+            Some(_) => REMOTE_LEAD_NANOS,
+            None => LOCAL_LEAD_NANOS,
+        };
+        self.began = now + lead;
+        let from = self.began.saturating_add(nanos(workload.warm_up()));
         let until = match workload.records {
             Some(_) => u64::MAX,
             None if self.setup.stop_at_ends => u64::MAX,
-            None => from + nanos(workload.duration()),
+            None => from.saturating_add(nanos(workload.duration())),
         };
         self.control.measure_from.store(from, Ordering::Relaxed);
         self.control.measure_until.store(until, Ordering::Relaxed);
@@ -288,8 +266,7 @@ impl Runner<'_> {
         let waits = workload.consumer_backlog_size_gb > 0.0 || self.has_no_producers();
         self.control.released.store(!waits, Ordering::Relaxed);
         self.control.begin.store(self.began, Ordering::Release);
-        self.costs.last = self.costs_now();
-        self.costs.last_at = self.began;
+        self.brokers.interval();
         self.enter(Phase::Running, now);
         Ok(())
     }
@@ -314,9 +291,12 @@ impl Runner<'_> {
             }
             return;
         }
-        if self.producers_done == self.threads {
+        if self.all(|generator| generator.producers_done) {
             let until = self.control.measure_until.load(Ordering::Relaxed);
-            if now < until && workload.records.is_none() && self.ended == Ended::Completed {
+            // A worker's clock may be slightly ahead.
+            let clock_errors = self.generators.iter().map(Generator::clock_error);
+            let is_early = now.saturating_add(clock_errors.max().unwrap_or(0)) < until;
+            if is_early && workload.records.is_none() && self.ended == Ended::Completed {
                 self.ended = Ended::Failed;
             }
             self.close_measurement(now);
@@ -330,7 +310,9 @@ impl Runner<'_> {
         let expected = self.control.expected.load(Ordering::Relaxed);
         let received = self.control.received.load(Ordering::Relaxed);
         let timeout = u64::try_from(self.options.give_up.as_nanos()).unwrap_or(u64::MAX);
-        let uncertain = self.setup.workload.abort_ratio > 0.0 || self.ended != Ended::Completed;
+        let uncertain = self.setup.workload.abort_ratio > 0.0
+            || self.has_rebalanced
+            || self.ended != Ended::Completed;
         let Phase::Draining(drain) = &mut self.phase else {
             return;
         };
@@ -355,15 +337,6 @@ impl Runner<'_> {
         self.setup.workload.producers_per_topic == 0
     }
 
-    fn stop_everything(&mut self) {
-        self.control.producers_stop.store(true, Ordering::Relaxed);
-        self.control.consumers_stop.store(true, Ordering::Relaxed);
-        for fault in &mut self.faults {
-            // Reap the command if it has exited. Otherwise it outlives the run.
-            drop(fault.try_wait());
-        }
-    }
-
     /// Seconds since the start of the run.
     fn second(&self) -> f64 {
         if self.began == 0 {
@@ -372,97 +345,19 @@ impl Runner<'_> {
         now().saturating_sub(self.began) as f64 / 1e9
     }
 
-    fn run_faults(&mut self) {
-        if self.began == 0 {
-            return;
-        }
-        let second = self.second();
-        while let Some(fault) = self.options.faults.get(self.faults_done)
-            && fault.at.as_secs_f64() <= second
-        {
-            self.faults_done += 1;
-            let mut shell = Command::new("sh");
-            let shell = shell.arg("-c").arg(&fault.command).stdin(Stdio::null());
-            let text = format!("fault: {}", fault.command);
-            self.live.note(&text);
-            self.events.push((second, text));
-            match shell.spawn() {
-                Ok(child) => self.faults.push(child),
-                Err(error) => self.live.note(&format!("fault: {error}")),
-            }
-        }
-    }
-
-    fn costs_now(&self) -> Sample {
-        let broker = self
-            .options
-            .broker_pids
-            .first()
-            .and_then(|pid| Cost::of(*pid).ok());
-        let generator = Cost::of(std::process::id()).unwrap_or_default();
-        Sample {
-            broker: broker.unwrap_or_default(),
-            generator,
-        }
-    }
-
-    fn sample_costs(&mut self, now: u64) {
-        if self.began == 0 {
-            return;
-        }
-        let from = self.control.measure_from.load(Ordering::Relaxed);
-        if self.costs.from.is_none() && now >= from {
-            self.costs.from = Some(self.costs_now());
-        }
-        let until = self.control.measure_until.load(Ordering::Relaxed);
-        if self.costs.until.is_none() && now >= until {
-            self.costs.until = Some(self.costs_now());
-        }
-    }
-
     /// Ends the measurement window.
     fn close_measurement(&mut self, now: u64) {
-        let until = self.control.measure_until.load(Ordering::Relaxed);
-        self.control
-            .measure_until
-            .store(until.min(now), Ordering::Relaxed);
-        if self.costs.until.is_none() && self.began > 0 {
-            self.costs.until = Some(self.costs_now());
-        }
+        self.control.measure_until.fetch_min(now, Ordering::Relaxed);
+        self.brokers.stop();
     }
 
     fn add_interval(&mut self, number: u64, interval: &Interval) {
-        let (threads, merged) = self.intervals.entry(number).or_default();
-        *threads += 1;
-        merged.merge(interval);
-        if *threads < self.threads {
-            return;
-        }
-        let Some((_, merged)) = self.intervals.remove(&number) else {
+        let Some(merged) = self.intervals.add(number, interval, self.generators.len()) else {
             return;
         };
-        let sample = self.costs_now();
-        let at = now();
-        let seconds = at.saturating_sub(self.costs.last_at) as f64 / 1e9;
-        let cores = |cost: Cost, last: Cost| (cost - last).cpu_seconds() / seconds.max(1e-3);
-        let usage = Usage {
-            broker_cores: (!self.options.broker_pids.is_empty())
-                .then(|| cores(sample.broker, self.costs.last.broker)),
-            broker_rss_bytes: sample.broker.rss_bytes,
-            generator_cores: cores(sample.generator, self.costs.last.generator),
-        };
-        self.costs.last = sample;
-        self.costs.last_at = at;
-        let mut point = Point::new(number, &merged, usage);
-        let previous = self.timeline.last();
-        let unacknowledged = previous.map_or(0, |point| point.unacknowledged);
-        let backlog = previous.map_or(0, |point| point.backlog);
-        let counts = &point.counts;
-        let completed = counts.acked + counts.failed + counts.aborted;
-        point.unacknowledged = (unacknowledged + counts.sent).saturating_sub(completed);
         let subscriptions = u64::from(self.setup.workload.subscriptions_per_topic);
-        let to_read = backlog + counts.acked * subscriptions;
-        point.backlog = to_read.saturating_sub(counts.received);
+        let point = Point::new(number, &merged, self.brokers.interval())
+            .following(self.timeline.last(), subscriptions);
         let phase = match self.phase {
             Phase::Connecting | Phase::Running => "",
             Phase::Draining(_) | Phase::Ending => "drain",
@@ -471,31 +366,10 @@ impl Runner<'_> {
         self.timeline.push(point);
     }
 
-    /// The length of the measurement window.
-    fn measured_seconds(&self, last: u64) -> f64 {
-        let from = self.control.measure_from.load(Ordering::Relaxed);
-        let until = self.control.measure_until.load(Ordering::Relaxed);
-        let ends_with_records = self.setup.workload.records.is_some() || self.setup.stop_at_ends;
-        let until = if ends_with_records && last > from {
-            last.min(until)
-        } else {
-            until
-        };
-        if self.began == 0 || until == u64::MAX {
-            return 0.0;
-        }
-        until.saturating_sub(from) as f64 / 1e9
-    }
-
     fn outcome(mut self, target: Target, began_ms: i64, expected: Produced) -> Outcome {
-        self.live.finish();
-        let mut total = Total {
-            produced: expected,
-            ..Total::default()
-        };
-        for results in std::mem::take(&mut self.worker_results) {
-            total.add(results);
-        }
+        let threads = self.options.threads * self.generators.len();
+        let (mut total, workers) = generators::finish(self.generators, self.options.threads);
+        total.produced.extend(expected);
         let workload = self.setup.workload.clone();
         // Every subscription gets an entry, so that one that received nothing counts as loss.
         for subscription in 0..workload.subscriptions_per_topic {
@@ -503,20 +377,22 @@ impl Runner<'_> {
         }
         let is_accounted = workload.subscriptions_per_topic > 0
             && !total.produced.is_empty()
-            && !total.consumers_failed;
+            && !total.consumers_failed
+            && self.ended != Ended::Incomplete;
         let mut delivery = DeliveryCheck::new(&total.produced, &total.consumed, is_accounted);
         delivery.corrupt = total.corrupt;
         if self.ended == Ended::Completed && total.consumers_failed {
             self.ended = Ended::Failed;
         }
-        let (from, until) = self.costs.from.zip(self.costs.until).unwrap_or_default();
+        let (broker, warnings) = self.brokers.finish();
         let pool = crate::load::sample(&workload);
         Outcome {
             target,
-            threads: self.threads,
+            threads,
+            workers,
             began_ms,
             ended: self.ended,
-            seconds: self.measured_seconds(total.last),
+            seconds: measured_seconds(&self.setup, &self.control, total.last),
             counts: total.counts,
             series: total.series,
             failures: total.failures,
@@ -525,15 +401,27 @@ impl Runner<'_> {
             is_accounted,
             has_unstamped: pool.has_unstamped,
             timeline: self.timeline,
-            broker: self
-                .options
-                .broker_pids
-                .first()
-                .map(|_| until.broker - from.broker),
-            generator: until.generator - from.generator,
+            broker,
+            generator: total.cost,
             compressibility: pool.compressibility,
+            mean_value_bytes: pool.mean_bytes,
             events: self.events,
+            warnings,
             workload,
         }
     }
+}
+
+/// The length of the measurement window. `last` is when the last record was acknowledged or read.
+fn measured_seconds(setup: &Setup, control: &Control, last: u64) -> f64 {
+    let Some(window) = control.window() else {
+        return 0.0;
+    };
+    let ends_with_records = setup.workload.records.is_some() || setup.stop_at_ends;
+    let until = if ends_with_records && last > window.start {
+        last.min(window.end)
+    } else {
+        window.end
+    };
+    until.saturating_sub(window.start) as f64 / 1e9
 }

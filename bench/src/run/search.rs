@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::live::Live;
 use super::options::RunOptions;
-use super::outcome::Outcome;
+use super::outcome::{Ended, Outcome};
 use super::runner;
 use super::setup::{self, SetupError};
 use super::slo::Slo;
@@ -107,14 +107,15 @@ pub(crate) fn search(
         warmup_duration_minutes: plan.settle_minutes,
         ..workload.clone()
     };
-    let mut created_topics = Vec::new();
+    // All steps use the topics of the first.
+    let mut created_topics = None;
     let mut steps: Vec<Step> = Vec::new();
     while let Some(offered) = search.next() {
         step_workload.producer_rate = offered;
         let (setup, target, new) = setup::prepare(&step_workload, options)?;
-        if !new.is_empty() {
-            step_workload.existing_topics.clone_from(&new);
-            created_topics = new;
+        if created_topics.is_none() && !new.names.is_empty() {
+            step_workload.existing_topics.clone_from(&new.names);
+            created_topics = Some(new);
         }
         live.say(&format!("{offered:.0} records/s:"));
         let outcome = runner::run(setup, target, options, live, interrupted)?;
@@ -124,16 +125,16 @@ pub(crate) fn search(
         let summary = missed.clone().unwrap_or_else(|| "good".to_owned());
         live.say(&format!("  p50 {p50:.2} ms, p99 {p99:.2} ms: {summary}"));
         search.record_result(missed.is_none());
+        let has_lost_a_worker = outcome.ended == Ended::Incomplete;
         steps.push(Step {
             offered,
             outcome,
             missed,
         });
-        if interrupted.load(Ordering::Relaxed) {
+        if has_lost_a_worker || interrupted.load(Ordering::Relaxed) {
             break;
         }
     }
-    setup::clean_up(options, &created_topics);
     steps.sort_by(|one, other| one.offered.total_cmp(&other.offered));
     let best = steps.iter().rposition(|step| step.missed.is_none());
     Ok(SearchResult {

@@ -1,7 +1,9 @@
 //! Prepares a run: creates the topics, finds their leaders and offsets, and describes the cluster.
 //! Shell.
 
+use std::collections::BTreeMap;
 use std::fs;
+use std::io::{self, Write};
 
 use client::Connection;
 use runtime::clock;
@@ -10,7 +12,8 @@ use runtime::tasks;
 
 use super::options::RunOptions;
 use super::outcome::Target;
-use crate::client::cluster::{self, ClusterError, EARLIEST, LATEST, NewTopics};
+use crate::client::cluster::{self, ClusterError, EARLIEST, LATEST, NewTopics, Topic};
+use crate::client::connector::Connector;
 use crate::load::plan::Setup;
 use crate::measure::now;
 use crate::workload::Workload;
@@ -26,31 +29,73 @@ pub(crate) enum SetupError {
     #[error(transparent)]
     Cluster(#[from] ClusterError),
     #[error("{0}")]
-    Threads(String),
+    Generator(String),
+    #[error("{0}")]
+    BrokerCost(String),
+    #[error(
+        "the workload needs security.protocol={needed}, but the connection is {actual}: see --command-config"
+    )]
+    Security { needed: String, actual: String },
 }
 
-/// Prepares a run. Also returns the names of the topics that it created.
-pub(crate) fn prepare(
+/// The topics that a run has created. Dropping it deletes them, unless they are to be kept.
+#[derive(Debug)]
+pub(crate) struct CreatedTopics<'a> {
+    pub(crate) names: Vec<String>,
+    options: &'a RunOptions,
+}
+
+impl Drop for CreatedTopics<'_> {
+    fn drop(&mut self) {
+        if self.names.is_empty() || self.options.keep_topics {
+            return;
+        }
+        if let Err(error) = delete(&self.options.connector, &self.names) {
+            let first = &self.names[0];
+            drop(writeln!(
+                io::stderr(),
+                "millrace-bench: cannot delete the run's topics, such as {first}: {error}"
+            ));
+        }
+    }
+}
+
+/// Prepares a run. The topics that it creates exist until the returned guard is dropped.
+pub(crate) fn prepare<'a>(
     workload: &Workload,
-    options: &RunOptions,
-) -> Result<(Setup, Target, Vec<String>), SetupError> {
+    options: &'a RunOptions,
+) -> Result<(Setup, Target, CreatedTopics<'a>), SetupError> {
     workload.check().map_err(SetupError::Workload)?;
+    let actual = options.connector.security_name();
+    if let Some(needed) = workload.security_protocol.clone()
+        && actual.split(' ').next() != Some(&needed)
+    {
+        return Err(SetupError::Security { needed, actual });
+    }
+    let shards = options.cost_sources().check();
+    let shards = shards.map_err(SetupError::BrokerCost)?;
+    let mut created = CreatedTopics {
+        names: Vec::new(),
+        options,
+    };
     let ring = Ring::new(&RingOptions::default())?;
-    tasks::block_on(&ring, Box::pin(prepare_on(&ring, workload, options)))
+    let preparing = Box::pin(prepare_on(&ring, workload, options, &mut created.names));
+    let (setup, target) = tasks::block_on(&ring, preparing)?;
+    Ok((setup, Target { shards, ..target }, created))
 }
 
 async fn prepare_on(
     ring: &Ring,
     workload: &Workload,
     options: &RunOptions,
-) -> Result<(Setup, Target, Vec<String>), SetupError> {
+    created_topics: &mut Vec<String>,
+) -> Result<(Setup, Target), SetupError> {
     let producer = ProducerConfig::new(&workload.producer_config).map_err(SetupError::Workload)?;
     let consumer = ConsumerConfig::new(&workload.consumer_config).map_err(SetupError::Workload)?;
     let mut first = options.connector.open_any(ring).await?;
     let run = run_number();
-    let mut created_topics = Vec::new();
     let names = if workload.existing_topics.is_empty() {
-        created_topics = (0..workload.topics)
+        *created_topics = (0..workload.topics)
             .map(|number| format!("bench-{run:08x}-{number}"))
             .collect();
         let partitions = i32::try_from(workload.partitions_per_topic).unwrap_or(i32::MAX);
@@ -73,9 +118,14 @@ async fn prepare_on(
     } else {
         ends.clone()
     };
-    let target = describe(&mut first, options, &names).await;
+    let target = describe(&mut first, options, &topics).await;
+    let partitions: usize = topics.iter().map(|topic| topic.leaders.len()).sum();
     let setup = Setup {
-        workload: workload.clone(),
+        workload: Workload {
+            partitions_per_topic: u32::try_from(partitions / topics.len().max(1))
+                .unwrap_or(u32::MAX),
+            ..workload.clone()
+        },
         producer,
         consumer,
         connector: options.connector.clone(),
@@ -87,26 +137,37 @@ async fn prepare_on(
         give_up: options.give_up,
         stop_at_ends: reads_only && workload.records.is_none(),
     };
-    Ok((setup, target, created_topics))
+    Ok((setup, target))
 }
 
 /// Describes the cluster. Errors are ignored, so that a broker without these APIs can still be
 /// measured.
-async fn describe(first: &mut Connection, options: &RunOptions, names: &[String]) -> Target {
+async fn describe(first: &mut Connection, options: &RunOptions, topics: &[Topic]) -> Target {
     let identity = cluster::identity(first).await.unwrap_or_default();
-    let node = identity.node_ids.first().copied().unwrap_or(0);
-    let topic = names.first().map(String::as_str);
-    let configs = cluster::configs(first, node, topic).await;
-    let [broker_config, topic_config] = configs.unwrap_or_default();
+    let topic = topics.first().map(|topic| topic.name.as_str());
+    let (mut broker_config, mut topic_config) = (BTreeMap::new(), BTreeMap::new());
+    // A broker describes only itself, and the id of this one is not known.
+    for node in identity.node_ids {
+        let Ok(configs) = cluster::configs(first, node, topic).await else {
+            break;
+        };
+        [broker_config, topic_config] = configs;
+        if !broker_config.is_empty() {
+            break;
+        }
+    }
     let command = options.broker_pids.first().and_then(|pid| {
         let command = fs::read(format!("/proc/{pid}/cmdline")).ok()?;
-        let command = String::from_utf8_lossy(&command).replace('\0', " ");
-        Some(command.trim_end().to_owned())
+        Some(without_secrets(&String::from_utf8_lossy(&command)))
     });
+    let replication_factors = topics.iter().map(|topic| topic.replication_factor);
     Target {
         bootstrap: options.connector.bootstrap.clone(),
+        security: options.connector.security_name(),
         cluster_id: identity.cluster_id,
         brokers: identity.brokers,
+        replication_factor: replication_factors.min().unwrap_or(0),
+        shards: Vec::new(),
         features: first.versions().features.clone(),
         broker_config,
         topic_config,
@@ -114,19 +175,27 @@ async fn describe(first: &mut Connection, options: &RunOptions, names: &[String]
     }
 }
 
-/// Deletes the topics of a run; where that fails they stay.
-pub(crate) fn clean_up(options: &RunOptions, created_topics: &[String]) {
-    if created_topics.is_empty() || options.keep_topics {
-        return;
-    }
-    let Ok(ring) = Ring::new(&RingOptions::default()) else {
-        return;
-    };
+/// Joins the NUL-separated arguments of a command line, and hides values that may be secrets.
+fn without_secrets(command: &str) -> String {
+    const SENSITIVE: [&str; 5] = ["password", "secret", "jaas", "key", "token"];
+    let shown = command.split_terminator('\0').map(|argument| {
+        let lowercase = argument.to_lowercase();
+        let is_sensitive = SENSITIVE.iter().any(|word| lowercase.contains(word));
+        match argument.split_once('=') {
+            Some((name, _)) if is_sensitive => format!("{name}=[hidden]"),
+            Some(_) | None => argument.to_owned(),
+        }
+    });
+    shown.collect::<Vec<_>>().join(" ")
+}
+
+fn delete(connector: &Connector, topics: &[String]) -> Result<(), SetupError> {
+    let ring = Ring::new(&RingOptions::default())?;
     let deleting = async {
-        let mut connection = options.connector.open_any(&ring).await?;
-        cluster::delete(&mut connection, created_topics).await
+        let mut connection = connector.open_any(&ring).await?;
+        cluster::delete(&mut connection, topics).await
     };
-    drop(tasks::block_on(&ring, deleting));
+    Ok(tasks::block_on(&ring, Box::pin(deleting))?)
 }
 
 /// Nanoseconds since the epoch at 0 of the monotonic clock, to the millisecond.
@@ -138,4 +207,18 @@ fn epoch() -> u64 {
 /// Differs from run to run.
 fn run_number() -> u32 {
     fastrand::u32(1..)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_brokers_command_line_is_reported_without_secrets() {
+        let command = "millrace\0--override\0ssl.keystore.password=a b\0--override=sasl.jaas.config=c\0--shards=2\0";
+        assert_eq!(
+            without_secrets(command),
+            "millrace --override ssl.keystore.password=[hidden] --override=[hidden] --shards=2"
+        );
+    }
 }

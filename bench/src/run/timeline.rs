@@ -1,5 +1,6 @@
 //! The run second by second. Pure.
 
+use crate::measure::brokers::BrokerUsage;
 use crate::measure::interval::{Counts, Interval};
 use crate::measure::latencies::Latencies;
 
@@ -54,7 +55,7 @@ impl From<&Latencies> for Figures {
 }
 
 impl Point {
-    pub(crate) fn new(second: u64, interval: &Interval, usage: Usage) -> Self {
+    pub(crate) fn new(second: u64, interval: &Interval, brokers: Option<BrokerUsage>) -> Self {
         let series = &interval.series;
         // A load that only reads has its latencies at the reading end.
         let shown = if series.response.is_empty() {
@@ -69,11 +70,26 @@ impl Point {
             service: (&series.service).into(),
             end_to_end: (&series.end_to_end).into(),
             slip: (&series.slip).into(),
-            usage,
+            usage: Usage {
+                broker_cores: brokers.map(|usage| usage.cores),
+                broker_rss_bytes: brokers.map_or(0, |usage| usage.rss_bytes),
+                generator_cores: interval.generator_cores,
+            },
             heat: heat(shown),
             unacknowledged: 0,
             backlog: 0,
         }
+    }
+
+    /// Carries the unacknowledged and the unread records over from the previous point.
+    pub(crate) fn following(mut self, previous: Option<&Self>, subscriptions: u64) -> Self {
+        let unacknowledged = previous.map_or(0, |point| point.unacknowledged);
+        let backlog = previous.map_or(0, |point| point.backlog);
+        let counts = &self.counts;
+        let completed = counts.acked + counts.failed + counts.aborted;
+        self.unacknowledged = (unacknowledged + counts.sent).saturating_sub(completed);
+        self.backlog = (backlog + counts.acked * subscriptions).saturating_sub(counts.received);
+        self
     }
 }
 

@@ -10,7 +10,7 @@ use runtime::tasks;
 
 use super::live::Live;
 use super::options::RunOptions;
-use super::outcome::Outcome;
+use super::outcome::{Ended, Outcome};
 use super::runner;
 use super::setup::{self, SetupError};
 use crate::client::cluster::{ClusterError, Topic};
@@ -65,7 +65,7 @@ pub(crate) fn verify(
     first_pass.subscriptions_per_topic = first_pass.subscriptions_per_topic.max(1);
     let groups = has_groups(options)?;
     first_pass.groups &= groups;
-    let (setup, target, created_topics) = setup::prepare(&first_pass, options)?;
+    let (setup, target, _topics) = setup::prepare(&first_pass, options)?;
     let (run, topics, starts) = (setup.run, setup.topics.clone(), setup.starts.clone());
     let first = runner::run(setup, target, options, live, interrupted)?;
     let mut verified = Verified {
@@ -75,6 +75,9 @@ pub(crate) fn verify(
         groups: first_pass.groups,
         first,
     };
+    if verified.first.ended == Ended::Incomplete {
+        return Ok(verified);
+    }
     let mut reading = Workload {
         producers_per_topic: 0,
         subscriptions_per_topic: 1,
@@ -97,8 +100,9 @@ pub(crate) fn verify(
     verified
         .errors
         .extend(reread.failures.by_message.keys().cloned());
+    verified.errors.extend(reread.lost_workers());
     verified.reread = Some(reread.delivery);
-    live.say("reading at random places");
+    live.say("reading at random offsets");
     match read_at_random(
         &options.connector,
         &topics,
@@ -112,7 +116,6 @@ pub(crate) fn verify(
         }
         Err(error) => verified.errors.push(error.to_string()),
     }
-    setup::clean_up(options, &created_topics);
     Ok(verified)
 }
 

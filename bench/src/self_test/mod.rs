@@ -15,8 +15,8 @@ use crate::client::connector::Connector;
 use crate::run::live::Live;
 use crate::run::options::RunOptions;
 use crate::run::outcome::Outcome;
-use crate::run::runner;
-use crate::run::setup::{self, SetupError};
+use crate::run::run_once;
+use crate::run::setup::SetupError;
 use crate::workload::Workload;
 use sink::{Sink, Stall};
 
@@ -170,6 +170,5 @@ fn against_sink(
         quiet: true,
         ..RunOptions::new(Connector::plaintext(format!("127.0.0.1:{}", sink.port)))
     };
-    let (setup, target, _) = setup::prepare(&workload, &options)?;
-    Ok(runner::run(setup, target, &options, live, interrupted)?)
+    Ok(run_once(&workload, &options, live, interrupted)?)
 }

@@ -1,0 +1,164 @@
+//! The built generator as a coordinator of workers.
+#![expect(
+    clippy::unwrap_used,
+    reason = "a test fails where the generator cannot be run"
+)]
+
+mod fake_broker;
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::{BufRead, BufReader, Lines};
+use std::net::TcpStream;
+use std::path::Path;
+use std::process::{Child, ChildStdout, Command, Output, Stdio};
+
+use serde_json::Value;
+use tempfile::NamedTempFile;
+
+use fake_broker::{FakeBroker, Fault, TOPIC};
+
+const NEWEST: (i16, i16) = (4, 13);
+const SECRET: &str = "a secret of enough bytes\n";
+
+struct Worker {
+    process: Child,
+    address: String,
+    output: Lines<BufReader<ChildStdout>>,
+}
+
+impl Worker {
+    fn start(secret: &Path) -> Self {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_millrace-bench"));
+        command.args(["worker", "--listen", "127.0.0.1:0", "--json"]);
+        command.arg("--secret-file").arg(secret);
+        let mut process = command.stdout(Stdio::piped()).spawn().unwrap();
+        let mut output = BufReader::new(process.stdout.take().unwrap()).lines();
+        let line = output.next().unwrap().unwrap();
+        Self {
+            address: line.strip_prefix("listening on ").unwrap().to_owned(),
+            process,
+            output,
+        }
+    }
+
+    /// What the worker itself printed about its last run.
+    fn part(&mut self) -> Value {
+        serde_json::from_str(&self.output.next().unwrap().unwrap()).unwrap()
+    }
+}
+
+impl Drop for Worker {
+    fn drop(&mut self) {
+        drop(self.process.kill());
+        drop(self.process.wait());
+    }
+}
+
+fn file_with(text: &str) -> NamedTempFile {
+    let file = NamedTempFile::new().unwrap();
+    fs::write(file.path(), text).unwrap();
+    file
+}
+
+fn coordinator(broker: &FakeBroker, workers: &[&str], secret: &Path, load: &str) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_millrace-bench"));
+    command.args(["run", "--topic", TOPIC, "-P", "enable.idempotence=false"]);
+    command.args(["--bootstrap", &format!("127.0.0.1:{}", broker.port)]);
+    command.args(["--workers", &workers.join(","), "--json"]);
+    command.arg("--secret-file").arg(secret);
+    command.args(load.split_whitespace());
+    command
+}
+
+fn report_of(done: &Output) -> Value {
+    let stderr = String::from_utf8_lossy(&done.stderr);
+    serde_json::from_slice(&done.stdout).unwrap_or_else(|_| panic!("{stderr}"))
+}
+
+fn summed_buckets(parts: &[Value], kind: &str) -> BTreeMap<u64, u64> {
+    let mut sum = BTreeMap::new();
+    for part in parts {
+        let buckets = part["histograms_us"][kind].clone();
+        for (value, count) in serde_json::from_value::<Vec<(u64, u64)>>(buckets).unwrap() {
+            *sum.entry(value).or_default() += count;
+        }
+    }
+    sum
+}
+
+#[test]
+fn the_report_is_the_sum_of_what_the_workers_measured() {
+    let (broker, secret) = (FakeBroker::start(Fault::None, NEWEST), file_with(SECRET));
+    let mut workers = [Worker::start(secret.path()), Worker::start(secret.path())];
+    let addresses = workers.each_ref().map(|worker| worker.address.as_str());
+    // A connection that never authenticates does not block the worker.
+    let _idle = TcpStream::connect(addresses[0]).unwrap();
+    let load = "--threads 2 --producers 5 --consumers 3 --rate 2k --records 2003";
+    let running = coordinator(&broker, &addresses, secret.path(), load).output();
+    let done = running.unwrap();
+    let report = report_of(&done);
+    assert!(done.status.success(), "{report}");
+    assert_eq!(broker.produced(), 2003);
+    assert_eq!(report["account"]["is_complete"], true);
+    assert_eq!(report["account"]["received"], 2003);
+    let parts = workers.each_mut().map(Worker::part);
+    for (name, total) in report["counts"].as_object().unwrap() {
+        let of_parts = parts
+            .iter()
+            .map(|part| part["counts"][name].as_u64().unwrap());
+        assert_eq!(*total, of_parts.sum::<u64>(), "{name}");
+    }
+    assert!(parts.iter().all(|part| part["counts"]["acked"] != 0));
+    for kind in ["response", "end_to_end"] {
+        let merged = summed_buckets(std::slice::from_ref(&report), kind);
+        assert_eq!(merged, summed_buckets(&parts, kind), "{kind}");
+        assert_eq!(merged.values().sum::<u64>(), 2003, "{kind}");
+    }
+}
+
+#[test]
+fn a_worker_that_dies_is_named_and_the_other_serves_the_next_run() {
+    let (broker, secret) = (FakeBroker::start(Fault::None, NEWEST), file_with(SECRET));
+    let (survivor, victim) = (Worker::start(secret.path()), Worker::start(secret.path()));
+    let both = [survivor.address.as_str(), &victim.address];
+    let load = "--producers 2 --consumers 2 --rate 1k --duration 60s";
+    let mut command = coordinator(&broker, &both, secret.path(), load);
+    command.args(["--fault", &format!("1s: kill -9 {}", victim.process.id())]);
+    let done = command.output().unwrap();
+    let report = report_of(&done);
+    assert_eq!(done.status.code(), Some(1));
+    assert_eq!(report["ended"], "incomplete");
+    let complaints = report["complaints"].to_string();
+    assert!(complaints.contains(&victim.address), "{complaints}");
+    assert_eq!(report["account"]["is_complete"], false);
+    assert_eq!(report["account"]["lost"], 0);
+    let load = "--closed --records 10";
+    let next = coordinator(&broker, &both[..1], secret.path(), load).output();
+    assert_eq!(report_of(&next.unwrap())["records"], 10);
+}
+
+#[test]
+fn a_worker_that_cannot_take_part_gives_one_line() {
+    let (broker, secret) = (FakeBroker::start(Fault::None, NEWEST), file_with(SECRET));
+    let worker = Worker::start(secret.path());
+    let (other, short) = (
+        file_with("another secret of enough bytes"),
+        file_with("short"),
+    );
+    for (address, secret, reason) in [
+        ("127.0.0.1:1", &secret, "worker 127.0.0.1:1: cannot connect"),
+        (&worker.address, &other, "the shared secrets differ"),
+        (&worker.address, &short, "must have 16 to"),
+    ] {
+        let mut command = coordinator(&broker, &[address], secret.path(), "--closed --records 1");
+        let done = command.output().unwrap();
+        let stderr = String::from_utf8(done.stderr).unwrap();
+        assert_eq!(done.status.code(), Some(1), "{stderr}");
+        assert!(
+            stderr.lines().count() == 1 && stderr.contains(reason),
+            "{stderr}"
+        );
+    }
+    assert_eq!(broker.produced(), 0);
+}
