@@ -1,0 +1,104 @@
+//! `headline`: measures the figures of the README's Performance table on this machine. Shell.
+
+mod connections;
+mod loads;
+mod published;
+mod recovery;
+mod results;
+
+use std::process::ExitCode;
+use std::sync::atomic::AtomicBool;
+
+use clap::ValueEnum as _;
+
+use super::layout::{self, Layout};
+use super::progress::Progress;
+use super::site::Site;
+use crate::arguments::{HeadlineArguments, Step};
+use results::{Measured, Results};
+
+/// The time to start and remove a cluster, which `--scale` does not shorten.
+const OVERHEAD_SECONDS: f64 = 2.0;
+const PRODUCTION_BROKERS: usize = 3;
+
+pub(crate) fn run(
+    arguments: &HeadlineArguments,
+    interrupted: &AtomicBool,
+) -> Result<ExitCode, String> {
+    let site = Site::open(&arguments.local, interrupted)?;
+    let mut steps = Step::value_variants().to_vec();
+    steps.retain(|step| arguments.only.is_empty() || arguments.only.contains(step));
+    let estimate = |step: &Step| expected_seconds(*step) * arguments.scale + OVERHEAD_SECONDS;
+    let progress = Progress::new(steps.iter().map(estimate).collect(), arguments.local.quiet);
+    let mut results = Results::new(site.machine.clone(), arguments.scale);
+    for (index, step) in steps.into_iter().enumerate() {
+        let layout = layout_of(step, arguments, site.cores.count);
+        let measuring = || measure(step, &site, layout, arguments.scale);
+        let measured = progress.during(index, title(step), measuring);
+        if site.is_interrupted() {
+            results.interrupted = true;
+            break;
+        }
+        for line in results.add(step, layout, measured) {
+            progress.say(&line);
+        }
+    }
+    super::print(&if arguments.local.json {
+        super::to_json(&results)?
+    } else {
+        results.to_text()
+    })?;
+    Ok(super::exit_code(results.interrupted, results.has_failed()))
+}
+
+fn measure(step: Step, site: &Site<'_>, layout: Layout, scale: f64) -> Result<Measured, String> {
+    match step {
+        Step::Small => loads::small(site, layout, scale),
+        Step::Latency => loads::latency(site, layout, scale),
+        Step::Recovery => recovery::measure(site, layout, scale),
+        Step::Connections => connections::measure(site, layout, scale),
+        Step::Production => loads::production(site, layout, scale),
+    }
+}
+
+/// The layout of the published figure, unless the options change it.
+fn layout_of(step: Step, arguments: &HeadlineArguments, cores: usize) -> Layout {
+    let (shards, threads) = (arguments.shards, arguments.local.threads);
+    match step {
+        Step::Small | Step::Latency | Step::Recovery => {
+            let shards = shards.unwrap_or(1);
+            let published_threads = (shards == 1).then_some(1);
+            Layout::new(1, shards, threads.or(published_threads), cores)
+        }
+        Step::Connections => Layout::new(1, shards.unwrap_or(2), Some(1), cores),
+        Step::Production => {
+            // A broker's default is a shard for each of its cores. A small machine is not divided.
+            let share = layout::equal_share(cores, PRODUCTION_BROKERS);
+            let default = if share >= 2 { share } else { cores };
+            Layout::new(
+                PRODUCTION_BROKERS,
+                shards.unwrap_or(default),
+                threads,
+                cores,
+            )
+        }
+    }
+}
+
+fn title(step: Step) -> &'static str {
+    match step {
+        Step::Small => "small records",
+        Step::Latency => "latency at a fixed rate",
+        Step::Recovery => "recovery after a kill",
+        Step::Connections => "idle connections",
+        Step::Production => "production load, 3 brokers",
+    }
+}
+
+fn expected_seconds(step: Step) -> f64 {
+    match step {
+        Step::Small | Step::Latency => 25.0,
+        Step::Recovery | Step::Production => 30.0,
+        Step::Connections => 3.0,
+    }
+}

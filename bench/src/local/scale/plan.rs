@@ -1,0 +1,84 @@
+//! Decides which clusters a scaling run starts, and whether they can run its workload. Pure.
+
+use crate::arguments::BROKERS_MAX;
+use crate::local::layout::{self, Layout};
+use crate::workload::Workload;
+use crate::workload::arrivals::Arrivals;
+
+/// Makes a workload without a rate a closed loop, and returns the number of brokers.
+pub(super) fn adapt(workload: &mut Workload, brokers: Option<usize>) -> Result<usize, String> {
+    let name = &workload.name;
+    if let Some(protocol) = &workload.security_protocol {
+        return Err(format!(
+            "{name} needs {protocol}, but `scale` starts brokers without TLS or SASL: choose \
+             another preset, or use `run --command-config FILE` with a secured cluster"
+        ));
+    }
+    if !workload.existing_topics.is_empty() || workload.producers() == 0 {
+        return Err(
+            "`scale` starts empty brokers: it needs producers, and takes no --topic".into(),
+        );
+    }
+    let replicas = workload.replication_factor.unwrap_or(1);
+    let replicas = usize::try_from(replicas).unwrap_or(1).max(1);
+    let brokers = brokers.unwrap_or_else(|| replicas.min(BROKERS_MAX));
+    if brokers < replicas {
+        return Err(format!(
+            "{name} has {replicas} replicas, more than the brokers: add --replication-factor \
+             {brokers}"
+        ));
+    }
+    if workload.producer_rate == 0.0 {
+        workload.arrivals = Arrivals::Closed;
+    }
+    Ok(brokers)
+}
+
+/// One layout for each shard count, in ascending order.
+pub(super) fn layouts(
+    chosen: &[usize],
+    brokers: usize,
+    threads: Option<usize>,
+    cores: usize,
+) -> Vec<Layout> {
+    let mut counts = chosen.to_vec();
+    if counts.is_empty() {
+        counts = layout::shard_counts(cores, brokers);
+    }
+    counts.sort_unstable();
+    counts.dedup();
+    let layout = |shards| Layout::new(brokers, shards, threads, cores);
+    counts.into_iter().map(layout).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::workload::presets;
+
+    #[test]
+    fn there_are_as_many_brokers_as_replicas() {
+        let mut workload = presets::find("production-throughput", false).unwrap();
+        assert_eq!(adapt(&mut workload, None), Ok(3));
+        assert_eq!(adapt(&mut workload, Some(5)), Ok(5));
+        let error = adapt(&mut workload, Some(1)).unwrap_err();
+        assert!(error.contains("--replication-factor 1"), "{error}");
+        let mut without_rate = Workload::default();
+        assert_eq!(adapt(&mut without_rate, None), Ok(1));
+        assert!(without_rate.is_closed());
+    }
+
+    #[test]
+    fn workloads_that_need_another_cluster_are_rejected() {
+        let mut secured = presets::find("production-tls", false).unwrap();
+        assert!(adapt(&mut secured, None).unwrap_err().contains("SASL_SSL"));
+        let mut existing = Workload::parse("existingTopics: [orders]").unwrap();
+        assert!(adapt(&mut existing, None).unwrap_err().contains("--topic"));
+    }
+
+    #[test]
+    fn chosen_shard_counts_are_sorted() {
+        let layouts = layouts(&[8, 1, 8], 1, None, 2);
+        assert!(layouts.iter().map(|layout| layout.shards).eq([1, 8]));
+    }
+}
