@@ -6,6 +6,7 @@ mod figures;
 pub(crate) mod headline;
 mod layout;
 mod load;
+mod production;
 mod progress;
 pub(crate) mod scale;
 mod settings;

@@ -213,7 +213,11 @@ mod tests {
 
     #[test]
     fn file_systems_that_are_not_disks_get_a_warning() {
-        assert!(file_system_warning("tmpfs").unwrap().contains("nothing is durable"));
+        assert!(
+            file_system_warning("tmpfs")
+                .unwrap()
+                .contains("nothing is durable")
+        );
         assert!(file_system_warning("overlay").unwrap().contains("volume"));
         assert_eq!(file_system_warning("xfs"), None);
     }

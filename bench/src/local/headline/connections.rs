@@ -58,7 +58,9 @@ pub(super) fn measure(site: &Site<'_>, layout: Layout, scale: f64) -> Result<Mea
              response",
             grouped(count as f64)
         ),
-        caveats: Vec::from_iter(shortage.map(|why| format!("fewer connections understate it: {why}"))),
+        caveats: Vec::from_iter(
+            shortage.map(|why| format!("fewer connections understate it: {why}")),
+        ),
     })
 }
 

@@ -3,10 +3,10 @@
 use super::results::Measured;
 use crate::local::figures::{broker_cpu_seconds, grouped, is_shortened, median, p99_ms, shortened};
 use crate::local::layout::Layout;
-use crate::local::load;
 use crate::local::site::Site;
+use crate::local::{load, production};
 use crate::run::outcome::Outcome;
-use crate::workload::{Workload, payloads, presets};
+use crate::workload::{Workload, presets};
 
 const SMALL_RUNS: usize = 3;
 const LATENCY_RATE: f64 = 54_000.0;
@@ -25,8 +25,7 @@ pub(super) fn small(site: &Site<'_>, layout: Layout, scale: f64) -> Result<Measu
 }
 
 pub(super) fn production(site: &Site<'_>, layout: Layout, scale: f64) -> Result<Measured, String> {
-    let mut workload = shortened(&presets::find("production-throughput", false)?, scale);
-    payloads::load(&mut workload)?;
+    let workload = shortened(&production::workload(site.cores.count, false)?, scale);
     let outcome = load::measure(site, layout, &workload)?;
     let conditions = format!(
         "the preset {}, {}; CPU time of all brokers; all {} acknowledged records were consumed",

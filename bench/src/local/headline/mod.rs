@@ -19,6 +19,8 @@ use results::{Measured, Results};
 
 /// The time to start and remove a cluster, which `--scale` does not shorten.
 const OVERHEAD_SECONDS: f64 = 2.0;
+/// The fewest producers of any step. More generator threads than that would be idle.
+const PRODUCERS_MIN: usize = 8;
 const PRODUCTION_BROKERS: usize = 3;
 
 pub(crate) fn run(
@@ -67,8 +69,8 @@ fn layout_of(step: Step, arguments: &HeadlineArguments, cores: usize) -> Layout 
     match step {
         Step::Small | Step::Latency | Step::Recovery => {
             let shards = shards.unwrap_or(1);
-            let published_threads = (shards == 1).then_some(1);
-            Layout::new(1, shards, threads.or(published_threads), cores)
+            let threads = threads.unwrap_or_else(|| shards.min(PRODUCERS_MIN));
+            Layout::new(1, shards, Some(threads), cores)
         }
         Step::Connections => Layout::new(1, shards.unwrap_or(2), Some(1), cores),
         Step::Production => {

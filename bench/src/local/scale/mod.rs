@@ -13,15 +13,14 @@ use std::sync::atomic::AtomicBool;
 
 use super::figures::grouped;
 use super::layout::{Layout, counted};
-use super::load;
 use super::progress::Progress;
 use super::site::Site;
+use super::{load, production};
 use crate::arguments::ScaleArguments;
 use crate::report::files;
-use crate::workload::{Settings, Workload, payloads, presets};
+use crate::workload::{Settings, Workload, payloads};
 use results::{Results, Sample};
 
-const DEFAULT_PRESET: &str = "production-throughput";
 /// The time to start a cluster, settle a consumer group and remove the data.
 const OVERHEAD_SECONDS: f64 = 6.0;
 /// A guess for a load that ends after a number of records.
@@ -31,7 +30,8 @@ pub(crate) fn run(
     arguments: &ScaleArguments,
     interrupted: &AtomicBool,
 ) -> Result<ExitCode, String> {
-    let default = presets::find(DEFAULT_PRESET, arguments.load.full)?;
+    let cores = host::cores::count() as usize;
+    let default = production::workload(cores, arguments.load.full)?;
     let (mut workload, _) = arguments.load.workload(default, &Settings::new())?;
     payloads::load(&mut workload)?;
     let brokers = plan::adapt(&mut workload, arguments.brokers)?;
@@ -39,8 +39,8 @@ pub(crate) fn run(
     if let Some(directory) = &arguments.report {
         files::prepare(directory).map_err(|error| error.to_string())?;
     }
-    let (threads, cores) = (arguments.local.threads, site.cores.count);
-    let layouts = plan::layouts(&arguments.shards, brokers, threads, cores);
+    let threads = arguments.local.threads;
+    let layouts = plan::layouts(&workload, &arguments.shards, brokers, threads, cores);
     let estimates = vec![expected_seconds(&workload); layouts.len() * arguments.runs];
     let progress = Progress::new(estimates, arguments.local.quiet);
     let mut results = Results::new(site.machine.clone(), workload.clone(), arguments.runs);

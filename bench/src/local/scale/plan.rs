@@ -36,6 +36,7 @@ pub(super) fn adapt(workload: &mut Workload, brokers: Option<usize>) -> Result<u
 
 /// One layout for each shard count, in ascending order.
 pub(super) fn layouts(
+    workload: &Workload,
     chosen: &[usize],
     brokers: usize,
     threads: Option<usize>,
@@ -47,7 +48,15 @@ pub(super) fn layouts(
     }
     counts.sort_unstable();
     counts.dedup();
-    let layout = |shards| Layout::new(brokers, shards, threads, cores);
+    let layout = |shards| {
+        let mut layout = Layout::new(brokers, shards, threads, cores);
+        if threads.is_none() {
+            // Threads without a producer would make a saturated generator look idle.
+            let producers = workload.producers() as usize;
+            layout.generator_threads = layout.generator_threads.min(producers);
+        }
+        layout
+    };
     counts.into_iter().map(layout).collect()
 }
 
@@ -77,8 +86,12 @@ mod tests {
     }
 
     #[test]
-    fn chosen_shard_counts_are_sorted() {
-        let layouts = layouts(&[8, 1, 8], 1, None, 2);
-        assert!(layouts.iter().map(|layout| layout.shards).eq([1, 8]));
+    fn shard_counts_are_sorted_and_every_thread_has_a_producer() {
+        let workload = Workload::parse("producersPerTopic: 4").unwrap();
+        let layouts = layouts(&workload, &[8, 1, 8], 1, None, 64);
+        let counts = layouts
+            .iter()
+            .map(|each| (each.shards, each.generator_threads));
+        assert!(counts.eq([(1, 2), (8, 4)]));
     }
 }

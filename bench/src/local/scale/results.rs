@@ -115,7 +115,7 @@ impl Limit {
             ),
             Self::Generator => (
                 "generator",
-                "The generator was busy and may have been the limit: see --threads.",
+                "The generator was busy and may have been the limit: see --threads and --producers.",
             ),
             Self::Waiting => (
                 "waiting",
