@@ -65,6 +65,12 @@ pub(crate) fn execute(command: Command) -> Result<ExitCode, Failure> {
         Command::Verify(arguments) => verify(&arguments),
         Command::Worker(arguments) => worker(&arguments),
         Command::Payloads(arguments) => print_payloads(&arguments),
+        Command::Headline(arguments) => {
+            crate::local::headline::run(&arguments, &*interruption()?).map_err(Failure::Other)
+        }
+        Command::Scale(arguments) => {
+            crate::local::scale::run(&arguments, &*interruption()?).map_err(Failure::Other)
+        }
         Command::List => list(),
         Command::Show(arguments) => {
             let workload = presets::find(&arguments.name, arguments.full);

@@ -9,6 +9,7 @@ mod client;
 mod commands;
 mod compare;
 mod load;
+mod local;
 mod measure;
 mod remote;
 mod report;

@@ -1,6 +1,7 @@
 //! The command-line syntax and its help. Pure: parses arguments into a command.
 
 mod load;
+mod local;
 mod target;
 
 use std::ffi::OsString;
@@ -12,6 +13,7 @@ use clap::error::ErrorKind;
 use clap::{Args, CommandFactory, Parser, Subcommand};
 
 pub(crate) use load::LoadArguments;
+pub(crate) use local::{BROKERS_MAX, HeadlineArguments, LocalArguments, ScaleArguments, Step};
 pub(crate) use target::{TargetArguments, WorkerArguments};
 
 use crate::run::slo::Slo;
@@ -47,6 +49,10 @@ struct CommandLine {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
+    /// Start brokers on this machine and measure the published figures, in about two minutes
+    Headline(Box<HeadlineArguments>),
+    /// Run a load on 1, 2, 4 ... shards of this machine [default: production-throughput]
+    Scale(Box<ScaleArguments>),
     /// Run a 20 s load with default settings and print a one-screen summary
     Quick(Box<TargetArguments>),
     /// Run a load: a preset, a workload file, or options alone

@@ -22,7 +22,8 @@ pub(crate) struct Live {
     rates: Vec<u64>,
     /// Lines on the screen that the next table replaces.
     shown: usize,
-    notes: Vec<String>,
+    /// The notes that were shown, or `None` if none are to be.
+    notes: Option<Vec<String>>,
     titled: bool,
 }
 
@@ -34,19 +35,30 @@ impl Live {
             rows: Vec::new(),
             rates: Vec::new(),
             shown: 0,
-            notes: Vec::new(),
+            notes: Some(Vec::new()),
             titled: false,
+        }
+    }
+
+    /// Shows neither progress nor notes, for a caller with its own display.
+    pub(crate) fn silent() -> Self {
+        Self {
+            notes: None,
+            ..Self::new(true)
         }
     }
 
     /// Shows a note immediately.
     pub(crate) fn note(&mut self, text: &str) {
+        let Some(notes) = &mut self.notes else {
+            return;
+        };
         // Identical notes are shown only once.
-        if self.notes.len() > NOTES_MAX || self.notes.iter().any(|note| note == text) {
+        if notes.len() > NOTES_MAX || notes.iter().any(|note| note == text) {
             return;
         }
-        self.notes.push(text.to_owned());
-        if self.notes.len() > NOTES_MAX {
+        notes.push(text.to_owned());
+        if notes.len() > NOTES_MAX {
             return self.say("millrace-bench: more notes are in the report");
         }
         self.say(&format!("millrace-bench: {text}"));
