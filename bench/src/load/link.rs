@@ -210,6 +210,11 @@ impl Link {
             return Err(error);
         }
         let cause = match &error {
+            // The previous transaction is still completing, which is routine.
+            LinkError::Refused { refusal, .. } if refusal.is(ErrorCode::ConcurrentTransactions) => {
+                tasks::sleep(RETRY_BACKOFF).await;
+                return Ok(());
+            }
             LinkError::Refused { refusal, .. } => format!("{}: {refusal}", self.endpoint.address),
             LinkError::Connection(_) | LinkError::Mismatch | LinkError::OutOfOrder(_) => {
                 error.to_string()
