@@ -33,7 +33,7 @@ pub(super) fn broker_cpu_seconds(outcome: &Outcome) -> Result<f64, String> {
     if seconds > 0.0 && outcome.counts.acked > 0 {
         return Ok(seconds);
     }
-    Err("the run was too short to measure".to_owned())
+    Err("the run was too short to measure: no acknowledged record or no CPU time".to_owned())
 }
 
 pub(super) fn p99_ms(outcome: &Outcome) -> f64 {

@@ -9,6 +9,8 @@ use crate::run::outcome::Outcome;
 use crate::workload::{Workload, presets};
 
 const SMALL_RUNS: usize = 3;
+/// A new replicated topic can take a second or two to acknowledge its first records.
+const PRODUCTION_SCALE_MIN: f64 = 0.2;
 const LATENCY_RATE: f64 = 54_000.0;
 /// Below this share of the offered rate, the latency is that of a growing queue.
 const SUSTAINED_SHARE: f64 = 0.95;
@@ -25,7 +27,8 @@ pub(super) fn small(site: &Site<'_>, layout: Layout, scale: f64) -> Result<Measu
 }
 
 pub(super) fn production(site: &Site<'_>, layout: Layout, scale: f64) -> Result<Measured, String> {
-    let workload = shortened(&production::workload(site.cores.count, false)?, scale);
+    let whole = production::workload(site.cores.count, false)?;
+    let workload = shortened(&whole, scale.max(PRODUCTION_SCALE_MIN));
     let outcome = load::measure(site, layout, &workload)?;
     let conditions = format!(
         "the preset {}, {}; CPU time of all brokers; all {} acknowledged records were consumed",
