@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use signal_hook::consts::{SIGINT, SIGTERM};
+use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::flag;
 
 use crate::arguments::{
@@ -15,6 +15,7 @@ use crate::arguments::{
 };
 use crate::compare::{self, Limits};
 use crate::load::results::Results;
+use crate::local::{headline, scale};
 use crate::measure::interval::Series;
 use crate::remote::secret::Secret;
 use crate::remote::worker::Worker;
@@ -25,12 +26,10 @@ use crate::run::live::Live;
 use crate::run::options::RunOptions;
 use crate::run::outcome::{Ended, Outcome};
 use crate::run::search::{self, SearchPlan};
-use crate::run::{run_once, verify};
+use crate::run::{INTERRUPTED, run_once, verify};
 use crate::self_test::{self, floor};
 use crate::workload::{Settings, Workload, client_config, payloads, presets};
 
-/// What the shell expects of a program that SIGINT ended.
-const INTERRUPTED: u8 = 130;
 /// The default workload of `verify`.
 const VERIFICATION: &str = "
 name: verify
@@ -66,10 +65,10 @@ pub(crate) fn execute(command: Command) -> Result<ExitCode, Failure> {
         Command::Worker(arguments) => worker(&arguments),
         Command::Payloads(arguments) => print_payloads(&arguments),
         Command::Headline(arguments) => {
-            crate::local::headline::run(&arguments, &*interruption()?).map_err(Failure::Other)
+            headline::run(&arguments, &*interruption()?).map_err(Failure::Other)
         }
         Command::Scale(arguments) => {
-            crate::local::scale::run(&arguments, &*interruption()?).map_err(Failure::Other)
+            scale::run(&arguments, &*interruption()?).map_err(Failure::Other)
         }
         Command::List => list(),
         Command::Show(arguments) => {
@@ -102,6 +101,10 @@ fn interruption() -> io::Result<Arc<AtomicBool>> {
         let code = i32::from(INTERRUPTED);
         flag::register_conditional_shutdown(signal, code, Arc::clone(&interrupted))?;
         flag::register(signal, Arc::clone(&interrupted))?;
+    }
+    // Closing the terminal ends the load too, so that topics and directories are deleted.
+    if !host::is_ignored(SIGHUP) {
+        flag::register(SIGHUP, Arc::clone(&interrupted))?;
     }
     Ok(interrupted)
 }

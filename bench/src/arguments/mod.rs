@@ -32,7 +32,10 @@ use crate::workload::units;
                   record is accounted for: acknowledged, received, lost, duplicated, out of order, \
                   changed on the way.",
     after_help = "Examples:\n  \
+        millrace-bench headline                               the published figures on this machine\n  \
+        millrace-bench scale                                  throughput on 1, 2, 4 ... shards\n  \
         millrace-bench quick                                  one screen in 20 s\n  \
+        millrace-bench run production-lz4 --bootstrap h:9092  a production load on your cluster\n  \
         millrace-bench run singles --broker-pid 1234          a preset, with the broker's cost\n  \
         millrace-bench run --producers 8 --consumers 4 --rate 50k/s --duration 1m --report out\n  \
         millrace-bench run workload.yaml --driver kafka.yaml  files of the OpenMessaging Benchmark\n  \

@@ -18,8 +18,7 @@ use std::process::ExitCode;
 
 use serde::Serialize;
 
-/// What the shell expects of a program that SIGINT ended.
-const INTERRUPTED: u8 = 130;
+use crate::run::INTERRUPTED;
 
 fn to_json(results: &impl Serialize) -> Result<String, String> {
     let json = serde_json::to_string_pretty(results);

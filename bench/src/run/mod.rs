@@ -18,6 +18,9 @@ use std::sync::atomic::AtomicBool;
 
 use crate::workload::Workload;
 
+/// The exit code that the shell expects of a program that SIGINT ended.
+pub(crate) const INTERRUPTED: u8 = 130;
+
 /// Creates the topics, runs the load, and deletes the topics, also after an error.
 pub(crate) fn run_once(
     workload: &Workload,
