@@ -61,6 +61,7 @@ enum Pause {
     Done,
     /// The broker has refused batches with a retriable error.
     Refused,
+    SessionExpires,
 }
 
 /// An in-flight request.
@@ -184,10 +185,12 @@ impl Link {
         };
         let version = producer.version(connection.outlet.version::<ProduceRequest>()?);
         loop {
-            let sending = self.send_all(producer, &mut connection.outlet, version);
+            let due = connection.reauthentication_due();
+            let sending = self.send_all(producer, &mut connection.outlet, version, due);
             let receiving = self.receive_all(producer, &mut connection.inlet, version);
             match future::or(sending, receiving).await? {
                 Pause::Done => return Ok(()),
+                Pause::SessionExpires => connection.reauthenticate_if_due().await?,
                 Pause::Refused => {
                     if let Some(refusal) = self.refusal.take() {
                         self.recover(producer, refusal).await?;
@@ -285,6 +288,7 @@ impl Link {
         producer: &Producer,
         outlet: &mut WriteHalf,
         version: i16,
+        reauthentication_due: Option<Duration>,
     ) -> Result<Pause, LinkError> {
         let in_flight_max = producer.context.setup.producer.in_flight as usize;
         loop {
@@ -296,6 +300,8 @@ impl Link {
                 Some(Pause::Done)
             } else if self.refusal.borrow().is_some() {
                 Some(Pause::Refused)
+            } else if reauthentication_due.is_some_and(|due| due <= Duration::from_nanos(at)) {
+                Some(Pause::SessionExpires)
             } else {
                 None
             };

@@ -214,6 +214,11 @@ impl Connection {
         self.exchange(request, newest).await
     }
 
+    /// When to re-authenticate, on the monotonic clock, if the session expires.
+    pub fn reauthentication_due(&self) -> Option<Duration> {
+        self.reauthentication.as_ref().map(|pending| pending.due)
+    }
+
     /// Re-authenticates if the session is about to expire. No request may be in flight.
     ///
     /// # Errors
