@@ -2,7 +2,8 @@
 //! next to the broker that it measures.
 //!
 //! `arguments` parses the command line, `workload` describes a load, `load` generates it, `run`
-//! coordinates a run, `remote` spreads it over several machines, and `report` presents the results. `local` starts brokers for the commands that bring their own.
+//! coordinates a run, `remote` spreads it over several machines, and `report` presents the results.
+//! `local` starts brokers for the commands that bring their own.
 
 mod arguments;
 mod client;

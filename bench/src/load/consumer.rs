@@ -12,7 +12,7 @@ use super::context::Context;
 use super::fetcher::{Fetchers, Progress};
 use super::plan::{ConsumerPlan, Reading};
 use super::position::Position;
-use super::worker::Message;
+use super::thread::Message;
 use crate::client::coordinator::{Coordinator, CoordinatorType};
 use crate::client::membership::{Member, MembershipError};
 use crate::measure::now;

@@ -13,7 +13,7 @@ use runtime::ring::Ring;
 use super::ledger::{Consumed, Produced};
 use super::plan::{Control, Setup};
 use super::pool::Pool;
-use super::worker::Message;
+use super::thread::Message;
 use crate::client::thread_state::ThreadState;
 use crate::measure::failures::Failures;
 use crate::measure::interval::{Counts, Interval, Series};

@@ -3,11 +3,11 @@
 
 use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
-use std::thread;
+use std::thread::JoinHandle;
 
 use super::plan::{Control, Setup, Share};
 use super::results::Results;
-use super::worker::{self, Message};
+use super::thread::{self, Message};
 use crate::measure::interval::{Interval, PendingIntervals};
 use crate::measure::now;
 use crate::measure::process::Cost;
@@ -19,11 +19,11 @@ pub(crate) fn start(
     setup: &Arc<Setup>,
     control: &Arc<Control>,
     send: impl FnMut(Message) + Send + 'static,
-) -> thread::JoinHandle<()> {
+) -> JoinHandle<()> {
     let (out, messages) = mpsc::channel();
     let threads: Vec<_> = shares
         .into_iter()
-        .map(|share| worker::spawn(share, Arc::clone(setup), Arc::clone(control), out.clone()))
+        .map(|share| thread::spawn(share, Arc::clone(setup), Arc::clone(control), out.clone()))
         .collect();
     let collector = Collector {
         control: Arc::clone(control),
@@ -38,7 +38,7 @@ pub(crate) fn start(
         cost_until: None,
         last_sample: None,
     };
-    thread::spawn(move || {
+    std::thread::spawn(move || {
         collector.run(&messages, send);
         for thread in threads {
             drop(thread.join());

@@ -16,8 +16,8 @@ pub(crate) mod producer;
 pub(crate) mod results;
 mod signal;
 pub(crate) mod stamp;
+pub(crate) mod thread;
 mod transaction;
-pub(crate) mod worker;
 
 use std::io::{self, Write};
 

@@ -42,7 +42,7 @@ impl Setup {
     }
 }
 
-/// The atomics through which the runner controls the worker threads.
+/// The atomics through which the runner controls the threads of the load.
 #[derive(Debug)]
 pub(crate) struct Control {
     /// When the run begins, in nanoseconds of the monotonic clock; 0 until that is known.

@@ -17,7 +17,7 @@ use super::secret::Secret;
 use super::worker::protocol_of;
 use crate::client::connector::Connector;
 use crate::load::plan::{Control, Setup};
-use crate::load::worker::Message;
+use crate::load::thread::Message;
 use crate::measure::now;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::client::cluster::Topic;
 use crate::client::connector::{Connector, Endpoint};
 use crate::load::plan::{Control, Setup};
-use crate::load::worker::Message;
+use crate::load::thread::Message;
 use crate::workload::Workload;
 use crate::workload::client_config::{ConsumerConfig, ProducerConfig};
 use crate::workload::payloads::Payloads;

@@ -18,7 +18,7 @@ use crate::client::connector::Connector;
 use crate::load::generator;
 use crate::load::plan::{self, Control};
 use crate::load::results::Results;
-use crate::load::worker::Message;
+use crate::load::thread::Message;
 use crate::measure::now;
 
 /// Connections that are served at once, authenticated or not.

@@ -10,7 +10,7 @@ use super::setup::SetupError;
 use crate::load::generator;
 use crate::load::plan::{self, Control, Setup};
 use crate::load::results::Results;
-use crate::load::worker::Message;
+use crate::load::thread::Message;
 use crate::remote::coordinator::Running;
 
 /// The index of a generator, and its message or the reason why it was lost.

@@ -18,7 +18,7 @@ use super::setup::SetupError;
 use super::timeline::Point;
 use crate::load::ledger::{DeliveryCheck, Produced};
 use crate::load::plan::{self, Control, Reading, Setup};
-use crate::load::worker::Message;
+use crate::load::thread::Message;
 use crate::measure::brokers::BrokerMeter;
 use crate::measure::interval::{INTERVAL_NANOS, Interval, PendingIntervals};
 use crate::measure::now;

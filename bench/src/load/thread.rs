@@ -1,4 +1,4 @@
-//! A worker thread, with its ring, its producers and consumers, and its messages to the runner.
+//! A thread of the load, with its ring, its producers and consumers, and its messages to the runner.
 //! Shell.
 
 use std::rc::Rc;
