@@ -39,6 +39,24 @@ class Unit(Process):
         return ["chroot", user, str(self.root), "env", "-i", "NOTIFY_SOCKET=/run/notify", *unit["ExecStart"].split()]
 
 
+def check_load_generator(root: pathlib.Path) -> None:
+    """The README's command, shortened, as an ordinary user while the service has the default ports; and the installed pages."""
+    home = root / "home/newcomer"
+    output("chroot", root, "useradd", "--create-home", "newcomer")
+    files = set(home.iterdir())
+    printed = output("chroot", "--userspec=newcomer:newcomer", root, "env", "-i", "-C", "/home/newcomer", "PATH=/usr/bin",
+                     "millrace-bench", "headline", "--only", "small", "--scale", "0.3")
+    for label in ("small records per CPU second", "small records per second"):
+        assert re.search(rf"(?m)^ *{label} +(\* )?\d[^\n]*  \d", printed), f"no measured and published figure for {label}: {printed}"
+    assert set(home.iterdir()) == files
+    (unpacked,) = root.glob("opt/millrace-*")
+    for pages in (unpacked / "share/doc/millrace", root / "usr/share/doc/millrace"):
+        assert "millrace-bench headline" in (pages / "benchmarking.md").read_text()
+        for page in ("README.md", "cluster.md", "benchmarking.md", "RESULTS.md"):
+            links = re.findall(r"\]\(((?:\.\./(?:bench|deploy)/)?[\w-]+\.md)", (pages / page).read_text())
+            assert all((pages / link).exists() for link in links), f"{pages / page} links to a missing page: {links}"
+
+
 def debian(servers: Servers) -> str:
     root = containers.layer(paths.ROOTFS, servers.directory / "root")
     servers.processes.append(unit := Unit(root))
@@ -64,6 +82,7 @@ def debian(servers: Servers) -> str:
         manager.settimeout(PATIENCE)
         unit.spawn()
         assert manager.recv(100).strip() == b"READY=1"
+    check_load_generator(root)
     assert inside("millrace consume kept -n 1") == "before\n"
     for scripts in ("/usr/lib/millrace/bin", "/opt/millrace-*/lib/millrace/bin"):
         assert "PartitionCount: 4" in inside(f"{scripts}/kafka-topics.sh --describe")
@@ -73,7 +92,7 @@ def debian(servers: Servers) -> str:
     inside("mkdir -p /etc/systemd/system/multi-user.target.wants; ln -s /usr/lib/systemd/system/millrace.service $_")
     inside("dpkg --purge millrace; test ! -e /usr/bin/millrace; test ! -e /etc/millrace; test -f /var/lib/millrace/meta.properties")
     inside("test ! -L /etc/systemd/system/multi-user.target.wants/millrace.service")
-    return "installed, started, upgraded with its data and settings, and purged without its data; the tarball's scripts work"
+    return "installed, started, upgraded with its data and settings, and purged without its data; the tarball's scripts and `headline` work"
 
 
 def scenes() -> Iterator[list[Service]]:
@@ -114,6 +133,8 @@ def use(container: Container) -> None:
 
 def image(servers: Servers) -> str:
     built, count = containers.image(servers), 0
+    generator = ["chroot", f"--userspec={containers.STAGE['USER']}:0", built, "env", "-i", containers.STAGE["ENV"], "millrace-bench"]
+    assert "production-lz4" in output(*generator, "list")
     for services in scenes():
         started = containers.start(servers, built, services)
         for it in started:
