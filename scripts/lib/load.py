@@ -1,15 +1,17 @@
 """Runs a load to its end and hands back what it printed."""
 import json
+import os
 import subprocess
 
 import paths
 
 
 def prepare():
-    """Installs what is missing, and builds what has changed."""
+    """Installs what is missing, and builds what has changed unless both binaries are given."""
     if not (paths.CACHE / "jars").exists():
         subprocess.run([str(paths.SCRIPTS / "install")], check=True)
-    subprocess.run(["cargo", "build", "--release", "--quiet", "-p", "millrace-bench", "-p", "millrace"], check=True, cwd=paths.ROOT)
+    if not {"TEST_BINARY", "TEST_BENCH"} <= os.environ.keys():
+        subprocess.run(["cargo", "build", "--release", "--quiet"], check=True, cwd=paths.ROOT)
 
 
 def bench(broker, command, *arguments):

@@ -9,6 +9,7 @@ from works import NEAR_THE_FLOOR
 
 NAMES = {"millrace": "Millrace, durable", "kafka": "Apache Kafka 4.3 as shipped", "kafka-sync": "Apache Kafka 4.3, flush.messages=1",
          "floor": "the floor"}
+FLOOR = "The floor is one thread that receives, checks, writes and answers."
 # What stands around the table in a page that keeps it.
 PLACE_BEGINS = "<!-- table: scripts/compare --markdown -->\n"
 PLACE_ENDS = "<!-- end of table -->"
@@ -38,19 +39,22 @@ def median(values):
     return statistics.median(values) if values else float("nan")
 
 
-def rows(results, works, kinds):
-    """Cells by figure: work, figure, a column for each broker, and how many times better Millrace is, with its bar."""
+def rows(results, works, kinds, command=None):
+    """Cells by figure: work, figure, a column for each broker, and how many times better Millrace is, with its bar.
+    `command` gives the command line that repeats a work, for a last column."""
     kinds = [kind for kind in kinds if any(kind in by_kind for by_kind in results.values())]
     head = ["work", "figure", *(NAMES[kind] for kind in kinds)]
     others = [kind for kind in kinds if kind != "millrace" and "millrace" in kinds]
     head += [f"against {NAMES[kind]}" for kind in others]
-    cells = [head]
+    cells = [head + ["command"] if command else head]
     for name, by_kind in results.items():
         for place, figure in enumerate(works[name].figures):
             values = {kind: by_kind[kind]["figures"][figure.name] if kind in by_kind else [] for kind in kinds}
             row = [works[name].text if place == 0 else "", figure.name, *(spread(values[kind]) for kind in kinds)]
             medians = {kind: median(values[kind]) for kind in kinds}
             row += [verdict(figure, medians, kind) for kind in others]
+            if command:
+                row.append(f"`{command(name)}`" if place == 0 else "")
             cells.append(row)
     return cells
 
@@ -69,10 +73,10 @@ def verdict(figure, medians, kind):
     return text
 
 
-def provenance():
+def provenance(note=FLOOR):
     processor = next((line.split(":", 1)[1].strip() for line in open("/proc/cpuinfo") if line.startswith("model name")), "?")
     return (f"{datetime.date.today().isoformat()}, {processor}, {os.cpu_count()} cores, Linux {platform.release()}; "
-            "medians, with the lowest and the highest run in brackets. The floor is one thread that receives, checks, writes and answers.")
+            f"medians, with the lowest and the highest run in brackets. {note}")
 
 
 def text(cells):
@@ -80,10 +84,10 @@ def text(cells):
     return "\n".join("  ".join(cell.ljust(width) for cell, width in zip(row, widths)).rstrip() for row in cells)
 
 
-def markdown(cells):
+def markdown(cells, note=FLOOR):
     lines = ["| " + " | ".join(row) + " |" for row in cells]
     lines.insert(1, "|" + "---|" * len(cells[0]))
-    return "\n".join(lines) + f"\n\n{provenance()}\n"
+    return "\n".join(lines) + f"\n\n{provenance(note)}\n"
 
 
 def page(cells):

@@ -38,6 +38,7 @@ class Work:
     of_floor: list = None        # other arguments for the floor, which keeps no backlog
     beside_floor: list = None    # of `disk_reader.py`: what readers of the backlog would ask of the disk
     floor_has_files: bool = False  # one for each partition
+    compared_with: str = None    # the work that its figure is divided by
 
     def kinds(self):
         """The brokers that it is measured with."""
@@ -127,7 +128,7 @@ TABLE_WORKS = {
                              # Warm when every partition has its segment, and the journal is as long as so many want it. Then long
                              # enough for a recovery point of each: a shorter time has all of them or none.
                              [*for_a_while(60, 30), "--producers", "1", "--topics", "10", "--partitions", "1000"], without_kafka=True,
-                             floor_has_files=True),
+                             floor_has_files=True, compared_with="partitions-16"),
     "latency": Work("latency at half of what Kafka sustains: 1 KiB, 100 producers, 100 partitions",
                     [Figure("response p99, ms", latency("response", "p99"), False, both(3, 5), or_floor=True),
                      Figure("response p99.9, ms", latency("response", "p99.9"), False, both(5, 10), or_floor=True)],
