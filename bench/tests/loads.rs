@@ -208,6 +208,23 @@ fn a_missing_acl_is_reported_once_for_all_producers() {
 }
 
 #[test]
+fn a_member_that_cannot_join_its_group_ends_the_run_with_one_line() {
+    let broker = FakeBroker::start(Fault::None, NEWEST);
+    let (code, output) = bench(&broker, "--consumers 3 --groups --rate 1k");
+    assert_eq!((code, output.lines().count()), (Some(1), 1), "{output}");
+    assert!(output.contains("no version of FindCoordinator"), "{output}");
+}
+
+#[test]
+fn a_request_timeout_names_the_broker_and_the_setting() {
+    let broker = FakeBroker::start(Fault::IgnoresProduce, NEWEST);
+    let load = "--closed --records 1 --give-up 0s -P request.timeout.ms=100";
+    let (code, output) = bench(&broker, load);
+    let expected = format!("{} failed: no response within 100 ms", broker.port);
+    assert!(code == Some(1) && output.contains(&expected), "{output}");
+}
+
+#[test]
 fn lost_duplicated_and_corrupt_records_are_detected() {
     for (fault, expected) in [
         (Fault::LosesBatches, "records were acknowledged and lost"),

@@ -51,6 +51,8 @@ pub(crate) enum ClusterError {
     Connection(ConnectionError),
     #[error("cannot create topic {name}: {reason}")]
     NotCreated { name: String, reason: String },
+    #[error("{0}")]
+    NotDeleted(ResponseError),
     #[error("topic {name}: {refusal}")]
     Refused {
         name: String,
@@ -96,7 +98,10 @@ impl ClusterError {
                 refusal.is_retriable()
             }
             Self::Missing(_) | Self::UnknownBroker(_) => true,
-            Self::Address(..) | Self::Connection(_) | Self::NotCreated { .. } => false,
+            Self::Address(..)
+            | Self::Connection(_)
+            | Self::NotCreated { .. }
+            | Self::NotDeleted(_) => false,
         }
     }
 }
@@ -189,7 +194,7 @@ fn creation_failure(refusal: ResponseError, message: Option<&str>) -> String {
     reason
 }
 
-/// Deletes topics, ignoring per-topic errors.
+/// Deletes topics. Those that do not exist are ignored.
 pub(crate) async fn delete(
     connection: &mut Connection,
     names: &[String],
@@ -204,9 +209,28 @@ pub(crate) async fn delete(
             topic_names: names.to_vec(),
             timeout_ms: REQUEST_TIMEOUT_MS,
         };
-        connection.call(&request).await?;
+        let response = connection.call(&request).await?;
+        let refusal = deletion_refusal(response.responses.iter().map(|result| result.error_code));
+        // Without ACLs, a topic that was never created is refused too.
+        if let Some(refusal) = refusal
+            && any_exists(connection, names).await?
+        {
+            return Err(ClusterError::NotDeleted(refusal));
+        }
     }
     Ok(())
+}
+
+/// The first error that leaves a topic in place.
+fn deletion_refusal(codes: impl Iterator<Item = i16>) -> Option<ResponseError> {
+    let mut refusals = codes.filter_map(|code| ResponseError::check(code).err());
+    refusals.find(|refusal| !refusal.is(ErrorCode::UnknownTopicOrPartition))
+}
+
+async fn any_exists(connection: &mut Connection, names: &[String]) -> Result<bool, ClusterError> {
+    let response = connection.call(&metadata_request(Some(names))).await?;
+    let mut topics = response.topics.iter();
+    Ok(topics.any(|topic| !topic.partitions.is_empty()))
 }
 
 /// Fetches the metadata of topics, in the order of `names`. With `wait_until_ready`, it retries until
@@ -459,4 +483,20 @@ async fn list_offsets_at_leader(
         Ok(of_partition.offset)
     };
     partitions.iter().map(offset_of).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_refused_deletion_is_an_error_and_a_missing_topic_is_not() {
+        let refusal = |codes: &[ErrorCode]| deletion_refusal(codes.iter().map(|code| code.code()));
+        let (missing, denied) = (
+            ErrorCode::UnknownTopicOrPartition,
+            ErrorCode::TopicAuthorizationFailed,
+        );
+        assert!(refusal(&[ErrorCode::None, missing]).is_none());
+        assert!(refusal(&[missing, denied]).unwrap().is(denied));
+    }
 }

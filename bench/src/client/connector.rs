@@ -19,6 +19,8 @@ pub(super) const PROTOCOL_HINT: &str =
 /// How the `client` crate reports a disconnect in the handshake. Its other errors without an OS
 /// error code come from TLS itself.
 const CLOSED_IN_HANDSHAKE: &str = "connection closed during the TLS handshake";
+/// How it reports TLS's alert `certificate_required`.
+const CERTIFICATE_REQUIRED: &str = "the peer sent alert 116";
 
 /// A broker's address, and the host name that its certificate must match.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -68,7 +70,10 @@ pub(crate) fn is_retriable(error: &ConnectionError) -> bool {
 fn explain(error: ConnectionError, address: SocketAddr) -> ConnectionError {
     let hinted = |what: &dyn Display| format!("{what}; {PROTOCOL_HINT}");
     let source = if let ConnectionError::Io { source, .. } = &error {
-        if source.get_ref().is_some() && source.to_string() != CLOSED_IN_HANDSHAKE {
+        if source.to_string() == CERTIFICATE_REQUIRED {
+            let what = "TLS: the broker requires a client certificate; set ssl.keystore.location";
+            io::Error::new(io::ErrorKind::InvalidData, what)
+        } else if source.get_ref().is_some() && source.to_string() != CLOSED_IN_HANDSHAKE {
             io::Error::new(io::ErrorKind::InvalidData, format!("TLS: {source}"))
         } else {
             io::Error::other(hinted(source))

@@ -37,8 +37,15 @@ pub(crate) async fn run(context: Rc<Context>, plan: ConsumerPlan) {
             record_consumed(&context, &plan, fetchers.join().await);
         }
         Reading::Group(group) => {
-            if let Err(error) = run_member(&context, &plan, group).await {
+            let Err(error) = run_member(&context, &plan, group).await else {
+                return;
+            };
+            if context.control.begin.load(Ordering::Relaxed) > 0 {
                 context.consumer_failed(&error);
+            } else {
+                // The run cannot begin without this member.
+                let failed = Message::Failed(format!("a consumer: {error}"));
+                drop(context.out.send(failed));
             }
         }
     }

@@ -408,7 +408,7 @@ impl Link {
                 self.sent.wait().await;
             }
             let frame = tasks::timeout(limit, inlet.frame_without_limit()).await;
-            let frame = frame.map_err(ConnectionError::from)??;
+            let frame = frame.map_err(|_| self.timed_out(limit))??;
             let response = inlet.decode::<ProduceRequest>(frame, version)?;
             let Some(request) = self.in_flight.borrow_mut().pop_front() else {
                 return Err(LinkError::Mismatch);
@@ -418,6 +418,17 @@ impl Link {
             self.complete_request(producer, request, &response, now)?;
             self.send.raise();
             producer.room.raise();
+        }
+    }
+
+    fn timed_out(&self, limit: Duration) -> ConnectionError {
+        let what = format!(
+            "no response within {} ms (request.timeout.ms)",
+            limit.as_millis()
+        );
+        ConnectionError::Io {
+            address: self.endpoint.address,
+            source: io::Error::new(io::ErrorKind::TimedOut, what),
         }
     }
 

@@ -61,6 +61,8 @@ pub(crate) enum Fault {
     CorruptsBatches,
     /// It closes the connection instead of responding to a Produce.
     Disconnects,
+    /// It never responds to a Produce.
+    IgnoresProduce,
     /// Some batches are acknowledged and not stored.
     LosesBatches,
     /// Some batches are stored twice.
@@ -227,6 +229,9 @@ impl FakeBroker {
                 ))
             }
             ApiKey::Produce if self.fault == Fault::Disconnects => None,
+            ApiKey::Produce if self.fault == Fault::IgnoresProduce => loop {
+                thread::park();
+            },
             ApiKey::Produce => {
                 let request = ProduceRequest::decode(&mut reader, header.api_version).unwrap();
                 let by_id = header.api_version >= 13;
