@@ -133,9 +133,26 @@ fn a_worker_that_dies_is_named_and_the_other_serves_the_next_run() {
     assert!(complaints.contains(&victim.address), "{complaints}");
     assert_eq!(report["account"]["is_complete"], false);
     assert_eq!(report["account"]["lost"], 0);
-    let load = "--closed --records 10";
+    let load = "--closed --records 10 --producers 1 --consumers 0 --threads 3";
     let next = coordinator(&broker, &both[..1], secret.path(), load).output();
-    assert_eq!(report_of(&next.unwrap())["records"], 10);
+    let report = report_of(&next.unwrap());
+    assert_eq!(report["records"], 10);
+    let warnings = report["warnings"].to_string();
+    assert!(warnings.contains("2 of 3 generator threads"), "{warnings}");
+}
+
+#[test]
+fn an_interrupted_verification_reports_no_loss_and_no_success() {
+    let broker = FakeBroker::start(Fault::None, NEWEST);
+    let mut command = Command::new(env!("CARGO_BIN_EXE_millrace-bench"));
+    command.args(["verify", "--topic", TOPIC, "-P", "enable.idempotence=false"]);
+    command.args(["--bootstrap", &format!("127.0.0.1:{}", broker.port)]);
+    command.args(["--rate", "500", "--fault", "0.5s: kill -INT $PPID"]);
+    let done = command.output().unwrap();
+    let stdout = String::from_utf8_lossy(&done.stdout);
+    assert_eq!(done.status.code(), Some(130), "{done:?}");
+    assert!(!stdout.contains("WRONG"), "{stdout}");
+    assert!(stdout.ends_with("not verified: interrupted\n"), "{stdout}");
 }
 
 #[test]

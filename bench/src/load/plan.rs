@@ -145,6 +145,12 @@ pub(crate) struct Share {
     pub(crate) idle: u32,
 }
 
+impl Share {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.producers.is_empty() && self.consumers.is_empty() && self.idle == 0
+    }
+}
+
 /// Distributes the run over the threads.
 pub(crate) fn shares(setup: &Setup, threads: usize) -> Vec<Share> {
     let mut shares: Vec<Share> = (0..threads).map(|_| Share::default()).collect();

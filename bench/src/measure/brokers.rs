@@ -96,12 +96,18 @@ impl<'a> BrokerMeter<'a> {
         }
     }
 
-    /// The summed usage, if it was measured, and warnings about it.
-    pub(crate) fn finish(self) -> (Option<Cost>, Vec<String>) {
+    /// The summed usage, if it was measured, and warnings about it. The cluster has `brokers`.
+    pub(crate) fn finish(self, brokers: usize) -> (Option<Cost>, Vec<String>) {
         let exited = |pid| format!("broker process {pid} exited; its cost counts until then");
         let mut warnings: Vec<String> = self.exited.iter().map(exited).collect();
-        if self.sources.pids.is_empty() && self.sources.metrics.is_empty() {
+        let measured = self.sources.pids.len() + self.sources.metrics.len();
+        if measured == 0 {
             return (None, warnings);
+        }
+        if measured < brokers {
+            warnings.push(format!(
+                "the cost is that of {measured} of the {brokers} brokers, but is divided by all records"
+            ));
         }
         let Some((from, until)) = self.from.zip(self.until) else {
             return (Some(Cost::default()), warnings);
@@ -202,8 +208,9 @@ mod tests {
         meter.start();
         child.wait().unwrap();
         meter.stop();
-        let (cost, warnings) = meter.finish();
+        let (cost, warnings) = meter.finish(3);
         assert!(cost.unwrap().rss_bytes > 0);
         assert!(warnings[0].contains(&format!("{} exited", pids[1])));
+        assert!(warnings[1].contains("2 of the 3 brokers"));
     }
 }

@@ -340,7 +340,9 @@ pub(crate) fn of_verification(verified: &Verified) -> String {
     for complaint in &complaints {
         text.push_str(&format!("WRONG: {complaint}\n"));
     }
-    if complaints.is_empty() {
+    if verified.first.ended == Ended::Interrupted {
+        text.push_str("not verified: interrupted\n");
+    } else if complaints.is_empty() {
         text.push_str("verified: nothing is wrong\n");
     }
     text

@@ -17,7 +17,7 @@ use super::phases::{Drain, Drained, Groups};
 use super::setup::SetupError;
 use super::timeline::Point;
 use crate::load::ledger::{DeliveryCheck, Produced};
-use crate::load::plan::{self, Control, Reading, Setup};
+use crate::load::plan::{self, Control, Reading, Setup, Share};
 use crate::load::thread::Message;
 use crate::measure::brokers::BrokerMeter;
 use crate::measure::interval::{INTERVAL_NANOS, Interval, PendingIntervals};
@@ -384,7 +384,8 @@ impl Runner<'_> {
         if self.ended == Ended::Completed && total.consumers_failed {
             self.ended = Ended::Failed;
         }
-        let (broker, warnings) = self.brokers.finish();
+        let (broker, mut warnings) = self.brokers.finish(target.brokers);
+        warnings.extend(unused_threads(&self.setup, threads));
         let pool = crate::load::sample(&workload);
         Outcome {
             target,
@@ -410,6 +411,18 @@ impl Runner<'_> {
             workload,
         }
     }
+}
+
+/// A warning if some threads had nothing to do, which makes a saturated generator look idle.
+fn unused_threads(setup: &Setup, threads: usize) -> Option<String> {
+    let shares = plan::shares(setup, threads).into_iter();
+    let unused = shares.filter(Share::is_empty).count();
+    (unused > 0).then(|| {
+        format!(
+            "{unused} of {threads} generator threads had no producer or consumer, so the others \
+             were busier than the share shown"
+        )
+    })
 }
 
 /// The length of the measurement window. `last` is when the last record was acknowledged or read.

@@ -75,7 +75,7 @@ pub(crate) fn verify(
         groups: first_pass.groups,
         first,
     };
-    if verified.first.ended == Ended::Incomplete {
+    if is_cut_short(&verified.first) {
         return Ok(verified);
     }
     let mut reading = Workload {
@@ -101,6 +101,12 @@ pub(crate) fn verify(
         .errors
         .extend(reread.failures.by_message.keys().cloned());
     verified.errors.extend(reread.lost_workers());
+    if is_cut_short(&reread) {
+        if verified.first.ended == Ended::Completed {
+            verified.first.ended = reread.ended;
+        }
+        return Ok(verified);
+    }
     verified.reread = Some(reread.delivery);
     live.say("reading at random offsets");
     match read_at_random(
@@ -117,6 +123,11 @@ pub(crate) fn verify(
         Err(error) => verified.errors.push(error.to_string()),
     }
     Ok(verified)
+}
+
+/// Whether a pass was stopped from outside. What it did not read is then not lost.
+fn is_cut_short(pass: &Outcome) -> bool {
+    matches!(pass.ended, Ended::Interrupted | Ended::Incomplete)
 }
 
 fn read_seed(workload: &Workload) -> u64 {
