@@ -94,12 +94,12 @@ fn list() -> Result<ExitCode, Failure> {
     print(&lines.collect::<String>())
 }
 
-/// The first signal ends the load, the second one the program.
+/// A signal ends the load. A second SIGINT ends the program; a second SIGTERM does not, because
+/// `timeout` sends it to both the process and its group.
 fn interruption() -> io::Result<Arc<AtomicBool>> {
     let interrupted = Arc::new(AtomicBool::new(false));
+    flag::register_conditional_shutdown(SIGINT, i32::from(INTERRUPTED), Arc::clone(&interrupted))?;
     for signal in [SIGINT, SIGTERM] {
-        let code = i32::from(INTERRUPTED);
-        flag::register_conditional_shutdown(signal, code, Arc::clone(&interrupted))?;
         flag::register(signal, Arc::clone(&interrupted))?;
     }
     // Closing the terminal ends the load too, so that topics and directories are deleted.

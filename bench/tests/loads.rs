@@ -254,3 +254,14 @@ fn existing_records_are_read_to_the_log_end() {
         assert!(output.contains(&format!("{stored} records in")), "{output}");
     }
 }
+
+#[test]
+fn a_load_without_producers_ends_after_its_number_of_records() {
+    let broker = FakeBroker::start(Fault::None, NEWEST);
+    broker.fill();
+    let (code, output) = bench(
+        &broker,
+        &format!("--producers 0 --consumers 2 --records {STORED}"),
+    );
+    assert!(code == Some(0) && output.contains("consumed"), "{output}");
+}

@@ -96,10 +96,10 @@ impl Context {
 
     pub(crate) fn fail(&self, why: &impl fmt::Display) {
         self.failures.borrow_mut().add(why);
-        self.note(format!("error: {why}"));
+        drop(self.out.send(Message::Error(why.to_string())));
     }
 
-    /// Shows a note to the user during the run.
+    /// Tells the user that requests are being retried.
     pub(crate) fn note(&self, what: String) {
         // Sending fails only if the runner has stopped listening.
         drop(self.out.send(Message::Note(what)));

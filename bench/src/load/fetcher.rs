@@ -364,7 +364,8 @@ impl Fetcher {
             counts.received += received.records;
             counts.received_bytes += received.bytes;
         });
-        let counted = if context.all_stamped {
+        // A load without producers reads the records of others, which lack this run's stamp.
+        let counted = if context.all_stamped && context.setup.workload.producers() > 0 {
             received.intended.len() as u64
         } else {
             received.records

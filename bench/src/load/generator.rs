@@ -111,7 +111,7 @@ impl Collector {
                 self.failed += 1;
                 Some(message)
             }
-            Message::Note(_) | Message::Assigned { .. } => Some(message),
+            Message::Note(_) | Message::Error(_) | Message::Assigned { .. } => Some(message),
         }
     }
 

@@ -30,7 +30,10 @@ const RECEIVE_BUFFERS: u16 = 512;
 pub(crate) enum Message {
     /// Everything is connected; members of groups may still be settling.
     Ready,
+    /// Requests are being retried.
     Note(String),
+    /// A client has given up on records, or altogether.
+    Error(String),
     /// A group member has received its assignment.
     Assigned {
         group: String,

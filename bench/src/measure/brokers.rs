@@ -4,6 +4,7 @@
 //! because a scrape costs the broker CPU time.
 
 use std::fs;
+use std::ops::Range;
 use std::thread;
 use std::time::Duration;
 
@@ -44,7 +45,8 @@ pub(crate) struct BrokerUsage {
 
 #[derive(Debug)]
 struct Sample {
-    at: u64,
+    /// From before the scrapes to after them.
+    during: Range<u64>,
     of_processes: Cost,
     scrapes: Result<Vec<Scrape>, String>,
 }
@@ -123,10 +125,12 @@ impl<'a> BrokerMeter<'a> {
 
     fn sample(&mut self) -> Sample {
         let at = now();
+        let of_processes = self.read_processes();
+        let scrapes = scrape_all(self.sources.metrics);
         Sample {
-            at,
-            of_processes: self.read_processes(),
-            scrapes: scrape_all(self.sources.metrics),
+            during: at..now(),
+            of_processes,
+            scrapes,
         }
     }
 
@@ -149,7 +153,7 @@ impl<'a> BrokerMeter<'a> {
 }
 
 fn usage_between(from: Sample, until: Sample, targets: &[String]) -> Result<Cost, String> {
-    let elapsed = Duration::from_nanos(until.at.saturating_sub(from.at));
+    let elapsed = Duration::from_nanos(until.during.start.saturating_sub(from.during.end));
     let mut total = until.of_processes - from.of_processes;
     let scrapes = from.scrapes?.into_iter().zip(until.scrapes?);
     for (target, (first, last)) in targets.iter().zip(scrapes) {

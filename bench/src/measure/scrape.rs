@@ -83,7 +83,7 @@ impl Scrape {
     /// Whether the process restarted since a scrape that ended `elapsed` ago, which reset its
     /// counters.
     pub(crate) fn has_restarted_since(&self, earlier: &Self, elapsed: Duration) -> bool {
-        /// The uptime may be rounded to seconds, and a scrape takes time.
+        /// The uptime may be rounded to seconds.
         const TOLERANCE_SECONDS: f64 = 2.0;
         let uptimes = self.uptime.zip(earlier.uptime);
         let is_younger = uptimes

@@ -49,6 +49,17 @@ pub(crate) struct Drain {
     progressed: u64,
 }
 
+/// How many of the received records may be other than the expected ones.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Surplus {
+    None,
+    /// Retries, rebalances and aborted transactions may have added some.
+    Few,
+    /// Brokers may have stored any of the records that producers gave up on, so no count shows that
+    /// all acknowledged records have arrived.
+    Unknown,
+}
+
 /// What draining has come to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Drained {
@@ -66,12 +77,12 @@ impl Drain {
         }
     }
 
-    /// `expected` records are to be read in all; `uncertain` when there may be more.
+    /// `expected` records are to be read in all. `timeout` is how long to wait for the next one.
     pub(crate) fn poll(
         &mut self,
         received: u64,
         expected: u64,
-        uncertain: bool,
+        surplus: Surplus,
         now: u64,
         timeout: u64,
     ) -> Drained {
@@ -80,7 +91,12 @@ impl Drain {
             self.progressed = now;
         }
         let idle_time = now.saturating_sub(self.progressed);
-        if received >= expected && (!uncertain || idle_time >= QUIET_NANOS) {
+        let quiet_time = match surplus {
+            Surplus::None => 0,
+            Surplus::Few => QUIET_NANOS,
+            Surplus::Unknown => timeout,
+        };
+        if received >= expected && idle_time >= quiet_time {
             return Drained::Complete;
         }
         if received < expected && idle_time >= timeout {
@@ -111,28 +127,44 @@ mod tests {
     }
 
     #[test]
+    fn after_failed_records_the_count_alone_does_not_end_draining() {
+        let mut drain = Drain::begin(0);
+        let mut poll = |received, second| {
+            drain.poll(received, 10, Surplus::Unknown, second * SECOND, 5 * SECOND)
+        };
+        assert_eq!(
+            [poll(12, 0), poll(12, 4), poll(30, 6)],
+            [Drained::InProgress; 3]
+        );
+        assert_eq!(poll(30, 11), Drained::Complete);
+    }
+
+    #[test]
     fn draining_ends_with_everything_or_without_progress() {
         let mut drain = Drain::begin(0);
         assert_eq!(
-            drain.poll(5, 10, false, 1, 10 * SECOND),
-            Drained::InProgress
-        );
-        assert_eq!(drain.poll(10, 10, false, 2, 10 * SECOND), Drained::Complete);
-        assert_eq!(
-            drain.poll(11, 10, true, SECOND, 10 * SECOND),
+            drain.poll(5, 10, Surplus::None, 1, 10 * SECOND),
             Drained::InProgress
         );
         assert_eq!(
-            drain.poll(11, 10, true, 3 * SECOND, 10 * SECOND),
+            drain.poll(10, 10, Surplus::None, 2, 10 * SECOND),
+            Drained::Complete
+        );
+        assert_eq!(
+            drain.poll(11, 10, Surplus::Few, SECOND, 10 * SECOND),
+            Drained::InProgress
+        );
+        assert_eq!(
+            drain.poll(11, 10, Surplus::Few, 3 * SECOND, 10 * SECOND),
             Drained::Complete
         );
         let mut drain = Drain::begin(0);
         assert_eq!(
-            drain.poll(5, 10, false, SECOND, SECOND),
+            drain.poll(5, 10, Surplus::None, SECOND, SECOND),
             Drained::InProgress
         );
         assert_eq!(
-            drain.poll(5, 10, false, 2 * SECOND, SECOND),
+            drain.poll(5, 10, Surplus::None, 2 * SECOND, SECOND),
             Drained::Stalled
         );
     }

@@ -13,7 +13,7 @@ use super::generators::{self, Event, Generator};
 use super::live::Live;
 use super::options::RunOptions;
 use super::outcome::{Ended, Outcome, Target};
-use super::phases::{Drain, Drained, Groups};
+use super::phases::{Drain, Drained, Groups, Surplus};
 use super::setup::SetupError;
 use super::timeline::Point;
 use crate::load::ledger::{DeliveryCheck, Produced};
@@ -49,8 +49,7 @@ struct Runner<'a> {
     phase: Phase,
     groups: Groups,
     members: usize,
-    /// A group rebalanced during the run, so its members may have read some records twice.
-    has_rebalanced: bool,
+    surplus: Surplus,
     generators: Vec<Generator>,
     began: u64,
     phase_began: u64,
@@ -101,7 +100,11 @@ pub(crate) fn run_expecting(
         phase: Phase::Connecting,
         groups,
         members,
-        has_rebalanced: false,
+        surplus: if setup.workload.abort_ratio > 0.0 {
+            Surplus::Few
+        } else {
+            Surplus::None
+        },
         generators,
         began: 0,
         phase_began: now(),
@@ -146,13 +149,21 @@ impl Runner<'_> {
             Message::Note(text) => {
                 let text = generator.label(&text);
                 self.note(text);
+                self.surplus = self.surplus.max(Surplus::Few);
+            }
+            Message::Error(text) => {
+                let text = generator.label(&format!("error: {text}"));
+                self.note(text);
+                self.surplus = Surplus::Unknown;
             }
             Message::Assigned {
                 group,
                 member,
                 partitions,
             } => {
-                self.has_rebalanced |= self.began > 0;
+                if self.began > 0 {
+                    self.surplus = self.surplus.max(Surplus::Few);
+                }
                 self.groups.assigned(group, member, partitions, now());
             }
             Message::Interval { number, interval } => self.add_interval(number, &interval),
@@ -310,14 +321,20 @@ impl Runner<'_> {
         let expected = self.control.expected.load(Ordering::Relaxed);
         let received = self.control.received.load(Ordering::Relaxed);
         let timeout = u64::try_from(self.options.give_up.as_nanos()).unwrap_or(u64::MAX);
-        let uncertain = self.setup.workload.abort_ratio > 0.0
-            || self.has_rebalanced
-            || self.ended != Ended::Completed;
+        if self.ended != Ended::Completed {
+            self.surplus = self.surplus.max(Surplus::Few);
+        }
         let Phase::Draining(drain) = &mut self.phase else {
             return;
         };
         let timeout = timeout.max(INTERVAL_NANOS);
-        let drained = drain.poll(received, expected * subscriptions, uncertain, now, timeout);
+        let drained = drain.poll(
+            received,
+            expected * subscriptions,
+            self.surplus,
+            now,
+            timeout,
+        );
         if drained == Drained::InProgress && subscriptions > 0 {
             return;
         }
@@ -402,7 +419,8 @@ impl Runner<'_> {
             is_accounted,
             has_unstamped: pool.has_unstamped,
             timeline: self.timeline,
-            broker,
+            // The records of a lost worker are not counted, so a cost per record would be too high.
+            broker: broker.filter(|_| self.ended != Ended::Incomplete),
             generator: total.cost,
             compressibility: pool.compressibility,
             mean_value_bytes: pool.mean_bytes,

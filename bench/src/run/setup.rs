@@ -93,6 +93,8 @@ async fn prepare_on(
     let producer = ProducerConfig::new(&workload.producer_config).map_err(SetupError::Workload)?;
     let consumer = ConsumerConfig::new(&workload.consumer_config).map_err(SetupError::Workload)?;
     let mut first = options.connector.open_any(ring).await?;
+    // If the broker refuses this client, it does so before there are topics to delete.
+    let identity = cluster::identity(&mut first).await?;
     let run = run_number();
     let names = if workload.existing_topics.is_empty() {
         *created_topics = (0..workload.topics)
@@ -118,7 +120,7 @@ async fn prepare_on(
     } else {
         ends.clone()
     };
-    let target = describe(&mut first, options, &topics).await;
+    let target = describe(&mut first, identity, options, &topics).await;
     let partitions: usize = topics.iter().map(|topic| topic.leaders.len()).sum();
     let setup = Setup {
         workload: Workload {
@@ -142,8 +144,12 @@ async fn prepare_on(
 
 /// Describes the cluster. Errors are ignored, so that a broker without these APIs can still be
 /// measured.
-async fn describe(first: &mut Connection, options: &RunOptions, topics: &[Topic]) -> Target {
-    let identity = cluster::identity(first).await.unwrap_or_default();
+async fn describe(
+    first: &mut Connection,
+    identity: cluster::Identity,
+    options: &RunOptions,
+    topics: &[Topic],
+) -> Target {
     let topic = topics.first().map(|topic| topic.name.as_str());
     let (mut broker_config, mut topic_config) = (BTreeMap::new(), BTreeMap::new());
     // A broker describes only itself, and the id of this one is not known.
