@@ -66,7 +66,12 @@ pub(crate) fn verify(
     let groups = has_groups(options)?;
     first_pass.groups &= groups;
     let (setup, target, _topics) = setup::prepare(&first_pass, options)?;
-    let (run, topics, starts) = (setup.run, setup.topics.clone(), setup.starts.clone());
+    let (run, starts) = (setup.run, setup.starts.clone());
+    let names = setup
+        .topics
+        .iter()
+        .map(|topic| topic.name.clone())
+        .collect();
     let first = runner::run(setup, target, options, live, interrupted)?;
     let mut verified = Verified {
         reread: None,
@@ -84,7 +89,7 @@ pub(crate) fn verify(
         groups: false,
         idle_connections: 0,
         records: None,
-        existing_topics: topics.iter().map(|topic| topic.name.clone()).collect(),
+        existing_topics: names,
         ..first_pass
     };
     reading
@@ -94,7 +99,8 @@ pub(crate) fn verify(
     let (mut setup, target, _) = setup::prepare(&reading, options)?;
     setup.run = run;
     setup.starts.clone_from(&starts);
-    let ends = setup.ends.clone();
+    // The leaders may have changed since the first pass began.
+    let (topics, ends) = (setup.topics.clone(), setup.ends.clone());
     let expected = verified.first.produced.clone();
     let reread = runner::run_expecting(setup, target, options, live, interrupted, expected)?;
     verified
