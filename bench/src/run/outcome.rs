@@ -11,6 +11,8 @@ use crate::workload::Workload;
 
 /// From this share of its cores on the generator itself may have been the limit.
 const BUSY_SHARE: f64 = 0.8;
+/// Consumers that read less than this share of the records in the measured time have fallen behind.
+const CONSUMED_SHARE_MIN: f64 = 0.9;
 
 /// Why a run ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -221,5 +223,40 @@ impl Outcome {
             crate::workload::client_config::ProducerConfig::new(&self.workload.producer_config)
                 .is_ok_and(|config| config.idempotent);
         self.workload.groups || (self.counts.retries > 0 && !is_idempotent)
+    }
+}
+
+/// Describes consumers that fell behind the producers. The brokers then did less work in the
+/// measured time than the producers' rate suggests.
+pub(crate) fn consumer_lag(workload: &Workload, counts: &Counts) -> Option<String> {
+    let expected = counts.acked * u64::from(workload.subscriptions_per_topic);
+    // A backlog is intended, and a load of a few records ends before any can be read.
+    let is_steady = workload.consumer_backlog_size_gb == 0.0 && workload.records.is_none();
+    let share = counts.received as f64 / expected as f64;
+    (is_steady && expected > 0 && share < CONSUMED_SHARE_MIN).then(|| {
+        let percent = share * 100.0;
+        format!("consumers fell behind, and read at {percent:.0} % of the producers' rate")
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn consumers_lag_if_the_subscriptions_read_less_than_was_acknowledged() {
+        let lag = |yaml: &str, received| {
+            let counts = Counts {
+                acked: 100,
+                received,
+                ..Counts::default()
+            };
+            consumer_lag(&Workload::parse(yaml).unwrap(), &counts)
+        };
+        let two = "subscriptionsPerTopic: 2";
+        assert!(lag(two, 140).unwrap().contains("at 70 %"));
+        assert_eq!(lag(two, 190), None);
+        assert_eq!(lag(&format!("{two}\nconsumerBacklogSizeGB: 1"), 0), None);
+        assert_eq!(lag("subscriptionsPerTopic: 0", 0), None);
     }
 }

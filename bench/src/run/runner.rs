@@ -12,7 +12,7 @@ use super::faults::Faults;
 use super::generators::{self, Event, Generator};
 use super::live::Live;
 use super::options::RunOptions;
-use super::outcome::{Ended, Outcome, Target};
+use super::outcome::{Ended, Outcome, Target, consumer_lag};
 use super::phases::{Drain, Drained, Groups, Surplus};
 use super::setup::SetupError;
 use super::timeline::Point;
@@ -403,6 +403,7 @@ impl Runner<'_> {
         }
         let (broker, mut warnings) = self.brokers.finish(target.brokers);
         warnings.extend(unused_threads(&self.setup, threads));
+        warnings.extend(consumer_lag(&workload, &total.counts));
         let pool = crate::load::sample(&workload);
         Outcome {
             target,

@@ -5,7 +5,7 @@ use crate::local::figures::{broker_cpu_seconds, grouped, is_shortened, median, p
 use crate::local::layout::Layout;
 use crate::local::site::Site;
 use crate::local::{load, production};
-use crate::run::outcome::Outcome;
+use crate::run::outcome::{Outcome, consumer_lag};
 use crate::workload::{Workload, presets};
 
 const SMALL_RUNS: usize = 3;
@@ -30,12 +30,15 @@ pub(super) fn production(site: &Site<'_>, layout: Layout, scale: f64) -> Result<
     let whole = production::workload(site.cores.count, false)?;
     let workload = shortened(&whole, scale.max(PRODUCTION_SCALE_MIN));
     let outcome = load::measure(site, layout, &workload)?;
-    let conditions = format!(
+    let mut conditions = format!(
         "the preset {}, {}; CPU time of all brokers; all {} acknowledged records were consumed",
         workload.name,
         describe(&outcome.workload),
         grouped(outcome.delivery.acked as f64)
     );
+    if let Some(lag) = consumer_lag(&outcome.workload, &outcome.counts) {
+        conditions = format!("{conditions}, but {lag}");
+    }
     throughput(&[outcome], &workload, conditions)
 }
 

@@ -5,7 +5,7 @@ use serde::Serialize;
 use crate::local::figures::{broker_cpu_seconds, is_shortened, median, p99_ms};
 use crate::local::layout::Layout;
 use crate::local::site::Machine;
-use crate::run::outcome::Outcome;
+use crate::run::outcome::{Outcome, consumer_lag};
 use crate::workload::Workload;
 
 /// Shards and cores that are busy for less of their time than this were waiting for something else.
@@ -30,6 +30,8 @@ pub(super) struct Sample {
     pub(super) is_generator_busy: bool,
     #[serde(skip)]
     pub(super) is_shortened: bool,
+    #[serde(skip)]
+    pub(super) has_consumer_lag: bool,
 }
 
 /// Why a row may not show what its shards can do.
@@ -41,6 +43,7 @@ pub(super) enum Limit {
     Waiting,
     Partitions,
     Rate,
+    Consumers,
     Space,
 }
 
@@ -85,6 +88,7 @@ impl Sample {
             generator_busy: outcome.generator_share(),
             is_generator_busy: outcome.is_generator_busy(),
             is_shortened: is_shortened(outcome, planned),
+            has_consumer_lag: consumer_lag(&outcome.workload, &outcome.counts).is_some(),
         })
     }
 
@@ -100,6 +104,7 @@ impl Sample {
             generator_busy: of(|run| run.generator_busy),
             is_generator_busy: runs.iter().any(|run| run.is_generator_busy),
             is_shortened: runs.iter().any(|run| run.is_shortened),
+            has_consumer_lag: runs.iter().any(|run| run.has_consumer_lag),
         }
     }
 }
@@ -127,6 +132,10 @@ impl Limit {
                 "There are fewer replicas than shards, so some shards own none: see --partitions.",
             ),
             Self::Rate => ("rate", "The brokers did not sustain the offered rate."),
+            Self::Consumers => (
+                "consumers",
+                "The consumers fell behind, so the rate is only that of the producers.",
+            ),
             Self::Space => (
                 "space",
                 "The load was shortened to fit the free disk space.",
@@ -185,6 +194,7 @@ impl Results {
                 partitions * self.replicas() < layout.all_shards(),
             ),
             (Limit::Rate, !workload.is_closed() && is_behind),
+            (Limit::Consumers, sample.has_consumer_lag),
             (Limit::Space, sample.is_shortened),
         ];
         let found = all.into_iter().filter(|(_, applies)| *applies);
