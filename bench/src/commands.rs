@@ -6,14 +6,12 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
-use signal_hook::flag;
-
 use crate::arguments::{
     Command, CompareArguments, DEFAULT_SLO, PayloadsArguments, RunArguments, SearchArguments,
     SelfTestArguments, TargetArguments, WorkerArguments,
 };
 use crate::compare::{self, Limits};
+use crate::interrupt::interruption;
 use crate::load::results::Results;
 use crate::local::{headline, scale};
 use crate::measure::interval::Series;
@@ -92,21 +90,6 @@ fn print(text: &str) -> Result<ExitCode, Failure> {
 fn list() -> Result<ExitCode, Failure> {
     let lines = presets::list().map(|(name, about)| format!("{name:<28}{about}\n"));
     print(&lines.collect::<String>())
-}
-
-/// A signal ends the load. A second SIGINT ends the program; a second SIGTERM does not, because
-/// `timeout` sends it to both the process and its group.
-fn interruption() -> io::Result<Arc<AtomicBool>> {
-    let interrupted = Arc::new(AtomicBool::new(false));
-    flag::register_conditional_shutdown(SIGINT, i32::from(INTERRUPTED), Arc::clone(&interrupted))?;
-    for signal in [SIGINT, SIGTERM] {
-        flag::register(signal, Arc::clone(&interrupted))?;
-    }
-    // Closing the terminal ends the load too, so that topics and directories are deleted.
-    if !host::is_ignored(SIGHUP) {
-        flag::register(SIGHUP, Arc::clone(&interrupted))?;
-    }
-    Ok(interrupted)
 }
 
 fn quick(target: &TargetArguments) -> Result<ExitCode, Failure> {

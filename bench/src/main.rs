@@ -9,6 +9,7 @@ mod arguments;
 mod client;
 mod commands;
 mod compare;
+mod interrupt;
 mod load;
 mod local;
 mod measure;

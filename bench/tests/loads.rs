@@ -225,6 +225,37 @@ fn a_request_timeout_names_the_broker_and_the_setting() {
 }
 
 #[test]
+fn records_that_fail_after_the_measured_time_are_counted() {
+    let broker = FakeBroker::start(Fault::IgnoresProduce, NEWEST);
+    let load = "--rate 100 --warm-up 0s --duration 0.1s --give-up 0s -P request.timeout.ms=1000";
+    let (code, output) = bench(&broker, load);
+    let expected = "10 records were not acknowledged";
+    assert!(code == Some(1) && output.contains(expected), "{output}");
+}
+
+#[test]
+fn without_acknowledgements_a_broker_that_stops_reading_ends_the_run() {
+    let broker = FakeBroker::start(Fault::IgnoresProduce, NEWEST);
+    let load = "--closed --duration 1h --give-up 0s -P acks=0 -P request.timeout.ms=100";
+    let (code, output) = bench(&broker, load);
+    let expected = "request not sent within 100 ms";
+    assert!(code == Some(1) && output.contains(expected), "{output}");
+}
+
+#[test]
+fn a_later_sigterm_ends_a_run_that_waits_for_a_broker() {
+    let broker = FakeBroker::start(Fault::IgnoresProduce, NEWEST);
+    let mut command = Command::new(env!("CARGO_BIN_EXE_millrace-bench"));
+    command.args(["run", "--closed", "--topic", TOPIC]);
+    command.args(PLAIN.split(' '));
+    command.args(["--bootstrap", &format!("127.0.0.1:{}", broker.port)]);
+    let fault = "1s: exec >&- 2>&-; while kill $PPID; do sleep 0.1; done";
+    let done = command.args(["--fault", fault]).output().unwrap();
+    let report = String::from_utf8_lossy(&done.stdout);
+    assert_eq!((done.status.code(), &*report), (Some(130), ""));
+}
+
+#[test]
 fn lost_duplicated_and_corrupt_records_are_detected() {
     for (fault, expected) in [
         (Fault::LosesBatches, "records were acknowledged and lost"),

@@ -86,6 +86,12 @@ impl Context {
         }
     }
 
+    /// Counts failed records, also outside the measured time: a producer may give up long after it.
+    pub(crate) fn count_failed(&self, records: u64) {
+        self.interval.borrow_mut().counts.failed += records;
+        self.counts.borrow_mut().failed += records;
+    }
+
     /// Records latencies of what was due at `intended`.
     pub(crate) fn record(&self, intended: u64, record: impl Fn(&mut Series)) {
         record(&mut self.interval.borrow_mut().series);

@@ -55,6 +55,11 @@ pub(super) fn describe_refusal(partition: i32, refusal: ResponseError) -> String
     format!("partition {partition}: {refusal}")
 }
 
+fn request_timeout(producer: &Producer) -> Duration {
+    let millis = producer.context.setup.producer.request_timeout_ms;
+    Duration::from_millis(u64::try_from(millis).unwrap_or(30_000))
+}
+
 /// Why a link has stopped sending. Nothing is in flight then.
 #[derive(Debug)]
 enum Pause {
@@ -368,11 +373,14 @@ impl Link {
             .borrow_mut()
             .push_back(InFlight { batches, sent });
         self.sent.raise();
-        outlet.send_parts(parts).await?;
-        if producer.options.acks == 0
-            && let Some(request) = self.in_flight.borrow_mut().pop_back()
-        {
-            // With `acks=0` there is no response.
+        if producer.options.acks != 0 {
+            return Ok(outlet.send_parts(parts).await?);
+        }
+        // With `acks=0` there is no response, so the timeout applies to sending.
+        let limit = request_timeout(producer);
+        let sending = tasks::timeout(limit, outlet.send_parts(parts)).await;
+        sending.map_err(|_| self.timed_out("request not sent", limit))??;
+        if let Some(request) = self.in_flight.borrow_mut().pop_back() {
             let now = now();
             producer.context.count(now, |counts| counts.requests += 1);
             for (lane, batch) in request.batches {
@@ -400,15 +408,13 @@ impl Link {
         inlet: &mut ReadHalf,
         version: i16,
     ) -> Result<Pause, LinkError> {
-        let limit =
-            u64::try_from(producer.context.setup.producer.request_timeout_ms).unwrap_or(30_000);
-        let limit = Duration::from_millis(limit);
+        let limit = request_timeout(producer);
         loop {
             while self.in_flight.borrow().is_empty() || producer.options.acks == 0 {
                 self.sent.wait().await;
             }
             let frame = tasks::timeout(limit, inlet.frame_without_limit()).await;
-            let frame = frame.map_err(|_| self.timed_out(limit))??;
+            let frame = frame.map_err(|_| self.timed_out("no response", limit))??;
             let response = inlet.decode::<ProduceRequest>(frame, version)?;
             let Some(request) = self.in_flight.borrow_mut().pop_front() else {
                 return Err(LinkError::Mismatch);
@@ -421,9 +427,9 @@ impl Link {
         }
     }
 
-    fn timed_out(&self, limit: Duration) -> ConnectionError {
+    fn timed_out(&self, what: &str, limit: Duration) -> ConnectionError {
         let what = format!(
-            "no response within {} ms (request.timeout.ms)",
+            "{what} within {} ms (request.timeout.ms)",
             limit.as_millis()
         );
         ConnectionError::Io {

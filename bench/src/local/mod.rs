@@ -11,7 +11,7 @@ mod progress;
 pub(crate) mod scale;
 mod settings;
 mod site;
-mod time;
+pub(crate) mod time;
 
 use std::io::{self, Write};
 use std::process::ExitCode;

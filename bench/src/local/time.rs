@@ -13,6 +13,6 @@ pub(super) fn since(began: Duration) -> Duration {
     clippy::disallowed_methods,
     reason = "no task runs on this thread meanwhile"
 )]
-pub(super) fn sleep(time: Duration) {
+pub(crate) fn sleep(time: Duration) {
     std::thread::sleep(time);
 }
