@@ -10,7 +10,7 @@ use crate::workload::{Workload, presets};
 
 const SMALL_RUNS: usize = 3;
 /// A new replicated topic can take a second or two to acknowledge its first records.
-const PRODUCTION_SCALE_MIN: f64 = 0.2;
+const PRODUCTION_SCALE_MIN: f64 = 0.4;
 const LATENCY_RATE: f64 = 54_000.0;
 /// Below this share of the offered rate, the latency is that of a growing queue.
 const SUSTAINED_SHARE: f64 = 0.95;
@@ -27,7 +27,12 @@ pub(super) fn small(site: &Site<'_>, layout: Layout, scale: f64) -> Result<Measu
 }
 
 pub(super) fn production(site: &Site<'_>, layout: Layout, scale: f64) -> Result<Measured, String> {
-    let whole = production::workload(site.cores.count, false)?;
+    // The times of `scripts/compare-production`, which measures the published figures.
+    let whole = Workload {
+        warmup_duration_minutes: 3.0 / 60.0,
+        test_duration_minutes: 8.0 / 60.0,
+        ..production::workload(site.cores.count, false)?
+    };
     let workload = shortened(&whole, scale.max(PRODUCTION_SCALE_MIN));
     let outcome = load::measure(site, layout, &workload)?;
     let mut conditions = format!(

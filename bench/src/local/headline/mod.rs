@@ -100,7 +100,8 @@ fn title(step: Step) -> &'static str {
 fn expected_seconds(step: Step) -> f64 {
     match step {
         Step::Small | Step::Latency => 25.0,
-        Step::Recovery | Step::Production => 30.0,
+        Step::Recovery => 45.0,
+        Step::Production => 20.0,
         Step::Connections => 3.0,
     }
 }
