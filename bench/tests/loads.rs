@@ -233,6 +233,15 @@ fn records_that_fail_after_the_measured_time_are_counted() {
     assert!(code == Some(1) && output.contains(expected), "{output}");
 }
 
+/// They explain duplicates, which the account counts for the whole run.
+#[test]
+fn retries_after_the_measured_time_are_counted() {
+    let broker = FakeBroker::start(Fault::IgnoresProduce, NEWEST);
+    let load = "--rate 10 --warm-up 0s --duration 0.1s --give-up 1s -P request.timeout.ms=1000";
+    let (_, output) = bench(&broker, &format!("{load} --json"));
+    assert!(output.contains(r#""retries": 1,"#), "{output}");
+}
+
 #[test]
 fn without_acknowledgements_a_broker_that_stops_reading_ends_the_run() {
     let broker = FakeBroker::start(Fault::IgnoresProduce, NEWEST);

@@ -86,10 +86,10 @@ impl Context {
         }
     }
 
-    /// Counts failed records, also outside the measured time: a producer may give up long after it.
-    pub(crate) fn count_failed(&self, records: u64) {
-        self.interval.borrow_mut().counts.failed += records;
-        self.counts.borrow_mut().failed += records;
+    /// Counts an event that the account depends on, also outside the measured time.
+    pub(crate) fn count_always(&self, add: impl Fn(&mut Counts)) {
+        add(&mut self.interval.borrow_mut().counts);
+        add(&mut self.counts.borrow_mut());
     }
 
     /// Records latencies of what was due at `intended`.

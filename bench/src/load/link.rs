@@ -355,7 +355,7 @@ impl Link {
         {
             batches.extend(retries.pop_front());
         }
-        producer.context.count(at, |counts| counts.retries += 1);
+        producer.context.count_always(|counts| counts.retries += 1);
         batches
     }
 

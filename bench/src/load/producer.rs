@@ -401,7 +401,8 @@ impl Producer {
     /// Handles a batch that failed with a non-retriable error.
     pub(crate) fn on_batch_failed(&self, batch: &Batch) {
         self.accumulator.borrow_mut().complete(batch);
-        self.context.count_failed(batch.records());
+        self.context
+            .count_always(|counts| counts.failed += batch.records());
         self.wake_if_drained();
     }
 
@@ -477,7 +478,8 @@ impl Producer {
         unacknowledged += self.accumulator.borrow_mut().abandon();
         let stored = self.stored.borrow();
         unacknowledged += stored.iter().map(|(_, batch)| batch.records()).sum::<u64>();
-        self.context.count_failed(unacknowledged);
+        self.context
+            .count_always(|counts| counts.failed += unacknowledged);
         let mut produced = self.context.produced.borrow_mut();
         for (partition, produced_records) in (0..).zip(self.produced_records.take()) {
             if produced_records.acked.len() + produced_records.aborted.len() > 0 {

@@ -216,13 +216,17 @@ impl Outcome {
         complaints
     }
 
-    /// Without idempotence a repeated batch may be stored twice; members of a group read again
-    /// what was not committed.
-    pub(crate) fn may_duplicate(&self) -> bool {
+    /// Members of a group read again what was not committed.
+    fn may_duplicate(&self) -> bool {
+        self.workload.groups || self.may_store_twice()
+    }
+
+    /// Without idempotence a repeated batch may be stored twice.
+    pub(crate) fn may_store_twice(&self) -> bool {
         let is_idempotent =
             crate::workload::client_config::ProducerConfig::new(&self.workload.producer_config)
                 .is_ok_and(|config| config.idempotent);
-        self.workload.groups || (self.counts.retries > 0 && !is_idempotent)
+        self.counts.retries > 0 && !is_idempotent
     }
 }
 

@@ -40,7 +40,7 @@ impl Verified {
     pub(crate) fn complaints(&self) -> Vec<String> {
         let mut complaints = self.first.complaints();
         if let Some(reread) = &self.reread
-            && reread.is_violated(self.first.may_duplicate())
+            && reread.is_violated(self.first.may_store_twice())
         {
             let (lost, duplicated) = (reread.lost, reread.duplicated);
             let (out_of_order, corrupt) = (reread.out_of_order, reread.corrupt);
