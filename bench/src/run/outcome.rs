@@ -16,8 +16,10 @@ const CONSUMED_SHARE_MIN: f64 = 0.9;
 
 /// Why a run ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[cfg_attr(test, derive(Default))]
 pub(crate) enum Ended {
     /// The run completed.
+    #[cfg_attr(test, default)]
     Completed,
     /// The user stopped it.
     Interrupted,
@@ -63,6 +65,7 @@ pub(crate) struct WorkerPart {
 }
 
 #[derive(Debug, Clone)]
+#[cfg_attr(test, derive(Default))]
 pub(crate) struct Outcome {
     pub(crate) workload: Workload,
     pub(crate) target: Target,

@@ -24,6 +24,7 @@ const RANDOM_READS: usize = 200;
 const RANDOM_READ_BYTES: i32 = 64 << 10;
 
 #[derive(Debug)]
+#[cfg_attr(test, derive(Default))]
 pub(crate) struct Verified {
     /// While it was written.
     pub(crate) first: Outcome,
@@ -231,4 +232,20 @@ async fn read_one(
         return Err(failed(&"no record where one was written"));
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_consumer_group_does_not_excuse_a_record_that_is_stored_twice() {
+        let mut verified = Verified::default();
+        verified.first.workload.groups = true;
+        verified.first.delivery.duplicated = 1;
+        verified.reread = Some(DeliveryCheck::default());
+        assert_eq!(verified.complaints(), Vec::<String>::new());
+        verified.reread = Some(verified.first.delivery);
+        assert!(verified.complaints()[0].contains("1 twice"));
+    }
 }
