@@ -148,12 +148,20 @@ impl Connector {
             .as_ref()
             .is_some_and(|config| config.client_auth_cert_resolver.has_certs());
         let mechanism = credentials.as_ref().map(|found| found.mechanism().name());
-        match (tls, mechanism) {
-            (None, None) => "PLAINTEXT".to_owned(),
-            (None, Some(mechanism)) => format!("SASL_PLAINTEXT ({mechanism})"),
-            (Some(_), Some(mechanism)) => format!("SASL_SSL ({mechanism})"),
-            (Some(_), None) if has_certificate => "SSL (mTLS)".to_owned(),
-            (Some(_), None) => "SSL".to_owned(),
+        let protocol = security_protocol(&self.security);
+        match mechanism.or_else(|| has_certificate.then_some("mTLS")) {
+            Some(authentication) => format!("{protocol} ({authentication})"),
+            None => protocol.to_owned(),
         }
+    }
+}
+
+/// The value of `security.protocol`.
+pub(crate) fn security_protocol(security: &Security) -> &'static str {
+    match (&security.tls, &security.credentials) {
+        (None, None) => "PLAINTEXT",
+        (None, Some(_)) => "SASL_PLAINTEXT",
+        (Some(_), None) => "SSL",
+        (Some(_), Some(_)) => "SASL_SSL",
     }
 }

@@ -14,8 +14,7 @@ use super::messages::{
     Assignment, Body, Greeting, Orders, Part, Request, Response, Totals, VERSION,
 };
 use super::secret::Secret;
-use super::worker::protocol_of;
-use crate::client::connector::Connector;
+use crate::client::connector::{Connector, security_protocol};
 use crate::load::plan::{Control, Setup};
 use crate::load::thread::Message;
 use crate::measure::now;
@@ -95,10 +94,11 @@ impl Reserved {
         if greeting.version != VERSION {
             return Err(WorkerError::Version(greeting.version));
         }
-        if greeting.security_protocol != protocol_of(connector) {
+        let protocol = security_protocol(&connector.security);
+        if greeting.security_protocol != protocol {
             return Err(WorkerError::Security {
                 worker: greeting.security_protocol,
-                coordinator: protocol_of(connector),
+                coordinator: protocol.to_owned(),
             });
         }
         if greeting.is_busy {

@@ -14,7 +14,7 @@ use std::time::Duration;
 use super::channel::{self, ChannelError, Reader, Role, Writer};
 use super::messages::{Assignment, Body, Greeting, Request, Response, Totals, VERSION};
 use super::secret::Secret;
-use crate::client::connector::Connector;
+use crate::client::connector::security_protocol;
 use crate::load::generator;
 use crate::load::plan::{self, Control};
 use crate::load::results::Results;
@@ -90,13 +90,9 @@ impl Worker {
     ) -> Result<(), ChannelError> {
         let (reader, mut writer) = channel::open(stream, &self.secret, Role::Worker)?;
         let is_reserved = self.reserve();
-        let connector = Connector {
-            bootstrap: String::new(),
-            security: self.security.clone(),
-        };
         let greeted = writer.send(&Greeting {
             version: VERSION.to_owned(),
-            security_protocol: protocol_of(&connector),
+            security_protocol: security_protocol(&self.security).to_owned(),
             is_busy: !is_reserved,
         });
         if is_reserved {
@@ -182,12 +178,6 @@ impl Worker {
             thread: generator::start(shares, &setup, control, forward),
         })
     }
-}
-
-/// The security protocol, without the mechanism.
-pub(super) fn protocol_of(connector: &Connector) -> String {
-    let name = connector.security_name();
-    name.split(' ').next().unwrap_or_default().to_owned()
 }
 
 fn send_all(mut writer: Writer, bodies: &Receiver<Body>, control: &Control) {

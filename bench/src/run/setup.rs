@@ -13,7 +13,7 @@ use runtime::tasks;
 use super::options::RunOptions;
 use super::outcome::Target;
 use crate::client::cluster::{self, ClusterError, EARLIEST, LATEST, NewTopics, Topic};
-use crate::client::connector::Connector;
+use crate::client::connector::{Connector, security_protocol};
 use crate::load::plan::Setup;
 use crate::measure::now;
 use crate::workload::Workload;
@@ -66,10 +66,10 @@ pub(crate) fn prepare<'a>(
     options: &'a RunOptions,
 ) -> Result<(Setup, Target, CreatedTopics<'a>), SetupError> {
     workload.check().map_err(SetupError::Workload)?;
-    let actual = options.connector.security_name();
     if let Some(needed) = workload.security_protocol.clone()
-        && actual.split(' ').next() != Some(&needed)
+        && needed != security_protocol(&options.connector.security)
     {
+        let actual = options.connector.security_name();
         return Err(SetupError::Security { needed, actual });
     }
     let shards = options.cost_sources().check();
