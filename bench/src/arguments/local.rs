@@ -71,7 +71,7 @@ pub(crate) struct HeadlineArguments {
     /// Run only these steps
     #[arg(long, value_name = "NAME,...", value_delimiter = ',')]
     pub(crate) only: Vec<Step>,
-    /// Shards of each broker [default: as for the published figures]
+    /// Shards of each broker [default: one for each of its cores]
     #[arg(long, value_name = "N", value_parser = up_to(1024))]
     pub(crate) shards: Option<usize>,
     /// Shorten every step to this fraction of its time and data, such as 0.1

@@ -63,18 +63,20 @@ fn measure(step: Step, site: &Site<'_>, layout: Layout, scale: f64) -> Result<Me
     }
 }
 
-/// The layout of the published figure, unless the options change it.
+/// The layout of the published figure, unless the options change it. A broker has its default of
+/// one shard for each of its cores.
 fn layout_of(step: Step, arguments: &HeadlineArguments, cores: usize) -> Layout {
     let (shards, threads) = (arguments.shards, arguments.local.threads);
     match step {
         Step::Small | Step::Latency | Step::Recovery => {
-            let shards = shards.unwrap_or(1);
-            let threads = threads.unwrap_or_else(|| shards.min(PRODUCERS_MIN));
+            let shards = shards.unwrap_or(cores);
+            let affordable = Layout::new(1, shards, None, cores).generator_threads;
+            let threads = threads.unwrap_or_else(|| affordable.min(shards).min(PRODUCERS_MIN));
             Layout::new(1, shards, Some(threads), cores)
         }
-        Step::Connections => Layout::new(1, shards.unwrap_or(2), Some(1), cores),
+        Step::Connections => Layout::new(1, shards.unwrap_or(cores), Some(1), cores),
         Step::Production => {
-            // A broker's default is a shard for each of its cores. A small machine is not divided.
+            // A small machine is not divided.
             let share = layout::equal_share(cores, PRODUCTION_BROKERS);
             let default = if share >= 2 { share } else { cores };
             Layout::new(
