@@ -4,6 +4,7 @@ A round starts the traffic on topics of every kind (see `traffic`), crashes the 
 another number of shards. In some rounds the producers live through it and must finish everything; in the others they are killed with
 the broker. Some restarts are crashed again while they recover, and some rounds end with a clean stop."""
 import argparse
+import itertools
 import random
 import shutil
 import subprocess
@@ -15,7 +16,9 @@ import traffic
 from broker import Broker, fresh_directory
 from traffic import Failure, Traffic
 
-SHARDS = [1, 2, 4]
+SHARDS = [1, 2, 4, 8]
+# Every second start has a budget of disk writes that is low for its shards.
+WRITE_BUDGETS = [{"millrace.disk.writes.per.second": 200}, {}]
 START_LIMIT = 30
 STOP_LIMIT = 30
 # From so many rounds on, each topic from which records may go must have lost some: else the test proves less than it says.
@@ -56,6 +59,7 @@ class Rounds:
         self.broker.log = self.work / "broker.log"
         self.traffic = [Traffic(kind, self.work) for kind in options.topics.split(",")]
         self.slowest_start = 0.0
+        self.budgets = itertools.cycle(WRITE_BUDGETS)
 
     def run(self):
         began = time.monotonic()
@@ -113,6 +117,7 @@ class Rounds:
     def start(self):
         if self.options.kind == "millrace":
             self.broker.shards = self.random.choice(SHARDS)
+            self.broker.settings = traffic.SETTINGS | next(self.budgets)
         began = time.monotonic()
         self.broker.start(START_LIMIT)
         took = time.monotonic() - began

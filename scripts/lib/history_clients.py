@@ -42,7 +42,7 @@ class Client:
 
 def start_franz(cluster: Machines, history: pathlib.Path, seed: int, acks: int) -> Client:
     options = {"bootstrap": cluster.bootstrap, "history": history, "seed": seed, "acks": acks, "limit": f"{cluster.limit}s",
-               "producers": cluster.setup.producers, "depth": cluster.setup.in_flight}
+               "producers": cluster.setup.producers, "depth": cluster.setup.in_flight, "header-validation": cluster.setup.header_validation}
     return Client(["env", *THRIFTY, paths.GO_BIN / "operate", *(f"-{name}={value}" for name, value in options.items())])
 
 

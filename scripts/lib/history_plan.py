@@ -19,10 +19,10 @@ def possible(kinds: list[str], setup: Setup) -> list[type[Fault]]:
     return [kind for name, kind in KINDS.items() if name in kinds and kind.is_possible(setup)]
 
 
-def draw_setup(side: str, kinds: list[str], chance: random.Random) -> Setup:
+def draw_setup(side: str, kinds: list[str], seed: int, chance: random.Random) -> Setup:
     """One in which some of these kinds are possible."""
     for _ in range(1000):
-        setup = Setup.draw(side, chance)
+        setup = Setup.draw(side, seed, chance)
         if possible(kinds, setup):
             return setup
     raise ValueError(f"none of {kinds} is possible with {side}")

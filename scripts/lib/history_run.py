@@ -29,7 +29,7 @@ class Run:
         self.options = options
         self.directory = directory
         self.chance = random.Random(options.seed)
-        self.setup = draw_setup(options.side, options.kinds, self.chance)
+        self.setup = draw_setup(options.side, options.kinds, options.seed, self.chance)
         self.histories = {name: directory / f"{name}.jsonl" for name in ("operations", "librdkafka", "faults")}
         self.record = Record(self.histories["faults"])
         self.faults: list[str] = []

@@ -9,6 +9,8 @@ import random
 CORES = len(os.sched_getaffinity(0))
 # Longer than the 5 s for which a coordinator waits for its followers.
 SLOW_FAILOVER_MS = 6500
+# Disk writes a second, which consecutive seeds take in turn.
+WRITE_BUDGETS = [200, None, 1000]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -24,9 +26,12 @@ class Setup:
     separate_controller: bool
     # A silent broker keeps its place in the ISR for longer than a coordinator's write timeout.
     slow_failover: bool
+    write_budget: int | None
+    # Topics that are not compacted validate only the header of a compressed batch.
+    header_validation: bool
 
     @classmethod
-    def draw(cls, kind: str, chance: random.Random) -> Setup:
+    def draw(cls, kind: str, seed: int, chance: random.Random) -> Setup:
         mailbox_messages = chance.choice([16, 16, 64, 1024])
         producers, in_flight = (200, 20) if mailbox_messages == 1024 else chance.choice([(200, 5), (300, 3), (100, 10)])
         return cls(
@@ -38,13 +43,20 @@ class Setup:
             in_flight=in_flight,
             separate_controller=chance.random() < 0.4,
             slow_failover=chance.random() < 0.125,
+            write_budget=WRITE_BUDGETS[seed % len(WRITE_BUDGETS)],
+            header_validation=kind == "millrace" and seed % 2 == 0,
         )
 
     def settings(self) -> dict[str, object]:
         sizes: dict[str, object] = {"millrace.shards": self.shards, "millrace.mailbox.messages": self.mailbox_messages}
         timeouts = dict.fromkeys(["broker.session.timeout.ms", "replica.lag.time.max.ms"], SLOW_FAILOVER_MS)
-        return sizes | (timeouts if self.slow_failover else {})
+        budget = {"millrace.disk.writes.per.second": self.write_budget} if self.write_budget else {}
+        return sizes | budget | (timeouts if self.slow_failover else {})
 
     def __str__(self) -> str:
         parts = [self.file_system, f"{self.shards} shards", f"lanes of {self.mailbox_messages}"]
+        if self.write_budget:
+            parts.append(f"{self.write_budget} writes/s")
+        if self.header_validation:
+            parts.append("header validation")
         return ", ".join(parts + ["separate controller"] * self.separate_controller + ["slow failover"] * self.slow_failover)

@@ -24,7 +24,8 @@ const (
 var errValue = errors.New("not a value of this test, or its checksum is wrong")
 
 // Value builds the record that a lane sends at a sequence: who, where, which, some filler, and a checksum over it all.
-// The filler's length (0 to 999 bytes) and content follow from the rest.
+// The filler's length (0 to 999 bytes) and content follow from the rest. Its last quarter is zeros, because a producer does not
+// compress a batch that would not shrink.
 func Value(lane Lane, sequence int64) []byte {
 	mixed := uint64(sequence)*0x9e3779b97f4a7c15 + uint64(lane.Producer)<<32 + uint64(lane.Partition)
 	mixed ^= mixed >> 29
@@ -33,7 +34,7 @@ func Value(lane Lane, sequence int64) []byte {
 	binary.BigEndian.PutUint32(value[4:], uint32(lane.Partition))
 	binary.BigEndian.PutUint64(value[8:], uint64(sequence))
 	body := len(value) - trailer
-	for i := header; i < body; i++ {
+	for i := header; i < body-(body-header)/4; i++ {
 		mixed = mixed*6364136223846793005 + 1442695040888963407
 		value[i] = byte(mixed >> 56)
 	}

@@ -47,6 +47,9 @@ func configOf(topic string) map[string]string {
 		// the clock of a node may be far behind or ahead
 		"message.timestamp.after.max.ms": fmt.Sprint(math.MaxInt64), "retention.ms": "-1",
 	}
+	if *headerValidation && topic != compacted {
+		config["millrace.compressed.batch.validation"] = "header"
+	}
 	switch topic {
 	case written, transacted:
 		// Faults need sealed segments. A fetch ends with its segment, so with shorter ones a slow follower would never catch up.

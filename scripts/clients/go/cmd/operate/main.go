@@ -37,6 +37,8 @@ var (
 
 	burstProducers = flag.Int("producers", 200, "connections of a burst")
 	burstDepth     = flag.Int("depth", 8, "requests that each of them has in flight")
+
+	headerValidation = flag.Bool("header-validation", false, "topics that are not compacted trust the header of a compressed batch")
 )
 
 // Topics. Transactions alone write to `transacted`; a copier turns `written` into `copied`; bursts go to `flooded`.

@@ -30,8 +30,14 @@ type producer struct {
 	next   map[string]int64
 }
 
+// newProducer takes the codecs in turn, unless the options name one.
 func newProducer(more ...kgo.Opt) *producer {
-	return &producer{id: clients.Add(1), client: newClient(&link.Link{}, more...), next: map[string]int64{}}
+	codecs := []kgo.CompressionCodec{
+		kgo.NoCompression(), kgo.Lz4Compression(), kgo.ZstdCompression(), kgo.SnappyCompression(), kgo.GzipCompression(),
+	}
+	id := clients.Add(1)
+	chosen := append([]kgo.Opt{kgo.ProducerBatchCompression(codecs[id%int64(len(codecs))])}, more...)
+	return &producer{id: id, client: newClient(&link.Link{}, chosen...), next: map[string]int64{}}
 }
 
 // idempotent sends bursts to several partitions at once, and tries each record until it is there.
