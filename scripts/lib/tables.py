@@ -84,10 +84,14 @@ def text(cells):
     return "\n".join("  ".join(cell.ljust(width) for cell, width in zip(row, widths)).rstrip() for row in cells)
 
 
-def markdown(cells, note=FLOOR):
+def markdown_table(cells: list[list[str]]) -> str:
     lines = ["| " + " | ".join(row) + " |" for row in cells]
     lines.insert(1, "|" + "---|" * len(cells[0]))
-    return "\n".join(lines) + f"\n\n{provenance(note)}\n"
+    return "\n".join(lines)
+
+
+def markdown(cells, note=FLOOR):
+    return f"{markdown_table(cells)}\n\n{provenance(note)}\n"
 
 
 def page(cells):
