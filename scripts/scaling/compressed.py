@@ -64,14 +64,15 @@ def replay(broker: Broker, batches: list[bytes], configs: dict[str, str], second
     with contextlib.ExitStack() as stack:
         admin, *callers = (stack.enter_context(contextlib.closing(Caller(broker.port))) for _ in range(1 + CONNECTIONS))
         topic = create_topic(admin, PARTITIONS, configs)
-        data = ({"name": topic, "partition_data": [{"index": index, "records": batch}]} for batch in batches for index in range(PARTITIONS))
+        placed = zip(itertools.cycle(range(PARTITIONS)), batches * PARTITIONS)
+        data = ({"name": topic, "partition_data": [{"index": index, "records": batch}]} for index, batch in placed)
         frames = [admin.frame(KEYS["Produce"], PRODUCE_VERSION, {"acks": -1, "timeout_ms": 60_000, "topic_data": [one]}) for one in data]
         before = cpu_seconds(broker.pid)
         requests = send(callers, frames, seconds)
         cpu = cpu_seconds(broker.pid) - before
         records = sum(partition["offset"] for partition in end_offsets(admin, topic, PARTITIONS))
         admin.must("DeleteTopics", 5, {"topic_names": [topic], "timeout_ms": 60_000})
-    counts = itertools.cycle(record_count(batch) for batch in batches for _ in range(PARTITIONS))
+    counts = itertools.cycle(map(record_count, batches))
     assert records == sum(itertools.islice(counts, requests)), f"{broker.kind} stored {records} records of {requests} batches"
     until("the topic's files are removed", lambda: not any(broker.directory.glob(f"{topic}-*")), 300, broker)
     os.sync()
