@@ -48,7 +48,7 @@ def high_watermark_survives_restart(lab: Lab) -> None:
 @case
 def high_watermark_survives_resharding(lab: Lab) -> None:
     """One shard replaces its checkpoint file, and the new owners of its former partitions have nothing to write."""
-    partitions = range(12)  # each of four shards has one for each of three
+    partitions = range(12)  # several on each shard, before and after
     leader, follower = lab.start_cluster(2, millrace_shards=4)
     lab.create_topic(leader, "t", ",".join("1:2" for _ in partitions), min_insync_replicas=2)
     lab.create_topic(leader, "busy", "1:2", min_insync_replicas=1)

@@ -242,7 +242,7 @@ def leader_throttle(lab: Lab) -> None:
 
 @case
 def leader_throttle_counts_what_is_sent(lab: Lab) -> None:
-    """A fetch spans the leader's shards, which together read more than fits into the response. The rest costs no budget."""
+    """A fetch spans the leader's shards, which together have more than fits into the response. The rest costs no budget."""
     rate, window, partitions = 100, 10_000, 16
     lab.separate_controller().spawn()
     one = lab.broker("millrace", 1, millrace_shards=8, replication_quota_window_size_seconds=window)
