@@ -99,6 +99,7 @@ pub(crate) async fn handle(mut call: Call) -> Result<HandlerResult, CloseReason>
     appends.sort_by_key(|append| shard.owner_of(append.id));
     let until = until(&request);
     let mut pending: SmallVec<[Appends; 1]> = SmallVec::new();
+    let mut calls = shard.mailbox.group();
     let mut appends = appends.into_iter().peekable();
     while let Some(first) = appends.peek() {
         let owner = shard.owner_of(first.id);
@@ -109,7 +110,7 @@ pub(crate) async fn handle(mut call: Call) -> Result<HandlerResult, CloseReason>
             pending.push(append_all(&shard, piece, until));
         } else {
             let call = move |owner: Rc<Shard>| append_all(&owner, piece, until);
-            pending.push(Box::pin(shard.mailbox.send(owner, call).await));
+            pending.push(Box::pin(calls.send(owner, call).await));
         }
     }
     // The logs have the records now. Release the buffer, so that the next request reuses it while it is in the CPU

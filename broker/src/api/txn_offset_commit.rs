@@ -143,7 +143,7 @@ async fn commit(
             let (id, epoch) = (transaction.producer_id, transaction.producer_epoch);
             match partition.check_admission(id, epoch, admission) {
                 Ok(()) => {
-                    let at = (now, &*image);
+                    let at = (now, &**image);
                     groups.commit_in_transaction(&committer, transaction, offsets, at)
                 }
                 Err(error) => Decision::only(Err(error)),

@@ -45,7 +45,7 @@ pub(super) async fn load<M: Coordinated>(
 ) -> Result<M, LoadError> {
     let mut machine = M::new(
         &shard.settings,
-        &M::coordinators(shard).startup_image(shard),
+        &M::coordinators(shard).startup_image(shard).shared(),
     );
     let bytes_max = shard.settings.limits.decompressed_bytes_max as usize;
     // Wait for the appends of an earlier coordinator of this partition, so that they are replayed

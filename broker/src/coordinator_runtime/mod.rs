@@ -20,7 +20,6 @@ mod tests;
 
 use std::cell::RefCell;
 use std::rc::Rc;
-use std::sync::Arc;
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
@@ -41,6 +40,7 @@ use self::load::LoadError;
 use self::running::Running;
 use crate::partition::Partition;
 use crate::shard::Shard;
+use crate::shard::image::ShardImage;
 use crate::shard::owners::by_owner;
 use crate::shard::stalls::{Activity, StallDetail};
 
@@ -81,7 +81,7 @@ enum Entry<M: Machine> {
 pub(crate) struct Coordinators<M: Machine> {
     entries: RefCell<HashMap<i32, Entry<M>>>,
     /// The metadata image at broker startup, kept while the initial loads begin.
-    startup_image: RefCell<Option<Arc<ClusterImage>>>,
+    startup_image: RefCell<Option<Rc<ShardImage>>>,
 }
 
 impl<M: Machine> Default for Coordinators<M> {
@@ -120,7 +120,7 @@ pub(crate) fn locate<M: Coordinated>(
 /// Waits until this shard's metadata image has reached `offset`, that of the image which the
 /// request saw on another shard. A topic of the request that is missing from the result has been
 /// deleted.
-pub(crate) async fn image_since(shard: &Shard, offset: i64) -> Arc<ClusterImage> {
+pub(crate) async fn image_since(shard: &Shard, offset: i64) -> Rc<ShardImage> {
     loop {
         let image = shard.image();
         if image.applied.offset >= offset {
@@ -375,11 +375,11 @@ pub(crate) fn append_marker<M: Coordinated>(
 impl<M: Coordinated> Coordinators<M> {
     /// Returns the image that a log is compared with during a load: the startup image, or later the
     /// current one. A log that is loaded later was written by this process, which knew every topic.
-    fn startup_image(&self, shard: &Shard) -> Arc<ClusterImage> {
+    fn startup_image(&self, shard: &Shard) -> Rc<ShardImage> {
         let startup_image = self.startup_image.borrow();
         startup_image
             .as_ref()
-            .map_or_else(|| shard.image(), Arc::clone)
+            .map_or_else(|| shard.image(), Rc::clone)
     }
 
     /// Returns the coordinators that are loaded and serving requests.

@@ -13,6 +13,7 @@ use host::thread_time;
 use protocol::api_key::ApiKey;
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
+use runtime::ring::RingCounters;
 use runtime::tasks;
 
 use crate::api::describe_share_group_offsets;
@@ -35,9 +36,21 @@ pub(super) struct LogStats {
     pub(super) size_bytes: u64,
 }
 
+/// What one shard has done, and what it owns.
+#[derive(Debug, Default)]
+pub(super) struct ShardWork {
+    pub(super) busy: Duration,
+    pub(super) mailbox_calls: u64,
+    pub(super) ring: RingCounters,
+    pub(super) commits: u64,
+    pub(super) leaders: usize,
+    pub(super) replicas: usize,
+}
+
 /// The current values of one shard, for a scrape.
 #[derive(Debug, Default)]
 pub(super) struct ShardSnapshot {
+    pub(super) work: ShardWork,
     pub(super) topics: HashMap<Uuid, TopicCounts>,
     pub(super) errors: HashMap<(ApiKey, i16), u64>,
     pub(super) logs: Vec<(PartitionId, LogStats)>,
@@ -154,6 +167,27 @@ fn software_label(text: &str) -> String {
     label.to_owned()
 }
 
+fn work_of(shard: &Shard) -> ShardWork {
+    let (mut leaders, mut replicas) = (0, 0);
+    let image = shard.image();
+    for topic in image.topics.iter() {
+        for id in shard.owned_of(topic) {
+            if let Some(partition) = topic.partition(id.index) {
+                leaders += usize::from(partition.leader == shard.settings.node_id);
+                replicas += usize::from(partition.replicas.contains(&shard.settings.node_id));
+            }
+        }
+    }
+    ShardWork {
+        busy: thread_time(),
+        mailbox_calls: shard.mailbox.calls(),
+        ring: shard.ring.counters(),
+        commits: shard.ring.counters().writes,
+        leaders,
+        replicas,
+    }
+}
+
 fn snapshot_counters(shard: &Shard) -> ShardSnapshot {
     let mut meters = shard.meters.borrow_mut();
     meters.replica_lags.retain(|id, lag| {
@@ -166,6 +200,7 @@ fn snapshot_counters(shard: &Shard) -> ShardSnapshot {
     let (fetch_sessions, evicted_fetch_sessions) = shard.fetches.sessions.borrow().counts();
     let (queued_tasks, queued_senders) = tasks::queued();
     ShardSnapshot {
+        work: work_of(shard),
         topics: meters.topics.clone(),
         errors: meters.errors.clone(),
         replica_lag: meters.replica_lags.values().copied().max().unwrap_or(0),

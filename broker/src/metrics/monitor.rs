@@ -158,7 +158,10 @@ impl Monitor {
 
     fn image_and_settings(&self) -> Option<(Arc<ClusterImage>, Arc<Settings>)> {
         self.query_shards(|shard| {
-            ready((shard.image(), Arc::clone(&shard.current_settings.borrow())))
+            ready((
+                shard.image().shared(),
+                Arc::clone(&shard.current_settings.borrow()),
+            ))
         })?
         .pop()
     }

@@ -10,6 +10,7 @@ pub(crate) mod connection_counts;
 pub(crate) mod disk_space;
 pub(crate) mod fetch_sessions;
 pub(crate) mod fetches;
+pub(crate) mod image;
 pub(crate) mod long_work;
 pub(crate) mod mailbox;
 pub(crate) mod opening;
@@ -63,6 +64,7 @@ use crate::shard::append_order::AppendOrder;
 use crate::shard::computing::Computing;
 use crate::shard::connection_counts::ConnectionLimits;
 use crate::shard::fetches::Fetches;
+use crate::shard::image::ShardImage;
 use crate::shard::long_work::LongWork;
 use crate::shard::mailbox::{HasMailbox, Mailbox};
 use crate::shard::run::Stop;
@@ -116,7 +118,7 @@ pub(crate) struct Shard {
     /// (KIP-903).
     pub(crate) broker_epoch: i64,
     pub(crate) catalog: ConfigCatalog,
-    pub(crate) image: RefCell<Arc<ClusterImage>>,
+    pub(crate) image: RefCell<Rc<ShardImage>>,
     /// The settings with the dynamic broker configs applied.
     pub(crate) current_settings: RefCell<Arc<Settings>>,
 
@@ -157,6 +159,7 @@ impl Shard {
     pub(crate) fn new(index: usize, settings: Arc<Settings>, parts: Parts) -> Self {
         let limits = &settings.limits;
         let shards = parts.mailbox.lanes().shards();
+        let empty_image = Arc::new(ClusterImage::empty("".into()));
         Self {
             index,
             ring: parts.ring,
@@ -186,7 +189,7 @@ impl Shard {
             own_controller: parts.own_controller,
             broker_epoch: parts.broker_epoch,
             catalog: ConfigCatalog::new(settings.layers().clone()),
-            image: RefCell::new(Arc::new(ClusterImage::empty("".into()))),
+            image: RefCell::new(Rc::new(ShardImage::new(empty_image))),
 
             random_source: RefCell::new(Box::new(random_source())),
             stop: Stop::default(),
@@ -196,8 +199,8 @@ impl Shard {
     }
 
     /// The shard's current metadata image.
-    pub(crate) fn image(&self) -> Arc<ClusterImage> {
-        Arc::clone(&self.image.borrow())
+    pub(crate) fn image(&self) -> Rc<ShardImage> {
+        Rc::clone(&self.image.borrow())
     }
 
     /// Returns an unpredictable number.
@@ -300,7 +303,7 @@ impl Shard {
     /// Applies a new metadata image. Images arrive in the order in which the controller committed them.
     pub(crate) fn apply_image(self: &Rc<Self>, image: Arc<ClusterImage>, change: &ImageChange) {
         self.topic_configs.forget(&image, change);
-        let before = self.image.replace(image);
+        let before = self.image.replace(Rc::new(ShardImage::new(image)));
         self.telemetry.invalidate();
         self.disks.schedule_assignment_check();
         self.healing.wake();

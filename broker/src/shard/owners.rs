@@ -37,6 +37,7 @@ where
     Fut: Future<Output = Vec<R>> + 'static,
 {
     let mut local = None;
+    let mut calls = shard.mailbox.group();
     let mut replies = Vec::new();
     for (owner, part) in parts {
         if owner == shard.index {
@@ -45,7 +46,7 @@ where
         }
         let work = work.clone();
         let call = move |owner: Rc<Shard>| work(owner, part);
-        replies.push(shard.mailbox.send(owner, call).await);
+        replies.push(calls.send(owner, call).await);
     }
     let mut results = match local {
         Some(part) => work(Rc::clone(shard), part).await,

@@ -5,6 +5,7 @@ mod groups;
 mod node;
 mod partitions;
 mod requests;
+mod shards;
 mod stalls;
 mod tiering;
 
@@ -40,6 +41,7 @@ pub(super) struct Scrape<'a> {
 impl Scrape<'_> {
     pub(super) fn write(&self, out: &mut Exposition) {
         node::write(self, out);
+        shards::write(self, out);
         requests::write(self, out);
         if self.settings.cluster.has_broker {
             partitions::write(self, out);

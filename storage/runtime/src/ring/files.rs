@@ -187,7 +187,11 @@ impl Ring {
                 unreachable!("a write")
             };
             from = left;
-            position += from.take_written(result)?;
+            let written = from.take_written(result)?;
+            position += written;
+            let mut counters = self.0.counters.borrow_mut();
+            counters.writes += 1;
+            counters.written_bytes += written;
         }
         Ok(())
     }
@@ -249,6 +253,7 @@ impl Ring {
         };
         if let Ok(count) = result {
             super::grow(&mut into, count, len);
+            self.0.counters.borrow_mut().read_bytes += count as u64;
         }
         (result, into)
     }

@@ -7,6 +7,7 @@
 mod accept;
 mod action;
 mod buffers;
+mod counters;
 mod error;
 mod features;
 mod files;
@@ -39,6 +40,7 @@ use std::time::Duration;
 
 pub use self::accept::AcceptStream;
 pub use self::buffers::RECEIVE_BUFFER_BYTES;
+pub use self::counters::RingCounters;
 pub use self::error::RingError;
 pub use self::features::{Fallback, Feature, RingFeatures};
 pub use self::files::{File, FileOptions, WriteSync};
@@ -106,6 +108,7 @@ struct Inner {
     syncs: Syncs,
     shortage: Shortage,
     event_armed: Cell<bool>,
+    counters: RefCell<RingCounters>,
 }
 
 impl fmt::Debug for Ring {
@@ -188,6 +191,7 @@ impl Ring {
             syncs: Syncs::default(),
             shortage: Shortage::default(),
             event_armed: Cell::new(false),
+            counters: RefCell::default(),
         }))
     }
 
@@ -228,6 +232,10 @@ impl Ring {
     /// What the ring uses of the kernel.
     pub fn features(&self) -> RingFeatures {
         self.0.features
+    }
+
+    pub fn counters(&self) -> RingCounters {
+        *self.0.counters.borrow()
     }
 
     /// Wakes this ring's thread.
@@ -277,6 +285,7 @@ impl Ring {
             inner.submit(0, None);
         } else {
             inner.submit(1, timeout);
+            inner.counters.borrow_mut().wakeups += 1;
         }
         inner.notifier.wake_up();
     }

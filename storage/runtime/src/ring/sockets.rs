@@ -273,7 +273,9 @@ impl Ring {
         match (&socket.0, &self.0.driver) {
             (Handle::Kernel(stream), _) => {
                 let file = file.descriptor().ok_or(io::ErrorKind::Unsupported)?;
-                sys::send_file(stream.as_fd(), file, position, bytes)
+                let sent = sys::send_file(stream.as_fd(), file, position, bytes)?;
+                self.0.counters.borrow_mut().read_bytes += sent as u64;
+                Ok(sent)
             }
             (Handle::Simulated(socket), Driver::Simulated(simulator)) => {
                 let mut sent = vec![0; bytes];

@@ -1,0 +1,66 @@
+//! The work of each shard, which shows whether the shards are evenly loaded and what a request costs. Pure.
+
+use super::Scrape;
+use crate::metrics::exposition::Exposition;
+use crate::metrics::gather::ShardWork;
+
+/// A metric's name, its help text, and its value for one shard.
+type Series = (&'static str, &'static str, fn(&ShardWork) -> f64);
+
+const SERIES: &[Series] = &[
+    (
+        "millrace_shard_busy_seconds_total",
+        "CPU time of the shard, in seconds.",
+        |work| work.busy.as_secs_f64(),
+    ),
+    (
+        "millrace_shard_mailbox_calls_total",
+        "Messages that the shard has sent to other shards, without replies.",
+        |work| work.mailbox_calls as f64,
+    ),
+    (
+        "millrace_shard_wakeups_total",
+        "Number of times that the shard had nothing to do and waited for an event.",
+        |work| work.ring.wakeups as f64,
+    ),
+    (
+        "millrace_shard_commits_total",
+        "Commits of the shard. One commit makes the appends of all its partitions in a log directory durable.",
+        |work| work.commits as f64,
+    ),
+    (
+        "millrace_shard_disk_writes_total",
+        "Write operations of the shard on journals, segments and other files.",
+        |work| work.ring.writes as f64,
+    ),
+    (
+        "millrace_shard_disk_written_bytes_total",
+        "Bytes that the shard has written to files.",
+        |work| work.ring.written_bytes as f64,
+    ),
+    (
+        "millrace_shard_disk_read_bytes_total",
+        "Bytes that the shard has read or sent from files, including those in the page cache.",
+        |work| work.ring.read_bytes as f64,
+    ),
+    (
+        "millrace_shard_leaders",
+        "Partitions of the shard that this broker leads.",
+        |work| work.leaders as f64,
+    ),
+    (
+        "millrace_shard_replicas",
+        "Replicas that the shard owns, including leaders.",
+        |work| work.replicas as f64,
+    ),
+];
+
+pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
+    for (name, help, value_of) in SERIES {
+        out.many(name, help, |family| {
+            for (index, shard) in scrape.shards.iter().enumerate() {
+                family.add(&[("shard", &index)], value_of(&shard.work));
+            }
+        });
+    }
+}
