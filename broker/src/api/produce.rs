@@ -6,18 +6,21 @@
 //! durable on this broker; `acks=all` also waits until the high watermark has passed them. `acks=0` gets no
 //! response, and a failure closes the connection.
 
+use std::collections::VecDeque;
 use std::future::Future;
-use std::iter;
 use std::pin::Pin;
 use std::rc::Rc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use config::topic::TopicConfig;
 use coordinator::txn::transaction::ProducerIdentity;
 use metadata::acls::Operation::Write;
+use metadata::image::{ClusterImage, TopicImage};
+use protocol::addressing::TopicRef;
 use protocol::error_code::ErrorCode;
 use protocol::partition_id::PartitionId;
-use protocol::produce::{ProduceOutcome, ProducePartition, ProduceRequest};
+use protocol::produce::{ProduceOutcome, ProduceRequest};
 use protocol::records::BatchHeader;
 use protocol::records::{BatchError, ProduceRules, ValidBatch};
 use runtime::clock;
@@ -33,6 +36,7 @@ use crate::net::response::Response;
 use crate::partition::config::produce_rules;
 use crate::partition::{Admission, IndexedResults, PendingAppend, Until, wait_for_all};
 use crate::replication::leader::has_min_isr;
+use crate::shard::long_work::Pieces;
 use crate::shard::{Shard, append_order};
 use crate::txn::verification::{self, ClientCapability, TransactionalWrite};
 
@@ -53,10 +57,14 @@ struct Append {
     /// The index of the partition in the request.
     position: usize,
     id: PartitionId,
+    owner: usize,
     records: Bytes,
     batch: ValidBatch,
     admission: Admission,
 }
+
+/// The outcomes of a request, in the order of its partitions.
+type Outcomes = SmallVec<[ProduceOutcome; 1]>;
 
 /// The pending results of the appends on one shard.
 type Appends = Pin<Box<dyn Future<Output = IndexedResults<Appended>>>>;
@@ -71,60 +79,55 @@ pub(crate) async fn handle(mut call: Call) -> Result<HandlerResult, CloseReason>
         return Ok(HandlerResult::Ready(finish(&call, &request, &denied)));
     }
     let shard = Rc::clone(&call.connection.shard);
-    let mut outcomes: SmallVec<[_; 1]> = SmallVec::with_capacity(request.partitions.len());
-    let mut record_errors_left = RECORD_ERRORS_MAX;
-    let mut appends = Vec::with_capacity(request.partitions.len());
     let mut pieces = shard.long_work.pieces();
-    for (position, partition) in request.partitions.iter().enumerate() {
-        pieces.spend(1).await;
-        // A placeholder until the owning shard returns the result.
-        outcomes.push(ProduceOutcome::failed(ErrorCode::UnknownServerError, None));
-        match validate_partition(&call, &request, partition, position).await {
-            Ok(append) => match shard.ensure_open(append.id).await {
-                Ok(()) => appends.push(append),
-                Err(code) => outcomes[position] = ProduceOutcome::failed(code, None),
-            },
-            Err(rejection) => {
-                let mut outcome = rejection.outcome();
-                if outcome.record_errors.len() > record_errors_left {
-                    outcome.record_errors = Vec::new();
-                }
-                record_errors_left -= outcome.record_errors.len();
-                outcomes[position] = outcome;
-            }
-        }
-    }
+    let (appends, mut outcomes) = validate_all(&call, &request, &mut pieces).await;
     let mut appends = admit_transactions(&call, &request, appends, &mut outcomes).await;
     // The sort is stable, so the batches of a partition keep their order in the request.
-    appends.sort_by_key(|append| shard.owner_of(append.id));
+    appends.sort_by_key(|append| append.owner);
+    let mut appends = VecDeque::from(appends);
     let until = until(&request);
-    let mut pending: SmallVec<[Appends; 1]> = SmallVec::new();
+    let mut local: SmallVec<[Appends; 1]> = SmallVec::new();
+    let mut remote = Vec::new();
     let mut calls = shard.mailbox.group();
-    let mut appends = appends.into_iter().peekable();
-    while let Some(first) = appends.peek() {
-        let owner = shard.owner_of(first.id);
-        let of_owner = || appends.next_if(|append| shard.owner_of(append.id) == owner);
-        let piece: Vec<_> = iter::from_fn(of_owner).take(APPENDS_PER_YIELD).collect();
+    while let Some((owner, piece)) = take_piece(&mut appends) {
         pieces.spend(piece.len()).await;
         if owner == shard.index {
-            pending.push(append_all(&shard, piece, until));
+            local.push(append_all(&shard, piece, until));
         } else {
             let call = move |owner: Rc<Shard>| append_all(&owner, piece, until);
-            pending.push(Box::pin(calls.send(owner, call).await));
+            remote.push(calls.send(owner, call).await);
         }
     }
     // The logs have the records now. Release the buffer, so that the next request reuses it while it is in the CPU
     // cache.
     request.release_records();
     let acknowledged = async move {
-        for appends in pending {
-            for (position, appended) in appends.await {
-                outcomes[position] = outcome(appended);
-            }
+        for appends in local {
+            set_outcomes(&mut outcomes, appends.await);
+        }
+        for reply in remote {
+            set_outcomes(&mut outcomes, reply.await);
         }
         finish(&call, &request, &outcomes)
     };
     Ok(HandlerResult::Appended(Box::pin(acknowledged)))
+}
+
+/// Takes the leading appends that have one owner, up to `APPENDS_PER_YIELD`. Returns them with their owner.
+fn take_piece(appends: &mut VecDeque<Append>) -> Option<(usize, Vec<Append>)> {
+    let owner = appends.front()?.owner;
+    let of_owner = appends.iter().take_while(|append| append.owner == owner);
+    let length = of_owner.take(APPENDS_PER_YIELD).count();
+    if length == appends.len() {
+        return Some((owner, std::mem::take(appends).into())); // reuses the allocation
+    }
+    Some((owner, appends.drain(..length).collect()))
+}
+
+fn set_outcomes(outcomes: &mut [ProduceOutcome], results: IndexedResults<Appended>) {
+    for (position, appended) in results {
+        outcomes[position] = outcome(appended);
+    }
 }
 
 /// Authorizes the transactional id. The batch headers, not the request's field, decide whether the produce is
@@ -146,28 +149,88 @@ fn authorize_transaction(call: &Call, request: &ProduceRequest) -> Result<(), Er
     )
 }
 
-/// Resolves and authorizes one partition of the request, and validates its batch.
+/// Validates the batches and opens their partitions. Returns those to append, and an outcome for every partition of
+/// the request: its error, or a placeholder until the owning shard returns the result.
+async fn validate_all(
+    call: &Call,
+    request: &ProduceRequest,
+    pieces: &mut Pieces<'_>,
+) -> (Vec<Append>, Outcomes) {
+    let mut appends = Vec::with_capacity(request.partitions.len());
+    let mut outcomes = Outcomes::with_capacity(request.partitions.len());
+    let mut record_errors_left = RECORD_ERRORS_MAX;
+    for span in &request.topics {
+        if span.partitions().is_empty() {
+            continue;
+        }
+        let image = call.connection.shard.image();
+        let topic = TopicRules::resolve(call, &image, &span.topic);
+        for position in span.partitions() {
+            pieces.spend(1).await;
+            let validated = match &topic {
+                Ok(topic) => validate_partition(call, request, topic, position).await,
+                Err(error) => Err(BatchRejection::Code(*error)),
+            };
+            let mut outcome = match validated {
+                Ok(append) => {
+                    appends.push(append);
+                    ProduceOutcome::failed(ErrorCode::UnknownServerError, None)
+                }
+                Err(rejection) => rejection.outcome(),
+            };
+            if outcome.record_errors.len() > record_errors_left {
+                outcome.record_errors = Vec::new();
+            }
+            record_errors_left -= outcome.record_errors.len();
+            outcomes.push(outcome);
+        }
+    }
+    (appends, outcomes)
+}
+
+/// What applies to all batches of a request for one topic.
+struct TopicRules<'a> {
+    image: &'a TopicImage,
+    config: Rc<TopicConfig>,
+    batch_rules: ProduceRules,
+}
+
+impl<'a> TopicRules<'a> {
+    /// Resolves and authorizes a topic of the request.
+    fn resolve(call: &Call, image: &'a ClusterImage, named: &TopicRef) -> Result<Self, ErrorCode> {
+        let connection = &call.connection;
+        let authorized = &connection.authorized_topics;
+        let topic = call
+            .authorizer()
+            .resolve_topic(authorized, image, named, Write)?;
+        if topic.internal && call.header.client_id.as_deref() != Some(ADMIN_CLIENT_ID) {
+            return Err(ErrorCode::InvalidTopicException);
+        }
+        let config = connection.shard.topic_config(image, topic);
+        let batch_rules = ProduceRules {
+            now_ms: clock::now_ms(),
+            produce_version: call.header.api_version,
+            ..produce_rules(&config, &connection.shard.settings)
+        };
+        Ok(Self {
+            image: topic,
+            config,
+            batch_rules,
+        })
+    }
+}
+
+/// Validates the batch at `position` in the request, and opens its partition.
 async fn validate_partition(
     call: &Call,
     request: &ProduceRequest,
-    partition: &ProducePartition,
+    topic: &TopicRules<'_>,
     position: usize,
 ) -> Result<Append, BatchRejection> {
-    let shard = &call.connection.shard;
+    let (shard, config) = (&call.connection.shard, &topic.config);
+    let partition = &request.partitions[position];
     let records = request.records(partition).unwrap_or_default();
-
-    let image = shard.image();
-    let topic = call.authorizer().resolve_topic(
-        &call.connection.authorized_topics,
-        &image,
-        request.topic_of(partition),
-        Write,
-    )?;
-    if topic.internal && call.header.client_id.as_deref() != Some(ADMIN_CLIENT_ID) {
-        return Err(ErrorCode::InvalidTopicException.into());
-    }
-    let config = shard.topic_config(&image, topic);
-    let Some(partition_state) = topic.partition(partition.index) else {
+    let Some(partition_state) = topic.image.partition(partition.index) else {
         return Err(ErrorCode::UnknownTopicOrPartition.into());
     };
     if !disks::has_space_for(shard, partition_state, records.len()) {
@@ -180,19 +243,17 @@ async fn validate_partition(
     if request.acks == ACKS_ALL && !has_min_isr(partition_state, min_isr) {
         return Err(ErrorCode::NotEnoughReplicas.into());
     }
-    let rules = ProduceRules {
-        now_ms: clock::now_ms(),
-        produce_version: call.header.api_version,
-        ..produce_rules(&config, &shard.settings)
-    };
-    let id = PartitionId::new(topic.id, partition.index);
-    let (records, batch) = batch_validation::validate(shard, records, rules, &config).await?;
+    let (records, batch) =
+        batch_validation::validate(shard, records, topic.batch_rules.clone(), config).await?;
     if records.len() > config.segment_bytes as usize {
         return Err(ErrorCode::RecordListTooLarge.into());
     }
+    let id = PartitionId::new(topic.image.id, partition.index);
+    shard.ensure_open(id).await?;
     Ok(Append {
         position,
         id,
+        owner: shard.owner_of(id),
         records,
         batch,
         admission: Admission::Unchecked,

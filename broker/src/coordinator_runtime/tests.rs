@@ -138,7 +138,7 @@ fn with_coordinator<M: Coordinated, Fut: Future<Output = ()>>(
         );
         let log = Log::open(&store, id, config).await.unwrap();
         let partition = Rc::new(Partition::new(log, 0));
-        let machine = M::new(&shard.settings, &shard.image());
+        let machine = M::new(&shard.settings, &shard.image().shared());
         let running = Running::start(&shard, 0, partition, machine);
         body(Rc::clone(&shard), Rc::clone(&running)).await;
         running.end(&shard);
