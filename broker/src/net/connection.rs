@@ -2,7 +2,8 @@
 //!
 //! This is the first step of the produce and fetch paths. Two tasks run on the connection's shard. The reader takes
 //! a frame off the socket and calls `api::handle`, which returns as soon as the next request may be read. The
-//! writer awaits the responses in request order. Malformed input closes only this connection.
+//! writer awaits the responses in request order. Malformed input closes only this connection. A follower's connection
+//! may move to another shard between two requests (`handover`).
 
 use std::cell::{Cell, RefCell};
 use std::net::{Shutdown, SocketAddr, TcpStream};
@@ -29,9 +30,11 @@ use crate::api::controller::check_if_dead;
 use crate::api::{self, Outcome};
 use crate::metrics::meters;
 use crate::metrics::timing::{RequestInfo, Timing};
+use crate::net::affinity::Affinity;
 use crate::net::client_quotas::Quotas;
 use crate::net::close_log;
-use crate::net::frames::{FrameError, FrameReader};
+use crate::net::frames::{Frame, FrameError, FrameReader};
+use crate::net::handover::{self, Departure, DetachedStreams};
 use crate::net::handshake::{self, HandshakeFailure, TlsConnection};
 use crate::net::idle_time::idle_time;
 use crate::net::read_half::{ReadHalf, ReceiveError};
@@ -79,7 +82,13 @@ pub(crate) struct Connection {
     pub(crate) share_sessions: RefCell<Sessions>,
     /// The error in the TLS records that the client has sent, if any.
     tls_error: Cell<Option<RecordError>>,
-    socket: Socket,
+    /// Set once a follower has fetched on it.
+    pub(super) affinity: RefCell<Option<Box<Affinity>>>,
+    /// The reader has stopped because another shard is to continue.
+    is_leaving: Cell<bool>,
+    #[cfg(test)]
+    pub(crate) has_moved_here: Cell<bool>,
+    pub(super) socket: Socket,
     /// The last known activity. It is refreshed from the kernel when it is older than the idle timeout.
     active_at: Cell<Duration>,
     /// The deadline for the next part of a partly received request.
@@ -90,7 +99,65 @@ pub(crate) struct Connection {
     end_waker: RefCell<Option<Waker>>,
 }
 
+/// What is known of a connection's peer. It moves with the connection.
+pub(super) struct Client {
+    peer: SocketAddr,
+    listener: usize,
+    principal: Principal,
+    software: (String, String),
+    classifier: Classifier,
+    affinity: Option<Box<Affinity>>,
+}
+
+/// The state of a connection's reader and writer.
+pub(super) struct Streams {
+    pub(super) read_half: ReadHalf,
+    pub(super) write_half: WriteHalf,
+    pub(super) authenticator: Option<Box<SaslAuthenticator>>,
+    /// A request that another shard has read.
+    pub(super) request: Option<Box<Frame>>,
+}
+
 impl Connection {
+    fn new(shard: &Rc<Shard>, socket: Socket, client: Client) -> Rc<Self> {
+        Rc::new(Self {
+            shard: Rc::clone(shard),
+            peer: client.peer,
+            listener: client.listener,
+            client_software: RefCell::new(client.software),
+            current_request: Cell::new(RequestInfo::new(ApiKey::ApiVersions, 0)),
+            client_id: RefCell::default(),
+            heartbeating_broker: Cell::new(None),
+            caller: RefCell::new(Rc::new(Caller::new(client.principal, client.peer.ip()))),
+            authentication_deadline: Cell::new(None),
+            classifier: client.classifier,
+            authorized_topics: AuthorizedTopics::default(),
+            quotas: Quotas::default(),
+            share_sessions: RefCell::default(),
+            tls_error: Cell::new(None),
+            affinity: RefCell::new(client.affinity),
+            is_leaving: Cell::new(false),
+            #[cfg(test)]
+            has_moved_here: Cell::new(false),
+            socket,
+            active_at: Cell::new(clock::monotonic()),
+            request_deadline: Cell::new(None),
+            has_ended: Cell::new(false),
+            end_waker: RefCell::default(),
+        })
+    }
+
+    pub(super) fn client(&self) -> Client {
+        Client {
+            peer: self.peer,
+            listener: self.listener,
+            principal: self.caller().principal.clone(),
+            software: self.client_software.borrow().clone(),
+            classifier: self.classifier.clone(),
+            affinity: self.affinity.borrow().clone(),
+        }
+    }
+
     /// Whether it was accepted on a controller listener.
     pub(crate) fn is_controller_listener(&self) -> bool {
         self.shard.settings.listeners[self.listener].controller
@@ -243,28 +310,29 @@ pub(crate) fn take_over(shard: &Rc<Shard>, stream: TcpStream, peer: SocketAddr, 
 
 /// Serves an accepted socket on this shard.
 pub(crate) fn open(shard: &Rc<Shard>, socket: Socket, peer: SocketAddr, listener: usize) {
-    let connection = Rc::new(Connection {
-        shard: Rc::clone(shard),
+    let client = Client {
         peer,
         listener,
-        client_software: RefCell::default(),
-        current_request: Cell::new(RequestInfo::new(ApiKey::ApiVersions, 0)),
-        client_id: RefCell::default(),
-        heartbeating_broker: Cell::new(None),
-        caller: RefCell::new(Rc::new(Caller::new(Principal::anonymous(), peer.ip()))),
-        authentication_deadline: Cell::new(None),
+        principal: Principal::anonymous(),
+        software: Default::default(),
         classifier: Classifier::new(role_of(shard, listener)),
-        authorized_topics: AuthorizedTopics::default(),
-        quotas: Quotas::default(),
-        share_sessions: RefCell::default(),
-        tls_error: Cell::new(None),
-        socket,
-        active_at: Cell::new(clock::monotonic()),
-        request_deadline: Cell::new(None),
-        has_ended: Cell::new(false),
-        end_waker: RefCell::default(),
-    });
-    tasks::spawn_unboxed(serve(connection)).detach();
+        affinity: None,
+    };
+    shard.meters.borrow_mut().connections_of(listener).opened += 1;
+    tasks::spawn_unboxed(serve(Connection::new(shard, socket, client), None)).detach();
+}
+
+/// Serves a connection that has moved here from another shard.
+pub(super) fn resume(
+    shard: &Rc<Shard>,
+    socket: Socket,
+    client: Client,
+    streams: Box<DetachedStreams>,
+) {
+    let connection = Connection::new(shard, socket, client);
+    #[cfg(test)]
+    connection.has_moved_here.set(true);
+    tasks::spawn_unboxed(serve(connection, Some(streams))).detach();
 }
 
 fn role_of(shard: &Shard, listener: usize) -> ListenerRole {
@@ -278,33 +346,27 @@ fn role_of(shard: &Shard, listener: usize) -> ListenerRole {
     }
 }
 
-async fn serve(connection: Rc<Connection>) {
+async fn serve(connection: Rc<Connection>, arrived: Option<Box<DetachedStreams>>) {
     let shard = Rc::clone(&connection.shard);
     let registered = shard
         .clients
         .connections
         .borrow_mut()
         .insert(Rc::clone(&connection));
-    shard
-        .meters
-        .borrow_mut()
-        .connections_of(connection.listener)
-        .opened += 1;
     if shard.stop.is_requested() {
         connection.stop_reading(); // accepted before the shutdown, handed over after it
     }
-    let security = shard.clients.security.load().listeners[connection.listener].clone();
-    if security.sasl.is_some() {
-        connection.start_authentication_timer();
-    }
-    if let Some((read_half, write_half)) = open_transport(&connection, &security).await {
-        serve_requests(
-            &connection,
-            read_half,
-            write_half,
-            security.sasl.map(SaslAuthenticator::new),
-        )
-        .await;
+    let streams = match arrived {
+        Some(streams) => Some(Box::pin(streams.attach(&shard, &connection.socket)).await),
+        None => open_streams(&connection).await,
+    };
+    let has_moved = match streams {
+        Some(streams) => serve_requests(&connection, streams).await,
+        None => false,
+    };
+    if has_moved {
+        shard.clients.connections.borrow_mut().remove(registered);
+        return;
     }
     connection.shut_down();
     for session in connection.share_sessions.take().into_all() {
@@ -322,6 +384,21 @@ async fn serve(connection: Rc<Connection>) {
     shard.release_connection(connection.peer.ip(), connection.listener);
 }
 
+async fn open_streams(connection: &Rc<Connection>) -> Option<Streams> {
+    let clients = &connection.shard.clients;
+    let security = clients.security.load().listeners[connection.listener].clone();
+    if security.sasl.is_some() {
+        connection.start_authentication_timer();
+    }
+    let (read_half, write_half) = open_transport(connection, &security).await?;
+    Some(Streams {
+        read_half,
+        write_half,
+        authenticator: security.sasl.map(SaslAuthenticator::new),
+        request: None,
+    })
+}
+
 /// Performs the TLS handshake if the listener has TLS, and returns the receiving and sending halves.
 async fn open_transport(
     connection: &Rc<Connection>,
@@ -329,7 +406,7 @@ async fn open_transport(
 ) -> Option<(ReadHalf, WriteHalf)> {
     let (shard, socket) = (&connection.shard, &connection.socket);
     let Some(server) = &security.tls else {
-        let read_half = ReadHalf::plaintext(&shard.ring, socket);
+        let read_half = ReadHalf::plaintext(&shard.ring, socket, Vec::new());
         return Some((read_half, WriteHalf::Plaintext(socket.clone())));
     };
     // Boxed to keep the futures of plaintext connections small.
@@ -356,25 +433,22 @@ async fn open_transport(
     Some((read_half, write_half))
 }
 
-async fn serve_requests(
-    connection: &Rc<Connection>,
-    read_half: ReadHalf,
-    write_half: WriteHalf,
-    authenticator: Option<Box<SaslAuthenticator>>,
-) {
+/// Returns whether the connection has moved to another shard; otherwise it has ended.
+async fn serve_requests(connection: &Rc<Connection>, streams: Streams) -> bool {
     let responses_max = connection.shard.settings.limits.connection_requests_max as usize;
     let (reader_end, writer_end) = ResponseQueue::pair(responses_max);
     let writer_connection = Rc::clone(connection);
     let writer = tasks::spawn_finisher(async move {
-        let writing = pin!(write_responses(&writer_connection, writer_end, write_half));
-        writer_connection.quotas.timed(writing).await;
+        let writing = write_responses(&writer_connection, writer_end, streams.write_half);
+        writer_connection.quotas.timed(pin!(writing)).await
     });
     let ended = connection
         .quotas
         .timed(pin!(read_requests(
             connection,
-            read_half,
-            authenticator,
+            streams.read_half,
+            streams.authenticator,
+            streams.request,
             &reader_end
         )))
         .await;
@@ -383,21 +457,37 @@ async fn serve_requests(
     {
         connection.tls_error.set(Some(*tls_error));
     }
-    reader_end.close();
-    connection.end();
-    if let Err(error) = ended {
+    let departure = ended.unwrap_or_else(|error| {
         log_end(connection, &error);
+        None
+    });
+    connection.is_leaving.set(departure.is_some());
+    reader_end.close();
+    if departure.is_none() {
+        connection.end();
     }
-    writer.await;
+    let write_half = writer.await;
     reader_end.finish_produces().await;
+    let Some((departure, write_half)) = departure.zip(write_half) else {
+        return false;
+    };
+    let moved = Box::pin(handover::send(connection, departure, write_half)).await;
+    moved
+        .inspect_err(|error| tracing::debug!(peer = %connection.peer, %error, "connection ended"))
+        .is_ok()
 }
 
+/// Reads and handles requests until the connection ends, or is to move to another shard.
 async fn read_requests(
     connection: &Rc<Connection>,
     read_half: ReadHalf,
     mut authenticator: Option<Box<SaslAuthenticator>>,
+    first: Option<Box<Frame>>,
     response_queue: &ResponseQueue,
-) -> Result<(), ConnectionError> {
+) -> Result<Option<Box<Departure>>, ConnectionError> {
+    if let Some(frame) = first {
+        dispatch(connection, *frame, clock::monotonic(), response_queue).await?;
+    }
     let shard = &connection.shard;
     let bytes_max = shard.settings.limits.request_bytes_max as usize;
     let mut frames = FrameReader::new(shard, read_half, bytes_max);
@@ -434,56 +524,93 @@ async fn read_requests(
             break;
         }
         let received = clock::monotonic();
-        let mut begun = received;
-        if !api::overlaps_produces(&frame) {
-            if !response_queue.produces_are_done().await {
-                return Ok(());
-            }
-            begun = clock::monotonic();
+        if let Some(destination) = handover::destination(connection, &frame, received) {
+            return Ok(Some(Box::new(Departure {
+                destination,
+                request: frame.bytes,
+                read_half: frames.into_read_half(),
+                authenticator,
+            })));
         }
-        // Boxed: the next request of any connection reuses the allocation while it is still in the CPU cache.
-        let result = Box::pin(api::handle(connection, frame)).await?;
-        let handled = clock::monotonic();
-        let ready = matches!(result, api::HandlerResult::Ready(_)).then_some(handled);
-        response_queue.push(
-            Some(Timing {
-                request: connection.current_request.get(),
-                received,
-                begun,
-                handled,
-                ready,
-            }),
-            result,
-        );
+        dispatch(connection, frame, received, response_queue).await?;
     }
+    Ok(None)
+}
+
+/// Handles a request and queues its response. Drops it if the writer is gone.
+async fn dispatch(
+    connection: &Rc<Connection>,
+    frame: Frame,
+    received: Duration,
+    response_queue: &ResponseQueue,
+) -> Result<(), ConnectionError> {
+    let mut begun = received;
+    if !api::overlaps_produces(&frame) {
+        if !response_queue.produces_are_done().await {
+            return Ok(());
+        }
+        begun = clock::monotonic();
+    }
+    // Boxed: the next request of any connection reuses the allocation while it is still in the CPU cache.
+    let result = Box::pin(api::handle(connection, frame)).await?;
+    let handled = clock::monotonic();
+    let timing = Timing {
+        request: connection.current_request.get(),
+        received,
+        begun,
+        handled,
+        ready: matches!(result, api::HandlerResult::Ready(_)).then_some(handled),
+    };
+    response_queue.push(Some(timing), result);
     Ok(())
 }
 
+/// Sends the responses and closes the connection. Returns the write half instead if the connection is to move.
 async fn write_responses(
     connection: &Connection,
     response_queue: ResponseQueue,
     mut write_half: WriteHalf,
-) {
+) -> Option<WriteHalf> {
+    if send_all(connection, &response_queue, &mut write_half).await && connection.is_leaving.get() {
+        return Some(write_half);
+    }
+    response_queue.close();
+    write_half
+        .end(&connection.shard, connection.tls_error.take())
+        .await;
+    if connection.authentication_deadline.get().is_some() && connection.has_ended() {
+        Box::pin(handshake::linger(&connection.shard, &connection.socket)).await;
+    }
+    connection.shut_down();
+    None
+}
+
+/// Sends responses until the queue is closed and empty. Returns false if the connection must close before that.
+async fn send_all(
+    connection: &Connection,
+    response_queue: &ResponseQueue,
+    write_half: &mut WriteHalf,
+) -> bool {
     let mut next = response_queue.next().await;
     while let Some(outcome) = next {
         let mut sending = None;
         next = match outcome {
             Outcome::Respond(mut response) => {
-                let unsent = append_ready_responses(&mut response, &response_queue).await;
+                let unsent = append_ready_responses(&mut response, response_queue).await;
                 sending = Some(clock::monotonic());
                 let sent = future::or(
-                    response.send(&connection.shard, &mut write_half),
+                    response.send(&connection.shard, write_half),
                     response_queue.keep_polling(),
                 );
                 if sent.await.is_err() {
-                    break;
+                    return false;
                 }
                 unsent
             }
             Outcome::NoResponse => None,
             Outcome::Close(reason) => {
                 log_end(connection, &reason.into());
-                break;
+                return false;
             }
         };
         let now = clock::monotonic();
@@ -494,14 +621,7 @@ async fn write_responses(
             next = response_queue.next().await;
         }
     }
-    response_queue.close();
-    write_half
-        .end(&connection.shard, connection.tls_error.take())
-        .await;
-    if connection.authentication_deadline.get().is_some() && connection.has_ended() {
-        Box::pin(handshake::linger(&connection.shard, &connection.socket)).await;
-    }
-    connection.shut_down();
+    true
 }
 
 /// Appends the responses that are ready to `first`. Separate sends would cost a turn of the event loop each for a

@@ -93,6 +93,10 @@ impl FrameReader {
         }
     }
 
+    pub(super) fn into_read_half(self) -> ReadHalf {
+        self.read_half
+    }
+
     /// Reads the next request, or returns `None` if the peer closed between requests. Calls `set_deadline` with the
     /// number of bytes expected from the peer, and with 0 when none are expected.
     pub(crate) async fn next(

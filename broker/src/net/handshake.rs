@@ -12,7 +12,7 @@ use runtime::tasks::{self, Elapsed};
 use security::tls::TlsServer;
 use tls::{Established, Handshake, HandshakeError};
 
-use crate::net::read_half::ReadHalf;
+use crate::net::read_half::{ReadHalf, Unread};
 use crate::net::tls_read_half::TlsReadHalf;
 use crate::net::write_half::WriteHalf;
 use crate::shard::Shard;
@@ -81,16 +81,17 @@ async fn run_handshake(
         }
         is_complete = advanced?;
     }
-    receiver.pause().await;
-    while let Some(chunk) = receiver.buffered()? {
-        received.extend_from_slice(&chunk);
-    }
+    receiver.drain(&mut received).await?;
     let Established {
         sealer,
         opener,
         certificates,
     } = handshake.finish()?;
-    let read_half = TlsReadHalf::new(&shard.ring, &shard.pool, socket, opener, &received);
+    let unread = Unread {
+        plaintext: Vec::new(),
+        records: received,
+    };
+    let read_half = TlsReadHalf::new(&shard.ring, &shard.pool, socket, opener, &unread);
     Ok(TlsConnection {
         read_half: ReadHalf::Tls(Box::new(read_half)),
         write_half: WriteHalf::tls(socket, sealer),

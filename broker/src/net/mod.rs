@@ -1,12 +1,14 @@
-//! The network layer: accepts connections, frames requests and sends responses. Each connection stays on one shard.
-//! Shell.
+//! The network layer: accepts connections, frames requests and sends responses. One shard serves each connection, and
+//! only those of followers move to another. Shell.
 
+mod affinity;
 pub(crate) mod client_quotas;
 pub(crate) mod clients;
 pub(crate) mod close_log;
 pub(crate) mod connection;
 mod connection_rates;
 pub(crate) mod frames;
+mod handover;
 mod handshake;
 mod idle_time;
 pub(crate) mod listener;
@@ -17,5 +19,6 @@ pub(crate) mod request_class;
 pub(crate) mod response;
 pub(crate) mod response_queue;
 mod sasl_authenticator;
+mod send_buffer;
 mod tls_read_half;
 pub(crate) mod write_half;

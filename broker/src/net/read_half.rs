@@ -7,7 +7,7 @@ use std::io;
 
 use runtime::extent::ExtentWriter;
 use runtime::ring::{Receiver, RecvChunk, Ring, Socket};
-use tls::RecordError;
+use tls::{Opener, RecordError};
 
 use crate::net::tls_read_half::TlsReadHalf;
 
@@ -20,6 +20,14 @@ pub(crate) enum ReceiveError {
     Record(#[from] RecordError),
 }
 
+/// Bytes that were taken off a socket and not consumed.
+#[derive(Debug)]
+pub(crate) struct Unread {
+    pub(super) plaintext: Vec<u8>,
+    /// The TLS records that follow it; the last may be incomplete.
+    pub(super) records: Vec<u8>,
+}
+
 /// The receiving half of a connection.
 pub(crate) enum ReadHalf {
     Plaintext(PlaintextReadHalf),
@@ -27,14 +35,31 @@ pub(crate) enum ReadHalf {
 }
 
 impl ReadHalf {
-    pub(crate) fn plaintext(ring: &Ring, socket: &Socket) -> Self {
+    /// `unread` holds the bytes that arrived on another shard.
+    pub(crate) fn plaintext(ring: &Ring, socket: &Socket, unread: Vec<u8>) -> Self {
         Self::Plaintext(PlaintextReadHalf {
             ring: ring.clone(),
             socket: socket.clone(),
             receiver: ring.receiver(socket),
-            chunk: None,
+            chunk: (!unread.is_empty()).then(|| (unread.into(), 0)),
             is_sized: false,
         })
+    }
+
+    /// Stops receiving, so that another shard can continue.
+    pub(super) async fn detach(self) -> io::Result<(Unread, Option<Opener>)> {
+        match self {
+            Self::Plaintext(mut read_half) => {
+                let mut plaintext = read_half.available().to_vec();
+                read_half.receiver.drain(&mut plaintext).await?;
+                let records = Vec::new();
+                Ok((Unread { plaintext, records }, None))
+            }
+            Self::Tls(read_half) => {
+                let (unread, opener) = read_half.detach().await?;
+                Ok((unread, Some(opener)))
+            }
+        }
     }
 
     /// The received bytes that have not been consumed.

@@ -38,7 +38,7 @@ pub(crate) enum ListenerRole {
 }
 
 /// Classifies the requests of one connection.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Classifier {
     listener: ListenerRole,
     /// The connection has sent a request that no follower sends. Its later requests may have to wait for its produces or

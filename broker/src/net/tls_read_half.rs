@@ -1,12 +1,13 @@
 //! The receiving side of a TLS connection. Records are decrypted in place and read from the same buffer. Shell.
 
+use std::io;
 use std::ops::Range;
 
 use runtime::extent::{ExtentPool, ExtentWriter};
 use runtime::ring::{RECEIVE_BUFFER_BYTES, Receiver, Ring, Socket};
 use tls::{Content, Opener, record_bytes};
 
-use crate::net::read_half::ReceiveError;
+use crate::net::read_half::{ReceiveError, Unread};
 
 /// The maximum size of one receive while a large request arrives.
 const RECEIVE_BYTES_MAX: usize = 256 * 1024;
@@ -31,13 +32,13 @@ pub(crate) struct TlsReadHalf {
 }
 
 impl TlsReadHalf {
-    /// `received` holds the bytes that arrived after the handshake.
+    /// `unread` holds the bytes that arrived with the handshake, or on another shard.
     pub(crate) fn new(
         ring: &Ring,
         pool: &ExtentPool,
         socket: &Socket,
         opener: Opener,
-        received: &[u8],
+        unread: &Unread,
     ) -> Self {
         let mut read_half = Self {
             ring: ring.clone(),
@@ -50,10 +51,24 @@ impl TlsReadHalf {
             data: 0..0,
             next: 0,
         };
+        let received = [&unread.plaintext[..], &unread.records].concat();
         if !received.is_empty() {
-            read_half.append(received);
+            read_half.append(&received);
+            read_half.data = 0..unread.plaintext.len();
+            read_half.next = unread.plaintext.len();
         }
         read_half
+    }
+
+    /// Stops receiving.
+    pub(super) async fn detach(mut self: Box<Self>) -> io::Result<(Unread, Opener)> {
+        let records = self.records.as_ref().map(ExtentWriter::as_slice);
+        let mut unread = Unread {
+            plaintext: self.available().to_vec(),
+            records: records.unwrap_or_default()[self.next..].to_vec(),
+        };
+        self.receiver.drain(&mut unread.records).await?;
+        Ok((unread, self.opener))
     }
 
     pub(crate) fn mode(&mut self) -> (&mut Receiver, &mut bool) {

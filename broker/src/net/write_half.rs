@@ -41,6 +41,13 @@ impl WriteHalf {
         Self::Tls(Box::new(TlsWriteHalf { socket, sealer }))
     }
 
+    pub(super) fn into_sealer(self) -> Option<Sealer> {
+        match self {
+            Self::Plaintext(_) => None,
+            Self::Tls(write_half) => Some(write_half.sealer),
+        }
+    }
+
     /// Returns the socket of a plaintext connection, on which files can be sent with `sendfile`.
     pub(crate) fn plaintext_socket(&self) -> Option<&Socket> {
         match self {

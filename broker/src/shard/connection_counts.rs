@@ -172,6 +172,14 @@ impl ConnectionCounts {
         Ok(shard)
     }
 
+    /// Records that a connection moves to another shard.
+    pub(crate) fn transfer(&self, from: usize, to: usize) {
+        let by_shard = &mut self.0.borrow_mut().by_shard;
+        assert!(by_shard[from] > 0, "every move follows an admission");
+        by_shard[from] -= 1;
+        by_shard[to] += 1;
+    }
+
     /// Records that a connection of `shard` has closed.
     pub(crate) fn release(&self, shard: usize, address: IpAddr, listener: usize) {
         let address = address.to_canonical();
@@ -246,6 +254,17 @@ mod tests {
             Ok(0),
             "the shard with the fewest is next"
         );
+    }
+
+    #[test]
+    fn a_moved_connection_counts_once_and_for_its_new_shard() {
+        let counts = ConnectionCounts::new(2, limits(2, 9, &[]));
+        assert_eq!(counts.admit(A, 0), Ok(0));
+        counts.transfer(0, 1);
+        assert_eq!(counts.admit(A, 0), Ok(0));
+        assert_eq!(counts.admit(A, 0), Err(LimitReached::Total));
+        counts.release(1, A, 0);
+        assert_eq!(counts.admit(A, 0), Ok(1));
     }
 
     #[test]

@@ -16,6 +16,7 @@ mod controller;
 mod fetch;
 mod framing;
 mod groups;
+mod handover;
 mod header;
 mod memory;
 mod overload;

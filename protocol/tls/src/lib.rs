@@ -10,4 +10,4 @@ mod session;
 
 pub use self::handshake::{Established, Handshake, HandshakeError, PeerCertificates, describe};
 pub use self::record::RecordError;
-pub use self::session::{Content, Opener, Sealer, record_bytes};
+pub use self::session::{Content, DetachedSession, Opener, Sealer, record_bytes};

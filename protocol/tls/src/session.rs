@@ -276,6 +276,52 @@ impl Opener {
     }
 }
 
+/// Both directions of a session, on their way to another thread.
+pub struct DetachedSession {
+    sealing: Cipher,
+    opening: Cipher,
+    shared: Shared,
+    message: Message,
+    empty_in_a_row: u32,
+}
+
+impl fmt::Debug for DetachedSession {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("DetachedSession").finish_non_exhaustive()
+    }
+}
+
+impl DetachedSession {
+    /// # Panics
+    /// The two belong to different sessions.
+    pub fn new(sealer: Sealer, opener: Opener) -> Self {
+        drop(sealer.shared);
+        let Some(shared) = Rc::into_inner(opener.shared) else {
+            unreachable!("the two directions of one session")
+        };
+        Self {
+            sealing: sealer.cipher,
+            opening: opener.cipher,
+            shared,
+            message: opener.message,
+            empty_in_a_row: opener.empty_in_a_row,
+        }
+    }
+
+    /// Continues the session on this thread.
+    pub fn attach(self) -> (Sealer, Opener) {
+        let shared = Rc::new(self.shared);
+        let sealer = Sealer::new(self.sealing, &shared);
+        let opener = Opener {
+            cipher: self.opening,
+            shared,
+            message: self.message,
+            empty_in_a_row: self.empty_in_a_row,
+        };
+        (sealer, opener)
+    }
+}
+
 /// A post-handshake message that continues in the next record.
 #[derive(Default)]
 struct Message {

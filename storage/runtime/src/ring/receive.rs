@@ -34,6 +34,13 @@ impl fmt::Debug for RecvChunk {
     }
 }
 
+/// Bytes that another ring has received.
+impl From<Vec<u8>> for RecvChunk {
+    fn from(bytes: Vec<u8>) -> Self {
+        Self(Memory::Own(bytes))
+    }
+}
+
 impl Deref for RecvChunk {
     type Target = [u8];
 
@@ -184,6 +191,18 @@ impl Receiver {
             }
         }
         Ok(None)
+    }
+
+    /// Stops receiving, and appends the bytes that have arrived to `into`. All later ones stay in the socket.
+    ///
+    /// # Errors
+    /// As [`Self::buffered`].
+    pub async fn drain(&mut self, into: &mut Vec<u8>) -> io::Result<()> {
+        self.pause().await;
+        while let Some(chunk) = self.buffered()? {
+            into.extend_from_slice(&chunk);
+        }
+        Ok(())
     }
 
     fn received(&self, completion: Completion) -> io::Result<Received> {

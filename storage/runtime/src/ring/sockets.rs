@@ -1,6 +1,7 @@
 //! Stream sockets on the ring: connect, exact receives straight into an extent, vectored sends,
 //! and what the send-a-file path needs.
 
+use std::cell::RefCell;
 use std::future::poll_fn;
 use std::io;
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream, ToSocketAddrs};
@@ -8,6 +9,7 @@ use std::os::fd::{AsFd, AsRawFd, OwnedFd};
 use std::rc::Rc;
 
 use io_uring::types;
+use slab::Slab;
 
 use super::action::{Action, Address, SocketAction};
 use super::files::File;
@@ -63,6 +65,42 @@ enum Handle {
     Simulated(Rc<dyn SimulatedSocket>),
 }
 
+/// A second handle of a connection, on its way to another thread.
+#[derive(Debug)]
+pub struct DetachedSocket(Detached);
+
+#[derive(Debug)]
+enum Detached {
+    Kernel(TcpStream),
+    Simulated(ParkedSocket),
+}
+
+/// The key of a simulated socket in `PARKED`. A simulation runs all its rings on one thread.
+#[derive(Debug)]
+struct ParkedSocket(usize);
+
+thread_local! {
+    static PARKED: RefCell<Slab<Rc<dyn SimulatedSocket>>> = RefCell::default();
+}
+
+impl Drop for ParkedSocket {
+    fn drop(&mut self) {
+        drop(PARKED.with_borrow_mut(|parked| parked.remove(self.0)));
+    }
+}
+
+impl DetachedSocket {
+    /// The socket for this thread.
+    pub fn attach(self) -> Socket {
+        match self.0 {
+            Detached::Kernel(stream) => Socket(Handle::Kernel(Rc::new(stream))),
+            Detached::Simulated(key) => {
+                Socket::simulated(PARKED.with_borrow(|parked| Rc::clone(&parked[key.0])))
+            }
+        }
+    }
+}
+
 impl Socket {
     /// Takes over a connected socket.
     ///
@@ -88,6 +126,20 @@ impl Socket {
             Handle::Kernel(stream) => Rc::into_inner(stream),
             Handle::Simulated(_) => None,
         }
+    }
+
+    /// Makes a handle for another thread. The connection stays open until both are dropped.
+    ///
+    /// # Errors
+    /// As dup(2).
+    pub fn duplicate(&self) -> io::Result<DetachedSocket> {
+        Ok(DetachedSocket(match &self.0 {
+            Handle::Kernel(stream) => Detached::Kernel(stream.try_clone()?),
+            Handle::Simulated(socket) => {
+                let key = PARKED.with_borrow_mut(|parked| parked.insert(Rc::clone(socket)));
+                Detached::Simulated(ParkedSocket(key))
+            }
+        }))
     }
 
     /// For addresses and options; `None` when it is simulated.
