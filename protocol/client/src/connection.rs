@@ -15,6 +15,7 @@ use protocol::api_key::ApiKey;
 use protocol::codec::{DecodeError, Message, Reader, Request, Writer};
 use protocol::frame::{RequestHeader, ResponseHeader};
 use runtime::clock;
+use runtime::extent::ExtentPool;
 use runtime::ring::{Ring, SendPart, Socket};
 use runtime::tasks::{self, Elapsed};
 use rustls::ClientConfig;
@@ -212,6 +213,16 @@ impl Connection {
     ) -> Result<R::Response, ConnectionError> {
         self.reauthenticate_if_due().await?;
         self.exchange(request, newest).await
+    }
+
+    /// From now on, receives large responses directly into extents of `pool`, which saves a copy.
+    ///
+    /// # Errors
+    /// The connection has failed and cannot be reused.
+    pub async fn receive_into(&mut self, pool: ExtentPool) -> Result<(), ConnectionError> {
+        let address = self.address();
+        let switched = self.inlet.incoming.receive_into(pool).await;
+        switched.map_err(|source| ConnectionError::Io { address, source })
     }
 
     /// When to re-authenticate, on the monotonic clock, if the session expires.

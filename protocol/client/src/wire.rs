@@ -5,7 +5,8 @@ use std::io;
 use std::net::Shutdown;
 
 use bytes::{Buf as _, Bytes, BytesMut};
-use runtime::ring::{Receiver, Ring, SendPart, Socket};
+use runtime::extent::{ExtentPool, ExtentWriter};
+use runtime::ring::{RECEIVE_BUFFER_BYTES, Receiver, Ring, SendPart, Socket};
 use runtime::tasks;
 use tls::{Content, Handshake, Opener, PeerCertificates, Sealer, record_bytes};
 
@@ -13,6 +14,8 @@ use tls::{Content, Handshake, Opener, PeerCertificates, Sealer, record_bytes};
 const LARGE_BYTES: usize = 64 << 10;
 /// After receiving this many bytes in a row, the task yields to the thread's other connections.
 const AT_ONCE_BYTES: usize = 256 << 10;
+/// The most that one receive copies into an extent, for the same reason.
+const STEP_BYTES_MAX: usize = 1 << 20;
 
 /// The sending and receiving halves of a socket.
 #[derive(Debug)]
@@ -28,7 +31,11 @@ pub struct Outgoing {
 }
 
 pub struct Incoming {
+    ring: Ring,
+    socket: Socket,
     receiver: Receiver,
+    /// Set by [`Self::receive_into`].
+    pool: Option<ExtentPool>,
     opener: Option<Box<Opener>>,
     /// TLS records that have not been decrypted yet.
     sealed: BytesMut,
@@ -62,7 +69,10 @@ impl Wire {
     pub fn clear(ring: Ring, socket: Socket) -> Self {
         Self {
             incoming: Incoming {
+                ring: ring.clone(),
+                socket: socket.clone(),
                 receiver: ring.receiver(&socket),
+                pool: None,
                 opener: None,
                 sealed: BytesMut::new(),
                 received: BytesMut::new(),
@@ -133,6 +143,17 @@ impl Outgoing {
 }
 
 impl Incoming {
+    /// From now on, a frame that does not arrive in one piece is received directly into an extent of `pool`.
+    ///
+    /// # Errors
+    /// The connection has failed and cannot be reused.
+    pub async fn receive_into(&mut self, pool: ExtentPool) -> io::Result<()> {
+        let mut arrived = Vec::new();
+        self.receiver.drain(&mut arrived).await?;
+        self.pool = Some(pool);
+        self.push_chunk(&arrived)
+    }
+
     /// Receives the next frame, without its length prefix.
     ///
     /// # Errors
@@ -151,22 +172,89 @@ impl Incoming {
                     self.received.advance(size_of::<i32>());
                     return Ok(self.received.split_to(bytes).freeze());
                 }
+                if let Some(pool) = self.pool.clone() {
+                    self.received.advance(size_of::<i32>());
+                    return Box::pin(self.body_in_extent(&pool, bytes)).await;
+                }
                 if frame_bytes > LARGE_BYTES {
                     self.received.reserve(frame_bytes - self.received.len());
                 }
             }
-            let Some(chunk) = self.receiver.chunk().await.map_err(NoFrame::Io)? else {
+            let count = self.receive_chunk().await.map_err(NoFrame::Io)?;
+            if count == 0 {
                 return Err(NoFrame::Closed {
                     mid_frame: !self.received.is_empty(),
                 });
-            };
-            self.push_chunk(&chunk).map_err(NoFrame::Io)?;
-            in_a_row += chunk.len();
+            }
+            in_a_row += count;
             if in_a_row >= AT_ONCE_BYTES {
                 in_a_row = 0;
                 tasks::turn_end().await;
             }
         }
+    }
+
+    /// Returns the size of the chunk, which is zero if the peer has closed.
+    async fn receive_chunk(&mut self) -> io::Result<usize> {
+        // a multishot receive would take a whole large frame through the ring's small buffers
+        let chunk = match self.pool {
+            Some(_) => self.receiver.once(RECEIVE_BUFFER_BYTES).await?,
+            None => self.receiver.chunk().await?,
+        };
+        let chunk = chunk.as_deref().unwrap_or_default();
+        self.push_chunk(chunk)?;
+        Ok(chunk.len())
+    }
+
+    /// Receives a body of `bytes` bytes, which begins with what is in `received`.
+    async fn body_in_extent(&mut self, pool: &ExtentPool, bytes: usize) -> Result<Bytes, NoFrame> {
+        let mut body = pool.allocate(bytes);
+        loop {
+            let count = self.received.len().min(bytes - body.len());
+            body.append(&self.received[..count]);
+            self.received.advance(count);
+            let missing = bytes - body.len();
+            if missing == 0 {
+                return Ok(body.freeze().into_bytes());
+            }
+            let is_open = if self.opener.is_some() {
+                let received = self.receive_records(pool, &mut body, missing).await;
+                received.map_err(NoFrame::Io)?
+            } else {
+                let step = missing.min(STEP_BYTES_MAX);
+                let expected = body.len() + step;
+                let filled = self.ring.recv_exact(&self.socket, body, step).await;
+                body = filled.map_err(NoFrame::Io)?;
+                body.len() == expected
+            };
+            if !is_open {
+                return Err(NoFrame::Closed { mid_frame: true });
+            }
+        }
+    }
+
+    /// Receives TLS records with some of the `missing` bytes of `body`. Returns false if the peer has closed.
+    async fn receive_records(
+        &mut self,
+        pool: &ExtentPool,
+        body: &mut ExtentWriter,
+        missing: usize,
+    ) -> io::Result<bool> {
+        // Records are longer than their data, so this many bytes are certain to come, and their data fits.
+        let expected = missing.min(AT_ONCE_BYTES);
+        let to_come = expected.saturating_sub(self.sealed.len());
+        let (Some(opener), RECEIVE_BUFFER_BYTES..) = (&mut self.opener, to_come) else {
+            return Ok(self.receive_chunk().await? > 0);
+        };
+        let mut records = pool.allocate(expected);
+        records.append(&self.sealed);
+        let mut records = self.ring.recv_exact(&self.socket, records, to_come).await?;
+        let opened = open_records(opener, records.as_mut_slice(), |data| {
+            body.append(data);
+        })?;
+        self.sealed.clear();
+        self.sealed.extend_from_slice(&records.as_slice()[opened..]);
+        Ok(records.len() == expected)
     }
 
     fn push_chunk(&mut self, chunk: &[u8]) -> io::Result<()> {
@@ -175,14 +263,28 @@ impl Incoming {
             return Ok(());
         };
         self.sealed.extend_from_slice(chunk);
-        while let Some(bytes) = record_bytes(&self.sealed).map_err(io::Error::other)?
-            && let Some(record) = self.sealed.get_mut(..bytes)
-        {
-            if let Content::Data(data) = opener.open(record).map_err(io::Error::other)? {
-                self.received.extend_from_slice(&record[data]);
-            }
-            self.sealed.advance(bytes);
-        }
+        let opened = open_records(opener, &mut self.sealed, |data| {
+            self.received.extend_from_slice(data);
+        })?;
+        self.sealed.advance(opened);
         Ok(())
     }
+}
+
+/// Decrypts the complete records in place and passes their data to `put`. Returns their total size.
+fn open_records(
+    opener: &mut Opener,
+    records: &mut [u8],
+    mut put: impl FnMut(&[u8]),
+) -> io::Result<usize> {
+    let mut opened = 0;
+    while let Some(bytes) = record_bytes(&records[opened..]).map_err(io::Error::other)?
+        && let Some(record) = records.get_mut(opened..opened + bytes)
+    {
+        if let Content::Data(data) = opener.open(record).map_err(io::Error::other)? {
+            put(&record[data]);
+        }
+        opened += bytes;
+    }
+    Ok(opened)
 }
