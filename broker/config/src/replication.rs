@@ -18,6 +18,8 @@ pub struct ReplicationSettings {
     pub fetch_bytes_max: i32,
     /// Maximum bytes per fetch response.
     pub response_bytes_max: i32,
+    /// Neither of these two limits is configured, so a follower adapts them to its backlog.
+    pub adapts_fetch_size: bool,
     /// Backoff before a partition is fetched again after an error.
     pub backoff: Duration,
     /// Interval between high watermark checkpoints.
@@ -56,6 +58,8 @@ impl ReplicationSettings {
             fetch_bytes_min: read.i32("replica.fetch.min.bytes"),
             fetch_bytes_max: read.i32("replica.fetch.max.bytes"),
             response_bytes_max: read.i32("replica.fetch.response.max.bytes"),
+            adapts_fetch_size: !read.layers.is_given("replica.fetch.max.bytes")
+                && !read.layers.is_given("replica.fetch.response.max.bytes"),
             backoff: read.duration("replica.fetch.backoff.ms"),
             checkpoint_interval: read.duration("replica.high.watermark.checkpoint.interval.ms"),
             has_rack_aware_selector: read.optional("replica.selector.class").as_deref()

@@ -1,6 +1,6 @@
 //! The replica fetcher: one connection to each leader, with one request in flight for all partitions that this shard
-//! follows there. Shell; `plan` and `response` have the rules, `update` changes the replicas, and `progress` waits for
-//! the updates.
+//! follows there. Shell; `plan`, `fetch_size` and `response` have the rules, `update` changes the replicas, and
+//! `progress` waits for the updates.
 //!
 //! A fetch offset is always durable: a replica is left out of the requests until everything from the last response is
 //! on disk. So with `acks=all` this replica has the records on disk, whichever broker leads.
@@ -9,6 +9,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::rc::{Rc, Weak};
+use std::time::Duration;
 
 use client::{Connection, ConnectionError};
 use foldhash::HashMap;
@@ -21,6 +22,7 @@ use runtime::clock;
 use runtime::event::Event;
 
 use crate::partition::Partition;
+use crate::replication::fetch_size::{FetchMemory, FetchSize, Round};
 use crate::replication::out_of_range::OffsetLookup;
 use crate::replication::peers;
 use crate::replication::plan::Plan;
@@ -37,6 +39,7 @@ use crate::shard::stalls::Activity;
 #[derive(Default)]
 pub(crate) struct Fetchers {
     by_leader: RefCell<BTreeMap<i32, Rc<Fetcher>>>,
+    memory: Rc<FetchMemory>,
 }
 
 pub(super) struct Fetcher {
@@ -172,7 +175,10 @@ impl Fetcher {
         shard: &Rc<Shard>,
         mut connection: Connection,
     ) -> Result<(), ConnectionError> {
+        connection.receive_into(shard.pool.clone()).await?;
         self.plan.borrow_mut().begin_session();
+        let mut size = FetchSize::new(&shard.settings.replication);
+        let budget = (shard.settings).per_shard(shard.settings.limits.request_memory_bytes);
         while !shard.stop.is_requested() && !self.plan.borrow().is_empty() {
             let Some(reservations) = self.prepare_request(shard).await else {
                 continue;
@@ -188,10 +194,11 @@ impl Fetcher {
                 Some(position(&partition))
             };
             let (settings, now) = (&shard.settings.replication, clock::monotonic());
-            let request = self
-                .plan
-                .borrow_mut()
-                .request(replica, settings, now, position_of);
+            size.begin_round(&shard.replication.fetchers.memory, budget);
+            let request =
+                self.plan
+                    .borrow_mut()
+                    .request(replica, settings, &size, now, position_of);
             self.forgotten.borrow_mut().clear();
             // a leader that has lost its power never responds, and may lead again soon
             let responded = async { Some(connection.call(&request).await) };
@@ -206,7 +213,7 @@ impl Fetcher {
             let response = response?;
             if response.error_code == ErrorCode::None.code() {
                 let session_id = response.session_id;
-                self.process_response(shard, &mut connection, response)
+                self.process_response(shard, &mut connection, response, &mut size, now)
                     .await?;
                 self.plan.borrow_mut().response_processed(session_id);
                 let is_back = |id: &PartitionId| self.followed(*id).is_some();
@@ -300,28 +307,50 @@ impl Fetcher {
         shard: &Rc<Shard>,
         connection: &mut Connection,
         response: FetchResponse,
+        size: &mut FetchSize,
+        sent_at: Duration,
     ) -> Result<(), ConnectionError> {
         shard.meters.borrow_mut().replica_fetches += 1;
         let throttle = throttle::of(shard, Traffic::Follower);
-        let mut updates = Vec::new();
+        let partitions = || {
+            response
+                .responses
+                .iter()
+                .flat_map(|topic| &topic.partitions)
+        };
+        let bytes = partitions().map(records_bytes).sum();
+        let may_grow = size.grows_after(bytes);
+        let mut has_throttled = false;
+        let mut updates =
+            Vec::with_capacity(partitions().count().min(self.followed.borrow().len()));
         for topic in response.responses {
             for data in topic.partitions {
                 let id = PartitionId::new(topic.topic_id, data.partition_index);
                 let Some(partition) = self.requested(id) else {
                     continue;
                 };
-                if let (Some(throttle), Some(records)) = (&throttle, &data.records)
+                let received = records_bytes(&data);
+                if let Some(throttle) = &throttle
+                    && received > 0
                     && throttle::covers(shard, Traffic::Follower, id)
                 {
-                    throttle.record(records.len(), is_in_isr(shard, id));
+                    throttle.record(received, is_in_isr(shard, id));
                 }
-                updates.extend(
-                    self.update_for(shard, connection, id, partition, data)
-                        .await?,
-                );
+                let is_throttled = may_grow && throttle::may_delay(shard, id, self.leader);
+                has_throttled |= is_throttled;
+                size.received(id, received, is_throttled, sent_at);
+                let update = self.update_for(shard, connection, (id, partition), data, size);
+                updates.extend(update.await?);
             }
         }
         self.apply(shard, updates).await;
+        let now = clock::monotonic();
+        let round = Round {
+            bytes,
+            time: now.saturating_sub(sent_at),
+            is_throttled: has_throttled,
+        };
+        size.end_round(round, now);
         Ok(())
     }
 
@@ -331,9 +360,9 @@ impl Fetcher {
         &self,
         shard: &Shard,
         connection: &mut Connection,
-        id: PartitionId,
-        partition: Rc<Partition>,
+        (id, partition): (PartitionId, Rc<Partition>),
         data: PartitionData,
+        size: &FetchSize,
     ) -> Result<Option<Update>, ConnectionError> {
         let (log, before) = (partition.log(), position(&partition));
         let lookup = OffsetLookup {
@@ -347,6 +376,7 @@ impl Fetcher {
                 records: data.records.unwrap_or_default(),
                 high_watermark: data.high_watermark,
                 log_start_offset: data.log_start_offset,
+                _grant: size.grant(),
             })),
             FetchAction::Truncate { epoch, end_offset } => {
                 let own_epoch_end = log.end_offset_for_epoch(epoch);
@@ -377,6 +407,10 @@ impl Fetcher {
             }
         }
     }
+}
+
+fn records_bytes(data: &PartitionData) -> usize {
+    data.records.as_ref().map_or(0, bytes::Bytes::len)
 }
 
 fn is_in_isr(shard: &Shard, id: PartitionId) -> bool {

@@ -13,6 +13,8 @@ use protocol::messages::fetch_request::{
 };
 use protocol::partition_id::PartitionId;
 
+use crate::replication::fetch_size::FetchSize;
+
 /// The session epoch of a request for a new session.
 const NEW_SESSION: i32 = 0;
 /// How long a request waits at the leader while a partition is suspended, which cannot join a request in flight.
@@ -56,6 +58,8 @@ pub(super) struct Plan {
     to_send: BTreeSet<PartitionId>,
     /// Partitions that are in the leader's session.
     in_session: BTreeSet<PartitionId>,
+    /// Partitions that were removed or paused since the previous request.
+    left: BTreeSet<PartitionId>,
     /// Incremented for every move and every ticket.
     sequence: u64,
     session_id: i32,
@@ -74,7 +78,14 @@ impl Plan {
     pub(super) fn remove(&mut self, id: PartitionId) {
         self.partitions.remove(&id);
         self.paused.remove(&id);
+        self.take_out(id);
+    }
+
+    fn take_out(&mut self, id: PartitionId) {
         self.to_send.remove(&id);
+        if self.in_session.contains(&id) {
+            self.left.insert(id);
+        }
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -140,7 +151,7 @@ impl Plan {
     fn leave_out(&mut self, id: PartitionId, pause: Pause) {
         if self.partitions.contains_key(&id) {
             self.paused.insert(id, pause);
-            self.to_send.remove(&id);
+            self.take_out(id);
         }
     }
 
@@ -182,6 +193,7 @@ impl Plan {
     pub(super) fn begin_session(&mut self) {
         (self.session_id, self.session_epoch) = (0, NEW_SESSION);
         self.in_session.clear();
+        self.left.clear();
         let ids = self.partitions.keys().copied();
         self.to_send = ids.filter(|id| !self.paused.contains_key(id)).collect();
     }
@@ -191,6 +203,7 @@ impl Plan {
         &mut self,
         replica: ReplicaState,
         settings: &ReplicationSettings,
+        size: &FetchSize,
         now: Duration,
         position_of: impl Fn(PartitionId) -> Option<Position>,
     ) -> FetchRequest {
@@ -199,6 +212,7 @@ impl Plan {
             self.sort_by_last_progress(&mut ids);
         }
         let wait_max = self.wait_max(settings.fetch_wait_max, now);
+        let limit = |bytes: usize| i32::try_from(bytes).unwrap_or(i32::MAX);
         let mut topics: Vec<FetchTopic> = Vec::new();
         for id in ids {
             let Some(position) = position_of(id) else {
@@ -211,7 +225,7 @@ impl Plan {
                 fetch_offset: position.end_offset,
                 last_fetched_epoch: position.last_epoch,
                 log_start_offset: position.start_offset,
-                partition_max_bytes: settings.fetch_bytes_max,
+                partition_max_bytes: limit(size.partition_bytes_max(id)),
                 ..Default::default()
             };
             match topics.last_mut() {
@@ -227,7 +241,7 @@ impl Plan {
             replica_state: replica,
             max_wait_ms: i32::try_from(wait_max.as_millis()).unwrap_or(i32::MAX),
             min_bytes: settings.fetch_bytes_min,
-            max_bytes: settings.response_bytes_max,
+            max_bytes: limit(size.response_bytes_max()),
             session_id: self.session_id,
             session_epoch: self.session_epoch,
             topics,
@@ -240,7 +254,8 @@ impl Plan {
     fn forgotten(&mut self) -> Vec<ForgottenTopic> {
         let (partitions, paused) = (&self.partitions, &self.paused);
         let is_fetched = |id: &PartitionId| partitions.contains_key(id) && !paused.contains_key(id);
-        let gone = self.in_session.extract_if(.., |id| !is_fetched(id));
+        let left = std::mem::take(&mut self.left).into_iter();
+        let gone = left.filter(|id| !is_fetched(id) && self.in_session.remove(id));
         let mut topics: Vec<ForgottenTopic> = Vec::new();
         for PartitionId {
             topic_id,
@@ -271,14 +286,14 @@ impl Plan {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use protocol::types::Uuid;
 
     use super::*;
 
     const TOPIC: Uuid = Uuid::from_u128(7);
 
-    fn settings() -> ReplicationSettings {
+    pub(in crate::replication) fn settings() -> ReplicationSettings {
         ReplicationSettings {
             listener: "PLAINTEXT".to_owned(),
             lag_max: Duration::from_secs(30),
@@ -286,6 +301,7 @@ mod tests {
             fetch_bytes_min: 1,
             fetch_bytes_max: 1 << 20,
             response_bytes_max: 10 << 20,
+            adapts_fetch_size: true,
             backoff: Duration::from_secs(1),
             checkpoint_interval: Duration::from_secs(5),
             has_rack_aware_selector: false,
@@ -310,6 +326,7 @@ mod tests {
         let request = plan.request(
             ReplicaState::default(),
             &settings(),
+            &FetchSize::new(&settings()),
             Duration::ZERO,
             position,
         );

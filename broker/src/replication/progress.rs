@@ -3,7 +3,6 @@
 //! Updates run in one job for each log directory. A job that takes long continues as a task of its own, and its partitions are
 //! left out of the requests until it ends. So a slow or hung disk, or the remote tier, holds up no other partition.
 
-use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -14,6 +13,7 @@ use std::time::Duration;
 use protocol::partition_id::PartitionId;
 use runtime::tasks::Elapsed;
 use runtime::{clock, tasks};
+use smallvec::SmallVec;
 
 use crate::replication::fetcher::Fetcher;
 use crate::replication::update::{Change, Outcome, Outcomes, Update, apply_all};
@@ -38,7 +38,7 @@ pub(super) enum Retry {
 }
 
 struct Job {
-    ids: Vec<PartitionId>,
+    ids: SmallVec<[PartitionId; 4]>,
     /// The index of the log directory that it waits for; `None` for the remote tier.
     directory: Option<usize>,
     work: Pin<Box<dyn Future<Output = Outcomes>>>,
@@ -56,18 +56,19 @@ impl Job {
 
 impl Fetcher {
     /// Returns when each update has ended, or its partition is left out of the requests.
-    pub(super) async fn apply(self: &Rc<Self>, shard: &Rc<Shard>, updates: Vec<Update>) {
-        let mut by_directory: BTreeMap<usize, Vec<Update>> = BTreeMap::new();
-        for update in updates {
-            if matches!(update.change, Change::RestartFromTier(_)) {
-                self.detach(shard, Job::new(shard, None, vec![update]));
-            } else {
-                let directory = shard.disks.of(update.partition.log());
-                by_directory.entry(directory).or_default().push(update);
-            }
+    pub(super) async fn apply(self: &Rc<Self>, shard: &Rc<Shard>, mut updates: Vec<Update>) {
+        let needs_tier = |update: &mut Update| matches!(update.change, Change::RestartFromTier(_));
+        for update in updates.extract_if(.., needs_tier) {
+            self.detach(shard, Job::new(shard, None, vec![update]));
         }
-        let job = |(directory, updates)| Job::new(shard, Some(directory), updates);
-        let mut jobs: Vec<Job> = by_directory.into_iter().map(job).collect();
+        let directory_of = |update: &Update| shard.disks.of(update.partition.log());
+        let mut jobs: SmallVec<[Job; 1]> = SmallVec::new();
+        while let Some(directory) = updates.iter().map(directory_of).min() {
+            let elsewhere = updates.extract_if(.., |update| directory_of(update) != directory);
+            let elsewhere = elsewhere.collect();
+            let here = std::mem::replace(&mut updates, elsewhere);
+            jobs.push(Job::new(shard, Some(directory), here));
+        }
         let all_ended = poll_fn(|context| {
             jobs.retain_mut(|job| {
                 let Poll::Ready(outcomes) = job.work.as_mut().poll(context) else {

@@ -89,6 +89,17 @@ pub(super) fn covers(
     }
 }
 
+/// Whether this broker or `leader` may throttle the replication of a partition to this broker.
+pub(super) fn may_delay(shard: &Shard, id: PartitionId, leader: i32) -> bool {
+    let (image, node_id) = (shard.image(), shard.settings.node_id);
+    let is_listed = image.topic_by_id(id.topic_id).is_some_and(|topic| {
+        let config = shard.topic_config(&image, topic);
+        config.throttled_at_leader.contains(id.index, leader)
+            || config.throttled_at_follower.contains(id.index, node_id)
+    });
+    is_listed && !is_in_isr(shard, id, node_id)
+}
+
 /// A member of the ISR is never delayed, or it would drop out. Its traffic still counts.
 pub(super) fn is_in_isr(
     shard: &Shard,

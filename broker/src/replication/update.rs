@@ -7,20 +7,26 @@ use anyhow::{Context as _, ensure};
 use bytes::Bytes;
 use protocol::partition_id::PartitionId;
 use protocol::records::{BatchHeader, BatchIter};
-use runtime::clock;
+use runtime::{clock, tasks};
 use storage::log::{AppendError, Log, Origin, gap};
 
 use crate::partition::Partition;
+use crate::replication::fetch_size::Grant;
 use crate::replication::plan::Position;
 use crate::replication::response::deleted_before;
 use crate::shard::Shard;
 use crate::tiering::replica::{self, LeaderOffsets};
+
+/// After appending this many bytes a follower lets the shard's other tasks run, so the disk starts to write them.
+const APPEND_STEP_BYTES: usize = 1 << 20;
 
 /// A successful fetch of one partition.
 pub(super) struct Fetched {
     pub(super) records: Bytes,
     pub(super) high_watermark: i64,
     pub(super) log_start_offset: i64,
+    /// The memory of the response that `records` is a part of.
+    pub(super) _grant: Option<Rc<Grant>>,
 }
 
 pub(super) enum Change {
@@ -76,8 +82,9 @@ pub(super) fn is_settled(log: &Log) -> bool {
 /// Applies updates of replicas in one log directory. All appends come first, so that they share one commit.
 pub(super) async fn apply_all(shard: Rc<Shard>, updates: Vec<Update>) -> Outcomes {
     let mut appended = Vec::with_capacity(updates.len());
+    let mut step_bytes = 0;
     for update in &updates {
-        appended.push(update.append().await);
+        appended.push(update.append(&mut step_bytes).await);
     }
     let mut outcomes = Vec::with_capacity(updates.len());
     for (update, appended) in updates.iter().zip(appended) {
@@ -96,12 +103,18 @@ impl Update {
         self.partition.leader_epoch() == self.before.leader_epoch && !self.partition.is_led_here()
     }
 
-    async fn append(&self) -> anyhow::Result<()> {
+    /// `step_bytes` counts the bytes appended since the task last yielded.
+    async fn append(&self, step_bytes: &mut usize) -> anyhow::Result<()> {
         let Change::Append(fetched) = &self.change else {
             return Ok(());
         };
         let (log, now_ms) = (self.partition.log(), clock::now_ms());
         for (_, header, batch) in BatchIter::new(&fetched.records) {
+            if *step_bytes >= APPEND_STEP_BYTES {
+                *step_bytes = 0;
+                tasks::turn_end().await;
+            }
+            *step_bytes += batch.len();
             if !self.is_current() {
                 break;
             }

@@ -74,7 +74,7 @@ Int "replica.socket.timeout.ms" = "30000", ANY, ReadOnly, CONNECTIONS,
 Int "replica.socket.receive.buffer.bytes" = "65536", ANY, ReadOnly, Treatment::Ignored("the kernel sizes the buffers of connections between brokers"),
     "Receive buffer of a follower's connection.";
 Int "replica.fetch.max.bytes" = "1048576", ZERO, ReadOnly, HONOURED,
-    "Maximum bytes per partition in a follower's fetch.";
+    "Maximum bytes per partition in a follower's fetch; unless this or replica.fetch.response.max.bytes is set, a partition with a backlog gets up to 32 MiB.";
 Int "replica.fetch.wait.max.ms" = "500", ANY, ReadOnly, HONOURED,
     "How long a follower's fetch may wait at the leader.";
 Int "replica.fetch.backoff.ms" = "1000", ZERO, ReadOnly, HONOURED,
@@ -82,7 +82,7 @@ Int "replica.fetch.backoff.ms" = "1000", ZERO, ReadOnly, HONOURED,
 Int "replica.fetch.min.bytes" = "1", ANY, ReadOnly, HONOURED,
     "Minimum bytes that a follower's fetch waits for.";
 Int "replica.fetch.response.max.bytes" = "10485760", ZERO, ReadOnly, HONOURED,
-    "Maximum bytes in the response to a follower's fetch.";
+    "Maximum bytes in the response to a follower's fetch; unless this or replica.fetch.max.bytes is set, it adapts to the backlog, from 1 to 32 MiB.";
 Bool "follower.fetch.last.tiered.offset.enable" = "false", ANY, ClusterWide, HONOURED,
     "Whether a new follower starts replicating after the last offset in remote storage.";
 Int "num.replica.fetchers" = "1", ANY, ClusterWide, THREADS,

@@ -1,0 +1,250 @@
+//! How many bytes a follower requests in a fetch. Pure.
+//!
+//! A fetch offset must be durable, so a fetcher transfers one response in each round trip and disk write. Unless the
+//! limits are configured, they therefore grow with a backlog. Every fetcher may request the base size, and what it
+//! requests beyond that comes out of one budget of its shard. Partitions with a backlog share a response evenly, so
+//! that the others do not wait for many large responses in a row.
+
+use std::cell::Cell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::time::Duration;
+
+use config::replication::ReplicationSettings;
+use protocol::partition_id::PartitionId;
+
+/// A fetch requests at most this many times the bytes of the previous response.
+const GROWTH_FACTOR: usize = 8;
+/// The largest response, as a multiple of the base size.
+const BASE_FACTOR_MAX: usize = 32;
+/// On a slow network or disk a fetch requests only what takes about this long, far less than any timeout.
+const ROUND_TIME_MAX: Duration = Duration::from_secs(1);
+/// A partition that gets no records for this long has no backlog.
+const BACKLOG_EXPIRY: Duration = Duration::from_secs(30);
+
+/// What the fetchers of a shard have taken from its budget.
+#[derive(Debug, Default)]
+pub(super) struct FetchMemory {
+    taken: Cell<usize>,
+    grants: Cell<usize>,
+}
+
+/// A part of the budget, released on drop.
+#[derive(Debug)]
+pub(super) struct Grant {
+    memory: Rc<FetchMemory>,
+    bytes: usize,
+}
+
+impl FetchMemory {
+    /// Never waits: a silent leader or a hung disk must not stop the other fetchers. An empty grant counts too, so
+    /// that the others leave room for its fetcher in their next round.
+    fn grant(self: &Rc<Self>, wanted: usize, budget: usize) -> Grant {
+        self.grants.update(|grants| grants + 1);
+        let free = budget.saturating_sub(self.taken.get());
+        let bytes = wanted.min(free).min(budget / self.grants.get());
+        self.taken.update(|taken| taken + bytes);
+        Grant {
+            memory: Rc::clone(self),
+            bytes,
+        }
+    }
+}
+
+impl Drop for Grant {
+    fn drop(&mut self) {
+        self.memory.grants.update(|grants| grants - 1);
+        self.memory.taken.update(|taken| taken - self.bytes);
+    }
+}
+
+/// The limits of the fetches on one connection.
+#[derive(Debug)]
+pub(super) struct FetchSize {
+    adapts: bool,
+    partition_base: usize,
+    response_base: usize,
+    /// `replica.fetch.response.max.bytes`. A backlog gets this much even if it is slow or throttled.
+    response_usual: usize,
+    /// What the next request adds to the base size, if the budget allows.
+    extra_wanted: usize,
+    /// The memory for the response in flight.
+    grant: Option<Rc<Grant>>,
+    /// The partitions with a backlog, and when each last received records.
+    backlogged: BTreeMap<PartitionId, Duration>,
+}
+
+/// A response that has been applied.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Round {
+    /// Of its records.
+    pub(super) bytes: usize,
+    /// Since its request was sent.
+    pub(super) time: Duration,
+    /// Some of its records may be subject to a replication throttle.
+    pub(super) is_throttled: bool,
+}
+
+impl FetchSize {
+    pub(super) fn new(settings: &ReplicationSettings) -> Self {
+        let size = |bytes: i32| usize::try_from(bytes).unwrap_or(0);
+        let response_usual = size(settings.response_bytes_max);
+        let mut bases = (size(settings.fetch_bytes_max), response_usual);
+        if settings.adapts_fetch_size {
+            let base = bases.0.min(bases.1);
+            bases = (base, base);
+        }
+        Self {
+            adapts: settings.adapts_fetch_size,
+            partition_base: bases.0,
+            response_base: bases.1,
+            response_usual,
+            extra_wanted: 0,
+            grant: None,
+            backlogged: BTreeMap::new(),
+        }
+    }
+
+    /// Takes the memory for the next response out of the shard's `budget`.
+    pub(super) fn begin_round(&mut self, memory: &Rc<FetchMemory>, budget: usize) {
+        self.grant = None;
+        if self.extra_wanted > 0 {
+            self.grant = Some(Rc::new(memory.grant(self.extra_wanted, budget)));
+        }
+    }
+
+    /// The memory of this round, to be held as long as a part of its response.
+    pub(super) fn grant(&self) -> Option<Rc<Grant>> {
+        self.grant.clone()
+    }
+
+    pub(super) fn response_bytes_max(&self) -> usize {
+        self.response_base + self.grant.as_ref().map_or(0, |grant| grant.bytes)
+    }
+
+    pub(super) fn partition_bytes_max(&self, id: PartitionId) -> usize {
+        if !self.backlogged.contains_key(&id) {
+            return self.partition_base;
+        }
+        let share = self.response_bytes_max() / self.backlogged.len();
+        share.max(self.partition_base)
+    }
+
+    /// Whether a response with this many bytes of records lets the next one grow.
+    pub(super) fn grows_after(&self, bytes: usize) -> bool {
+        self.adapts && GROWTH_FACTOR * bytes > self.response_base
+    }
+
+    /// Notes the records that a partition has received. A throttled one keeps the base size, because a leader checks
+    /// its throttle only before it reads.
+    pub(super) fn received(
+        &mut self,
+        id: PartitionId,
+        bytes: usize,
+        is_throttled: bool,
+        now: Duration,
+    ) {
+        if self.adapts && !is_throttled && bytes > self.partition_base / 2 {
+            self.backlogged.insert(id, now);
+        } else if bytes > 0 {
+            self.backlogged.remove(&id);
+        }
+    }
+
+    pub(super) fn end_round(&mut self, round: Round, now: Duration) {
+        self.grant = None;
+        self.extra_wanted = 0;
+        if !self.grows_after(round.bytes) {
+            return;
+        }
+        self.backlogged.retain(|_, at| now < *at + BACKLOG_EXPIRY);
+        let in_time = round.bytes as u128 * ROUND_TIME_MAX.as_micros();
+        let in_time =
+            usize::try_from(in_time / round.time.as_micros().max(1)).unwrap_or(usize::MAX);
+        let bytes_max = if round.is_throttled {
+            self.response_usual
+        } else {
+            let largest = BASE_FACTOR_MAX * self.response_base;
+            in_time.min(largest).max(self.response_usual)
+        };
+        self.extra_wanted = bytes_max.min(GROWTH_FACTOR * round.bytes) - self.response_base;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::types::Uuid;
+
+    use super::*;
+    use crate::replication::plan::tests::settings;
+
+    const MIB: usize = 1 << 20;
+
+    fn id(index: i32) -> PartitionId {
+        PartitionId::new(Uuid::from_u128(7), index)
+    }
+
+    /// The response sizes, in MiB, of four rounds of one partition with an endless backlog.
+    fn rounds(size: &mut FetchSize, budget: usize, millis: u64, is_throttled: bool) -> [usize; 4] {
+        let memory = Rc::default();
+        [(); 4].map(|()| {
+            size.begin_round(&memory, budget);
+            let bytes = size.partition_bytes_max(id(0));
+            assert!(bytes <= size.response_bytes_max());
+            size.received(id(0), bytes, is_throttled, Duration::ZERO);
+            let round = Round {
+                bytes,
+                time: Duration::from_millis(millis),
+                is_throttled,
+            };
+            size.end_round(round, Duration::ZERO);
+            bytes / MIB
+        })
+    }
+
+    #[test]
+    fn a_backlog_grows_the_fetch_within_its_memory_and_time() {
+        let new = || FetchSize::new(&settings());
+        assert_eq!(rounds(&mut new(), 128 * MIB, 20, false), [1, 8, 32, 32]);
+        assert_eq!(rounds(&mut new(), 4 * MIB, 20, false), [1, 5, 5, 5]);
+        assert_eq!(rounds(&mut new(), 128 * MIB, 2000, false), [1, 8, 10, 10]);
+    }
+
+    #[test]
+    fn a_throttled_partition_and_configured_limits_do_not_grow() {
+        let mut size = FetchSize::new(&settings());
+        assert_eq!(rounds(&mut size, 128 * MIB, 20, true), [1; 4]);
+        let mut size = FetchSize::new(&ReplicationSettings {
+            adapts_fetch_size: false,
+            ..settings()
+        });
+        assert_eq!(rounds(&mut size, 128 * MIB, 20, false), [1; 4]);
+        assert_eq!(size.response_bytes_max(), 10 * MIB);
+    }
+
+    #[test]
+    fn partitions_with_a_backlog_share_the_response() {
+        let mut size = FetchSize::new(&settings());
+        rounds(&mut size, 128 * MIB, 20, false);
+        (1..4).for_each(|index| size.received(id(index), MIB, false, Duration::ZERO));
+        size.received(id(4), 100, false, Duration::ZERO);
+        size.begin_round(&Rc::default(), 128 * MIB);
+        let limits = [0, 3, 4].map(|index| size.partition_bytes_max(id(index)) / MIB);
+        assert_eq!(limits, [8, 8, 1]);
+    }
+
+    #[test]
+    fn the_fetchers_of_a_shard_share_its_budget_evenly() {
+        let (memory, budget) = (Rc::<FetchMemory>::default(), 22 * MIB);
+        let mut grants: [Option<Grant>; 11] = Default::default();
+        for _ in 0..2 {
+            for grant in &mut grants {
+                *grant = None;
+                *grant = Some(memory.grant(31 * MIB, budget));
+                assert!(memory.taken.get() <= budget);
+            }
+        }
+        assert_eq!(grants.map(|grant| grant.unwrap().bytes), [2 * MIB; 11]);
+        assert_eq!((memory.taken.get(), memory.grants.get()), (0, 0));
+    }
+}
