@@ -246,7 +246,11 @@ impl Shards {
         for shard in &self.all {
             // a shard and its connections hold each other
             let connections = std::mem::take(&mut *shard.clients.connections.borrow_mut());
-            drop(connections);
+            for (_, connection) in connections {
+                if connection.has_moved_here.get() {
+                    self.world.coverage.count("follower connections moved");
+                }
+            }
             // and so do a store and its logs
             shard.disks.stores().for_each(|store| store.abandon());
         }

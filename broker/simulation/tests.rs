@@ -130,6 +130,13 @@ fn every_destructive_fault_is_carried_out() {
 }
 
 #[test]
+fn follower_connections_move_to_the_shards_of_their_partitions() {
+    let report = run(&Plan::from_seed(0, Some(&["several-shards"])), &pool());
+    assert_eq!(report.violation, None);
+    assert!(report.coverage.contains_key("follower connections moved"));
+}
+
+#[test]
 fn a_seed_replays_exactly() {
     let pool = pool();
     for seed in 0..3 {

@@ -241,6 +241,21 @@ def leader_throttle(lab: Lab) -> None:
 
 
 @case
+def throttled_fetches_do_not_grow(lab: Lab) -> None:
+    """With the default limits a backlog would be fetched 8 MiB at a time from the second round on."""
+    rate, fetch_bytes = 500_000, 1 << 20
+    one, two = lab.start_cluster(2)
+    configure(lab, one, "brokers", "1", "--add-config", f"leader.replication.throttled.rate={rate}")
+    lab.create_topic(one, "t", "1", leader_replication_throttled_replicas="0:1")
+    produce(one, "t", kilobytes(12_000), *SMALL_BATCHES)
+    began = time.monotonic()
+    lab.reassign(one, "t", [1, 2])
+    wait_for("the second round", lambda: log_bytes(two, "t") > fetch_bytes, two)
+    time.sleep(1)
+    assert log_bytes(two, "t") <= rate * (time.monotonic() - began + 1) + fetch_bytes
+
+
+@case
 def leader_throttle_counts_what_is_sent(lab: Lab) -> None:
     """A fetch spans the leader's shards, which together have more than fits into the response. The rest costs no budget."""
     rate, window, partitions = 100, 10_000, 16

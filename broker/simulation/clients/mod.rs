@@ -208,7 +208,7 @@ impl Client {
             self.connections.borrow_mut().insert(broker, connection);
             Some(response)
         });
-        let response = pending.await.ok().flatten();
+        let response = Box::pin(pending).await.ok().flatten();
         tracing::info!(
             "{} sends to {broker}: {request:?} -> {response:?}",
             self.name

@@ -4,6 +4,7 @@
 //! of its followers (`leader`) and sends ISR changes to the controller (`isr_changes`). A partition with a single replica
 //! bypasses all of this.
 
+mod fetch_size;
 pub(crate) mod fetcher;
 pub(crate) mod isr_changes;
 pub(crate) mod leader;

@@ -50,7 +50,7 @@ pub use self::receive::{Receiver, RecvChunk};
 pub use self::shortage::descriptors_max;
 pub use self::shortage::is_shortage;
 pub use self::simulator::{Connecting, Request, SimulatedSocket, Simulator};
-pub use self::sockets::{Listener, Socket};
+pub use self::sockets::{DetachedSocket, Listener, Socket};
 pub use self::vectors::SendPart;
 
 use self::action::{Action, SocketAction, Yields};
