@@ -1,30 +1,18 @@
-//! The five codecs of record batches. Pure. Output is bounded by the caller and grows as it is
-//! produced, so that neither a stated length nor a decompression bomb decides what is allocated.
-//! Snappy comes in two dialects: Java frames it (xerial), librdkafka may send it raw.
+//! The five codecs of record batches: their names, compression, and decompression of a whole
+//! payload. Pure. Output is bounded by the caller and grows as it is produced, so that neither a
+//! stated length nor a decompression bomb decides what is allocated.
 
-use std::io::{self, BufRead, BufReader, Read, Write};
+use std::io::{self, BufRead, Read, Write};
 
-use flate2::read::MultiGzDecoder;
 use flate2::write::GzEncoder;
-use lz4_flex::frame::{BlockMode, BlockSize, FrameDecoder, FrameEncoder, FrameInfo};
+use lz4_flex::frame::{BlockMode, BlockSize, FrameEncoder, FrameInfo};
 
-use super::error::BatchError;
-use super::record::RecordFacts;
-use super::stream::RecordStream;
+use super::decompressor::{Decompressor, XERIAL_HEADER};
 
 /// The default limit on the decompressed size of a batch.
 pub const DECOMPRESSED_BYTES_MAX: usize = 128 << 20;
 
-/// The buffer size for streaming decompression, used when records are only inspected.
-const WINDOW_BYTES: usize = 16 << 10;
-/// Level 22 of zstd needs this window; larger ones are refused.
-const ZSTD_WINDOW_LOG_MAX: u32 = 27;
-const XERIAL_MAGIC: [u8; 8] = *b"\x82SNAPPY\0";
-/// Magic, version, and the oldest version that can read it.
-const XERIAL_HEADER: [u8; 16] = *b"\x82SNAPPY\0\0\0\0\x01\0\0\0\x01";
 const XERIAL_BLOCK_BYTES: usize = 32 << 10;
-/// Three bytes of snappy can stand for at most 64.
-const SNAPPY_RATIO_MAX: usize = 22;
 
 /// A batch's codec, by the number in its attributes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -80,6 +68,17 @@ pub enum CompressionError {
     Malformed { codec: Compression, reason: String },
 }
 
+impl CompressionError {
+    /// Converts the error of a reader or writer of this codec.
+    #[cold]
+    pub(super) fn of(codec: Compression, error: io::Error) -> Self {
+        error.downcast().unwrap_or_else(|error| Self::Malformed {
+            codec,
+            reason: error.to_string(),
+        })
+    }
+}
+
 /// Decompresses a whole payload to at most `bytes_max` bytes.
 ///
 /// # Errors
@@ -89,85 +88,13 @@ pub fn decompress(
     payload: &[u8],
     bytes_max: usize,
 ) -> Result<Vec<u8>, CompressionError> {
-    let malformed = |error: io::Error| CompressionError::Malformed {
-        codec,
-        reason: error.to_string(),
-    };
-    let mut out = Output {
-        bytes: Vec::new(),
-        bytes_max,
-    };
-    match codec {
-        Compression::None => out.fill_from(payload),
-        Compression::Gzip => out.fill_from(MultiGzDecoder::new(payload)),
-        Compression::Snappy => decompress_snappy(payload, &mut out),
-        Compression::Lz4 => decompress_lz4(payload, &mut out),
-        Compression::Zstd => zstd_reader(payload).and_then(|reader| out.fill_from(reader)),
-    }
-    .map_err(malformed)?;
-    if out.bytes.len() > bytes_max {
-        return Err(CompressionError::TooLarge { bytes_max });
-    }
-    Ok(out.bytes)
+    let mut out = Vec::new();
+    copy(&mut Decompressor::new(codec, payload, bytes_max), &mut out)
+        .map_err(|error| CompressionError::of(codec, error))?;
+    Ok(out)
 }
 
-/// Passes `visit` an iterator over the payload's records, which decompresses one window at a time.
-///
-/// # Errors
-/// `visit` fails, or the payload cannot be decompressed at all.
-pub(super) fn with_decompressed<T>(
-    codec: Compression,
-    payload: &[u8],
-    bytes_max: usize,
-    visit: impl FnOnce(
-        &mut dyn Iterator<Item = Result<RecordFacts, BatchError>>,
-    ) -> Result<T, BatchError>,
-) -> Result<T, BatchError> {
-    let malformed = |error: io::Error| CompressionError::Malformed {
-        codec,
-        reason: error.to_string(),
-    };
-    match codec {
-        Compression::None => visit(&mut RecordStream::new(payload, codec, bytes_max)),
-        Compression::Gzip => {
-            let reader = windowed(MultiGzDecoder::new(payload));
-            visit(&mut RecordStream::new(reader, codec, bytes_max))
-        }
-        Compression::Snappy => {
-            let blocks = SnappyBlocks::new(payload, bytes_max);
-            visit(&mut RecordStream::new(blocks, codec, bytes_max))
-        }
-        Compression::Lz4 => {
-            let reader = windowed(Lz4Frames::new(payload));
-            visit(&mut RecordStream::new(reader, codec, bytes_max))
-        }
-        Compression::Zstd => {
-            let reader = windowed(zstd_reader(payload).map_err(malformed)?);
-            visit(&mut RecordStream::new(reader, codec, bytes_max))
-        }
-    }
-}
-
-fn windowed<R: Read>(reader: R) -> BufReader<R> {
-    BufReader::with_capacity(WINDOW_BYTES, reader)
-}
-
-/// A reader that decompresses the payload one window at a time.
-fn decompressing(
-    codec: Compression,
-    payload: &[u8],
-    bytes_max: usize,
-) -> io::Result<Box<dyn BufRead + '_>> {
-    Ok(match codec {
-        Compression::None => Box::new(payload),
-        Compression::Gzip => Box::new(windowed(MultiGzDecoder::new(payload))),
-        Compression::Snappy => Box::new(SnappyBlocks::new(payload, bytes_max)),
-        Compression::Lz4 => Box::new(windowed(Lz4Frames::new(payload))),
-        Compression::Zstd => Box::new(windowed(zstd_reader(payload)?)),
-    })
-}
-
-/// Recompresses a payload with the codec `to` and writes it to `out`, buffering only one window at
+/// Recompresses a payload with the codec `to` and writes it to `out`, buffering only one block at
 /// a time.
 ///
 /// # Errors
@@ -179,19 +106,8 @@ pub(super) fn convert(
     (to, level): (Compression, Option<i32>),
     out: impl Write,
 ) -> Result<(), CompressionError> {
-    let malformed = |error: io::Error| CompressionError::Malformed {
-        codec: from,
-        reason: error.to_string(),
-    };
-    let room = u64::try_from(bytes_max.saturating_add(1)).unwrap_or(u64::MAX);
-    let mut reader = decompressing(from, payload, bytes_max)
-        .map_err(malformed)?
-        .take(room);
-    encode(to, level, &mut reader, out).map_err(malformed)?;
-    if reader.limit() == 0 {
-        return Err(CompressionError::TooLarge { bytes_max });
-    }
-    Ok(())
+    let mut reader = Decompressor::new(from, payload, bytes_max);
+    encode(to, level, &mut reader, out).map_err(|error| CompressionError::of(from, error))
 }
 
 /// Appends the compressed payload to `out`. The level is for gzip and zstd; `None` is the codec's
@@ -205,10 +121,7 @@ pub fn compress(
     mut payload: &[u8],
     out: &mut Vec<u8>,
 ) -> Result<(), CompressionError> {
-    encode(codec, level, &mut payload, out).map_err(|error| CompressionError::Malformed {
-        codec,
-        reason: error.to_string(),
-    })
+    encode(codec, level, &mut payload, out).map_err(|error| CompressionError::of(codec, error))
 }
 
 fn encode(
@@ -237,210 +150,6 @@ fn copy(from: &mut impl BufRead, into: &mut impl Write) -> io::Result<()> {
         into.write_all(window)?;
         from.consume(bytes);
     }
-}
-
-/// The decompressed bytes so far. One byte beyond the limit is accepted, to detect that the limit
-/// is exceeded.
-struct Output {
-    bytes: Vec<u8>,
-    bytes_max: usize,
-}
-
-impl Output {
-    fn room(&self) -> usize {
-        (self.bytes_max.saturating_add(1)).saturating_sub(self.bytes.len())
-    }
-
-    fn fill_from(&mut self, reader: impl Read) -> io::Result<()> {
-        let room = u64::try_from(self.room()).unwrap_or(u64::MAX);
-        reader.take(room).read_to_end(&mut self.bytes)?;
-        Ok(())
-    }
-
-    fn append_snappy(&mut self, block: &[u8]) -> io::Result<()> {
-        let length = snap::raw::decompress_len(block)?;
-        if length > block.len().saturating_mul(SNAPPY_RATIO_MAX) {
-            return Err(invalid("a snappy block states an impossible length"));
-        }
-        let start = self.bytes.len();
-        if length >= self.room() {
-            self.bytes.resize(start + self.room(), 0);
-            return Ok(());
-        }
-        self.bytes.resize(start + length, 0);
-        let into = self.bytes.get_mut(start..).unwrap_or_default();
-        let written = snap::raw::Decoder::new().decompress(block, into)?;
-        self.bytes.truncate(start + written);
-        Ok(())
-    }
-}
-
-fn zstd_reader(payload: &[u8]) -> io::Result<impl Read> {
-    let mut reader = zstd::stream::read::Decoder::with_buffer(payload)?;
-    reader.window_log_max(ZSTD_WINDOW_LOG_MAX)?;
-    Ok(reader)
-}
-
-/// Concatenated frames are one payload, although the decoder ends after each.
-struct Lz4Frames<'a> {
-    decoder: FrameDecoder<&'a [u8]>,
-    /// From the start of the frame that is being read.
-    payload: &'a [u8],
-}
-
-impl<'a> Lz4Frames<'a> {
-    fn new(payload: &'a [u8]) -> Self {
-        Self {
-            decoder: FrameDecoder::new(payload),
-            payload,
-        }
-    }
-}
-
-impl Read for Lz4Frames<'_> {
-    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        loop {
-            let read = self.decoder.read(into)?;
-            if read > 0 || self.payload.is_empty() {
-                return Ok(read);
-            }
-            let behind = *self.decoder.get_ref();
-            let frame_bytes = self.payload.len() - behind.len();
-            if !has_lz4_end(self.payload.get(..frame_bytes).unwrap_or_default()) {
-                return Err(invalid("an lz4 frame is truncated"));
-            }
-            *self = Self::new(behind);
-        }
-    }
-}
-
-/// The blocks of a snappy payload, one at a time; a payload without framing is one block.
-struct SnappyBlocks<'a> {
-    rest: &'a [u8],
-    framed: bool,
-    out: Output,
-    /// Bytes of `out` that are used.
-    used: usize,
-    bytes_max: usize,
-}
-
-impl<'a> SnappyBlocks<'a> {
-    fn new(payload: &'a [u8], bytes_max: usize) -> Self {
-        let framed = payload.starts_with(&XERIAL_MAGIC);
-        Self {
-            rest: payload,
-            framed,
-            out: Output {
-                bytes: Vec::new(),
-                bytes_max,
-            },
-            used: 0,
-            bytes_max,
-        }
-    }
-
-    fn next_block(&mut self) -> io::Result<()> {
-        self.used = 0;
-        self.out.bytes.clear();
-        self.out.bytes_max = self.bytes_max;
-        if !self.framed {
-            return self.out.append_snappy(std::mem::take(&mut self.rest));
-        }
-        if self.rest.starts_with(&XERIAL_MAGIC) {
-            let behind = self.rest.get(XERIAL_HEADER.len()..);
-            self.rest = behind.ok_or_else(|| invalid("the snappy header is truncated"))?;
-            if self.rest.is_empty() {
-                return Ok(());
-            }
-        }
-        let (block, behind) = xerial_block(self.rest)?;
-        self.rest = behind;
-        self.out.append_snappy(block)
-    }
-}
-
-impl Read for SnappyBlocks<'_> {
-    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        let read = self.fill_buf()?.read(into)?;
-        self.consume(read);
-        Ok(read)
-    }
-}
-
-impl BufRead for SnappyBlocks<'_> {
-    fn fill_buf(&mut self) -> io::Result<&[u8]> {
-        while self.used == self.out.bytes.len() && !self.rest.is_empty() {
-            self.next_block()?;
-        }
-        Ok(self.out.bytes.get(self.used..).unwrap_or_default())
-    }
-
-    fn consume(&mut self, bytes: usize) {
-        self.used += bytes;
-    }
-}
-
-/// The first block of what follows a snappy header, and what follows the block.
-fn xerial_block(rest: &[u8]) -> io::Result<(&[u8], &[u8])> {
-    let Some((length, behind)) = rest.split_first_chunk() else {
-        return Err(invalid("a snappy block's length is truncated"));
-    };
-    let length = usize::try_from(i32::from_be_bytes(*length))
-        .map_err(|_| invalid("a snappy block's length is negative"))?;
-    behind
-        .split_at_checked(length)
-        .ok_or_else(|| invalid("a snappy block is truncated"))
-}
-
-/// As [`Lz4Frames`], all at once.
-fn decompress_lz4(payload: &[u8], out: &mut Output) -> io::Result<()> {
-    let mut rest = payload;
-    loop {
-        let mut decoder = FrameDecoder::new(rest);
-        out.fill_from(&mut decoder)?;
-        if out.room() == 0 {
-            return Ok(());
-        }
-        let behind = decoder.into_inner();
-        let frame = rest.get(..rest.len() - behind.len()).unwrap_or_default();
-        if !has_lz4_end(frame) {
-            return Err(invalid("an lz4 frame is truncated"));
-        }
-        if behind.is_empty() {
-            return Ok(());
-        }
-        rest = behind;
-    }
-}
-
-/// Whether the frame has its end mark: four zero bytes, then a checksum if its flags say so. The
-/// decoder alone would accept input that is truncated between two blocks.
-fn has_lz4_end(frame: &[u8]) -> bool {
-    const HEADER_BYTES_MIN: usize = 7;
-    const DICTIONARY_ID: u8 = 1;
-    const CONTENT_CHECKSUM: u8 = 1 << 2;
-    const CONTENT_SIZE: u8 = 1 << 3;
-    let flags = frame.get(4).copied().unwrap_or_default();
-    let bytes_for = |flag, bytes| if flags & flag == 0 { 0 } else { bytes };
-    let header_bytes = HEADER_BYTES_MIN + bytes_for(CONTENT_SIZE, 8) + bytes_for(DICTIONARY_ID, 4);
-    let end = frame.len().saturating_sub(bytes_for(CONTENT_CHECKSUM, 4));
-    let blocks = frame.get(header_bytes..end).unwrap_or_default();
-    blocks.ends_with(&[0; 4])
-}
-
-fn decompress_snappy(payload: &[u8], out: &mut Output) -> io::Result<()> {
-    if !payload.starts_with(&XERIAL_MAGIC) {
-        return out.append_snappy(payload);
-    }
-    let Some(mut rest) = payload.get(XERIAL_HEADER.len()..) else {
-        return Err(invalid("the snappy header is truncated"));
-    };
-    while !rest.is_empty() && out.room() > 0 {
-        let (block, behind) = xerial_block(rest)?;
-        out.append_snappy(block)?;
-        rest = behind;
-    }
-    Ok(())
 }
 
 fn compress_gzip(
@@ -486,7 +195,7 @@ fn compress_lz4(payload: &mut impl BufRead, out: impl Write) -> io::Result<()> {
     Ok(())
 }
 
-fn invalid(reason: &'static str) -> io::Error {
+pub(super) fn invalid(reason: &'static str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, reason)
 }
 

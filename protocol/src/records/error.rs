@@ -57,6 +57,8 @@ pub enum BatchError {
     RecordsMissing { records_count: i32, found: i32 },
     #[error("bytes are left over behind {records_count} records")]
     RecordsLeftOver { records_count: i32 },
+    #[error("no record has the batch's max timestamp {max_timestamp}")]
+    MaxTimestamp { max_timestamp: i64 },
     #[error("the records do not decompress: {0}")]
     Compression(#[from] CompressionError),
     #[error("{} of the records are not acceptable, first: {}", faults.len(), first_of(faults))]
@@ -123,6 +125,7 @@ impl From<&BatchError> for ErrorCode {
             | BatchError::OffsetDelta { .. }
             | BatchError::RecordsMissing { .. }
             | BatchError::RecordsLeftOver { .. }
+            | BatchError::MaxTimestamp { .. }
             | BatchError::Compression(CompressionError::Malformed { .. })
             | BatchError::InvalidRecords { .. } => Self::InvalidRecord,
         }

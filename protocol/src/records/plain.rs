@@ -2,14 +2,14 @@
 //!
 //! Every produced record is validated, and nearly all are plain: valid, without headers, and with
 //! no varint longer than two bytes. This module skips over those quickly. The first record of any
-//! other kind, and all after it, are left to the general path.
+//! other kind, and all after it in the same block, are left to the general path.
 
 use std::ops::RangeInclusive;
 
 use super::batch::{BatchHeader, NO_TIMESTAMP};
 use super::varint::{short_varint, unzigzag32};
 
-/// The count and max timestamp of the records that the fast path has accepted.
+/// The count and max timestamp of the records that have been validated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Validated {
     pub(super) records: i32,
@@ -27,14 +27,14 @@ impl Default for Validated {
 }
 
 /// Validates records from the start of the payload, up to the first that is not plain or not valid.
-/// Returns the rest of the payload too.
+/// `validated` are the records before the payload. Returns the rest of the payload too.
 pub(super) fn validate_plain<'a>(
     payload: &'a [u8],
+    mut validated: Validated,
     header: &BatchHeader,
     needs_keys: bool,
     allowed: &RangeInclusive<i64>,
 ) -> (Validated, &'a [u8]) {
-    let mut validated = Validated::default();
     let mut rest = payload;
     while let Some(form) = Form::of(rest)
         && (form.has_key || !needs_keys)
@@ -213,8 +213,13 @@ mod tests {
 
     /// The fast path must accept only what the general path accepts, and leave it exactly the rest.
     fn check(payload: &[u8], records_count: i32, needs_keys: bool) -> Validated {
-        let (validated, rest) =
-            validate_plain(payload, &header(records_count), needs_keys, &ALLOWED);
+        let (validated, rest) = validate_plain(
+            payload,
+            Validated::default(),
+            &header(records_count),
+            needs_keys,
+            &ALLOWED,
+        );
         let mut careful = RecordIter::new(payload);
         let mut max_timestamp = NO_TIMESTAMP;
         for index in 0..validated.records {

@@ -1,6 +1,6 @@
 //! Recompresses a batch with the codec that the topic's `compression.type` requires. Pure.
 //!
-//! Records are streamed through a window, so a small batch that decompresses to a huge size takes
+//! Records are streamed one block at a time, so a small batch that decompresses to a huge size takes
 //! no memory for them.
 
 use std::io::{self, Write};

@@ -2,8 +2,10 @@
 //! decompressed.
 
 use super::batch::{BatchHeader, TimestampType};
+use super::compression::Compression;
 use super::error::BatchError;
-use super::record::{RecordIter, records_of};
+use super::record::records_of;
+use super::stored::StoredRecords;
 
 /// The offset and timestamp of a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,8 +48,10 @@ fn first_where(
 ) -> Result<Option<RecordTimestamp>, BatchError> {
     let header = BatchHeader::parse(batch)?;
     let payload = records_of(batch, &header, bytes_max)?;
-    for (index, record) in (0..).zip(RecordIter::new(&payload)) {
-        let record = record.map_err(|error| BatchError::BadRecord { index, error })?;
+    let max_timestamp = header.max_timestamp;
+    let mut reaches_max = header.records_count == 0;
+    for record in StoredRecords::new(&header, &payload) {
+        let record = record?;
         let offset_delta = i64::from(record.offset_delta);
         let found = RecordTimestamp {
             offset: header.base_offset.saturating_add(offset_delta),
@@ -61,6 +65,12 @@ fn first_where(
         if is_wanted(found) {
             return Ok(Some(found));
         }
+        reaches_max |= found.timestamp >= max_timestamp;
+    }
+    // Only a batch that was accepted without decompression can overstate its max timestamp. The error ends the
+    // search, which could otherwise decompress any number of such batches.
+    if !reaches_max && header.compression()? != Compression::None {
+        return Err(BatchError::MaxTimestamp { max_timestamp });
     }
     Ok(None)
 }
@@ -69,7 +79,6 @@ fn first_where(
 mod tests {
     use super::super::batch::set_max_timestamp;
     use super::super::builder::{BatchBuilder, BatchOptions};
-    use super::super::compression::Compression;
     use super::*;
 
     const CAP: usize = 1 << 20;
@@ -115,6 +124,17 @@ mod tests {
         );
         assert_eq!(first_at_or_after(&batch, 1_001, 0, CAP).unwrap(), None);
         assert_eq!(max_timestamp_record(&batch, CAP).unwrap(), at(100, 1_000));
+    }
+
+    #[test]
+    fn an_overstated_max_timestamp_ends_the_search() {
+        let mut batch = batch(Compression::Lz4);
+        let max_timestamp = 1_000;
+        set_max_timestamp(&mut batch, TimestampType::CreateTime, max_timestamp);
+        assert_eq!(first_at_or_after(&batch, 51, 0, CAP), Ok(at(102, 90)));
+        let overstated = Err(BatchError::MaxTimestamp { max_timestamp });
+        assert_eq!(first_at_or_after(&batch, 91, 0, CAP), overstated);
+        assert_eq!(max_timestamp_record(&batch, CAP), overstated);
     }
 
     #[test]

@@ -1,11 +1,12 @@
-//! Reads the records of a compressed payload while it decompresses, one window at a time, so that
-//! neither a large batch nor a decompression bomb takes memory for its output. Pure.
+//! Reads one record of a compressed payload while it decompresses, so that a record that spans
+//! blocks takes no memory, however large it is. Pure.
 //!
 //! The rules are the same as in `record`, but keys and values are skipped.
 
-use std::io::BufRead;
+use std::io::{self, BufRead};
 
 use super::compression::{Compression, CompressionError};
+use super::decompressor::Decompressor;
 use super::error::BatchError;
 use super::record::{RecordError, RecordFacts};
 use super::varint::{unzigzag32, unzigzag64};
@@ -18,7 +19,7 @@ const PAYLOAD: u8 = 0x7f;
 /// Why a record could not be read to its end.
 enum Stop {
     Record(RecordError),
-    Compression(CompressionError),
+    Compression(io::Error),
 }
 
 impl From<RecordError> for Stop {
@@ -27,34 +28,30 @@ impl From<RecordError> for Stop {
     }
 }
 
-/// Yields one error at most, then ends.
-pub(super) struct RecordStream<R> {
-    input: R,
+/// Reads the next record, which has this index in its batch.
+pub(super) fn read_record(
+    input: &mut Decompressor<'_>,
     codec: Compression,
-    /// The decompressed bytes that the limit still allows.
-    bytes_left: usize,
-    bytes_max: usize,
-    /// The unread bytes of the current record.
-    record_left: usize,
     index: i32,
-    failed: bool,
+) -> Result<RecordFacts, BatchError> {
+    let mut stream = RecordStream {
+        input,
+        record_left: usize::MAX, // the length lies before the record
+    };
+    stream.record().map_err(|stop| match stop {
+        Stop::Record(error) => BatchError::BadRecord { index, error },
+        Stop::Compression(error) => CompressionError::of(codec, error).into(),
+    })
 }
 
-impl<R: BufRead> RecordStream<R> {
-    pub(super) fn new(input: R, codec: Compression, bytes_max: usize) -> Self {
-        Self {
-            input,
-            codec,
-            bytes_left: bytes_max,
-            bytes_max,
-            record_left: 0,
-            index: 0,
-            failed: false,
-        }
-    }
+struct RecordStream<'a, 'payload> {
+    input: &'a mut Decompressor<'payload>,
+    /// The unread bytes of the record.
+    record_left: usize,
+}
 
+impl RecordStream<'_, '_> {
     fn record(&mut self) -> Result<RecordFacts, Stop> {
-        self.record_left = usize::MAX; // the length lies before the record
         let length = self.varint()?;
         self.record_left = usize::try_from(length).map_err(|_| RecordError::Length(length))?;
         self.skip(1)?; // the attributes have no meaning yet
@@ -101,7 +98,7 @@ impl<R: BufRead> RecordStream<R> {
         }
         while bytes > 0 {
             let taken = self.window()?.len().min(bytes);
-            self.consume(taken)?;
+            self.consume(taken);
             bytes -= taken;
         }
         Ok(())
@@ -140,18 +137,14 @@ impl<R: BufRead> RecordStream<R> {
         }
         let byte = self.window()?.first().copied();
         let byte = byte.ok_or(RecordError::Truncated)?;
-        self.consume(1)?;
+        self.consume(1);
         Ok(byte)
     }
 
     /// The decompressed bytes that have not been consumed yet. Never empty.
     #[inline]
     fn window(&mut self) -> Result<&[u8], Stop> {
-        let codec = self.codec;
-        let window = self.input.fill_buf().map_err(|error| {
-            let reason = error.to_string();
-            Stop::Compression(CompressionError::Malformed { codec, reason })
-        })?;
+        let window = self.input.fill_buf().map_err(Stop::Compression)?;
         if window.is_empty() {
             return Err(RecordError::Truncated.into());
         }
@@ -159,63 +152,20 @@ impl<R: BufRead> RecordStream<R> {
     }
 
     #[inline]
-    fn consume(&mut self, bytes: usize) -> Result<(), Stop> {
-        let bytes_max = self.bytes_max;
-        let too_large = || Stop::Compression(CompressionError::TooLarge { bytes_max });
-        self.bytes_left = self.bytes_left.checked_sub(bytes).ok_or_else(too_large)?;
-        self.record_left = self.record_left.saturating_sub(bytes);
+    fn consume(&mut self, bytes: usize) {
+        self.record_left -= bytes;
         self.input.consume(bytes);
-        Ok(())
-    }
-
-    fn is_at_end(&mut self) -> Result<bool, Stop> {
-        match self.window() {
-            Ok(_) => Ok(false),
-            Err(Stop::Record(_)) => Ok(true),
-            Err(stop) => Err(stop),
-        }
-    }
-
-    fn fail(&mut self, stop: Stop) -> BatchError {
-        self.failed = true;
-        match stop {
-            Stop::Record(error) => BatchError::BadRecord {
-                index: self.index,
-                error,
-            },
-            Stop::Compression(error) => error.into(),
-        }
-    }
-}
-
-impl<R: BufRead> Iterator for RecordStream<R> {
-    type Item = Result<RecordFacts, BatchError>;
-
-    #[inline]
-    fn next(&mut self) -> Option<Self::Item> {
-        if self.failed {
-            return None;
-        }
-        let facts = match self.is_at_end() {
-            Ok(true) => return None,
-            Ok(false) => self.record(),
-            Err(stop) => Err(stop),
-        };
-        let facts = facts.map_err(|stop| self.fail(stop));
-        self.index = self.index.saturating_add(1);
-        Some(facts)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::batch::{BATCH_HEADER_BYTES, BatchHeader};
+    use super::super::batch::BATCH_HEADER_BYTES;
     use super::super::builder::{BatchBuilder, BatchOptions};
-    use super::super::compression::{compress, with_decompressed};
-    use super::super::record::{Header, RecordIter, records_of};
+    use super::super::record::{Header, RecordIter};
     use super::*;
 
-    fn records(count: usize) -> Vec<u8> {
+    fn payload(count: usize) -> Vec<u8> {
         let mut builder = BatchBuilder::new(BatchOptions::default());
         for number in 0..count {
             let value = vec![7; number * 37 % 5_000];
@@ -225,62 +175,47 @@ mod tests {
             let headers = if number % 2 == 0 { &headers[..] } else { &[] };
             builder.append(1_000_i64, key, Some(&value), headers);
         }
-        builder.build().to_vec()
+        builder.build()[BATCH_HEADER_BYTES..].to_vec()
     }
 
-    fn facts(
-        codec: Compression,
-        payload: &[u8],
-        bytes_max: usize,
-    ) -> Result<Vec<RecordFacts>, BatchError> {
-        let mut small = Vec::new();
-        compress(codec, None, payload, &mut small).unwrap();
-        with_decompressed(codec, &small, bytes_max, |stream| stream.collect())
+    fn streamed(payload: &[u8]) -> Option<Vec<RecordFacts>> {
+        let mut input = Decompressor::new(Compression::None, payload, usize::MAX);
+        let mut records = Vec::new();
+        while !input.fill_buf().unwrap().is_empty() {
+            records.push(read_record(&mut input, Compression::None, 0).ok()?);
+        }
+        Some(records)
+    }
+
+    fn iterated(payload: &[u8]) -> Option<Vec<RecordFacts>> {
+        let records = RecordIter::new(payload);
+        records
+            .map(|record| Some(RecordFacts::of(&record.ok()?)))
+            .collect()
     }
 
     #[test]
     fn a_stream_returns_the_fields_of_the_records() {
-        let batch = records(200);
-        let payload = &batch[BATCH_HEADER_BYTES..];
-        let expected: Vec<RecordFacts> = RecordIter::new(payload)
-            .map(|record| RecordFacts::of(&record.unwrap()))
-            .collect();
-        assert_eq!(expected.len(), 200);
-        for codec in Compression::ALL {
-            assert_eq!(
-                facts(codec, payload, payload.len()).unwrap(),
-                expected,
-                "{codec:?}"
-            );
-            let too_large = facts(codec, payload, payload.len() - 1);
-            assert!(
-                matches!(
-                    too_large,
-                    Err(BatchError::Compression(CompressionError::TooLarge { .. }))
-                ),
-                "{codec:?}: {too_large:?}"
-            );
-        }
+        let payload = payload(200);
+        assert_eq!(iterated(&payload).unwrap().len(), 200);
+        assert_eq!(streamed(&payload), iterated(&payload));
     }
 
     #[test]
     fn a_stream_and_an_iterator_reject_the_same_bytes() {
-        let batch = records(6);
-        let header = BatchHeader::parse(&batch).unwrap();
-        let payload = records_of(&batch, &header, 1 << 20).unwrap().to_vec();
+        let payload = payload(6);
         for position in 0..payload.len() {
             for byte in [0, 1, 0x7f, 0x80, 0xff] {
                 let mut changed = payload.clone();
                 changed[position] = byte;
-                let whole: Result<Vec<_>, _> = RecordIter::new(&changed).collect();
-                let streamed = facts(Compression::Lz4, &changed, 1 << 20);
-                assert_eq!(whole.is_ok(), streamed.is_ok(), "{byte:#x} at {position}");
+                assert_eq!(
+                    streamed(&changed),
+                    iterated(&changed),
+                    "{byte:#x} at {position}"
+                );
             }
-        }
-        for length in 0..payload.len() {
-            let whole: Result<Vec<_>, _> = RecordIter::new(&payload[..length]).collect();
-            let streamed = facts(Compression::Zstd, &payload[..length], 1 << 20);
-            assert_eq!(whole.is_ok(), streamed.is_ok(), "cut at {length}");
+            let cut = &payload[..position];
+            assert_eq!(streamed(cut), iterated(cut), "cut at {position}");
         }
     }
 }

@@ -1,22 +1,17 @@
 //! Validates produced data: exactly one v2 batch whose records match its header. Pure.
 //!
 //! This is the only place on the produce path that iterates over records. A compressed batch is
-//! validated while it decompresses, one window at a time, and is stored as it was sent.
+//! validated while it decompresses, one block at a time, and is stored as it was sent.
 
 use std::ops::RangeInclusive;
 
 use super::batch::{
-    BATCH_HEADER_BYTES, BatchHeader, NO_SEQUENCE, NO_TIMESTAMP, TimestampType, check_crc,
-    set_max_timestamp,
+    BATCH_HEADER_BYTES, BatchHeader, NO_SEQUENCE, TimestampType, check_crc, set_max_timestamp,
 };
-use super::compression::{Compression, DECOMPRESSED_BYTES_MAX, with_decompressed};
+use super::compression::{Compression, DECOMPRESSED_BYTES_MAX};
 use super::error::{BatchError, RecordFault, RecordFaultKind};
-use super::plain::{self, Validated};
-use super::record::{RecordFacts, RecordIter};
+use super::record_checks::{FAULTS_MAX, RecordChecks};
 
-/// At most this many invalid records are reported to the client. The whole batch is rejected
-/// anyway.
-const FAULTS_MAX: usize = 1024;
 const ZSTD_SINCE_VERSION: i16 = 7;
 
 /// The validation rules, from the topic's configuration and the request's version.
@@ -38,6 +33,9 @@ pub struct ProduceRules {
     pub produce_version: i16,
     /// The limit on the decompressed size of a batch.
     pub decompressed_bytes_max: usize,
+    /// A compressed batch with a valid CRC and a plausible header is not decompressed. It has no
+    /// effect on a compacted topic.
+    pub trusts_compressed_batches: bool,
 }
 
 impl Default for ProduceRules {
@@ -52,6 +50,7 @@ impl Default for ProduceRules {
             now_ms: 0,
             produce_version: 13,
             decompressed_bytes_max: DECOMPRESSED_BYTES_MAX,
+            trusts_compressed_batches: false,
         }
     }
 }
@@ -117,19 +116,11 @@ pub fn validate_produced(records: &[u8], rules: &ProduceRules) -> Result<ValidBa
     check_header(&header)?;
     reject_log_append_time(&header)?;
     let payload = records.get(BATCH_HEADER_BYTES..).unwrap_or_default();
-    let needs_keys = rules.is_compacted;
-    let allowed = allowed_timestamps(rules);
-    let max_timestamp = if compression == Compression::None {
-        let (validated, rest) = plain::validate_plain(payload, &header, needs_keys, &allowed);
-        let mut facts = facts_of(rest, validated.records);
-        check_records(&mut facts, validated, &header, needs_keys, &allowed)?
+    let max_timestamp = if compression != Compression::None && is_trusted(&header, payload, rules) {
+        header.max_timestamp
     } else {
-        with_decompressed(
-            compression,
-            payload,
-            rules.decompressed_bytes_max,
-            |facts| check_records(facts, Validated::default(), &header, needs_keys, &allowed),
-        )?
+        let checks = RecordChecks::new(&header, rules.is_compacted, allowed_timestamps(rules));
+        checks.run(compression, payload, rules.decompressed_bytes_max)?
     };
     Ok(ValidBatch {
         header,
@@ -206,74 +197,20 @@ fn reject_log_append_time(header: &BatchHeader) -> Result<(), BatchError> {
     Err(BatchError::InvalidRecords { faults })
 }
 
-/// Iterates over the records in the rest of a payload; `first` is the index of the first of them.
-fn facts_of(payload: &[u8], first: i32) -> impl Iterator<Item = Result<RecordFacts, BatchError>> {
-    let records = RecordIter::new(payload).zip(first..);
-    records.map(|(record, index)| match record {
-        Ok(record) => Ok(RecordFacts::of(&record)),
-        Err(error) => Err(BatchError::BadRecord { index, error }),
-    })
-}
-
-/// Validates the records that the fast path has left, and returns the max timestamp of the whole
-/// batch.
-fn check_records<I>(
-    facts: &mut I,
-    validated: Validated,
-    header: &BatchHeader,
-    needs_keys: bool,
-    allowed: &RangeInclusive<i64>,
-) -> Result<i64, BatchError>
-where
-    I: Iterator<Item = Result<RecordFacts, BatchError>> + ?Sized,
-{
-    let records_count = header.records_count;
-    let mut faults = Vec::new();
-    let mut max_timestamp = validated.max_timestamp;
-    let mut index = validated.records;
-    for record in facts {
-        let record = record?;
-        if index == records_count {
-            return Err(BatchError::RecordsLeftOver { records_count });
-        }
-        if record.offset_delta != index {
-            return Err(BatchError::OffsetDelta {
-                index,
-                offset_delta: record.offset_delta,
-            });
-        }
-        let timestamp = header.base_timestamp.saturating_add(record.timestamp_delta);
-        max_timestamp = max_timestamp.max(timestamp);
-        if needs_keys && !record.has_key {
-            note(&mut faults, index, RecordFaultKind::NoKey);
-        } else if !allowed.contains(&timestamp) && timestamp != NO_TIMESTAMP {
-            let out_of_range = RecordFaultKind::TimestampOutOfRange {
-                timestamp,
-                earliest: *allowed.start(),
-                latest: *allowed.end(),
-            };
-            note(&mut faults, index, out_of_range);
-        }
-        index += 1;
+/// Whether a compressed batch is accepted without reading its records. An implausible header is
+/// no reason to reject a batch: its records decide, as in any other topic.
+fn is_trusted(header: &BatchHeader, payload: &[u8], rules: &ProduceRules) -> bool {
+    if !rules.trusts_compressed_batches || rules.is_compacted {
+        return false;
     }
-    if index < records_count {
-        let found = index;
-        return Err(BatchError::RecordsMissing {
-            records_count,
-            found,
-        });
-    }
-    if !faults.is_empty() {
-        return Err(BatchError::InvalidRecords { faults });
-    }
-    Ok(max_timestamp)
-}
-
-#[cold]
-fn note(faults: &mut Vec<RecordFault>, index: i32, kind: RecordFaultKind) {
-    if faults.len() < FAULTS_MAX {
-        faults.push(RecordFault { index, kind });
-    }
+    let allowed = allowed_timestamps(rules);
+    // Some clients leave the max timestamp unset, and rely on the broker to compute it.
+    let has_valid_timestamps = allowed.contains(&header.base_timestamp)
+        && allowed.contains(&header.max_timestamp)
+        && header.base_timestamp <= header.max_timestamp;
+    // Otherwise a batch of a few bytes could take two billion offsets.
+    let has_a_byte_per_record = header.records_count.unsigned_abs() as usize <= payload.len();
+    has_valid_timestamps && has_a_byte_per_record && !header.has_delete_horizon()
 }
 
 /// Which timestamps records may have; `NO_TIMESTAMP` is always allowed.
@@ -307,7 +244,9 @@ fn rewrite_of(
 
 #[cfg(test)]
 mod tests {
-    use super::super::batch::seal;
+    use super::super::batch::{
+        CONTROL_BIT, DELETE_HORIZON_BIT, LOG_APPEND_TIME_BIT, NO_TIMESTAMP, TRANSACTIONAL_BIT, seal,
+    };
     use super::super::builder::{BatchBuilder, BatchOptions};
     use super::super::record::RecordError;
     use super::*;
@@ -616,6 +555,88 @@ mod tests {
             assert_eq!(code, ErrorCode::InvalidRecord);
             assert!(validate_produced(&bytes, &rules()).is_ok());
         }
+    }
+
+    fn trusting() -> ProduceRules {
+        ProduceRules {
+            trusts_compressed_batches: true,
+            ..rules()
+        }
+    }
+
+    /// A batch with a valid CRC whose payload does not decompress.
+    fn unreadable(change: impl FnOnce(&mut BatchHeader)) -> Vec<u8> {
+        let mut bytes = batch(with(Compression::Zstd), &[NOW, NOW + 5]);
+        let mut header = BatchHeader::parse(&bytes).unwrap();
+        change(&mut header);
+        bytes.fill(0xff);
+        bytes[..BATCH_HEADER_BYTES].copy_from_slice(&header.to_bytes());
+        seal(&mut bytes);
+        bytes
+    }
+
+    #[test]
+    fn a_trusted_batch_is_not_decompressed() {
+        let bytes = unreadable(|_| {});
+        assert_eq!(code(&bytes), ErrorCode::InvalidRecord);
+        let valid = validate_produced(&bytes, &trusting()).unwrap();
+        assert_eq!((valid.max_timestamp(), valid.rewrite), (NOW + 5, None));
+        let log_append_time = ProduceRules {
+            timestamp_type: TimestampType::LogAppendTime,
+            ..trusting()
+        };
+        let valid = validate_produced(&bytes, &log_append_time).unwrap();
+        assert_eq!(valid.max_timestamp(), NOW);
+    }
+
+    #[test]
+    fn compacted_topics_and_uncompressed_batches_are_never_trusted() {
+        let compacted = ProduceRules {
+            is_compacted: true,
+            ..trusting()
+        };
+        assert!(validate_produced(&unreadable(|_| {}), &compacted).is_err());
+        assert!(validate_produced(&changed(61, &[0]), &trusting()).is_err());
+    }
+
+    #[test]
+    fn a_wrong_or_implausible_header_gets_the_error_of_full_validation() {
+        let changes: [fn(&mut BatchHeader); 11] = [
+            |header| header.base_offset = 1,
+            |header| header.last_offset_delta = 2,
+            |header| (header.records_count, header.last_offset_delta) = (1_000, 999),
+            |header| header.max_timestamp = NOW + 3_600_001,
+            |header| header.max_timestamp = NOW - 1,
+            |header| header.base_timestamp = -2,
+            |header| header.attributes |= CONTROL_BIT,
+            |header| header.attributes |= TRANSACTIONAL_BIT,
+            |header| header.attributes |= LOG_APPEND_TIME_BIT,
+            |header| header.attributes |= DELETE_HORIZON_BIT,
+            |header| header.producer_id = 7,
+        ];
+        for change in changes {
+            let bytes = unreadable(change);
+            assert_eq!(rejected(&bytes, &trusting()), rejected(&bytes, &rules()));
+        }
+        let mut bytes = unreadable(|_| {});
+        let old = ProduceRules {
+            produce_version: 6,
+            ..trusting()
+        };
+        assert_eq!(
+            rejected(&bytes, &old).1,
+            ErrorCode::UnsupportedCompressionType
+        );
+        bytes[70] ^= 1;
+        assert_eq!(rejected(&bytes, &trusting()).1, ErrorCode::CorruptMessage);
+    }
+
+    #[test]
+    fn an_unset_max_timestamp_is_computed_in_a_trusting_topic() {
+        let mut bytes = batch(with(Compression::Lz4), &[NOW, NOW + 5]);
+        set_max_timestamp(&mut bytes, TimestampType::CreateTime, NO_TIMESTAMP);
+        let valid = validate_produced(&bytes, &trusting()).unwrap();
+        assert_eq!(valid.max_timestamp(), NOW + 5);
     }
 
     #[test]
