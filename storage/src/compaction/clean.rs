@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use foldhash::HashMap;
 use protocol::records::{
-    BatchError, BatchHeader, DECOMPRESSED_BYTES_MAX, Record, RecordIter, records_of,
+    BatchError, BatchHeader, DECOMPRESSED_BYTES_MAX, Record, StoredRecords, records_of,
     write_compacted, write_emptied,
 };
 use thiserror::Error;
@@ -89,6 +89,12 @@ pub enum CleanError {
     Scan(#[from] ScanError),
     #[error(transparent)]
     Io(#[from] io::Error),
+    #[error("the batch at offsets {base_offset} to {last_offset} cannot be read: {error}")]
+    Unreadable {
+        base_offset: i64,
+        last_offset: i64,
+        error: BatchError,
+    },
     #[error("a batch cannot be rebuilt: {0}")]
     Batch(#[from] BatchError),
     #[error(transparent)]
@@ -105,7 +111,11 @@ impl CleanError {
             Self::Io(error)
             | Self::Scan(ScanError::Io(error))
             | Self::Read(ReadError::Io(error)) => is_shortage(error) || is_full(error),
-            Self::Scan(_) | Self::Batch(_) | Self::Read(_) | Self::Superseded => false,
+            Self::Scan(_)
+            | Self::Unreadable { .. }
+            | Self::Batch(_)
+            | Self::Read(_)
+            | Self::Superseded => false,
         }
     }
 }
@@ -196,8 +206,13 @@ impl Cleaner<'_> {
                 let Some((header, batch)) = scan.next().await? else {
                     break;
                 };
-                let has_room = map_keys(&mut keys, &mut transactions, &header, batch, first_dirty)?;
-                if !has_room {
+                let has_room = map_keys(&mut keys, &mut transactions, &header, batch, first_dirty);
+                let unreadable = |error| CleanError::Unreadable {
+                    base_offset: header.base_offset,
+                    last_offset: header.last_offset(),
+                    error,
+                };
+                if !has_room.map_err(unreadable)? {
                     break 'all;
                 }
                 // Keys alone do not determine whether these batches are retained.
@@ -304,15 +319,18 @@ fn map_keys(
     let skipped = is_discardable(transactions, header, batch) || header.is_control();
     if !skipped && header.last_offset() >= first_dirty {
         let payload = records_of(batch, header, DECOMPRESSED_BYTES_MAX)?;
-        for (index, record) in (0..).zip(RecordIter::new(&payload)) {
-            let record = record.map_err(|error| BatchError::BadRecord { index, error })?;
+        let mut has_room = true;
+        // The batch is read to its end even if the map is full: the keys of an unreadable batch must not be used.
+        for record in StoredRecords::new(header, &payload) {
+            let record = record?;
             let offset = header.base_offset + i64::from(record.offset_delta);
             let Some(key) = record.key.filter(|_| offset >= first_dirty) else {
                 continue;
             };
-            if !keys.put(key, offset) {
-                return Ok(false);
-            }
+            has_room = has_room && keys.put(key, offset);
+        }
+        if !has_room {
+            return Ok(false);
         }
     }
     keys.note_seen(header.last_offset());
@@ -346,8 +364,8 @@ fn write_retained(
         return Ok(());
     }
     let payload = records_of(batch, header, DECOMPRESSED_BYTES_MAX)?;
-    let records: Result<Vec<Record<'_>>, _> = RecordIter::new(&payload).collect();
-    let records = records.map_err(|error| BatchError::BadRecord { index: -1, error })?;
+    let records: Vec<Record<'_>> =
+        StoredRecords::new(header, &payload).collect::<Result<_, _>>()?;
     match rules.left(header, discardable, records.into_iter()) {
         Left::Nothing => Ok(()),
         Left::Emptied => write_emptied(header, out),

@@ -9,8 +9,8 @@ use std::rc::Rc;
 use std::task::Poll;
 
 use protocol::records::{
-    BatchBuilder, BatchHeader, BatchIter, BatchOptions, Compression, RecordIter, check_crc,
-    records_of,
+    BATCH_HEADER_BYTES, BatchBuilder, BatchHeader, BatchIter, BatchOptions, Compression,
+    RecordIter, TimestampType, check_crc, records_of, set_max_timestamp,
 };
 use runtime::tasks;
 use storage::compaction::clean::{CleanError, CleanLimits, Round, clean};
@@ -166,6 +166,42 @@ fn kept(written: &[Record], cleaned_to: i64) -> Vec<Record> {
     }
     let stays = |record: &&Record| record.0 >= cleaned_to || last[&record.1] == record.0;
     written.iter().filter(stays).copied().collect()
+}
+
+#[test]
+fn a_record_with_an_offset_outside_its_batch_fails_the_round_and_removes_nothing() {
+    // The record claims offset 63, which would supersede the later records of its key.
+    let mut wrong = batch(&[(1, Some(0))], BatchOptions::default());
+    let offset_delta_at = BATCH_HEADER_BYTES + 4;
+    wrong[offset_delta_at] = 63 << 1;
+    set_max_timestamp(&mut wrong, TimestampType::CreateTime, 1_000);
+    let dir = tempfile::tempdir().unwrap();
+    run(
+        dir.path(),
+        Setup::default(),
+        async |Broker { store, .. }| {
+            let log = open(&store).await;
+            append_durably(&store, &log, &wrong).await;
+            for key in 1..100 {
+                put(&store, &log, &[(key, Some(key))]).await;
+            }
+            settle().await;
+            let before = records(&store, &log, 0).await;
+            assert_eq!(before[0], (63, 1, Some(0)));
+            let cleanable = log.cleanable(&LAGS, NOW).await.unwrap().unwrap();
+            let job = log.clean_job(&cleanable, LIMITS, NOW, DELETE_RETENTION_MS);
+            let job = job.await.unwrap();
+            let swap = async |group| log.swap(group).await;
+            let error = clean(store.ring(), store.pool(), &job, swap)
+                .await
+                .unwrap_err();
+            assert_eq!(
+                error.to_string(),
+                "the batch at offsets 0 to 0 cannot be read: record 0 has offset delta 63"
+            );
+            assert_eq!(records(&store, &log, 0).await, before);
+        },
+    );
 }
 
 #[test]

@@ -11,8 +11,8 @@ use protocol::messages::fetch_request::FetchRequest;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use protocol::messages::fetch_response;
 use protocol::records::{
-    BatchHeader, BatchIter, DECOMPRESSED_BYTES_MAX, Record, RecordIter, TimestampType, check_crc,
-    records_of,
+    BatchHeader, BatchIter, DECOMPRESSED_BYTES_MAX, Record, StoredRecords, TimestampType,
+    check_crc, records_of,
 };
 use serde_json::{Value, json};
 
@@ -193,15 +193,16 @@ impl Reader {
             if header.is_control() {
                 aborted.retain(|txn| !covers_batch(txn));
             } else if !(header.is_transactional() && aborted.iter().any(covers_batch)) {
+                let unreadable = || {
+                    let index = topic_partition.1;
+                    let first = header.base_offset;
+                    let last = header.last_offset();
+                    format!("cannot read offsets {first} to {last} of partition {index}")
+                };
                 let payload =
-                    records_of(batch, &header, self.batch_bytes_max).with_context(|| {
-                        let index = topic_partition.1;
-                        let first = header.base_offset;
-                        let last = header.last_offset();
-                        format!("cannot read offsets {first} to {last} of partition {index}")
-                    })?;
-                for record in RecordIter::new(&payload) {
-                    let record = record?;
+                    records_of(batch, &header, self.batch_bytes_max).with_context(unreadable)?;
+                for record in StoredRecords::new(&header, &payload) {
+                    let record = record.with_context(unreadable)?;
                     let offset = header.base_offset + i64::from(record.offset_delta);
                     if offset < *position {
                         continue;
