@@ -107,12 +107,16 @@ pub fn cluster_defaults(layers: &Layers) -> impl Iterator<Item = Entry> {
     })
 }
 
-/// Describes all settings of a topic that has these overrides.
+/// Describes the settings of a topic that has these overrides. A setting that Apache Kafka lacks is listed only
+/// if the topic sets it, because Kafka rejects it when a tool copies all settings of a topic.
 pub fn topic<'a>(
     overrides: &'a BTreeMap<String, String>,
     layers: &'a Layers,
 ) -> impl Iterator<Item = Entry> + 'a {
-    table::topic().map(move |setting| {
+    let is_listed = |setting: &&Setting| {
+        !setting.name.starts_with("millrace.") || overrides.contains_key(setting.name)
+    };
+    table::topic().filter(is_listed).map(move |setting| {
         let names: Vec<_> = rows::topic::broker_synonyms(setting.name)
             .iter()
             .map(|(name, _)| *name)
@@ -319,7 +323,18 @@ mod tests {
             sources(&entry)[0],
             ("retention.ms", "5", Source::DynamicTopic)
         );
-        assert_eq!(topic(&none, &layers).count(), table::topic().count());
+    }
+
+    #[test]
+    fn a_topic_lists_a_setting_that_kafka_lacks_only_if_it_is_set() {
+        let (name, layers) = ("millrace.compressed.batch.validation", layers(&[]));
+        assert!(topic(&BTreeMap::new(), &layers).all(|entry| entry.name != name));
+        let own = BTreeMap::from([(name.to_owned(), "header".to_owned())]);
+        assert_eq!(
+            named(topic(&own, &layers), name).source,
+            Source::DynamicTopic
+        );
+        assert_eq!(topic(&own, &layers).count(), table::topic().count());
     }
 
     #[test]

@@ -36,6 +36,18 @@ pub enum CompressionType {
     Zstd,
 }
 
+/// The name of the setting that selects a [`CompressedBatchValidation`].
+const COMPRESSED_BATCH_VALIDATION: &str = "millrace.compressed.batch.validation";
+
+/// What is checked of a compressed batch that a producer sends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CompressedBatchValidation {
+    /// The CRC, the header and every record.
+    Full,
+    /// The CRC and the header. The batch is not decompressed.
+    Header,
+}
+
 /// The effective settings of one topic.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TopicConfig {
@@ -43,6 +55,8 @@ pub struct TopicConfig {
     pub compression_type: CompressionType,
     /// The level for the codec of `compression_type`. `None` is the codec's default.
     pub compression_level: Option<i32>,
+    /// Always `Full` for a compacted topic.
+    pub compressed_batch_validation: CompressedBatchValidation,
     pub delete_retention_ms: u64,
     pub file_delete_delay_ms: u64,
     pub index_interval_bytes: u32,
@@ -92,6 +106,10 @@ impl TopicConfig {
                 _ => CompressionType::Producer,
             },
             compression_level: read.compression_level(),
+            compressed_batch_validation: match read.text(COMPRESSED_BATCH_VALIDATION).as_str() {
+                "header" if !has("compact") => CompressedBatchValidation::Header,
+                _ => CompressedBatchValidation::Full,
+            },
             delete_retention_ms: read.u64("delete.retention.ms"),
             file_delete_delay_ms: read.u64("file.delete.delay.ms"),
             index_interval_bytes: read.u32("index.interval.bytes"),
@@ -120,6 +138,23 @@ impl TopicConfig {
             throttled_at_follower: read.replicas("follower.replication.throttled.replicas"),
         }
     }
+}
+
+/// Checks that a topic's overrides do not combine header validation with compaction, which needs the key of every
+/// record.
+///
+/// # Errors
+/// The text for the client.
+pub fn check_batch_validation(overrides: &BTreeMap<String, String>) -> Result<(), String> {
+    let value = |name: &str| overrides.get(name).map_or("", |text| text.trim());
+    let is_compacted = list_elements(value("cleanup.policy")).any(|policy| policy == "compact");
+    if is_compacted && value(COMPRESSED_BATCH_VALIDATION) == "header" {
+        return Err(format!(
+            "Invalid value header for configuration {COMPRESSED_BATCH_VALIDATION}: a compacted topic needs full \
+             validation"
+        ));
+    }
+    Ok(())
 }
 
 /// Parses effective values. Values in the metadata log were validated when they were set; one that
@@ -313,6 +348,18 @@ mod tests {
         let layers = layers(&[("log.retention.ms", "5")]).with_dynamic(&hours, &BTreeMap::new());
         let config = TopicConfig::from_layers(&BTreeMap::new(), &layers);
         assert_eq!(config.retention_ms, Some(3_600_000));
+    }
+
+    #[test]
+    fn header_validation_is_off_by_default_and_in_compacted_topics() {
+        use CompressedBatchValidation::{Full, Header};
+        let header = (COMPRESSED_BATCH_VALIDATION, "header");
+        let validation = |own, broker| topic(own, broker).compressed_batch_validation;
+        let (own, both) = ([header], [header, ("cleanup.policy", "delete, compact")]);
+        assert_eq!(validation(&[], &[]), Full);
+        assert_eq!(validation(&own, &[]), Header);
+        assert_eq!(validation(&both, &[]), Full);
+        assert_eq!(validation(&own, &[("log.cleanup.policy", "compact")]), Full);
     }
 
     #[test]

@@ -8,6 +8,7 @@ use config::layers::Layers;
 use config::setting::{Kind, Range, Setting, Treatment};
 use config::table;
 use config::throttled::ThrottledReplicas;
+use config::topic::check_batch_validation;
 
 use crate::image::{ClusterImage, ConfigResource, ResourceType};
 
@@ -95,6 +96,7 @@ fn check_relations(kind: ResourceType, values: &ConfigMap) -> Result<(), String>
     if kind != ResourceType::Topic {
         return Ok(());
     }
+    check_batch_validation(values)?;
     match (
         number("min.compaction.lag.ms"),
         number("max.compaction.lag.ms"),

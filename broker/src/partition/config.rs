@@ -3,9 +3,11 @@
 use std::hash::BuildHasher;
 
 use config::Settings;
+use config::internal_topics::REMOTE_LOG_METADATA_TOPIC;
 use config::tiering::RemoteStorageMode;
-use config::topic::{self, CompressionType, TopicConfig};
+use config::topic::{self, CompressedBatchValidation, CompressionType, TopicConfig};
 use foldhash::fast::FixedState;
+use metadata::image::TopicImage;
 use protocol::partition_id::PartitionId;
 use protocol::records::{Compression, ProduceRules, TimestampType};
 use storage::log::LogConfig;
@@ -90,6 +92,14 @@ pub(crate) fn produce_rules(topic: &TopicConfig, settings: &Settings) -> Produce
         decompressed_bytes_max: settings.limits.decompressed_bytes_max as usize,
         ..ProduceRules::default()
     }
+}
+
+/// Whether a topic accepts compressed batches without decompressing them. The topics whose records the broker reads
+/// itself never do.
+pub(crate) fn trusts_compressed_batches(topic: &TopicImage, config: &TopicConfig) -> bool {
+    config.compressed_batch_validation == CompressedBatchValidation::Header
+        && !topic.internal
+        && &*topic.name != REMOTE_LOG_METADATA_TOPIC
 }
 
 /// The codec in which a topic stores its batches; `None` keeps the producer's.

@@ -3,6 +3,9 @@
 use bytes::Bytes;
 use protocol::error_code::ErrorCode;
 use protocol::messages::init_producer_id_request::InitProducerIdRequest;
+use protocol::messages::list_offsets_request::{
+    ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
+};
 use protocol::records::{
     BatchBuilder, BatchHeader, BatchOptions, Compression, TimestampType, compress,
     set_max_timestamp,
@@ -393,6 +396,65 @@ fn decompression_bombs_are_rejected() {
             &broker,
             CANARY_TOPIC,
             vec![(name, record, large), (name, zeros, invalid)],
+        );
+    }
+    broker.assert_healthy();
+}
+
+const HEADER_VALIDATION: (&str, &str) = ("millrace.compressed.batch.validation", "header");
+
+#[test]
+fn header_validation_stores_an_unreadable_batch_and_a_search_reports_it() {
+    let broker = Broker::start();
+    broker.create_topic("trusting", &[HEADER_VALIDATION]);
+    let mut client = broker.client();
+    let unreadable = compressed(Compression::Lz4, b"not lz4");
+    for (batch, offset) in [(unreadable, 0), (valid().into(), 1)] {
+        let response = client.produce("trusting", batch);
+        assert_eq!((response.error_code, response.base_offset), (0, offset));
+    }
+    assert_eq!(client.fetch("trusting", 0).high_watermark, 2);
+    let from_the_epoch = ListOffsetsPartition {
+        partition_index: 0,
+        timestamp: 0,
+        current_leader_epoch: -1,
+    };
+    let request = ListOffsetsRequest {
+        replica_id: -1,
+        topics: vec![ListOffsetsTopic {
+            name: "trusting".to_owned(),
+            partitions: vec![from_the_epoch],
+        }],
+        ..ListOffsetsRequest::default()
+    };
+    let found = client.call(11, &request).topics[0].partitions[0].error_code;
+    assert_eq!(found, ErrorCode::CorruptMessage.code());
+    assert_eq!(client.produce("trusting", valid().into()).base_offset, 2);
+    broker.assert_healthy();
+}
+
+#[test]
+fn header_validation_never_applies_to_compacted_or_internal_topics() {
+    let broker = Broker::start_with(&["log.cleanup.policy=compact"]);
+    let both = [HEADER_VALIDATION, ("cleanup.policy", "compact,delete")];
+    let response = broker
+        .client()
+        .call(7, &requests::create_topic("both", 1, &both));
+    assert_eq!(
+        response.topics[0].error_code,
+        ErrorCode::InvalidConfig.code()
+    );
+    let deleting = [HEADER_VALIDATION, ("cleanup.policy", "delete")];
+    for (topic, configs) in [
+        ("compacted", &deleting[..1]),
+        ("__remote_log_metadata", &deleting),
+    ] {
+        broker.create_topic(topic, configs);
+        let unreadable = compressed(Compression::Lz4, b"not lz4");
+        assert_rejected(
+            &broker,
+            topic,
+            vec![(topic, unreadable, ErrorCode::InvalidRecord)],
         );
     }
     broker.assert_healthy();

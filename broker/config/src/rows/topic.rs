@@ -49,6 +49,8 @@ Long "message.timestamp.before.max.ms" = "9223372036854775807", ZERO, ClusterWid
     "How far a record's timestamp may be in the past.";
 String "message.timestamp.type" = "CreateTime", Range::OneOf(&["CreateTime", "LogAppendTime"]), ClusterWide, HONOURED,
     "Whether a record keeps the producer's timestamp or gets the broker's time of append.";
+String "millrace.compressed.batch.validation" = "full", Range::OneOf(&["full", "header"]), ClusterWide, HONOURED,
+    "How a produced compressed batch is validated: full decompresses it and checks every record; header checks only its CRC and header, so a faulty producer can store records that consumers cannot read.";
 Double "min.cleanable.dirty.ratio" = "0.5", Range::Ratio(0.0, 1.0), ClusterWide, HONOURED,
     "Minimum dirty (uncompacted) fraction of a log that makes it eligible for compaction.";
 Long "min.compaction.lag.ms" = "0", ZERO, ClusterWide, HONOURED,

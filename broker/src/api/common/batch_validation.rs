@@ -63,17 +63,18 @@ fn as_stored(
     config: &TopicConfig,
     limits: DecompressionLimits,
 ) -> Result<(Option<Vec<u8>>, ValidBatch), BatchError> {
+    let new_codec = stored_codec(config).filter(|codec| {
+        BatchHeader::parse(records).and_then(|header| header.compression()) != Ok(*codec)
+    });
     let checked = ProduceRules {
+        trusts_compressed_batches: rules.trusts_compressed_batches && new_codec.is_none(),
         decompressed_bytes_max: rules.decompressed_bytes_max.min(limits.checked_max),
         ..rules.clone()
     };
     let batch = validate_produced(records, &checked)?;
-    let Some(codec) = stored_codec(config) else {
+    let Some(codec) = new_codec else {
         return Ok((None, batch));
     };
-    if batch.header.compression()? == codec {
-        return Ok((None, batch));
-    }
     let form = StoredForm {
         codec,
         level: config.compression_level,
@@ -118,7 +119,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use config::layers::Layers;
-    use protocol::records::{BatchBuilder, BatchOptions, Compression};
+    use protocol::records::{BATCH_HEADER_BYTES, BatchBuilder, BatchOptions, Compression};
 
     use super::*;
 
@@ -152,6 +153,29 @@ mod tests {
             assert_eq!(is_offloaded, is_long, "{value_bytes} bytes, {compression}");
             let (recompressed, _) = as_stored(&batch, &rules, &config, THREAD_LIMITS).unwrap();
             assert_eq!(recompressed.is_some(), compression == "gzip");
+        }
+    }
+
+    #[test]
+    fn a_batch_that_is_recompressed_is_not_trusted() {
+        let rules = ProduceRules {
+            trusts_compressed_batches: true,
+            ..ProduceRules::default()
+        };
+        let batch = batch(100);
+        let mut header = BatchHeader::parse(&batch).unwrap();
+        (header.records_count, header.last_offset_delta) = (2, 1);
+        let payload = &batch[BATCH_HEADER_BYTES..];
+        header.set_max_timestamp(header.timestamp_type(), header.max_timestamp, payload);
+        let miscounted = [&header.to_bytes(), payload].concat();
+        for (compression, is_accepted) in [
+            ("producer", true),
+            ("zstd", true),
+            ("gzip", false),
+            ("uncompressed", false),
+        ] {
+            let stored = as_stored(&miscounted, &rules, &config(compression), INLINE_LIMITS);
+            assert_eq!(stored.is_ok(), is_accepted, "{compression}");
         }
     }
 
