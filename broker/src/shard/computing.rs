@@ -1,7 +1,9 @@
-//! Runs CPU-heavy work that cannot be split on a separate thread, one job at a time, so that the kernel shares the
-//! core between the job and the shard. Shell.
+//! Runs CPU-heavy work that cannot be split on a separate thread, one job at a time, so that the shard keeps
+//! serving requests. The thread may run on any CPU of the process. Shell.
 
 use std::io;
+
+use runtime::ring::reset_thread_scheduling;
 
 use crate::shard::budget::Budget;
 
@@ -31,9 +33,11 @@ impl Computing {
     ) -> io::Result<T> {
         let _turn = self.turn.acquire(1).await;
         let (done, result) = async_channel::bounded(1);
-        // The thread inherits the CPU affinity of the shard.
         let thread = std::thread::Builder::new().name("computing".into());
-        thread.spawn(move || drop(done.try_send(work())))?;
+        thread.spawn(move || {
+            reset_thread_scheduling();
+            drop(done.try_send(work()));
+        })?;
         result.recv().await.map_err(io::Error::other)
     }
 }
@@ -52,5 +56,23 @@ mod tests {
         let name = || std::thread::current().name().map(str::to_owned);
         let name = tasks::block_on(&ring, computing.run(name)).unwrap();
         assert_eq!(name.as_deref(), Some("computing"));
+    }
+
+    #[test]
+    fn the_thread_of_a_pinned_shard_may_use_every_cpu_of_the_process() {
+        let allowed_cpus = |status: &str| {
+            let status = std::fs::read_to_string(status).unwrap();
+            let line = status
+                .lines()
+                .find(|line| line.starts_with("Cpus_allowed_list"));
+            line.unwrap().to_owned()
+        };
+        let shard = std::thread::spawn(move || {
+            host::pin_to_core(host::cores::allowed().unwrap()[0]).unwrap();
+            let ring = Ring::new(&RingOptions::default()).unwrap();
+            let work = move || allowed_cpus("/proc/thread-self/status");
+            tasks::block_on(&ring, Computing::default().run(work)).unwrap()
+        });
+        assert_eq!(shard.join().unwrap(), allowed_cpus("/proc/self/status"));
     }
 }
