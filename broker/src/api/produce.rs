@@ -33,7 +33,7 @@ use crate::api::{Call, CloseReason, HandlerResult, Outcome};
 use crate::disks;
 use crate::metrics::meters::TopicCounter;
 use crate::net::response::Response;
-use crate::partition::config::produce_rules;
+use crate::partition::config::{produce_rules, trusts_compressed_batches};
 use crate::partition::{Admission, IndexedResults, PendingAppend, Until, wait_for_all};
 use crate::replication::leader::has_min_isr;
 use crate::shard::long_work::Pieces;
@@ -210,6 +210,7 @@ impl<'a> TopicRules<'a> {
         let batch_rules = ProduceRules {
             now_ms: clock::now_ms(),
             produce_version: call.header.api_version,
+            trusts_compressed_batches: trusts_compressed_batches(topic, &config),
             ..produce_rules(&config, &connection.shard.settings)
         };
         Ok(Self {
