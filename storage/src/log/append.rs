@@ -261,6 +261,7 @@ impl Log {
         }
         drop(state);
         self.appended.advance(stored_header.next_offset());
+        self.watchers.log_end_moved();
         self.store.memory_taken(self, taken);
         if self.store.is_relaxed() {
             self.advance_durable(stored_header.next_offset());

@@ -72,6 +72,9 @@ impl Log {
 
     fn advance_high_watermark(&self) {
         let committed = self.durable.get().min(self.replicated.get());
+        if committed > self.high_watermark.get() {
+            self.watchers.committed_moved();
+        }
         self.high_watermark.advance(committed);
         self.advance_last_stable();
     }
@@ -90,5 +93,6 @@ impl Log {
         self.high_watermark.reset(high_watermark);
         let stable = self.state.borrow().last_stable_offset(high_watermark);
         self.stable.reset(stable);
+        self.watchers.interrupt();
     }
 }

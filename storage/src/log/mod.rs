@@ -53,6 +53,7 @@ mod tiered;
 mod timestamps;
 pub mod transactions;
 mod truncate;
+pub mod watchers;
 pub(crate) mod window;
 mod writer;
 
@@ -78,6 +79,7 @@ pub use self::partition_dir::DirectoryTopic;
 pub(crate) use self::partition_dir::{Covered, adopt_dir, covered};
 pub use self::producers::SequenceError;
 pub use self::read_committed::ProducerState;
+pub use self::reader::OnDisk;
 pub use self::slice::{FileRange, LogPart, LogSlice, SegmentFile};
 pub use self::start_offset::StartOffsetError;
 pub(crate) use self::state::QueuedFor;
@@ -91,6 +93,7 @@ use self::latest_timestamps::LatestTimestamps;
 use self::replaceable::Replaceable;
 use self::segment::{Segment, Stage};
 use self::state::State;
+use self::watchers::Watchers;
 use crate::store::Store;
 use runtime::event::Event;
 use runtime::watermark::Watermark;
@@ -128,6 +131,7 @@ pub struct Log {
     high_watermark: Watermark,
     /// The last stable offset.
     stable: Watermark,
+    watchers: Watchers,
     /// Notified when a position in `state` moved.
     changed: Event,
     /// Serializes checkpoints and sealing.
@@ -205,6 +209,7 @@ impl Log {
             high_watermark: Watermark::new(state.end_offset),
             stable: Watermark::new(stable),
             state: RefCell::new(state),
+            watchers: Watchers::default(),
             changed: Event::default(),
             maintenance: Semaphore::new(1),
             saving_offsets: Semaphore::new(1),
@@ -254,6 +259,18 @@ impl Log {
             let segment = &state.segments[state.segment_of(offset)];
             reader::entry_in_memory(segment, offset).is_none()
         }
+    }
+
+    /// Describes, without I/O, what a read from `offset` to before `upto` would find on the disk. Returns `None` if
+    /// it needs no disk I/O.
+    pub fn on_disk(&self, offset: i64, upto: i64) -> Option<OnDisk> {
+        let needs_disk = offset < upto && self.is_on_disk(offset);
+        needs_disk.then(|| reader::on_disk(&self.state.borrow(), offset, upto))
+    }
+
+    /// The fetches that wait for this log to change.
+    pub fn watchers(&self) -> &Watchers {
+        &self.watchers
     }
 
     /// Reads from memory only. Returns `None` if the data must be read from disk.

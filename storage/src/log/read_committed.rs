@@ -107,6 +107,9 @@ impl Log {
         state.unsettled.settle(high_watermark);
         let stable = state.last_stable_offset(high_watermark);
         drop(state);
+        if stable > self.stable.get() {
+            self.watchers.committed_moved();
+        }
         self.stable.advance(stable);
     }
 }

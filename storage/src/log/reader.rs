@@ -12,7 +12,7 @@ use crate::log::segment::{Segment, Stage};
 use crate::log::slice::{FileRange, LogPart, LogSlice, read_pages, read_pieces};
 use crate::log::state::State;
 use crate::log::{Log, ReadError};
-use crate::units::to_usize;
+use crate::units::{page_floor, to_usize};
 use runtime::extent::ExtentSlice;
 use runtime::ring::File;
 
@@ -40,6 +40,34 @@ impl First {
     fn end(&self) -> u64 {
         self.position + self.header.size_bytes() as u64
     }
+}
+
+/// The part of a segment that was read in the search for the first batch, and includes its header.
+struct Searched {
+    range: Range<u64>,
+    pieces: Vec<ExtentSlice>,
+}
+
+impl Searched {
+    /// The bytes that it has of a range that begins in it.
+    fn slices(&self, range: &Range<u64>) -> impl Iterator<Item = ExtentSlice> {
+        let mut position = self.range.start;
+        self.pieces.iter().filter_map(move |piece| {
+            let start = position;
+            position += piece.len() as u64;
+            let (from, upto) = (range.start.max(start), range.end.min(position));
+            (from < upto).then(|| piece.slice(to_usize(from - start)..to_usize(upto - start)))
+        })
+    }
+}
+
+/// What a read would find on the disk.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct OnDisk {
+    /// An upper bound of the bytes that one read returns. It is as exact as the segment's index.
+    pub bytes: usize,
+    /// Later segments have more.
+    pub has_more: bool,
 }
 
 /// The result of reading a sealed segment.
@@ -113,6 +141,26 @@ pub(super) fn entry_in_memory(segment: &Segment, offset: i64) -> Option<(u64, In
     let delta = (offset - segment.base_offset).unsigned_abs();
     let entry = segment.index.by_offset(delta);
     (u64::from(entry.position) >= start).then_some((start, entry))
+}
+
+/// Implements [`Log::on_disk`].
+pub(super) fn on_disk(state: &State, offset: i64, upto: i64) -> OnDisk {
+    let at = state.segment_of(offset);
+    let segment = &state.segments[at];
+    let mut range = 0..segment.appended;
+    if segment.has_index() {
+        let delta = |offset: i64| (offset - segment.base_offset).unsigned_abs();
+        range.start = u64::from(segment.index.by_offset(delta(offset)).position);
+        let entries = segment.index.entries();
+        let below = entries.partition_point(|entry| u64::from(entry.offset_delta) < delta(upto));
+        if let Some(entry) = entries.get(below) {
+            range.end = u64::from(entry.position);
+        }
+    }
+    OnDisk {
+        bytes: to_usize(range.end.saturating_sub(range.start)),
+        has_more: state.end_of(at) < upto,
+    }
 }
 
 fn header_in_tail(segment: &Segment, position: u64) -> Option<BatchHeader> {
@@ -266,7 +314,7 @@ impl Log {
         let first = self
             .find_in_file(bounds, Source::Sealed(file.direct()), from, request.offset)
             .await?;
-        let Some(first) = first else {
+        let Some((first, _)) = first else {
             self.check_gap(base, bounds.bytes, bounds.end_offset)?;
             return Ok(Sealed::NothingBefore(bounds.end_offset));
         };
@@ -314,7 +362,7 @@ impl Log {
                 request.offset,
             )
             .await?;
-        let first = first.ok_or(ReadError::Corrupt {
+        let (first, searched) = first.ok_or(ReadError::Corrupt {
             segment_base: base,
             position: from.end,
         })?;
@@ -322,7 +370,11 @@ impl Log {
             find_end(index, &first, &request, bounds, |_| None)
         });
         let range = first.position..end.position;
-        let slices = self.load(base, &file, range).await?;
+        let mut slices: Vec<ExtentSlice> = searched.slices(&range).collect();
+        if searched.range.end < range.end {
+            let rest = searched.range.end..range.end;
+            slices.extend(self.load(base, &file, rest).await?);
+        }
         Ok(LogSlice::from_memory(slices.into_iter(), end.offset))
     }
 
@@ -362,7 +414,7 @@ impl Log {
         source: Source<'_>,
         within: Range<u64>,
         offset: i64,
-    ) -> Result<Option<First>, ReadError> {
+    ) -> Result<Option<(First, Searched)>, ReadError> {
         let base = bounds.base_offset;
         let may_be_missing = offset < self.state.borrow().gaps_below;
         let mut position = within.start;
@@ -378,7 +430,8 @@ impl Log {
                     Err(corrupt(position))
                 };
             }
-            let end = within.end.min(position + WINDOW_BYTES);
+            // It ends with a page, so that a read that continues it reads no page twice.
+            let end = within.end.min(page_floor(position) + WINDOW_BYTES);
             if end < position + BATCH_HEADER_BYTES as u64 {
                 return Err(corrupt(position));
             }
@@ -391,10 +444,10 @@ impl Log {
                 }
                 Source::Unsealed(file) => self.load(base, file, start..end).await?,
             };
-            let window: Vec<u8> = pieces
-                .iter()
-                .flat_map(|piece| piece.iter().copied())
-                .collect();
+            let mut window = Vec::with_capacity(to_usize(end - start));
+            for piece in &pieces {
+                window.extend_from_slice(piece);
+            }
             // A header that straddles the end of the window is read again in the next one.
             while let Some(front) = window.get(to_usize(position - start)..)
                 && front.len() >= BATCH_HEADER_BYTES
@@ -407,7 +460,8 @@ impl Log {
                 if header.last_offset() >= offset {
                     let is_there = header.base_offset <= offset || may_be_missing;
                     return if is_there {
-                        Ok(Some(first))
+                        let range = start..end;
+                        Ok(Some((first, Searched { range, pieces })))
                     } else {
                         Err(corrupt(position))
                     };

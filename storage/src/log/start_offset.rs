@@ -72,6 +72,7 @@ impl Log {
         state.epochs.truncate_from_start(earliest);
         state.epochs_saved = false;
         drop(state);
+        self.watchers.committed_moved();
         self.advance_last_stable();
         Ok(earliest)
     }
