@@ -227,6 +227,41 @@ impl Followers {
         has_deleted
     }
 
+    /// Records that a follower still fetched at `offset`, the log end offset, at the time `at`. Its session does not
+    /// repeat the fetches of an idle partition to the leader.
+    pub(crate) fn was_idle(&mut self, id: i32, offset: i64, at: Duration) {
+        if let Some(follower) = self.followers.get_mut(&id)
+            && follower.end_offset == Some(offset)
+            && follower.fetched_at < at
+        {
+            follower.caught_up_at = follower.caught_up_at.max(Some(at));
+            follower.fetched_at = at;
+            follower.leader_end = offset;
+        }
+    }
+
+    /// Whether a repetition of this fetch would change nothing but its time: it is recorded, and the follower is in the
+    /// ISR.
+    pub(crate) fn is_settled(&self, id: i32, fetch: FollowerFetch) -> bool {
+        let is_recorded = self.followers.get(&id).is_some_and(|follower| {
+            follower.end_offset == Some(fetch.fetch_offset)
+                && follower.start_offset == fetch.log_start_offset
+                && follower.broker_epoch == fetch.broker_epoch
+        });
+        is_recorded && self.isr.members.contains(&id)
+    }
+
+    /// Whether a fetch follows on from the follower's previous one. The first does not, nor does one that was delayed on
+    /// an earlier connection.
+    pub(crate) fn is_continued_by(&self, id: i32, fetch: FollowerFetch) -> bool {
+        self.followers.get(&id).is_some_and(|follower| {
+            let end_offset = follower.end_offset;
+            end_offset.is_some_and(|end| end <= fetch.fetch_offset)
+                && follower.start_offset <= fetch.log_start_offset
+                && follower.broker_epoch == fetch.broker_epoch
+        })
+    }
+
     /// Whether all live followers have deleted their records before an offset.
     pub(crate) fn have_deleted(&self, before: i64, is_alive: impl Fn(i32) -> bool) -> bool {
         let mut followers = self.followers.iter();
@@ -456,6 +491,31 @@ mod tests {
             followers.fetched(2, fetch(0, end - 10), at(end, second));
             assert!(!followers.maybe_shrink_isr(at(end, second)));
         }
+    }
+
+    #[test]
+    fn an_idle_follower_lags_from_the_last_fetch_of_its_session() {
+        let mut followers = led_by_1(&[1, 2], 10);
+        followers.fetched(2, fetch(0, 10), at(10, 1));
+        followers.was_idle(2, 10, Duration::from_secs(100));
+        followers.was_idle(2, 9, Duration::from_secs(120));
+        assert!(!followers.maybe_shrink_isr(at(11, 130)));
+        assert!(followers.maybe_shrink_isr(at(11, 131)));
+    }
+
+    #[test]
+    fn only_a_recorded_fetch_of_an_isr_member_need_not_be_repeated() {
+        let mut followers = led_by_1(&[1, 2], 10);
+        assert!(!followers.is_settled(2, fetch(0, 10)));
+        assert!(!followers.is_continued_by(2, fetch(0, 10)));
+        for id in [2, 3] {
+            followers.fetched(id, fetch(0, 10), at(10, 1));
+        }
+        assert!(followers.is_settled(2, fetch(0, 10)));
+        assert!(!followers.is_settled(2, fetch(5, 10)));
+        assert!(!followers.is_settled(3, fetch(0, 10)), "it has to join");
+        assert!(followers.is_continued_by(2, fetch(0, 11)));
+        assert!(!followers.is_continued_by(2, fetch(0, 9)));
     }
 
     #[test]

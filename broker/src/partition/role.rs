@@ -27,6 +27,9 @@ pub(super) struct ReplicaRole {
     is_leader: Cell<bool>,
     /// `None` on a follower and for a single replica, which is the usual case on a standalone broker.
     followers: RefCell<Option<Box<Followers>>>,
+    /// Arguments for [`Followers::was_idle`], at most one for each follower, that are applied before the next use of
+    /// `followers`.
+    idle_fetches: RefCell<Vec<(i32, i64, Duration)>>,
     /// Notified when another leader epoch begins, or a follower has deleted records.
     changed: Event,
 }
@@ -38,6 +41,7 @@ impl ReplicaRole {
             leader_epoch: Cell::new(leader_epoch),
             is_leader: Cell::new(true),
             followers: RefCell::default(),
+            idle_fetches: RefCell::default(),
             changed: Event::default(),
         }
     }
@@ -80,6 +84,7 @@ impl Partition {
         } else {
             self.become_follower(assignment.leader_epoch);
         }
+        self.log.watchers().interrupt();
         debug_assert_eq!(self.leader_epoch(), assignment.leader_epoch);
         debug_assert!(
             self.is_led_here() || self.role.followers.borrow().is_none(),
@@ -135,6 +140,7 @@ impl Partition {
             followers.apply_committed_isr(isr);
             self.log_isr_change(&before, followers);
         });
+        self.log.watchers().interrupt();
     }
 
     fn log_isr_change(&self, before: &Isr, followers: &Followers) {
@@ -192,6 +198,9 @@ impl Partition {
     ) -> Option<R> {
         let mut followers = self.role.followers.borrow_mut();
         let followers = followers.as_deref_mut()?;
+        for (id, offset, at) in self.role.idle_fetches.borrow_mut().drain(..) {
+            followers.was_idle(id, offset, at);
+        }
         Some(action(followers, self.snapshot()))
     }
 
@@ -261,10 +270,30 @@ impl Partition {
 
     /// A follower has fetched: see [`Followers::fetched`].
     pub(crate) fn follower_fetched(&self, id: i32, fetch: FollowerFetch) {
-        let has_deleted = self.with_followers(|followers, at| followers.fetched(id, fetch, at));
-        if has_deleted == Some(true) {
-            self.role.changed.notify();
+        self.with_followers(|followers, at| {
+            if !followers.is_continued_by(id, fetch) {
+                // Another session of the follower must repeat its fetch, and consumers may have a new preferred replica.
+                self.log.watchers().interrupt();
+            }
+            if followers.fetched(id, fetch, at) {
+                self.role.changed.notify();
+            }
+        });
+    }
+
+    /// See [`Followers::was_idle`]. It may be called in the middle of a change to the log or to the followers.
+    pub(crate) fn follower_was_idle(&self, id: i32, offset: i64, at: Duration) {
+        let mut idle_fetches = self.role.idle_fetches.borrow_mut();
+        match idle_fetches.iter_mut().find(|(other, ..)| *other == id) {
+            Some((_, _, later)) if *later > at => {}
+            Some(earlier) => *earlier = (id, offset, at),
+            None => idle_fetches.push((id, offset, at)),
         }
+    }
+
+    /// See [`Followers::is_settled`].
+    pub(crate) fn is_follower_settled(&self, id: i32, fetch: FollowerFetch) -> bool {
+        self.with_followers(|followers, _| followers.is_settled(id, fetch)) == Some(true)
     }
 
     /// Waits until all live followers have deleted their records before an offset.

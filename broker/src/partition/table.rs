@@ -139,7 +139,10 @@ impl PartitionTable {
     pub(crate) fn remove(&self, id: PartitionId) -> Removed {
         self.known_open.borrow_mut().remove(&id);
         match self.entries.borrow_mut().remove(&id) {
-            Some(Entry::Open(partition)) => Removed::Open(partition),
+            Some(Entry::Open(partition)) => {
+                partition.log().watchers().interrupt();
+                Removed::Open(partition)
+            }
             Some(Entry::Opening(waiters)) => {
                 waiters.into_iter().for_each(Waker::wake);
                 Removed::Opening
@@ -164,6 +167,7 @@ impl PartitionTable {
         let partition = self.get(id)?;
         let offline = Entry::Failed(OpenFailure::Offline);
         self.entries.borrow_mut().insert(id, offline);
+        partition.log().watchers().interrupt();
         Some(partition)
     }
 

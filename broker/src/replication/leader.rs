@@ -51,21 +51,14 @@ pub(crate) fn check(
     }
 }
 
-/// Records a follower's fetch, which may advance the high watermark and expand the ISR. `offsets` are the follower's
-/// log start offset and its fetch offset.
+/// Records a follower's fetch, which may advance the high watermark and expand the ISR.
 pub(crate) fn fetched(
     shard: &Rc<Shard>,
     id: PartitionId,
     partition: &Rc<Partition>,
     follower: Follower,
-    offsets: (i64, i64),
+    fetch: FollowerFetch,
 ) {
-    let (log_start_offset, fetch_offset) = offsets;
-    let fetch = FollowerFetch {
-        broker_epoch: follower.epoch,
-        log_start_offset,
-        fetch_offset,
-    };
     partition.follower_fetched(follower.id, fetch);
     commit(shard, id, partition);
     let image = shard.image();
@@ -109,8 +102,8 @@ pub(crate) fn is_throttled(shard: &Shard, id: PartitionId, follower: Follower) -
         && !throttle::is_in_isr(shard, id, follower.id)
 }
 
-/// Reserves throttle quota for records that were read for a follower. They count only until the response is built:
-/// every shard reads up to the fetch's limit, so most of them may be dropped.
+/// Reserves throttle quota for records that were read for a follower. They count only until the response is built,
+/// which may have no room for them.
 pub(crate) fn reserve(shard: &Shard, id: PartitionId, bytes: usize) -> Option<Reservation> {
     if bytes == 0 {
         return None;

@@ -1,39 +1,39 @@
-//! Incremental fetch sessions (KIP-227): cache a client's partitions, so that its requests list only changes. Pure.
+//! The cache of incremental fetch sessions (KIP-227): their ids, epochs and eviction. Pure.
 //!
 //! Each shard has its own cache, and a session lives on the shard of its connection. A client that reconnects to
 //! another shard gets `FETCH_SESSION_ID_NOT_FOUND` and creates a new session, as it does after an eviction. Ids are
 //! unique across shards: an id modulo the shard count is its shard.
 //!
 //! As in Kafka, a follower's session evicts those of consumers when the cache is full.
+//!
+//! The cache also keeps a session for each connection that fetches without one, so that its watches last from one fetch
+//! to the next. Those take no slots and have their own memory limit.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use foldhash::HashMap;
-use protocol::addressing::TopicRef;
 use protocol::error_code::ErrorCode;
-
-use crate::partition::Bounds;
 
 /// A session that is unused for this long may be evicted for a new one (Kafka's value).
 const EVICTION_AGE: Duration = Duration::from_secs(120);
 /// The memory limit for the sessions of one shard. Beyond it, fetches are served without a session.
 const HELD_BYTES_MAX: usize = 64 << 20;
-/// The estimated size of a cached partition: its entries in both maps, and its copy in the fetch built from them.
-const PARTITION_BYTES: usize = 512;
+/// The memory limit for the sessions of the connections of one shard. Beyond it, a session lasts for one fetch.
+const CONNECTIONS_BYTES_MAX: usize = 16 << 20;
+/// The memory that the session of a connection is charged without its partitions.
+const CONNECTION_BYTES: usize = 2048;
+/// A session that is unused for this long loses its watches.
+const WATCH_AGE: Duration = Duration::from_secs(20);
+/// The default number of slots is divided among at most this many shards, and grows with further ones.
+const SHARDS_PER_DEFAULT: usize = 4;
 
 /// `session_epoch` of a request outside any session.
 const EPOCH_FINAL: i32 = -1;
 /// `session_epoch` of a request for a new session.
 const EPOCH_INITIAL: i32 = 0;
-
-/// One partition of a fetch.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(crate) struct PartitionKey {
-    pub(crate) topic: TopicRef,
-    pub(crate) partition: i32,
-}
 
 /// The fetch parameters of one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,193 +48,73 @@ pub(crate) struct PartitionFetch {
     pub(crate) bytes_max: i32,
 }
 
-/// The offsets of a partition that were last sent to the client.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct SentBounds {
-    high_watermark: i64,
-    log_start_offset: i64,
+impl PartitionFetch {
+    /// `bytes_max`, or zero if that is negative.
+    pub(crate) fn bytes_limit(&self) -> usize {
+        usize::try_from(self.bytes_max).unwrap_or(0)
+    }
 }
 
-impl SentBounds {
-    const NOTHING: Self = Self {
-        high_watermark: -1,
-        log_start_offset: -1,
-    };
-}
-
-/// The state of one partition as a response would report it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct ReportedState {
-    pub(crate) has_records: bool,
-    /// Set for an error or a diverging epoch.
-    pub(crate) has_failed: bool,
-    pub(crate) sent: SentBounds,
-}
+/// The listener and the peer of a connection.
+type ConnectionKey = (usize, SocketAddr);
 
 /// The parts of a fetch request that the session cache needs.
 #[derive(Debug)]
 pub(crate) struct SessionRequest {
     pub(crate) user: Arc<str>,
+    pub(crate) connection: ConnectionKey,
     pub(crate) session_id: i32,
     pub(crate) session_epoch: i32,
     pub(crate) is_follower: bool,
     pub(crate) uses_topic_ids: bool,
-    pub(crate) params: Vec<(PartitionKey, PartitionFetch)>,
-    pub(crate) forgotten: Vec<PartitionKey>,
-}
-
-/// The partitions to fetch, and the session id for the response.
-#[derive(Debug)]
-pub(crate) struct SessionFetch {
-    /// `0`: no session.
-    pub(crate) session_id: i32,
-    pub(crate) partitions: Vec<CachedPartition>,
-}
-
-/// One partition of a fetch, with the offsets that its session last sent.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct CachedPartition {
-    pub(crate) key: PartitionKey,
-    pub(crate) params: PartitionFetch,
-    pub(crate) sent: SentBounds,
-}
-
-impl SessionFetch {
-    /// A full fetch, whose response lists every partition.
-    fn full(session_id: i32, params: Vec<(PartitionKey, PartitionFetch)>) -> Self {
-        Self {
-            session_id,
-            partitions: params.into_iter().map(CachedPartition::unsent).collect(),
-        }
-    }
-}
-
-impl CachedPartition {
-    fn unsent((key, params): (PartitionKey, PartitionFetch)) -> Self {
-        let sent = SentBounds::NOTHING;
-        Self { key, params, sent }
-    }
-}
-
-impl ReportedState {
-    /// The state of a partition that was read without an error.
-    pub(crate) fn new(bounds: Bounds, has_records: bool) -> Self {
-        Self {
-            has_records,
-            has_failed: false,
-            sent: SentBounds {
-                high_watermark: bounds.high_watermark,
-                log_start_offset: bounds.log_start_offset,
-            },
-        }
-    }
-
-    pub(crate) const FAILED: Self = Self {
-        has_records: false,
-        has_failed: true,
-        sent: SentBounds::NOTHING, // so that the recovery from the error is reported too
-    };
-
-    /// Whether the response must include the partition, given the offsets last sent to the client.
-    pub(crate) fn has_changed(&self, sent: SentBounds) -> bool {
-        self.has_records || self.has_failed || self.sent != sent
-    }
+    /// The memory for the partitions that it lists.
+    pub(crate) held_bytes: usize,
 }
 
 #[derive(Debug)]
-struct Session {
+struct Session<S> {
     /// The owner. Session ids can be guessed, and another user must not learn the session's topics or close it.
     user: Arc<str>,
     is_follower: bool,
     epoch_next: i32,
     uses_topic_ids: bool,
     used_at: Duration,
-    /// The partitions in serving order. One that returned records moves to the end, so that a small `max_bytes`
-    /// starves none.
-    partitions: BTreeMap<u64, CachedPartition>,
-    /// The key of each partition in `partitions`.
-    positions: HashMap<PartitionKey, u64>,
-    position_next: u64,
     held_bytes: usize,
+    state: S,
 }
 
-impl Session {
-    fn new(request: &SessionRequest, now: Duration) -> Self {
-        Self {
-            user: Arc::clone(&request.user),
-            is_follower: request.is_follower,
-            epoch_next: 1,
-            uses_topic_ids: request.uses_topic_ids,
-            used_at: now,
-            partitions: BTreeMap::new(),
-            positions: HashMap::default(),
-            position_next: 0,
-            held_bytes: 0,
-        }
-    }
-
-    fn add_or_update(&mut self, key: PartitionKey, params: PartitionFetch) {
-        if let Some(cached) = self.cached(&key) {
-            cached.params = params;
-            return;
-        }
-        self.held_bytes += held_bytes(&key);
-        self.put_last(CachedPartition::unsent((key, params)));
-    }
-
-    fn cached(&mut self, key: &PartitionKey) -> Option<&mut CachedPartition> {
-        self.partitions.get_mut(self.positions.get(key)?)
-    }
-
-    fn put_last(&mut self, cached: CachedPartition) {
-        self.positions
-            .insert(cached.key.clone(), self.position_next);
-        self.partitions.insert(self.position_next, cached);
-        self.position_next += 1;
-    }
-
-    fn forget(&mut self, key: &PartitionKey) {
-        if let Some(position) = self.positions.remove(key) {
-            self.held_bytes -= held_bytes(key);
-            self.partitions.remove(&position);
-        }
-    }
-
-    fn move_to_end(&mut self, key: &PartitionKey) {
-        let position = self.positions.get(key);
-        if let Some(cached) = position.and_then(|position| self.partitions.remove(position)) {
-            self.put_last(cached);
-        }
-    }
-
-    fn in_order(&self) -> Vec<CachedPartition> {
-        self.partitions.values().cloned().collect()
-    }
-}
-
-/// The memory charged for one partition. The topic name is counted for each although they share it, which avoids
-/// tracking the sharing.
-fn held_bytes(key: &PartitionKey) -> usize {
-    let name = match &key.topic {
-        TopicRef::Name(name) => name.len(),
-        TopicRef::Id(_) => 0,
-    };
-    PARTITION_BYTES + name
-}
-
-/// The sessions of one shard.
 #[derive(Debug)]
-pub(crate) struct FetchSessions {
-    sessions: HashMap<i32, Session>,
+struct ConnectionSession<S> {
+    used_at: Duration,
+    held_bytes: usize,
+    state: S,
+}
+
+/// A shard's share of `max.incremental.fetch.session.cache.slots`.
+pub(crate) fn slots_per_shard(slots: usize, is_set: bool, shards: usize) -> usize {
+    let sharing = if is_set {
+        shards
+    } else {
+        shards.min(SHARDS_PER_DEFAULT)
+    };
+    slots.div_ceil(sharing)
+}
+
+/// The sessions of one shard. `S` is a handle to the state of a session.
+#[derive(Debug)]
+pub(crate) struct FetchSessions<S> {
+    sessions: HashMap<i32, Session<S>>,
     sessions_max: usize,
     held_bytes: usize,
+    of_connections: BTreeMap<ConnectionKey, ConnectionSession<S>>,
+    connections_bytes: usize,
     shard: i32,
     shards: i32,
     id_next: i32,
     evictions: u64,
 }
 
-impl FetchSessions {
+impl<S: Clone> FetchSessions<S> {
     pub(crate) fn new(sessions_max: usize, shard: usize, shards: usize) -> Self {
         let shard = i32::try_from(shard).unwrap_or(0);
         let shards = i32::try_from(shards).unwrap_or(1);
@@ -242,6 +122,8 @@ impl FetchSessions {
             sessions: HashMap::default(),
             sessions_max,
             held_bytes: 0,
+            of_connections: BTreeMap::new(),
+            connections_bytes: 0,
             shard,
             shards,
             id_next: 1,
@@ -249,7 +131,8 @@ impl FetchSessions {
         }
     }
 
-    /// Creates, continues or closes the request's session, and returns the partitions to fetch.
+    /// Creates, continues or closes the request's session. Returns its id and state, or 0 and the state of the
+    /// connection's session.
     ///
     /// # Errors
     /// `FETCH_SESSION_ID_NOT_FOUND`, `INVALID_FETCH_SESSION_EPOCH`, `FETCH_SESSION_TOPIC_ID_ERROR`:
@@ -258,7 +141,8 @@ impl FetchSessions {
         &mut self,
         mut request: SessionRequest,
         now: Duration,
-    ) -> Result<SessionFetch, ErrorCode> {
+        create: impl FnOnce() -> S,
+    ) -> Result<(i32, S), ErrorCode> {
         if self
             .sessions
             .get(&request.session_id)
@@ -266,35 +150,57 @@ impl FetchSessions {
         {
             request.session_id = 0;
         }
-        match request.session_epoch {
-            EPOCH_FINAL => {
-                self.close(request.session_id);
-                Ok(SessionFetch::full(0, request.params))
-            }
-            EPOCH_INITIAL => {
-                self.close(request.session_id);
-                let session_id = self.open(&request, now);
-                Ok(SessionFetch::full(session_id, request.params))
-            }
-            epoch => self.continue_session(request, epoch, now),
+        if !matches!(request.session_epoch, EPOCH_INITIAL | EPOCH_FINAL) {
+            return self.continue_session(&request, now);
+        }
+        self.close(request.session_id);
+        if request.session_epoch == EPOCH_INITIAL && self.make_room(&request, now) {
+            Ok(self.open(request, now, create()))
+        } else {
+            Ok((0, self.of_connection(&request, now, create)))
         }
     }
 
-    fn open(&mut self, request: &SessionRequest, now: Duration) -> i32 {
-        if self.sessions.len() >= self.sessions_max && !self.evict(request.is_follower, now) {
-            return 0;
-        }
-        let mut session = Session::new(request, now);
-        for (key, params) in &request.params {
-            session.add_or_update(key.clone(), *params);
-        }
-        if !self.make_room(session.held_bytes, request.is_follower, now) {
-            return 0;
-        }
+    fn open(&mut self, request: SessionRequest, now: Duration, state: S) -> (i32, S) {
         let id = self.unused_id();
-        self.held_bytes += session.held_bytes;
+        self.held_bytes += request.held_bytes;
+        let session = Session {
+            user: request.user,
+            is_follower: request.is_follower,
+            epoch_next: 1,
+            uses_topic_ids: request.uses_topic_ids,
+            used_at: now,
+            held_bytes: request.held_bytes,
+            state: state.clone(),
+        };
         self.sessions.insert(id, session);
-        id
+        (id, state)
+    }
+
+    fn of_connection(
+        &mut self,
+        request: &SessionRequest,
+        now: Duration,
+        create: impl FnOnce() -> S,
+    ) -> S {
+        let state = match self.of_connections.remove(&request.connection) {
+            Some(session) => {
+                self.connections_bytes -= session.held_bytes;
+                session.state
+            }
+            None => create(),
+        };
+        let held_bytes = CONNECTION_BYTES + request.held_bytes;
+        if self.connections_bytes + held_bytes <= CONNECTIONS_BYTES_MAX {
+            self.connections_bytes += held_bytes;
+            let session = ConnectionSession {
+                used_at: now,
+                held_bytes,
+                state: state.clone(),
+            };
+            self.of_connections.insert(request.connection, session);
+        }
+        state
     }
 
     fn close(&mut self, id: i32) {
@@ -303,10 +209,15 @@ impl FetchSessions {
         }
     }
 
-    /// Whether `bytes` more fit, if need be after evictions.
-    fn make_room(&mut self, bytes: usize, for_follower: bool, now: Duration) -> bool {
-        while self.held_bytes + bytes > HELD_BYTES_MAX {
-            if bytes > HELD_BYTES_MAX || !self.evict(for_follower, now) {
+    /// Whether a new session fits, if need be after evictions.
+    fn make_room(&mut self, request: &SessionRequest, now: Duration) -> bool {
+        if request.held_bytes > HELD_BYTES_MAX {
+            return false;
+        }
+        while self.sessions.len() >= self.sessions_max
+            || self.held_bytes + request.held_bytes > HELD_BYTES_MAX
+        {
+            if !self.evict(request.is_follower, now) {
                 return false;
             }
         }
@@ -316,7 +227,7 @@ impl FetchSessions {
     /// Evicts the least recently used of the sessions that are stale or, for a follower, belong to a consumer. False when
     /// there is none.
     fn evict(&mut self, for_follower: bool, now: Duration) -> bool {
-        let is_evictable = |session: &Session| {
+        let is_evictable = |session: &Session<S>| {
             let is_stale = now.saturating_sub(session.used_at) >= EVICTION_AGE;
             is_stale || (for_follower && !session.is_follower)
         };
@@ -352,11 +263,10 @@ impl FetchSessions {
 
     fn continue_session(
         &mut self,
-        request: SessionRequest,
-        epoch: i32,
+        request: &SessionRequest,
         now: Duration,
-    ) -> Result<SessionFetch, ErrorCode> {
-        let id = request.session_id;
+    ) -> Result<(i32, S), ErrorCode> {
+        let (id, epoch) = (request.session_id, request.session_epoch);
         let Some(session) = self.sessions.get_mut(&id) else {
             return Err(ErrorCode::FetchSessionIdNotFound);
         };
@@ -368,190 +278,131 @@ impl FetchSessions {
         }
         session.epoch_next = epoch.checked_add(1).unwrap_or(1);
         session.used_at = now;
-        let held_before = session.held_bytes;
-        for (key, params) in request.params {
-            session.add_or_update(key, params);
-        }
-        for key in &request.forgotten {
-            session.forget(key);
-        }
-        self.held_bytes = self.held_bytes - held_before + session.held_bytes;
-        if self.held_bytes > HELD_BYTES_MAX {
-            self.close(id); // the client starts over, and gets a session if room can be made
-            return Err(ErrorCode::FetchSessionIdNotFound);
-        }
-        let partitions = session.in_order();
-        let session_id = if partitions.is_empty() {
-            self.close(id);
-            0
-        } else {
-            id
-        };
-        Ok(SessionFetch {
-            session_id,
-            partitions,
-        })
+        Ok((id, session.state.clone()))
     }
 
-    /// Records what the response reports for a partition.
-    pub(crate) fn record_sent(
-        &mut self,
-        session_id: i32,
-        key: &PartitionKey,
-        reported: ReportedState,
-    ) {
-        let Some(session) = self.sessions.get_mut(&session_id) else {
-            return;
-        };
-        if reported.has_records {
-            session.move_to_end(key);
+    /// Records the memory of a session after an incremental request. Returns the id for the response: 0 if the session
+    /// has no partitions left, which closes it.
+    ///
+    /// # Errors
+    /// `FETCH_SESSION_ID_NOT_FOUND` if it has outgrown the cache or was closed meanwhile. The client starts over, and
+    /// gets a session if room can be made.
+    pub(crate) fn resize(&mut self, id: i32, held_bytes: usize) -> Result<i32, ErrorCode> {
+        let session = self.sessions.get_mut(&id);
+        let session = session.ok_or(ErrorCode::FetchSessionIdNotFound)?;
+        self.held_bytes = self.held_bytes - session.held_bytes + held_bytes;
+        session.held_bytes = held_bytes;
+        if self.held_bytes > HELD_BYTES_MAX {
+            self.close(id);
+            return Err(ErrorCode::FetchSessionIdNotFound);
         }
-        if let Some(cached) = session.cached(key) {
-            cached.sent = reported.sent;
+        if held_bytes == 0 {
+            self.close(id);
+            return Ok(0);
         }
+        Ok(id)
+    }
+
+    /// Closes the sessions of connections that have stopped fetching. Returns the other unused sessions, in the order
+    /// of their ids: they stay in the cache, but need no watches.
+    pub(crate) fn expire(&mut self, now: Duration) -> Vec<S> {
+        let is_unused = |used_at: Duration| now.saturating_sub(used_at) >= WATCH_AGE;
+        self.of_connections
+            .retain(|_, session| !is_unused(session.used_at));
+        let of_connections = self.of_connections.values();
+        self.connections_bytes = of_connections.map(|session| session.held_bytes).sum();
+        let sessions = self.sessions.iter();
+        let unused: BTreeMap<i32, S> = sessions
+            .filter(|(_, session)| is_unused(session.used_at))
+            .map(|(id, session)| (*id, session.state.clone()))
+            .collect();
+        unused.into_values().collect()
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::rc::Rc;
+
     use super::*;
 
-    fn key(partition: i32) -> PartitionKey {
-        PartitionKey {
-            topic: TopicRef::Name("t".into()),
-            partition,
-        }
-    }
+    type Sessions = FetchSessions<Rc<()>>;
 
-    fn params(fetch_offset: i64) -> PartitionFetch {
-        PartitionFetch {
-            fetch_offset,
-            current_leader_epoch: -1,
-            last_fetched_epoch: -1,
-            log_start_offset: -1,
-            bytes_max: 100,
-        }
-    }
-
-    fn request(id: i32, epoch: i32, params: Vec<(PartitionKey, PartitionFetch)>) -> SessionRequest {
-        let (session_id, session_epoch) = (id, epoch);
+    fn request(session_id: i32, session_epoch: i32, held_bytes: usize) -> SessionRequest {
         SessionRequest {
             user: "User:a".into(),
+            connection: (0, SocketAddr::from(([127, 0, 0, 1], 1))),
             session_id,
             session_epoch,
             is_follower: false,
             uses_topic_ids: false,
-            params,
-            forgotten: vec![],
+            held_bytes,
         }
     }
 
-    fn reported(high_watermark: i64, has_records: bool) -> ReportedState {
-        let bounds = Bounds {
-            high_watermark,
-            last_stable_offset: high_watermark,
-            log_start_offset: 0,
-            log_end_offset: high_watermark,
-        };
-        ReportedState::new(bounds, has_records)
+    fn begin(sessions: &mut Sessions, request: SessionRequest) -> Result<(i32, Rc<()>), ErrorCode> {
+        sessions.begin(request, Duration::ZERO, Rc::default)
     }
 
-    fn open(sessions: &mut FetchSessions, partitions: i32) -> i32 {
-        let all = (0..partitions).map(|p| (key(p), params(0))).collect();
-        sessions
-            .begin(request(0, EPOCH_INITIAL, all), Duration::ZERO)
-            .unwrap()
-            .session_id
+    fn open(sessions: &mut Sessions, bytes: usize) -> i32 {
+        begin(sessions, request(0, EPOCH_INITIAL, bytes)).unwrap().0
+    }
+
+    fn open_as_follower(sessions: &mut Sessions, bytes: usize) -> i32 {
+        let mut request = request(0, EPOCH_INITIAL, bytes);
+        request.is_follower = true;
+        begin(sessions, request).unwrap().0
     }
 
     #[test]
-    fn incremental_fetch_remembers_updates_and_forgets() {
-        let mut sessions = FetchSessions::new(10, 1, 4);
-        let id = open(&mut sessions, 3);
+    fn a_session_keeps_its_state_until_it_is_closed() {
+        let mut sessions = Sessions::new(10, 1, 4);
+        let (id, state) = begin(&mut sessions, request(0, EPOCH_INITIAL, 1)).unwrap();
         assert_eq!(id % 4, 1, "an id identifies its shard");
-        let mut next = request(id, 1, vec![(key(1), params(7))]);
-        next.forgotten.push(key(2));
-        let fetch = sessions.begin(next, Duration::ZERO).unwrap();
-        let expected = [(key(0), params(0)), (key(1), params(7))];
-        assert_eq!(fetch.partitions, expected.map(CachedPartition::unsent));
+        let (_, next) = begin(&mut sessions, request(id, 1, 0)).unwrap();
+        assert!(Rc::ptr_eq(&state, &next));
+        drop(next);
+        begin(&mut sessions, request(id, EPOCH_FINAL, 0)).unwrap();
+        assert_eq!(Rc::strong_count(&state), 1);
     }
 
     #[test]
     fn wrong_epoch_and_unknown_id_are_rejected() {
-        let mut sessions = FetchSessions::new(10, 0, 1);
+        let mut sessions = Sessions::new(10, 0, 1);
         let id = open(&mut sessions, 1);
-        let wrong_epoch = sessions
-            .begin(request(id, 2, vec![]), Duration::ZERO)
-            .unwrap_err();
-        assert_eq!(wrong_epoch, ErrorCode::InvalidFetchSessionEpoch);
-        let unknown = sessions
-            .begin(request(id + 1, 1, vec![]), Duration::ZERO)
-            .unwrap_err();
-        assert_eq!(unknown, ErrorCode::FetchSessionIdNotFound);
-        let mut by_id = request(id, 1, vec![]);
+        let mut error = |request| begin(&mut sessions, request).unwrap_err();
+        assert_eq!(
+            error(request(id, 2, 0)),
+            ErrorCode::InvalidFetchSessionEpoch
+        );
+        assert_eq!(
+            error(request(id + 1, 1, 0)),
+            ErrorCode::FetchSessionIdNotFound
+        );
+        let mut by_id = request(id, 1, 0);
         by_id.uses_topic_ids = true;
-        let mixed = sessions.begin(by_id, Duration::ZERO).unwrap_err();
-        assert_eq!(mixed, ErrorCode::FetchSessionTopicIdError);
-    }
-
-    #[test]
-    fn only_changes_are_reported_and_served_partitions_go_last() {
-        let mut sessions = FetchSessions::new(10, 0, 1);
-        let id = open(&mut sessions, 2);
-        sessions.record_sent(id, &key(0), reported(5, true));
-        let mut epoch = 0;
-        let mut next = |sessions: &mut FetchSessions| {
-            epoch += 1;
-            let fetch = sessions.begin(request(id, epoch, vec![]), Duration::ZERO);
-            fetch.unwrap().partitions
-        };
-        let first = &next(&mut sessions)[0];
-        assert_eq!(first.key, key(1), "the one that had records is now last");
-        let empty = reported(0, false);
-        assert!(empty.has_changed(first.sent), "the first watermark");
-        sessions.record_sent(id, &key(1), empty);
-        let sent = next(&mut sessions)[0].sent;
-        assert!(!empty.has_changed(sent));
-        assert!(reported(0, true).has_changed(sent) && reported(1, false).has_changed(sent));
-        assert!(ReportedState::FAILED.has_changed(sent));
-        sessions.record_sent(id, &key(1), ReportedState::FAILED);
-        let sent = next(&mut sessions)[0].sent;
-        assert!(empty.has_changed(sent), "the error is over");
+        assert_eq!(error(by_id), ErrorCode::FetchSessionTopicIdError);
+        let mut of_another = request(id, 1, 0);
+        of_another.user = "User:b".into();
+        assert_eq!(error(of_another), ErrorCode::FetchSessionIdNotFound);
     }
 
     #[test]
     fn a_full_cache_evicts_only_old_sessions() {
-        let mut sessions = FetchSessions::new(1, 0, 1);
+        let mut sessions = Sessions::new(1, 0, 1);
         let first = open(&mut sessions, 1);
         assert_ne!(first, 0);
-        assert_eq!(
-            open(&mut sessions, 1),
-            0,
-            "no slot: the fetch is served without a session"
-        );
+        assert_eq!(open(&mut sessions, 1), 0, "no slot");
         let later = EVICTION_AGE + Duration::from_secs(1);
-        let all = vec![(key(0), params(0))];
-        let id = sessions
-            .begin(request(0, EPOCH_INITIAL, all), later)
-            .unwrap()
-            .session_id;
-        assert_ne!(id, 0);
-        let gone = sessions
-            .begin(request(first, 1, vec![]), later)
-            .unwrap_err();
+        let opened = sessions.begin(request(0, EPOCH_INITIAL, 1), later, Rc::default);
+        assert_ne!(opened.unwrap().0, 0);
+        let gone = begin(&mut sessions, request(first, 1, 0)).unwrap_err();
         assert_eq!(gone, ErrorCode::FetchSessionIdNotFound);
-    }
-
-    fn open_as_follower(sessions: &mut FetchSessions, partitions: i32) -> i32 {
-        let all = (0..partitions).map(|p| (key(p), params(0))).collect();
-        let mut request = request(0, EPOCH_INITIAL, all);
-        request.is_follower = true;
-        sessions.begin(request, Duration::ZERO).unwrap().session_id
     }
 
     #[test]
     fn a_follower_evicts_consumers_but_no_active_follower() {
-        let mut sessions = FetchSessions::new(2, 0, 1);
+        let mut sessions = Sessions::new(2, 0, 1);
         let follower = open_as_follower(&mut sessions, 1);
         let consumer = open(&mut sessions, 1);
         assert_ne!(open_as_follower(&mut sessions, 1), 0);
@@ -564,49 +415,67 @@ mod tests {
 
     #[test]
     fn a_follower_evicts_consumers_that_hold_the_memory() {
-        let mut sessions = FetchSessions::new(10, 0, 1);
-        let partitions_max = i32::try_from(HELD_BYTES_MAX / (PARTITION_BYTES + 1)).unwrap();
-        assert_ne!(open(&mut sessions, partitions_max), 0);
-        assert_ne!(open_as_follower(&mut sessions, 1_000), 0);
+        let mut sessions = Sessions::new(10, 0, 1);
+        assert_ne!(open(&mut sessions, HELD_BYTES_MAX), 0);
+        assert_ne!(open_as_follower(&mut sessions, 1), 0);
         assert_eq!(sessions.counts(), (1, 1));
     }
 
     #[test]
     fn sessions_are_bounded_by_what_they_hold() {
-        let mut sessions = FetchSessions::new(10, 0, 1);
-        let partitions_max = i32::try_from(HELD_BYTES_MAX / (PARTITION_BYTES + 1)).unwrap();
-        let id = open(&mut sessions, partitions_max);
+        let mut sessions = Sessions::new(10, 0, 1);
+        let id = open(&mut sessions, HELD_BYTES_MAX);
         assert_ne!(id, 0);
-        assert_eq!(
-            open(&mut sessions, 1_000),
-            0,
-            "no room: served without a session"
-        );
-        let more = (partitions_max..partitions_max + 1_000)
-            .map(|p| (key(p), params(0)))
-            .collect();
-        let grown = sessions
-            .begin(request(id, 1, more), Duration::ZERO)
-            .unwrap_err();
-        assert_eq!(grown, ErrorCode::FetchSessionIdNotFound);
-        assert_eq!(
-            sessions.held_bytes, 0,
-            "a session that outgrows the room is closed"
-        );
-        assert_ne!(open(&mut sessions, 1_000), 0);
+        assert_eq!(open(&mut sessions, 1), 0, "no room");
+        let grown = sessions.resize(id, HELD_BYTES_MAX + 1);
+        assert_eq!(grown, Err(ErrorCode::FetchSessionIdNotFound));
+        assert_eq!(sessions.held_bytes, 0, "it is closed");
+        assert_ne!(open(&mut sessions, 1), 0);
     }
 
     #[test]
     fn an_emptied_session_is_closed() {
-        let mut sessions = FetchSessions::new(10, 0, 1);
+        let mut sessions = Sessions::new(10, 0, 1);
         let id = open(&mut sessions, 1);
-        let mut next = request(id, 1, vec![]);
-        next.forgotten.push(key(0));
-        assert_eq!(sessions.begin(next, Duration::ZERO).unwrap().session_id, 0);
-        assert!(
-            sessions
-                .begin(request(id, 2, vec![]), Duration::ZERO)
-                .is_err()
-        );
+        assert_eq!(sessions.resize(id, 0), Ok(0));
+        assert!(begin(&mut sessions, request(id, 1, 0)).is_err());
+    }
+
+    #[test]
+    fn a_connection_keeps_a_session_within_the_memory_limit() {
+        let mut sessions = Sessions::new(0, 0, 1);
+        let (id, state) = begin(&mut sessions, request(0, EPOCH_FINAL, 1)).unwrap();
+        let (other_id, next) = begin(&mut sessions, request(0, EPOCH_INITIAL, 1)).unwrap();
+        assert_eq!((id, other_id), (0, 0));
+        assert!(Rc::ptr_eq(&state, &next));
+        drop(next);
+        begin(
+            &mut sessions,
+            request(0, EPOCH_FINAL, CONNECTIONS_BYTES_MAX),
+        )
+        .unwrap();
+        assert_eq!(Rc::strong_count(&state), 1);
+        assert_eq!(sessions.connections_bytes, 0);
+    }
+
+    #[test]
+    fn unused_sessions_expire() {
+        let mut sessions = Sessions::new(10, 0, 1);
+        let id = open(&mut sessions, 1);
+        let (_, of_connection) = begin(&mut sessions, request(0, EPOCH_FINAL, 1)).unwrap();
+        assert_eq!(sessions.expire(WATCH_AGE / 2).len(), 0);
+        assert_eq!(Rc::strong_count(&of_connection), 2);
+        assert_eq!(sessions.expire(WATCH_AGE).len(), 1);
+        assert_eq!(Rc::strong_count(&of_connection), 1);
+        assert_eq!(sessions.connections_bytes, 0);
+        assert!(begin(&mut sessions, request(id, 1, 0)).is_ok());
+    }
+
+    #[test]
+    fn only_the_default_number_of_slots_grows_with_the_shards() {
+        let of_shards = |is_set| [1, 4, 64].map(|shards| slots_per_shard(1000, is_set, shards));
+        assert_eq!(of_shards(false), [1000, 250, 250]);
+        assert_eq!(of_shards(true), [1000, 250, 16]);
+        assert_eq!(slots_per_shard(0, true, 16), 0);
     }
 }

@@ -11,14 +11,12 @@ use foldhash::HashMap;
 use protocol::error_code::ErrorCode;
 use protocol::partition_id::PartitionId;
 use protocol::records::BatchIter;
-use runtime::event::Event;
 use runtime::{clock, tasks};
 use storage::log::{Log, LogPart, LogSlice};
 
 use super::read;
 use super::read::RemoteBatches;
 use crate::partition::Isolation;
-use crate::partition::watches::Awaited;
 use crate::shard::Shard;
 
 const BYTES_MAX: usize = 2 << 20;
@@ -54,22 +52,9 @@ struct Outcome {
 pub(crate) struct RemoteFetches {
     /// The value is `None` while the read is in flight.
     reads: RefCell<HashMap<Key, Option<Outcome>>>,
-    done: Event,
 }
 
 impl RemoteFetches {
-    /// Waits until the read for one of these partitions has a result.
-    pub(crate) async fn until_any(&self, awaited: &[Awaited]) {
-        let has_result = |partition: &Awaited| {
-            let key = Key::new(partition.id, partition.offset, partition.isolation);
-            matches!(self.reads.borrow().get(&key), Some(Some(_)))
-        };
-        if awaited.is_empty() {
-            return std::future::pending().await;
-        }
-        self.done.until(|| awaited.iter().any(has_result)).await;
-    }
-
     pub(crate) fn forget_old(&self) {
         self.reads.borrow_mut().retain(|_, read| {
             read.as_ref()
@@ -129,7 +114,7 @@ pub(crate) fn poll(
                     is_delivered: false,
                 }),
             );
-            fetches.done.notify();
+            log.watchers().interrupt();
         })
         .detach();
     }

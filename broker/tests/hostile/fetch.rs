@@ -1,7 +1,11 @@
 //! Fetch: sizes, offsets, epochs, sessions, and clients that claim to be followers.
 
 use protocol::error_code::ErrorCode;
-use protocol::messages::fetch_request::{FetchRequest, FetchTopic, ReplicaState};
+use protocol::messages::delete_records_request::{
+    DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,
+};
+use protocol::messages::delete_topics_request::DeleteTopicsRequest;
+use protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic, ReplicaState};
 use protocol::messages::fetch_response::PartitionData;
 use protocol::messages::list_offsets_request::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
@@ -16,6 +20,180 @@ fn fetch_one(client: &mut Client, version: i16, request: &FetchRequest) -> Parti
     let mut response = client.call(version, request);
     assert_eq!(response.error_code, 0, "{response:?}");
     response.responses.remove(0).partitions.remove(0)
+}
+
+const WIDE_TOPIC: &str = "wide";
+const WIDE_PARTITIONS: i32 = 8;
+/// Longer than a client waits for a response, so that a lost wake-up fails the test.
+const FOREVER_MS: i32 = 600_000;
+
+fn create_wide_topic(client: &mut Client) {
+    let response = client.call(7, &requests::create_topic(WIDE_TOPIC, WIDE_PARTITIONS, &[]));
+    assert_eq!(response.topics[0].error_code, 0);
+}
+
+fn produce_to(client: &mut Client, partition: i32, bytes: usize) {
+    let batch = requests::batch(&[(None, Some(&vec![7; bytes]))]);
+    let request = requests::produce(WIDE_TOPIC, -1, vec![(partition, Some(batch))]);
+    let response = client.call(9, &request);
+    assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
+}
+
+/// A consumer of all partitions of the wide topic.
+struct Consumer {
+    client: Client,
+    /// The next request. It lists every partition, which a session allows.
+    request: FetchRequest,
+}
+
+impl Consumer {
+    /// Makes the first fetch, which creates a session if `session_epoch` is 0.
+    fn start(broker: &Broker, session_epoch: i32) -> Self {
+        let mut request = requests::fetch(WIDE_TOPIC, 0);
+        request.session_epoch = session_epoch;
+        let partitions = (0..WIDE_PARTITIONS).map(requests::fetch_partition);
+        request.topics[0].partitions = partitions.collect();
+        let client = broker.client();
+        let mut consumer = Self { client, request };
+        assert_eq!(consumer.fetch(0).len(), consumer.partitions().len());
+        consumer
+    }
+
+    fn partitions(&mut self) -> &mut [FetchPartition] {
+        &mut self.request.topics[0].partitions
+    }
+
+    fn advance(&mut self, partition: i32) {
+        self.partitions()[usize::try_from(partition).unwrap()].fetch_offset += 1;
+    }
+
+    fn send(&mut self, max_wait_ms: i32) {
+        self.request.max_wait_ms = max_wait_ms;
+        self.client.send_request(12, &self.request);
+    }
+
+    fn receive(&mut self) -> Vec<PartitionData> {
+        let response = self.client.response::<FetchRequest>(12);
+        assert_eq!(response.error_code, 0);
+        if response.session_id != 0 {
+            self.request.session_id = response.session_id;
+            self.request.session_epoch += 1;
+        }
+        let topics = response.responses.into_iter();
+        topics.flat_map(|topic| topic.partitions).collect()
+    }
+
+    fn fetch(&mut self, max_wait_ms: i32) -> Vec<PartitionData> {
+        self.send(max_wait_ms);
+        self.receive()
+    }
+}
+
+fn with_records(partitions: &[PartitionData]) -> Vec<i32> {
+    let has_records = |one: &&PartitionData| one.records.iter().any(|bytes| !bytes.is_empty());
+    let found = partitions.iter().filter(has_records);
+    found.map(|one| one.partition_index).collect()
+}
+
+#[test]
+fn every_record_wakes_a_waiting_fetch_and_can_be_fetched_again() {
+    let broker = Broker::start();
+    let mut producer = broker.client();
+    create_wide_topic(&mut producer);
+    let mut consumers = [0, -1].map(|session_epoch| Consumer::start(&broker, session_epoch));
+    for (round, partition) in (0..WIDE_PARTITIONS).cycle().take(40).enumerate() {
+        for consumer in &mut consumers {
+            consumer.send(FOREVER_MS);
+        }
+        produce_to(&mut producer, partition, 10);
+        for (consumer, listed) in consumers.iter_mut().zip([1, 8]) {
+            let response = consumer.receive();
+            assert_eq!(with_records(&response), [partition]);
+            assert_eq!(response.len(), listed);
+            if round % 3 == 0 {
+                assert_eq!(with_records(&consumer.fetch(FOREVER_MS)), [partition]);
+            }
+            consumer.advance(partition);
+        }
+    }
+    broker.assert_healthy();
+}
+
+#[test]
+fn a_fetch_that_does_not_wait_sees_every_acknowledged_record() {
+    let broker = Broker::start();
+    let mut producer = broker.client();
+    create_wide_topic(&mut producer);
+    let mut consumers = [0, -1].map(|session_epoch| Consumer::start(&broker, session_epoch));
+    for partition in (0..WIDE_PARTITIONS).cycle().take(80) {
+        produce_to(&mut producer, partition, 10);
+        for consumer in &mut consumers {
+            assert_eq!(with_records(&consumer.fetch(0)), [partition]);
+            consumer.advance(partition);
+        }
+    }
+    broker.assert_healthy();
+}
+
+#[test]
+fn min_bytes_adds_up_over_partitions_and_max_bytes_rotates_them() {
+    let broker = Broker::start();
+    let mut producer = broker.client();
+    create_wide_topic(&mut producer);
+    let mut consumer = Consumer::start(&broker, 0);
+    consumer.request.min_bytes = 3_000;
+    consumer.send(FOREVER_MS);
+    for partition in 0..3 {
+        produce_to(&mut producer, partition, 1_000);
+    }
+    assert_eq!(with_records(&consumer.receive()), [0, 1, 2]);
+    consumer.request.min_bytes = 1;
+    consumer.request.max_bytes = 1;
+    for partition in [0, 1, 2, 0] {
+        assert_eq!(with_records(&consumer.fetch(FOREVER_MS)), [partition]);
+    }
+    broker.assert_healthy();
+}
+
+#[test]
+fn a_session_follows_the_creation_and_deletion_of_records_and_topics() {
+    let broker = Broker::start();
+    let mut admin = broker.client();
+    let mut consumer = Consumer::start(&broker, 0);
+    let unknown = ErrorCode::UnknownTopicOrPartition.code();
+    assert_eq!(consumer.fetch(FOREVER_MS)[0].error_code, unknown);
+    create_wide_topic(&mut admin);
+    for partition in 0..2 {
+        produce_to(&mut admin, partition, 10);
+    }
+    assert_eq!(with_records(&consumer.fetch(0)), [0, 1]);
+    consumer.advance(0);
+    consumer.advance(1);
+    assert_eq!(consumer.fetch(0).len(), 0);
+    let partition = |partition_index| DeleteRecordsPartition {
+        partition_index,
+        offset: 1,
+    };
+    let deletion = DeleteRecordsRequest {
+        topics: vec![DeleteRecordsTopic {
+            name: WIDE_TOPIC.to_owned(),
+            partitions: vec![partition(0), partition(1)],
+        }],
+        timeout_ms: 10_000,
+    };
+    admin.call(2, &deletion);
+    let response = consumer.fetch(0);
+    let starts: Vec<i64> = response.iter().map(|one| one.log_start_offset).collect();
+    assert_eq!(starts, [1, 1]);
+    consumer.send(FOREVER_MS);
+    let deletion = DeleteTopicsRequest {
+        topic_names: vec![WIDE_TOPIC.to_owned()],
+        timeout_ms: 10_000,
+        ..DeleteTopicsRequest::default()
+    };
+    admin.call(5, &deletion);
+    assert_eq!(consumer.receive()[0].error_code, unknown);
+    broker.assert_healthy();
 }
 
 #[test]

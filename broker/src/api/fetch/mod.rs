@@ -1,62 +1,62 @@
 //! `Fetch` (1), versions 4-18: returns batches from the requested offsets to consumers and followers. Shell.
 //!
-//! This is the third step of the fetch path. One hop to each owning shard reads the available data. If that is less
-//! than `min_bytes`, the fetch waits until a high watermark advances or `max_wait_ms` passes, and reads again. The
-//! result consists of memory slices and file ranges; nothing is copied here.
+//! This is the third step of the fetch path. A fetch belongs to a `session`, which knows which of its `partitions` have
+//! changed. Only those are `read`, in one hop to each of their owners. Every read leaves one of the owner's `watches`,
+//! which lasts beyond the fetch. A fetch that has less than `min_bytes` is `delayed` until owners `push` changes to the
+//! session's `inbox`, or `max_wait_ms` passes. The disk is read last, within the `budget` of the `response`.
 
+mod budget;
+mod delayed;
+mod inbox;
+mod partitions;
+pub(crate) mod push;
 mod read;
+mod response;
+pub(crate) mod session;
+pub(crate) mod watches;
 
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
 use metadata::acls::Operation;
-use metadata::image::TopicImage;
-use protocol::addressing::TopicRef;
 use protocol::error_code::ErrorCode;
-use protocol::fetch::{FetchOutcome, FetchPiece, FetchRequest, FetchResponse};
-use protocol::partition_id::PartitionId;
+use protocol::fetch::FetchRequest;
 use runtime::clock;
-use storage::log::aborted::AbortedTransaction;
-use storage::log::{LogPart, LogSlice};
 
-use self::read::{FetchParams, PartitionRead, ReadResult, Records, read_here};
+use self::delayed::{DelayedFetch, Found, Limits};
+use self::partitions::PartitionKey;
+use self::read::FetchParams;
+use self::session::Session;
 use crate::api::{Call, CloseReason, HandlerResult, Outcome};
-use crate::metrics::meters::TopicCounter;
 use crate::metrics::timing::RequestInfo;
-use crate::net::connection::Connection;
-use crate::net::response::{Part, Response};
-use crate::partition::watches::{self, Awaited};
-use crate::partition::{Bounds, Isolation};
-use crate::replication::leader::{self, Follower};
+use crate::partition::Isolation;
+use crate::replication::leader::Follower;
 use crate::shard::Shard;
-use crate::shard::fetch_sessions::{
-    PartitionFetch, PartitionKey, ReportedState, SessionFetch, SessionRequest,
-};
-use crate::shard::owners::{by_owner, on_owners};
+use crate::shard::fetch_sessions::{PartitionFetch, SessionRequest};
 
 const TOPIC_IDS_FROM_VERSION: i16 = 13;
 /// From this version on a consumer may fetch from a follower (KIP-392).
 const FOLLOWERS_FROM_VERSION: i16 = 11;
-/// The approximate size of a partition in a response, without its records.
-const PARTITION_RESPONSE_BYTES: usize = 40;
-/// The memory that a waiting fetch holds for each partition.
+/// The memory that a queued fetch holds for each partition that it lists.
 const PARTITION_BYTES: usize = 192;
 /// A fetch of more partitions waits at most `WAIT_FOR_MANY_MAX`, whatever its `max_wait_ms`. This bounds the memory
 /// of waiting fetches.
 const PARTITIONS_MANY: usize = 4096;
 const WAIT_FOR_MANY_MAX: Duration = Duration::from_millis(500);
 
-/// A fetch in progress.
+/// A fetch request that has its session.
 struct Fetch {
+    session: Rc<Session>,
+    /// `0` if the client does not know of the session.
+    session_id: i32,
+    is_incremental: bool,
+    listed: Vec<(PartitionKey, PartitionFetch)>,
+    forgotten: Vec<PartitionKey>,
     params: FetchParams,
-    bytes_min: usize,
-    bytes_max: usize,
-    deadline: Duration,
-    session: SessionFetch,
-    /// The readable partitions, grouped by owning shard. The others are in `unreadable`.
-    reads: Vec<(usize, Arc<[PartitionRead]>)>,
-    unreadable: Vec<(usize, ErrorCode)>,
+    is_follower: bool,
+    /// `None` while the client is over its quota.
+    limits: Option<Limits>,
 }
 
 /// Starts the fetch. The response completes when `min_bytes` are available or `max_wait_ms` has passed.
@@ -83,46 +83,121 @@ pub(crate) async fn handle(mut call: Call) -> Result<HandlerResult, CloseReason>
             ..request_info
         });
     let allowance = call.fetch_allowance();
+    let is_incremental = !matches!(request.session_epoch, -1 | 0);
     if allowance.is_none() && request.session_epoch <= 0 {
-        return Ok(HandlerResult::Ready(error_response(&call, ErrorCode::None))); // the client creates its session after the throttle
+        // The client creates its session after the throttle.
+        let empty = response::empty(&call, ErrorCode::None, 0);
+        return Ok(HandlerResult::Ready(empty));
     }
-    let begun = shard.fetches.sessions.borrow_mut().begin(
-        session_request(&call, &request, is_follower),
-        clock::monotonic(),
-    );
-    let session = match begun {
-        Ok(session) => session,
-        Err(error) => return Ok(HandlerResult::Ready(error_response(&call, error))),
-    };
-    let Some(allowance) = allowance else {
-        let empty = FetchResponse::new(ErrorCode::None, session.session_id);
-        return Ok(HandlerResult::Ready(send(&call, empty, Vec::new())));
+    let listed = listed_partitions(&request);
+    let (session_id, session) = match find_session(&call, &request, is_follower, &listed) {
+        Ok(found) => found,
+        Err(error) => return Ok(HandlerResult::Ready(response::empty(&call, error, 0))),
     };
     let (params, isolation_error) = fetch_params(&shard, &request, version);
-    let mut fetch = Fetch::new(&call, &request, params, session, is_follower);
-    fetch.bytes_max = fetch.bytes_max.min(allowance);
-    fetch.bytes_min = fetch.bytes_min.min(allowance);
-    if let Some(error) = isolation_error
-        && !fetch.reads.is_empty()
-    {
-        return Ok(HandlerResult::Ready(fail_all_partitions(
-            &call, &request, error,
-        )));
-    }
-    let partitions = fetch.session.partitions.len();
-    if partitions > PARTITIONS_MANY {
-        fetch.deadline = fetch.deadline.min(clock::monotonic() + WAIT_FOR_MANY_MAX);
-    }
-    drop(request);
-    call.release_body();
-    let outcome = async move {
-        let found = fetch.read_enough(&shard, &call.connection).await;
-        fetch.respond(&shard, &call, found)
+    let fetch = Fetch {
+        session,
+        session_id,
+        is_incremental,
+        listed,
+        forgotten: forgotten_partitions(&request),
+        params,
+        is_follower,
+        limits: allowance.map(|allowance| limits(&shard, &request, allowance)),
     };
+    let failure = isolation_error.map(|error| (error, Box::new(request)));
+    let held_bytes = (fetch.listed.len() + fetch.forgotten.len()) * PARTITION_BYTES;
+    call.release_body();
     Ok(HandlerResult::Pending {
-        outcome: Box::pin(outcome),
-        held_bytes: partitions * PARTITION_BYTES,
+        outcome: Box::pin(async move { fetch.run(&call, failure).await }),
+        held_bytes,
     })
+}
+
+impl Fetch {
+    /// `failure` is the response if any partition can be read.
+    async fn run(self, call: &Call, failure: Option<(ErrorCode, Box<FetchRequest>)>) -> Outcome {
+        let (shard, session) = (&call.connection.shard, &*self.session);
+        let _lock = session.lock().await;
+        session.inbox.receive_announced().await;
+        let (all, count, held_bytes) = {
+            let mut partitions = session.partitions.borrow_mut();
+            let all = if self.is_incremental {
+                partitions.update(self.listed, &self.forgotten);
+                None
+            } else {
+                Some(partitions.replace(self.listed))
+            };
+            session.remove_unneeded_watches(shard, &mut partitions);
+            (all, partitions.len(), partitions.held_bytes())
+        };
+        let mut session_id = self.session_id;
+        if self.is_incremental {
+            let mut sessions = shard.fetches.sessions.borrow_mut();
+            session_id = match sessions.resize(session_id, held_bytes) {
+                Ok(session_id) => session_id,
+                Err(error) => return response::empty(call, error, 0),
+            };
+        }
+        let Some(mut limits) = self.limits else {
+            return response::empty(call, ErrorCode::None, session_id);
+        };
+        let due = session.begin_fetch(call, self.params, self.is_follower);
+        if let Some((error, request)) = failure {
+            let partitions = session.partitions.borrow();
+            let is_readable = |slot| partitions.get(slot).target.is_ok();
+            if partitions.all_slots().into_iter().any(is_readable) {
+                return response::fail_all_partitions(call, &request, error);
+            }
+        }
+        if count == 0 {
+            limits.bytes_min = 0;
+        } else if count > PARTITIONS_MANY {
+            limits.deadline = limits.deadline.min(clock::monotonic() + WAIT_FOR_MANY_MAX);
+        }
+        let mut fetch = DelayedFetch {
+            connection: &call.connection,
+            session,
+            params: self.params,
+            limits,
+            found: Found::new(),
+        };
+        fetch.collect(due).await;
+        response::respond(call, fetch, session_id, all)
+    }
+}
+
+/// Creates, continues or closes the request's session. Returns its id, or 0 with the session of the connection.
+fn find_session(
+    call: &Call,
+    request: &FetchRequest,
+    is_follower: bool,
+    listed: &[(PartitionKey, PartitionFetch)],
+) -> Result<(i32, Rc<Session>), ErrorCode> {
+    let connection = &call.connection;
+    let request = SessionRequest {
+        session_id: request.session_id,
+        session_epoch: request.session_epoch,
+        user: Arc::clone(call.caller.principal.text()),
+        connection: (connection.listener, connection.peer),
+        is_follower,
+        uses_topic_ids: call.header.api_version >= TOPIC_IDS_FROM_VERSION,
+        held_bytes: listed.iter().map(|(key, _)| key.held_bytes()).sum(),
+    };
+    let create = || Session::new(&connection.shard);
+    let mut sessions = connection.shard.fetches.sessions.borrow_mut();
+    sessions.begin(request, clock::monotonic(), create)
+}
+
+/// `allowance` is the most that the client's quota permits.
+fn limits(shard: &Shard, request: &FetchRequest, allowance: usize) -> Limits {
+    let bytes = |bytes: i32| usize::try_from(bytes).unwrap_or(0).min(allowance);
+    let wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
+    Limits {
+        bytes_min: bytes(request.min_bytes),
+        bytes_max: bytes(request.max_bytes).min(shard.settings.limits.fetch_bytes_max as usize),
+        deadline: clock::monotonic() + wait,
+    }
 }
 
 /// Classifies the fetch as a consumer's or a follower's. Also returns an error for an unknown isolation level.
@@ -144,7 +219,6 @@ fn fetch_params(
         follower,
         may_fetch_from_follower: follower.is_none() && version >= FOLLOWERS_FROM_VERSION,
         broker_in_client_rack: broker_in_rack(shard, &request.rack_id),
-        is_first_read: true,
     };
     (params, isolation.err())
 }
@@ -160,38 +234,8 @@ fn broker_in_rack(shard: &Shard, rack: &str) -> Option<i32> {
     in_rack.map(|broker| broker.id)
 }
 
-fn error_response(call: &Call, error: ErrorCode) -> Outcome {
-    send(call, FetchResponse::new(error, 0), Vec::new())
-}
-
-/// Fails the whole fetch. Old versions have no top-level error, so each partition carries it. Newer versions return
-/// only the top-level error.
-fn fail_all_partitions(call: &Call, request: &FetchRequest, error: ErrorCode) -> Outcome {
-    if call.header.api_version >= TOPIC_IDS_FROM_VERSION {
-        return error_response(call, error);
-    }
-    let mut response = FetchResponse::new(error, 0);
-    for span in &request.topics {
-        response.begin_topic(span.topic.clone());
-        for partition in &request.partitions[span.partitions()] {
-            response.push(rejected_partition(partition.partition, error));
-        }
-    }
-    let slices = request.partitions.iter().map(|_| LogSlice::default());
-    send(call, response, slices.collect())
-}
-
-/// The response for a partition that is rejected without reading its log.
-fn rejected_partition(partition: i32, error: ErrorCode) -> FetchOutcome {
-    FetchOutcome {
-        // Kafka returns an empty list, not null, in this case.
-        aborted_transactions: Some(Vec::new()),
-        ..FetchOutcome::failed(partition, error)
-    }
-}
-
-fn session_request(call: &Call, request: &FetchRequest, is_follower: bool) -> SessionRequest {
-    let partition_fetch = request.partitions.iter().map(|partition| {
+fn listed_partitions(request: &FetchRequest) -> Vec<(PartitionKey, PartitionFetch)> {
+    let listed = request.partitions.iter().map(|partition| {
         let topic = request.topic_of(partition).clone();
         let key = PartitionKey {
             topic,
@@ -206,6 +250,10 @@ fn session_request(call: &Call, request: &FetchRequest, is_follower: bool) -> Se
         };
         (key, partition_fetch)
     });
+    listed.collect()
+}
+
+fn forgotten_partitions(request: &FetchRequest) -> Vec<PartitionKey> {
     let forgotten = request.forgotten_topics.iter().flat_map(|span| {
         let partitions = &request.forgotten_partitions[span.partitions()];
         partitions.iter().map(|&partition| PartitionKey {
@@ -213,309 +261,5 @@ fn session_request(call: &Call, request: &FetchRequest, is_follower: bool) -> Se
             partition,
         })
     });
-    SessionRequest {
-        session_id: request.session_id,
-        session_epoch: request.session_epoch,
-        user: Arc::clone(call.caller.principal.text()),
-        is_follower,
-        uses_topic_ids: call.header.api_version >= TOPIC_IDS_FROM_VERSION,
-        params: partition_fetch.collect(),
-        forgotten: forgotten.collect(),
-    }
-}
-
-impl Fetch {
-    /// `is_follower`: the request has a replica id and is authorized for `ClusterAction`. ACLs are checked on every
-    /// fetch, because a session may last for days.
-    fn new(
-        call: &Call,
-        request: &FetchRequest,
-        params: FetchParams,
-        session: SessionFetch,
-        is_follower: bool,
-    ) -> Self {
-        let shard = &call.connection.shard;
-        let bytes = |bytes: i32| usize::try_from(bytes).unwrap_or(0);
-        let wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
-        let mut fetch = Self {
-            params,
-            bytes_min: bytes(request.min_bytes),
-            bytes_max: bytes(request.max_bytes).min(shard.settings.limits.fetch_bytes_max as usize),
-            deadline: clock::monotonic() + wait,
-            session,
-            reads: Vec::new(),
-            unreadable: Vec::new(),
-        };
-        let image = shard.image();
-        let partitions = &fetch.session.partitions;
-        let mut reads = Vec::with_capacity(partitions.len());
-        let mut positions = 0..;
-        for of_topic in partitions.chunk_by(|one, next| one.key.topic == next.key.topic) {
-            let named = &of_topic[0].key.topic;
-            let topic = match params.follower {
-                Some(_) if is_follower => image.resolve(named).map(Arc::as_ref),
-                Some(_) => Err(ErrorCode::TopicAuthorizationFailed),
-                None => call.authorizer().resolve_topic(
-                    &call.connection.authorized_topics,
-                    &image,
-                    named,
-                    Operation::Read,
-                ),
-            };
-            for (requested, position) in of_topic.iter().zip(&mut positions) {
-                match topic.and_then(|topic| id_in(topic, requested.key.partition)) {
-                    Ok(id) => reads.push(PartitionRead {
-                        position,
-                        id,
-                        partition_fetch: requested.params,
-                        last_sent: requested.sent,
-                    }),
-                    Err(error) => fetch.unreadable.push((position, error)),
-                }
-            }
-        }
-        let reads = by_owner(shard, reads, |read| read.id).into_iter();
-        fetch.reads = reads.map(|(owner, reads)| (owner, reads.into())).collect();
-        fetch
-    }
-
-    /// Reads until there is enough data, a partition fails, the deadline passes, or the connection or the broker
-    /// stops.
-    async fn read_enough(&self, shard: &Rc<Shard>, connection: &Connection) -> Vec<ReadResult> {
-        let mut params = self.params;
-        loop {
-            let found = self.apply_size_limits(self.read_all(shard, params).await);
-            params.is_first_read = false;
-            let now = clock::monotonic();
-            let is_closing = connection.has_ended() || shard.stop.is_requested();
-            if is_closing || self.is_enough(&found) || now >= self.deadline {
-                return found;
-            }
-            let time = self.deadline.saturating_sub(now);
-            watches::wait_for_any(
-                shard,
-                self.watched_offsets(&found),
-                time,
-                connection.ended(),
-            )
-            .await;
-        }
-    }
-
-    /// Reads every partition on its owning shard. A partition that the client has read to its end is omitted unless
-    /// it has changed. For a consumer that keeps up, that is most of them.
-    async fn read_all(&self, shard: &Rc<Shard>, params: FetchParams) -> Vec<ReadResult> {
-        let bytes_max = self.bytes_max;
-        let read_here = move |owner, reads| read_here(owner, reads, bytes_max, params);
-        on_owners(shard, self.reads.iter().cloned(), read_here).await
-    }
-
-    /// The offsets to watch for new data, grouped by owning shard.
-    fn watched_offsets(&self, found: &[ReadResult]) -> Vec<(usize, Vec<Awaited>)> {
-        let watched_offsets = |read: &PartitionRead| {
-            let position = found.binary_search_by_key(&read.position, |found| found.read.position);
-            Awaited {
-                id: read.id,
-                offset: match position {
-                    Ok(position)
-                        if matches!(found[position].result, Ok(Records::RemotePending)) =>
-                    {
-                        read.partition_fetch.fetch_offset
-                    }
-                    Ok(position) => found[position].bounds.readable_end(self.params.isolation),
-                    Err(_) => read.partition_fetch.fetch_offset, // the client is already at the end
-                },
-                isolation: self.params.isolation,
-            }
-        };
-        let reads = self.reads.iter();
-        reads
-            .map(|(owner, reads)| (*owner, reads.iter().map(watched_offsets).collect()))
-            .collect()
-    }
-
-    /// Whether to respond now. An error or a diverging epoch is returned immediately, as in Kafka.
-    fn is_enough(&self, found: &[ReadResult]) -> bool {
-        let mut bytes = 0;
-        for found in found {
-            match &found.result {
-                Ok(Records::Slice(slice) | Records::Committed(slice, _)) => bytes += slice.bytes,
-                Ok(Records::RemotePending) => {}
-                Ok(Records::Diverging(_) | Records::PreferredReplica(_)) | Err(_) => return true,
-            }
-        }
-        bytes >= self.bytes_min || !self.unreadable.is_empty() || self.reads.is_empty()
-    }
-
-    /// Applies `max_bytes` across the partitions in order. The first records are returned even if they exceed it
-    /// (KIP-74).
-    fn apply_size_limits(&self, mut all: Vec<ReadResult>) -> Vec<ReadResult> {
-        all.sort_unstable_by_key(|found| found.read.position);
-        let mut total_bytes = 0;
-        for found in &mut all {
-            let Ok(Records::Slice(slice) | Records::Committed(slice, _)) = &mut found.result else {
-                continue;
-            };
-            let partition_max = usize::try_from(found.read.partition_fetch.bytes_max).unwrap_or(0);
-            let room = self
-                .bytes_max
-                .saturating_sub(total_bytes)
-                .min(partition_max);
-            if total_bytes > 0 && slice.bytes > room {
-                *slice = LogSlice::default();
-            }
-            total_bytes += slice.bytes;
-        }
-        all
-    }
-
-    fn respond(&self, shard: &Shard, call: &Call, found: Vec<ReadResult>) -> Outcome {
-        let mut outcomes: Vec<(usize, FetchOutcome, LogSlice)> = Vec::new();
-        // Filter again: the size limits may have removed the only change of a partition.
-        for mut found in found.into_iter().filter(ReadResult::has_changed) {
-            let position = found.read.position;
-            self.record_sent(shard, position, found.reported_state());
-            if let Some(follower) = self.params.follower
-                && found.reservation.take().is_some()
-            {
-                leader::sent(shard, found.read.id, follower, found.bytes());
-            }
-            let (topic, mut meters) = (found.read.id.topic_id, shard.meters.borrow_mut());
-            let bytes = if self.params.follower.is_none() {
-                found.bytes() as u64
-            } else {
-                0
-            };
-            meters.count(
-                topic,
-                &[(TopicCounter::Fetches, 1), (TopicCounter::BytesOut, bytes)],
-            );
-            if let Err(error) = found.result {
-                meters.failed(call.key, Some(topic), error);
-            }
-            let (outcome, slice) = self.outcome(position, found.bounds, found.result);
-            outcomes.push((position, outcome, slice));
-        }
-        for &(position, error) in &self.unreadable {
-            self.record_sent(shard, position, ReportedState::FAILED);
-            shard.meters.borrow_mut().failed(call.key, None, error);
-            let partition = self.session.partitions[position].key.partition;
-            let outcome = rejected_partition(partition, error);
-            outcomes.push((position, outcome, LogSlice::default()));
-        }
-        outcomes.sort_unstable_by_key(|(position, ..)| *position);
-        let mut response = FetchResponse::new(ErrorCode::None, self.session.session_id);
-        let mut slices = Vec::with_capacity(outcomes.len());
-        let mut topic: Option<&TopicRef> = None;
-        for (position, outcome, slice) in outcomes {
-            let key = &self.session.partitions[position].key;
-            if topic != Some(&key.topic) {
-                response.begin_topic(key.topic.clone());
-                topic = Some(&key.topic);
-            }
-            response.push(outcome);
-            slices.push(slice);
-        }
-        send(call, response, slices)
-    }
-
-    fn record_sent(&self, shard: &Shard, position: usize, reported_state: ReportedState) {
-        let (id, key) = (
-            self.session.session_id,
-            &self.session.partitions[position].key,
-        );
-        shard
-            .fetches
-            .sessions
-            .borrow_mut()
-            .record_sent(id, key, reported_state);
-    }
-
-    fn outcome(
-        &self,
-        position: usize,
-        bounds: Bounds,
-        result: Result<Records, ErrorCode>,
-    ) -> (FetchOutcome, LogSlice) {
-        let partition = self.session.partitions[position].key.partition;
-        let read_committed = self.params.isolation == Isolation::ReadCommitted;
-        let mut outcome = FetchOutcome {
-            high_watermark: bounds.high_watermark,
-            last_stable_offset: bounds.last_stable_offset,
-            log_start_offset: bounds.log_start_offset,
-            aborted_transactions: read_committed.then(Vec::new),
-            ..FetchOutcome::failed(partition, ErrorCode::None)
-        };
-        match result {
-            Ok(Records::Slice(slice)) => {
-                outcome.records_bytes = slice.bytes;
-                (outcome, slice)
-            }
-            Ok(Records::Committed(slice, aborted)) => {
-                outcome.records_bytes = slice.bytes;
-                if !slice.is_empty() {
-                    outcome.aborted_transactions = Some(to_wire_format(&aborted));
-                }
-                (outcome, slice)
-            }
-            Ok(Records::RemotePending) => (outcome, LogSlice::default()),
-            Ok(Records::Diverging(end)) => {
-                outcome.diverging_epoch = Some(end);
-                (outcome, LogSlice::default())
-            }
-            Ok(Records::PreferredReplica(replica)) => {
-                outcome.preferred_read_replica = replica;
-                (outcome, LogSlice::default())
-            }
-            Err(error) => {
-                outcome.error_code = error;
-                outcome.aborted_transactions = None;
-                (outcome, LogSlice::default())
-            }
-        }
-    }
-}
-
-/// Returns the id of the partition, or an error if it does not exist or has no leader.
-fn id_in(topic: &TopicImage, partition: i32) -> Result<PartitionId, ErrorCode> {
-    let partition_state = topic
-        .partition(partition)
-        .ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    if partition_state.leader < 0 {
-        return Err(ErrorCode::NotLeaderOrFollower);
-    }
-    Ok(PartitionId::new(topic.id, partition))
-}
-
-fn to_wire_format(aborted: &[AbortedTransaction]) -> Vec<protocol::fetch::AbortedTransaction> {
-    let wire = |aborted: &AbortedTransaction| protocol::fetch::AbortedTransaction {
-        producer_id: aborted.producer_id,
-        first_offset: aborted.first_offset,
-    };
-    aborted.iter().map(wire).collect()
-}
-
-/// Builds the response by interleaving each partition's records with the encoded fields around them.
-fn send(call: &Call, mut response: FetchResponse, slices: Vec<LogSlice>) -> Outcome {
-    call.count_fetched(|| {
-        response.records_bytes() + response.partitions().len() * PARTITION_RESPONSE_BYTES
-    });
-    response.throttle_time_ms = call.throttle_time_ms();
-    let frame = response.to_frame(call.header.correlation_id, call.header.api_version);
-    let mut slices: Vec<_> = slices.into_iter().map(Some).collect();
-    let mut parts = Vec::with_capacity(frame.pieces.len() + slices.len());
-    for piece in frame.pieces {
-        match piece {
-            FetchPiece::Bytes(bytes) => parts.push(Part::Bytes(bytes)),
-            FetchPiece::Records(position) => {
-                let slice = slices[position].take().unwrap_or_default();
-                parts.extend(slice.parts.into_iter().map(|part| match part {
-                    LogPart::Memory(memory) => Part::Memory(memory),
-                    LogPart::Remote(bytes) => Part::Bytes(bytes),
-                    LogPart::File(range) => Part::File(range),
-                }));
-            }
-        }
-    }
-    Outcome::Respond(Response { parts })
+    forgotten.collect()
 }

@@ -1,22 +1,26 @@
-//! Reads the partitions of a consumer's or follower's fetch on the shards that own them. Shell.
+//! Reads the partitions of a consumer's or follower's fetch on the shards that own them, and turns their watches on.
+//! Shell.
 
-use std::collections::VecDeque;
 use std::rc::Rc;
-use std::sync::Arc;
 
 use protocol::error_code::ErrorCode;
 use protocol::fetch::EpochEndOffset;
 use protocol::partition_id::PartitionId;
 use runtime::tasks;
-use storage::log::LogSlice;
 use storage::log::aborted::AbortedTransaction;
+use storage::log::watchers::Interest;
+use storage::log::{LogSlice, OnDisk};
 
+use super::budget::{Budget, Limit};
+use super::partitions::{NO_BOUNDS, ReadId};
+use super::watches::SessionWatches;
 use crate::maintenance::tombstones;
+use crate::partition::followers::FollowerFetch;
 use crate::partition::{Bounds, Isolation, Partition};
 use crate::replication::leader::{self, Follower};
 use crate::replication::throttle::Reservation;
 use crate::shard::Shard;
-use crate::shard::fetch_sessions::{PartitionFetch, ReportedState, SentBounds};
+use crate::shard::fetch_sessions::PartitionFetch;
 use crate::tiering::fetches;
 
 /// The number of partitions read before yielding to the shard's other tasks.
@@ -25,16 +29,8 @@ const READS_PER_YIELD: usize = 128;
 /// would never catch up with producers that keep the disk busy.
 const CONCURRENT_DISK_READS_MAX: usize = 8;
 
-/// The offsets that are returned with an error.
-const NO_BOUNDS: Bounds = Bounds {
-    high_watermark: -1,
-    last_stable_offset: -1,
-    log_start_offset: -1,
-    log_end_offset: -1,
-};
-
 /// The kind of fetcher, which determines how far it may read and from which replica.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct FetchParams {
     pub(super) isolation: Isolation,
     /// `None` for a consumer.
@@ -43,62 +39,98 @@ pub(super) struct FetchParams {
     pub(super) may_fetch_from_follower: bool,
     /// A broker in the consumer's rack, if the consumer should read from that rack.
     pub(super) broker_in_client_rack: Option<i32>,
-    /// A delayed fetch reads several times. Only the first read updates the follower's position.
-    pub(super) is_first_read: bool,
+}
+
+/// The step of a fetch to which a read belongs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Pass {
+    /// The request has just arrived. Only this read updates a follower's position.
+    First,
+    /// The partition has changed while the fetch waits.
+    Again,
+    /// The response has room for records that are on the disk. Only this read loads them.
+    Disk,
 }
 
 /// One partition for its owning shard to read.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct PartitionRead {
-    /// The index of the partition in the fetch.
-    pub(super) position: usize,
-    pub(super) id: PartitionId,
-    pub(super) partition_fetch: PartitionFetch,
-    /// The offsets that the session last sent to the client.
-    pub(super) last_sent: SentBounds,
+    pub(super) id: ReadId,
+    pub(super) partition: PartitionId,
+    pub(super) params: PartitionFetch,
+    /// Its share of the response in [`Pass::Disk`].
+    pub(super) grant: Option<Limit>,
 }
 
 /// The result of reading one partition.
 #[derive(Debug)]
 pub(super) struct ReadResult {
-    pub(super) read: PartitionRead,
+    pub(super) read: ReadId,
+    pub(super) params: PartitionFetch,
     pub(super) bounds: Bounds,
-    pub(super) result: Result<Records, ErrorCode>,
+    pub(super) records: Result<Records, ErrorCode>,
+    /// The fetch offset at which the client needs no read until the watch sends a notice.
+    pub(super) idle_offset: Option<i64>,
     /// The bytes reserved from the leader's replication throttle.
     pub(super) reservation: Option<Reservation>,
 }
 
 impl ReadResult {
-    /// The state that a response would report for this partition.
-    pub(super) fn reported_state(&self) -> ReportedState {
-        match &self.result {
-            Ok(Records::Slice(slice) | Records::Committed(slice, _)) => {
-                ReportedState::new(self.bounds, !slice.is_empty())
-            }
-            Ok(Records::RemotePending) => ReportedState::new(self.bounds, false),
-            // These are always sent, whatever the session has cached.
-            Ok(Records::Diverging(_) | Records::PreferredReplica(_)) | Err(_) => {
-                ReportedState::FAILED
-            }
+    pub(super) fn failed(read: ReadId, params: PartitionFetch, error: ErrorCode) -> Self {
+        Self {
+            read,
+            params,
+            bounds: NO_BOUNDS,
+            records: Err(error),
+            idle_offset: None,
+            reservation: None,
         }
     }
 
-    pub(super) fn has_changed(&self) -> bool {
-        self.reported_state().has_changed(self.read.last_sent)
+    /// Whether the client must do something other than fetch on. That is always sent, and at once.
+    pub(super) fn has_failed(&self) -> bool {
+        matches!(
+            self.records,
+            Ok(Records::Diverging(_) | Records::PreferredReplica(_)) | Err(_)
+        )
     }
 
-    /// Returns `None` if the client has read the partition to its end and nothing has changed.
-    fn if_needed_in_response(self, isolation: Isolation) -> Option<Self> {
-        let at_end = self.read.partition_fetch.fetch_offset == self.bounds.readable_end(isolation);
-        (!at_end || self.has_changed()).then_some(self)
+    fn slice(&self) -> Option<&LogSlice> {
+        match &self.records {
+            Ok(Records::Slice(slice) | Records::Committed(slice, _)) => Some(slice),
+            Ok(_) | Err(_) => None,
+        }
     }
 
     pub(super) fn bytes(&self) -> usize {
-        match &self.result {
-            Ok(Records::Slice(slice) | Records::Committed(slice, _)) => slice.bytes,
-            Ok(Records::Diverging(_) | Records::PreferredReplica(_) | Records::RemotePending)
-            | Err(_) => 0,
+        self.slice().map_or(0, |slice| slice.bytes)
+    }
+
+    /// What it counts towards `min_bytes`. A partition that has more than one read returns counts as full, because
+    /// waiting would add nothing.
+    pub(super) fn available_bytes(&self, isolation: Isolation) -> usize {
+        let full = self.params.bytes_limit().max(1);
+        match (&self.records, self.slice()) {
+            (Ok(Records::OnDisk(on_disk)), _) if on_disk.has_more => full,
+            (Ok(Records::OnDisk(on_disk)), _) => on_disk.bytes.clamp(1, full),
+            (_, Some(slice)) if slice.is_empty() => 0,
+            (_, Some(slice)) if slice.end_offset < self.bounds.readable_end(isolation) => {
+                slice.bytes.max(full)
+            }
+            (_, Some(slice)) => slice.bytes,
+            (_, None) => 0,
         }
+    }
+
+    /// The offset of the client's next fetch, if that is the end of what it may read.
+    fn end_reached(&self, isolation: Isolation) -> Option<i64> {
+        let slice = self.slice()?;
+        let next_offset = if slice.is_empty() {
+            self.params.fetch_offset
+        } else {
+            slice.end_offset
+        };
+        (next_offset == self.bounds.readable_end(isolation)).then_some(next_offset)
     }
 }
 
@@ -111,181 +143,191 @@ pub(super) enum Records {
     Diverging(EpochEndOffset),
     /// The preferred read replica for the consumer (KIP-392).
     PreferredReplica(i32),
+    /// The records are on the disk, and are read when the response has room for them.
+    OnDisk(OnDisk),
     /// The records are still being read from remote storage.
     RemotePending,
 }
 
-/// How much one partition may still add to a fetch.
-#[derive(Debug, Clone, Copy)]
-struct Limit {
-    bytes_left: usize,
-    /// No records have been read yet, so one batch is returned whatever its size (KIP-74).
-    min_one_batch: bool,
-}
-
-impl Limit {
-    /// The maximum number of bytes for this partition.
-    fn bytes(self, partition_fetch: PartitionFetch) -> usize {
-        usize::try_from(partition_fetch.bytes_max)
-            .unwrap_or(0)
-            .min(self.bytes_left)
-    }
-}
-
-/// Reads the partitions of one shard. Runs on that shard.
-pub(super) async fn read_here(
+/// Reads the partitions of one shard. Runs on that shard, and claims their watches before it returns the future, so
+/// in the order of the session's messages.
+pub(super) fn read_here(
     shard: Rc<Shard>,
-    reads: Arc<[PartitionRead]>,
+    watches: Rc<SessionWatches>,
+    reads: Vec<PartitionRead>,
     bytes_max: usize,
-    params: FetchParams,
-) -> Vec<ReadResult> {
-    let isolation = params.isolation;
-    let mut all = Vec::new();
-    let mut from_disk = VecDeque::new();
-    let mut total_bytes = 0;
-    for (number, read) in reads.iter().enumerate() {
-        if number % READS_PER_YIELD == READS_PER_YIELD - 1 {
-            tasks::yield_now().await;
+    pass: Pass,
+) -> impl Future<Output = Vec<ReadResult>> {
+    for read in &reads {
+        watches.begin_read(*read);
+    }
+    async move {
+        if pass == Pass::Disk {
+            return read_from_disk(shard, watches, reads).await;
         }
-        let limit = Limit {
-            bytes_left: bytes_max.saturating_sub(total_bytes),
-            min_one_batch: total_bytes == 0,
-        };
-        let found = read_one(Rc::clone(&shard), *read, limit, params);
-        if total_bytes > 0 && is_on_disk(&shard, read) {
-            total_bytes += limit.bytes(read.partition_fetch); // assume that the read reaches its limit
-            from_disk.push_back(tasks::spawn(found));
-            if from_disk.len() < CONCURRENT_DISK_READS_MAX {
-                continue;
+        let mut all = Vec::with_capacity(reads.len());
+        let mut budget = Budget::new(bytes_max);
+        for (number, read) in reads.into_iter().enumerate() {
+            if number % READS_PER_YIELD == READS_PER_YIELD - 1 {
+                tasks::yield_now().await;
             }
-        } else {
-            let found = found.await;
-            total_bytes += found.bytes();
-            all.extend(found.if_needed_in_response(isolation));
+            let partition_max = read.params.bytes_limit();
+            let limit = budget.limit(partition_max);
+            let result = read_and_watch(&shard, &watches, read, limit, pass).await;
+            budget.admit(result.bytes(), partition_max);
+            all.push(result);
         }
-        if from_disk.len() == CONCURRENT_DISK_READS_MAX
-            && let Some(oldest) = from_disk.pop_front()
-        {
-            all.extend(oldest.await.if_needed_in_response(isolation));
-        }
+        all
     }
-    for found in from_disk {
-        all.extend(found.await.if_needed_in_response(isolation));
-    }
-    all
 }
 
-fn is_on_disk(shard: &Shard, read: &PartitionRead) -> bool {
-    let partition = shard.partitions.get(read.id);
-    partition.is_some_and(|partition| {
-        partition
-            .log()
-            .is_on_disk(read.partition_fetch.fetch_offset)
-    })
-}
-
-async fn read_one(
+async fn read_from_disk(
     shard: Rc<Shard>,
+    watches: Rc<SessionWatches>,
+    reads: Vec<PartitionRead>,
+) -> Vec<ReadResult> {
+    let read_one = move |read: PartitionRead| {
+        let (shard, watches) = (Rc::clone(&shard), Rc::clone(&watches));
+        let limit = read.grant.unwrap_or(Limit::NOTHING);
+        async move { read_and_watch(&shard, &watches, read, limit, Pass::Disk).await }
+    };
+    tasks::for_each(reads, CONCURRENT_DISK_READS_MAX, read_one).await
+}
+
+/// Reads one partition, and turns its watch on for the state that the result shows.
+pub(super) async fn read_and_watch(
+    shard: &Rc<Shard>,
+    watches: &SessionWatches,
     read: PartitionRead,
     limit: Limit,
-    params: FetchParams,
+    pass: Pass,
 ) -> ReadResult {
-    let mut bounds = NO_BOUNDS;
-    let partition = if params.may_fetch_from_follower {
-        shard.replica(read.id).await
-    } else {
-        shard.partition(read.id).await
+    let params = watches.params;
+    let partition = match open(shard, read.partition, params).await {
+        Ok(partition) => partition,
+        Err(error) => return ReadResult::failed(read.id, read.params, error),
     };
-    let result = match partition {
-        Ok(partition) => {
-            let found = read_for(&shard, &partition, &read, limit, params).await;
-            bounds = partition.bounds();
-            found
-        }
-        Err(error) => Err(error),
+    let interruptions = partition.log().watchers().interruptions();
+    let records = match params.follower {
+        Some(follower) => read_for_follower(shard, &partition, &read, limit, pass, follower).await,
+        None => read_for_consumer(shard, &partition, &read, limit, pass, params).await,
     };
     // Errors carry no offsets, except this one: the follower needs the log start offset.
-    if result
-        .as_ref()
-        .is_err_and(|error| *error != ErrorCode::OffsetMovedToTieredStorage)
+    if let Err(error) = records
+        && error != ErrorCode::OffsetMovedToTieredStorage
     {
-        bounds = NO_BOUNDS;
+        return ReadResult::failed(read.id, read.params, error);
     }
-    let reservation = match (&result, params.follower) {
-        (Ok(Records::Slice(slice)), Some(_)) => leader::reserve(&shard, read.id, slice.bytes),
-        _ => None,
+    let mut result = ReadResult {
+        read: read.id,
+        params: read.params,
+        bounds: partition.bounds(),
+        records,
+        idle_offset: None,
+        reservation: None,
     };
-    ReadResult {
-        read,
-        bounds,
-        result,
-        reservation,
+    result.idle_offset = result.end_reached(params.isolation);
+    let mut interest = Interest::Committed;
+    if let Some(follower) = params.follower {
+        interest = Interest::Appended;
+        result.reservation = leader::reserve(shard, read.partition, result.bytes());
+        let position = follower_fetch(follower, read.params);
+        let is_idle = result.bytes() == 0 && partition.is_follower_settled(follower.id, position);
+        result.idle_offset = result.idle_offset.filter(|_| is_idle);
+    }
+    if let Some(watch) = watches.get(read.id) {
+        watch.turn_on(&partition, interest, result.idle_offset);
+        if partition.log().watchers().interruptions() != interruptions {
+            watch.fire();
+        }
+    }
+    result
+}
+
+async fn open(
+    shard: &Rc<Shard>,
+    id: PartitionId,
+    params: FetchParams,
+) -> Result<Rc<Partition>, ErrorCode> {
+    // While a fetch waits, the replica may leave this broker and return to another shard.
+    if shard.owner_of(id) != shard.index && shard.image().topic_by_id(id.topic_id).is_some() {
+        return Err(ErrorCode::NotLeaderOrFollower);
+    }
+    if params.may_fetch_from_follower {
+        shard.replica(id).await
+    } else {
+        shard.partition(id).await
     }
 }
 
-async fn read_for(
+fn follower_fetch(follower: Follower, params: PartitionFetch) -> FollowerFetch {
+    FollowerFetch {
+        broker_epoch: follower.epoch,
+        log_start_offset: params.log_start_offset,
+        fetch_offset: params.fetch_offset,
+    }
+}
+
+async fn read_for_consumer(
+    shard: &Rc<Shard>,
+    partition: &Partition,
+    read: &PartitionRead,
+    limit: Limit,
+    pass: Pass,
+    params: FetchParams,
+) -> Result<Records, ErrorCode> {
+    let offset = read.params.fetch_offset;
+    if let Some(broker) = params.broker_in_client_rack
+        && let Some(preferred) = leader::replica_in_rack(shard, partition, broker, offset)
+    {
+        return Ok(Records::PreferredReplica(preferred));
+    }
+    read_partition(shard, partition, read.params, limit, pass, params.isolation).await
+}
+
+async fn read_for_follower(
     shard: &Rc<Shard>,
     partition: &Rc<Partition>,
     read: &PartitionRead,
     limit: Limit,
-    params: FetchParams,
+    pass: Pass,
+    follower: Follower,
 ) -> Result<Records, ErrorCode> {
-    let offset = read.partition_fetch.fetch_offset;
-    let Some(follower) = params.follower else {
-        if let Some(broker_in_client_rack) = params.broker_in_client_rack
-            && let Some(preferred) =
-                leader::replica_in_rack(shard, partition, broker_in_client_rack, offset)
-        {
-            return Ok(Records::PreferredReplica(preferred));
-        }
-        return read_partition(
-            shard,
-            partition,
-            read.partition_fetch,
-            limit,
-            params.isolation,
-        )
-        .await;
-    };
-    leader::check(shard, read.id, follower)?;
+    let (id, params) = (read.partition, read.params);
+    leader::check(shard, id, follower)?;
     // a throttled fetch gets no records, but is validated and counts for the ISR
-    let is_throttled = leader::is_throttled(shard, read.id, follower);
-    let limit = if is_throttled {
-        Limit {
-            bytes_left: 0,
-            min_one_batch: false,
-        }
+    let is_throttled = leader::is_throttled(shard, id, follower);
+    let (limit, reading) = if is_throttled {
+        (Limit::NOTHING, Pass::Again)
     } else {
-        limit
+        (limit, pass)
     };
-    let mut found = read_partition(
-        shard,
-        partition,
-        read.partition_fetch,
-        limit,
-        params.isolation,
-    )
-    .await?;
-    let Records::Slice(slice) = &mut found else {
-        return Ok(found);
-    };
-    let last_epoch = read.partition_fetch.last_fetched_epoch;
-    if !slice.is_empty()
-        && let Some(rest) = leader::gap_remainder(shard, partition, offset, last_epoch).await
-    {
-        *slice = rest;
+    let mut found =
+        read_partition(shard, partition, params, limit, reading, Isolation::LogEnd).await?;
+    match &mut found {
+        Records::Diverging(_) => return Ok(found),
+        Records::OnDisk(_) if is_throttled => found = Records::Slice(LogSlice::default()),
+        Records::Slice(slice) if !slice.is_empty() => {
+            let (offset, last_epoch) = (params.fetch_offset, params.last_fetched_epoch);
+            if let Some(rest) = leader::gap_remainder(shard, partition, offset, last_epoch).await {
+                *slice = rest;
+            }
+        }
+        Records::Slice(_)
+        | Records::Committed(..)
+        | Records::PreferredReplica(_)
+        | Records::OnDisk(_)
+        | Records::RemotePending => {}
     }
     // The reads may have waited for the disk. What was validated before them proves nothing in a later leader or broker epoch.
-    partition.check_leader_epoch(read.partition_fetch.current_leader_epoch)?;
-    leader::check(shard, read.id, follower)?;
-    if let Some(start) =
-        tombstones::check_follower(shard, read.id, partition, follower.id, read.partition_fetch)?
-    {
+    partition.check_leader_epoch(params.current_leader_epoch)?;
+    leader::check(shard, id, follower)?;
+    if let Some(start) = tombstones::check_follower(shard, id, partition, follower.id, params)? {
         return Ok(Records::Diverging(start));
     }
-    if params.is_first_read {
-        let offsets = (read.partition_fetch.log_start_offset, offset);
-        leader::fetched(shard, read.id, partition, follower, offsets);
+    if pass == Pass::First {
+        let position = follower_fetch(follower, params);
+        leader::fetched(shard, id, partition, follower, position);
     }
     Ok(found)
 }
@@ -295,6 +337,7 @@ async fn read_partition(
     partition: &Partition,
     partition_fetch: PartitionFetch,
     limit: Limit,
+    pass: Pass,
     isolation: Isolation,
 ) -> Result<Records, ErrorCode> {
     partition.check_leader_epoch(partition_fetch.current_leader_epoch)?;
@@ -304,8 +347,17 @@ async fn read_partition(
     )? {
         return Ok(Records::Diverging(end));
     }
-    if partition_fetch.fetch_offset == partition.readable_end(isolation).get() {
-        return Ok(Records::Slice(LogSlice::default())); // the case for most partitions of a fetch
+    let readable_end = partition.readable_end(isolation).get();
+    if partition_fetch.fetch_offset == readable_end {
+        return Ok(Records::Slice(LogSlice::default()));
+    }
+    if pass != Pass::Disk
+        && let Some(on_disk) = partition
+            .log()
+            .on_disk(partition_fetch.fetch_offset, readable_end)
+    {
+        check_bytes_max(partition_fetch)?;
+        return Ok(Records::OnDisk(on_disk));
     }
     let found = read_local(partition, partition_fetch, limit, isolation).await;
     // Checked after the read, because the local segment may have been deleted meanwhile.
@@ -315,7 +367,7 @@ async fn read_partition(
     if isolation == Isolation::LogEnd {
         return Err(ErrorCode::OffsetMovedToTieredStorage);
     }
-    let bytes_max = usize::try_from(partition_fetch.bytes_max).unwrap_or(0);
+    let bytes_max = partition_fetch.bytes_limit();
     let Some(piece) = fetches::poll(
         shard,
         partition.log(),
@@ -326,7 +378,7 @@ async fn read_partition(
         return Ok(Records::RemotePending);
     };
     let (batches, aborted) = piece?;
-    let slice = fetches::slice(&batches, limit.bytes(partition_fetch), limit.min_one_batch);
+    let slice = fetches::slice(&batches, limit.bytes, limit.min_one_batch);
     Ok(if isolation == Isolation::ReadCommitted {
         Records::Committed(slice, aborted)
     } else {
@@ -340,7 +392,7 @@ async fn read_local(
     limit: Limit,
     isolation: Isolation,
 ) -> Result<Records, ErrorCode> {
-    let (offset, bytes_max) = (partition_fetch.fetch_offset, limit.bytes(partition_fetch));
+    let (offset, bytes_max) = (partition_fetch.fetch_offset, limit.bytes);
     let records = match isolation {
         Isolation::ReadUncommitted => {
             let slice = partition
@@ -360,9 +412,16 @@ async fn read_local(
             Records::Committed(slice, aborted)
         }
     };
-    if partition_fetch.bytes_max < 0 && offset < partition.readable_end(isolation).get() {
-        // Kafka returns the same generic error
-        return Err(ErrorCode::UnknownServerError);
+    if offset < partition.readable_end(isolation).get() {
+        check_bytes_max(partition_fetch)?;
     }
     Ok(records)
+}
+
+/// Rejects a negative `partition_max_bytes` for a partition that has records, with Kafka's generic error.
+fn check_bytes_max(partition_fetch: PartitionFetch) -> Result<(), ErrorCode> {
+    if partition_fetch.bytes_max < 0 {
+        return Err(ErrorCode::UnknownServerError);
+    }
+    Ok(())
 }

@@ -1,0 +1,195 @@
+//! Collects the records of one fetch: reads the partitions that are due, waits for `min_bytes`, and then reads from
+//! the disk what fits into `max_bytes`. Shell.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_lite::future;
+use runtime::clock;
+use runtime::tasks::{self, Elapsed};
+
+use super::budget::{Budget, Limit};
+use super::read::{self, FetchParams, PartitionRead, Pass, ReadResult, Records};
+use super::session::Session;
+use crate::net::connection::Connection;
+use crate::shard::Shard;
+use crate::shard::owners::on_owners;
+
+/// The results of a fetch, by the partitions' positions in the serving order.
+pub(super) type Found = BTreeMap<u64, ReadResult>;
+
+/// The limits of a fetch.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Limits {
+    pub(super) bytes_min: usize,
+    pub(super) bytes_max: usize,
+    pub(super) deadline: Duration,
+}
+
+/// A fetch in progress. It holds the lock of its session.
+pub(super) struct DelayedFetch<'a> {
+    pub(super) connection: &'a Connection,
+    pub(super) session: &'a Session,
+    pub(super) params: FetchParams,
+    pub(super) limits: Limits,
+    pub(super) found: Found,
+}
+
+impl DelayedFetch<'_> {
+    /// Reads until there is enough data, a partition fails, the deadline passes, or the connection or the broker stops.
+    pub(super) async fn collect(&mut self, due: Vec<usize>) {
+        let (mut slots, mut pass) = (due, Pass::First);
+        loop {
+            let unlimited = slots.iter().map(|slot| (*slot, None));
+            self.read(unlimited, pass).await;
+            let is_over = self.must_end() || clock::monotonic() >= self.limits.deadline;
+            if is_over || self.is_enough() {
+                self.read_from_disk().await;
+                // The sizes on the disk were estimates.
+                if is_over || self.is_enough() {
+                    return;
+                }
+            }
+            self.wait_for_changes().await;
+            slots.clear();
+            self.apply_changes(&mut slots);
+            pass = Pass::Again;
+        }
+    }
+
+    fn must_end(&self) -> bool {
+        self.connection.has_ended() || self.connection.shard.stop.is_requested()
+    }
+
+    /// Whether to respond now. An error or a diverging epoch is returned immediately, as in Kafka.
+    fn is_enough(&self) -> bool {
+        let mut bytes = 0;
+        for result in self.found.values() {
+            if result.has_failed() {
+                return true;
+            }
+            bytes += result.available_bytes(self.params.isolation);
+        }
+        bytes >= self.limits.bytes_min
+    }
+
+    async fn wait_for_changes(&self) {
+        let inbox = &self.session.inbox;
+        // A follower's next fetch goes to the owner anyway, and its records count against a throttle.
+        inbox
+            .shared
+            .set_wants_records(self.params.follower.is_none());
+        let changed = inbox
+            .changed
+            .until(|| inbox.has_changes() || self.must_end());
+        let woken = future::or(changed, self.connection.ended());
+        let (Ok(()) | Err(Elapsed)) = tasks::until(self.limits.deadline, woken).await;
+        inbox.shared.set_wants_records(false);
+    }
+
+    /// Takes the records that owners have pushed, and lists the other partitions that have changed in `slots`.
+    fn apply_changes(&mut self, slots: &mut Vec<usize>) {
+        let mut changes = self.session.inbox.take();
+        let mut partitions = self.session.partitions.borrow_mut();
+        for result in changes.pushed {
+            let fits = result.bytes() <= self.limits.bytes_max;
+            if fits && partitions.accept_push(result.read, result.params.fetch_offset) {
+                let position = partitions.get(result.read.slot).position;
+                self.found.insert(position, result);
+            } else {
+                changes.notices.push(result.read);
+            }
+        }
+        for read in changes.notices {
+            if partitions.notice(read) {
+                slots.push(read.slot);
+            }
+        }
+        partitions.sort(slots);
+    }
+
+    /// Reads from the disk what fits into the response. Goes on to further partitions only if that yields nothing.
+    async fn read_from_disk(&mut self) {
+        loop {
+            let mut budget = Budget::new(self.limits.bytes_max);
+            let mut grants = Vec::new();
+            for result in self.found.values() {
+                let partition_max = result.params.bytes_limit();
+                if let Ok(Records::OnDisk(on_disk)) = result.records {
+                    let limit = budget.grant(on_disk.bytes, partition_max);
+                    grants.extend(limit.map(|limit| (result.read.slot, Some(limit))));
+                } else {
+                    budget.admit(result.bytes(), partition_max);
+                }
+            }
+            if grants.is_empty() {
+                return;
+            }
+            self.read(grants.into_iter(), Pass::Disk).await;
+            if self.found.values().any(|result| result.bytes() > 0) {
+                return;
+            }
+        }
+    }
+
+    /// Reads partitions, each with its share of the budget if it has one, in one call to each of their owners.
+    async fn read(&mut self, slots: impl Iterator<Item = (usize, Option<Limit>)>, pass: Pass) {
+        let by_owner = self.begin_reads(slots);
+        if by_owner.is_empty() {
+            return;
+        }
+        let session = Arc::clone(&self.session.inbox.shared);
+        let (params, bytes_max) = (self.params, self.limits.bytes_max);
+        let read_here = move |owner: Rc<Shard>, reads| {
+            let watches = owner
+                .fetches
+                .watches
+                .of_session(owner.index, session, params);
+            read::read_here(owner, watches, reads, bytes_max, pass)
+        };
+        let results = on_owners(&self.connection.shard, by_owner, read_here).await;
+        let partitions = self.session.partitions.borrow();
+        for result in results {
+            let position = partitions.get(result.read.slot).position;
+            self.found.insert(position, result);
+        }
+    }
+
+    /// Groups reads by their owners. A partition that has none is rejected at once.
+    fn begin_reads(
+        &mut self,
+        slots: impl Iterator<Item = (usize, Option<Limit>)>,
+    ) -> Vec<(usize, Vec<PartitionRead>)> {
+        let mut partitions = self.session.partitions.borrow_mut();
+        let mut by_owner: Vec<(usize, Vec<PartitionRead>)> = Vec::new();
+        let count = slots.size_hint().0;
+        for (slot, grant) in slots {
+            let id = partitions.begin_read(slot);
+            let entry = partitions.get(slot);
+            let target = match entry.target {
+                Ok(target) => target,
+                Err(error) => {
+                    let rejected = ReadResult::failed(id, entry.params, error);
+                    self.found.insert(entry.position, rejected);
+                    continue;
+                }
+            };
+            let at = by_owner.partition_point(|(owner, _)| *owner < target.owner);
+            if by_owner.get(at).map(|(owner, _)| *owner) != Some(target.owner) {
+                // A follower's partitions usually have one owner.
+                let capacity = if by_owner.is_empty() { count } else { 0 };
+                by_owner.insert(at, (target.owner, Vec::with_capacity(capacity)));
+                self.session.add_owner(target.owner);
+            }
+            by_owner[at].1.push(PartitionRead {
+                id,
+                partition: target.id,
+                params: entry.params,
+                grant,
+            });
+        }
+        by_owner
+    }
+}

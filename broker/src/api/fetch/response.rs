@@ -1,0 +1,231 @@
+//! Builds the response to a fetch from memory slices and file ranges; nothing is copied. Shell.
+
+use protocol::addressing::TopicRef;
+use protocol::error_code::ErrorCode;
+use protocol::fetch::{FetchOutcome, FetchPiece, FetchRequest, FetchResponse};
+use storage::log::aborted::AbortedTransaction;
+use storage::log::{LogPart, LogSlice};
+
+use super::TOPIC_IDS_FROM_VERSION;
+use super::budget::Budget;
+use super::delayed::DelayedFetch;
+use super::partitions::{Entry, Report};
+use super::read::{FetchParams, ReadResult, Records};
+use crate::api::{Call, Outcome};
+use crate::metrics::meters::TopicCounter;
+use crate::net::response::{Part, Response};
+use crate::partition::{Bounds, Isolation};
+use crate::replication::leader;
+
+/// The approximate size of a partition in a response, without its records.
+const PARTITION_RESPONSE_BYTES: usize = 40;
+
+/// A response that is being built.
+struct Builder<'a> {
+    call: &'a Call,
+    params: FetchParams,
+    response: FetchResponse,
+    slices: Vec<LogSlice>,
+    topic: Option<TopicRef>,
+}
+
+/// Responds with what a fetch has found, within its size limits. A full fetch lists the partitions in `all`; an
+/// incremental one lists those that have changed.
+pub(super) fn respond(
+    call: &Call,
+    fetch: DelayedFetch<'_>,
+    session_id: i32,
+    all: Option<Vec<usize>>,
+) -> Outcome {
+    let mut partitions = fetch.session.partitions.borrow_mut();
+    let mut builder = Builder {
+        call,
+        params: fetch.params,
+        response: FetchResponse::new(ErrorCode::None, session_id),
+        slices: Vec::with_capacity(all.as_ref().map_or(fetch.found.len(), Vec::len)),
+        topic: None,
+    };
+    let is_full = all.is_some();
+    let mut all = all.into_iter().flatten();
+    let mut budget = Budget::new(fetch.limits.bytes_max);
+    for mut result in fetch.found.into_values() {
+        for idle in all.by_ref().take_while(|slot| *slot != result.read.slot) {
+            builder.push_idle(partitions.get(idle));
+        }
+        if !budget.admit(result.bytes(), result.params.bytes_limit()) {
+            result.records = Ok(Records::Slice(LogSlice::default()));
+        }
+        let report = Report {
+            bounds: result.bounds,
+            has_records: result.bytes() > 0,
+            has_failed: result.has_failed(),
+            idle_offset: result.idle_offset,
+        };
+        if partitions.record(result.read, report) || is_full {
+            builder.push_result(partitions.get(result.read.slot), result);
+        }
+    }
+    for idle in all {
+        builder.push_idle(partitions.get(idle));
+    }
+    send(call, builder.response, builder.slices)
+}
+
+impl Builder<'_> {
+    fn push_idle(&mut self, entry: &Entry) {
+        self.push_records(entry, entry.sent, Ok(Records::Slice(LogSlice::default())));
+    }
+
+    fn push_result(&mut self, entry: &Entry, mut result: ReadResult) {
+        if let (Some(follower), Ok(target)) = (self.params.follower, entry.target)
+            && result.reservation.take().is_some()
+        {
+            let shard = &self.call.connection.shard;
+            leader::sent(shard, target.id, follower, result.bytes());
+        }
+        self.push_records(entry, result.bounds, result.records);
+    }
+
+    fn push_records(&mut self, entry: &Entry, bounds: Bounds, records: Result<Records, ErrorCode>) {
+        let partition = entry.key.partition;
+        let (outcome, slice) = match entry.target {
+            Ok(_) => outcome(partition, self.params.isolation, bounds, records),
+            Err(error) => (rejected_partition(partition, error), LogSlice::default()),
+        };
+        self.count(entry, &outcome);
+        if self.topic.as_ref() != Some(&entry.key.topic) {
+            self.response.begin_topic(entry.key.topic.clone());
+            self.topic = Some(entry.key.topic.clone());
+        }
+        self.response.push(outcome);
+        self.slices.push(slice);
+    }
+
+    fn count(&self, entry: &Entry, outcome: &FetchOutcome) {
+        let mut meters = self.call.connection.shard.meters.borrow_mut();
+        let topic = entry.target.ok().map(|target| target.id.topic_id);
+        if let Some(topic) = topic {
+            let bytes = match self.params.follower {
+                Some(_) => 0,
+                None => outcome.records_bytes as u64,
+            };
+            meters.count(
+                topic,
+                &[(TopicCounter::Fetches, 1), (TopicCounter::BytesOut, bytes)],
+            );
+        }
+        if outcome.error_code != ErrorCode::None {
+            meters.failed(self.call.key, topic, outcome.error_code);
+        }
+    }
+}
+
+fn outcome(
+    partition: i32,
+    isolation: Isolation,
+    bounds: Bounds,
+    records: Result<Records, ErrorCode>,
+) -> (FetchOutcome, LogSlice) {
+    let read_committed = isolation == Isolation::ReadCommitted;
+    let mut outcome = FetchOutcome {
+        high_watermark: bounds.high_watermark,
+        last_stable_offset: bounds.last_stable_offset,
+        log_start_offset: bounds.log_start_offset,
+        aborted_transactions: read_committed.then(Vec::new),
+        ..FetchOutcome::failed(partition, ErrorCode::None)
+    };
+    match records {
+        Ok(Records::Slice(slice)) => {
+            outcome.records_bytes = slice.bytes;
+            (outcome, slice)
+        }
+        Ok(Records::Committed(slice, aborted)) => {
+            outcome.records_bytes = slice.bytes;
+            if !slice.is_empty() {
+                outcome.aborted_transactions = Some(to_wire_format(&aborted));
+            }
+            (outcome, slice)
+        }
+        Ok(Records::OnDisk(_) | Records::RemotePending) => (outcome, LogSlice::default()),
+        Ok(Records::Diverging(end)) => {
+            outcome.diverging_epoch = Some(end);
+            (outcome, LogSlice::default())
+        }
+        Ok(Records::PreferredReplica(replica)) => {
+            outcome.preferred_read_replica = replica;
+            (outcome, LogSlice::default())
+        }
+        Err(error) => {
+            outcome.error_code = error;
+            outcome.aborted_transactions = None;
+            (outcome, LogSlice::default())
+        }
+    }
+}
+
+/// A response without partitions.
+pub(super) fn empty(call: &Call, error: ErrorCode, session_id: i32) -> Outcome {
+    send(call, FetchResponse::new(error, session_id), Vec::new())
+}
+
+/// Fails the whole fetch. Old versions have no top-level error, so each partition carries it. Newer versions return
+/// only the top-level error.
+pub(super) fn fail_all_partitions(
+    call: &Call,
+    request: &FetchRequest,
+    error: ErrorCode,
+) -> Outcome {
+    if call.header.api_version >= TOPIC_IDS_FROM_VERSION {
+        return empty(call, error, 0);
+    }
+    let mut response = FetchResponse::new(error, 0);
+    for span in &request.topics {
+        response.begin_topic(span.topic.clone());
+        for partition in &request.partitions[span.partitions()] {
+            response.push(rejected_partition(partition.partition, error));
+        }
+    }
+    let slices = request.partitions.iter().map(|_| LogSlice::default());
+    send(call, response, slices.collect())
+}
+
+/// The response for a partition that is rejected without reading its log.
+fn rejected_partition(partition: i32, error: ErrorCode) -> FetchOutcome {
+    FetchOutcome {
+        // Kafka returns an empty list, not null, in this case.
+        aborted_transactions: Some(Vec::new()),
+        ..FetchOutcome::failed(partition, error)
+    }
+}
+
+fn to_wire_format(aborted: &[AbortedTransaction]) -> Vec<protocol::fetch::AbortedTransaction> {
+    let wire = |aborted: &AbortedTransaction| protocol::fetch::AbortedTransaction {
+        producer_id: aborted.producer_id,
+        first_offset: aborted.first_offset,
+    };
+    aborted.iter().map(wire).collect()
+}
+
+/// Builds the response by interleaving each partition's records with the encoded fields around them.
+fn send(call: &Call, mut response: FetchResponse, mut slices: Vec<LogSlice>) -> Outcome {
+    call.count_fetched(|| {
+        response.records_bytes() + response.partitions().len() * PARTITION_RESPONSE_BYTES
+    });
+    response.throttle_time_ms = call.throttle_time_ms();
+    let frame = response.to_frame(call.header.correlation_id, call.header.api_version);
+    let mut parts = Vec::with_capacity(frame.pieces.len() + slices.len());
+    for piece in frame.pieces {
+        match piece {
+            FetchPiece::Bytes(bytes) => parts.push(Part::Bytes(bytes)),
+            FetchPiece::Records(position) => {
+                let slice = std::mem::take(&mut slices[position]);
+                parts.extend(slice.parts.into_iter().map(|part| match part {
+                    LogPart::Memory(memory) => Part::Memory(memory),
+                    LogPart::Remote(bytes) => Part::Bytes(bytes),
+                    LogPart::File(range) => Part::File(range),
+                }));
+            }
+        }
+    }
+    Outcome::Respond(Response { parts })
+}
