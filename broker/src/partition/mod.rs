@@ -7,7 +7,6 @@ pub(crate) mod followers;
 mod role;
 pub(crate) mod table;
 mod transaction;
-pub(crate) mod watches;
 
 use std::rc::Rc;
 use std::time::Duration;

@@ -157,7 +157,6 @@ pub(crate) struct Parts {
 impl Shard {
     /// Creates a shard with an empty metadata image.
     pub(crate) fn new(index: usize, settings: Arc<Settings>, parts: Parts) -> Self {
-        let limits = &settings.limits;
         let shards = parts.mailbox.lanes().shards();
         let empty_image = Arc::new(ClusterImage::empty("".into()));
         Self {
@@ -170,7 +169,7 @@ impl Shard {
             append_order: Default::default(),
             long_work: Default::default(),
             clients: Clients::new(&settings, shards, parts.security),
-            fetches: Fetches::new(limits, index, shards),
+            fetches: Fetches::new(&settings, index, shards),
             groups: Default::default(),
             transactions: Default::default(),
             shares: Default::default(),
@@ -318,6 +317,7 @@ impl Shard {
         coordinator_runtime::image_changed::<Transactions>(self, change);
         coordinator_runtime::image_changed::<ShareStates>(self, change);
         share::leader::image_changed(self, change);
+        fetches::image_changed(self, change);
         coordinator_runtime::group::topics_deleted(self, change);
         self.delete_logs(&change.topics_deleted);
         if change
