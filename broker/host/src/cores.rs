@@ -1,8 +1,14 @@
-//! Cores that this process may use: affinity and, for their number, the cgroup's quota. Shell.
+//! Cores that this process may use: affinity, their topology and, for their number, the cgroup's quota. Shell;
+//! `topology` has the rules.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::io;
+use std::path::Path;
 use std::thread;
+
+use crate::system;
+use crate::topology::{self, Cpu};
 
 /// Cores that the process may run on, in order.
 ///
@@ -37,10 +43,46 @@ pub fn count() -> u32 {
 
 /// The core of each shard, or `None` if shards must not be pinned: there are fewer cores than shards, or a CPU
 /// quota covers only some of the cores.
-pub fn placement(allowed: &[usize], count: u32, shards: u32) -> Option<Vec<usize>> {
-    let shards = usize::try_from(shards).ok()?;
-    let whole = usize::try_from(count).is_ok_and(|count| count >= allowed.len());
-    (whole && shards <= allowed.len()).then(|| allowed[..shards].to_vec())
+pub fn for_shards(shards: u32) -> Option<Vec<usize>> {
+    let cpus = read_topology(Path::new("/sys/devices/system"), &allowed().ok()?);
+    topology::choose(&cpus, count() as usize, shards as usize)
+}
+
+/// Describes the allowed cores from the sysfs tree at `system`. A core about which it has nothing usable counts as a
+/// physical core of its own, on node 0.
+fn read_topology(system: &Path, allowed: &[usize]) -> Vec<Cpu> {
+    let list = |path: String| parse_list(&fs::read_to_string(system.join(path)).ok()?);
+    let mut nodes = BTreeMap::new();
+    for node in list("node/online".to_owned()).unwrap_or_default() {
+        let ids = list(format!("node/node{node}/cpulist")).unwrap_or_default();
+        nodes.extend(ids.into_iter().map(|id| (id, node)));
+    }
+    let describe = |&id: &usize| {
+        let siblings = list(format!("cpu/cpu{id}/topology/thread_siblings_list"));
+        let siblings = siblings.filter(|siblings| siblings.contains(&id));
+        Cpu {
+            id,
+            physical_core: siblings.into_iter().flatten().min().unwrap_or(id),
+            node: nodes.get(&id).copied().unwrap_or(0),
+        }
+    };
+    allowed.iter().map(describe).collect()
+}
+
+/// Pins the calling thread to a core, and has it allocate on that core's NUMA node. Call it before the thread allocates:
+/// a page stays where it was first touched.
+///
+/// # Errors
+/// The core is not among those allowed, or there is no such core.
+pub fn dedicate_thread(core: usize) -> io::Result<()> {
+    system::pin_to_core(core)?;
+    // Containers may forbid these calls. The kernel's default policy is local too.
+    if system::memory_policy().is_ok_and(topology::may_replace_policy)
+        && let Err(error) = system::allocate_locally()
+    {
+        tracing::debug!("cannot set the memory policy of the thread on core {core}: {error}");
+    }
+    Ok(())
 }
 
 /// Parses a CPU list such as `0-3,8,10-11`.
@@ -69,11 +111,65 @@ mod tests {
         assert_eq!(parse_list("x"), None);
     }
 
+    /// The physical core and the node of each allowed core, in a sysfs tree with these files.
+    fn topology_of(files: &[(&str, &str)], allowed: &[usize]) -> Vec<(usize, usize)> {
+        let system = tempfile::tempdir().unwrap();
+        for (path, text) in files {
+            let path = system.path().join(path);
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(path, text).unwrap();
+        }
+        let cpus = read_topology(system.path(), allowed).into_iter();
+        cpus.map(|cpu| (cpu.physical_core, cpu.node)).collect()
+    }
+
     #[test]
-    fn shards_are_pinned_only_if_each_has_a_whole_core() {
-        assert_eq!(placement(&[1, 3, 5], 3, 2), Some(vec![1, 3]));
-        assert_eq!(placement(&[1, 3], 2, 4), None, "more shards than cores");
-        assert_eq!(placement(&[0, 1, 2, 3], 2, 2), None, "a quota of two cores");
+    fn siblings_and_nodes_are_read_from_sysfs() {
+        let files = [
+            ("node/online", "0,2-3\n"),
+            ("node/node0/cpulist", "0,2\n"),
+            ("node/node2/cpulist", "1,3\n"),
+            ("node/node3/cpulist", "\n"),
+            ("cpu/cpu1/topology/thread_siblings_list", "1,3\n"),
+            ("cpu/cpu2/topology/thread_siblings_list", "0,2\n"),
+            ("cpu/cpu3/topology/thread_siblings_list", "1,3\n"),
+        ];
+        assert_eq!(topology_of(&files, &[1, 2, 3]), [(1, 2), (0, 0), (1, 2)]);
+    }
+
+    #[test]
+    fn without_a_usable_sysfs_every_core_is_physical() {
+        let separate = [(0, 0), (1, 0), (2, 0)];
+        assert_eq!(topology_of(&[], &[0, 1, 2]), separate);
+        let odd = [
+            ("node/online", "0-1"),
+            ("node/node1/cpulist", "all"),
+            ("cpu/cpu0/topology/thread_siblings_list", ""),
+            ("cpu/cpu1/topology/thread_siblings_list", "0"),
+            ("cpu/cpu2/topology/thread_siblings_list", "0-99999999999"),
+        ];
+        assert_eq!(topology_of(&odd, &[0, 1, 2]), separate);
+    }
+
+    #[test]
+    fn a_dedicated_thread_has_one_core_and_allocates_locally() {
+        let core = allowed().unwrap()[0];
+        let dedicated = thread::spawn(move || {
+            let inherited = system::memory_policy().ok();
+            dedicate_thread(core).unwrap();
+            assert_eq!(allowed_to_this_thread().unwrap(), [core]);
+            let policy = system::memory_policy().ok();
+            if inherited.is_some_and(topology::may_replace_policy) {
+                // Before Linux 5.14 the local policy is reported as a preference for no node.
+                assert!(matches!(
+                    policy,
+                    Some(libc::MPOL_LOCAL | libc::MPOL_PREFERRED)
+                ));
+            } else {
+                assert_eq!(policy, inherited);
+            }
+        });
+        dedicated.join().unwrap();
     }
 
     #[test]

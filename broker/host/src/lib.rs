@@ -17,11 +17,12 @@ pub mod random;
 pub mod resolver;
 mod system;
 pub mod systemd;
+mod topology;
 pub mod usage;
 
 pub use system::{
-    Resource, is_clock_synchronized, is_ignored, lower_thread_priority, pin_to_core, raise,
-    reserve, set_batch_scheduling, thread_time,
+    Resource, is_clock_synchronized, is_ignored, lower_thread_priority, raise, reserve,
+    set_batch_scheduling, thread_time,
 };
 
 /// The descriptor limit that the broker requests: connections, and three files for each open partition.

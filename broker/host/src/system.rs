@@ -133,7 +133,7 @@ fn allowance(resource: Resource, limit: libc::rlimit) -> Allowance {
 ///
 /// # Errors
 /// The core is not among those allowed, or there is no such core.
-pub fn pin_to_core(core: usize) -> io::Result<()> {
+pub(crate) fn pin_to_core(core: usize) -> io::Result<()> {
     let bits = usize::BITS as usize;
     let mut mask = [0_usize; 1024 / usize::BITS as usize];
     let Some(word) = mask.get_mut(core / bits) else {
@@ -145,6 +145,33 @@ pub fn pin_to_core(core: usize) -> io::Result<()> {
     *word |= 1 << (core % bits);
     // SAFETY: the kernel reads exactly the bytes of `mask`, a bit set of cores.
     checked(unsafe { libc::sched_setaffinity(0, size_of_val(&mask), (&raw const mask).cast()) })
+}
+
+/// The mode of the calling thread's memory policy, as in `set_mempolicy(2)`, with its flags.
+pub(crate) fn memory_policy() -> io::Result<libc::c_int> {
+    let mut mode: libc::c_int = 0;
+    let none: libc::c_ulong = 0;
+    // SAFETY: the kernel writes only `mode`, because there is no node mask.
+    let code = unsafe {
+        libc::syscall(
+            libc::SYS_get_mempolicy,
+            &raw mut mode,
+            none,
+            none,
+            none,
+            none,
+        )
+    };
+    checked(libc::c_int::from(code != 0))?;
+    Ok(mode)
+}
+
+/// Makes the pages that the calling thread touches first come from the NUMA node that it runs on, while that has any.
+pub(crate) fn allocate_locally() -> io::Result<()> {
+    let (mode, none): (libc::c_long, libc::c_ulong) = (libc::MPOL_LOCAL.into(), 0);
+    // SAFETY: no memory is passed, because there is no node mask.
+    let code = unsafe { libc::syscall(libc::SYS_set_mempolicy, mode, none, none) };
+    checked(libc::c_int::from(code != 0))
 }
 
 /// Sets the calling thread's policy to `SCHED_BATCH` (sched(7)), so that it does not preempt the running thread
