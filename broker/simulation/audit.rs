@@ -51,6 +51,8 @@ pub(crate) struct Audit {
     env: Environment,
     broker: MachineId,
     audited: RefCell<HashMap<PartitionId, Rc<AuditedReplica>>>,
+    /// The shard on which each partition was first open.
+    owners: RefCell<HashMap<PartitionId, usize>>,
     /// Of the clean shutdown before this process, for the replicas that have not been opened yet.
     high_watermarks: RefCell<Positions>,
 }
@@ -61,12 +63,24 @@ impl Audit {
             env: env.clone(),
             broker,
             audited: RefCell::default(),
+            owners: RefCell::default(),
             high_watermarks: RefCell::default(),
         }
     }
 
     pub(crate) fn expect_high_watermarks(&self, high_watermarks: Positions) {
         self.high_watermarks.replace(high_watermarks);
+    }
+
+    fn check_owner(&self, id: PartitionId, shard: usize) {
+        let first = *self.owners.borrow_mut().entry(id).or_insert(shard);
+        if first != shard {
+            let detail = format!(
+                "{id:?}: shards {first} and {shard} of broker {}",
+                self.broker
+            );
+            self.env.world.report("OneOwnerPerReplica", detail);
+        }
     }
 
     /// For a log that has just been opened. One that is shorter than before belongs to a replica that was moved away and back.
@@ -105,6 +119,7 @@ impl Audit {
         {
             return Rc::clone(audited);
         }
+        self.check_owner(id, shard.index);
         self.check_high_watermark(id, partition.log());
         let audited = Rc::new(AuditedReplica {
             env: self.env.clone(),

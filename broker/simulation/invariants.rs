@@ -11,6 +11,7 @@
 //! | `CompactedKeepsLatest` | in the end every replica of a compacted topic has the last value of each key, and no deleted key |
 //! | `GroupOffsetsSurvive` | a group gets back the offset that it last committed |
 //! | `OneLeaderPerEpoch` | at most one process leads a partition in a leader epoch |
+//! | `OneOwnerPerReplica` | within a process, a partition is only ever open on one shard |
 //! | `IsrIsValid` | the in-sync replicas are replicas, and the leader is one of them |
 //! | `IsrIsActive` | no broker in the ISR is fenced or in controlled shutdown |
 //! | `ElectableHaveAll` | every replica that is in sync or eligible has on its disk what is below any high watermark |

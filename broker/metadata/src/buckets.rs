@@ -15,7 +15,7 @@ const BUCKETS: usize = 256;
 type Bucket<K, V> = HashMap<K, V, FixedState>;
 
 #[derive(Clone, Debug)]
-pub(crate) struct BucketMap<K, V> {
+pub struct BucketMap<K, V> {
     buckets: Arc<[Arc<Bucket<K, V>>]>,
     len: usize,
 }
@@ -35,7 +35,7 @@ impl<K: Hash + Eq + Clone, V: Clone> BucketMap<K, V> {
         self.len
     }
 
-    pub(crate) fn get<Q>(&self, key: &Q) -> Option<&V>
+    pub fn get<Q>(&self, key: &Q) -> Option<&V>
     where
         K: Borrow<Q>,
         Q: Hash + Eq + ?Sized,
@@ -45,13 +45,13 @@ impl<K: Hash + Eq + Clone, V: Clone> BucketMap<K, V> {
             .and_then(|bucket| bucket.get(key))
     }
 
-    pub(crate) fn insert(&mut self, key: K, value: V) -> Option<V> {
+    pub fn insert(&mut self, key: K, value: V) -> Option<V> {
         let old = self.bucket_mut(bucket_of(&key)).insert(key, value);
         self.len += usize::from(old.is_none());
         old
     }
 
-    pub(crate) fn remove<Q>(&mut self, key: &Q) -> Option<V>
+    pub fn remove<Q>(&mut self, key: &Q) -> Option<V>
     where
         K: Borrow<Q>,
         Q: Hash + Eq + ?Sized,

@@ -3,7 +3,7 @@
 
 pub mod acl_filter;
 pub mod acls;
-mod buckets;
+pub mod buckets;
 pub mod client_metrics;
 pub mod client_quotas;
 pub mod config_catalog;

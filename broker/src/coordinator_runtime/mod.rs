@@ -233,11 +233,12 @@ fn is_led_here<M: Coordinated>(shard: &Shard, index: i32) -> bool {
     epoch_led_here::<M>(shard, index).is_some()
 }
 
-/// The partition's leader epoch in the metadata, if this broker is its leader.
+/// The partition's leader epoch in the metadata, if this broker is its leader and this shard its owner.
 fn epoch_led_here<M: Coordinated>(shard: &Shard, index: i32) -> Option<i32> {
     let image = shard.image();
-    let partition = image.topic(M::TOPIC)?.partition(index)?;
-    (partition.leader == shard.settings.node_id).then_some(partition.leader_epoch)
+    let topic = image.topic(M::TOPIC)?;
+    let owner = locate_partition(shard, topic, index)?.owner;
+    (owner == shard.index).then_some(topic.partition(index)?.leader_epoch)
 }
 
 /// The outcome of an attempt to load a coordinator.

@@ -38,6 +38,7 @@ use crate::api::offset_commit::commit_in_parts;
 use crate::partition::Partition;
 use crate::partition::config::log_config;
 use crate::shard::mailbox::{Lanes, Mailbox};
+use crate::shard::placement::Placement;
 use crate::shard::{Parts, Shard, append_order};
 use crate::txn::markers;
 
@@ -277,7 +278,7 @@ fn a_request_with_many_offsets_yields_to_other_tasks() {
 fn a_coordinator_is_reloaded_after_a_failed_write_without_a_request() {
     let image = cluster_with(Transactions::TOPIC, 1, 1);
     with_coordinator::<Transactions, _>(async |shard, running| {
-        shard.apply_image(image, &ImageChange::default());
+        shard.apply_image(image, Placement::new(1), &ImageChange::default());
         let other_leader = PartitionImage {
             leader: 2,
             ..Default::default()
@@ -307,7 +308,11 @@ fn a_coordinator_is_reloaded_after_a_failed_write_without_a_request() {
 fn a_coordinator_is_loaded_again_when_its_leader_epoch_changes() {
     let image = cluster_with(Transactions::TOPIC, 1, 1);
     with_coordinator::<Transactions, _>(async |shard, _| {
-        shard.apply_image(Arc::clone(&image), &ImageChange::default());
+        shard.apply_image(
+            Arc::clone(&image),
+            Placement::new(1),
+            &ImageChange::default(),
+        );
         let first = loaded::<Transactions>(&shard).await;
         // two elections in one image: another broker may have written in between
         let elected = MetadataRecord::PartitionChange(PartitionChangeRecord {
@@ -321,7 +326,7 @@ fn a_coordinator_is_loaded_again_when_its_leader_epoch_changes() {
             partitions_changed: vec![(Arc::clone(image.topic(Transactions::TOPIC).unwrap()), 0)],
             ..Default::default()
         };
-        shard.apply_image(image, &change);
+        shard.apply_image(image, Placement::new(1), &change);
         assert!(!first.is_loaded());
         assert_eq!(loaded::<Transactions>(&shard).await.epoch, first.epoch + 2);
         Transactions::coordinators(&shard).end_all(&shard);
@@ -344,7 +349,7 @@ fn a_marker_is_acknowledged_once_it_is_replicated() {
         let topic = image.topic("t").unwrap();
         let led_here = (0..2).find(|index| topic.partition(*index).unwrap().leader == 1);
         let id = PartitionId::new(topic.id, led_here.unwrap());
-        shard.apply_image(image, &ImageChange::default());
+        shard.apply_image(image, Placement::new(1), &ImageChange::default());
         let partition = shard.partition(id).await.unwrap();
 
         let written = tasks::spawn(async move { markers::write(&shard, vec![(id, COMMIT)]).await });
@@ -373,7 +378,11 @@ fn a_marker_does_not_commit_offsets_that_follow_it_in_the_log() {
         with_coordinator::<Transactions, _>(async move |shard, _| {
             let topic = image.topic(Groups::TOPIC).unwrap();
             let id = PartitionId::new(topic.id, 0);
-            shard.apply_image(Arc::clone(&image), &ImageChange::default());
+            shard.apply_image(
+                Arc::clone(&image),
+                Placement::new(1),
+                &ImageChange::default(),
+            );
             let running = loaded::<Groups>(&shard).await;
             running.partition.log().set_replicated(0);
             let full = Some(append_order::hold(&shard).await).filter(|_| is_journal_full);

@@ -3,6 +3,7 @@
 
 use std::rc::Rc;
 
+use crate::coordinator_runtime::image_since;
 use crate::shard::Shard;
 
 /// The number of partitions that are opened concurrently. Requests are served between their steps.
@@ -10,6 +11,7 @@ const CONCURRENCY_MAX: usize = 8;
 
 /// Opens the partitions, a few at a time.
 pub(crate) async fn run(shard: Rc<Shard>) {
+    image_since(&shard, 0).await; // the owners come with the first image
     let mut unsettled: Vec<_> = shard
         .disks
         .stores()

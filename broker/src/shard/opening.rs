@@ -17,6 +17,7 @@ use crate::partition::config::log_config;
 use crate::partition::table::{OpenFailure, Removed};
 use crate::replication;
 use crate::shard::Shard;
+use crate::shard::placement::Placement;
 
 /// The backoff for a partition that cannot be opened for lack of space, descriptors or memory.
 pub(crate) const OPEN_RETRY_BACKOFF: Duration = Duration::from_millis(500);
@@ -52,7 +53,7 @@ impl Shard {
     /// Returns the local replica, leader or follower, of a partition that this shard owns, opening it if necessary.
     ///
     /// # Errors
-    /// The partition is not in the image, has no replica on this broker, or cannot be opened.
+    /// The partition is not in the image, has no replica on this shard, or cannot be opened.
     pub(crate) async fn replica(
         self: &Rc<Self>,
         id: PartitionId,
@@ -69,7 +70,10 @@ impl Shard {
             .partition(index)
             .ok_or(ErrorCode::UnknownTopicOrPartition)?;
         let is_being_removed = self.replication.removals.contains(id);
-        if is_being_removed || !partition_state.replicas.contains(&self.settings.node_id) {
+        // The caller may have routed the request before its shard knew of the replica.
+        let is_here = partition_state.replicas.contains(&self.settings.node_id)
+            && self.owner_of(id) == self.index;
+        if is_being_removed || !is_here {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
         if self.partitions.begin_opening(id) {
@@ -178,8 +182,8 @@ impl Shard {
     }
 
     /// Deletes this shard's logs of deleted topics, including those never opened. All go offline immediately, and
-    /// their files are deleted in pieces.
-    pub(super) fn delete_logs(self: &Rc<Self>, topics: &[Arc<TopicImage>]) {
+    /// their files are deleted in pieces. `placement` is the last table that had these topics.
+    pub(super) fn delete_logs(self: &Rc<Self>, topics: &[Arc<TopicImage>], placement: &Placement) {
         let mut logs = Vec::new();
         for topic in topics {
             for store in self.disks.stores() {
@@ -188,18 +192,13 @@ impl Shard {
             self.tiering.topic_deleted(topic.id);
             self.meters.borrow_mut().forget_topic(topic.id);
             for index in 0..topic.partition_count() {
-                self.replication
-                    .fetchers
-                    .forget(PartitionId::new(topic.id, index));
-                if self
-                    .replication
-                    .removals
-                    .contains(PartitionId::new(topic.id, index))
-                {
+                let id = PartitionId::new(topic.id, index);
+                self.replication.fetchers.forget(id);
+                if self.replication.removals.contains(id) {
                     continue;
                 }
-                let removed = self.partitions.remove(PartitionId::new(topic.id, index));
-                if self.owner_of(PartitionId::new(topic.id, index)) != self.index {
+                let removed = self.partitions.remove(id);
+                if placement.owner_of(id) != self.index {
                     continue;
                 }
                 if let Removed::Open(partition) = &removed {

@@ -38,10 +38,14 @@ const SHARDS_PER_THREAD: usize = 2;
 pub(crate) struct Tiering {
     /// Empty if tiered storage is disabled.
     remote: std::cell::OnceCell<Remote>,
-    /// The remote segments of each partition, including partitions without a local replica, since they may get one.
+    /// The remote segments of each partition, both on the shard that has its replica and on its home shard, which
+    /// deletes them after the topic.
     catalogs: RefCell<HashMap<PartitionId, Catalog>>,
     /// How far each partition of the metadata topic has been read.
     positions: RefCell<HashMap<PartitionId, i64>>,
+    /// By partition of the metadata topic, the partitions whose records this shard has skipped although it may get
+    /// their replica later.
+    skipped: RefCell<HashMap<PartitionId, HashSet<PartitionId>>>,
     /// Topics that the cluster metadata reported as deleted. The data of a topic that is merely unknown is never
     /// deleted.
     deleted_topics: RefCell<BTreeSet<Uuid>>,
@@ -97,6 +101,11 @@ impl Tiering {
         };
         self.copied_until.borrow().iter().filter_map(lag).sum()
     }
+}
+
+/// Whether this shard deletes the remote segments of a partition once its topic is deleted.
+fn is_home_of(shard: &Shard, id: PartitionId) -> bool {
+    shard.placement.borrow().home_of(id) == shard.index
 }
 
 /// Opens the remote store, if this node is a broker with tiered storage enabled.

@@ -1,6 +1,7 @@
 //! Reads and writes `__remote_log_metadata`, on whichever broker leads its partitions. A record takes effect once it
 //! has been read back. Shell.
 
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,11 +14,15 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
 use protocol::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use protocol::partition_id::PartitionId;
-use protocol::records::{BatchBuilder, BatchIter, BatchOptions, RecordIter, records_of};
+use protocol::records::{
+    BatchBuilder, BatchHeader, BatchIter, BatchOptions, RecordIter, records_of,
+};
 use runtime::{clock, tasks};
 use storage::journal::space::append_bytes;
+use tier::catalog::Catalog;
 use tier::segment::{Event, Segment, State, metadata_partition};
 
+use super::is_home_of;
 use crate::coordinator_runtime::internal_topic;
 use crate::coordinator_runtime::running::append_all;
 use crate::replication::peers;
@@ -77,15 +82,8 @@ pub(super) async fn catch_up_on(shard: &Rc<Shard>, id: PartitionId) -> Result<()
 
 /// Applies all committed records. Several tasks may call this concurrently.
 pub(super) async fn catch_up(shard: &Rc<Shard>, metadata: MetadataPartition) -> Result<()> {
-    let position = || {
-        shard
-            .tiering
-            .positions
-            .borrow()
-            .get(&metadata.id)
-            .copied()
-            .unwrap_or(0)
-    };
+    replay_skipped(shard, metadata).await?;
+    let position = || position_in(shard, metadata);
     let mut pieces = shard.long_work.pieces();
     loop {
         let (batches, end) =
@@ -95,15 +93,8 @@ pub(super) async fn catch_up(shard: &Rc<Shard>, metadata: MetadataPartition) -> 
                 .spend(header.records_count.unsigned_abs() as usize)
                 .await;
             if header.next_offset() > position() {
-                if !header.is_control() {
-                    apply(
-                        shard,
-                        &records_of(
-                            batch,
-                            &header,
-                            shard.settings.limits.decompressed_bytes_max as usize,
-                        )?,
-                    );
+                for event in events_of(shard, &header, batch)? {
+                    apply(shard, metadata, event);
                 }
                 shard
                     .tiering
@@ -122,20 +113,82 @@ pub(super) async fn catch_up(shard: &Rc<Shard>, metadata: MetadataPartition) -> 
     }
 }
 
-fn apply(shard: &Shard, records: &[u8]) {
-    for value in RecordIter::new(records)
-        .map_while(Result::ok)
-        .filter_map(|record| record.value)
-    {
-        match Event::decode(Bytes::copy_from_slice(value)) {
-            Ok(event) if shard.owner_of(event.segment.partition) == shard.index => shard
-                .tiering
-                .with_catalog(event.segment.partition, |catalog| catalog.apply(event)),
-            Ok(_) => {}
-            Err(error) => {
-                tracing::warn!("skipped an invalid record of {REMOTE_LOG_METADATA_TOPIC}: {error}")
+/// The offset up to which this shard has read a metadata partition.
+fn position_in(shard: &Shard, metadata: MetadataPartition) -> i64 {
+    let positions = shard.tiering.positions.borrow();
+    positions.get(&metadata.id).copied().unwrap_or(0)
+}
+
+/// Builds the catalogs of replicas that came to this shard after it had skipped some of their records. They take
+/// effect only when they have reached the shard's position, so no task sees an earlier state.
+async fn replay_skipped(shard: &Rc<Shard>, metadata: MetadataPartition) -> Result<()> {
+    let tiering = &shard.tiering;
+    let mut catalogs: BTreeMap<PartitionId, Catalog> = {
+        let skipped = tiering.skipped.borrow();
+        let skipped = skipped.get(&metadata.id).into_iter().flatten();
+        let owned = skipped.filter(|id| shard.owner_of(**id) == shard.index);
+        owned.map(|id| (*id, Catalog::default())).collect()
+    };
+    let (mut next, mut pieces) = (0, shard.long_work.pieces());
+    while !catalogs.is_empty() && next < position_in(shard, metadata) {
+        let (batches, _) = with_timeout(metadata, Box::pin(fetch(shard, metadata, next))).await?;
+        let fetched_from = next;
+        for (_, header, batch) in BatchIter::new(&batches) {
+            pieces
+                .spend(header.records_count.unsigned_abs() as usize)
+                .await;
+            if next >= position_in(shard, metadata) {
+                break;
             }
+            for event in events_of(shard, &header, batch)? {
+                if let Some(catalog) = catalogs.get_mut(&event.segment.partition) {
+                    catalog.apply(event);
+                }
+            }
+            next = header.next_offset();
         }
+        ensure!(
+            next > fetched_from,
+            "{REMOTE_LOG_METADATA_TOPIC} cannot be read again"
+        );
+    }
+    if let Some(skipped) = tiering.skipped.borrow_mut().get_mut(&metadata.id) {
+        // another task may have been faster
+        catalogs.retain(|id, _| skipped.remove(id));
+        tiering.catalogs.borrow_mut().extend(catalogs);
+    }
+    Ok(())
+}
+
+fn events_of(shard: &Shard, header: &BatchHeader, batch: &[u8]) -> Result<Vec<Event>> {
+    if header.is_control() {
+        return Ok(Vec::new());
+    }
+    let bytes_max = shard.settings.limits.decompressed_bytes_max as usize;
+    let records = records_of(batch, header, bytes_max)?;
+    let decode = |value| {
+        Event::decode(Bytes::copy_from_slice(value))
+            .inspect_err(|error| {
+                tracing::warn!("skipped an invalid record of {REMOTE_LOG_METADATA_TOPIC}: {error}");
+            })
+            .ok()
+    };
+    let values = RecordIter::new(&records)
+        .map_while(Result::ok)
+        .filter_map(|record| record.value);
+    Ok(values.filter_map(decode).collect())
+}
+
+/// Applies an event to the catalog on the partition's home shard, and to that on the shard that has its replica.
+fn apply(shard: &Shard, metadata: MetadataPartition, event: Event) {
+    let (tiering, id) = (&shard.tiering, event.segment.partition);
+    let mut skipped = tiering.skipped.borrow_mut();
+    let skipped = skipped.entry(metadata.id).or_default();
+    let placed_on = shard.placement.borrow().placed_on(id);
+    if is_home_of(shard, id) || (placed_on == Some(shard.index) && !skipped.contains(&id)) {
+        tiering.with_catalog(id, |catalog| catalog.apply(event));
+    } else if placed_on.is_none() {
+        skipped.insert(id);
     }
 }
 

@@ -15,9 +15,8 @@ use protocol::types::Uuid;
 use runtime::{clock, tasks};
 use tier::Remote;
 
-use super::Tiering;
 use super::records::MetadataPartition;
-use super::{records, upkeep};
+use super::{is_home_of, records, upkeep};
 use crate::maintenance::retention::open_if_exists;
 use crate::maintenance::wall_clock::{ClockState, WallClock};
 use crate::shard::Shard;
@@ -58,7 +57,7 @@ async fn round(shard: &Rc<Shard>, permits: &Rc<Budget>, now_ms: i64) -> Result<(
     let node_id = shard.settings.node_id;
     let tiering = &shard.tiering;
     let is_known = |id: &PartitionId| image.topic_by_id(id.topic_id).is_some();
-    forget_unknown(tiering, is_known);
+    forget_unknown(shard, is_known);
     // The leader of a metadata partition cleans up the deleted topics that are recorded in it.
     let mut by_metadata_partition: BTreeMap<MetadataPartition, Vec<PartitionId>> =
         records::metadata_partitions(&image)
@@ -86,8 +85,8 @@ async fn round(shard: &Rc<Shard>, permits: &Rc<Budget>, now_ms: i64) -> Result<(
         .iter()
         .filter(|topic| !topic.internal && &*topic.name != REMOTE_LOG_METADATA_TOPIC)
     {
-        let is_off = shard.topic_config(&image, topic).tier == RemoteStorageMode::Off;
         for id in shard.owned_of(topic) {
+            let is_off = shard.topic_config(&image, topic).tier == RemoteStorageMode::Off;
             pieces.spend(1).await;
             let partition = if is_off {
                 shard.partitions.get(id).filter(|partition| {
@@ -122,12 +121,18 @@ async fn round(shard: &Rc<Shard>, permits: &Rc<Budget>, now_ms: i64) -> Result<(
     Ok(())
 }
 
-/// Drops the state of partitions that are not in the metadata. A catalog stays while it has segments to delete.
-fn forget_unknown(tiering: &Tiering, is_known: impl Fn(&PartitionId) -> bool) {
+/// Drops the state of partitions that are not in the metadata. A catalog stays on its home shard while it has
+/// segments to delete.
+fn forget_unknown(shard: &Shard, is_known: impl Fn(&PartitionId) -> bool) {
+    let tiering = &shard.tiering;
+    let deleted = tiering.deleted_topics.borrow();
+    for skipped in tiering.skipped.borrow_mut().values_mut() {
+        skipped.retain(|id| !deleted.contains(&id.topic_id));
+    }
     tiering
         .catalogs
         .borrow_mut()
-        .retain(|id, catalog| is_known(id) || !catalog.is_empty());
+        .retain(|id, catalog| is_known(id) || (is_home_of(shard, *id) && !catalog.is_empty()));
     tiering.attempts.borrow_mut().retain(|id, _| is_known(id));
     tiering
         .copied_until

@@ -27,6 +27,9 @@ pub(super) async fn step(shard: &Rc<Shard>, id: PartitionId, now_ms: i64) -> Res
     let image = shard.image();
     let tiering = &shard.tiering;
     let Some(topic) = image.topic_by_id(id.topic_id) else {
+        if !super::is_home_of(shard, id) {
+            return Ok(false);
+        }
         if tiering.deleted_topics.borrow().contains(&id.topic_id) {
             let segments = tiering.with_catalog(id, |catalog| deletion::of_deleted_topic(catalog));
             records::write(shard, &segments, State::DeleteStarted).await?;

@@ -119,8 +119,10 @@ impl Leftover {
             return true;
         };
         let node_id = shard.settings.node_id;
-        let is_in_sync =
-            assignment.isr.contains(&node_id) && !shard.healing.replicas.borrow().contains_key(&id);
+        // A replica that was assigned after startup may be on another shard, which alone knows its faults.
+        let is_healthy =
+            shard.owner_of(id) == shard.index && !shard.healing.replicas.borrow().contains_key(&id);
+        let is_in_sync = assignment.isr.contains(&node_id) && is_healthy;
         let has_leader = assignment.leader != NO_LEADER;
         let has_caught_up = is_in_sync && has_leader && !self.may_be_last_copy;
         let has_expired =
