@@ -79,12 +79,14 @@ impl Default for Tuning {
 
 /// What all nodes have in common, beside their names.
 const COMMON: &[(&str, &str)] = &[
-    ("millrace.shards", "1"),
+    // allows two cleaner threads; each start of a broker sets its own number
+    ("millrace.shards", "2"),
     ("millrace.tail.bytes", "1048576"),
     ("millrace.scrub.bytes.per.second", "0"),
     ("log.cleaner.enable", "false"),
     ("log.cleaner.backoff.ms", "300"),
-    ("log.cleaner.dedupe.buffer.size", "1048576"),
+    ("log.cleaner.dedupe.buffer.size", "2097152"),
+    ("log.cleaner.threads", "2"),
     ("log.dir.failure.timeout.ms", "3000"),
     ("log.segment.bytes", "1048576"),
     ("num.partitions", "2"),

@@ -1,7 +1,7 @@
 //! The shards of one process: real ones, with their storage and the lanes between them. They share the machine's thread and
 //! ring, so their tasks interleave; now and then one of them is late with its mail.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::net::SocketAddr;
 use std::rc::{Rc, Weak};
 use std::sync::{Arc, mpsc};
@@ -24,11 +24,12 @@ use super::broker::Environment;
 use super::clients::consumer::Positions;
 use super::world::World;
 use crate::disks::assignment;
-use crate::maintenance::cleaner::{self, Cleaner};
+use crate::maintenance::cleaner::{self, Cleaner, Worker};
 use crate::maintenance::compaction;
 use crate::net::connection;
 use crate::partition::Partition;
 use crate::shard::mailbox::{Lanes, Mailbox};
+use crate::shard::placement::{Placer, StartupLogs};
 use crate::shard::{ACCEPTOR, Parts, Shard, run};
 
 /// How often one shard is late with a metadata change.
@@ -40,6 +41,7 @@ type Stores = Vec<(Arc<LogDir>, Option<Rc<Store>>)>;
 
 pub(crate) struct Shards {
     all: Vec<Rc<Shard>>,
+    placer: RefCell<Placer>,
     /// The shard that is not draining its mailbox.
     late: Cell<Option<usize>>,
     world: Rc<World>,
@@ -119,6 +121,12 @@ impl Assembly<'_> {
         let fenced = recovered.iter().flat_map(|report| &report.offline);
         let fenced: Arc<[PartitionId]> = fenced.copied().collect();
         let security = security::load(&settings.listeners, settings.layers()).unwrap();
+        let listed = recovered.iter().flat_map(|report| report.listed.iter());
+        let startup_logs = StartupLogs::default();
+        startup_logs.get_or_init(|| listed.map(|listed| listed.id).collect());
+        let mut placer = Placer::new(settings.node_id, stores.len(), startup_logs);
+        let change = ImageChange::initial(self.image);
+        let placement = placer.place(self.image, &change);
         let shard = |(index, stores)| {
             let parts = Parts {
                 ring: self.ring.clone(),
@@ -134,11 +142,12 @@ impl Assembly<'_> {
             let shard = Rc::new(Shard::new(index, Arc::clone(settings), parts));
             let mut random = world.random.borrow_mut().fork();
             *shard.random_source.borrow_mut() = Box::new(move || random.next_u64());
-            shard.apply_image(Arc::clone(self.image), &ImageChange::initial(self.image));
+            shard.apply_image(Arc::clone(self.image), placement.clone(), &change);
             shard
         };
         Shards {
             all: stores.into_iter().enumerate().map(shard).collect(),
+            placer: RefCell::new(placer),
             late: Cell::default(),
             world: Rc::clone(world),
         }
@@ -152,8 +161,8 @@ impl Shards {
 
     /// An open replica, with its shard.
     pub(crate) fn replica(&self, id: PartitionId) -> Option<(Rc<Shard>, Rc<Partition>)> {
-        let owner = &self.all[self.all[0].owner_of(id)];
-        Some((Rc::clone(owner), owner.partitions.get(id)?))
+        self.iter()
+            .find_map(|shard| Some((Rc::clone(shard), shard.partitions.get(id)?)))
     }
 
     pub(crate) fn high_watermarks(&self) -> Positions {
@@ -166,7 +175,15 @@ impl Shards {
     pub(crate) fn serve(&self) -> Vec<Task<bool>> {
         let (cleaner, rounds) = Cleaner::channel();
         let ring = self.all[0].ring.clone();
-        tasks::spawn(async move { cleaner::serve(&ring, &rounds).await }).detach();
+        let cleaning = async move {
+            let start = |worker: Worker| {
+                let ring = ring.clone();
+                tasks::spawn(async move { worker.run(&ring).await }).detach();
+                true
+            };
+            cleaner::serve(&ring, &rounds, start).await;
+        };
+        tasks::spawn(cleaning).detach();
         let serve = |shard: &Rc<Shard>| {
             if shard.settings.cleaner.enabled {
                 tasks::spawn(compaction::run(Rc::clone(shard), cleaner.clone())).detach();
@@ -187,12 +204,14 @@ impl Shards {
 
     /// Sends a new image through the lanes, as the observer's thread does.
     pub(crate) fn publish(self: &Rc<Self>, image: &Arc<ClusterImage>, change: ImageChange) {
+        let placement = self.placer.borrow_mut().place(image, &change);
         let change = Arc::new(change);
         for shard in &self.all {
             // to wait for room in the lane would stop the only thread
             shard.mailbox.drain(shard);
             let (image, change) = (Arc::clone(image), Arc::clone(&change));
-            let apply = move |shard: &Rc<Shard>| shard.apply_image(image, &change);
+            let placement = placement.clone();
+            let apply = move |shard: &Rc<Shard>| shard.apply_image(image, placement, &change);
             shard.mailbox.lanes().send(shard.index, apply);
         }
         if self.all.len() > 1 && self.late.get().is_none() {

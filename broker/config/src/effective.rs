@@ -124,6 +124,9 @@ pub struct CleanerSettings {
     pub enabled: bool,
     /// How long the cleaner sleeps when no log needs compaction.
     pub backoff: Duration,
+    /// At least 1.
+    pub threads: usize,
+    /// For all threads together, like `bytes_per_second`.
     pub key_bytes_max: usize,
     pub key_load_factor: f64,
     pub bytes_per_second: f64,
@@ -334,7 +337,7 @@ impl Settings {
             transactions: TransactionSettings::read(&read),
             cluster: ClusterSettings::read(&read),
             replication: ReplicationSettings::read(&read),
-            cleaner: read.cleaner(),
+            cleaner: read.cleaner(shards),
             monitoring: MonitoringSettings::read(&read),
             scrub: read.scrub(),
             producer_id_expiration: read.duration("producer.id.expiration.ms"),
@@ -449,11 +452,22 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn cleaner(&self) -> CleanerSettings {
+    fn cleaner(&self, shards: u32) -> CleanerSettings {
+        const SHARDS_PER_THREAD: u32 = 8;
+        const THREAD_KEY_BYTES_MIN: u64 = 1 << 20;
         let key_bytes_max = self.u64("log.cleaner.dedupe.buffer.size");
+        let wanted = if self.layers.is_given("log.cleaner.threads") {
+            self.u32("log.cleaner.threads")
+        } else {
+            shards.div_ceil(SHARDS_PER_THREAD)
+        };
+        let with_memory = u32::try_from(key_bytes_max / THREAD_KEY_BYTES_MIN).unwrap_or(u32::MAX);
+        // A shard compacts one log at a time.
+        let threads = wanted.min(shards).min(with_memory).max(1);
         CleanerSettings {
             enabled: self.bool("log.cleaner.enable"),
             backoff: self.duration("log.cleaner.backoff.ms"),
+            threads: threads as usize,
             key_bytes_max: usize::try_from(key_bytes_max).unwrap_or(usize::MAX),
             key_load_factor: self.double("log.cleaner.io.buffer.load.factor"),
             bytes_per_second: self.double("log.cleaner.io.max.bytes.per.second"),

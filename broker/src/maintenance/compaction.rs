@@ -1,11 +1,12 @@
-//! Log compaction on a shard: picks the next log to clean, and runs its rounds on the cleaner thread. Shell;
+//! Log compaction on a shard: picks the next log to clean, and runs its rounds on a cleaner thread. Shell;
 //! `storage::compaction` has the rules.
 //!
-//! Logs are cleaned one at a time, the dirtiest first, as in Kafka. If a round fails on a corrupt segment, the error is
+//! The logs of a shard are cleaned one at a time, the dirtiest first, as in Kafka. If a round fails on a corrupt segment, the error is
 //! logged and the log is uncleanable until it is reopened.
 
 use std::rc::{Rc, Weak};
 
+use config::effective::CleanerSettings;
 use config::topic::TopicConfig;
 use foldhash::HashMap;
 use protocol::partition_id::PartitionId;
@@ -59,12 +60,16 @@ async fn dirtiest(shard: &Rc<Shard>, uncleanable: &Uncleanable) -> Option<Due> {
     let image = shard.image();
     let mut dirtiest: Option<Due> = None;
     for topic in image.topics.iter() {
+        let owned = shard.owned_of(topic);
+        if owned.is_empty() {
+            continue;
+        }
         let config = shard.topic_config(&image, topic);
         if !config.cleanup_policy.compact {
             continue;
         }
         let lags = lags(&config);
-        for id in shard.owned_of(topic) {
+        for id in owned {
             if uncleanable.contains_key(&id) || shard.disks.moves.borrow().contains_key(&id) {
                 continue;
             }
@@ -142,7 +147,8 @@ async fn round(shard: &Rc<Shard>, cleaner: &Cleaner, due: &Due) -> Result<Round,
     let log = due.partition.log();
     let now_ms = clock::now_ms();
     let delete_retention_ms = i64::try_from(due.config.delete_retention_ms).unwrap_or(i64::MAX);
-    let limits = limits(shard, &due.config);
+    let settings = shard.current_settings.borrow().cleaner;
+    let limits = limits(&settings, &due.config);
     let mut job = log
         .clean_job(&due.cleanable, limits, now_ms, delete_retention_ms)
         .await?;
@@ -160,7 +166,7 @@ async fn round(shard: &Rc<Shard>, cleaner: &Cleaner, due: &Due) -> Result<Round,
             }
         }
     };
-    let cleaned = cleaner.run(job, swap).await;
+    let cleaned = cleaner.run(job, settings.threads, swap).await;
     match &cleaned {
         Ok(round) => log.note_cleaned(round.end_offset).await?,
         Err(_) => log.discard_cleaned().await?,
@@ -177,14 +183,13 @@ fn lags(config: &TopicConfig) -> Lags {
     }
 }
 
-fn limits(shard: &Shard, config: &TopicConfig) -> CleanLimits {
-    let settings = shard.current_settings.borrow();
+fn limits(settings: &CleanerSettings, config: &TopicConfig) -> CleanLimits {
     CleanLimits {
         segment_bytes: u64::from(config.segment_bytes),
         index_interval_bytes: u64::from(config.index_interval_bytes),
         index_bytes_max: u64::from(config.index_bytes_max),
-        key_bytes_max: settings.cleaner.key_bytes_max,
-        key_load_factor: settings.cleaner.key_load_factor,
-        bytes_per_second: settings.cleaner.bytes_per_second,
+        key_bytes_max: settings.key_bytes_max / settings.threads,
+        key_load_factor: settings.key_load_factor,
+        bytes_per_second: settings.bytes_per_second,
     }
 }

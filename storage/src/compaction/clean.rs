@@ -3,6 +3,8 @@
 
 use std::io;
 use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use foldhash::HashMap;
 use protocol::records::{
@@ -42,6 +44,15 @@ pub struct CleanJob {
     pub(crate) delete_retention_ms: i64,
     /// Tombstones and transaction markers from this offset on stay. The owner of a replicated log lowers it from `i64::MAX`.
     pub removable_below: i64,
+    /// The number of rounds that are running, which share `bytes_per_second`.
+    pub rounds_running: Arc<AtomicUsize>,
+}
+
+impl CleanJob {
+    /// What reading or writing `bytes` costs this round, so that all rounds together keep the rate.
+    fn cost_of(&self, bytes: usize) -> usize {
+        bytes.saturating_mul(self.rounds_running.load(Ordering::Relaxed).max(1))
+    }
 }
 
 /// How large segments become, and what a round may take.
@@ -220,7 +231,7 @@ impl Cleaner<'_> {
                     || header.is_transactional()
                     || header.base_offset < first_dirty;
                 remains.note(segment.base_offset, position, &header, stays);
-                self.budget.spend(batch.len()).await;
+                self.budget.spend(self.job.cost_of(batch.len())).await;
             }
             keys.note_seen(segment.end_offset - 1);
         }
@@ -301,7 +312,9 @@ impl Cleaner<'_> {
                     output.appended(&header).await?;
                 }
                 output.list_aborted(transactions.take_kept());
-                self.budget.spend(batch.len() + written).await;
+                self.budget
+                    .spend(self.job.cost_of(batch.len() + written))
+                    .await;
             }
         }
         Ok(())

@@ -67,6 +67,7 @@ impl Log {
             now_ms,
             delete_retention_ms,
             removable_below: i64::MAX,
+            rounds_running: Default::default(),
         })
     }
 

@@ -84,12 +84,12 @@ Int "compression.zstd.level" = "3", Range::Between(-131_072, 22), ClusterWide, H
     "Compression level for zstd.";
 Bool "log.cleaner.enable" = "true", ANY, ReadOnly, HONOURED,
     "Enable log compaction.";
-Int "log.cleaner.threads" = "1", ZERO, ClusterWide, THREADS,
-    "Compaction threads of the Java broker.";
+Int "log.cleaner.threads" = "1", ZERO, ClusterWide, HONOURED,
+    "Maximum number of compaction threads; unless it is set, one for each 8 shards. At least one is used, and at most one for each shard and for each MiB of log.cleaner.dedupe.buffer.size.";
 Double "log.cleaner.io.max.bytes.per.second" = "1.7976931348623157E308", ANY, ClusterWide, HONOURED,
-    "Maximum bytes per second that compaction reads and writes.";
+    "Maximum bytes per second that all compaction threads together read and write.";
 Long "log.cleaner.dedupe.buffer.size" = "134217728", MIB, ClusterWide, HONOURED,
-    "Memory for the buffer in which compaction deduplicates keys.";
+    "Memory for the buffer in which compaction deduplicates keys, divided among its threads.";
 Int "log.cleaner.io.buffer.size" = "524288", ZERO, ClusterWide, BUFFERS,
     "Memory for compaction's reads and writes.";
 Double "log.cleaner.io.buffer.load.factor" = "0.9", Range::Ratio(0.0, 1.0), ClusterWide, HONOURED,

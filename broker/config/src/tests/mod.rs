@@ -128,6 +128,22 @@ fn the_file_given_beats_the_mounted_file() {
 }
 
 #[test]
+fn the_cleaner_threads_follow_the_shards_unless_they_are_set() {
+    let threads = |file| load_file(file).unwrap().0.cleaner.threads;
+    assert_eq!(threads("millrace.shards=8"), 1);
+    assert_eq!(threads("millrace.shards=64"), 8);
+    assert_eq!(threads("millrace.shards=64\nlog.cleaner.threads=1"), 1);
+    assert_eq!(threads("log.cleaner.threads=0"), 1);
+    assert_eq!(threads("log.cleaner.threads=100"), 6);
+    let small_buffer = "millrace.shards=64\nlog.cleaner.dedupe.buffer.size=2097152";
+    assert_eq!(threads(small_buffer), 2);
+    let dynamic = [("log.cleaner.threads".to_owned(), "3".to_owned())].into();
+    let (settings, _) = load_file("").unwrap();
+    let changed = settings.with_dynamic(&dynamic, &Default::default());
+    assert_eq!(changed.unwrap().cleaner.threads, 3);
+}
+
+#[test]
 fn an_oversized_file_is_rejected() {
     let error = load_file(&"x".repeat(2 << 20)).unwrap_err();
     assert!(
