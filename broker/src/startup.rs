@@ -4,6 +4,7 @@
 //! use is detected before anything is modified), rings, metadata, journal recovery, shards, client connections.
 //! Shutdown order: move leadership away, drain connections, flush the logs, then stop the metadata thread.
 
+use std::cell::RefCell;
 use std::net::TcpListener;
 use std::path::Path;
 use std::sync::Arc;
@@ -47,6 +48,7 @@ use crate::metrics::http;
 use crate::metrics::monitor::{BrokerState, Monitor};
 use crate::net::listener;
 use crate::shard::mailbox::Lanes;
+use crate::shard::placement::{Placer, StartupLogs};
 use crate::shard::run::{self, Assembly, ShardStart, StartReport};
 use crate::shard::{ACCEPTOR, Shard};
 use crate::{disks, tiering};
@@ -276,7 +278,7 @@ fn shard_cores(settings: &Settings) -> Option<Vec<usize>> {
     if !settings.pin_cores {
         return None;
     }
-    cores::placement(&cores::allowed().ok()?, cores::count(), settings.shards)
+    cores::for_shards(settings.shards)
 }
 
 fn ring_options(settings: &Settings) -> RingOptions {
@@ -324,6 +326,7 @@ impl Background {
 /// The shards' threads with their rings, before they serve.
 struct Shards {
     dirs: LogDirs,
+    startup_logs: StartupLogs,
     lanes: Arc<Lanes<Shard>>,
     /// A description of the I/O backend, for the banner.
     io: String,
@@ -360,6 +363,7 @@ impl Shards {
         let lanes = Lanes::new(notifiers, settings.limits.mailbox_messages as usize);
         Ok(Self {
             dirs,
+            startup_logs: StartupLogs::default(),
             lanes,
             io,
             threads,
@@ -391,6 +395,9 @@ impl Shards {
             .flat_map(|report| &report.offline)
             .copied()
             .collect();
+        let listed = recovered.iter().flat_map(|report| report.listed.iter());
+        self.startup_logs
+            .get_or_init(|| listed.map(|listed| listed.id).collect());
         for assemble in &self.assemblies {
             let assembly = Assembly {
                 lanes: Arc::clone(&self.lanes),
@@ -434,7 +441,7 @@ fn spawn(index: usize, core: Option<usize>, start: ShardStart) -> anyhow::Result
         .name(format!("shard-{index}"))
         .spawn(move || {
             if let Some(core) = core
-                && let Err(error) = host::pin_to_core(core)
+                && let Err(error) = cores::dedicate_thread(core)
             {
                 tracing::warn!("cannot pin shard {index} to core {core}: {error}");
             }
@@ -494,10 +501,16 @@ fn link_to_cluster(
     should_stop: &mut dyn FnMut() -> bool,
 ) -> anyhow::Result<Option<ClusterLink>> {
     let lanes = Arc::clone(&shards.lanes);
+    let startup_logs = Arc::clone(&shards.startup_logs);
+    let placer = RefCell::new(Placer::new(settings.node_id, lanes.shards(), startup_logs));
     let publish = move |image: Arc<ClusterImage>, change: Arc<ImageChange>| {
+        let placement = placer.borrow_mut().place(&image, &change);
         for shard in 0..lanes.shards() {
             let (image, change) = (Arc::clone(&image), Arc::clone(&change));
-            lanes.send(shard, move |shard| shard.apply_image(image, &change));
+            let placement = placement.clone();
+            lanes.send(shard, move |shard| {
+                shard.apply_image(image, placement, &change)
+            });
         }
     };
     let (control, own) = if settings.cluster.has_controller {

@@ -116,6 +116,30 @@ def new_replica(servers: Servers) -> str:
     return "it takes epochs and producers from the store, and serves the history without the aborted records"
 
 
+def late_shard(servers: Servers) -> str:
+    store, kind = Store(servers).start(), servers.options.kind
+    settings = store.settings | {"millrace.shards": 2, "rlmm.config.remote.log.metadata.topic.num.partitions": 1}
+    cluster = Cluster(servers.directory)
+    first, second = cluster.controller(kind, 1, **settings), cluster.broker(kind, 2, **settings)
+    servers.processes += cluster.nodes
+    admin, ledger = Caller(first.start().port), Ledger(first.bootstrap, "t", 3)
+    assert not create(admin, "t", TIERED, [1], [1], [1])
+    ledger.write(1500)
+    wait_until_tiered(admin, "t")
+    second.start()
+    # Both shards of the second broker read the remote log metadata before they get a replica of t.
+    assert not create(admin, "other", TIERED, [2], [2])
+    Ledger(first.bootstrap, "other", 2).write(1000)
+    wait_until_tiered(Caller(second.port), "other")
+    # These partitions have the same home shard, so one of them is placed on the other shard.
+    move(admin, "t", [2], 2)
+    move(admin, "t", [2], 0)
+    assert ledger.check() == 1500 and offset(Caller(second.port), "t", EARLIEST_LOCAL) > 0
+    admin.must("DeleteTopics", 5, {"topic_names": ["t", "other"], "timeout_ms": 30_000})
+    soon("the store is empty", lambda: not store.objects())
+    return "a shard that gets a replica late serves its history, and deleted topics leave the store"
+
+
 def queue(servers: Servers) -> str:
     broker = servers.broker(settings=Store(servers).start().settings | SMALL)
     admin, tools = Caller(broker.port), servers.tools(broker)
@@ -182,4 +206,5 @@ def bad_store(servers: Servers) -> str:
     return "a lost copy is made again; a corrupt, short or missing object is an error, not a gap; Kafka's tool reads the metadata"
 
 
-main(__doc__, {"history": history, "life": life, "replica": new_replica, "queue": queue, "hanging": hanging_store, "bad": bad_store})
+main(__doc__, {"history": history, "life": life, "replica": new_replica, "shard": late_shard, "queue": queue, "hanging": hanging_store,
+               "bad": bad_store})

@@ -80,6 +80,7 @@ def wait_until_tiered(leader: Caller, topic: str) -> None:
     soon(f"most of {topic} is remote", lambda: offset(leader, topic, EARLIEST_LOCAL) > max(0, offset(leader, topic, LATEST) - 250))
 
 
-def move(admin: Caller, topic: str, replicas: list[int]) -> None:
-    admin.must("AlterPartitionReassignments", 0, {"topics": [{"name": topic, "partitions": [{"replicas": replicas}]}]})
+def move(admin: Caller, topic: str, replicas: list[int], partition: int = 0) -> None:
+    moved = {"partition_index": partition, "replicas": replicas}
+    admin.must("AlterPartitionReassignments", 0, {"topics": [{"name": topic, "partitions": [moved]}]})
     soon(f"{topic} is on {replicas}", lambda: not admin.must("ListPartitionReassignments", 0, {"topics": None})["topics"])

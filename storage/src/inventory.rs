@@ -39,7 +39,7 @@ pub(crate) const FILE: &str = "inventory";
 /// A listed partition, as found at startup.
 #[derive(Debug, Clone, Copy)]
 pub struct ListedPartition {
-    pub(crate) id: PartitionId,
+    pub id: PartitionId,
     /// The durable end according to the journals, until the partition's own files record it.
     pub(crate) noted: Option<DurableEnd>,
 }

@@ -67,6 +67,7 @@ use crate::shard::fetches::Fetches;
 use crate::shard::image::ShardImage;
 use crate::shard::long_work::LongWork;
 use crate::shard::mailbox::{HasMailbox, Mailbox};
+use crate::shard::placement::Placement;
 use crate::shard::run::Stop;
 use crate::shard::stalls::Stalls;
 use crate::shard::topic_configs::TopicConfigs;
@@ -119,6 +120,8 @@ pub(crate) struct Shard {
     pub(crate) broker_epoch: i64,
     pub(crate) catalog: ConfigCatalog,
     pub(crate) image: RefCell<Rc<ShardImage>>,
+    /// The owners of the partitions of `image`.
+    pub(crate) placement: RefCell<Placement>,
     /// The settings with the dynamic broker configs applied.
     pub(crate) current_settings: RefCell<Arc<Settings>>,
 
@@ -180,6 +183,7 @@ impl Shard {
             healing: Healing::new(&parts.unrecovered),
             topic_configs: Default::default(),
             computing: Default::default(),
+            placement: RefCell::new(Placement::new(shards)),
             telemetry: Default::default(),
             meters: RefCell::default(),
             stalls: Stalls::default(),
@@ -207,22 +211,15 @@ impl Shard {
         (self.random_source.borrow_mut())()
     }
 
-    /// The shard that owns a partition.
-    pub(crate) fn owner_of(
-        &self,
-        PartitionId {
-            topic_id: topic,
-            index: partition,
-        }: PartitionId,
-    ) -> usize {
-        placement::owner_of(topic, partition, self.mailbox.lanes().shards())
+    /// The shard that owns a partition. The answer changes when this broker first gets a replica of it, and when its
+    /// topic is deleted.
+    pub(crate) fn owner_of(&self, id: PartitionId) -> usize {
+        self.placement.borrow().owner_of(id)
     }
 
-    /// The partitions of a topic that this shard owns.
-    pub(crate) fn owned_of(&self, topic: &TopicImage) -> impl Iterator<Item = PartitionId> {
-        let topic_id = topic.id;
-        let all = (0..topic.partition_count()).map(move |index| PartitionId::new(topic_id, index));
-        all.filter(|id| self.owner_of(*id) == self.index)
+    /// The partitions of a topic of which this shard has or had a replica.
+    pub(crate) fn owned_of(&self, topic: &TopicImage) -> Vec<PartitionId> {
+        self.placement.borrow().partitions_on(self.index, topic.id)
     }
 
     /// Runs `call` on the shard `owner`: directly if that is this shard, otherwise through the mailbox. The call
@@ -300,7 +297,13 @@ impl Shard {
     }
 
     /// Applies a new metadata image. Images arrive in the order in which the controller committed them.
-    pub(crate) fn apply_image(self: &Rc<Self>, image: Arc<ClusterImage>, change: &ImageChange) {
+    pub(crate) fn apply_image(
+        self: &Rc<Self>,
+        image: Arc<ClusterImage>,
+        placement: Placement,
+        change: &ImageChange,
+    ) {
+        let placement_before = self.placement.replace(placement);
         self.topic_configs.forget(&image, change);
         let before = self.image.replace(Rc::new(ShardImage::new(image)));
         self.telemetry.invalidate();
@@ -319,7 +322,7 @@ impl Shard {
         share::leader::image_changed(self, change);
         fetches::image_changed(self, change);
         coordinator_runtime::group::topics_deleted(self, change);
-        self.delete_logs(&change.topics_deleted);
+        self.delete_logs(&change.topics_deleted, &placement_before);
         if change
             .configs_changed
             .iter()
