@@ -19,7 +19,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
-use crossbeam_queue::ArrayQueue;
+use crossbeam_queue::SegQueue;
 
 use crate::prefetch::prefetch;
 
@@ -31,23 +31,23 @@ const CLASS_BYTES_MAX: usize = PAGE_BYTES << (CLASS_COUNT - 1);
 /// Blocks of at least this size are cut from chunks that huge pages can back.
 const CHUNKED_BYTES_MIN: usize = 64 << 10;
 const CHUNK_BYTES: usize = 2 << 20;
-const QUEUE_BLOCKS_MAX: usize = 8192;
 
-/// One allocation from the system, used as one block or split into several. It bypasses the global
-/// allocator, which may return memory that was already touched and would no longer get huge pages.
-struct Chunk {
-    start: NonNull<u8>,
+/// Uninitialised pages from the system, which are not resident until they are used. They bypass the
+/// global allocator, whose memory may have been touched already, and would then be resident and no
+/// longer get huge pages.
+pub(crate) struct Pages {
+    pub(crate) start: NonNull<u8>,
     layout: Layout,
-    shared: Arc<Shared>,
 }
 
-// SAFETY: a chunk is plain memory, and its blocks govern access to each part of it.
-unsafe impl Send for Chunk {}
+// SAFETY: plain memory, whose owner governs access to each part of it.
+unsafe impl Send for Pages {}
 // SAFETY: as above.
-unsafe impl Sync for Chunk {}
+unsafe impl Sync for Pages {}
 
-impl Chunk {
-    fn new(bytes: usize, shared: &Arc<Shared>) -> Arc<Self> {
+impl Pages {
+    pub(crate) fn new(bytes: usize) -> Self {
+        assert!(bytes > 0, "an allocation is not empty");
         let align = if bytes >= CHUNK_BYTES {
             CHUNK_BYTES
         } else {
@@ -67,10 +67,28 @@ impl Chunk {
             // SAFETY: the range is ours. Advice only: where huge pages are off it does nothing.
             unsafe { libc::madvise(start.as_ptr().cast(), bytes, libc::MADV_HUGEPAGE) };
         }
+        Self { start, layout }
+    }
+}
+
+impl Drop for Pages {
+    fn drop(&mut self) {
+        // SAFETY: allocated with this layout, and the owner has no pointer into it left.
+        unsafe { System.dealloc(self.start.as_ptr(), self.layout) };
+    }
+}
+
+/// One allocation of a pool, used as one block or split into several.
+struct Chunk {
+    pages: Pages,
+    shared: Arc<Shared>,
+}
+
+impl Chunk {
+    fn new(bytes: usize, shared: &Arc<Shared>) -> Arc<Self> {
         shared.allocated_bytes.fetch_add(bytes, Ordering::Relaxed);
         Arc::new(Self {
-            start,
-            layout,
+            pages: Pages::new(bytes),
             shared: Arc::clone(shared),
         })
     }
@@ -80,9 +98,7 @@ impl Drop for Chunk {
     fn drop(&mut self) {
         self.shared
             .allocated_bytes
-            .fetch_sub(self.layout.size(), Ordering::Relaxed);
-        // SAFETY: allocated with this layout, and no block of it is left.
-        unsafe { System.dealloc(self.start.as_ptr(), self.layout) };
+            .fetch_sub(self.pages.layout.size(), Ordering::Relaxed);
     }
 }
 
@@ -101,7 +117,7 @@ struct Shared {
     idle_bytes_max: usize,
     idle_bytes: AtomicUsize,
     allocated_bytes: AtomicUsize,
-    returned: [ArrayQueue<Free>; CLASS_COUNT],
+    returned: [SegQueue<Free>; CLASS_COUNT],
 }
 
 impl Shared {
@@ -110,13 +126,10 @@ impl Shared {
             return;
         };
         let idle = self.idle_bytes.fetch_add(block.capacity, Ordering::Relaxed);
-        let not_kept = if idle + block.capacity > self.idle_bytes_max {
-            Some(block)
-        } else {
-            self.returned[class].push(block).err()
-        };
-        if let Some(block) = not_kept {
+        if idle + block.capacity > self.idle_bytes_max {
             self.idle_bytes.fetch_sub(block.capacity, Ordering::Relaxed);
+        } else {
+            self.returned[class].push(block);
         }
     }
 }
@@ -180,15 +193,11 @@ impl fmt::Debug for ExtentPool {
 impl ExtentPool {
     #[expect(clippy::needless_pass_by_value, reason = "options are given away")]
     pub fn new(options: PoolOptions) -> Self {
-        let returned = std::array::from_fn(|class| {
-            let blocks = options.idle_bytes_max / (PAGE_BYTES << class);
-            ArrayQueue::new(blocks.clamp(1, QUEUE_BLOCKS_MAX))
-        });
         let shared = Arc::new(Shared {
             idle_bytes_max: options.idle_bytes_max,
             idle_bytes: AtomicUsize::new(0),
             allocated_bytes: AtomicUsize::new(0),
-            returned,
+            returned: Default::default(),
         });
         Self {
             shared,
@@ -204,7 +213,7 @@ impl ExtentPool {
             let capacity = bytes.next_multiple_of(PAGE_BYTES);
             let chunk = Chunk::new(capacity, &self.shared);
             Free {
-                start: chunk.start,
+                start: chunk.pages.start,
                 capacity,
                 chunk,
             }
@@ -274,7 +283,7 @@ impl ExtentPool {
         self.shared.idle_bytes.fetch_add(bytes, Ordering::Relaxed);
         for offset in (0..bytes).step_by(capacity).rev() {
             // SAFETY: the offset lies inside the chunk.
-            let start = unsafe { chunk.start.add(offset) };
+            let start = unsafe { chunk.pages.start.add(offset) };
             into.push(Free {
                 start,
                 capacity,

@@ -11,6 +11,8 @@ use std::sync::atomic::{AtomicU16, Ordering};
 use io_uring::IoUring;
 use io_uring::types::BufRingEntry;
 
+use crate::extent::Pages;
+
 /// Size of one provided receive buffer.
 pub const RECEIVE_BUFFER_BYTES: usize = BUFFER_LEN as usize;
 const BUFFER_LEN: u32 = 8192;
@@ -20,7 +22,8 @@ const COUNT_MAX: u16 = 1 << 15;
 pub(super) struct Buffers {
     /// What the kernel reads: one entry a buffer that it may take.
     entries: NonNull<BufRingEntry>,
-    memory: NonNull<u8>,
+    /// Not resident until the first bytes arrive.
+    memory: Pages,
     count: u16,
     tail: Cell<u16>,
     /// The number of buffers that chunks currently hold.
@@ -33,7 +36,7 @@ impl Buffers {
     pub(super) fn register(uring: &IoUring, count: u16) -> io::Result<Self> {
         let count = count.clamp(1, COUNT_MAX).next_power_of_two();
         let entries = zeroed(entries_layout(count));
-        let memory = zeroed(memory_layout(count));
+        let memory = Pages::new(usize::from(count) * RECEIVE_BUFFER_BYTES);
         let buffers = Self {
             entries: entries.cast(),
             memory,
@@ -79,8 +82,12 @@ impl Buffers {
             "no such buffer"
         );
         // SAFETY: the buffer lies inside the memory.
-        let start = unsafe { self.memory.add(usize::from(id) * RECEIVE_BUFFER_BYTES) };
-        // SAFETY: zeroed at first, and the kernel does not write to a buffer that is lent.
+        let start = unsafe {
+            self.memory
+                .start
+                .add(usize::from(id) * RECEIVE_BUFFER_BYTES)
+        };
+        // SAFETY: the kernel has written these bytes, and does not write to a buffer that is lent.
         unsafe { std::slice::from_raw_parts(start.as_ptr(), len) }
     }
 
@@ -88,7 +95,11 @@ impl Buffers {
         assert!(id < self.count, "no such buffer");
         let tail = self.tail.get();
         // SAFETY: the buffer lies inside the memory.
-        let start = unsafe { self.memory.add(usize::from(id) * RECEIVE_BUFFER_BYTES) };
+        let start = unsafe {
+            self.memory
+                .start
+                .add(usize::from(id) * RECEIVE_BUFFER_BYTES)
+        };
         // SAFETY: the index is below the count of entries.
         let mut entry = unsafe { self.entries.add(usize::from(tail & (self.count - 1))) };
         // SAFETY: initialised, and the kernel does not look at entries behind the tail.
@@ -113,22 +124,13 @@ impl Drop for Buffers {
     fn drop(&mut self) {
         // SAFETY: allocated with this layout; the kernel no longer knows it.
         unsafe { dealloc(self.entries.as_ptr().cast(), entries_layout(self.count)) };
-        // SAFETY: as above.
-        unsafe { dealloc(self.memory.as_ptr(), memory_layout(self.count)) };
     }
 }
 
-fn entries_layout(count: u16) -> Layout {
-    layout(usize::from(count) * size_of::<BufRingEntry>())
-}
-
-fn memory_layout(count: u16) -> Layout {
-    layout(usize::from(count) * RECEIVE_BUFFER_BYTES)
-}
-
 /// The kernel registers only a ring that starts at a page, and on aarch64 a page may have 16 or 64 KiB.
-#[expect(clippy::expect_used, reason = "at most 256 MiB, and a power of two")]
-fn layout(bytes: usize) -> Layout {
+#[expect(clippy::expect_used, reason = "at most 512 KiB, and a power of two")]
+fn entries_layout(count: u16) -> Layout {
+    let bytes = usize::from(count) * size_of::<BufRingEntry>();
     // SAFETY: `sysconf` takes no pointer.
     let page_bytes = unsafe { libc::sysconf(libc::_SC_PAGESIZE) };
     let page_bytes = usize::try_from(page_bytes).expect("a page size");
