@@ -84,15 +84,6 @@ impl JournalScan {
         self.sequence
     }
 
-    pub(super) fn path(&self) -> &Path {
-        &self.path
-    }
-
-    /// Whether a backup made of hard links has the same file.
-    pub(super) fn is_in_backup(&self) -> bool {
-        self.ring.has_other_name(&self.file)
-    }
-
     /// Whether the writer acknowledged before syncing, so that the entries' durable offsets cannot
     /// be trusted.
     pub(super) fn is_relaxed(&self) -> bool {
@@ -152,23 +143,16 @@ impl JournalScan {
         Ok(())
     }
 
-    /// Discards all commits, which the segments now hold. A relaxed writer may have left valid
-    /// commits after a missing one; a new incarnation ensures that they never follow new commits.
-    /// The superblock is written even if there were no commits: the one read after a killed process
-    /// may not be durable, and older commits must not become live again after a power failure.
-    pub(super) async fn empty(&self) -> Result<(), RecoveryError> {
-        let next = Superblock {
-            generation: self.superblock.generation + 1,
-            incarnation: new_incarnation(),
-            live_start: self.position,
-            next_sequence: self.sequence,
-            ..self.superblock
-        };
-        let written = put_superblock(&self.ring, &self.pool, &self.file, &next).await;
-        written.map_err(|source| RecoveryError::Io {
-            path: self.path.clone(),
-            source,
-        })
+    /// Ends the scan, and frees its memory.
+    pub(super) fn into_scanned(self) -> ScannedJournal {
+        ScannedJournal {
+            is_in_backup: self.ring.has_other_name(&self.file),
+            path: self.path,
+            file: self.file,
+            superblock: self.superblock,
+            position: self.position,
+            sequence: self.sequence,
+        }
     }
 
     /// Reads the commit at region offset `region_offset`, if it is valid and has this sequence.
@@ -227,5 +211,39 @@ impl JournalScan {
             source,
         })?;
         Ok(read.freeze())
+    }
+}
+
+/// A journal that has been read to its end.
+#[derive(Debug)]
+pub(super) struct ScannedJournal {
+    pub(super) path: PathBuf,
+    /// Whether a backup made of hard links has the same file.
+    pub(super) is_in_backup: bool,
+    file: File,
+    superblock: Superblock,
+    /// The position and the sequence after the last commit.
+    position: u64,
+    pub(super) sequence: u64,
+}
+
+impl ScannedJournal {
+    /// Discards all commits, which the segments now hold. A relaxed writer may have left valid
+    /// commits after a missing one; a new incarnation ensures that they never follow new commits.
+    /// The superblock is written even if there were no commits: the one read after a killed process
+    /// may not be durable, and older commits must not become live again after a power failure.
+    pub(super) async fn empty(&self, ring: &Ring, pool: &ExtentPool) -> Result<(), RecoveryError> {
+        let next = Superblock {
+            generation: self.superblock.generation + 1,
+            incarnation: new_incarnation(),
+            live_start: self.position,
+            next_sequence: self.sequence,
+            ..self.superblock
+        };
+        let written = put_superblock(ring, pool, &self.file, &next).await;
+        written.map_err(|source| RecoveryError::Io {
+            path: self.path.clone(),
+            source,
+        })
     }
 }

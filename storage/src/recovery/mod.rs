@@ -10,8 +10,10 @@ mod displaced;
 mod format_mark;
 mod inventory;
 mod journal_scan;
+mod read_ahead;
 mod redo;
 pub(crate) mod salvage;
+mod workers;
 
 use std::ffi::OsStr;
 use std::fmt;
@@ -25,8 +27,11 @@ use thiserror::Error;
 
 pub use self::format_mark::{FormatMarkError, check_format, mark_data_elsewhere, mark_in_cluster};
 use self::inventory::RecoveryInventory;
-use self::journal_scan::JournalScan;
+use self::journal_scan::ScannedJournal;
+use self::read_ahead::ReadAhead;
 use self::redo::{Outcome, Redo};
+pub use self::workers::RecoveryThreads;
+use self::workers::Workers;
 pub use crate::inventory::ListedPartition;
 use crate::journal::format::{EntryHeader, FormatError};
 use crate::log::OpenError;
@@ -106,12 +111,27 @@ impl fmt::Debug for Topics<'_> {
     }
 }
 
+/// Runs [`recover_on`] without other threads.
+///
+/// # Errors
+/// As [`recover_on`].
+pub async fn recover(
+    ring: &Ring,
+    pool: &ExtentPool,
+    data_dir: &Path,
+    topics: Topics<'_>,
+) -> Result<RecoveryReport, RecoveryError> {
+    recover_on(&RecoveryThreads::default(), ring, pool, data_dir, topics).await
+}
+
 /// Replays every journal in `data_dir`, regardless of how many shards wrote them. Entries of
-/// deleted topics are skipped, and those of unknown topics are kept for a later startup.
+/// deleted topics are skipped, and those of unknown topics are kept for a later startup. The
+/// result does not depend on the number of threads.
 ///
 /// # Errors
 /// A journal is unreadable, or corrupt before its end. No log may be opened then.
-pub async fn recover(
+pub async fn recover_on(
+    threads: &RecoveryThreads,
     ring: &Ring,
     pool: &ExtentPool,
     data_dir: &Path,
@@ -129,20 +149,18 @@ pub async fn recover(
     let recovery_inventory = RecoveryInventory::take(ring, data_dir, topics).await;
     let mut recovery_inventory = recovery_inventory.map_err(io)?;
     let missing = recovery_inventory.missing();
-    let mut redo = Redo::new(ring, pool, data_dir, topics, &recovery_inventory);
+    let workers = Workers::start(ring, pool, data_dir, threads);
+    let mut redo = Redo::new(&workers, topics, &recovery_inventory);
     let mut journals = Vec::new();
-    for path in paths {
-        let mut scan = JournalScan::open(ring, pool, &path).await?;
-        while let Some(commit) = scan.next().await? {
-            report.commits += u64::from(!is_notes(&path));
-            let replayed = redo.commit(&commit, &scan).await;
-            replayed.map_err(io)?;
+    for scan in ReadAhead::new(&workers, paths) {
+        while let Some(batch) = scan.next().await {
+            redo.replay(&scan.path, batch).await.map_err(io)?;
         }
-        scan.check_end().await?;
-        journals.push(scan);
+        journals.push(scan.end().await?);
     }
     report.journals = journals.len();
     let Outcome { touched, offline } = redo.finish(&mut report).await.map_err(io)?;
+    drop(workers);
     report.partitions = touched.len();
     for (key, _) in &touched {
         recovery_inventory.list(key); // its names are durable
@@ -163,21 +181,21 @@ pub async fn recover(
     ring.sync_dir(data_dir).await.map_err(io)?;
     recovery_inventory.save(pool).await.map_err(io)?;
     report.listed = recovery_inventory.into_listed(&notes);
-    for scan in journals.iter().filter(|scan| !is_notes(scan.path())) {
-        if scan.is_in_backup() {
+    for scan in journals.iter().filter(|scan| !is_notes(&scan.path)) {
+        if scan.is_in_backup {
             // Leave the backup's file unchanged; the store creates a new journal.
-            ring.unlink(scan.path()).await.map_err(io)?;
+            ring.unlink(&scan.path).await.map_err(io)?;
         } else {
-            scan.empty().await?;
+            scan.empty(ring, pool).await?;
         }
     }
     let mut copies = journals
         .iter()
-        .filter(|scan| is_salvage(scan.path()))
+        .filter(|scan| is_salvage(&scan.path))
         .peekable();
     if copies.peek().is_some() {
         for scan in copies {
-            ring.unlink_if_there(scan.path()).await.map_err(io)?;
+            ring.unlink_if_there(&scan.path).await.map_err(io)?;
         }
         // The logs may be truncated from now on, so a salvage file must not reappear and restore
         // truncated data.
@@ -191,7 +209,7 @@ async fn keep_entries(
     ring: &Ring,
     pool: &ExtentPool,
     recovery_inventory: &RecoveryInventory<'_>,
-    journals: &[JournalScan],
+    journals: &[ScannedJournal],
     offline: &[(PartitionKey, OpenError)],
 ) -> Result<(), RecoveryError> {
     if offline.is_empty() {
@@ -205,8 +223,8 @@ async fn keep_entries(
     let mut number = salvage::next_number(ring, data_dir, SALVAGE_SHARD);
     for scan in journals {
         let to = salvage::path(data_dir, SALVAGE_SHARD, number);
-        let journal = scan.path();
-        let before = scan.sequence();
+        let journal = &scan.path;
+        let before = scan.sequence;
         let wanted =
             |entry: &EntryHeader| is_offline(entry) && recovery_inventory.counts(journal, entry);
         number += salvage::copy(ring, pool, journal, &to, before, wanted)

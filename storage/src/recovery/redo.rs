@@ -1,46 +1,52 @@
 //! Replays the data of journal entries into the segments. Shell.
 //!
-//! Many commits are buffered and then written by partition, several partitions at a time. The
-//! writes use the page cache, because entries are not aligned, and are synced before the first
-//! direct read. A partition whose files are unusable stays offline, and the others continue.
+//! Many commits are buffered and then written by partition, many partitions at a time on all
+//! workers. The writes use the page cache, because entries are not aligned, and are synced before
+//! the first direct read. A partition whose files are unusable stays offline, and the others
+//! continue.
 
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
 use super::inventory::RecoveryInventory;
-use super::journal_scan::{JournalScan, ScannedCommit};
-use super::{PartitionKey, RecoveryReport, Topics};
+use super::read_ahead::Batch;
+use super::workers::Workers;
+use super::{PartitionKey, RecoveryReport, Topics, is_notes};
 use crate::journal::format::EntryHeader;
 use crate::log::partition_dir::{has_log, repair_in_progress};
 use crate::log::snapshot::RecoveryPoint;
 use crate::log::tail_scan::DurableEnd;
 use crate::log::{Covered, OpenError, adopt_dir, covered, directory, is_full};
+use protocol::types::Uuid;
 use runtime::extent::{ExtentPool, ExtentSlice};
 use runtime::ring::{FileOptions, Ring, WriteSync, is_shortage};
-use runtime::tasks;
 
 /// Partitions that are written concurrently, so that their syncs are batched.
 const AT_ONCE: usize = 512;
-/// Kernel worker threads, for the syncs that are not batched.
-const THREADS: u32 = 64;
 /// The memory limit for buffered commits. It is large enough that each partition is usually written
 /// once.
 const HELD_BYTES_MAX: usize = 512 << 20;
 
 /// Entries of one partition, in order, and what they carry.
-type Held = Vec<(EntryHeader, ExtentSlice)>;
+type Appends = Vec<(EntryHeader, ExtentSlice)>;
+
+struct HeldEntry {
+    header: EntryHeader,
+    bytes: ExtentSlice,
+    /// Its journal was written without syncs.
+    is_relaxed: bool,
+}
 
 pub(super) struct Redo<'a> {
-    ring: &'a Ring,
-    pool: &'a ExtentPool,
-    data_dir: &'a Path,
+    workers: &'a Workers<'a>,
     topics: Topics<'a>,
     recovery_inventory: &'a RecoveryInventory<'a>,
     targets: BTreeMap<PartitionKey, Target>,
     /// What was read and is not written yet.
-    held: BTreeMap<PartitionKey, Held>,
+    held: BTreeMap<PartitionKey, Vec<HeldEntry>>,
     held_bytes: usize,
+    commits: u64,
     entries: u64,
     skipped: u64,
     bytes: u64,
@@ -57,6 +63,26 @@ pub(super) struct Touched {
 }
 
 impl Touched {
+    /// Takes note of entries, and returns those that have to be written; `None` if all are notes.
+    fn apply(&mut self, held: Vec<HeldEntry>) -> Option<Appends> {
+        let mut appends = None;
+        for entry in held {
+            let header = entry.header;
+            if !entry.is_relaxed || header.is_note() {
+                self.durable.note(&header);
+            }
+            if header.is_note() {
+                continue;
+            }
+            self.has_appends = true;
+            let appends: &mut Appends = appends.get_or_insert_default();
+            if header.segment_base >= self.covered.segments_before {
+                appends.push((header, entry.bytes));
+            }
+        }
+        appends
+    }
+
     /// The note that preserves the partition's durable end once the journals are emptied, unless
     /// its files already record it. Only the first open checks that the files are complete.
     pub(super) fn note(&self, key: &PartitionKey) -> Option<EntryHeader> {
@@ -81,156 +107,133 @@ enum Target {
     Offline(OpenError),
 }
 
+/// A partition whose directory has to be found or made.
+struct NewTarget {
+    dir: PathBuf,
+    topic_id: Uuid,
+    /// The inventory says that it must have files.
+    is_listed: bool,
+}
+
 impl<'a> Redo<'a> {
     pub(super) fn new(
-        ring: &'a Ring,
-        pool: &'a ExtentPool,
-        data_dir: &'a Path,
+        workers: &'a Workers<'a>,
         topics: Topics<'a>,
         recovery_inventory: &'a RecoveryInventory<'a>,
     ) -> Self {
-        ring.allow_threads(THREADS);
-        if let Err(error) = ring.enable_sync_batching(data_dir) {
-            tracing::debug!("cannot batch syncs; syncing files individually: {error}");
-        }
         Self {
-            ring,
-            pool,
-            data_dir,
+            workers,
             topics,
             recovery_inventory,
             targets: BTreeMap::default(),
             held: BTreeMap::default(),
             held_bytes: 0,
+            commits: 0,
             entries: 0,
             skipped: 0,
             bytes: 0,
         }
     }
 
-    /// Replays one commit of a journal.
-    pub(super) async fn commit(
-        &mut self,
-        commit: &ScannedCommit,
-        journal: &JournalScan,
-    ) -> io::Result<()> {
-        let entries = commit
-            .entries()
-            .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
-        for (header, bytes) in entries {
-            if self.recovery_inventory.counts(journal.path(), &header) {
-                self.entry(&header, bytes, journal.is_relaxed()).await?;
+    /// Replays the next commits of a journal.
+    pub(super) async fn replay(&mut self, journal: &Path, batch: Batch) -> io::Result<()> {
+        for commit in batch.commits {
+            self.commits += u64::from(!is_notes(journal));
+            let entries = commit
+                .entries()
+                .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
+            for (header, bytes) in entries {
+                if self.recovery_inventory.counts(journal, &header) {
+                    self.hold(&header, bytes, batch.is_relaxed);
+                }
             }
+            self.held_bytes += commit.len();
         }
-        self.held_bytes += commit.len();
         if self.held_bytes > HELD_BYTES_MAX {
             self.write_held().await?;
         }
         Ok(())
     }
 
-    async fn entry(
-        &mut self,
-        header: &EntryHeader,
-        bytes: ExtentSlice,
-        relaxed: bool,
-    ) -> io::Result<()> {
+    fn hold(&mut self, header: &EntryHeader, bytes: ExtentSlice, is_relaxed: bool) {
         self.entries += 1;
         let key = PartitionKey {
             topic_id: header.topic_id,
             partition: header.partition,
         };
-        if !self.targets.contains_key(&key) {
-            let target = self.touch(&key).await?;
-            self.targets.insert(key.clone(), target);
-        }
-        let touched = match self.targets.get_mut(&key) {
-            Some(Target::Touched(touched)) => touched,
-            Some(Target::Offline(_)) => return Ok(()),
-            Some(Target::Deleted) | None => {
-                self.skipped += 1;
-                return Ok(());
+        self.held.entry(key).or_default().push(HeldEntry {
+            header: *header,
+            bytes,
+            is_relaxed,
+        });
+    }
+
+    /// Decides how the held partitions that are new are handled.
+    async fn add_targets(&mut self) -> io::Result<()> {
+        let (mut keys, mut new) = (Vec::new(), Vec::new());
+        for key in self.held.keys() {
+            if self.targets.contains_key(key) {
+                continue;
             }
-        };
-        if !relaxed || header.is_note() {
-            touched.durable.note(header);
+            let Some(topic) = (self.topics.name_of)(key.topic_id) else {
+                let target = self.target_of_unknown_topic(key);
+                self.targets.insert(key.clone(), target);
+                continue;
+            };
+            let data_dir = self.recovery_inventory.data_dir();
+            keys.push(key.clone());
+            new.push(NewTarget {
+                dir: directory::partition_path(data_dir, &topic, key.partition),
+                topic_id: key.topic_id,
+                is_listed: self.recovery_inventory.lists(key),
+            });
         }
-        if header.is_note() {
-            return Ok(());
-        }
-        touched.has_appends = true;
-        let held = self.held.entry(key).or_default();
-        if header.segment_base >= touched.covered.segments_before {
-            self.bytes += bytes.len() as u64;
-            held.push((*header, bytes));
+        // One at a time on each worker: its blocking calls cannot wait for a free descriptor.
+        let targets = self.workers.map(new, 1, touch).await;
+        for (key, target) in keys.into_iter().zip(targets) {
+            self.targets.insert(key, target?);
         }
         Ok(())
     }
 
-    /// Finds or makes the directory of a partition.
-    async fn touch(&self, key: &PartitionKey) -> io::Result<Target> {
-        let Some(topic) = (self.topics.name_of)(key.topic_id) else {
-            // Deleting a partition removes it from the inventory.
-            if (self.topics.is_deleted)(key.topic_id) || !self.recovery_inventory.lists(key) {
-                return Ok(Target::Deleted);
-            }
-            let what = format!("the metadata does not know the topic {}", key.topic_id);
-            return Ok(Target::Offline(OpenError::Io {
-                path: self.data_dir.to_owned(),
-                source: io::Error::new(io::ErrorKind::NotFound, what),
-            }));
-        };
-        let dir = directory::partition_path(self.data_dir, &topic, key.partition);
-        match self.reason_to_skip(key, &dir) {
-            Ok(None) => {}
-            Ok(Some(repair_error)) => return Ok(Target::Offline(repair_error)),
-            Err(source) if affects_all_partitions(&source) => return Err(source),
-            Err(source) => return Ok(Target::Offline(OpenError::Io { path: dir, source })),
+    fn target_of_unknown_topic(&self, key: &PartitionKey) -> Target {
+        // Deleting a partition removes it from the inventory.
+        if (self.topics.is_deleted)(key.topic_id) || !self.recovery_inventory.lists(key) {
+            return Target::Deleted;
         }
-        let adopted = match adopt_dir(self.ring, self.pool, &dir, key.topic_id).await {
-            Ok(()) => covered(self.ring, &dir).await,
-            Err(error) => Err(error),
-        };
-        match adopted {
-            Ok(covered) => Ok(Target::Touched(Touched {
-                dir,
-                covered,
-                has_appends: false,
-                durable: DurableEnd::default(),
-            })),
-            Err(source) if affects_all_partitions(&source) => Err(source),
-            Err(source) => Ok(Target::Offline(OpenError::Io { path: dir, source })),
-        }
-    }
-
-    /// Returns the reason, if any, why the journals must not be replayed into this directory.
-    fn reason_to_skip(&self, key: &PartitionKey, dir: &Path) -> io::Result<Option<OpenError>> {
-        let repair_error = repair_in_progress(self.ring, dir)?;
-        if repair_error.is_some()
-            || !self.recovery_inventory.lists(key)
-            || has_log(self.ring, dir, key.topic_id)?
-        {
-            return Ok(repair_error);
-        }
-        let path = dir.to_owned();
-        Ok(Some(OpenError::Missing { path }))
+        let what = format!("the metadata does not know the topic {}", key.topic_id);
+        Target::Offline(OpenError::Io {
+            path: self.recovery_inventory.data_dir().to_owned(),
+            source: io::Error::new(io::ErrorKind::NotFound, what),
+        })
     }
 
     /// Writes what is held, durably.
     async fn write_held(&mut self) -> io::Result<()> {
+        self.add_targets().await?;
         self.held_bytes = 0;
-        let mut writes = Vec::new();
+        let (mut keys, mut writes) = (Vec::new(), Vec::new());
         for (key, held) in std::mem::take(&mut self.held) {
-            if let Some(Target::Touched(touched)) = self.targets.get(&key) {
-                writes.push((key, touched.dir.clone(), held));
+            match self.targets.get_mut(&key) {
+                Some(Target::Touched(touched)) => {
+                    let Some(appends) = touched.apply(held) else {
+                        continue;
+                    };
+                    let bytes = appends.iter().map(|(_, bytes)| bytes.len() as u64);
+                    self.bytes += bytes.sum::<u64>();
+                    writes.push((touched.dir.clone(), appends));
+                    keys.push(key);
+                }
+                Some(Target::Offline(_)) => {}
+                Some(Target::Deleted) | None => self.skipped += held.len() as u64,
             }
         }
-        let ring = self.ring.clone();
-        let write_one = move |(key, dir, held): (PartitionKey, PathBuf, Held)| {
-            let ring = ring.clone();
-            async move { (key, write(&ring, &dir, &held).await) }
+        let at_once = AT_ONCE.div_ceil(self.workers.count());
+        let write_one = |ring: Ring, _, (dir, appends): (PathBuf, Appends)| async move {
+            write(&ring, &dir, &appends).await
         };
-        for (key, written) in tasks::for_each(writes, AT_ONCE, write_one).await {
+        let results = self.workers.map(writes, at_once, write_one).await;
+        for (key, written) in keys.into_iter().zip(results) {
             match written {
                 Ok(()) => {}
                 Err((_, source)) if affects_all_partitions(&source) => return Err(source),
@@ -247,6 +250,7 @@ impl<'a> Redo<'a> {
     /// Writes the remaining entries and fills in the report.
     pub(super) async fn finish(mut self, report: &mut RecoveryReport) -> io::Result<Outcome> {
         self.write_held().await?;
+        report.commits = self.commits;
         report.entries = self.entries;
         report.skipped_entries = self.skipped;
         report.bytes = self.bytes;
@@ -262,10 +266,38 @@ impl<'a> Redo<'a> {
     }
 }
 
+/// Finds or makes the directory of a partition.
+async fn touch(ring: Ring, pool: ExtentPool, new: NewTarget) -> io::Result<Target> {
+    match try_touch(&ring, &pool, &new).await {
+        Err(source) if !affects_all_partitions(&source) => {
+            let path = new.dir;
+            Ok(Target::Offline(OpenError::Io { path, source }))
+        }
+        touched => touched,
+    }
+}
+
+async fn try_touch(ring: &Ring, pool: &ExtentPool, new: &NewTarget) -> io::Result<Target> {
+    let dir = new.dir.clone();
+    if let Some(repair_error) = repair_in_progress(ring, &dir)? {
+        return Ok(Target::Offline(repair_error));
+    }
+    if new.is_listed && !has_log(ring, &dir, new.topic_id)? {
+        return Ok(Target::Offline(OpenError::Missing { path: dir }));
+    }
+    adopt_dir(ring, pool, &dir, new.topic_id).await?;
+    Ok(Target::Touched(Touched {
+        covered: covered(ring, &dir).await?,
+        dir,
+        has_appends: false,
+        durable: DurableEnd::default(),
+    }))
+}
+
 /// Durably writes the entries of one partition and syncs its directory. An error includes the path
 /// that failed.
-async fn write(ring: &Ring, dir: &Path, held: &Held) -> Result<(), (PathBuf, io::Error)> {
-    for entries in held.chunk_by(|(a, _), (b, _)| a.segment_base == b.segment_base) {
+async fn write(ring: &Ring, dir: &Path, appends: &Appends) -> Result<(), (PathBuf, io::Error)> {
+    for entries in appends.chunk_by(|(a, _), (b, _)| a.segment_base == b.segment_base) {
         let path = directory::segment_path(dir, entries[0].0.segment_base);
         let written = write_segment(ring, &path, entries).await;
         written.map_err(|error| (path, error))?;

@@ -1,0 +1,109 @@
+//! Scans several journals at once, and delivers their commits as a scan of one after the other
+//! would. The order matters, because journals of different shard counts may have entries of the same
+//! partition. Shell.
+
+use std::collections::VecDeque;
+use std::path::PathBuf;
+
+use async_channel::{Receiver, Sender};
+
+use super::RecoveryError;
+use super::journal_scan::{JournalScan, ScannedCommit, ScannedJournal};
+use super::workers::Workers;
+use runtime::extent::ExtentPool;
+use runtime::ring::Ring;
+use runtime::tasks::Task;
+
+/// Commits are handed over in batches of at least this size, and at most one commit more.
+const BATCH_BYTES: usize = 1 << 20;
+/// The batches that one scan may queue: the live half of a journal of the default size.
+const BATCHES_MAX: usize = 32;
+/// Journals that are scanned at once. With the two limits above, this bounds the memory.
+const SCANS_MAX: usize = 8;
+
+/// Consecutive commits of one journal.
+pub(super) struct Batch {
+    pub(super) commits: Vec<ScannedCommit>,
+    /// The writer acknowledged before syncing, so the entries' durable offsets cannot be trusted.
+    pub(super) is_relaxed: bool,
+}
+
+/// The scan of one journal. Dropping it ends the scan.
+pub(super) struct RunningScan {
+    pub(super) path: PathBuf,
+    batches: Receiver<Batch>,
+    end: Task<Result<ScannedJournal, RecoveryError>>,
+}
+
+impl RunningScan {
+    /// The next commits; `None` after the last, or after an error, which [`Self::end`] returns.
+    pub(super) async fn next(&self) -> Option<Batch> {
+        self.batches.recv().await.ok()
+    }
+
+    pub(super) async fn end(self) -> Result<ScannedJournal, RecoveryError> {
+        self.end.await
+    }
+}
+
+/// Yields the scans of journals in order, and starts the following ones early.
+pub(super) struct ReadAhead<'a> {
+    workers: &'a Workers<'a>,
+    waiting: std::iter::Enumerate<std::vec::IntoIter<PathBuf>>,
+    running: VecDeque<RunningScan>,
+}
+
+impl<'a> ReadAhead<'a> {
+    pub(super) fn new(workers: &'a Workers<'a>, paths: Vec<PathBuf>) -> Self {
+        Self {
+            workers,
+            waiting: paths.into_iter().enumerate(),
+            running: VecDeque::new(),
+        }
+    }
+}
+
+impl Iterator for ReadAhead<'_> {
+    type Item = RunningScan;
+
+    fn next(&mut self) -> Option<RunningScan> {
+        let scans = self.workers.count().min(SCANS_MAX);
+        for (number, path) in self.waiting.by_ref().take(scans - self.running.len()) {
+            let (sender, batches) = async_channel::bounded(BATCHES_MAX);
+            let journal = path.clone();
+            let job = move |ring, pool| scan(ring, pool, journal, sender);
+            let end = self.workers.spawn(number, job);
+            self.running.push_back(RunningScan { path, batches, end });
+        }
+        self.running.pop_front()
+    }
+}
+
+/// Sends the live commits of a journal, and checks its end.
+async fn scan(
+    ring: Ring,
+    pool: ExtentPool,
+    path: PathBuf,
+    batches: Sender<Batch>,
+) -> Result<ScannedJournal, RecoveryError> {
+    let mut scan = JournalScan::open(&ring, &pool, &path).await?;
+    loop {
+        let (mut commits, mut bytes) = (Vec::new(), 0);
+        while bytes < BATCH_BYTES
+            && let Some(commit) = scan.next().await?
+        {
+            bytes += commit.len();
+            commits.push(commit);
+        }
+        let batch = Batch {
+            commits,
+            is_relaxed: scan.is_relaxed(),
+        };
+        let is_abandoned = batches.send(batch).await.is_err();
+        if is_abandoned || bytes < BATCH_BYTES {
+            break;
+        }
+    }
+    scan.check_end().await?;
+    Ok(scan.into_scanned())
+}
