@@ -56,6 +56,7 @@ fn bench() -> Result<(), Failure> {
             late_tail_bytes_max: 256 << 20,
             durability: Durability::Durable,
             shard: 0,
+            write_budget: None,
         };
         let store = Store::open(ring, pool, options, report.listed).await?;
         let batches = (mib << 20) / batch_bytes / usize::try_from(PARTITIONS)?;

@@ -50,6 +50,7 @@ fn bench() -> Result<(), Failure> {
             late_tail_bytes_max: 256 << 20,
             durability: Durability::Durable,
             shard: 0,
+            write_budget: None,
         };
         let store = Store::open(ring, pool.clone(), options, Arc::default()).await?;
         let mut out = std::io::stdout();

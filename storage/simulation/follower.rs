@@ -225,6 +225,7 @@ impl Engine {
             late_tail_bytes_max: 256 << 10,
             durability: Durability::Durable,
             shard: 0,
+            write_budget: None,
         };
         let listed = Arc::clone(&report.listed);
         let store = Store::open(self.ring.clone(), self.pool.clone(), options, listed).await;

@@ -117,6 +117,7 @@ pub(crate) fn run(plan: &Plan, pool: &ExtentPool) -> Report {
         configs: plan.logs.iter().map(|(config, _)| *config).collect(),
         journal_bytes: plan.journal_bytes,
         tail_bytes_max: plan.tail_bytes_max,
+        writes_per_second: plan.writes_per_second,
         counts: RefCell::default(),
     });
     for process in &plan.processes {

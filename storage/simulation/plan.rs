@@ -1,5 +1,6 @@
 //! The plan of a seed: the sequence of processes, and the configuration of the logs. Pure.
 
+use std::num::NonZeroU32;
 use storage::journal::JOURNAL_BYTES_MIN;
 use storage::log::LogConfig;
 use storage::log::retention::Retention;
@@ -65,6 +66,7 @@ pub(crate) struct Plan {
     pub(crate) journal_bytes: u64,
     pub(crate) tail_bytes_max: usize,
     pub(crate) random: Random,
+    pub(crate) writes_per_second: Option<NonZeroU32>,
 }
 
 impl Plan {
@@ -83,6 +85,7 @@ impl Plan {
             journal_bytes: JOURNAL_BYTES_MIN + random.between((0, 64)) * 4096,
             tail_bytes_max: random.choose(&[64 << 10, 256 << 10, 4 << 20]),
             random: random.fork(),
+            writes_per_second: NonZeroU32::new(random.choose(&[0, 0, 0, 200, 2_000])),
         }
     }
 }

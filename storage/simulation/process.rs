@@ -4,6 +4,7 @@
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::future::poll_fn;
+use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
 use std::pin::{Pin, pin};
 use std::rc::{Rc, Weak};
@@ -18,7 +19,7 @@ use runtime::ring::Ring;
 use runtime::tasks::{self, Scheduler};
 use storage::log::{Log, LogConfig, OpenError};
 use storage::recovery::{ListedPartition, RecoveryError, Topics, recover};
-use storage::store::{Durability, Store, StoreError, StoreOptions};
+use storage::store::{Durability, Store, StoreError, StoreOptions, WriteBudget};
 
 use super::Counts;
 use super::check;
@@ -42,6 +43,7 @@ pub(crate) struct History {
     pub(crate) configs: Vec<LogConfig>,
     pub(crate) journal_bytes: u64,
     pub(crate) tail_bytes_max: usize,
+    pub(crate) writes_per_second: Option<NonZeroU32>,
     pub(crate) counts: RefCell<Counts>,
 }
 
@@ -203,6 +205,8 @@ impl Process {
                 return Err(Violation::new("RecoveryIsIdempotent", detail).into());
             }
         }
+        let rate = self.history.writes_per_second;
+        let write_budget = rate.map(|rate| Arc::new(WriteBudget::new(rate)));
         for shard in 0..plan.shards {
             let options = StoreOptions {
                 data_dir: data_dir(),
@@ -211,6 +215,7 @@ impl Process {
                 late_tail_bytes_max: 2 * self.history.tail_bytes_max,
                 durability: Durability::Durable,
                 shard,
+                write_budget: write_budget.clone(),
             };
             let listed = self.listed.borrow().clone();
             let store = Store::open(self.ring.clone(), self.pool.clone(), options, listed).await;

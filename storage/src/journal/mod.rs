@@ -22,6 +22,7 @@ use thiserror::Error;
 
 use self::format::{FormatError, PAGE_BYTES, SUPERBLOCKS_BYTES, Superblock};
 use self::prewrite::Prewriter;
+pub(crate) use self::prewrite::WRITE_BYTES_MAX as PREWRITE_BYTES_MAX;
 use self::space::{GROWTH_MAX, JournalSpace};
 use self::staging::Staging;
 use crate::units::to_usize;
@@ -30,6 +31,9 @@ use runtime::ring::{File, FileOptions, Ring, WriteSync};
 
 /// The minimum size of a journal.
 pub const JOURNAL_BYTES_MIN: u64 = SUPERBLOCKS_BYTES + JournalSpace::REGION_BYTES_MIN;
+
+/// A write of zeros repeats a block of this size. A larger one would cost an idle shard a huge page.
+const ZEROS_BYTES: usize = 32 * 1024;
 
 /// Why a journal cannot be used.
 #[derive(Debug, Error)]
@@ -244,16 +248,15 @@ impl Journal {
     }
 
     /// Grows the file if the last checkpoint found many logs with little data each, to allow up to
-    /// `most` live bytes. Returns the additional live bytes. The space is a tenth of what as many
-    /// segments preallocate.
+    /// `most` live bytes. The space is a tenth of what as many segments preallocate.
     ///
     /// # Errors
     /// There is not enough space. The journal is unchanged.
-    pub(crate) async fn grow_for(&self, logs: usize, most: u64) -> io::Result<u64> {
+    pub(crate) async fn grow_for(&self, logs: usize, most: u64) -> io::Result<()> {
         let before = self.space.borrow().lap_bytes();
         let wanted = self.space.borrow().wanted_lap_bytes(logs, 2 * most);
         let Some(wanted) = wanted else {
-            return Ok(0);
+            return Ok(());
         };
         let end = SUPERBLOCKS_BYTES + before;
         if let Err(error) = self.extend_file(end, wanted - before).await {
@@ -265,7 +268,7 @@ impl Journal {
             wanted >> 20
         );
         self.space.borrow_mut().lengthen(wanted);
-        Ok((wanted - before) / 2)
+        Ok(())
     }
 
     async fn extend_file(&self, end: u64, bytes: u64) -> io::Result<()> {
@@ -277,27 +280,39 @@ impl Journal {
         self.space.borrow().wants_checkpoint()
     }
 
+    /// The live bytes at which a checkpoint begins.
+    pub(crate) fn live_bytes_at_checkpoint(&self) -> u64 {
+        self.space.borrow().lap_bytes() / 2
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.space.borrow().live_bytes() == 0
     }
 
-    /// Writes the next zeros ahead of the head; returns whether more are wanted now.
-    pub(crate) async fn prewrite(&self) -> io::Result<bool> {
+    /// Writes the next zeros ahead of the head, if any are wanted.
+    pub(crate) async fn prewrite(&self) -> io::Result<()> {
         let (head, lap_bytes) = self.head_in_lap();
         let Some(range) = self.prewriter.next(head, lap_bytes) else {
-            return Ok(false);
+            return Ok(());
         };
         let bytes = to_usize(range.end - range.start);
-        let mut zeros = self.pool.allocate(bytes);
-        let _all = zeros.append(&vec![0; bytes]);
+        let mut block = self.pool.allocate(ZEROS_BYTES);
+        while block.remaining() > 0 {
+            block.append(&[0; to_usize(PAGE_BYTES)]);
+        }
+        let starts = (0..bytes).step_by(ZEROS_BYTES);
+        let zeros = starts.map(|start| block.slice(0..ZEROS_BYTES.min(bytes - start)));
         let position = SUPERBLOCKS_BYTES + range.start;
         let written = self
             .ring
-            .write_at(&self.file, vec![zeros.freeze()], position, WriteSync::None)
+            .write_at(&self.file, zeros, position, WriteSync::None)
             .await;
         self.prewriter.written();
-        written?;
-        Ok(self.wants_prewrite())
+        written
+    }
+
+    pub(crate) fn needs_prewrite_soon(&self) -> bool {
+        self.prewriter.is_nearly_overtaken(self.head_in_lap().0)
     }
 
     pub(crate) fn wants_prewrite(&self) -> bool {

@@ -12,7 +12,9 @@ use runtime::event::Event;
 
 /// How far ahead of the head zeros are written. A nearly idle broker writes no more than this.
 const AHEAD_BYTES: u64 = 16 * 1024 * 1024;
-const WRITE_BYTES_MAX: u64 = 1024 * 1024;
+/// With fewer zeros ahead of the head, a commit may soon overtake them.
+const AHEAD_BYTES_MIN: u64 = 2 * WRITE_BYTES_MAX;
+pub(crate) const WRITE_BYTES_MAX: u64 = 1024 * 1024;
 
 /// The progress of prewriting. All positions are offsets in the region.
 #[derive(Debug)]
@@ -73,6 +75,11 @@ impl Prewriter {
     pub(crate) fn wants_more(&self, head: u64, lap_bytes: u64) -> bool {
         let start = self.done_to.get();
         start < lap_bytes && start < head + AHEAD_BYTES
+    }
+
+    /// Whether the next zeros should not be postponed.
+    pub(crate) fn is_nearly_overtaken(&self, head: u64) -> bool {
+        self.done_to.get() < head + AHEAD_BYTES_MIN
     }
 
     /// Every page of the laps has been written.

@@ -112,7 +112,9 @@ impl JournalSpace {
     pub fn wanted_lap_bytes(&self, logs: usize, most: u64) -> Option<u64> {
         let most = most.min(self.region_bytes) / PAGE_BYTES * PAGE_BYTES;
         let wanted = (2 * LOG_BYTES * logs as u64).min(most);
-        (wanted > self.lap_bytes / 2 * 3).then_some(wanted)
+        // Each step costs an allocation and a sync, so only the last step may be small.
+        let step_part = if wanted == most { 4 } else { 2 };
+        (wanted > self.lap_bytes + self.lap_bytes / step_part).then_some(wanted)
     }
 
     /// Lengthens this and all later laps. This never reduces the free room.
@@ -194,6 +196,12 @@ impl JournalSpace {
     }
 }
 
+/// Whether a checkpoint of `logs` logs finds too little data in each, with laps of so many bytes.
+#[must_use]
+pub(crate) fn has_many_logs(logs: usize, lap_bytes: u64) -> bool {
+    2 * LOG_BYTES * logs as u64 > lap_bytes / 2 * 3
+}
+
 /// The room in the journal that a batch of so many bytes needs to enter a log, at most: its entry, and
 /// the note that the next checkpoint may make of the log.
 #[must_use]
@@ -235,6 +243,19 @@ mod tests {
         let mut space = JournalSpace::new(REGION, REGION, REGION - PAGE_BYTES);
         assert_eq!(space.allocate(PAGE_BYTES), REGION - PAGE_BYTES);
         assert_eq!(space.allocate(PAGE_BYTES), REGION);
+    }
+
+    #[test]
+    fn journals_grow_for_ten_thousand_partitions_on_any_number_of_shards() {
+        const LAP: u64 = 64 << 20;
+        // The default tail memory of each shard, with 24 GiB of memory.
+        for (shards, tail_mib, lap_mib) in [(1, 256, 1024), (16, 32, 128), (64, 24, 96)] {
+            let space = JournalSpace::new(GROWTH_MAX * LAP, LAP, 0);
+            let wanted = space.wanted_lap_bytes(10_000 / shards, 4 * (tail_mib << 20));
+            assert_eq!(wanted, Some(lap_mib << 20), "{shards} shards");
+            assert!(has_many_logs(10_000 / shards, LAP));
+        }
+        assert!(!has_many_logs(48, LAP));
     }
 
     #[test]

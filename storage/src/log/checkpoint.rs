@@ -28,6 +28,9 @@ use runtime::ring::FileOptions;
 /// during any one checkpoint, and a recovery point for each would be most of the work.
 const NOTE_REPEATS: u8 = 16;
 
+/// What a recovery point counts as in the write budget: the index and the snapshot, with their syncs.
+const POINT_OPERATIONS: u64 = 4;
+
 /// The state of a checkpoint's request for a capture.
 #[derive(Debug, Default)]
 pub(super) enum Capture {
@@ -244,6 +247,7 @@ impl Log {
             aborted,
         } = files;
         let base = point.segment_base;
+        self.store.wait_to_write(POINT_OPERATIONS).await;
         self.save_index(base, &index, None).await?;
         self.save_aborted(base, &aborted).await?;
         let has_epochs = self.save_epochs().await?;

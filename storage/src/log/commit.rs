@@ -12,6 +12,7 @@ use crate::journal::staging::Staging;
 use crate::log::segment::{PageWrite, Segment};
 use crate::log::state::{Note, State};
 use crate::log::{Log, is_full};
+use crate::store::OPERATION_BYTES;
 use crate::units::page_floor;
 
 /// The minimum size of a separate write of whole pages. 1 MiB showed no clear gain.
@@ -186,7 +187,12 @@ impl Log {
             return None;
         }
         for segment in state.segments.range_mut(first..) {
-            if let Some(write) = segment.take_pages(segment.gathered, bytes_min) {
+            let mut end = segment.gathered;
+            if bytes_min > 1 && self.store.has_write_budget() {
+                // The rest would count as a whole operation.
+                end -= end.saturating_sub(segment.issued) % OPERATION_BYTES;
+            }
+            if let Some(write) = segment.take_pages(end, bytes_min) {
                 return Some((segment.base_offset, write));
             }
         }

@@ -16,7 +16,7 @@ use futures_lite::future::zip;
 use crate::log::partition_dir::make_dir;
 use crate::log::segment::PageWrite;
 use crate::log::{LogId, directory};
-use crate::store::{OpenFile, Store};
+use crate::store::{OpenFile, Store, operations_of};
 use crate::units::page_floor;
 use runtime::event::Event;
 use runtime::extent::{ExtentPool, ExtentSlice, PAGE_BYTES};
@@ -26,6 +26,9 @@ use runtime::ring::{File, FileOptions, Ring, WriteSync};
 /// the CPU with batches of 16 KiB). The step grows with the segment, within these bounds.
 const GROW_BYTES_MIN: u64 = 1024 * 1024;
 const GROW_BYTES_MAX: u64 = 64 * 1024 * 1024;
+
+/// What the syncs for a new segment file count as in the write budget.
+const NEW_FILE_OPERATIONS: u64 = 2;
 
 /// A partition's directory, created together with its first file.
 #[derive(Debug)]
@@ -170,6 +173,7 @@ impl SegmentWriter {
     /// Creates the file. No step holds a descriptor while it waits for another, because writers
     /// could deadlock when few are left.
     async fn make(&self, store: &Store) -> io::Result<()> {
+        store.count_writes(NEW_FILE_OPERATIONS);
         self.dir.ensure(store).await?;
         self.open(store).await?;
         store.ring.sync_dir(&self.dir.path).await?;
@@ -267,6 +271,12 @@ impl SegmentWriter {
         let apart = write.range.start < fresh_from && sync == WriteSync::None;
         let (first, others) = write.slices.split_at(usize::from(apart));
         let others_at = write.range.start + if apart { PAGE_BYTES as u64 } else { 0 };
+        let operations = |slices: &[ExtentSlice]| {
+            operations_of(slices.iter().map(|slice| slice.disk_len() as u64).sum())
+        };
+        store
+            .wait_to_write(operations(first) + operations(others))
+            .await;
         loop {
             let written = match self.file(store).await {
                 Ok(file) => {
@@ -324,11 +334,13 @@ impl SegmentWriter {
     pub(crate) async fn finish(&self, store: &Store, bytes: u64) -> io::Result<()> {
         let file = self.file(store).await?;
         store.ring.truncate(&file, bytes).await?;
+        store.count_writes(1);
         store.ring.sync_all(&file).await
     }
 
     pub(crate) async fn sync(&self, store: &Store) -> io::Result<()> {
         let file = self.file(store).await?;
+        store.count_writes(1);
         store.ring.sync_data(&file).await
     }
 }

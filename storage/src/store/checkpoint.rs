@@ -9,6 +9,7 @@ use async_lock::Semaphore;
 
 use super::{Events, Store, StoreError};
 use crate::journal::format::EntryHeader;
+use crate::journal::space::has_many_logs;
 use crate::journal::{self, JournalMark};
 use crate::log::{FLUSH_BYTES_MIN, Log, is_full};
 use crate::recovery::salvage;
@@ -23,6 +24,9 @@ const LOGS_AT_ONCE_MAX: usize = 512;
 /// One write is in flight per this many concurrent logs, because a commit queues behind everything
 /// already submitted to the disk.
 const LOGS_PER_WRITE: usize = 64;
+/// The concurrent logs while writes wait for the budget. A log's direct writes wait from its capture
+/// until its turn to write, which then takes long.
+const LOGS_AT_ONCE_AT_LIMIT: usize = 4;
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// When the journal grows for many logs, its live bytes are limited to this multiple of the tail
 /// memory.
@@ -40,7 +44,7 @@ pub(super) async fn run(store: Weak<Store>, events: Rc<Events>) {
             return;
         };
         store.checkpoint_requested.set(false);
-        if let Err(error) = store.checkpoint().await {
+        if let Err(error) = store.checkpoint_within_budget().await {
             // Nothing is lost, because the journal keeps what the segments lack, but it fills up.
             tracing::error!("shard {}: checkpoint failed: {error}", store.options.shard);
             tasks::sleep(RETRY_AFTER).await;
@@ -60,18 +64,29 @@ impl Store {
         self.events.checkpoint.notify();
     }
 
-    /// Flushes every log with entries in the journal, then releases those entries.
+    /// Flushes every log with entries in the journal, then releases those entries. Does not wait
+    /// for the write budget.
     ///
     /// # Errors
     /// A log could not be flushed, or the journal failed. The journal keeps its entries.
     pub async fn checkpoint(&self) -> io::Result<()> {
+        let _urgent = self.writes.urgent();
+        self.checkpoint_within_budget().await
+    }
+
+    async fn checkpoint_within_budget(&self) -> io::Result<()> {
         let _checkpointing = self.checkpointing.acquire().await;
         if self.failed.get() {
             return Err(io::Error::other("the journal failed")); // its lists are empty, its entries are needed
         }
         let mark = self.journal.mark();
         let logs = self.take_dirty();
-        let unfinished = for_each(logs.clone(), |log, writes| async move {
+        let at_once_max = if self.is_at_write_limit() {
+            LOGS_AT_ONCE_AT_LIMIT
+        } else {
+            LOGS_AT_ONCE_MAX
+        };
+        let unfinished = for_each(logs.clone(), at_once_max, |log, writes| async move {
             log.checkpoint(&writes).await
         })
         .await;
@@ -99,6 +114,7 @@ impl Store {
         self.release(mark).await?;
         let left = logs.iter().filter(|log| !log.is_deleted()).count();
         self.grow_journal(left).await;
+        self.grow_tails(left);
         Ok(())
     }
 
@@ -107,14 +123,30 @@ impl Store {
     async fn grow_journal(&self, logs: usize) {
         let most = LIVE_TAILS * self.options.tail_bytes_max as u64;
         match self.journal.grow_for(logs, most).await {
-            // Live entries are also in the tails, unless their log had enough data for a flush.
-            Ok(more) => {
-                let unwritten = logs as u64 * FLUSH_BYTES_MIN;
-                self.memory.grow(to_usize(more.min(unwritten)));
+            Ok(()) => {
                 self.events.room.notify();
             }
             Err(error) => tracing::debug!("failed to grow the journal: {error}"),
         }
+    }
+
+    /// Lets the tails hold the live entries of many logs, whether or not the journal has grown.
+    /// Otherwise their memory would be freed by many small writes between the checkpoints.
+    fn grow_tails(&self, logs: usize) {
+        let initial_live = self.options.journal_bytes / 2;
+        if !has_many_logs(logs, self.options.journal_bytes) {
+            return;
+        }
+        let live = self.journal.live_bytes_at_checkpoint();
+        // Live entries are also in the tails, unless their log had enough data for a flush.
+        let unwritten = live.min(logs as u64 * FLUSH_BYTES_MIN);
+        let configured = self.options.tail_bytes_max;
+        let spare = self.options.late_tail_bytes_max.saturating_sub(configured) as u64;
+        let allowed = spare
+            .min(LIVE_TAILS * configured as u64)
+            .max(live.saturating_sub(initial_live));
+        self.memory
+            .grow_to(configured + to_usize(unwritten.min(allowed)));
     }
 
     /// Copies the journal entries of offline logs to a salvage file, so that the journal can be
@@ -162,9 +194,11 @@ impl Store {
             let _checkpointing = self.checkpointing.acquire().await;
             // Keep these logs alive: the journal still needs them, and some have no other owner.
             let _dirty = self.dirty.take();
-            for_each(self.open_logs(), |log, writes| async move {
-                log.close(&writes).await
-            })
+            for_each(
+                self.open_logs(),
+                LOGS_AT_ONCE_MAX,
+                |log, writes| async move { log.close(&writes).await },
+            )
             .await
         };
         if self.failed.get() {
@@ -178,6 +212,7 @@ impl Store {
     }
 
     async fn release(&self, mark: JournalMark) -> io::Result<()> {
+        self.count_writes(1);
         if let Err(error) = self.journal.release(mark).await {
             if is_full(&error) {
                 // The older superblock stays valid, so the journal merely keeps more than it needs.
@@ -218,10 +253,13 @@ impl Store {
 /// the semaphore while it writes.
 async fn for_each<W: Future<Output = io::Result<()>> + 'static>(
     logs: Vec<Rc<Log>>,
+    at_once_max: usize,
     work: impl Fn(Rc<Log>, Rc<Semaphore>) -> W + Clone + 'static,
 ) -> Vec<(Rc<Log>, io::Error)> {
-    let at_once = (logs.len() / LOGS_SHARE).clamp(LOGS_AT_ONCE_MIN, LOGS_AT_ONCE_MAX);
-    let writes = Rc::new(Semaphore::new(at_once / LOGS_PER_WRITE));
+    let at_once = (logs.len() / LOGS_SHARE)
+        .max(LOGS_AT_ONCE_MIN)
+        .min(at_once_max);
+    let writes = Rc::new(Semaphore::new((at_once / LOGS_PER_WRITE).max(1)));
     let try_one = move |log: Rc<Log>| {
         let working = work(Rc::clone(&log), Rc::clone(&writes));
         async move { working.await.err().map(|error| (log, error)) }

@@ -4,7 +4,8 @@
 //!
 //! The path of an append to its acknowledgement:
 //! 1. `Log::append` puts a batch into the tail and calls [`Store::appended`], which lists the log.
-//! 2. [`run`] waits until a commit is due, at least until the end of the turn.
+//! 2. [`run`] waits until a commit is due, at least until the end of the turn, and for the write
+//!    budget (`writes`).
 //! 3. `Store::gather` has each listed log put its pending bytes into the commit (`Log::gather`); large ones go straight to
 //!    the segment, and the journal has only their last, partial page.
 //! 4. `Store::write_commit` writes the journal, durably.
@@ -19,14 +20,16 @@ use std::time::Duration;
 
 use futures_lite::future;
 
-use super::{Events, Store, pace};
-use crate::journal::AllocatedCommit;
+use super::{Events, Store, operations_of, pace};
 use crate::journal::space::entry_bytes;
+use crate::journal::{AllocatedCommit, PREWRITE_BYTES_MAX};
 use crate::log::{Log, QueuedFor, is_full};
 use runtime::clock;
 use runtime::tasks;
 
 const RETRY_AFTER: Duration = Duration::from_millis(500);
+/// How long zeros that are not needed yet are postponed while the write budget is in use.
+const POSTPONE_BY: Duration = Duration::from_millis(100);
 
 /// A commit and the logs that it covers.
 struct Gathered {
@@ -47,6 +50,7 @@ pub(super) async fn run(store: Weak<Store>, events: Rc<Events>) {
             return;
         };
         store.wait_for_more_appends().await;
+        store.wait_to_write(1).await;
         let taken = store.pace.borrow_mut().take();
         store.commit().await;
         store.pace.borrow_mut().committed(taken, clock::monotonic());
@@ -66,11 +70,19 @@ pub(super) async fn run_prewrite(store: Weak<Store>, events: Rc<Events>) {
         let Some(store) = store.upgrade().filter(|store| !store.stopping.get()) else {
             return;
         };
+        if !store.has_spare_writes() && !store.journal.needs_prewrite_soon() {
+            tasks::sleep(POSTPONE_BY).await;
+            continue;
+        }
+        store.wait_to_write(operations_of(PREWRITE_BYTES_MAX)).await;
+        if store.stopping.get() || store.failed.get() {
+            continue;
+        }
         match store.journal.prewrite().await {
             // Pages that were not prewritten are allocated by their commit.
             Err(error) if is_full(&error) => tasks::sleep(RETRY_AFTER).await,
             Err(error) => store.fail(&format!("journal: {error}")),
-            Ok(_) => {}
+            Ok(()) => {}
         }
     }
 }
@@ -132,11 +144,16 @@ impl Store {
             covered,
             notes_count,
         } = gathered;
+        // The first operation was counted before the size was known.
+        self.count_writes(operations_of(commit.bytes()) - 1);
         match self.write_commit(&commit).await {
             Ok(()) => {
+                self.writes.count_commit();
                 self.notes_written(notes_count);
                 self.allowance.borrow_mut().committed(commit.bytes());
-                self.events.flush.notify();
+                if !self.to_flush.borrow().is_empty() {
+                    self.events.flush.notify();
+                }
                 for (log, commits) in covered {
                     log.committed(commits);
                 }
@@ -166,7 +183,7 @@ impl Store {
 
     fn gather(&self) -> Option<Gathered> {
         let mut staging = self.journal.staging();
-        let mut covered = Vec::new();
+        let mut covered = Vec::with_capacity(self.pending.borrow().len());
         let mut notes_count = 0;
         loop {
             let Some(log) = self.pending.borrow_mut().pop_front() else {

@@ -43,8 +43,12 @@ impl Memory {
         self.sealed.borrow_mut().retain(|(log, _)| is_kept(log));
     }
 
-    pub(super) fn grow(&self, more: usize) {
-        self.limit.borrow_mut().grow(more);
+    pub(super) fn is_at_twice_the_limit(&self) -> bool {
+        self.bytes.get() / 2 >= self.limit.borrow().bytes()
+    }
+
+    pub(super) fn grow_to(&self, bytes: usize) {
+        self.limit.borrow_mut().grow_to(bytes);
     }
 }
 

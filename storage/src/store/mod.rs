@@ -16,6 +16,8 @@ mod removal;
 mod set_aside;
 mod space;
 mod tail_limit;
+mod write_budget;
+mod writes;
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeSet, VecDeque};
@@ -32,6 +34,9 @@ use thiserror::Error;
 
 pub(crate) use self::open_files::OpenFile;
 pub use self::set_aside::SetAside;
+pub use self::write_budget::WriteBudget;
+pub(crate) use self::write_budget::{OPERATION_BYTES, operations_of};
+pub use self::writes::WriteCounts;
 
 use self::allowance::Allowance;
 use self::inventory::ShardInventory;
@@ -40,6 +45,7 @@ use self::notes::Notes;
 use self::open_files::OpenFiles;
 use self::pace::Pace;
 use self::space::DiskSpace;
+use self::writes::Writes;
 use crate::inventory::ListedPartition;
 use crate::journal::space::{NOTE_BYTES, append_bytes, entry_bytes};
 use crate::journal::{self, Journal, JournalError, JournalOptions};
@@ -70,6 +76,8 @@ pub struct StoreOptions {
     pub late_tail_bytes_max: usize,
     pub durability: Durability,
     pub shard: u32,
+    /// Shared by all stores of the directory. `None` means no limit.
+    pub write_budget: Option<Arc<WriteBudget>>,
 }
 
 /// Why a store cannot be opened or closed.
@@ -100,6 +108,7 @@ pub struct Store {
     /// What those bytes will take in the journal.
     pending_bytes: Cell<u64>,
     pace: RefCell<Pace>,
+    writes: Writes,
     /// Logs with entries in the live part of the journal.
     dirty: RefCell<Vec<Rc<Log>>>,
     notes: Notes,
@@ -201,6 +210,7 @@ impl Store {
             pending: RefCell::default(),
             pending_bytes: Cell::default(),
             pace: RefCell::default(),
+            writes: Writes::default(),
             dirty: RefCell::default(),
             notes: Notes::default(),
             to_flush: RefCell::default(),
@@ -240,6 +250,7 @@ impl Store {
     /// A write failed. Recovery will replay the data from the journal.
     pub async fn close(&self) -> Result<(), StoreError> {
         self.closing.set(true);
+        self.lift_write_budget();
         self.close_logs().await?;
         self.stopping.set(true);
         self.events.notify_all();
@@ -271,6 +282,7 @@ impl Store {
         let room = room.min(self.journal.admitted_bytes_max());
         let decided = || self.failed.get() || self.is_disk_full() || self.has_room_for(room);
         if !decided() {
+            let _urgent = self.writes.urgent();
             self.request_checkpoint();
             self.events.room.until(decided).await;
         }
@@ -353,6 +365,7 @@ impl Store {
     /// Takes all logs of the store offline after a journal failure.
     fn fail(&self, why: &str) {
         self.failed.set(true);
+        self.lift_write_budget();
         tracing::error!(
             "shard {}: storage fenced, its partitions are offline: {why}",
             self.options.shard

@@ -41,8 +41,9 @@ impl TailLimit {
         self.now
     }
 
-    /// Raises the limit after the journal has grown, because more data must then stay in memory.
-    pub(super) fn grow(&mut self, more: usize) {
+    /// Raises the limit to at least `least` for good, because many logs need more memory.
+    pub(super) fn grow_to(&mut self, least: usize) {
+        let more = least.saturating_sub(self.least);
         self.least += more;
         self.now += more;
         self.most = self.most.max(self.least);
@@ -85,6 +86,16 @@ mod tests {
             limit.note_late_read();
         }
         assert_eq!(limit.bytes(), 10_000);
+    }
+
+    #[test]
+    fn growth_is_permanent_and_does_not_add_up() {
+        let mut limit = TailLimit::new(1000, 1200);
+        for least in [1500, 1500, 1100] {
+            limit.grow_to(least);
+            limit.on_second_elapsed();
+            assert_eq!(limit.bytes(), 1500);
+        }
     }
 
     #[test]

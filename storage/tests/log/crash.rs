@@ -42,6 +42,7 @@ fn append_until_killed(dir: &Path) {
                 late_tail_bytes_max: 1 << 20,
                 durability: Durability::Durable,
                 shard,
+                write_budget: None,
             };
             let (ring, pool) = (stores[0].ring().clone(), stores[0].pool().clone());
             let listed = Arc::clone(&report.listed);

@@ -2,6 +2,7 @@
 //! read, and shut down cleanly or crash.
 
 use std::fs::File;
+use std::num::NonZeroU32;
 use std::os::fd::AsFd as _;
 use std::panic::resume_unwind;
 use std::path::Path;
@@ -17,8 +18,8 @@ use runtime::ring::{Ring, RingOptions};
 use runtime::tasks::{block_on, sleep};
 use storage::log::transactions::Marker;
 use storage::log::{AppendError, Appended, Log, LogConfig, LogId, Origin};
-use storage::recovery::{RecoveryReport, Topics, recover};
-use storage::store::{Durability, Store, StoreOptions};
+use storage::recovery::{RecoveryReport, RecoveryThreads, Topics, recover_on};
+use storage::store::{Durability, Store, StoreOptions, WriteBudget};
 
 pub(crate) const JOURNAL_BYTES: u64 = 1 << 20;
 
@@ -36,6 +37,8 @@ pub(crate) struct Setup {
     /// The ring holds a lock on the directory, as a broker's does: for a process that is killed.
     pub(crate) locked: bool,
     pub(crate) durability: Durability,
+    pub(crate) recovery_threads: u32,
+    pub(crate) writes_per_second: Option<NonZeroU32>,
 }
 
 impl Default for Setup {
@@ -46,6 +49,8 @@ impl Default for Setup {
             shard: 0,
             locked: false,
             durability: Durability::Durable,
+            recovery_threads: 1,
+            writes_per_second: None,
         }
     }
 }
@@ -104,7 +109,13 @@ fn run_here<T>(
     });
     let handle = ring.clone();
     let done = block_on(&handle, async move {
-        let report = recover(&ring, &pool, dir, topics).await.unwrap();
+        let threads = RecoveryThreads {
+            count: setup.recovery_threads,
+            ..RecoveryThreads::default()
+        };
+        let report = recover_on(&threads, &ring, &pool, dir, topics)
+            .await
+            .unwrap();
         let options = StoreOptions {
             data_dir: dir.to_owned(),
             journal_bytes: setup.journal_bytes,
@@ -112,6 +123,9 @@ fn run_here<T>(
             late_tail_bytes_max: setup.tail_bytes_max,
             durability: setup.durability,
             shard: setup.shard,
+            write_budget: setup
+                .writes_per_second
+                .map(|rate| Arc::new(WriteBudget::new(rate))),
         };
         let listed = Arc::clone(&report.listed);
         let store = Store::open(ring, pool, options, listed).await.unwrap();

@@ -25,11 +25,11 @@ String "millrace.durability" = "durable", Range::OneOf(&["durable", "relaxed"]),
 Long "millrace.journal.bytes" = "67108864", Range::Between(8 << 20, 1 << 40), ReadOnly, HONOURED,
     "Size of each shard's journal at startup; with many busy partitions it grows to at most sixteen times this size.";
 Long "millrace.tail.bytes" = "268435456", Range::AtLeast(1 << 20), ReadOnly, HONOURED,
-    "Memory for the tail, the newest records of all partitions, in total over all shards.";
+    "Memory for the tail, the newest records of all partitions, in total over all shards; by default at least 32 MiB per shard, within a sixteenth of the memory.";
 Long "millrace.tail.bytes.max" = "3221225472", Range::AtLeast(0), ReadOnly, HONOURED,
-    "Size to which the tail may grow while lagging consumers would otherwise have to read from disk.";
+    "Size to which the tail may grow while lagging consumers would otherwise have to read from disk; by default at least 384 MiB per shard, within an eighth of the memory.";
 Long "millrace.request.memory.bytes" = "268435456", Range::AtLeast(1 << 20), ReadOnly, HONOURED,
-    "Memory for in-flight requests, in total over all shards.";
+    "Memory for in-flight requests, in total over all shards; by default at least 32 MiB per shard, within a sixteenth of the memory.";
 Int "millrace.connection.requests.max" = "64", Range::Between(1, 65_536), ReadOnly, HONOURED,
     "Maximum in-flight requests per connection; at the limit, the next request is read after a response is sent.";
 Int "millrace.unauthenticated.request.bytes" = "524288", Range::AtLeast(1024), ReadOnly, HONOURED,
@@ -56,6 +56,8 @@ Long "millrace.producers.max" = "1000000", ONE, ReadOnly, HONOURED,
     "Maximum number of idempotent producers whose state is kept for each partition; the longest inactive are evicted first.";
 Long "millrace.disk.reserve.bytes" = "268435456", ZERO, ReadOnly, HONOURED,
     "Free disk space below which produce requests are rejected, so that deletion, offset commits and metadata still work; they are accepted again above 5/4 of this value.";
+Int "millrace.disk.writes.per.second" = null, Range::AtLeast(100), ReadOnly, HONOURED,
+    "Maximum write operations per second of all shards to each log directory, counted in units of 256 KiB; at the limit, commits wait and grow. Set it somewhat below the IOPS of a cloud volume. Unset means no limit.";
 Long "millrace.scrub.bytes.per.second" = "2097152", ZERO, ReadOnly, HONOURED,
     "Rate at which sealed segments are read in the background to verify their checksums; 0 disables scrubbing.";
 Long "millrace.scrub.interval.ms" = "604800000", ONE, ReadOnly, HONOURED,
