@@ -13,7 +13,7 @@ use super::environment;
 use super::exposure;
 use super::layers::{Given, Layer, Layers};
 use super::memory;
-use super::problem::{ConfigError, Notice, Origin, Severity};
+use super::problem::{ConfigError, Notice, Origin, Problem, Severity};
 use super::properties;
 use super::providers::{self, Sources};
 use super::setting::list_elements;
@@ -95,12 +95,21 @@ pub fn load(inputs: &Inputs, machine: &Machine) -> Result<(Settings, Vec<Notice>
     if let Some((name, given)) = ordered_directories(&layers) {
         layers.add(name, given);
     }
-    let (mut settings, mut notices) =
-        Settings::resolve(layers, machine).map_err(ConfigError::Invalid)?;
+    let (mut settings, mut notices) = resolve(layers, machine).map_err(ConfigError::Invalid)?;
     notices.extend(exposure::warnings(&settings));
     notices.extend(environment::notice(&variables));
     notices.extend(keep_stored_cluster_id(&mut settings));
 
+    Ok((settings, notices))
+}
+
+/// Resolves the settings, and again if their number of shards raises some defaults.
+fn resolve(mut layers: Layers, machine: &Machine) -> Result<(Settings, Vec<Notice>), Vec<Problem>> {
+    let (settings, notices) = Settings::resolve(layers.clone(), machine)?;
+    let raises_defaults = |bytes| memory::add_shard_defaults(&mut layers, bytes, settings.shards);
+    if machine.memory_bytes.is_some_and(raises_defaults) {
+        return Settings::resolve(layers, machine);
+    }
     Ok((settings, notices))
 }
 
