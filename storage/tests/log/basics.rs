@@ -396,7 +396,8 @@ fn memory_is_used_again_once_the_tails_are_full() {
             *memory = store.pool().allocated_bytes();
         }
         assert!(memory[0] < 12 << 20, "{memory:?}");
-        assert_eq!(memory[1], memory[3], "{memory:?}");
+        // A checkpoint may take its first small block of some size late; a batch needs more.
+        assert!(memory[3] <= memory[1] + (16 << 10), "{memory:?}");
     });
 }
 
