@@ -1,6 +1,7 @@
 //! What a seed adds to a basic plan. Each feature is drawn on its own, so that a seed stays cheap and many seeds cover the
 //! combinations.
 
+use std::num::NonZeroU32;
 use std::time::Duration;
 
 use super::host::{DiskFault, Stop};
@@ -67,6 +68,7 @@ fn any_duration(random: &mut Random, choices_ms: &[u64]) -> Duration {
 
 fn several_shards(plan: &mut Plan, random: &mut Random) {
     plan.tuning.shards = random.choose(&[2, 2, 3, 4]);
+    plan.tuning.disk_writes_per_second = NonZeroU32::new(random.choose(&[0, 0, 200, 1_000]));
 }
 
 fn scarce_resources(plan: &mut Plan, random: &mut Random) {

@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -59,6 +60,7 @@ pub(crate) struct Tuning {
     /// Of each shard; `None` leaves the default, as below.
     pub(crate) request_memory_bytes: Option<u64>,
     pub(crate) fetch_sessions: Option<u32>,
+    pub(crate) disk_writes_per_second: Option<NonZeroU32>,
     /// Retention and compaction run.
     pub(crate) has_maintenance: bool,
 }
@@ -72,6 +74,7 @@ impl Default for Tuning {
             mailbox_messages: 64,
             request_memory_bytes: None,
             fetch_sessions: None,
+            disk_writes_per_second: None,
             has_maintenance: false,
         }
     }
@@ -146,6 +149,7 @@ pub(crate) fn of_broker(id: MachineId, tuning: &Tuning) -> Arc<Settings> {
     // set directly: most of these are below what the table of settings allows
     settings.shards = tuning.shards;
     settings.limits.mailbox_messages = tuning.mailbox_messages;
+    settings.limits.disk_writes_per_second = tuning.disk_writes_per_second;
     if let Some(bytes) = tuning.request_memory_bytes {
         settings.limits.request_memory_bytes = bytes * u64::from(tuning.shards);
     }

@@ -66,8 +66,9 @@ impl Assembly<'_> {
             recovered.push(self.recover(dir).await);
         }
         let mut stores = Vec::new();
+        let budgets = run::write_budgets(self.settings, self.dirs.len());
         for shard in 0..self.settings.shards {
-            stores.push(self.open_stores(shard, &recovered).await);
+            stores.push(self.open_stores(shard, &recovered, &budgets).await);
         }
         if self.dirs[0].is_offline() {
             let opened = stores.iter().flatten();
@@ -92,9 +93,14 @@ impl Assembly<'_> {
         recovered.unwrap_or_default()
     }
 
-    async fn open_stores(&self, shard: u32, recovered: &[RecoveryReport]) -> Stores {
+    async fn open_stores(
+        &self,
+        shard: u32,
+        recovered: &[RecoveryReport],
+        budgets: &run::WriteBudgets,
+    ) -> Stores {
         let mut stores = Vec::new();
-        for (dir, recovered) in self.dirs.iter().zip(recovered) {
+        for ((dir, recovered), budget) in self.dirs.iter().zip(recovered).zip(budgets) {
             let options = StoreOptions {
                 data_dir: dir.path.clone(),
                 journal_bytes: JOURNAL_BYTES_MIN + (64 << 10),
@@ -102,6 +108,7 @@ impl Assembly<'_> {
                 late_tail_bytes_max: 2 << 20,
                 durability: Durability::Durable,
                 shard,
+                write_budget: budget.clone(),
             };
             let mut store = None;
             if !dir.is_offline() {

@@ -35,11 +35,12 @@ pub(crate) fn shrink(plan: &Plan, name: &str, pool: &ExtentPool, runs_max: usize
         }
         piece /= 2;
     }
-    let simplifications: [fn(&mut Plan); 9] = [
+    let simplifications: [fn(&mut Plan); 10] = [
         |plan| plan.outage = None,
         |plan| plan.workload = Workload::default(),
         |plan| plan.transforms.clear(),
         |plan| plan.tuning.shards = 1,
+        |plan| plan.tuning.disk_writes_per_second = None,
         |plan| plan.network_latency = NetworkLatency::low(),
         |plan| plan.topics.truncate(1),
         |plan| plan.moves = 0,

@@ -33,11 +33,11 @@ use quorum::link::{LifecycleManager, LinkOptions};
 use quorum::node_options::{control_options, controller_endpoints, endpoints};
 use runtime::clock;
 use runtime::extent::{ExtentPool, PoolOptions};
-use runtime::ring::{Notifier, Ring, RingOptions};
+use runtime::ring::{Notifier, Ring, RingOptions, SyncThread};
 use security::SharedSecurity;
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
-use storage::recovery::{RecoveryReport, Topics};
+use storage::recovery::{RecoveryReport, RecoveryThreads, Topics};
 use storage::store::{self, StoreOptions};
 use tier::Remote;
 
@@ -55,6 +55,9 @@ use crate::{disks, tiering};
 
 /// The memory that recovery may keep pooled. It is freed before the shards start.
 const RECOVERY_POOL_BYTES: usize = 16 << 20;
+
+/// Recovery uses one thread per shard, up to this many.
+const RECOVERY_THREADS_MAX: u32 = 16;
 
 /// The fraction of the shutdown timeout in which other brokers take over this broker's leaderships.
 const HANDOVER_FRACTION: f64 = 0.3;
@@ -344,6 +347,9 @@ impl Shards {
     ) -> anyhow::Result<Self> {
         let (report, reports) = mpsc::sync_channel(settings.shards as usize * 2);
         let (mut threads, mut assemblies) = (Vec::new(), Vec::new());
+        let write_budgets = run::write_budgets(settings, dirs.len());
+        // If this fails, each store tries again and logs why.
+        let sync_thread = SyncThread::start(&settings.data_dir).ok();
         for shard in 0..settings.shards {
             let (assemble, assembly) = mpsc::sync_channel(1);
             assemblies.push(assemble);
@@ -353,6 +359,8 @@ impl Shards {
                 settings: Arc::clone(settings),
                 ring: ring_options(settings),
                 store: store_options(settings, shard),
+                write_budgets: write_budgets.clone(),
+                sync_thread: sync_thread.clone(),
                 lock: lock.file().try_clone()?,
                 reports: report.clone(),
                 assembly,
@@ -464,6 +472,7 @@ fn store_options(settings: &Settings, shard: u32) -> StoreOptions {
             Durability::Relaxed => store::Durability::Relaxed,
         },
         shard,
+        write_budget: None, // that of each directory is set when its store is opened
     }
 }
 
@@ -605,8 +614,11 @@ fn recover(
         name_of: &|id| image.topic_by_id(id).map(|topic| topic.name.to_string()),
         is_deleted: &|id| deleted.contains(&id),
     };
-
-    let recovering = storage::recovery::recover(&ring, &pool, data_dir, topics);
+    let threads = RecoveryThreads {
+        count: settings.shards.min(RECOVERY_THREADS_MAX),
+        ring: small_ring(settings),
+    };
+    let recovering = storage::recovery::recover_on(&threads, &ring, &pool, data_dir, topics);
     let report = runtime::tasks::block_on(&ring, recovering)?;
     if report.commits > 0 {
         tracing::info!(

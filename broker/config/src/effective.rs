@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::num::NonZeroU32;
 use std::path::Path;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -97,6 +98,8 @@ pub struct Limits {
     pub partitions_max: u32,
     pub partitions_per_topic_max: u32,
     pub disk_reserve_bytes: u64,
+    /// For each log directory. `None` means no limit.
+    pub disk_writes_per_second: Option<NonZeroU32>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -505,6 +508,9 @@ impl<'a> Reader<'a> {
             topics_max: self.u32("millrace.topics.max"),
             partitions_max: self.u32("millrace.partitions.max"),
             partitions_per_topic_max: self.u32("millrace.partitions.per.topic.max"),
+            disk_writes_per_second: self
+                .optional("millrace.disk.writes.per.second")
+                .and_then(|_| NonZeroU32::new(self.u32("millrace.disk.writes.per.second"))),
             disk_reserve_bytes: self.u64("millrace.disk.reserve.bytes"),
         }
     }

@@ -109,6 +109,7 @@ fn with_coordinator<M: Coordinated, Fut: Future<Output = ()>>(
             late_tail_bytes_max: 8 << 20,
             durability: Durability::Durable,
             shard: 0,
+            write_budget: None,
         };
         let store = Store::open(ring.clone(), pool.clone(), options, Arc::default());
         let store = store.await.unwrap();

@@ -22,12 +22,12 @@ use protocol::types::Uuid;
 use quorum::ControlHandle;
 use runtime::clock;
 use runtime::extent::{ExtentPool, PoolOptions};
-use runtime::ring::{Notifier, Ring, RingOptions};
+use runtime::ring::{Notifier, Ring, RingOptions, SyncThread};
 use runtime::tasks::{Elapsed, Scheduler};
 use security::SharedSecurity;
 use security::audit;
 use storage::recovery::ListedPartition;
-use storage::store::{Store, StoreOptions};
+use storage::store::{Store, StoreOptions, WriteBudget};
 use tier::Remote;
 
 use crate::disks::{self, assignment};
@@ -92,10 +92,22 @@ pub(crate) struct ShardStart {
     pub(crate) settings: Arc<Settings>,
     pub(crate) ring: RingOptions,
     pub(crate) store: StoreOptions,
+    pub(crate) write_budgets: WriteBudgets,
+    /// Shared by all shards.
+    pub(crate) sync_thread: Option<SyncThread>,
     /// The data directory's lock file, which the ring holds.
     pub(crate) lock: File,
     pub(crate) reports: SyncSender<StartReport>,
     pub(crate) assembly: Receiver<Assembly>,
+}
+
+/// The write budget of each log directory, shared by all shards.
+pub(crate) type WriteBudgets = Vec<Option<Arc<WriteBudget>>>;
+
+pub(crate) fn write_budgets(settings: &Settings, dirs: usize) -> WriteBudgets {
+    let rate = settings.limits.disk_writes_per_second;
+    let budget = |_| rate.map(|rate| Arc::new(WriteBudget::new(rate)));
+    (0..dirs).map(budget).collect()
 }
 
 /// The body of a shard's thread. Returns at shutdown, with whether all data was flushed.
@@ -110,15 +122,12 @@ pub(crate) fn run(start: ShardStart) -> bool {
 
 fn run_shard(start: ShardStart) -> anyhow::Result<bool> {
     let ring = Ring::new(&start.ring)?;
-    let io_setting = start.settings.value_of("millrace.io");
-    let requires_io_uring = io_setting.is_some_and(|value| value.text.trim() == "io_uring");
-    let io = match ring.fallback_reason() {
-        Some(refusal) if requires_io_uring => anyhow::bail!("{refusal}"),
-        Some(refusal) => format!("{}; as durable, but slower: {refusal}", ring.features()),
-        None => ring.features().to_string(),
-    };
+    let io = describe_io(&ring, &start.settings)?;
     ring.hold(start.lock.as_fd())
         .context("cannot hold the data directory's lock")?;
+    if let Some(thread) = start.sync_thread {
+        ring.share_sync_thread(thread);
+    }
     start.reports.send(StartReport::Ring {
         index: start.index,
         notifier: ring.notifier(),
@@ -131,7 +140,14 @@ fn run_shard(start: ShardStart) -> anyhow::Result<bool> {
     let pool = ExtentPool::new(PoolOptions {
         idle_bytes_max: start.settings.per_shard(start.settings.limits.tail_bytes),
     });
-    let stores = scheduler.run_until(open_stores(&ring, &pool, start.store, assembly.listed))?;
+    let opening = open_stores(
+        &ring,
+        &pool,
+        start.store,
+        assembly.listed,
+        start.write_budgets,
+    );
+    let stores = scheduler.run_until(opening)?;
     let mailbox = Mailbox::new(start.index, Arc::clone(&assembly.lanes), ring.clone());
     let parts = Parts {
         ring,
@@ -172,6 +188,18 @@ fn run_shard(start: ShardStart) -> anyhow::Result<bool> {
     Ok(is_clean)
 }
 
+/// Describes the ring for the banner. Fails if io_uring is required and forbidden.
+fn describe_io(ring: &Ring, settings: &Settings) -> anyhow::Result<String> {
+    let io_setting = settings.value_of("millrace.io");
+    let requires_io_uring = io_setting.is_some_and(|value| value.text.trim() == "io_uring");
+    let io = match ring.fallback_reason() {
+        Some(refusal) if requires_io_uring => anyhow::bail!("{refusal}"),
+        Some(refusal) => format!("{}; as durable, but slower: {refusal}", ring.features()),
+        None => ring.features().to_string(),
+    };
+    Ok(io)
+}
+
 /// Opens a store in each log directory. `options` are those of the first directory, which must open; another that
 /// fails goes offline.
 async fn open_stores(
@@ -179,11 +207,13 @@ async fn open_stores(
     pool: &ExtentPool,
     mut options: StoreOptions,
     listed: Vec<(Arc<LogDir>, Arc<[ListedPartition]>)>,
+    write_budgets: WriteBudgets,
 ) -> anyhow::Result<Vec<(Arc<LogDir>, Option<Rc<Store>>)>> {
     options.tail_bytes_max /= listed.len();
     options.late_tail_bytes_max /= listed.len();
     let mut stores = Vec::new();
-    for (dir, listed) in listed {
+    for ((dir, listed), write_budget) in listed.into_iter().zip(write_budgets) {
+        options.write_budget = write_budget;
         let open = |options| Store::open(ring.clone(), pool.clone(), options, listed);
         let is_first = stores.is_empty();
         let store = if is_first {
@@ -228,6 +258,9 @@ pub(crate) async fn serve(shard: Rc<Shard>, reports: SyncSender<StartReport>) ->
     // The main thread drops the receiver only when it aborts startup.
     drop(reports.send(StartReport::Serving));
     shard.stop.requested().await;
+    for store in shard.disks.stores() {
+        store.lift_write_budget();
+    }
     let (index, time) = (shard.index, shard.settings.shutdown_timeout);
     let begun = clock::monotonic();
     drain(&shard, time.mul_f64(DRAIN_PART)).await;

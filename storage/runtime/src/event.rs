@@ -14,12 +14,18 @@ pub struct Event {
 impl Event {
     /// Wakes all waiters. Returns whether there were any.
     pub fn notify(&self) -> bool {
-        let wakers = self.wakers.take();
-        let waited = !wakers.is_empty();
-        for waker in wakers {
+        if self.wakers.borrow().is_empty() {
+            return false;
+        }
+        // Outside the borrow: a waker may be the last reference to a task.
+        let mut wakers = self.wakers.take();
+        for waker in wakers.drain(..) {
             waker.wake();
         }
-        waited
+        if self.wakers.borrow().is_empty() {
+            self.wakers.replace(wakers); // the next waiter does not allocate
+        }
+        true
     }
 
     /// Resolves when `reached` holds.

@@ -497,6 +497,35 @@ fn values_of_our_own_take_units_and_older_names_work() {
 }
 
 #[test]
+fn many_shards_raise_the_defaults_but_no_explicit_value() {
+    let machine = Machine {
+        cores: 64,
+        memory_bytes: Some(256 << 30),
+        host_name: || "box".to_owned(),
+    };
+    let inputs = Inputs {
+        overrides: vec![Override {
+            name: "millrace.tail.bytes".to_owned(),
+            value: "64MiB".to_owned(),
+            flag: "--override",
+        }],
+        ..Inputs::default()
+    };
+    let limits = load(&inputs, &machine).unwrap().0.limits;
+    assert_eq!(limits.tail_bytes, 64 << 20);
+    assert_eq!(limits.request_memory_bytes, 2 << 30);
+}
+
+#[test]
+fn the_write_budget_is_unset_or_at_least_100() {
+    let budget = |file| load_file(file).map(|(settings, _)| settings.limits.disk_writes_per_second);
+    assert_eq!(budget("").unwrap(), None);
+    let set = budget("millrace.disk.writes.per.second=1500").unwrap();
+    assert_eq!(set.map(u32::from), Some(1500));
+    assert!(budget("millrace.disk.writes.per.second=0").is_err());
+}
+
+#[test]
 fn a_dynamic_value_takes_effect_and_a_wrong_one_does_not() {
     let (settings, _) = load_file("message.max.bytes=20").unwrap();
     let dynamic = |text: &str| [("message.max.bytes".to_owned(), text.to_owned())].into();

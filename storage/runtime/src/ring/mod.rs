@@ -52,6 +52,7 @@ pub use self::shortage::is_shortage;
 pub use self::simulator::{Connecting, Request, SimulatedSocket, Simulator};
 pub use self::sockets::{DetachedSocket, Listener, Socket};
 pub use self::sys::reset_thread_scheduling;
+pub use self::sync_batching::SyncThread;
 pub use self::vectors::SendPart;
 
 use self::action::{Action, SocketAction, Yields};
