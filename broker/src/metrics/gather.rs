@@ -22,6 +22,7 @@ use crate::metrics::meters::{CLIENTS_MAX, TopicCounts, truncate_name};
 use crate::metrics::totals::ShardCounters;
 use crate::partition::Bounds;
 use crate::shard::Shard;
+use crate::shard::long_work::Pieces;
 use crate::shard::stalls::Activity;
 
 /// Maximum committed offsets copied per shard. Further groups are counted without their offsets.
@@ -43,6 +44,7 @@ pub(super) struct ShardWork {
     pub(super) mailbox_calls: u64,
     pub(super) ring: RingCounters,
     pub(super) commits: u64,
+    pub(super) write_budget_wait: Duration,
     pub(super) leaders: usize,
     pub(super) replicas: usize,
 }
@@ -96,6 +98,7 @@ pub(super) fn counters(shard: &Shard) -> ShardCounters {
 pub(super) async fn snapshot(shard: Rc<Shard>) -> ShardSnapshot {
     let mut snapshot = snapshot_counters(&shard);
     let mut pieces = shard.long_work.pieces();
+    snapshot.work = work_of(&shard, &mut pieces).await;
     for (id, partition) in shard.partitions.all_open() {
         pieces.spend(1).await;
         snapshot.failed_logs += usize::from(partition.log().has_failed());
@@ -167,25 +170,27 @@ fn software_label(text: &str) -> String {
     label.to_owned()
 }
 
-fn work_of(shard: &Shard) -> ShardWork {
-    let (mut leaders, mut replicas) = (0, 0);
-    let image = shard.image();
-    for topic in image.topics.iter() {
-        for id in shard.owned_of(topic) {
-            if let Some(partition) = topic.partition(id.index) {
-                leaders += usize::from(partition.leader == shard.settings.node_id);
-                replicas += usize::from(partition.replicas.contains(&shard.settings.node_id));
-            }
-        }
-    }
-    ShardWork {
+async fn work_of(shard: &Shard, pieces: &mut Pieces<'_>) -> ShardWork {
+    let mut work = ShardWork {
         busy: thread_time(),
         mailbox_calls: shard.mailbox.calls(),
         ring: shard.ring.counters(),
-        commits: shard.ring.counters().writes,
-        leaders,
-        replicas,
+        ..ShardWork::default()
+    };
+    for counts in shard.disks.stores().map(|store| store.write_counts()) {
+        work.commits += counts.commits;
+        work.write_budget_wait += counts.budget_wait;
     }
+    let (image, node_id) = (shard.image(), shard.settings.node_id);
+    for topic in image.topics.iter() {
+        let owned = shard.owned_of(topic);
+        pieces.spend(1 + owned.len()).await;
+        for partition in owned.iter().filter_map(|id| topic.partition(id.index)) {
+            work.leaders += usize::from(partition.leader == node_id);
+            work.replicas += usize::from(partition.replicas.contains(&node_id));
+        }
+    }
+    work
 }
 
 fn snapshot_counters(shard: &Shard) -> ShardSnapshot {
@@ -200,7 +205,6 @@ fn snapshot_counters(shard: &Shard) -> ShardSnapshot {
     let (fetch_sessions, evicted_fetch_sessions) = shard.fetches.sessions.borrow().counts();
     let (queued_tasks, queued_senders) = tasks::queued();
     ShardSnapshot {
-        work: work_of(shard),
         topics: meters.topics.clone(),
         errors: meters.errors.clone(),
         replica_lag: meters.replica_lags.values().copied().max().unwrap_or(0),

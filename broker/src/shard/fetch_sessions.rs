@@ -27,8 +27,6 @@ const CONNECTIONS_BYTES_MAX: usize = 16 << 20;
 const CONNECTION_BYTES: usize = 2048;
 /// A session that is unused for this long loses its watches.
 const WATCH_AGE: Duration = Duration::from_secs(20);
-/// The default number of slots is divided among at most this many shards, and grows with further ones.
-const SHARDS_PER_DEFAULT: usize = 4;
 
 /// `session_epoch` of a request outside any session.
 const EPOCH_FINAL: i32 = -1;
@@ -88,16 +86,6 @@ struct ConnectionSession<S> {
     used_at: Duration,
     held_bytes: usize,
     state: S,
-}
-
-/// A shard's share of `max.incremental.fetch.session.cache.slots`.
-pub(crate) fn slots_per_shard(slots: usize, is_set: bool, shards: usize) -> usize {
-    let sharing = if is_set {
-        shards
-    } else {
-        shards.min(SHARDS_PER_DEFAULT)
-    };
-    slots.div_ceil(sharing)
 }
 
 /// The sessions of one shard. `S` is a handle to the state of a session.
@@ -469,13 +457,5 @@ mod tests {
         assert_eq!(Rc::strong_count(&of_connection), 1);
         assert_eq!(sessions.connections_bytes, 0);
         assert!(begin(&mut sessions, request(id, 1, 0)).is_ok());
-    }
-
-    #[test]
-    fn only_the_default_number_of_slots_grows_with_the_shards() {
-        let of_shards = |is_set| [1, 4, 64].map(|shards| slots_per_shard(1000, is_set, shards));
-        assert_eq!(of_shards(false), [1000, 250, 250]);
-        assert_eq!(of_shards(true), [1000, 250, 16]);
-        assert_eq!(slots_per_shard(0, true, 16), 0);
     }
 }

@@ -11,7 +11,7 @@ use crate::api::fetch::session::{self, Session};
 use crate::api::fetch::watches::Watches;
 use crate::replication::leader;
 use crate::shard::Shard;
-use crate::shard::fetch_sessions::{self, FetchSessions};
+use crate::shard::fetch_sessions::FetchSessions;
 
 pub(crate) struct Fetches {
     pub(crate) sessions: RefCell<FetchSessions<Rc<Session>>>,
@@ -20,10 +20,7 @@ pub(crate) struct Fetches {
 
 impl Fetches {
     pub(crate) fn new(settings: &Settings, shard: usize, shards: usize) -> Self {
-        let slots = settings.value_of("max.incremental.fetch.session.cache.slots");
-        let is_set = slots.is_some_and(|value| value.origin.is_some());
-        let slots = settings.limits.fetch_sessions_max as usize;
-        let sessions_max = fetch_sessions::slots_per_shard(slots, is_set, shards);
+        let sessions_max = (settings.limits.fetch_sessions_max as usize).div_ceil(shards);
         Self {
             sessions: RefCell::new(FetchSessions::new(sessions_max, shard, shards)),
             watches: Rc::default(),

@@ -25,8 +25,13 @@ const SERIES: &[Series] = &[
     ),
     (
         "millrace_shard_commits_total",
-        "Commits of the shard. One commit makes the appends of all its partitions in a log directory durable.",
+        "Journal commits of the shard. One commit makes the appends of all its partitions in a log directory durable.",
         |work| work.commits as f64,
+    ),
+    (
+        "millrace_shard_write_budget_wait_seconds_total",
+        "Time that the shard's writes have waited for millrace.disk.writes.per.second, in seconds.",
+        |work| work.write_budget_wait.as_secs_f64(),
     ),
     (
         "millrace_shard_disk_writes_total",

@@ -51,8 +51,8 @@ pub use self::shortage::descriptors_max;
 pub use self::shortage::is_shortage;
 pub use self::simulator::{Connecting, Request, SimulatedSocket, Simulator};
 pub use self::sockets::{DetachedSocket, Listener, Socket};
-pub use self::sys::reset_thread_scheduling;
 pub use self::sync_batching::SyncThread;
+pub use self::sys::reset_thread_scheduling;
 pub use self::vectors::SendPart;
 
 use self::action::{Action, SocketAction, Yields};
