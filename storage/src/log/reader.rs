@@ -370,12 +370,14 @@ impl Log {
             find_end(index, &first, &request, bounds, |_| None)
         });
         let range = first.position..end.position;
-        let mut slices: Vec<ExtentSlice> = searched.slices(&range).collect();
-        if searched.range.end < range.end {
-            let rest = searched.range.end..range.end;
-            slices.extend(self.load(base, &file, rest).await?);
-        }
-        Ok(LogSlice::from_memory(slices.into_iter(), end.offset))
+        let rest = if searched.range.end < range.end {
+            self.load(base, &file, searched.range.end..range.end)
+                .await?
+        } else {
+            Vec::new()
+        };
+        let slices = searched.slices(&range).chain(rest);
+        Ok(LogSlice::from_memory(slices, end.offset))
     }
 
     /// Loads a range of a segment, from memory where possible and from the file before that. The
