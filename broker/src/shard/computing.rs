@@ -68,7 +68,7 @@ mod tests {
             line.unwrap().to_owned()
         };
         let shard = std::thread::spawn(move || {
-            host::pin_to_core(host::cores::allowed().unwrap()[0]).unwrap();
+            host::cores::dedicate_thread(host::cores::allowed().unwrap()[0]).unwrap();
             let ring = Ring::new(&RingOptions::default()).unwrap();
             let work = move || allowed_cpus("/proc/thread-self/status");
             tasks::block_on(&ring, Computing::default().run(work)).unwrap()
