@@ -17,8 +17,9 @@ use protocol::partition_id::PartitionId;
 const GROWTH_FACTOR: usize = 8;
 /// The largest response, as a multiple of the base size.
 const BASE_FACTOR_MAX: usize = 32;
-/// On a slow network or disk a fetch requests only what takes about this long, far less than any timeout.
-const ROUND_TIME_MAX: Duration = Duration::from_secs(1);
+/// On a slow network or disk a backlog gets only what takes about this long. The produces to all other partitions of
+/// the fetcher wait for each round.
+const ROUND_TIME_MAX: Duration = Duration::from_millis(250);
 /// A partition that gets no records for this long has no backlog.
 const BACKLOG_EXPIRY: Duration = Duration::from_secs(30);
 
@@ -64,10 +65,12 @@ pub(super) struct FetchSize {
     adapts: bool,
     partition_base: usize,
     response_base: usize,
-    /// `replica.fetch.response.max.bytes`. A backlog gets this much even if it is slow or throttled.
+    /// `replica.fetch.response.max.bytes`. Many partitions may get this much together, even if slow or throttled.
     response_usual: usize,
     /// What the next request adds to the base size, if the budget allows.
     extra_wanted: usize,
+    /// What can be transferred and written in `ROUND_TIME_MAX`, at the speed of the last round.
+    bytes_in_time: usize,
     /// The memory for the response in flight.
     grant: Option<Rc<Grant>>,
     /// The partitions with a backlog, and when each last received records.
@@ -100,6 +103,7 @@ impl FetchSize {
             response_base: bases.1,
             response_usual,
             extra_wanted: 0,
+            bytes_in_time: 0,
             grant: None,
             backlogged: BTreeMap::new(),
         }
@@ -126,7 +130,7 @@ impl FetchSize {
         if !self.backlogged.contains_key(&id) {
             return self.partition_base;
         }
-        let share = self.response_bytes_max() / self.backlogged.len();
+        let share = self.response_bytes_max().min(self.bytes_in_time) / self.backlogged.len();
         share.max(self.partition_base)
     }
 
@@ -159,13 +163,13 @@ impl FetchSize {
         }
         self.backlogged.retain(|_, at| now < *at + BACKLOG_EXPIRY);
         let in_time = round.bytes as u128 * ROUND_TIME_MAX.as_micros();
-        let in_time =
+        self.bytes_in_time =
             usize::try_from(in_time / round.time.as_micros().max(1)).unwrap_or(usize::MAX);
         let bytes_max = if round.is_throttled {
             self.response_usual
         } else {
             let largest = BASE_FACTOR_MAX * self.response_base;
-            in_time.min(largest).max(self.response_usual)
+            self.bytes_in_time.min(largest).max(self.response_usual)
         };
         self.extra_wanted = bytes_max.min(GROWTH_FACTOR * round.bytes) - self.response_base;
     }
@@ -207,7 +211,22 @@ mod tests {
         let new = || FetchSize::new(&settings());
         assert_eq!(rounds(&mut new(), 128 * MIB, 20, false), [1, 8, 32, 32]);
         assert_eq!(rounds(&mut new(), 4 * MIB, 20, false), [1, 5, 5, 5]);
-        assert_eq!(rounds(&mut new(), 128 * MIB, 2000, false), [1, 8, 10, 10]);
+        assert_eq!(rounds(&mut new(), 128 * MIB, 125, false), [1, 2, 4, 8]);
+    }
+
+    #[test]
+    fn on_a_slow_link_the_limits_are_the_defaults_of_the_settings() {
+        let mut size = FetchSize::new(&settings());
+        assert_eq!(rounds(&mut size, 128 * MIB, 2000, false), [1; 4]);
+        let round = Round {
+            bytes: 8 * MIB,
+            time: Duration::from_secs(16),
+            is_throttled: false,
+        };
+        size.end_round(round, Duration::ZERO);
+        size.begin_round(&Rc::default(), 128 * MIB);
+        assert_eq!(size.partition_bytes_max(id(0)), MIB);
+        assert_eq!(size.response_bytes_max(), 10 * MIB);
     }
 
     #[test]
