@@ -22,10 +22,12 @@ const MEMORY_SHARES: [(&str, u64, u64); 7] = [
 /// Each entry has a setting that is divided among the shards, what each shard should get, and the
 /// divisor of the available memory that limits the total. These exceed the table defaults from 9
 /// shards on.
-const SHARD_SHARES: [(&str, u64, u64); 4] = [
+const SHARD_SHARES: [(&str, u64, u64); 5] = [
     ("millrace.tail.bytes", 32 * MIB, 16),
     ("millrace.tail.bytes.max", 384 * MIB, 8),
     ("millrace.request.memory.bytes", 32 * MIB, 16),
+    // Each cleaner thread serves 8 shards. A smaller part would cost more rounds, and each rewrites the log.
+    ("log.cleaner.dedupe.buffer.size", 16 * MIB, 16),
     ("max.incremental.fetch.session.cache.slots", 125, 2 * MIB),
 ];
 
