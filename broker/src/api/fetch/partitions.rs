@@ -15,6 +15,9 @@ use crate::shard::fetch_sessions::PartitionFetch;
 
 /// The estimated memory for a partition: its entries here, and its watch on the owner.
 const PARTITION_BYTES: usize = 512;
+/// A session keeps room for this many partitions, or for `SLOTS_PER_PARTITION_MAX` times as many as it has.
+const SLOTS_KEPT: usize = 16;
+const SLOTS_PER_PARTITION_MAX: usize = 4;
 
 /// The offsets that are returned with an error.
 pub(super) const NO_BOUNDS: Bounds = Bounds {
@@ -146,6 +149,8 @@ impl SessionPartitions {
             let entries = self.entries.iter();
             let omitted = entries.filter(|(_, entry)| entry.position <= before);
             self.forget(&omitted.map(|(slot, _)| slot).collect::<Vec<_>>());
+            slots = self.all_slots();
+            self.sort(&mut slots);
         }
         slots
     }
@@ -189,6 +194,7 @@ impl SessionPartitions {
         slot
     }
 
+    /// Removes partitions. The others may get new slots.
     fn forget(&mut self, slots: &[usize]) {
         if slots.is_empty() {
             return;
@@ -204,6 +210,26 @@ impl SessionPartitions {
             }
         }
         self.maybe_due.retain(|slot| self.entries.contains(*slot));
+        if self.entries.capacity() > SLOTS_KEPT.max(SLOTS_PER_PARTITION_MAX * self.len()) {
+            self.compact();
+        }
+    }
+
+    /// Releases the memory of forgotten partitions, for which the session is no longer charged. The others get new
+    /// slots, and so need new watches.
+    fn compact(&mut self) {
+        self.slots = HashMap::default();
+        self.maybe_due = Vec::new();
+        for (old_slot, mut entry) in std::mem::take(&mut self.entries) {
+            if let Ok(target) = entry.target {
+                self.unwatched.push((target.owner, old_slot));
+            }
+            entry.is_listed = false;
+            let key = entry.key.clone();
+            let slot = self.entries.insert(entry);
+            self.slots.insert(key, slot);
+            self.invalidate(slot);
+        }
     }
 
     fn move_to_end(&mut self, slot: usize) -> u64 {
@@ -471,6 +497,27 @@ mod tests {
         session.update(vec![at(5, 0)], &[]);
         assert!(!session.notice(reads[1]), "its slot is another's now");
         assert_eq!(session.due(), [1]);
+    }
+
+    #[test]
+    fn the_memory_of_forgotten_partitions_is_released() {
+        let mut session = SessionPartitions::default();
+        session.replace((0..1_000).map(|partition| at(partition, 0)).collect());
+        session.set_target(999, Ok(on(7)));
+        let read = session.begin_read(999);
+        session.record(read, read_to(0, false));
+        let slots = session.replace(vec![at(999, 0), at(500, 0)]);
+        let listed = slots.iter().map(|slot| session.get(*slot).key.partition);
+        assert_eq!(listed.collect::<Vec<_>>(), [999, 500]);
+        assert_eq!(session.take_unwatched(), [(7, 999)]);
+        assert_eq!(session.due(), slots);
+        let forgotten: Vec<_> = (0..999).map(key).collect();
+        session.update((0..999).map(|index| at(index, 0)).collect(), &forgotten);
+        assert_eq!(session.due(), [0]);
+        assert_eq!(session.get(0).key, key(999));
+        assert!(session.entries.capacity() <= SLOTS_KEPT);
+        assert!(session.slots.capacity() <= SLOTS_KEPT);
+        assert!(session.maybe_due.capacity() <= SLOTS_KEPT);
     }
 
     #[test]

@@ -143,12 +143,11 @@ impl Watches {
     /// Removes the watches of a session on some partitions.
     pub(super) fn remove(&self, key: SessionKey, slots: &[usize]) {
         if let Some(watches) = self.of_sessions.borrow().get(&key) {
-            for slot in slots {
-                let watch = watches.by_slot.borrow_mut().remove(slot);
-                if let Some(watch) = watch {
-                    watch.turn_off();
-                }
+            let by_slot = &mut *watches.by_slot.borrow_mut();
+            for watch in slots.iter().filter_map(|slot| by_slot.remove(slot)) {
+                watch.turn_off();
             }
+            by_slot.shrink_to(2 * by_slot.len());
         }
     }
 
