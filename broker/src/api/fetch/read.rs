@@ -203,7 +203,12 @@ pub(super) async fn read_and_watch(
     pass: Pass,
 ) -> ReadResult {
     let params = watches.params;
-    let partition = match open(shard, read.partition, params).await {
+    let opened = if params.may_fetch_from_follower {
+        shard.replica(read.partition).await
+    } else {
+        shard.partition(read.partition).await
+    };
+    let partition = match opened {
         Ok(partition) => partition,
         Err(error) => return ReadResult::failed(read.id, read.params, error),
     };
@@ -242,22 +247,6 @@ pub(super) async fn read_and_watch(
         }
     }
     result
-}
-
-async fn open(
-    shard: &Rc<Shard>,
-    id: PartitionId,
-    params: FetchParams,
-) -> Result<Rc<Partition>, ErrorCode> {
-    // While a fetch waits, the replica may leave this broker and return to another shard.
-    if shard.owner_of(id) != shard.index && shard.image().topic_by_id(id.topic_id).is_some() {
-        return Err(ErrorCode::NotLeaderOrFollower);
-    }
-    if params.may_fetch_from_follower {
-        shard.replica(id).await
-    } else {
-        shard.partition(id).await
-    }
 }
 
 fn follower_fetch(follower: Follower, params: PartitionFetch) -> FollowerFetch {
