@@ -35,9 +35,16 @@ pub(crate) struct Session {
     owners: RefCell<Vec<usize>>,
     /// The parameters of its watches.
     params: Cell<Option<FetchParams>>,
-    /// The principal and the offset of the metadata image for which its partitions were resolved and authorized.
-    resolved_for: RefCell<Option<(Rc<Caller>, i64)>>,
+    resolved_for: RefCell<Option<Resolution>>,
     is_locked: Cell<bool>,
+}
+
+/// What the partitions of a session were resolved and authorized for.
+struct Resolution {
+    caller: Rc<Caller>,
+    /// Decided when the request arrived, which may have been under an older image.
+    is_follower: bool,
+    image_offset: i64,
 }
 
 /// The use of a session by one fetch.
@@ -84,7 +91,7 @@ impl Session {
         let resolve = |partitions: &mut SessionPartitions, slots: &[usize]| {
             resolve(call, params, is_follower, partitions, slots);
         };
-        let due = if self.renew_resolution(call) {
+        let due = if self.renew_resolution(call, is_follower) {
             let mut all = partitions.all_slots();
             partitions.sort(&mut all);
             resolve(partitions, &all);
@@ -103,13 +110,17 @@ impl Session {
     }
 
     /// Whether idle partitions must be resolved and authorized again. A session may last for days.
-    fn renew_resolution(&self, call: &Call) -> bool {
-        let offset = call.connection.shard.image().applied.offset;
-        let before = self
-            .resolved_for
-            .replace(Some((Rc::clone(&call.caller), offset)));
-        let is_current = before.is_some_and(|(caller, resolved_at)| {
-            Rc::ptr_eq(&caller, &call.caller) && resolved_at == offset
+    fn renew_resolution(&self, call: &Call, is_follower: bool) -> bool {
+        let image_offset = call.connection.shard.image().applied.offset;
+        let before = self.resolved_for.replace(Some(Resolution {
+            caller: Rc::clone(&call.caller),
+            is_follower,
+            image_offset,
+        }));
+        let is_current = before.is_some_and(|before| {
+            Rc::ptr_eq(&before.caller, &call.caller)
+                && before.is_follower == is_follower
+                && before.image_offset == image_offset
         });
         !is_current || (call.authorizer().is_enforced() && audit::logs_allowed_operations())
     }
