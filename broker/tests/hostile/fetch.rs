@@ -197,6 +197,24 @@ fn a_session_follows_the_creation_and_deletion_of_records_and_topics() {
 }
 
 #[test]
+fn a_session_continues_on_another_connection_while_a_fetch_waits() {
+    let broker = Broker::start_with(&["millrace.shards=1"]);
+    let mut other = broker.client();
+    create_wide_topic(&mut other);
+    let mut consumer = Consumer::start(&broker, 0);
+    consumer.send(FOREVER_MS);
+    let mut next = consumer.request.clone();
+    next.session_epoch += 1;
+    next.max_wait_ms = 0;
+    // The epoch is valid once the broker has read the first fetch.
+    let too_early = ErrorCode::InvalidFetchSessionEpoch.code();
+    let mut codes = (0..10_000).map(|_| other.call(12, &next).error_code);
+    assert_eq!(codes.find(|code| *code != too_early), Some(0));
+    assert_eq!(consumer.receive().len(), 0);
+    broker.assert_healthy();
+}
+
+#[test]
 fn any_size_limit_is_accepted_except_negative_partition_max_bytes() {
     let broker = Broker::start();
     let mut client = broker.client();

@@ -38,7 +38,7 @@ pub(super) struct DelayedFetch<'a> {
 }
 
 impl DelayedFetch<'_> {
-    /// Reads until there is enough data, a partition fails, the deadline passes, or the connection or the broker stops.
+    /// Reads until there is enough data, a partition fails, the deadline passes, or the fetch must end.
     pub(super) async fn collect(&mut self, due: Vec<usize>) {
         let (mut slots, mut pass) = (due, Pass::First);
         loop {
@@ -60,7 +60,9 @@ impl DelayedFetch<'_> {
     }
 
     fn must_end(&self) -> bool {
-        self.connection.has_ended() || self.connection.shard.stop.is_requested()
+        self.connection.has_ended()
+            || self.connection.shard.stop.is_requested()
+            || self.session.is_contended()
     }
 
     /// Whether to respond now. An error or a diverging epoch is returned immediately, as in Kafka.

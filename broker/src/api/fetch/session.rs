@@ -37,6 +37,8 @@ pub(crate) struct Session {
     params: Cell<Option<FetchParams>>,
     resolved_for: RefCell<Option<Resolution>>,
     is_locked: Cell<bool>,
+    /// A fetch on another connection waits for the lock.
+    is_contended: Cell<bool>,
 }
 
 /// What the partitions of a session were resolved and authorized for.
@@ -61,14 +63,26 @@ impl Session {
             params: Cell::new(None),
             resolved_for: RefCell::default(),
             is_locked: Cell::new(false),
+            is_contended: Cell::new(false),
         })
     }
 
-    /// Waits until no other fetch uses the session. The fetches of one connection run one after the other anyway.
+    /// Waits until no other fetch uses the session, and makes that fetch respond now. The fetches of one connection run
+    /// one after the other anyway.
     pub(super) async fn lock(&self) -> Lock<'_> {
-        self.inbox.changed.until(|| !self.is_locked.get()).await;
+        let is_free = || {
+            if self.is_locked.get() && !self.is_contended.replace(true) {
+                self.inbox.changed.notify();
+            }
+            !self.is_locked.get()
+        };
+        self.inbox.changed.until(is_free).await;
         self.is_locked.set(true);
         Lock(self)
+    }
+
+    pub(super) fn is_contended(&self) -> bool {
+        self.is_contended.get()
     }
 
     /// Returns the partitions that a new fetch must read or reject, in serving order. `is_follower`: the request has a
@@ -172,6 +186,7 @@ impl Drop for Lock<'_> {
         let session = self.0;
         session.inbox.drop_records();
         session.is_locked.set(false);
+        session.is_contended.set(false);
         session.inbox.changed.notify();
     }
 }
