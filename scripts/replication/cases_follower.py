@@ -1,5 +1,6 @@
 """Followers catch up from any state of the leader's log, at the throttled rate, and report when they cannot."""
 import concurrent.futures
+import contextlib
 import pathlib
 import resource
 import select
@@ -7,13 +8,14 @@ import socket
 import struct
 import time
 
+from caller import KEYS, Caller, errors
 from cluster import Node
 from disks import Disk, command, missing
 from harness import SURVIVES_FILE_LIMIT, TIMEOUT, Lab, case, consume, partition_state, produce, request, wait_for, wait_for_isr
 from skips import Skipped, mount_namespace
 
 EARLIEST_LOCAL, LATEST_TIERED = -4, -5
-UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER = 3, 6
+UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER, TOPIC_AUTHORIZATION_FAILED = 3, 6, 29
 SMALL_BATCHES = ("-X", "batch.num.messages=50")
 STALLED = 'millrace_stalled_partitions{activity="replication"'
 INTERNAL_LISTENER: dict[str, object] = {
@@ -238,6 +240,29 @@ def leader_throttle(lab: Lab) -> None:
     assert log_bytes(two, "t") <= rate * (time.monotonic() - began + 1) + 200_000
     configure(lab, one, "brokers", "1", "--delete-config", "leader.replication.throttled.rate")
     wait_for_isr(one, "t", {1, 2})
+
+
+@case
+def revoked_cluster_action_ends_a_session(lab: Lab) -> None:
+    """The second fetch is authorized before the ACL changes, and is served afterwards. It must not leave the idle partition readable."""
+    authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+    one, two = lab.start_cluster(2, authorizer_class_name=authorizer, allow_everyone_if_no_acl_found="true")
+    lab.create_topic(one, "t", "1:2")
+    produce(one, "t", ["first"])
+    fetch = {"replica_id": 2, "min_bytes": 1, "max_bytes": 10_000}
+    partition = {"partition": 0, "fetch_offset": 1, "log_start_offset": 0, "partition_max_bytes": 10_000}
+    all_on_cluster = {"resource_type": 4, "resource_name": "kafka-cluster", "resource_pattern_type": 3, "operation": 2}
+    allow_only_brokers = all_on_cluster | {"principal": "User:*", "host": one.host, "permission_type": 3}
+    with two.frozen(), contextlib.closing(Caller(one.port, source="127.0.0.2")) as follower:
+        opened = follower.must("Fetch", 11, fetch | {"session_epoch": 0, "topics": [{"topic": "t", "partitions": [partition]}]})
+        in_session = fetch | {"session_id": opened["session_id"]}
+        pipelined = [in_session | {"session_epoch": 1, "max_wait_ms": 1500}, in_session | {"session_epoch": 2}]
+        follower.connection.sendall(b"".join(follower.frame(KEYS["Fetch"], 11, fields) for fields in pipelined))
+        assert not errors(request(one, "CreateAcls", 1, {"creations": [allow_only_brokers]}))
+        follower.answer(KEYS["Fetch"], 11, follower.correlation - 1)
+        follower.answer(KEYS["Fetch"], 11, follower.correlation)
+        later = follower.call("Fetch", 11, in_session | {"session_epoch": 3, "max_wait_ms": 1000})
+    assert errors(later) == {TOPIC_AUTHORIZATION_FAILED}, later
 
 
 @case
