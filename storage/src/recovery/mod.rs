@@ -10,6 +10,7 @@ mod displaced;
 mod format_mark;
 mod inventory;
 mod journal_scan;
+mod options;
 mod read_ahead;
 mod redo;
 pub(crate) mod salvage;
@@ -28,9 +29,9 @@ use thiserror::Error;
 pub use self::format_mark::{FormatMarkError, check_format, mark_data_elsewhere, mark_in_cluster};
 use self::inventory::RecoveryInventory;
 use self::journal_scan::ScannedJournal;
+pub use self::options::RecoveryOptions;
 use self::read_ahead::ReadAhead;
 use self::redo::{Outcome, Redo};
-pub use self::workers::RecoveryThreads;
 use self::workers::Workers;
 pub use crate::inventory::ListedPartition;
 use crate::journal::format::{EntryHeader, FormatError};
@@ -121,7 +122,7 @@ pub async fn recover(
     data_dir: &Path,
     topics: Topics<'_>,
 ) -> Result<RecoveryReport, RecoveryError> {
-    recover_on(&RecoveryThreads::default(), ring, pool, data_dir, topics).await
+    recover_on(&RecoveryOptions::default(), ring, pool, data_dir, topics).await
 }
 
 /// Replays every journal in `data_dir`, regardless of how many shards wrote them. Entries of
@@ -131,7 +132,7 @@ pub async fn recover(
 /// # Errors
 /// A journal is unreadable, or corrupt before its end. No log may be opened then.
 pub async fn recover_on(
-    threads: &RecoveryThreads,
+    options: &RecoveryOptions,
     ring: &Ring,
     pool: &ExtentPool,
     data_dir: &Path,
@@ -149,10 +150,15 @@ pub async fn recover_on(
     let recovery_inventory = RecoveryInventory::take(ring, data_dir, topics).await;
     let mut recovery_inventory = recovery_inventory.map_err(io)?;
     let missing = recovery_inventory.missing();
-    let workers = Workers::start(ring, pool, data_dir, threads);
-    let mut redo = Redo::new(&workers, topics, &recovery_inventory);
+    let workers = Workers::start(ring, pool, data_dir, options);
+    let mut redo = Redo::new(
+        &workers,
+        topics,
+        &recovery_inventory,
+        options.held_bytes_max,
+    );
     let mut journals = Vec::new();
-    for scan in ReadAhead::new(&workers, paths) {
+    for scan in ReadAhead::new(&workers, paths, options.read_ahead_bytes()) {
         while let Some(batch) = scan.next().await {
             redo.replay(&scan.path, batch).await.map_err(io)?;
         }

@@ -16,9 +16,7 @@ use runtime::tasks::Task;
 
 /// Commits are handed over in batches of at least this size, and at most one commit more.
 const BATCH_BYTES: usize = 1 << 20;
-/// The batches that one scan may queue: the live half of a journal of the default size.
-const BATCHES_MAX: usize = 32;
-/// Journals that are scanned at once. With the two limits above, this bounds the memory.
+/// Journals that are scanned at once.
 const SCANS_MAX: usize = 8;
 
 /// Consecutive commits of one journal.
@@ -51,14 +49,17 @@ pub(super) struct ReadAhead<'a> {
     workers: &'a Workers<'a>,
     waiting: std::iter::Enumerate<std::vec::IntoIter<PathBuf>>,
     running: VecDeque<RunningScan>,
+    /// What all scans together may queue.
+    bytes_max: usize,
 }
 
 impl<'a> ReadAhead<'a> {
-    pub(super) fn new(workers: &'a Workers<'a>, paths: Vec<PathBuf>) -> Self {
+    pub(super) fn new(workers: &'a Workers<'a>, paths: Vec<PathBuf>, bytes_max: usize) -> Self {
         Self {
             workers,
             waiting: paths.into_iter().enumerate(),
             running: VecDeque::new(),
+            bytes_max,
         }
     }
 }
@@ -68,8 +69,9 @@ impl Iterator for ReadAhead<'_> {
 
     fn next(&mut self) -> Option<RunningScan> {
         let scans = self.workers.count().min(SCANS_MAX);
+        let batches_max = (self.bytes_max / scans / BATCH_BYTES).max(1);
         for (number, path) in self.waiting.by_ref().take(scans - self.running.len()) {
-            let (sender, batches) = async_channel::bounded(BATCHES_MAX);
+            let (sender, batches) = async_channel::bounded(batches_max);
             let journal = path.clone();
             let job = move |ring, pool| scan(ring, pool, journal, sender);
             let end = self.workers.spawn(number, job);

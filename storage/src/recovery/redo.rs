@@ -24,9 +24,6 @@ use runtime::ring::{FileOptions, Ring, WriteSync, is_shortage};
 
 /// Partitions that are written concurrently, so that their syncs are batched.
 const AT_ONCE: usize = 512;
-/// The memory limit for buffered commits. It is large enough that each partition is usually written
-/// once.
-const HELD_BYTES_MAX: usize = 512 << 20;
 
 /// Entries of one partition, in order, and what they carry.
 type Appends = Vec<(EntryHeader, ExtentSlice)>;
@@ -46,6 +43,7 @@ pub(super) struct Redo<'a> {
     /// What was read and is not written yet.
     held: BTreeMap<PartitionKey, Vec<HeldEntry>>,
     held_bytes: usize,
+    held_bytes_max: usize,
     commits: u64,
     entries: u64,
     skipped: u64,
@@ -120,6 +118,7 @@ impl<'a> Redo<'a> {
         workers: &'a Workers<'a>,
         topics: Topics<'a>,
         recovery_inventory: &'a RecoveryInventory<'a>,
+        held_bytes_max: usize,
     ) -> Self {
         Self {
             workers,
@@ -128,6 +127,7 @@ impl<'a> Redo<'a> {
             targets: BTreeMap::default(),
             held: BTreeMap::default(),
             held_bytes: 0,
+            held_bytes_max,
             commits: 0,
             entries: 0,
             skipped: 0,
@@ -149,7 +149,7 @@ impl<'a> Redo<'a> {
             }
             self.held_bytes += commit.len();
         }
-        if self.held_bytes > HELD_BYTES_MAX {
+        if self.held_bytes > self.held_bytes_max {
             self.write_held().await?;
         }
         Ok(())

@@ -8,8 +8,9 @@ use std::thread::{self, JoinHandle};
 
 use async_channel::{Receiver, Sender};
 
+use super::RecoveryOptions;
 use runtime::extent::{ExtentPool, PoolOptions};
-use runtime::ring::{Ring, RingOptions, SyncThread};
+use runtime::ring::{Ring, SyncThread};
 use runtime::tasks::{self, Task};
 
 /// Workers on the calling thread. With two, one computes while the other waits for the disk.
@@ -28,27 +29,19 @@ pub(super) struct Workers<'a> {
     threads: Vec<(Sender<Job>, JoinHandle<()>)>,
 }
 
-/// The threads that a recovery may start.
-#[derive(Debug, Clone, Default)]
-pub struct RecoveryThreads {
-    /// With fewer than two, recovery runs on the calling thread.
-    pub count: u32,
-    pub ring: RingOptions,
-}
-
 impl<'a> Workers<'a> {
     /// Starts as many of the wanted threads as the system allows.
     pub(super) fn start(
         ring: &'a Ring,
         pool: &'a ExtentPool,
         data_dir: &Path,
-        wanted: &RecoveryThreads,
+        options: &RecoveryOptions,
     ) -> Self {
         let mut threads = Vec::new();
-        if wanted.count > 1 {
+        if options.threads > 1 {
             let syncs = SyncThread::start(data_dir).inspect_err(log_unbatched).ok();
-            for _ in 0..wanted.count {
-                match start_thread(wanted, syncs.clone()) {
+            for _ in 0..options.threads {
+                match start_thread(options, syncs.clone()) {
                     Ok(thread) => threads.push(thread),
                     Err(error) => {
                         let started = threads.len();
@@ -155,14 +148,14 @@ fn log_unbatched(error: &io::Error) {
 
 /// Starts a thread, and waits until it has its ring.
 fn start_thread(
-    threads: &RecoveryThreads,
+    options: &RecoveryOptions,
     syncs: Option<SyncThread>,
 ) -> io::Result<(Sender<Job>, JoinHandle<()>)> {
     let (jobs, queue) = async_channel::unbounded();
     let (report, started) = async_channel::bounded(1);
-    let options = threads.ring.clone();
-    let kernel_threads = KERNEL_THREADS.div_ceil(threads.count);
-    let run = move || match Ring::new(&options) {
+    let ring_options = options.ring.clone();
+    let kernel_threads = KERNEL_THREADS.div_ceil(options.threads);
+    let run = move || match Ring::new(&ring_options) {
         Ok(ring) => {
             drop(report);
             ring.allow_threads(kernel_threads);

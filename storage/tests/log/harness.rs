@@ -18,7 +18,7 @@ use runtime::ring::{Ring, RingOptions};
 use runtime::tasks::{block_on, sleep};
 use storage::log::transactions::Marker;
 use storage::log::{AppendError, Appended, Log, LogConfig, LogId, Origin};
-use storage::recovery::{RecoveryReport, RecoveryThreads, Topics, recover_on};
+use storage::recovery::{RecoveryOptions, RecoveryReport, Topics, recover_on};
 use storage::store::{Durability, Store, StoreOptions, WriteBudget};
 
 pub(crate) const JOURNAL_BYTES: u64 = 1 << 20;
@@ -109,11 +109,11 @@ fn run_here<T>(
     });
     let handle = ring.clone();
     let done = block_on(&handle, async move {
-        let threads = RecoveryThreads {
-            count: setup.recovery_threads,
-            ..RecoveryThreads::default()
+        let recovery = RecoveryOptions {
+            threads: setup.recovery_threads,
+            ..RecoveryOptions::default()
         };
-        let report = recover_on(&threads, &ring, &pool, dir, topics)
+        let report = recover_on(&recovery, &ring, &pool, dir, topics)
             .await
             .unwrap();
         let options = StoreOptions {

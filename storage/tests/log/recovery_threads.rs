@@ -1,4 +1,4 @@
-//! Recovery has the same result on any number of threads.
+//! Recovery has the same result on any number of threads, and with any amount of memory.
 
 use std::fs;
 use std::path::Path;
@@ -8,7 +8,7 @@ use runtime::ring::{Ring, RingOptions};
 use runtime::tasks::block_on;
 use storage::journal::format::{PAGE_BYTES, SUPERBLOCKS_BYTES};
 use storage::log::{Log, LogConfig};
-use storage::recovery::{RecoveryError, RecoveryThreads, Topics, recover_on};
+use storage::recovery::{RecoveryError, RecoveryOptions, RecoveryReport, Topics, recover_on};
 
 use crate::harness::{Setup, append_durably, batch, id, numbers, read_all, run};
 
@@ -40,6 +40,54 @@ fn leave_journals(dir: &Path) {
     for partition in 0..PARTITIONS {
         let segment = format!("topic7-{partition}/00000000000000000000.log");
         fs::write(dir.join(segment), []).unwrap();
+    }
+}
+
+fn recover(
+    options: &RecoveryOptions,
+    pool: &ExtentPool,
+    dir: &Path,
+) -> Result<RecoveryReport, RecoveryError> {
+    let ring = Ring::new(&RingOptions::default()).unwrap();
+    let topics = Topics {
+        name_of: &|_| Some("topic7".to_owned()),
+        is_deleted: &|_| false,
+    };
+    block_on(&ring, recover_on(options, &ring, pool, dir, topics))
+}
+
+#[test]
+fn a_journal_that_is_larger_than_the_memory_is_replayed_in_parts() {
+    const BATCHES: u64 = 300;
+    let setup = Setup {
+        journal_bytes: 64 << 20,
+        ..Setup::default()
+    };
+    for threads in [1, 2] {
+        let dir = tempfile::tempdir().unwrap();
+        run(dir.path(), setup, async |broker| {
+            let log = Log::create(&broker.store, id(0), LogConfig::default());
+            for number in 0..BATCHES {
+                append_durably(&broker.store, &log, &batch(number, 1, 60_000)).await;
+            }
+        });
+        fs::write(dir.path().join("topic7-0/00000000000000000000.log"), []).unwrap();
+        let options = RecoveryOptions {
+            threads,
+            held_bytes_max: 1 << 20,
+            ..RecoveryOptions::default()
+        };
+        // This pool frees nothing, so it ends with the most that one thread has used.
+        let idle_bytes_max = 1 << 30;
+        let pool = ExtentPool::new(PoolOptions { idle_bytes_max });
+        let report = recover(&options, &pool, dir.path()).unwrap();
+        assert_eq!(report.commits, BATCHES);
+        assert!(pool.allocated_bytes() < 12 << 20, "{pool:?}");
+        run(dir.path(), setup, async |broker| {
+            let log = Log::open(&broker.store, id(0), LogConfig::default());
+            let bytes = read_all(&broker.store, &log.await.unwrap(), 0, 1 << 20).await;
+            assert_eq!(numbers(&bytes), Vec::from_iter(0..BATCHES));
+        });
     }
 }
 
@@ -75,19 +123,13 @@ fn the_first_corrupt_journal_is_reported() {
         bytes[usize::try_from(SUPERBLOCKS_BYTES + PAGE_BYTES + 300).unwrap()] ^= 0xff;
         fs::write(path, bytes).unwrap();
     }
-    let ring = Ring::new(&RingOptions::default()).unwrap();
     let pool = ExtentPool::new(PoolOptions { idle_bytes_max: 0 });
-    let topics = Topics {
-        name_of: &|_| Some("topic7".to_owned()),
-        is_deleted: &|_| false,
-    };
-    for count in THREADS {
-        let threads = RecoveryThreads {
-            count,
-            ..RecoveryThreads::default()
+    for threads in THREADS {
+        let options = RecoveryOptions {
+            threads,
+            ..RecoveryOptions::default()
         };
-        let recovering = recover_on(&threads, &ring, &pool, dir.path(), topics);
-        match block_on(&ring, recovering) {
+        match recover(&options, &pool, dir.path()) {
             Err(RecoveryError::CorruptJournal { path, sequence, .. }) => {
                 assert_eq!((path, sequence), (dir.path().join("journal-1"), 2));
             }
