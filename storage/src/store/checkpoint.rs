@@ -5,7 +5,7 @@ use std::io;
 use std::rc::{Rc, Weak};
 use std::time::Duration;
 
-use async_lock::Semaphore;
+use async_lock::{Semaphore, SemaphoreGuard};
 
 use super::{Events, Store, StoreError};
 use crate::journal::format::EntryHeader;
@@ -81,13 +81,13 @@ impl Store {
         }
         let mark = self.journal.mark();
         let logs = self.take_dirty();
-        let at_once_max = if self.is_at_write_limit() {
-            LOGS_AT_ONCE_AT_LIMIT
-        } else {
-            LOGS_AT_ONCE_MAX
-        };
-        let unfinished = for_each(logs.clone(), at_once_max, |log, writes| async move {
-            log.checkpoint(&writes).await
+        let turns = Rc::new(Semaphore::new(LOGS_AT_ONCE_AT_LIMIT));
+        let unfinished = for_each(logs.clone(), move |log, writes| {
+            let turns = Rc::clone(&turns);
+            async move {
+                let _turn = take_turn(&turns, || log.store().is_at_write_limit()).await;
+                log.checkpoint(&writes).await
+            }
         })
         .await;
         self.note_all(&logs).await;
@@ -194,11 +194,9 @@ impl Store {
             let _checkpointing = self.checkpointing.acquire().await;
             // Keep these logs alive: the journal still needs them, and some have no other owner.
             let _dirty = self.dirty.take();
-            for_each(
-                self.open_logs(),
-                LOGS_AT_ONCE_MAX,
-                |log, writes| async move { log.close(&writes).await },
-            )
+            for_each(self.open_logs(), |log, writes| async move {
+                log.close(&writes).await
+            })
             .await
         };
         if self.failed.get() {
@@ -249,16 +247,23 @@ impl Store {
     }
 }
 
+/// Waits for a turn, and keeps it only at the write limit. This is decided for each log, because a
+/// checkpoint may reach the limit after it has begun, or become urgent.
+async fn take_turn(
+    turns: &Semaphore,
+    is_at_limit: impl Fn() -> bool,
+) -> Option<SemaphoreGuard<'_>> {
+    let turn = turns.acquire().await;
+    is_at_limit().then_some(turn)
+}
+
 /// Runs `work` for each log with bounded concurrency, and returns the failures. `work` must hold
 /// the semaphore while it writes.
 async fn for_each<W: Future<Output = io::Result<()>> + 'static>(
     logs: Vec<Rc<Log>>,
-    at_once_max: usize,
     work: impl Fn(Rc<Log>, Rc<Semaphore>) -> W + Clone + 'static,
 ) -> Vec<(Rc<Log>, io::Error)> {
-    let at_once = (logs.len() / LOGS_SHARE)
-        .max(LOGS_AT_ONCE_MIN)
-        .min(at_once_max);
+    let at_once = (logs.len() / LOGS_SHARE).clamp(LOGS_AT_ONCE_MIN, LOGS_AT_ONCE_MAX);
     let writes = Rc::new(Semaphore::new((at_once / LOGS_PER_WRITE).max(1)));
     let try_one = move |log: Rc<Log>| {
         let working = work(Rc::clone(&log), Rc::clone(&writes));
@@ -266,4 +271,28 @@ async fn for_each<W: Future<Output = io::Result<()>> + 'static>(
     };
     let failures = tasks::for_each(logs, at_once, try_one).await;
     failures.into_iter().flatten().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+    use std::pin::pin;
+
+    use futures_lite::future::{block_on, poll_once};
+
+    use super::*;
+
+    #[test]
+    fn logs_that_wait_for_a_turn_all_begin_when_the_limit_ends() {
+        let (turns, is_at_limit) = (Semaphore::new(1), Cell::new(true));
+        let take = || take_turn(&turns, || is_at_limit.get());
+        let first = block_on(take());
+        let (mut second, mut third) = (pin!(take()), pin!(take()));
+        assert!(block_on(poll_once(&mut second)).is_none());
+        assert!(block_on(poll_once(&mut third)).is_none());
+        is_at_limit.set(false);
+        drop(first);
+        let both = [block_on(poll_once(second)), block_on(poll_once(third))];
+        assert!(matches!(both, [Some(None), Some(None)]));
+    }
 }
