@@ -43,8 +43,13 @@ pub(crate) fn add_defaults(layers: &mut Layers, memory_bytes: u64) {
 
 /// Adds the defaults that are larger than those of the table. Returns whether there are any.
 pub(crate) fn add_shard_defaults(layers: &mut Layers, memory_bytes: u64, shards: u32) -> bool {
+    let tail_max = layers.given("millrace.tail.bytes.max");
+    let has_tail_max = tail_max.iter().any(|given| given.layer != Layer::Machine);
     let mut has_added = false;
     for (name, per_shard, divisor) in SHARD_SHARES {
+        if name == "millrace.tail.bytes" && has_tail_max {
+            continue; // a larger tail would override the configured maximum
+        }
         let total = (per_shard * u64::from(shards)).min(memory_bytes / divisor);
         if table_default(name).is_some_and(|default| total > default) {
             add_default(layers, name, total, memory_bytes);
@@ -97,6 +102,20 @@ mod tests {
         assert_eq!(value(16 << 30, "millrace.tail.bytes"), 1 << 30);
         let sessions = "max.incremental.fetch.session.cache.slots";
         assert_eq!(value(300 << 20, sessions), 1000);
+    }
+
+    #[test]
+    fn the_tail_does_not_grow_with_the_shards_if_its_maximum_is_configured() {
+        let mut layers = Layers::default();
+        let given = Given {
+            layer: Layer::File,
+            text: "512MiB".to_owned(),
+            origin: Origin::Dynamic,
+        };
+        layers.add("millrace.tail.bytes.max", given);
+        add_shard_defaults(&mut layers, 256 << 30, 64);
+        assert!(!layers.is_given("millrace.tail.bytes"));
+        assert!(layers.is_given("millrace.request.memory.bytes"));
     }
 
     #[test]
