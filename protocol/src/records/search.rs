@@ -1,11 +1,15 @@
-//! Finding a record in a batch by time, for `ListOffsets`. Pure. Compressed batches are
-//! decompressed.
+//! Finding a record in a batch by time, for `ListOffsets`. Pure. A compressed batch is
+//! decompressed one block at a time, and only up to that record: a topic that trusts its producers
+//! may hold batches of any decompressed size.
 
-use super::batch::{BatchHeader, TimestampType};
-use super::compression::Compression;
+use std::io::BufRead;
+
+use super::batch::{BATCH_HEADER_BYTES, BatchHeader, TimestampType};
+use super::compression::{Compression, CompressionError};
+use super::decompressor::Decompressor;
 use super::error::BatchError;
-use super::record::records_of;
-use super::stored::StoredRecords;
+use super::stored::OffsetChecks;
+use super::stream::read_record;
 
 /// The offset and timestamp of a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -17,7 +21,7 @@ pub struct RecordTimestamp {
 /// The first record at or after `offset_min` whose timestamp is `timestamp` or later.
 ///
 /// # Errors
-/// The batch cannot be read, or holds more than `bytes_max` when decompressed.
+/// The batch cannot be read, or more than `bytes_max` would have to be decompressed.
 pub fn first_at_or_after(
     batch: &[u8],
     timestamp: i64,
@@ -32,7 +36,7 @@ pub fn first_at_or_after(
 /// The first record that has the batch's max timestamp.
 ///
 /// # Errors
-/// The batch cannot be read, or holds more than `bytes_max` when decompressed.
+/// The batch cannot be read, or more than `bytes_max` would have to be decompressed.
 pub fn max_timestamp_record(
     batch: &[u8],
     bytes_max: usize,
@@ -47,11 +51,22 @@ fn first_where(
     is_wanted: impl Fn(RecordTimestamp) -> bool,
 ) -> Result<Option<RecordTimestamp>, BatchError> {
     let header = BatchHeader::parse(batch)?;
-    let payload = records_of(batch, &header, bytes_max)?;
+    let codec = header.compression()?;
+    let is_compressed = codec != Compression::None;
+    let bytes_max = if is_compressed { bytes_max } else { usize::MAX };
+    let payload = batch.get(BATCH_HEADER_BYTES..).unwrap_or_default();
+    let mut input = Decompressor::new(codec, payload, bytes_max);
+    let mut offsets = OffsetChecks::new(&header);
     let max_timestamp = header.max_timestamp;
     let mut reaches_max = header.records_count == 0;
-    for record in StoredRecords::new(&header, &payload) {
-        let record = record?;
+    loop {
+        let block = input.fill_buf();
+        let block = block.map_err(|error| CompressionError::of(codec, error))?;
+        let Some(index) = offsets.next_index(!block.is_empty())? else {
+            break;
+        };
+        let record = read_record(&mut input, codec, index)?;
+        offsets.check(record.offset_delta)?;
         let offset_delta = i64::from(record.offset_delta);
         let found = RecordTimestamp {
             offset: header.base_offset.saturating_add(offset_delta),
@@ -69,7 +84,7 @@ fn first_where(
     }
     // Only a batch that was accepted without decompression can overstate its max timestamp. The error ends the
     // search, which could otherwise decompress any number of such batches.
-    if !reaches_max && header.compression()? != Compression::None {
+    if !reaches_max && is_compressed {
         return Err(BatchError::MaxTimestamp { max_timestamp });
     }
     Ok(None)
@@ -138,7 +153,10 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_above_the_decompression_limit_is_rejected() {
-        assert!(first_at_or_after(&batch(Compression::Zstd), 0, 0, 10).is_err());
+    fn a_search_reads_only_up_to_its_record_and_within_the_limit() {
+        let (batch, bytes_max) = (batch(Compression::Zstd), 15);
+        assert_eq!(first_at_or_after(&batch, 0, 0, bytes_max), Ok(at(100, 50)));
+        let too_large = Err(CompressionError::TooLarge { bytes_max }.into());
+        assert_eq!(first_at_or_after(&batch, 51, 0, bytes_max), too_large);
     }
 }

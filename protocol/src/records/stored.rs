@@ -8,17 +8,62 @@ use super::batch::BatchHeader;
 use super::error::BatchError;
 use super::record::{Record, RecordIter};
 
-/// The records of a batch. Their offsets increase and lie within the batch, with gaps where
-/// compaction removed records, and there are as many as the header says. Yields one error at most,
-/// then ends.
+/// Checks that the offsets of a batch's records increase and lie within the batch, with gaps where
+/// compaction removed records, and that there are as many as the header says.
 #[derive(Debug, Clone)]
-pub struct StoredRecords<'a> {
-    /// `None` after the end.
-    records: Option<RecordIter<'a>>,
+pub(super) struct OffsetChecks {
     records_count: i32,
     last_offset_delta: i32,
     index: i32,
     previous_offset_delta: i32,
+}
+
+impl OffsetChecks {
+    pub(super) fn new(header: &BatchHeader) -> Self {
+        Self {
+            records_count: header.records_count,
+            last_offset_delta: header.last_offset_delta,
+            index: 0,
+            previous_offset_delta: -1,
+        }
+    }
+
+    /// The index of the next record, or `None` at the end of the batch. `has_more` is whether the
+    /// payload has bytes left.
+    pub(super) fn next_index(&self, has_more: bool) -> Result<Option<i32>, BatchError> {
+        let (index, records_count) = (self.index, self.records_count);
+        match (has_more, index < records_count) {
+            (true, true) => Ok(Some(index)),
+            (false, false) => Ok(None),
+            (true, false) => Err(BatchError::RecordsLeftOver { records_count }),
+            (false, true) => Err(BatchError::RecordsMissing {
+                records_count,
+                found: index,
+            }),
+        }
+    }
+
+    /// Checks the next record.
+    pub(super) fn check(&mut self, offset_delta: i32) -> Result<(), BatchError> {
+        if offset_delta <= self.previous_offset_delta || offset_delta > self.last_offset_delta {
+            return Err(BatchError::OffsetDelta {
+                index: self.index,
+                offset_delta,
+            });
+        }
+        self.index += 1;
+        self.previous_offset_delta = offset_delta;
+        Ok(())
+    }
+}
+
+/// The records of a batch, whose offsets and number agree with its header. Yields one error at
+/// most, then ends.
+#[derive(Debug, Clone)]
+pub struct StoredRecords<'a> {
+    /// `None` after the end.
+    records: Option<RecordIter<'a>>,
+    offsets: OffsetChecks,
 }
 
 impl<'a> StoredRecords<'a> {
@@ -27,37 +72,18 @@ impl<'a> StoredRecords<'a> {
     pub fn new(header: &BatchHeader, payload: &'a [u8]) -> Self {
         Self {
             records: Some(RecordIter::new(payload)),
-            records_count: header.records_count,
-            last_offset_delta: header.last_offset_delta,
-            index: 0,
-            previous_offset_delta: -1,
+            offsets: OffsetChecks::new(header),
         }
     }
 
     fn read(&mut self, records: &mut RecordIter<'a>) -> Result<Option<Record<'a>>, BatchError> {
-        let (index, records_count) = (self.index, self.records_count);
-        let record = match records.next() {
-            None if index >= records_count => return Ok(None),
-            None => {
-                return Err(BatchError::RecordsMissing {
-                    records_count,
-                    found: index,
-                });
-            }
-            Some(_) if index >= records_count => {
-                return Err(BatchError::RecordsLeftOver { records_count });
-            }
-            Some(record) => record.map_err(|error| BatchError::BadRecord { index, error })?,
+        let record = records.next();
+        let index = self.offsets.next_index(record.is_some())?;
+        let Some((index, record)) = index.zip(record) else {
+            return Ok(None);
         };
-        let offset_delta = record.offset_delta;
-        if offset_delta <= self.previous_offset_delta || offset_delta > self.last_offset_delta {
-            return Err(BatchError::OffsetDelta {
-                index,
-                offset_delta,
-            });
-        }
-        self.index += 1;
-        self.previous_offset_delta = offset_delta;
+        let record = record.map_err(|error| BatchError::BadRecord { index, error })?;
+        self.offsets.check(record.offset_delta)?;
         Ok(Some(record))
     }
 }
