@@ -386,7 +386,12 @@ fn memory_is_used_again_once_the_tails_are_full() {
         ..Setup::default()
     };
     run(dir.path(), setup, async |Broker { store, .. }| {
-        let log = Log::create(&store, id(0), LogConfig::default());
+        // The index entries of a checkpoint must fit a page, or a later one takes a larger block.
+        let config = LogConfig {
+            index_interval_bytes: 1 << 20,
+            ..LogConfig::default()
+        };
+        let log = Log::create(&store, id(0), config);
         let mut memory = [0; 4];
         for (round, memory) in (0..).zip(&mut memory) {
             for number in 0..100 {
@@ -396,8 +401,7 @@ fn memory_is_used_again_once_the_tails_are_full() {
             *memory = store.pool().allocated_bytes();
         }
         assert!(memory[0] < 12 << 20, "{memory:?}");
-        // A checkpoint may take its first small block of some size late; a batch needs more.
-        assert!(memory[3] <= memory[1] + (16 << 10), "{memory:?}");
+        assert_eq!(memory[1], memory[3], "{memory:?}");
     });
 }
 
