@@ -37,7 +37,7 @@ use runtime::ring::{Notifier, Ring, RingOptions, SyncThread};
 use security::SharedSecurity;
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
-use storage::recovery::{RecoveryReport, RecoveryThreads, Topics};
+use storage::recovery::{RecoveryOptions, RecoveryReport, Topics};
 use storage::store::{self, StoreOptions};
 use tier::Remote;
 
@@ -55,9 +55,6 @@ use crate::{disks, tiering};
 
 /// The memory that recovery may keep pooled. It is freed before the shards start.
 const RECOVERY_POOL_BYTES: usize = 16 << 20;
-
-/// Recovery uses one thread per shard, up to this many.
-const RECOVERY_THREADS_MAX: u32 = 16;
 
 /// The fraction of the shutdown timeout in which other brokers take over this broker's leaderships.
 const HANDOVER_FRACTION: f64 = 0.3;
@@ -614,11 +611,9 @@ fn recover(
         name_of: &|id| image.topic_by_id(id).map(|topic| topic.name.to_string()),
         is_deleted: &|id| deleted.contains(&id),
     };
-    let threads = RecoveryThreads {
-        count: settings.shards.min(RECOVERY_THREADS_MAX),
-        ring: small_ring(settings),
-    };
-    let recovering = storage::recovery::recover_on(&threads, &ring, &pool, data_dir, topics);
+    let tail_bytes = settings.limits.tail_bytes;
+    let options = RecoveryOptions::for_broker(settings.shards, tail_bytes, small_ring(settings));
+    let recovering = storage::recovery::recover_on(&options, &ring, &pool, data_dir, topics);
     let report = runtime::tasks::block_on(&ring, recovering)?;
     if report.commits > 0 {
         tracing::info!(
