@@ -15,7 +15,7 @@ import load
 import paths
 from caller import PATIENCE, Caller, Fields, errors
 from cluster import CLUSTER_ID, Cluster, Node
-from production import Report, call, metadata
+from production import LATEST, Report, call, metadata
 from servers import until
 
 from broker import fresh_directory
@@ -39,7 +39,6 @@ SETTINGS: dict[str, object] = {
     "auto.leader.rebalance.enable": "false",
     "log.segment.delete.delay.ms": 1000,
 }
-LATEST = -1
 
 
 class Sharded(Cluster):

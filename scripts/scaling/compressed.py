@@ -13,8 +13,9 @@ from caller import KEYS, PATIENCE, Caller, errors
 from figures import Figures, Row, Runs
 from paced_producer import PacedProducer
 from plain_wire import split
+from production import LATEST
 from servers import until
-from sharded import LATEST, cpu_seconds
+from sharded import cpu_seconds
 
 from broker import Broker, fresh_directory
 

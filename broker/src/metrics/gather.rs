@@ -40,7 +40,6 @@ pub(super) struct LogStats {
 /// What one shard has done, and what it owns.
 #[derive(Debug, Default)]
 pub(super) struct ShardWork {
-    pub(super) busy: Duration,
     pub(super) mailbox_calls: u64,
     pub(super) ring: RingCounters,
     pub(super) commits: u64,
@@ -172,7 +171,6 @@ fn software_label(text: &str) -> String {
 
 async fn work_of(shard: &Shard, pieces: &mut Pieces<'_>) -> ShardWork {
     let mut work = ShardWork {
-        busy: thread_time(),
         mailbox_calls: shard.mailbox.calls(),
         ring: shard.ring.counters(),
         ..ShardWork::default()

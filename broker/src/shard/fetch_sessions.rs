@@ -33,6 +33,11 @@ const EPOCH_FINAL: i32 = -1;
 /// `session_epoch` of a request for a new session.
 const EPOCH_INITIAL: i32 = 0;
 
+/// Whether a request with this `session_epoch` continues a session. Any other is a full fetch.
+pub(crate) fn is_incremental(session_epoch: i32) -> bool {
+    !matches!(session_epoch, EPOCH_INITIAL | EPOCH_FINAL)
+}
+
 /// The fetch parameters of one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct PartitionFetch {
@@ -138,7 +143,7 @@ impl<S: Clone> FetchSessions<S> {
         {
             request.session_id = 0;
         }
-        if !matches!(request.session_epoch, EPOCH_INITIAL | EPOCH_FINAL) {
+        if is_incremental(request.session_epoch) {
             return self.continue_session(&request, now);
         }
         self.close(request.session_id);

@@ -33,7 +33,7 @@ use crate::metrics::timing::RequestInfo;
 use crate::partition::Isolation;
 use crate::replication::leader::Follower;
 use crate::shard::Shard;
-use crate::shard::fetch_sessions::{PartitionFetch, SessionRequest};
+use crate::shard::fetch_sessions::{PartitionFetch, SessionRequest, is_incremental};
 
 const TOPIC_IDS_FROM_VERSION: i16 = 13;
 /// From this version on a consumer may fetch from a follower (KIP-392).
@@ -83,7 +83,6 @@ pub(crate) async fn handle(mut call: Call) -> Result<HandlerResult, CloseReason>
             ..request_info
         });
     let allowance = call.fetch_allowance();
-    let is_incremental = !matches!(request.session_epoch, -1 | 0);
     if allowance.is_none() && request.session_epoch <= 0 {
         // The client creates its session after the throttle.
         let empty = response::empty(&call, ErrorCode::None, 0);
@@ -98,7 +97,7 @@ pub(crate) async fn handle(mut call: Call) -> Result<HandlerResult, CloseReason>
     let fetch = Fetch {
         session,
         session_id,
-        is_incremental,
+        is_incremental: is_incremental(request.session_epoch),
         listed,
         forgotten: forgotten_partitions(&request),
         params,

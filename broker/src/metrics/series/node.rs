@@ -143,15 +143,6 @@ fn disks(scrape: &Scrape<'_>, out: &mut Exposition) {
 
 fn shards(scrape: &Scrape<'_>, out: &mut Exposition) {
     let window = scrape.window;
-    out.many(
-        "redpanda_cpu_busy_seconds_total",
-        "CPU time of the shard, in seconds.",
-        |family| {
-            for (shard, time) in window.now.busy.iter().enumerate() {
-                family.add(&[("shard", &shard)], time.as_secs_f64());
-            }
-        },
-    );
     let idle = 1.0 - window.busy().sum::<f64>() / scrape.shards.len() as f64;
     for name in [
         "kafka_network_socketserver_networkprocessoravgidle_percent",
