@@ -98,9 +98,7 @@ impl Audit {
     /// Checks every partition that a shard has open; called after every event on its machine. What a replaced process has
     /// does not count as the broker's.
     pub(crate) fn check_shard(&self, machine: &mut Machine, shard: &Rc<Shard>, is_replaced: bool) {
-        let mut open = shard.partitions.all_open();
-        open.sort_unstable_by_key(|(id, _)| *id);
-        for (id, partition) in open {
+        for (id, partition) in shard.partitions.all_open() {
             let audited = self.watch(machine, shard, id, &partition);
             audited.check(machine.id, &partition, is_replaced);
         }

@@ -33,6 +33,10 @@ fn pool() -> ExtentPool {
     })
 }
 
+fn seeds_or(sample: Range<u64>) -> Range<u64> {
+    std::env::var("MILLRACE_CLUSTER_SEEDS").map_or(sample, |range| seeds::range_of(&range))
+}
+
 fn init_logging() {
     if let Ok(level) = std::env::var("MILLRACE_CLUSTER_LOG") {
         let log = tracing_subscriber::fmt().without_time().with_ansi(false);
@@ -106,8 +110,7 @@ fn run_all(seeds: &Range<u64>) -> BTreeMap<&'static str, u64> {
 
 #[test]
 fn fixed_seeds_keep_every_invariant() {
-    let range = std::env::var("MILLRACE_CLUSTER_SEEDS").unwrap_or_else(|_| format!("0..{SAMPLE}"));
-    assert_eq!(run_all(&seeds::range_of(&range))["violations"], 0);
+    assert_eq!(run_all(&seeds_or(0..SAMPLE))["violations"], 0);
 }
 
 /// A destructive fault is left out when a correct cluster could lose data by it, so the sample alone may miss one.
@@ -139,7 +142,7 @@ fn follower_connections_move_to_the_shards_of_their_partitions() {
 #[test]
 fn a_seed_replays_exactly() {
     let pool = pool();
-    for seed in 0..3 {
+    for seed in seeds_or(0..3) {
         let plan = Plan::from_seed(seed, None);
         let (first, second) = (phases::run(&plan, &pool), phases::run(&plan, &pool));
         assert!(first.events > 500);

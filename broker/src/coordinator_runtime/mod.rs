@@ -19,13 +19,13 @@ pub(crate) mod running;
 mod tests;
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
 use config::internal_topics::TRANSACTION_STATE_TOPIC;
 use coordinator::machine::Machine;
-use foldhash::HashMap;
 use host::process_metrics::ProcessMetric;
 use metadata::delta::ImageChange;
 use metadata::image::{ClusterImage, TopicImage};
@@ -79,7 +79,7 @@ enum Entry<M: Machine> {
 
 /// The coordinators of one kind on one shard, by partition.
 pub(crate) struct Coordinators<M: Machine> {
-    entries: RefCell<HashMap<i32, Entry<M>>>,
+    entries: RefCell<BTreeMap<i32, Entry<M>>>,
     /// The metadata image at broker startup, kept while the initial loads begin.
     startup_image: RefCell<Option<Rc<ShardImage>>>,
 }

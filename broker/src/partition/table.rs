@@ -56,14 +56,16 @@ impl PartitionTable {
         }
     }
 
-    /// Every partition that is open here.
+    /// Every partition that is open here, in the order of their ids so that the simulation is reproducible.
     pub(crate) fn all_open(&self) -> Vec<(PartitionId, Rc<Partition>)> {
         let entries = self.entries.borrow();
         let open = entries.iter().filter_map(|(id, entry)| match entry {
             Entry::Open(partition) => Some((*id, Rc::clone(partition))),
             Entry::Opening(_) | Entry::Failed(_) => None,
         });
-        open.collect()
+        let mut open: Vec<_> = open.collect();
+        open.sort_unstable_by_key(|(id, _)| *id);
+        open
     }
 
     /// The number of partitions that are offline until a restart.

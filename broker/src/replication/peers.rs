@@ -1,11 +1,11 @@
 //! Connections to other brokers over the inter-broker listener. Shell.
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
 
 use client::{Connection, ConnectionError};
-use foldhash::HashMap;
 use host::resolver::resolve;
 use protocol::codec::Request;
 
@@ -47,9 +47,9 @@ impl PeerError {
 /// The idle connections of one shard, by broker.
 #[derive(Default)]
 pub(crate) struct Peers {
-    idle: RefCell<HashMap<i32, Vec<Connection>>>,
+    idle: RefCell<BTreeMap<i32, Vec<Connection>>>,
     /// Which of a broker's addresses is tried first. One that drops packets would otherwise delay every connection.
-    first_address: RefCell<HashMap<i32, SocketAddr>>,
+    first_address: RefCell<BTreeMap<i32, SocketAddr>>,
 }
 
 /// Sends a request to another broker, in the highest version that both support.
