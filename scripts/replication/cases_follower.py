@@ -301,6 +301,28 @@ def leader_throttle_counts_what_is_sent(lab: Lab) -> None:
 
 
 @case
+def leader_throttle_is_shared_with_the_disk(lab: Lab) -> None:
+    """A backlog on the disk gets its turn beside one in memory, although it is read later in the same fetch."""
+    on_disk, in_memory, fetch_bytes = 0, 1, 100_000
+    one, two = lab.start_cluster(2, millrace_shards=1, replica_fetch_max_bytes=fetch_bytes)
+    lab.create_topic(one, "t", "1:2,1:2", leader_replication_throttled_replicas="*")
+    configure(lab, one, "brokers", "1", "--add-config", f"leader.replication.throttled.rate={fetch_bytes // 2}")
+    two.stop()
+    wait_for_isr(one, "t", {1}, partition=on_disk)
+    produce(one, "t", kilobytes(2000), *SMALL_BATCHES, partition=on_disk)
+    one.stop()
+    lab.start(one)
+    produce(one, "t", kilobytes(2000), *SMALL_BATCHES, partition=in_memory)
+    lab.start(two)
+
+    def copied(partition: int) -> int:
+        return sum(size for (_, index), size in replica_sizes(two, "t").items() if index == partition)
+
+    wait_for("the backlog in memory has had several turns", lambda: copied(in_memory) > 2 * fetch_bytes, two)
+    assert copied(on_disk) > 0
+
+
+@case
 def throttle_is_one_budget(lab: Lab) -> None:
     """One partition gets the broker's whole rate, as follower and between directories. Divided by the shards it would time out."""
     rate, shards = 1_000_000, 32

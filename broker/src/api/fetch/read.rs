@@ -122,6 +122,14 @@ impl ReadResult {
         }
     }
 
+    /// The bytes that it is expected to add to the response. For records on the disk that is an estimate.
+    fn expected_bytes(&self) -> usize {
+        match &self.records {
+            Ok(Records::OnDisk(on_disk)) => on_disk.bytes.min(self.params.bytes_limit()),
+            Ok(_) | Err(_) => self.bytes(),
+        }
+    }
+
     /// The offset of the client's next fetch, if that is the end of what it may read.
     fn end_reached(&self, isolation: Isolation) -> Option<i64> {
         let slice = self.slice()?;
@@ -235,7 +243,7 @@ pub(super) async fn read_and_watch(
     let mut interest = Interest::Committed;
     if let Some(follower) = params.follower {
         interest = Interest::Appended;
-        result.reservation = leader::reserve(shard, read.partition, result.bytes());
+        result.reservation = leader::reserve(shard, read.partition, result.expected_bytes());
         let position = follower_fetch(follower, read.params);
         let is_idle = result.bytes() == 0 && partition.is_follower_settled(follower.id, position);
         result.idle_offset = result.idle_offset.filter(|_| is_idle);
@@ -284,15 +292,12 @@ async fn read_for_follower(
 ) -> Result<Records, ErrorCode> {
     let (id, params) = (read.partition, read.params);
     leader::check(shard, id, follower)?;
-    // a throttled fetch gets no records, but is validated and counts for the ISR
-    let is_throttled = leader::is_throttled(shard, id, follower);
-    let (limit, reading) = if is_throttled {
-        (Limit::NOTHING, Pass::Again)
-    } else {
-        (limit, pass)
-    };
+    // A throttled fetch gets no records, but is validated and counts for the ISR. Records on the disk passed the
+    // throttle and reserved their quota when they were found.
+    let is_throttled = pass != Pass::Disk && leader::is_throttled(shard, id, follower);
+    let limit = if is_throttled { Limit::NOTHING } else { limit };
     let mut found =
-        read_partition(shard, partition, params, limit, reading, Isolation::LogEnd).await?;
+        read_partition(shard, partition, params, limit, pass, Isolation::LogEnd).await?;
     match &mut found {
         Records::Diverging(_) => return Ok(found),
         Records::OnDisk(_) if is_throttled => found = Records::Slice(LogSlice::default()),
