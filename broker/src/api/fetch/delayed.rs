@@ -87,7 +87,8 @@ impl DelayedFetch<'_> {
             .changed
             .until(|| inbox.has_changes() || self.must_end());
         let woken = future::or(changed, self.connection.ended());
-        let (Ok(()) | Err(Elapsed)) = tasks::until(self.limits.deadline, woken).await;
+        let remaining = self.limits.deadline.saturating_sub(clock::monotonic());
+        let (Ok(()) | Err(Elapsed)) = tasks::timeout(remaining, woken).await;
         inbox.shared.set_wants_records(false);
     }
 
