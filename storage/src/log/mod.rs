@@ -132,6 +132,8 @@ pub struct Log {
     /// The last stable offset.
     stable: Watermark,
     watchers: Watchers,
+    /// See [`Store::second`].
+    last_read_second: Cell<Option<u64>>,
     /// Notified when a position in `state` moved.
     changed: Event,
     /// Serializes checkpoints and sealing.
@@ -210,6 +212,7 @@ impl Log {
             stable: Watermark::new(stable),
             state: RefCell::new(state),
             watchers: Watchers::default(),
+            last_read_second: Cell::default(),
             changed: Event::default(),
             maintenance: Semaphore::new(1),
             saving_offsets: Semaphore::new(1),
@@ -245,10 +248,15 @@ impl Log {
             upto,
             at_least_one,
         };
+        self.last_read_second.set(Some(self.store.second()));
         match self.read_tail(&request)? {
             Some(slice) => Ok(slice),
             None => self.read_files(request).await,
         }
+    }
+
+    pub(crate) fn last_read_second(&self) -> Option<u64> {
+        self.last_read_second.get()
     }
 
     /// Whether a read from `offset` needs disk I/O.

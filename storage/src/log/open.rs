@@ -145,18 +145,14 @@ pub(super) async fn load_state(
     };
     let ring = &store.ring;
     let pool = &store.pool;
-    let loaded = load(ring, pool, dir, rules).await?;
+    let loaded = load(store, dir, rules).await?;
     let loaded = loaded.settle(ring, pool, dir).await.map_err(io)?;
     loaded.into_state(store, dir).await.map_err(io)
 }
 
 /// Reads what a partition's directory holds and scans what the recovery point does not cover.
-async fn load(
-    ring: &Ring,
-    pool: &ExtentPool,
-    dir: &Path,
-    rules: &LoadRules,
-) -> Result<Loaded, OpenError> {
+async fn load(store: &Store, dir: &Path, rules: &LoadRules) -> Result<Loaded, OpenError> {
+    let ring = &store.ring;
     let io = |source| OpenError::Io {
         path: dir.to_owned(),
         source,
@@ -213,9 +209,7 @@ async fn load(
             has_aborted: has_bytes(ring, &directory::txn_index_path(dir, *base)),
         });
     }
-    loaded
-        .scan_from(ring, pool, dir, &bases[first..], rules)
-        .await?;
+    loaded.scan_from(store, dir, &bases[first..], rules).await?;
     loaded.epochs.truncate_from_end(loaded.end_offset);
     loaded.drop_deleted();
     loaded.epochs.truncate_from_start(offsets.earliest());
@@ -226,8 +220,7 @@ impl Loaded {
     /// Scans the segments that the recovery point does not cover, and validates where they end.
     async fn scan_from(
         &mut self,
-        ring: &Ring,
-        pool: &ExtentPool,
+        store: &Store,
         dir: &Path,
         bases: &[i64],
         rules: &LoadRules,
@@ -246,7 +239,7 @@ impl Loaded {
                 self.skip_deleted(base);
             }
             if base == self.end_offset || gap.contains(&base) {
-                let (scan, reason) = self.scan_segment(ring, pool, dir, base, rules).await?;
+                let (scan, reason) = self.scan_segment(store, dir, base, rules).await?;
                 end = (base, scan, reason);
             } else {
                 self.surplus.push(base);
@@ -296,12 +289,12 @@ impl Loaded {
 
     async fn scan_segment(
         &mut self,
-        ring: &Ring,
-        pool: &ExtentPool,
+        store: &Store,
         dir: &Path,
         base: i64,
         rules: &LoadRules,
     ) -> Result<(TailScan, EndReason), OpenError> {
+        let ring = &store.ring;
         let io = |source| OpenError::Io {
             path: dir.to_owned(),
             source,
@@ -323,7 +316,9 @@ impl Loaded {
         let begin_offset = base + i64::from(begin.offset_delta);
         let gaps_below = self.offsets.gaps_below;
         let mut scan = TailScan::new(u64::from(begin.position), begin_offset, gaps_below);
-        let mut window = Window::new(ring, pool, &file, scan.position());
+        let unscanned = file_bytes.saturating_sub(scan.position());
+        let _turn = store.scans.turn(unscanned).await;
+        let mut window = Window::new(ring, &store.pool, &file, scan.position());
         let mut needed = BATCH_HEADER_BYTES;
         let reason = loop {
             let position = scan.position();

@@ -2,6 +2,8 @@
 
 use std::io;
 
+use async_lock::{Semaphore, SemaphoreGuard};
+
 use crate::units::{page_floor, to_usize};
 use runtime::extent::{ExtentPool, ExtentWriter};
 use runtime::ring::{File, Ring};
@@ -10,6 +12,27 @@ use runtime::tasks::{self, Task};
 /// Most scans are short, so reads start at this size and grow.
 const BYTES_MIN: usize = 64 * 1024;
 const BYTES_MAX: usize = 1024 * 1024;
+
+/// The memory of a window at its largest: the buffer, the block just read and the readahead.
+const MEMORY_BYTES_MAX: usize = 4 * BYTES_MAX;
+
+/// Limits the memory of the scans that open logs, of which thousands may begin at once.
+#[derive(Debug)]
+pub(crate) struct ScanLimit(Semaphore);
+
+impl ScanLimit {
+    pub(crate) fn new(memory_bytes: usize) -> Self {
+        Self(Semaphore::new((memory_bytes / MEMORY_BYTES_MAX).max(1)))
+    }
+
+    /// Waits until a scan of this many bytes may begin. One that takes a single read does not wait.
+    pub(crate) async fn turn(&self, bytes: u64) -> Option<SemaphoreGuard<'_>> {
+        if bytes <= BYTES_MIN as u64 {
+            return None;
+        }
+        Some(self.0.acquire().await)
+    }
+}
 
 /// The buffered part of a file that is being scanned.
 pub(crate) struct Window {
@@ -92,10 +115,26 @@ impl Window {
 #[cfg(test)]
 mod tests {
     use std::io::Write as _;
+    use std::task::{Context, Waker};
 
     use super::*;
     use runtime::extent::PoolOptions;
     use runtime::ring::{FileOptions, RingOptions};
+
+    #[test]
+    fn long_scans_take_turns_within_the_memory() {
+        let limit = ScanLimit::new(2 * MEMORY_BYTES_MAX);
+        let begin = |bytes| {
+            let turn = std::pin::pin!(limit.turn(bytes));
+            turn.poll(&mut Context::from_waker(Waker::noop()))
+        };
+        let (first, second) = (begin(1 << 20), begin(1 << 20));
+        assert!(first.is_ready() && second.is_ready());
+        assert!(begin(1 << 20).is_pending());
+        assert!(begin(4_096).is_ready());
+        drop(first);
+        assert!(begin(1 << 20).is_ready());
+    }
 
     /// Steps of all sizes, over every boundary between two reads.
     #[test]

@@ -7,6 +7,7 @@ use std::collections::VecDeque;
 use std::rc::{Rc, Weak};
 
 use super::Store;
+use super::eviction::Eviction;
 use super::tail_limit::TailLimit;
 use crate::log::Log;
 
@@ -20,9 +21,7 @@ const SEALED_MAX: usize = 128;
 pub(super) struct Memory {
     bytes: Cell<usize>,
     limit: RefCell<TailLimit>,
-    /// One ticket per allocated block, in allocation order. Redeeming it evicts the log's oldest
-    /// block.
-    tickets: RefCell<VecDeque<Weak<Log>>>,
+    eviction: RefCell<Eviction<Weak<Log>>>,
     /// Sealed segments whose index is in memory or whose file is open, in order of first use.
     sealed: RefCell<VecDeque<(Weak<Log>, i64)>>,
 }
@@ -32,14 +31,14 @@ impl Memory {
         Self {
             bytes: Cell::default(),
             limit: RefCell::new(TailLimit::new(bytes_max, late_bytes_max)),
-            tickets: RefCell::default(),
+            eviction: RefCell::new(Eviction::new()),
             sealed: RefCell::default(),
         }
     }
 
     /// Drops the entries of the logs that `is_kept` rejects.
     pub(super) fn retain(&self, is_kept: impl Fn(&Weak<Log>) -> bool) {
-        self.tickets.borrow_mut().retain(&is_kept);
+        self.eviction.borrow_mut().retain(&is_kept);
         self.sealed.borrow_mut().retain(|(log, _)| is_kept(log));
     }
 
@@ -49,6 +48,14 @@ impl Memory {
 
     pub(super) fn grow_to(&self, bytes: usize) {
         self.limit.borrow_mut().grow_to(bytes);
+    }
+
+    fn next_to_evict(&self) -> Option<Weak<Log>> {
+        let limit = self.limit.borrow();
+        let is_read =
+            |log: &Weak<Log>| limit.is_recent(log.upgrade().and_then(|log| log.last_read_second()));
+        let mut eviction = self.eviction.borrow_mut();
+        eviction.next(self.bytes.get(), &limit, is_read)
     }
 }
 
@@ -60,17 +67,16 @@ impl Store {
         }
         self.memory.bytes.set(self.memory.bytes.get() + bytes);
         self.memory.limit.borrow_mut().note_filled(bytes);
-        self.memory
-            .tickets
-            .borrow_mut()
-            .push_back(Rc::downgrade(log));
+        let log = Rc::downgrade(log);
+        self.memory.eviction.borrow_mut().push(log, bytes);
         self.release_memory();
     }
 
-    /// Queues `count` blocks of a log for eviction again, at the back.
+    /// Queues `count` blocks of a log for eviction again, at the back. Their bytes have had their turn.
     pub(crate) fn release_when_due(&self, log: &Weak<Log>, count: usize) {
-        let tickets = std::iter::repeat_n(Weak::clone(log), count);
-        self.memory.tickets.borrow_mut().extend(tickets);
+        for _ in 0..count {
+            self.memory.eviction.borrow_mut().push(Weak::clone(log), 0);
+        }
         self.release_memory();
     }
 
@@ -115,6 +121,11 @@ impl Store {
         self.memory.limit.borrow_mut().note_late_read();
     }
 
+    /// The number of calls to [`Self::on_second_elapsed`].
+    pub(crate) fn second(&self) -> u64 {
+        self.memory.limit.borrow().second()
+    }
+
     /// Must be called every second. Frees the memory kept for lagging consumers once they have
     /// caught up.
     pub fn on_second_elapsed(&self) {
@@ -129,13 +140,8 @@ impl Store {
 
     /// Drops the oldest blocks while there is more than the limit allows.
     pub(crate) fn release_memory(&self) {
-        let bytes_max = self.memory.limit.borrow().bytes();
-        let attempts = self.memory.tickets.borrow().len().min(TICKETS_PER_PASS);
-        for _ in 0..attempts {
-            if self.memory.bytes.get() <= bytes_max {
-                return;
-            }
-            let Some(ticket) = self.memory.tickets.borrow_mut().pop_front() else {
+        for _ in 0..TICKETS_PER_PASS {
+            let Some(ticket) = self.memory.next_to_evict() else {
                 return;
             };
             let Some(log) = ticket.upgrade() else {

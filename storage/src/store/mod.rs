@@ -5,6 +5,7 @@ mod allowance;
 mod checkpoint;
 mod commit;
 mod deleted;
+mod eviction;
 mod flush;
 mod health;
 mod inventory;
@@ -50,6 +51,7 @@ use crate::inventory::ListedPartition;
 use crate::journal::space::{NOTE_BYTES, append_bytes, entry_bytes};
 use crate::journal::{self, Journal, JournalError, JournalOptions};
 use crate::log::Log;
+use crate::log::window::ScanLimit;
 use crate::recovery::salvage;
 use runtime::event::Event;
 use runtime::extent::ExtentPool;
@@ -121,6 +123,8 @@ pub struct Store {
     disk_space: DiskSpace,
     inventory: ShardInventory,
     checkpointing: Semaphore,
+    /// The tails are nearly empty while logs are opened, so the scans get as much memory.
+    pub(crate) scans: ScanLimit,
     /// Serializes the removal of files of deleted logs and segments.
     removing: Semaphore,
     /// Recently deleted topics, oldest first.
@@ -200,6 +204,7 @@ impl Store {
         // Recovery may have left salvage files.
         let salvaged = salvage::next_number(&ring, &options.data_dir, options.shard);
         let store = Rc::new(Self {
+            scans: ScanLimit::new(options.tail_bytes_max),
             memory: Memory::new(options.tail_bytes_max, options.late_tail_bytes_max),
             open_files: OpenFiles::default(),
             ring,

@@ -7,8 +7,9 @@
 //! in the newer half again. Otherwise the limit stays low, because reusing recently used memory is
 //! cheaper than using new memory.
 
-/// Seconds without a late read after which the limit returns to its minimum.
-const SECONDS: u32 = 10;
+/// Seconds without a late read after which the limit returns to its minimum, and without any read
+/// after which a log counts as unread.
+const SECONDS: u64 = 10;
 /// A late read raises the limit by the limit divided by this.
 const RAISE_PART: usize = 4;
 /// A raise requires that producers have filled the limit divided by this since the last one. The
@@ -23,7 +24,8 @@ pub(super) struct TailLimit {
     now: usize,
     /// What the producers have filled since the last raise.
     filled: usize,
-    seconds_left: u32,
+    second: u64,
+    last_late_read: Option<u64>,
 }
 
 impl TailLimit {
@@ -33,12 +35,26 @@ impl TailLimit {
             most: most.max(least),
             now: least,
             filled: 0,
-            seconds_left: 0,
+            second: 0,
+            last_late_read: None,
         }
     }
 
     pub(super) fn bytes(&self) -> usize {
         self.now
+    }
+
+    /// The limit without lagging consumers.
+    pub(super) fn least(&self) -> usize {
+        self.least
+    }
+
+    pub(super) fn second(&self) -> u64 {
+        self.second
+    }
+
+    pub(super) fn is_recent(&self, last_read: Option<u64>) -> bool {
+        last_read.is_some_and(|second| self.second < second + SECONDS)
     }
 
     /// Raises the limit to at least `least` for good, because many logs need more memory.
@@ -54,7 +70,7 @@ impl TailLimit {
     }
 
     pub(super) fn note_late_read(&mut self) {
-        self.seconds_left = SECONDS;
+        self.last_late_read = Some(self.second);
         if self.filled >= self.now / FILLED_PART {
             self.filled = 0;
             self.now = (self.now + self.now / RAISE_PART).min(self.most);
@@ -62,8 +78,8 @@ impl TailLimit {
     }
 
     pub(super) fn on_second_elapsed(&mut self) {
-        self.seconds_left = self.seconds_left.saturating_sub(1);
-        if self.seconds_left == 0 {
+        self.second += 1;
+        if !self.is_recent(self.last_late_read) {
             self.now = self.least;
         }
     }

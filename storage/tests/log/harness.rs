@@ -33,6 +33,8 @@ pub(crate) struct Broker {
 pub(crate) struct Setup {
     pub(crate) journal_bytes: u64,
     pub(crate) tail_bytes_max: usize,
+    /// The limit for lagging readers, if that is higher.
+    pub(crate) late_tail_bytes_max: usize,
     pub(crate) shard: u32,
     /// The ring holds a lock on the directory, as a broker's does: for a process that is killed.
     pub(crate) locked: bool,
@@ -46,6 +48,7 @@ impl Default for Setup {
         Self {
             journal_bytes: JOURNAL_BYTES,
             tail_bytes_max: 64 << 20,
+            late_tail_bytes_max: 0,
             shard: 0,
             locked: false,
             durability: Durability::Durable,
@@ -120,7 +123,7 @@ fn run_here<T>(
             data_dir: dir.to_owned(),
             journal_bytes: setup.journal_bytes,
             tail_bytes_max: setup.tail_bytes_max,
-            late_tail_bytes_max: setup.tail_bytes_max,
+            late_tail_bytes_max: setup.late_tail_bytes_max,
             durability: setup.durability,
             shard: setup.shard,
             write_budget: setup

@@ -24,6 +24,7 @@ mod repair;
 mod retention;
 mod scrub;
 mod start_offset;
+mod tail_memory;
 mod tiered;
 mod transactions;
 mod truncation;
