@@ -50,9 +50,25 @@ impl WriteBudget {
         self.take_slots(operations, nanos(now), nanos(now + DEBT_MAX));
     }
 
+    /// Returns the slots of a write that has stopped waiting for them. It counts as overdrawn.
+    pub(super) fn cancel(&self, operations: u64, now: Duration) {
+        let debt_end = nanos(now + DEBT_MAX);
+        let move_back = |free_from: u64| {
+            let without = free_from.saturating_sub(operations * self.slot_nanos);
+            Some(without.max(debt_end).min(free_from))
+        };
+        let order = Ordering::Relaxed;
+        let (Ok(_) | Err(_)) = self.free_from_nanos.fetch_update(order, order, move_back);
+    }
+
+    /// The end of all reserved slots. No write waits longer, even if its own slot was later.
+    pub(super) fn free_from(&self) -> Duration {
+        Duration::from_nanos(self.free_from_nanos.load(Ordering::Relaxed))
+    }
+
     /// Whether a whole burst is available.
     pub(super) fn is_unused(&self, now: Duration) -> bool {
-        self.free_from_nanos.load(Ordering::Relaxed) <= nanos(now)
+        self.free_from() <= now
     }
 
     /// Takes the next slots, but none beyond `end_max`. Returns the start of the first.
@@ -137,6 +153,19 @@ mod tests {
         let budget = budget(10);
         assert_eq!(budget.reserve(4, START), START);
         assert_eq!(budget.reserve(1, START), START + SECOND * 4 / 10);
+    }
+
+    #[test]
+    fn cancelled_waits_leave_a_bounded_debt() {
+        let budget = budget(10);
+        budget.reserve(5, START);
+        budget.cancel(5, START);
+        assert_eq!(budget.free_from(), START + SECOND / 2);
+        for _ in 0..100 {
+            budget.reserve(4, START);
+            budget.cancel(4, START);
+        }
+        assert_eq!(budget.free_from(), START + DEBT_MAX);
     }
 
     #[test]

@@ -82,14 +82,20 @@ impl Store {
 
     /// Counts write operations, and waits until the budget allows them.
     pub(crate) async fn wait_to_write(&self, operations: u64) {
-        let Some(begin) = self.count_writes(operations) else {
+        let reserved = self.count_writes(operations);
+        let Some((mut begin, budget)) = reserved.zip(self.options.write_budget.as_ref()) else {
             return;
         };
         let waiting_since = clock::monotonic();
         let mut now = waiting_since;
-        while now < begin && !self.is_urgent() {
+        while now < begin {
+            if self.is_urgent() {
+                budget.cancel(operations, now);
+                break;
+            }
             tasks::sleep_until(begin.min(now + CHECK_INTERVAL)).await;
             now = clock::monotonic();
+            begin = begin.min(budget.free_from());
         }
         self.writes.count_wait(waiting_since, now);
     }
