@@ -83,7 +83,7 @@ impl<'a> RecordChecks<'a> {
         payload: &[u8],
         bytes_max: usize,
     ) -> Result<(), BatchError> {
-        let mut input = Decompressor::new(codec, payload, bytes_max);
+        let mut input = Decompressor::new(codec, payload, bytes_max).strict();
         loop {
             let block = input.fill_buf();
             let block = block.map_err(|error| CompressionError::of(codec, error))?;

@@ -33,6 +33,7 @@ pub(super) struct Frames<'a> {
     /// `None` between frames.
     frame: Option<Frame>,
     has_started: bool,
+    is_strict: bool,
 }
 
 /// The header of a frame, and its content so far.
@@ -54,7 +55,13 @@ impl<'a> Frames<'a> {
             rest: payload,
             frame: None,
             has_started: false,
+            is_strict: false,
         }
+    }
+
+    /// Accepts only what Apache Kafka's Java clients can read: one frame of independent blocks.
+    pub(super) fn make_strict(&mut self) {
+        self.is_strict = true;
     }
 
     /// Returns the size of the block, which is 0 only at the end of the payload.
@@ -64,8 +71,14 @@ impl<'a> Frames<'a> {
             let frame = match &mut self.frame {
                 Some(frame) => frame,
                 None if rest.is_empty() && self.has_started => return Ok(0),
+                None if self.is_strict && self.has_started => {
+                    return Err(invalid("data follows the lz4 frame"));
+                }
                 None => self.frame.insert(Frame::take_header(rest)?),
             };
+            if self.is_strict && !frame.has(INDEPENDENT_BLOCKS) {
+                return Err(invalid("the blocks of an lz4 frame must be independent"));
+            }
             self.has_started = true;
             let block_header = u32::from_le_bytes(take(rest)?);
             if block_header != END_MARK {

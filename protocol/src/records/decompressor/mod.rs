@@ -110,6 +110,15 @@ impl<'a> Decompressor<'a> {
         }
     }
 
+    /// For a produced batch, which every consumer must be able to read. Stored batches may have
+    /// more forms.
+    pub(super) fn strict(mut self) -> Self {
+        if let Source::Lz4(frames) = &mut self.source {
+            frames.make_strict();
+        }
+        self
+    }
+
     /// Decompresses the next block to the start of the buffer. Returns its size, which is 0 only
     /// at the end of the payload.
     fn next_block(&mut self) -> io::Result<usize> {

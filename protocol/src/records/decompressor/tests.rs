@@ -177,6 +177,28 @@ fn with_payload(batch: &[u8], codec: Compression, payload: &[u8]) -> Vec<u8> {
     batch
 }
 
+#[test]
+fn a_produced_lz4_batch_is_one_frame_of_independent_blocks() {
+    let mut builder = BatchBuilder::new(BatchOptions::default());
+    builder.append(0, None, Some(&text(200)), &[]);
+    let plain = builder.build();
+    let records = &plain[BATCH_HEADER_BYTES..];
+    let frame = |mode, content| lz4_frame(FrameInfo::new().block_mode(mode), content, 50);
+    let (first, second) = records.split_at(100);
+    let two_frames = [first, second].map(|half| frame(BlockMode::Independent, half));
+    for (payload, is_accepted) in [
+        (frame(BlockMode::Independent, records), true),
+        (frame(BlockMode::Linked, records), false),
+        (two_frames.concat(), false),
+    ] {
+        let batch = with_payload(&plain, Compression::Lz4, &payload);
+        let validated = validate_produced(&batch, &ProduceRules::default());
+        assert_eq!(validated.is_ok(), is_accepted);
+        let stored = decompress(Compression::Lz4, &payload, CAP);
+        assert_eq!(stored.unwrap(), records);
+    }
+}
+
 type Changes = Vec<(Index, u8)>;
 
 fn changes() -> impl Strategy<Value = Changes> {
@@ -235,7 +257,11 @@ proptest! {
     ) {
         let rules = ProduceRules { is_compacted, ..ProduceRules::default() };
         let records = changed(plain[BATCH_HEADER_BYTES..].to_vec(), &changes);
-        let frames: Vec<u8> = records.chunks(block_bytes).flat_map(|chunk| compressed(codec, chunk)).collect();
+        let frames: Vec<u8> = if codec == Compression::Lz4 {
+            lz4_frame(FrameInfo::new(), &records, block_bytes)
+        } else {
+            records.chunks(block_bytes).flat_map(|chunk| compressed(codec, chunk)).collect()
+        };
         let validate = |codec, payload| {
             let valid = validate_produced(&with_payload(&plain, codec, payload), &rules);
             valid.map(|valid| valid.rewrite).map_err(without_cause)
