@@ -129,6 +129,7 @@ async fn compact(shard: &Rc<Shard>, cleaner: &Cleaner, due: &Due) -> Next {
         }
         // Retention or a deletion changed the log during the round. The next round sees its new state.
         Err(CleanError::Superseded) => Next::Continue,
+        Err(_) if log.is_deleted() => Next::Continue,
         Err(error) if error.is_shortage() => {
             tracing::warn!(partition = %log.id(), "compaction failed and will be retried: {error}");
             Next::BackOff
@@ -160,6 +161,7 @@ async fn round(shard: &Rc<Shard>, cleaner: &Cleaner, due: &Due) -> Result<Round,
         }
         match log.swap(group).await {
             Ok(()) => !shard.stop.is_requested(),
+            Err(_) if log.is_deleted() => false,
             Err(error) => {
                 tracing::warn!(partition = %log.id(), "compaction failed: {error}");
                 false
