@@ -161,7 +161,7 @@ impl Producer {
             produced_records: vec![ProducedRecords::default(); leaders.len()].into(),
             random_state: RefCell::new(RandomState {
                 random: fastrand::Rng::with_seed(workload.seed ^ (u64::from(plan.number) << 32)),
-                keys: KeySource::new(workload.key_distributor),
+                keys: KeySource::new(workload.key_distributor, plan.number),
                 next: None,
             }),
             remaining: Cell::new(plan.records.unwrap_or(u64::MAX)),

@@ -27,10 +27,14 @@ pub(crate) enum Keys {
     Sequential,
 }
 
-/// Draws keys.
+/// The distance between the sequential keys of two producers.
+const KEYS_PER_PRODUCER: u64 = 1_000_000_000_000;
+
+/// Draws the keys of one producer.
 #[derive(Debug)]
 pub(crate) struct KeySource {
     keys: Keys,
+    producer: u32,
     next: u64,
     /// The shares of a Zipf distribution, summed up.
     cumulative: Rc<[f64]>,
@@ -60,7 +64,7 @@ fn zipf_table(count: u32, exponent: f64) -> Rc<[f64]> {
 }
 
 impl KeySource {
-    pub(crate) fn new(keys: Keys) -> Self {
+    pub(crate) fn new(keys: Keys, producer: u32) -> Self {
         let cumulative = if let Keys::Zipf(count, exponent) = keys {
             zipf_table(count, exponent)
         } else {
@@ -68,6 +72,7 @@ impl KeySource {
         };
         Self {
             keys,
+            producer,
             next: 0,
             cumulative,
             random: None,
@@ -91,7 +96,8 @@ impl KeySource {
             }
             Keys::Sequential => {
                 self.next += 1;
-                Some(self.next - 1)
+                let first = u64::from(self.producer).wrapping_mul(KEYS_PER_PRODUCER);
+                Some(first.wrapping_add(self.next - 1))
             }
         }
     }
@@ -165,6 +171,16 @@ mod tests {
     use super::*;
 
     #[test]
+    fn producers_share_no_sequential_key() {
+        let mut random = fastrand::Rng::with_seed(1);
+        let keys = [0, 1].map(|producer| {
+            let mut source = KeySource::new(Keys::Sequential, producer);
+            [(); 2].map(|()| source.next(&mut random).unwrap())
+        });
+        assert_eq!(keys, [[0, 1], [KEYS_PER_PRODUCER, KEYS_PER_PRODUCER + 1]]);
+    }
+
+    #[test]
     fn valid_texts_round_trip_and_invalid_ones_are_rejected() {
         for text in [
             "none",
@@ -182,7 +198,7 @@ mod tests {
 
     #[test]
     fn producers_of_a_thread_share_the_zipf_table() {
-        let [first, second, other] = [1.0, 1.0, 2.0].map(|s| KeySource::new(Keys::Zipf(2, s)));
+        let [first, second, other] = [1.0, 1.0, 2.0].map(|s| KeySource::new(Keys::Zipf(2, s), 0));
         assert!(Rc::ptr_eq(&first.cumulative, &second.cumulative));
         assert_eq!(*first.cumulative, [1.0, 1.5]);
         assert_eq!(*other.cumulative, [1.0, 1.25]);
@@ -192,7 +208,7 @@ mod tests {
     #[test]
     fn uniform_keys_are_independent_between_producers() {
         let keys_of = |producer: u64| -> Vec<u64> {
-            let mut source = KeySource::new(Keys::Uniform(16));
+            let mut source = KeySource::new(Keys::Uniform(16), 0);
             let mut random = fastrand::Rng::with_seed(1 ^ (producer << 32));
             (0..16_000)
                 .filter_map(|_| source.next(&mut random))
@@ -211,7 +227,7 @@ mod tests {
 
     #[test]
     fn zipf_prefers_the_first_keys() {
-        let mut source = KeySource::new(Keys::Zipf(100, 1.0));
+        let mut source = KeySource::new(Keys::Zipf(100, 1.0), 0);
         let mut random = fastrand::Rng::with_seed(1);
         let mut counts = [0_u32; 100];
         for _ in 0..100_000 {

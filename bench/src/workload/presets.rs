@@ -400,7 +400,7 @@ mod tests {
     #[test]
     fn the_hottest_partition_of_the_skewed_preset_has_the_stated_share() {
         let workload = find("production-skewed", false).unwrap();
-        let mut keys = KeySource::new(workload.key_distributor);
+        let mut keys = KeySource::new(workload.key_distributor, 0);
         let mut random = fastrand::Rng::with_seed(1);
         let mut counts = vec![0; workload.partitions_per_topic as usize];
         for _ in 0..100_000 {
