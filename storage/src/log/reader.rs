@@ -75,7 +75,7 @@ enum Sealed {
     Read(LogSlice),
     /// There is no batch from the wanted offset to before this one.
     NothingBefore(i64),
-    /// The segment is not in the log any more.
+    /// The segment is no longer a sealed one of the log.
     Replaced,
 }
 

@@ -23,7 +23,7 @@ const SECOND_FILE_WITHIN: Duration = Duration::from_secs(1);
 
 impl Log {
     /// Returns a sealed segment's bounds, file and index, consistent with each other, or `None` if
-    /// the segment is no longer in the log.
+    /// the segment is no longer in the log, or a truncation has reopened it.
     pub(super) async fn sealed_parts(
         &self,
         base: i64,
@@ -32,7 +32,7 @@ impl Log {
             self.load_index(base).await?;
             self.open_sealed(base).await?;
             let state = self.state.borrow();
-            let Some(segment) = state.by_base(base) else {
+            let Some(segment) = state.by_base(base).filter(|segment| segment.is_sealed()) else {
                 return Ok(None);
             };
             if let Stage::Sealed {

@@ -1,9 +1,11 @@
 //! Compares a truncated or restarted follower log with one that never had the extra records. They
 //! must be equal immediately, after more appends, and after a clean or unclean shutdown.
 
+use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
+use futures_lite::future::poll_once;
 use protocol::records::{BatchBuilder, BatchHeader, BatchIter, BatchOptions, ControlRecord};
 use runtime::tasks::timeout;
 use storage::high_watermarks::Committed;
@@ -12,7 +14,7 @@ use storage::log::{AppendError, Log, Origin, TimestampOffset};
 use storage::offline::{Journals, Listed, check_partition};
 use storage::store::Store;
 
-use crate::harness::{Broker, Setup, id, read_all, run, small_segments};
+use crate::harness::{Broker, Setup, append_durably, batch, id, read_all, run, small_segments};
 
 const SEGMENT_BYTES: u64 = 3_000;
 const BATCHES: i64 = 60;
@@ -420,5 +422,25 @@ fn unreplicated_records_are_not_committed() {
         assert_eq!(committed(&log), (22, 22));
         log.set_replicated(i64::MAX);
         assert_eq!(committed(&log), (22, 22));
+    });
+}
+
+#[test]
+fn a_read_continues_when_a_truncation_reopens_its_sealed_segment() {
+    let dir = tempfile::tempdir().unwrap();
+    let config = small_segments(SEGMENT_BYTES);
+    run(dir.path(), Setup::default(), async |broker| {
+        let log = Log::create(&broker.store, id(0), config);
+        for number in 0..20 {
+            append_durably(&broker.store, &log, &batch(number, 1, 500)).await;
+        }
+        broker.store.close().await.unwrap();
+    });
+    run(dir.path(), Setup::default(), async |broker| {
+        let log = Log::open(&broker.store, id(0), config).await.unwrap();
+        let mut read = pin!(log.read(0, 1 << 20, i64::MAX, true));
+        assert!(poll_once(&mut read).await.is_none());
+        assert_eq!(log.truncate(2).await.unwrap(), 2);
+        assert_eq!(read.await.unwrap().end_offset, 2);
     });
 }
