@@ -28,7 +28,7 @@ use crate::replication::peers;
 use crate::replication::plan::Plan;
 use crate::replication::progress::Retry;
 use crate::replication::response::{
-    FetchAction, classify, error_name, keeps_only_deleted, truncation_offset,
+    FetchAction, classify, error_name, has_unverified_end, keeps_only_deleted, truncation_offset,
 };
 use crate::replication::throttle::{self, Reservation, Traffic};
 use crate::replication::update::{Change, Fetched, Update, is_settled, position};
@@ -372,6 +372,11 @@ impl Fetcher {
             position: before,
         };
         let change = match classify(&data) {
+            FetchAction::Append
+                if has_unverified_end(before, log.high_watermark().get(), &data) =>
+            {
+                Ok(Change::Restart(data.log_start_offset))
+            }
             FetchAction::Append => Ok(Change::Append(Fetched {
                 records: data.records.unwrap_or_default(),
                 high_watermark: data.high_watermark,

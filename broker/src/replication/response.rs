@@ -3,6 +3,8 @@
 use protocol::error_code::ErrorCode;
 use protocol::messages::fetch_response::PartitionData;
 
+use super::plan::Position;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum FetchAction {
     /// Append the records, if there are any.
@@ -63,6 +65,18 @@ pub(super) fn truncation_offset(
 pub(super) fn keeps_only_deleted(offset: i64, own_start: i64, leader: &PartitionData) -> bool {
     let leader_start = leader.log_start_offset;
     offset <= leader_start && own_start < leader_start && leader_start <= leader.high_watermark
+}
+
+/// Whether a follower's uncommitted records of an earlier epoch end at the leader's log start offset. The leader reports no
+/// divergence for them, as it has dropped their epochs, so the follower must not let its high watermark pass them.
+pub(super) fn has_unverified_end(
+    own: Position,
+    own_high_watermark: i64,
+    leader: &PartitionData,
+) -> bool {
+    own_high_watermark < own.end_offset
+        && own.last_epoch < own.leader_epoch
+        && keeps_only_deleted(own.end_offset, own.start_offset, leader)
 }
 
 /// The offset before which a follower deletes its records because the leader has. A leader deletes only committed records, so
@@ -137,6 +151,25 @@ mod tests {
         assert!(!keeps_only_deleted(52, 52, &leader(52, 60)));
         assert!(!keeps_only_deleted(52, 41, &leader(52, 51)));
         assert!(!keeps_only_deleted(0, 0, &leader(-1, -1)));
+    }
+
+    #[test]
+    fn uncommitted_records_that_the_leader_cannot_compare_are_unverified() {
+        let leader = |log_start_offset| PartitionData {
+            log_start_offset,
+            high_watermark: 40,
+            ..PartitionData::default()
+        };
+        let own = |last_epoch| Position {
+            leader_epoch: 4,
+            end_offset: 35,
+            last_epoch,
+            start_offset: 28,
+        };
+        assert!(has_unverified_end(own(0), 32, &leader(35)));
+        assert!(!has_unverified_end(own(0), 35, &leader(35)));
+        assert!(!has_unverified_end(own(0), 32, &leader(34)));
+        assert!(!has_unverified_end(own(4), 32, &leader(35)));
     }
 
     #[test]
