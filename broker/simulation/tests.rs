@@ -150,6 +150,16 @@ fn a_seed_replays_exactly() {
     }
 }
 
+/// Seed 536 leaves a follower with a diverging end that the leader has deleted. Seed 3181 reassigns a replica while it is
+/// being opened.
+#[test]
+fn rare_orders_of_events_keep_every_invariant() {
+    let pool = pool();
+    for seed in [536, 3181] {
+        assert_eq!(run(&Plan::from_seed(seed, None), &pool).violation, None);
+    }
+}
+
 /// Runs a few seeds with these faults in the place of their own: each with its beginning and its length, in milliseconds.
 fn survives(faults: &[(u64, u64, Fault)]) {
     let planned = faults.iter().map(|(at, lasts, fault)| Planned {

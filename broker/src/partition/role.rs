@@ -124,7 +124,7 @@ impl Partition {
         }
     }
 
-    fn become_follower(&self, leader_epoch: i32) {
+    pub(crate) fn become_follower(&self, leader_epoch: i32) {
         if self.is_led_here() || self.role.leader_epoch.get() != leader_epoch {
             // from now on, the high watermark comes from the leader
             self.log.set_replicated(self.high_watermark().get());

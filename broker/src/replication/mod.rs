@@ -131,7 +131,9 @@ pub(crate) fn apply_assignment(shard: &Rc<Shard>, id: PartitionId, partition: &R
         return;
     };
     let node_id = shard.settings.node_id;
-    if !assignment.replicas.contains(&node_id) {
+    if !assignment.replicas.contains(&node_id) || shard.replication.removals.contains(id) {
+        // It was reassigned while it was being opened, and neither leads nor fetches until it is deleted.
+        partition.become_follower(assignment.leader_epoch);
         return;
     }
     if assignment.leader == node_id && partition.log().is_truncating() {
