@@ -209,6 +209,7 @@ impl Machine for Transactions {
         let ids = self.by_id.iter();
         let decided = ids.filter(|(_, metadata)| prepared(metadata));
         self.to_resume = decided.map(|(id, _)| id.clone()).collect();
+        self.to_resume.sort_unstable(); // so that the simulation is reproducible
         self.schedule_sweeps(now.monotonic);
     }
 
