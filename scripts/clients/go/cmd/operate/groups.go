@@ -58,10 +58,9 @@ func (g group) member(stop context.Context, random *rand.Rand) {
 			cut.Cut()
 		}
 		c.client.CloseAllowingRebalance()
-		// Only now: an assignment callback that began before the cut may still record partitions until the client is closed.
-		if cut.IsCut() {
-			recorder.Note(history.Operation{Client: c.id, Kind: history.Lose, ID: g.name, Partitions: names([]int32{0, 1, 2, 3})})
-		}
+		// A closed client has no partitions, whatever its callbacks reported: franz-go omits those that the coordinator has just revoked.
+		// An assignment callback may record partitions until the client is closed, so this entry comes last.
+		recorder.Note(history.Operation{Client: c.id, Kind: history.Lose, ID: g.name, Partitions: names([]int32{0, 1, 2, 3})})
 	}
 }
 
