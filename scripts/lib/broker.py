@@ -1,4 +1,4 @@
-"""Starts, measures and stops one broker: Millrace, the Apache Kafka 4.3 that it is compared with, or the floor of `millrace-bench floor`.
+"""Starts, measures and stops one broker: Millrace, the Apache Kafka that it is compared with, or the floor of `millrace-bench floor`.
 
 Also a command: `broker.py kafka|millrace --port P [--dir D] [--shards N]` runs one in the foreground until a signal."""
 import argparse
@@ -11,6 +11,7 @@ import sys
 import time
 
 import paths
+import releases
 import wire
 from process import Process
 
@@ -21,8 +22,9 @@ JAVA_AS_SHIPPED = ["java", "-Xmx1G", "-Xms1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMi
 class Broker(Process):
     """`start` after `stop` or `kill` continues with the same directory."""
 
-    def __init__(self, kind, port, directory, shards=None, settings=None):
+    def __init__(self, kind, port, directory, shards=None, settings=None, release=releases.REFERENCE):
         self.kind = kind
+        self.release = release
         self.port = port
         self.directory = pathlib.Path(directory)
         self.shards = shards
@@ -71,9 +73,8 @@ class Broker(Process):
         self.directory.mkdir(parents=True, exist_ok=True)
         config = self.directory.parent / f"{self.directory.name}.properties"
         config.write_text("".join(f"{name}={value}\n" for name, value in self._kafka_settings().items()))
-        quiet = self.directory.parent / "log4j2.properties"
-        quiet.write_text("appender.c.type=Console\nappender.c.name=c\nrootLogger.level=warn\nrootLogger.appenderRef.c.ref=c\n")
-        java = [*JAVA_AS_SHIPPED, f"-Dlog4j2.configurationFile={quiet}", f"-Dkafka.logs.dir={self.directory.parent}", "-cp", paths.JARS]
+        quiet = releases.logging_option(self.release, self.directory.parent, "warn")
+        java = [*JAVA_AS_SHIPPED, quiet, f"-Dkafka.logs.dir={self.directory.parent}", "-cp", releases.class_path(self.release)]
         if not (self.directory / "meta.properties").exists():
             subprocess.run(java + ["kafka.tools.StorageTool", "format", "-t", "MkU3OEVBNTcwNTJENDM2Qg", "-c", str(config)],
                            check=True, stdout=subprocess.DEVNULL)

@@ -14,6 +14,7 @@ import typing
 from collections.abc import Callable, Iterator
 
 import paths
+import releases
 import wire
 from process import Process
 from servers import until
@@ -40,6 +41,7 @@ class Node(Process):
         super().__init__(f"{kind}-{node_id}", cluster.directory / f"{kind}-{node_id}.log")
         self.kind = kind
         self.java = cluster.java
+        self.release = cluster.release
         self.node_id = node_id
         self.host = cluster.host_of(node_id)
         self.port = cluster.port_of(node_id)
@@ -49,6 +51,8 @@ class Node(Process):
         self.file = cluster.directory / f"{kind}-{node_id}.properties"
         # SCRAM users of a new cluster, as `--add-scram` takes them.
         self.first_users: list[str] = []
+        # Further options of `kafka-storage format`.
+        self.format_options: list[str] = []
         self.millrace = paths.MILLRACE
 
     @property
@@ -70,10 +74,11 @@ class Node(Process):
     def command(self) -> list[str]:
         self.write_settings()
         if self.kind == "millrace":
-            if self.first_users:
+            if self.first_users or self.format_options:
                 self._format([str(self.millrace), "storage"])
             return [*self.launcher, str(self.millrace), "start", str(self.file)]
-        java = [*self.java, f"-Dlog4j2.configurationFile={self._logging()}", f"-Dkafka.logs.dir={self.data.parent}", "-cp", paths.JARS]
+        logging = releases.logging_option(self.release, self.data.parent, "info")
+        java = [*self.java, logging, f"-Dkafka.logs.dir={self.data.parent}", "-cp", releases.class_path(self.release)]
         self._format([*java, "kafka.tools.StorageTool"])
         return [*self.launcher, *java, "kafka.Kafka", str(self.file)]
 
@@ -94,7 +99,7 @@ class Node(Process):
     def _format(self, tool: list[str]) -> None:
         if not (self.data / "meta.properties").exists():
             users = [option for user in self.first_users for option in ("--add-scram", user)]
-            formatting = [*tool, "format", "-t", CLUSTER_ID, "-c", str(self.file), *self._quorum(), *users]
+            formatting = [*tool, "format", "-t", CLUSTER_ID, "-c", str(self.file), *self._quorum(), *users, *self.format_options]
             subprocess.run(formatting, check=True, stdout=subprocess.DEVNULL)
 
     def _quorum(self) -> list[str]:
@@ -102,13 +107,6 @@ class Node(Process):
         if VOTERS in self.settings:
             return []
         return ["--standalone" if "controller" in str(self.settings["process.roles"]) else "--no-initial-controllers"]
-
-    def _logging(self) -> pathlib.Path:
-        file = self.data.parent / "log4j2.properties"
-        appender = {"type": "Console", "name": "c", "layout.type": "PatternLayout", "layout.pattern": "%d{HH:mm:ss.SSS} %p %c{1}: %m%n"}
-        lines = [f"appender.c.{name}={value}" for name, value in appender.items()]
-        file.write_text("\n".join([*lines, "rootLogger.level=info", "rootLogger.appenderRef.c.ref=c\n"]))
-        return file
 
     def said(self, text: str) -> int:
         """How often the log has a text."""
@@ -118,9 +116,11 @@ class Node(Process):
 class Cluster:
     """The nodes end with the block that the cluster is opened in, and a failure shows how their logs end."""
 
-    def __init__(self, directory: pathlib.Path, first_port: int = paths.FIRST_PORT, java: list[str] | None = None) -> None:
+    def __init__(self, directory: pathlib.Path, first_port: int = paths.FIRST_PORT, java: list[str] | None = None,
+                 release: str = releases.REFERENCE) -> None:
         self.directory = directory
         self.java = java or QUICK_JAVA
+        self.release = release
         self.first_port = first_port
         self.nodes: list[Node] = []
 

@@ -14,7 +14,7 @@ from skips import mount_namespace
 
 SETTINGS = {"group.initial.rebalance.delay.ms": 0, "super.users": "User:ANONYMOUS", "offsets.topic.num.partitions": 2,
             "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
-GROUPS, CONFIGS = "consumer.group.ConsumerGroupCommand", "kafka.admin.ConfigCommand"
+GROUPS, CONFIGS = "consumer.group.ConsumerGroupCommand", "ConfigCommand"
 PRINTED = " ".join(f"--formatter-property print.{part}=true" for part in ("timestamp", "partition", "offset", "headers", "key"))
 ALIKE = [
     "TopicCommand --list", "TopicCommand --describe --topic t", "GetOffsetShell --topic-partitions t:1-", "GroupsCommand --list",

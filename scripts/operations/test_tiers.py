@@ -146,7 +146,7 @@ def queue(servers: Servers) -> str:
     assert not create(admin, "t", TIERED)
     Ledger(broker.bootstrap, "t").write(600)
     wait_until_tiered(admin, "t")
-    tools.run("kafka.admin.ConfigCommand", "--alter", "--group", "g", "--add-config", "share.auto.offset.reset=by_duration:P1D")
+    tools.run("ConfigCommand", "--alter", "--group", "g", "--add-config", "share.auto.offset.reset=by_duration:P1D")
     shown = tools.run("consumer.ConsoleShareConsumer", "--topic", "t", "--group", "g", "--max-messages", "600",
                       "--formatter-property", "print.value=false", "--formatter-property", "print.offset=true")
     assert shown.split() == [f"Offset:{it}" for it in range(600)], shown[:200]

@@ -57,7 +57,7 @@ def acls(tools: Tools) -> None:
 
 
 def users(tools: Tools) -> None:
-    carl, configs = Login.of("carl", SCRAM_512), "kafka.admin.ConfigCommand --entity-type users --entity-name carl"
+    carl, configs = Login.of("carl", SCRAM_512), "ConfigCommand --entity-type users --entity-name carl"
     tools.run(ADMIN, f"{configs} --alter --add-config SCRAM-SHA-512=[iterations=8192,password={carl.password}]")
     tools.run(ADMIN, f"{configs} --alter --add-config producer_byte_rate=1024")
     tools.shows(ADMIN, f"{configs} --describe", "SCRAM-SHA-512=iterations=8192", "producer_byte_rate=1024")

@@ -40,7 +40,7 @@ public final class MetadataRecords {
     private long offset;
 
     private MetadataRecords() {
-        SnapshotRegistry registry = new SnapshotRegistry(new org.apache.kafka.common.utils.LogContext());
+        SnapshotRegistry registry = new SnapshotRegistry(new org.apache.kafka.common.utils.internals.LogContext());
         QuorumFeatures supported = new QuorumFeatures(1, QuorumFeatures.defaultSupportedFeatureMap(false), List.of(1));
         features = new FeatureControlManager.Builder().setSnapshotRegistry(registry).setQuorumFeatures(supported).build();
         configurations = new ConfigurationControlManager.Builder().setSnapshotRegistry(registry).setFeatureControl(features)

@@ -3,7 +3,7 @@ import time
 
 from tool_runner import fresh
 
-CONFIGS = "kafka.admin.ConfigCommand"
+CONFIGS = "ConfigCommand"
 
 
 def checks(runner):
