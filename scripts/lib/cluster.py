@@ -25,6 +25,8 @@ PORTS_EACH = 2
 VOTERS = "controller.quorum.voters"
 # The first compiler alone, which is ready sooner, and a heap that several nodes fit beside each other.
 QUICK_JAVA = ["java", "-Xmx512M", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]
+# A voter waits for the others, and on a busy machine a Kafka node takes longer to start than the default of a minute.
+WAITS_FOR_QUORUM = {"initial.broker.registration.timeout.ms": 300_000}
 ONE_REPLICA = {
     "offsets.topic.replication.factor": 1,
     "transaction.state.log.replication.factor": 1,
@@ -145,7 +147,7 @@ class Cluster:
     def quorum(self, kinds: dict[int, str]) -> list[Node]:
         """Nodes, by their ids, that are controllers and brokers, with a quorum that does not change (`kraft.version` 0); not started."""
         voters = ",".join(f"{node_id}@{self.host_of(node_id)}:{self.port_of(node_id) + 1}" for node_id in kinds)
-        return [self.controller(kind, node_id, **{VOTERS: voters}) for node_id, kind in kinds.items()]
+        return [self.controller(kind, node_id, **{VOTERS: voters}, **WAITS_FOR_QUORUM) for node_id, kind in kinds.items()]
 
     def broker(self, kind: str, node_id: int, **settings: object) -> Node:
         """A broker of the cluster whose controllers are there already; not started."""

@@ -61,7 +61,7 @@ class Guarded(Cluster):
             node.settings |= settings or {}
             node.spawn()
         for node in self.nodes:
-            node.wait_until_ready(180)
+            node.wait_until_ready(300)
             until(f"{node.name} authenticates clients", self.caller(ADMIN, node=node).is_served, PATIENCE, node)
         return self
 
