@@ -6,7 +6,9 @@ use metadata::acl_filter::matching;
 use metadata::acls::{
     ANY, Acl, CLUSTER_NAME, MATCH, OPERATIONS, PATTERNS, PERMISSIONS, RESOURCES, Resource,
 };
+use metadata::address_range::AddressRange;
 use metadata::image::ClusterImage;
+use metadata::records::CIDR_HOSTS;
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 use protocol::messages::create_acls_request::{AclCreation, CreateAclsRequest};
@@ -16,6 +18,7 @@ use protocol::messages::delete_acls_response::{
     DeleteAclsFilterResult, DeleteAclsMatchingAcl, DeleteAclsResponse,
 };
 use protocol::messages::metadata::remove_access_control_entry_record::RemoveAccessControlEntryRecord;
+use protocol::releases::name_of;
 
 use super::topics::new_id;
 use super::{OPERATION_RECORDS_MAX, Outcome, Random};
@@ -47,10 +50,13 @@ pub fn create_acls(
         .collect();
     let (mut records, mut response) = (Vec::new(), CreateAclsResponse::default());
     for creation in &request.creations {
-        if let Err(text) = check(creation) {
+        let checked = check(creation)
+            .map_err(|text| ApiError::new(ErrorCode::InvalidRequest, text))
+            .and_then(|()| check_host(&creation.host, image.metadata_version()));
+        if let Err(error) = checked {
             response.results.push(AclCreationResult {
-                error_code: ErrorCode::InvalidRequest.code(),
-                error_message: Some(text),
+                error_code: error.code.code(),
+                error_message: error.message,
             });
             continue;
         }
@@ -118,6 +124,26 @@ fn check(creation: &AclCreation) -> Result<(), String> {
             "A principal is a type and a name, such as User:alice.",
         ))
     }
+}
+
+fn check_host(host: &str, metadata_version: i16) -> Result<(), ApiError> {
+    if host.is_empty() {
+        let text = "Host pattern cannot be null or empty";
+        return Err(ApiError::new(ErrorCode::InvalidRequest, text));
+    }
+    if !AddressRange::is_range(host) {
+        return Ok(());
+    }
+    if metadata_version < CIDR_HOSTS {
+        let release = name_of(CIDR_HOSTS);
+        let text =
+            format!("CIDR-based ACL host patterns require metadata version {release} or higher.");
+        return Err(ApiError::new(ErrorCode::UnsupportedVersion, text));
+    }
+    AddressRange::parse(host).map(drop).map_err(|error| {
+        let text = format!("Invalid CIDR notation '{host:.100}': {error}");
+        ApiError::new(ErrorCode::InvalidRequest, text)
+    })
 }
 
 pub fn create_acls_error(request: &CreateAclsRequest, error: ApiError) -> CreateAclsResponse {
@@ -203,5 +229,20 @@ pub fn delete_acls_error(request: &DeleteAclsRequest, error: ApiError) -> Delete
     DeleteAclsResponse {
         filter_results: vec![rejected; request.filters.len()],
         ..Default::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_range_must_be_valid_and_needs_its_metadata_version() {
+        let error = |host, level| check_host(host, level).err().map(|error| error.code);
+        assert_eq!(error("10.0.0.0/8", 32), None);
+        assert_eq!(error("10.0.0.1", 7), None);
+        assert_eq!(error("10.0.0.0/8", 31), Some(ErrorCode::UnsupportedVersion));
+        assert_eq!(error("10.0.0.0/33", 32), Some(ErrorCode::InvalidRequest));
+        assert_eq!(error("", 32), Some(ErrorCode::InvalidRequest));
     }
 }

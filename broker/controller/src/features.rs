@@ -28,7 +28,7 @@ pub struct SupportedFeature {
 
 pub const ELR: &str = "eligible.leader.replicas.version";
 
-/// Levels as of Kafka 4.3; 30 is metadata version 4.3-IV0.
+/// Levels as of Kafka 4.4; 33 is metadata version 4.4-IV2.
 pub const SUPPORTED: [SupportedFeature; 7] = [
     SupportedFeature {
         name: "group.version",
@@ -45,7 +45,7 @@ pub const SUPPORTED: [SupportedFeature; 7] = [
     SupportedFeature {
         name: METADATA_VERSION,
         min: 7,
-        max: 30,
+        max: 33,
         since: &[],
     },
     SupportedFeature {
@@ -63,8 +63,8 @@ pub const SUPPORTED: [SupportedFeature; 7] = [
     SupportedFeature {
         name: "share.version",
         min: 0,
-        max: 1,
-        since: &[28],
+        max: 2,
+        since: &[28, 31],
     },
     SupportedFeature {
         name: "streams.version",
@@ -230,7 +230,7 @@ fn update_feature(
 
 /// Whether records may exist that a release with the lower level cannot read.
 fn changes_records(lower: i16, higher: i16) -> bool {
-    const LEVELS_WITH_NEW_RECORDS: [i16; 9] = [7, 8, 11, 13, 14, 15, 17, 23, 30];
+    const LEVELS_WITH_NEW_RECORDS: [i16; 11] = [7, 8, 11, 13, 14, 15, 17, 23, 30, 32, 33];
     let mut new = LEVELS_WITH_NEW_RECORDS.iter();
     new.any(|level| (lower + 1..=higher).contains(level))
 }
@@ -383,7 +383,7 @@ mod tests {
         }
         let text = rejected("metadata.version", 29, SAFE_DOWNGRADE);
         assert!(
-            text.starts_with("Unsupported metadata.version downgrade from 30 to 29."),
+            text.starts_with("Unsupported metadata.version downgrade from 33 to 29."),
             "{text}"
         );
     }
@@ -411,6 +411,7 @@ mod tests {
     #[test]
     fn metadata_version_downgrades_only_across_levels_without_new_records() {
         assert!(changes_records(29, 30) && changes_records(22, 30) && changes_records(22, 23));
+        assert!(changes_records(31, 32) && changes_records(32, 33) && !changes_records(30, 31));
         assert!(!changes_records(23, 29) && !changes_records(17, 22));
     }
 

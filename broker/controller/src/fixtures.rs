@@ -38,7 +38,7 @@ pub fn settings() -> ControllerSettings {
     }
 }
 
-const NEWEST: i16 = 30;
+const NEWEST: i16 = 33;
 
 pub fn apply(image: &ClusterImage, records: &[MetadataRecord]) -> ClusterImage {
     let mut delta = MetadataDelta::new(image);

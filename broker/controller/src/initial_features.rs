@@ -161,20 +161,22 @@ mod tests {
 
     #[test]
     fn a_release_determines_the_default_levels() {
-        let newest = "metadata.version=30 eligible.leader.replicas.version=1 group.version=1 share.version=1 streams.version=1 transaction.version=2";
-        assert_eq!(of_release("4.3").unwrap(), newest);
-        assert_eq!(of_release("4.3.7").unwrap(), newest);
+        let previous = "metadata.version=30 eligible.leader.replicas.version=1 group.version=1 share.version=1 streams.version=1 transaction.version=2";
+        assert_eq!(of_release("4.3").unwrap(), previous);
+        let newest = "metadata.version=33 eligible.leader.replicas.version=1 group.version=1 share.version=2 streams.version=1 transaction.version=2";
+        assert_eq!(of_release("4.4").unwrap(), newest);
+        assert_eq!(of_release("4.4.7").unwrap(), newest);
         assert_eq!(of_release("3.7").unwrap(), "metadata.version=19");
         assert_eq!(of_release("3.7-IV2").unwrap(), "metadata.version=17");
         let without_elr = "metadata.version=25 group.version=1 transaction.version=2";
         assert_eq!(of_release("4.0").unwrap(), without_elr);
-        for unknown in ["3.2", "4.4", "", "3", "4.3-IV"] {
+        for unknown in ["3.2", "4.5", "", "3", "4.3-IV"] {
             let text = of_release(unknown).unwrap_err();
             assert!(text.starts_with("Unknown metadata.version"), "{text}");
         }
         assert_eq!(
-            (name_of(7), name_of(30), name_of(31)),
-            ("3.3-IV3", "4.3-IV0", "?")
+            (name_of(7), name_of(33), name_of(34)),
+            ("3.3-IV3", "4.4-IV2", "?")
         );
     }
 
@@ -203,7 +205,7 @@ mod tests {
         assert_eq!(
             off,
             [
-                ("metadata.version".to_owned(), 30),
+                ("metadata.version".to_owned(), 33),
                 ("streams.version".to_owned(), 1),
                 ("transaction.version".to_owned(), 2)
             ]

@@ -8,6 +8,7 @@ pub mod escape;
 pub mod fatal;
 pub mod file_system;
 pub mod host_name;
+pub mod interfaces;
 pub mod log_dir;
 pub mod logging;
 pub mod memory;

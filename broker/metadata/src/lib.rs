@@ -3,6 +3,7 @@
 
 pub mod acl_filter;
 pub mod acls;
+pub mod address_range;
 pub mod buckets;
 pub mod client_metrics;
 pub mod client_quotas;

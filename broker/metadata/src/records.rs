@@ -117,6 +117,8 @@ pub const CONTROLLER_REGISTRATION: i16 = 15;
 pub const DIRECTORIES: i16 = 17;
 pub const ELIGIBLE_LEADERS: i16 = 23;
 pub const CORDONED_DIRECTORIES: i16 = 30;
+pub const CIDR_HOSTS: i16 = 32;
+pub const CONTROLLER_UNREGISTRATION: i16 = 33;
 
 metadata_records! {
     RegisterBroker(RegisterBrokerRecord) = 0, [OLDEST, MIGRATION, DIRECTORIES, CORDONED_DIRECTORIES];

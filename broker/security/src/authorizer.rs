@@ -7,6 +7,7 @@ use metadata::acls::{
     ALLOW, Acl, AclsImage, DENY, LITERAL, OPERATIONS, Operation, PATTERNS, PERMISSIONS, PREFIXED,
     RESOURCES, Resource, WILDCARD,
 };
+use metadata::address_range::AddressRange;
 
 use super::principal::Caller;
 
@@ -146,7 +147,14 @@ fn applies_to(acl: &Acl, caller: &Caller, operation: Operation) -> bool {
         || (operation == DescribeConfigs && is_one_of(&[AlterConfigs]));
     (is_one_of(&[All, operation]) || (is_implied && acl.permission_type == ALLOW))
         && (*acl.principal == **caller.principal.text() || acl.principal == EVERY_USER)
-        && (acl.host == WILDCARD || acl.host == caller.host)
+        && matches_host(&acl.host, caller)
+}
+
+/// A stored range that is invalid matches no client.
+fn matches_host(host: &str, caller: &Caller) -> bool {
+    host == WILDCARD
+        || host == caller.host
+        || AddressRange::parse(host).is_ok_and(|range| range.contains(caller.address))
 }
 
 #[cfg(test)]
@@ -225,6 +233,26 @@ mod tests {
         assert!(!may("a", Read, "ab") && may("a", Describe, "ab") && may("root", Read, "ab"));
         assert!(!may("b", Write, "ac") && may("b", Write, "free"));
         assert!(!may("a", Write, "x") && may("a", Write, "y") && !may("*", Write, "y"));
+    }
+
+    #[test]
+    fn a_denied_range_takes_precedence_over_an_allowed_one() {
+        let from = |permission, host: &str| Acl {
+            host: host.to_owned(),
+            ..acl(permission, Operation::Write, LITERAL, "x")
+        };
+        let image = image(&[
+            from(ALLOW, "10.0.0.0/8"),
+            from(DENY, "10.1.0.0/16"),
+            from(ALLOW, "fd00::/8"),
+            from(ALLOW, "11.0.0.0/99"),
+        ]);
+        let may = |address: &str| {
+            let caller = Caller::new(Principal::named("a"), address.parse().unwrap());
+            may_write_any_topic(&authorizer(false), &image.acls, &caller)
+        };
+        assert!(may("10.2.0.1") && may("::ffff:10.2.0.1") && may("fd00::1"));
+        assert!(!may("10.1.0.1") && !may("::ffff:10.1.0.1") && !may("11.0.0.0"));
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! Which listener the console uses for a caller, and when it refuses: it must not grant more than the listeners would. Shell.
 
+use std::cell::LazyCell;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _, UdpSocket};
 use std::sync::{Arc, Weak};
 
@@ -14,6 +15,7 @@ use config::load::with_current_stores;
 use config::monitoring::ConsoleMode;
 use console::{ConsoleAccess, Peer, User};
 use metadata::acls::{ALLOW, Acl, AclsImage};
+use metadata::address_range::AddressRange;
 use rustls::ClientConfig;
 use security::authorizer::EVERY_USER;
 use security::principal::Principal;
@@ -194,14 +196,21 @@ pub(super) fn bypasses_host_acls(
     let applies = |acl: &&Acl| {
         acl.principal == EVERY_USER || principal.is_none_or(|name| acl.principal == name)
     };
+    let own_addresses = LazyCell::new(host::interfaces::addresses);
+    // If the addresses are unknown, every range may contain one.
+    let contains_this_machine = |range: AddressRange| match &*own_addresses {
+        Ok(addresses) => addresses.iter().any(|own| range.contains(*own)),
+        Err(_) => true,
+    };
     acls.iter().filter(applies).any(|acl| {
-        acl.host.parse::<IpAddr>().is_ok_and(|host| {
-            if acl.permission_type == ALLOW {
-                host != address && is_of_this_machine(host)
-            } else {
-                host == address
-            }
-        })
+        let allows = acl.permission_type == ALLOW;
+        match (AddressRange::parse(&acl.host), acl.host.parse::<IpAddr>()) {
+            (Ok(range), _) if allows => !range.contains(address) && contains_this_machine(range),
+            (Ok(range), _) => range.contains(address),
+            (_, Ok(host)) if allows => host != address && is_of_this_machine(host),
+            (_, Ok(host)) => host == address,
+            _ => false,
+        }
     })
 }
 

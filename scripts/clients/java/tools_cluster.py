@@ -34,8 +34,8 @@ class ClusterTools:
     def features(self):
         shown = self.run("FeatureCommand", "describe")
         levels = dict(re.findall(r"Feature: (\S+)\s.*FinalizedVersionLevel: (\S+)", shown))
-        expected = {"metadata.version": "4.3-IV0", "group.version": "1", "transaction.version": "2", "eligible.leader.replicas.version": "1",
-                    "share.version": "1", "streams.version": "1"}
+        expected = {"metadata.version": "4.4-IV2", "group.version": "1", "transaction.version": "2", "eligible.leader.replicas.version": "1",
+                    "share.version": "2", "streams.version": "1"}
         assert expected.items() <= levels.items(), levels
         dry = self.run("FeatureCommand", "downgrade", "--feature", "group.version=0", "--dry-run")
         assert "group.version can be downgraded to 0." in dry, dry

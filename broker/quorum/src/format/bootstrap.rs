@@ -160,6 +160,6 @@ mod tests {
             supported(from_kafka),
             [level(METADATA_VERSION, 30), level("group.version", 1)]
         );
-        assert!(supported(vec![level(METADATA_VERSION, 31), level("group.version", 1)]).is_empty());
+        assert!(supported(vec![level(METADATA_VERSION, 34), level("group.version", 1)]).is_empty());
     }
 }

@@ -152,9 +152,9 @@ mod tests {
             text.ends_with("downgrade --feature later.version=0"),
             "{text}"
         );
-        let image = with(METADATA_VERSION, 31);
+        let image = with(METADATA_VERSION, 99);
         let text = check(&image, 1, "PLAINTEXT").unwrap_err().to_string();
-        assert!(text.contains("metadata.version 31"), "{text}");
+        assert!(text.contains("metadata.version 99"), "{text}");
     }
 
     #[test]

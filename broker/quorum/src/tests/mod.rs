@@ -209,7 +209,7 @@ fn the_first_startup_creates_a_cluster_with_this_broker() {
     let directory = tempfile::tempdir().unwrap();
     let (control, _published) = start(directory.path());
     let image = control.initial_image();
-    assert_eq!(image.feature("metadata.version"), 30);
+    assert_eq!(image.feature("metadata.version"), 33);
     let broker = &image.brokers[&1];
     assert!(!broker.fenced);
     assert_eq!(broker.endpoint("PLAINTEXT").unwrap().port, 9092);

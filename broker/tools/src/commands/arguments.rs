@@ -116,7 +116,7 @@ pub(crate) struct Rule {
     /// Deny the operations instead of allowing them
     #[arg(long)]
     pub(super) deny: bool,
-    /// The client's address
+    /// The client's address, or a CIDR range
     #[arg(long, default_value = "*")]
     pub(super) host: String,
 }

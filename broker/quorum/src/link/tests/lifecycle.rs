@@ -165,7 +165,7 @@ fn a_request_in_flight_at_shutdown_gets_a_response() {
 #[test]
 fn a_failed_startup_reports_the_reason() {
     let folder = tempfile::tempdir().unwrap();
-    let newer = MockController::start(&[("metadata.version", 30), ("share.version", 2)]);
+    let newer = MockController::start(&[("metadata.version", 30), ("share.version", 9)]);
     let rejected = start(options(folder.path(), newer.port)).unwrap_err();
     assert!(
         matches!(&rejected, JoinError::UnmetRequirement(UnmetRequirement::Feature { name, .. }) if name == "share.version"),
