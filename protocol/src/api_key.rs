@@ -1,4 +1,4 @@
-//! The APIs of Kafka 4.3: key, versions, the version from which the flexible encoding is used,
+//! The APIs of Kafka 4.4: key, versions, the version from which the flexible encoding is used,
 //! the listeners that serve it and whether a broker forwards it. Pure data.
 
 use std::fmt;
@@ -57,7 +57,7 @@ macro_rules! api_keys {
             /// Every API, in ascending order of its key.
             pub const ALL: &[Self] = &[$(Self::$key),*];
 
-            /// The API with this key, if Kafka 4.3 has one.
+            /// The API with this key, if it is known.
             pub const fn from_code(code: i16) -> Option<Self> {
                 match code {
                     $($code => Some(Self::$key),)*
@@ -87,11 +87,11 @@ macro_rules! api_keys {
 
 // key, name, versions, flexible from, listeners, handled by the broker itself or forwarded
 api_keys! {
-    0 Produce 3..=13 9 broker local,
+    0 Produce 0..=13 9 broker local,
     1 Fetch 4..=18 12 both local,
-    2 ListOffsets 1..=11 6 broker local,
+    2 ListOffsets 0..=11 6 broker local,
     3 Metadata 0..=13 9 broker local,
-    8 OffsetCommit 2..=10 8 broker local,
+    8 OffsetCommit 1..=10 8 broker local,
     9 OffsetFetch 1..=10 6 broker local,
     10 FindCoordinator 0..=6 3 broker local,
     11 JoinGroup 0..=9 6 broker local,
@@ -101,9 +101,9 @@ api_keys! {
     15 DescribeGroups 0..=6 5 broker local,
     16 ListGroups 0..=5 3 broker local,
     17 SaslHandshake 0..=1 NEVER both local,
-    18 ApiVersions 0..=4 3 both local,
-    19 CreateTopics 2..=7 5 both forward,
-    20 DeleteTopics 1..=6 4 both forward,
+    18 ApiVersions 0..=5 3 both local,
+    19 CreateTopics 0..=7 5 both forward,
+    20 DeleteTopics 0..=6 4 both forward,
     21 DeleteRecords 0..=2 2 broker local,
     22 InitProducerId 0..=5 2 broker local,
     23 OffsetForLeaderEpoch 2..=4 4 broker local,
@@ -111,21 +111,21 @@ api_keys! {
     25 AddOffsetsToTxn 0..=4 3 broker local,
     26 EndTxn 0..=5 3 broker local,
     27 WriteTxnMarkers 1..=2 1 broker local,
-    28 TxnOffsetCommit 0..=5 3 broker local,
-    29 DescribeAcls 1..=3 2 both local,
-    30 CreateAcls 1..=3 2 both forward,
-    31 DeleteAcls 1..=3 2 both forward,
-    32 DescribeConfigs 1..=4 4 both local,
+    28 TxnOffsetCommit 0..=6 3 broker local,
+    29 DescribeAcls 0..=3 2 both local,
+    30 CreateAcls 0..=3 2 both forward,
+    31 DeleteAcls 0..=3 2 both forward,
+    32 DescribeConfigs 0..=4 4 both local,
     33 AlterConfigs 0..=2 2 both forward,
-    34 AlterReplicaLogDirs 1..=2 2 broker local,
-    35 DescribeLogDirs 1..=5 2 broker local,
+    34 AlterReplicaLogDirs 0..=2 2 broker local,
+    35 DescribeLogDirs 0..=5 2 broker local,
     36 SaslAuthenticate 0..=2 2 both local,
     37 CreatePartitions 0..=3 2 both forward,
-    38 CreateDelegationToken 1..=3 2 both forward,
-    39 RenewDelegationToken 1..=2 2 both forward,
-    40 ExpireDelegationToken 1..=2 2 both forward,
-    41 DescribeDelegationToken 1..=3 2 both local,
-    42 DeleteGroups 0..=2 2 broker local,
+    38 CreateDelegationToken 0..=3 2 both forward,
+    39 RenewDelegationToken 0..=2 2 both forward,
+    40 ExpireDelegationToken 0..=2 2 both forward,
+    41 DescribeDelegationToken 0..=3 2 both local,
+    42 DeleteGroups 0..=3 2 broker local,
     43 ElectLeaders 0..=2 2 both forward,
     44 IncrementalAlterConfigs 0..=1 1 both forward,
     45 AlterPartitionReassignments 0..=1 0 both forward,
@@ -171,11 +171,12 @@ api_keys! {
     85 WriteShareGroupState 0..=1 0 broker local,
     86 DeleteShareGroupState 0..=0 0 broker local,
     87 ReadShareGroupStateSummary 0..=1 0 broker local,
-    88 StreamsGroupHeartbeat 0..=0 0 broker local,
-    89 StreamsGroupDescribe 0..=0 0 broker local,
+    88 StreamsGroupHeartbeat 0..=1 0 broker local,
+    89 StreamsGroupDescribe 0..=1 0 broker local,
     90 DescribeShareGroupOffsets 0..=1 0 broker local,
     91 AlterShareGroupOffsets 0..=0 0 broker local,
     92 DeleteShareGroupOffsets 0..=0 0 broker local,
+    94 UnregisterController 0..=0 0 both forward,
 }
 
 impl ApiKey {
@@ -192,19 +193,6 @@ impl ApiKey {
     /// The versions that are served. `InitProducerId` 6 is left out: Kafka marks it unstable.
     pub const fn versions(self) -> VersionRange {
         self.facts().versions
-    }
-
-    /// The versions that `ApiVersions` advertises. Produce starts at 0 there, because librdkafka
-    /// takes a higher minimum to mean that only the oldest compression codecs are supported.
-    /// Versions below 3 are still rejected.
-    pub const fn advertised_versions(self) -> VersionRange {
-        let VersionRange { min, max } = self.versions();
-        let min = if matches!(self, Self::Produce) {
-            0
-        } else {
-            min
-        };
-        VersionRange { min, max }
     }
 
     /// The first version with the flexible encoding, or none.
@@ -260,7 +248,7 @@ impl fmt::Display for ApiKey {
 
 #[cfg(test)]
 mod tests {
-    use super::{ApiKey, VersionRange};
+    use super::ApiKey;
 
     #[test]
     fn keys_convert_both_ways() {
@@ -281,14 +269,5 @@ mod tests {
         assert_eq!(ApiKey::ApiVersions.response_header_version(4), 0);
         assert_eq!(ApiKey::SaslHandshake.request_header_version(1), 1);
         assert_eq!(ApiKey::SaslHandshake.flexible_from(), None);
-    }
-
-    #[test]
-    fn produce_is_advertised_from_zero_but_served_from_three() {
-        assert_eq!(
-            ApiKey::Produce.advertised_versions(),
-            VersionRange { min: 0, max: 13 }
-        );
-        assert!(!ApiKey::Produce.versions().contains(2));
     }
 }

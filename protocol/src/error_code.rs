@@ -1,4 +1,4 @@
-//! Kafka's error codes, as of 4.3: number, name, whether a client may simply try again, and a
+//! Kafka's error codes, as of 4.4: number, name, whether a client may simply try again, and a
 //! short text of our own. Pure data.
 
 use std::fmt;
@@ -20,7 +20,7 @@ macro_rules! error_codes {
             /// Every code, in ascending order of its number.
             pub const ALL: &[Self] = &[$(Self::$variant),*];
 
-            /// The code with this number, if Kafka 4.3 has one.
+            /// The code with this number, if Kafka 4.4 has one.
             pub const fn from_code(code: i16) -> Option<Self> {
                 match code {
                     $($code => Some(Self::$variant),)*
@@ -190,6 +190,9 @@ error_codes! {
     131 StreamsInvalidTopologyEpoch "STREAMS_INVALID_TOPOLOGY_EPOCH" final "streams topology epoch is not valid",
     132 StreamsTopologyFenced "STREAMS_TOPOLOGY_FENCED" final "streams topology epoch is fenced",
     133 ShareSessionLimitReached "SHARE_SESSION_LIMIT_REACHED" retry "share sessions have reached their limit",
+    134 GroupDeletionFailed "GROUP_DELETION_FAILED" final "the group could not be deleted",
+    135 StreamsTopologyDescriptionUpdateFailed "STREAMS_TOPOLOGY_DESCRIPTION_UPDATE_FAILED" final "streams topology description could not be stored",
+    136 ControllerIdNotRegistered "CONTROLLER_ID_NOT_REGISTERED" final "controller id is not registered",
 }
 
 impl ErrorCode {
@@ -226,8 +229,8 @@ mod tests {
             assert_eq!(error.code(), code);
             assert_eq!(ErrorCode::from_code(code), Some(*error));
         }
-        assert_eq!(ErrorCode::ALL.len(), 135);
-        assert_eq!(ErrorCode::from_code(134), None);
+        assert_eq!(ErrorCode::ALL.len(), 138);
+        assert_eq!(ErrorCode::from_code(137), None);
         assert_eq!(ErrorCode::from_code(-2), None);
         assert_eq!(ErrorCode::default(), ErrorCode::None);
     }

@@ -209,6 +209,7 @@ impl Member {
                 committed_offset: *offset,
                 committed_leader_epoch: -1,
                 committed_metadata: None,
+                ..Default::default()
             };
             committed.entry(*topic).or_default().push(partition);
         }

@@ -55,6 +55,7 @@ pub(crate) async fn keep_alive(context: Rc<Context>, mut connection: Connection,
     let request = ApiVersionsRequest {
         client_software_name: "idle".to_owned(),
         client_software_version: "1".to_owned(),
+        ..Default::default()
     };
     let part = u32::try_from(number % 60).unwrap_or(0);
     let mut wait = INTERVAL / 60 * part;

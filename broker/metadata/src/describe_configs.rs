@@ -153,6 +153,7 @@ fn to_result(entry: Entry, request: &DescribeConfigsRequest) -> DescribeConfigsR
         name: entry.name.into_owned(),
         value: entry.value,
         read_only: entry.read_only,
+        is_default: false,
         config_source: entry.source.wire_code(),
         is_sensitive: setting.is_sensitive(),
         synonyms: synonyms.into_iter().map(synonym).collect(),
@@ -160,6 +161,7 @@ fn to_result(entry: Entry, request: &DescribeConfigsRequest) -> DescribeConfigsR
         documentation: request
             .include_documentation
             .then(|| setting.doc.to_owned()),
+        ..Default::default()
     }
 }
 

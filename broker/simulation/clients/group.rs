@@ -141,6 +141,7 @@ impl Member {
                 committed_offset: *offset,
                 committed_leader_epoch: -1,
                 committed_metadata: None,
+                ..Default::default()
             }
         });
         let request = OffsetCommitRequest {

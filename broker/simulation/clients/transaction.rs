@@ -302,7 +302,11 @@ impl Transactional {
                 )
                 .collect();
             let name = topic.name.clone();
-            (!partitions.is_empty()).then_some(TxnOffsetCommitRequestTopic { name, partitions })
+            (!partitions.is_empty()).then_some(TxnOffsetCommitRequestTopic {
+                name,
+                partitions,
+                ..Default::default()
+            })
         });
         let request = TxnOffsetCommitRequest {
             transactional_id: self.id.clone(),

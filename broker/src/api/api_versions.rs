@@ -58,7 +58,7 @@ pub(crate) fn handle(call: &Call) -> Result<Outcome, CloseReason> {
 }
 
 fn api_version(key: ApiKey) -> ApiVersion {
-    let versions = key.advertised_versions();
+    let versions = key.versions();
     ApiVersion {
         api_key: key.code(),
         min_version: versions.min,

@@ -28,6 +28,7 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
         Some(DeletableGroupResult {
             error_code: call.authorizer().authorize_group(Delete, id).err()?.code(),
             group_id: id.clone(),
+            ..Default::default()
         })
     });
     let shard = &call.connection.shard;
@@ -40,6 +41,7 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
             let result = DeletableGroupResult {
                 group_id,
                 error_code: error.into(),
+                ..Default::default()
             };
             (position, result)
         }

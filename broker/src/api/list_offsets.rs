@@ -177,6 +177,7 @@ pub(crate) async fn high_watermarks(
         partition_index: id.index,
         current_leader_epoch: -1,
         timestamp: LATEST,
+        ..Default::default()
     };
     let own = by_leader
         .remove(&shard.settings.node_id)

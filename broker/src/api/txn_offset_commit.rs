@@ -110,7 +110,9 @@ fn collect_topic(
     let partitions = collect_offsets(known, requested, offsets, partition_response)?;
     Some(TxnOffsetCommitResponseTopic {
         name: topic.name,
+        topic_id: topic.topic_id,
         partitions,
+        ..Default::default()
     })
 }
 

@@ -70,6 +70,7 @@ impl OffsetLookup<'_> {
                     partition_index: self.log.partition,
                     current_leader_epoch: self.position.leader_epoch,
                     timestamp,
+                    ..Default::default()
                 }],
             }],
             ..Default::default()

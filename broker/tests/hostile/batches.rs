@@ -418,6 +418,7 @@ fn header_validation_stores_an_unreadable_batch_and_a_search_reports_it() {
         partition_index: 0,
         timestamp: 0,
         current_leader_epoch: -1,
+        ..Default::default()
     };
     let request = ListOffsetsRequest {
         replica_id: -1,

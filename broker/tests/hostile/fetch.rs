@@ -430,6 +430,7 @@ fn list_offsets_handles_extreme_timestamps_and_partitions() {
             partition_index,
             timestamp,
             current_leader_epoch: -1,
+            ..Default::default()
         };
         let topic = ListOffsetsTopic {
             name: CANARY_TOPIC.to_owned(),

@@ -92,6 +92,7 @@ fn software(name: &str, version: &str) -> ApiVersionsRequest {
     ApiVersionsRequest {
         client_software_name: name.to_owned(),
         client_software_version: version.to_owned(),
+        ..Default::default()
     }
 }
 

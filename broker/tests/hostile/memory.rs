@@ -128,6 +128,7 @@ fn a_request_above_four_mebibytes_is_served() {
         committed_offset: 7,
         committed_leader_epoch: -1,
         committed_metadata: note.clone(),
+        ..Default::default()
     };
     let commit = OffsetCommitRequest {
         group_id: "many".to_owned(),

@@ -58,6 +58,7 @@ fn a_request_pipelined_after_a_produce_sees_its_record() {
         partition_index: 0,
         current_leader_epoch: -1,
         timestamp: -1,
+        ..Default::default()
     };
     let latest = ListOffsetsRequest {
         replica_id: -1,

@@ -86,6 +86,7 @@ fn lookups() -> Vec<Sample> {
         sample(&m::api_versions_request::ApiVersionsRequest {
             client_software_name: "a".to_owned(),
             client_software_version: "1".to_owned(),
+            ..Default::default()
         }),
     ]
     .concat()
@@ -460,6 +461,7 @@ fn transactions() -> Vec<Sample> {
     let commit = m::txn_offset_commit_request::TxnOffsetCommitRequestTopic {
         name: CANARY_TOPIC.to_owned(),
         partitions: vec![Default::default()],
+        ..Default::default()
     };
     let marker = m::write_txn_markers_request::WritableTxnMarker {
         topics: vec![m::write_txn_markers_request::WritableTxnMarkerTopic {

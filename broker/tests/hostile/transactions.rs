@@ -176,6 +176,7 @@ fn txn_offset_commit_validates_member_and_generation() {
             topics: vec![TxnOffsetCommitRequestTopic {
                 name: CANARY_TOPIC.to_owned(),
                 partitions: vec![TxnOffsetCommitRequestPartition::default()],
+                ..Default::default()
             }],
             ..Default::default()
         };

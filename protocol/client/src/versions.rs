@@ -55,6 +55,7 @@ pub(super) async fn negotiate(connection: &mut Connection) -> Result<Versions, C
     let request = ApiVersionsRequest {
         client_software_name: env!("CARGO_PKG_NAME").to_owned(),
         client_software_version: env!("CARGO_PKG_VERSION").to_owned(),
+        ..Default::default()
     };
     let mut version = ApiVersionsRequest::VERSIONS.max;
     loop {

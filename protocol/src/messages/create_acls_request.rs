@@ -9,7 +9,7 @@ pub struct CreateAclsRequest {
 }
 
 impl Message for CreateAclsRequest {
-    const VERSIONS: VersionRange = VersionRange { min: 1, max: 3 };
+    const VERSIONS: VersionRange = VersionRange { min: 0, max: 3 };
 
     fn decode(reader: &mut Reader, version: i16) -> Result<Self, DecodeError> {
         if !Self::VERSIONS.contains(version) {
@@ -68,7 +68,9 @@ impl AclCreation {
         let mut message = Self::default();
         message.resource_type = reader.i8()?;
         message.resource_name = reader.flex_string(flexible)?;
-        message.resource_pattern_type = reader.i8()?;
+        if version >= 1 {
+            message.resource_pattern_type = reader.i8()?;
+        }
         message.principal = reader.flex_string(flexible)?;
         message.host = reader.flex_string(flexible)?;
         message.operation = reader.i8()?;
@@ -83,7 +85,9 @@ impl AclCreation {
         let flexible = version >= 2;
         writer.i8(self.resource_type);
         writer.flex_string(flexible, &self.resource_name);
-        writer.i8(self.resource_pattern_type);
+        if version >= 1 {
+            writer.i8(self.resource_pattern_type);
+        }
         writer.flex_string(flexible, &self.principal);
         writer.flex_string(flexible, &self.host);
         writer.i8(self.operation);

@@ -21,7 +21,7 @@ pub struct CreateDelegationTokenResponse {
 }
 
 impl Message for CreateDelegationTokenResponse {
-    const VERSIONS: VersionRange = VersionRange { min: 1, max: 3 };
+    const VERSIONS: VersionRange = VersionRange { min: 0, max: 3 };
 
     fn decode(reader: &mut Reader, version: i16) -> Result<Self, DecodeError> {
         if !Self::VERSIONS.contains(version) {

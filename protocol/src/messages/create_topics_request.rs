@@ -21,7 +21,7 @@ impl Default for CreateTopicsRequest {
 }
 
 impl Message for CreateTopicsRequest {
-    const VERSIONS: VersionRange = VersionRange { min: 2, max: 7 };
+    const VERSIONS: VersionRange = VersionRange { min: 0, max: 7 };
 
     fn decode(reader: &mut Reader, version: i16) -> Result<Self, DecodeError> {
         if !Self::VERSIONS.contains(version) {
@@ -33,7 +33,9 @@ impl Message for CreateTopicsRequest {
             CreatableTopic::decode(reader, version)
         })?;
         message.timeout_ms = reader.i32()?;
-        message.validate_only = reader.bool()?;
+        if version >= 1 {
+            message.validate_only = reader.bool()?;
+        }
         if flexible {
             reader.skip_tagged_fields()?;
         }
@@ -47,7 +49,9 @@ impl Message for CreateTopicsRequest {
             value.encode(writer, version)
         });
         writer.i32(self.timeout_ms);
-        writer.bool(self.validate_only);
+        if version >= 1 {
+            writer.bool(self.validate_only);
+        }
         if flexible {
             writer.empty_tagged_fields();
         }

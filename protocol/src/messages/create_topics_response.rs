@@ -11,7 +11,7 @@ pub struct CreateTopicsResponse {
 }
 
 impl Message for CreateTopicsResponse {
-    const VERSIONS: VersionRange = VersionRange { min: 2, max: 7 };
+    const VERSIONS: VersionRange = VersionRange { min: 0, max: 7 };
 
     fn decode(reader: &mut Reader, version: i16) -> Result<Self, DecodeError> {
         if !Self::VERSIONS.contains(version) {
@@ -19,8 +19,10 @@ impl Message for CreateTopicsResponse {
         }
         let flexible = version >= 5;
         let mut message = Self::default();
-        message.throttle_time_ms = reader.i32()?;
-        message.topics = reader.array(flexible, 6, |reader| {
+        if version >= 2 {
+            message.throttle_time_ms = reader.i32()?;
+        }
+        message.topics = reader.array(flexible, 4, |reader| {
             CreatableTopicResult::decode(reader, version)
         })?;
         if flexible {
@@ -32,7 +34,9 @@ impl Message for CreateTopicsResponse {
     fn encode(&self, writer: &mut Writer, version: i16) {
         Self::VERSIONS.assert_contains(version);
         let flexible = version >= 5;
-        writer.i32(self.throttle_time_ms);
+        if version >= 2 {
+            writer.i32(self.throttle_time_ms);
+        }
         writer.array(flexible, &self.topics, |writer, value| {
             value.encode(writer, version)
         });
@@ -82,7 +86,9 @@ impl CreatableTopicResult {
             message.topic_id = reader.uuid()?;
         }
         message.error_code = reader.i16()?;
-        message.error_message = reader.flex_nullable_string(flexible)?;
+        if version >= 1 {
+            message.error_message = reader.flex_nullable_string(flexible)?;
+        }
         if version >= 5 {
             message.num_partitions = reader.i32()?;
             message.replication_factor = reader.i16()?;
@@ -109,7 +115,9 @@ impl CreatableTopicResult {
             writer.uuid(self.topic_id);
         }
         writer.i16(self.error_code);
-        writer.flex_nullable_string(flexible, self.error_message.as_deref());
+        if version >= 1 {
+            writer.flex_nullable_string(flexible, self.error_message.as_deref());
+        }
         if version >= 5 {
             writer.i32(self.num_partitions);
             writer.i16(self.replication_factor);

@@ -9,7 +9,7 @@ pub struct DeleteAclsRequest {
 }
 
 impl Message for DeleteAclsRequest {
-    const VERSIONS: VersionRange = VersionRange { min: 1, max: 3 };
+    const VERSIONS: VersionRange = VersionRange { min: 0, max: 3 };
 
     fn decode(reader: &mut Reader, version: i16) -> Result<Self, DecodeError> {
         if !Self::VERSIONS.contains(version) {
@@ -69,7 +69,9 @@ impl DeleteAclsFilter {
         let mut message = Self::default();
         message.resource_type_filter = reader.i8()?;
         message.resource_name_filter = reader.flex_nullable_string(flexible)?;
-        message.pattern_type_filter = reader.i8()?;
+        if version >= 1 {
+            message.pattern_type_filter = reader.i8()?;
+        }
         message.principal_filter = reader.flex_nullable_string(flexible)?;
         message.host_filter = reader.flex_nullable_string(flexible)?;
         message.operation = reader.i8()?;
@@ -84,7 +86,9 @@ impl DeleteAclsFilter {
         let flexible = version >= 2;
         writer.i8(self.resource_type_filter);
         writer.flex_nullable_string(flexible, self.resource_name_filter.as_deref());
-        writer.i8(self.pattern_type_filter);
+        if version >= 1 {
+            writer.i8(self.pattern_type_filter);
+        }
         writer.flex_nullable_string(flexible, self.principal_filter.as_deref());
         writer.flex_nullable_string(flexible, self.host_filter.as_deref());
         writer.i8(self.operation);

@@ -10,7 +10,7 @@ pub struct DeleteAclsResponse {
 }
 
 impl Message for DeleteAclsResponse {
-    const VERSIONS: VersionRange = VersionRange { min: 1, max: 3 };
+    const VERSIONS: VersionRange = VersionRange { min: 0, max: 3 };
 
     fn decode(reader: &mut Reader, version: i16) -> Result<Self, DecodeError> {
         if !Self::VERSIONS.contains(version) {
@@ -127,7 +127,9 @@ impl DeleteAclsMatchingAcl {
         message.error_message = reader.flex_nullable_string(flexible)?;
         message.resource_type = reader.i8()?;
         message.resource_name = reader.flex_string(flexible)?;
-        message.pattern_type = reader.i8()?;
+        if version >= 1 {
+            message.pattern_type = reader.i8()?;
+        }
         message.principal = reader.flex_string(flexible)?;
         message.host = reader.flex_string(flexible)?;
         message.operation = reader.i8()?;
@@ -144,7 +146,9 @@ impl DeleteAclsMatchingAcl {
         writer.flex_nullable_string(flexible, self.error_message.as_deref());
         writer.i8(self.resource_type);
         writer.flex_string(flexible, &self.resource_name);
-        writer.i8(self.pattern_type);
+        if version >= 1 {
+            writer.i8(self.pattern_type);
+        }
         writer.flex_string(flexible, &self.principal);
         writer.flex_string(flexible, &self.host);
         writer.i8(self.operation);

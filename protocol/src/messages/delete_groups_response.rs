@@ -10,7 +10,7 @@ pub struct DeleteGroupsResponse {
 }
 
 impl Message for DeleteGroupsResponse {
-    const VERSIONS: VersionRange = VersionRange { min: 0, max: 2 };
+    const VERSIONS: VersionRange = VersionRange { min: 0, max: 3 };
 
     fn decode(reader: &mut Reader, version: i16) -> Result<Self, DecodeError> {
         if !Self::VERSIONS.contains(version) {
@@ -49,6 +49,7 @@ impl Message for DeleteGroupsResponse {
 pub struct DeletableGroupResult {
     pub group_id: String,
     pub error_code: i16,
+    pub error_message: Option<String>,
 }
 
 impl DeletableGroupResult {
@@ -57,6 +58,9 @@ impl DeletableGroupResult {
         let mut message = Self::default();
         message.group_id = reader.flex_string(flexible)?;
         message.error_code = reader.i16()?;
+        if version >= 3 {
+            message.error_message = reader.flex_nullable_string(flexible)?;
+        }
         if flexible {
             reader.skip_tagged_fields()?;
         }
@@ -67,6 +71,9 @@ impl DeletableGroupResult {
         let flexible = version >= 2;
         writer.flex_string(flexible, &self.group_id);
         writer.i16(self.error_code);
+        if version >= 3 {
+            writer.flex_nullable_string(flexible, self.error_message.as_deref());
+        }
         if flexible {
             writer.empty_tagged_fields();
         }

@@ -11,7 +11,7 @@ pub struct DeleteTopicsResponse {
 }
 
 impl Message for DeleteTopicsResponse {
-    const VERSIONS: VersionRange = VersionRange { min: 1, max: 6 };
+    const VERSIONS: VersionRange = VersionRange { min: 0, max: 6 };
 
     fn decode(reader: &mut Reader, version: i16) -> Result<Self, DecodeError> {
         if !Self::VERSIONS.contains(version) {
@@ -19,7 +19,9 @@ impl Message for DeleteTopicsResponse {
         }
         let flexible = version >= 4;
         let mut message = Self::default();
-        message.throttle_time_ms = reader.i32()?;
+        if version >= 1 {
+            message.throttle_time_ms = reader.i32()?;
+        }
         message.responses = reader.array(flexible, 4, |reader| {
             DeletableTopicResult::decode(reader, version)
         })?;
@@ -32,7 +34,9 @@ impl Message for DeleteTopicsResponse {
     fn encode(&self, writer: &mut Writer, version: i16) {
         Self::VERSIONS.assert_contains(version);
         let flexible = version >= 4;
-        writer.i32(self.throttle_time_ms);
+        if version >= 1 {
+            writer.i32(self.throttle_time_ms);
+        }
         writer.array(flexible, &self.responses, |writer, value| {
             value.encode(writer, version)
         });

@@ -23,7 +23,7 @@ impl Default for DescribeAclsResponse {
 }
 
 impl Message for DescribeAclsResponse {
-    const VERSIONS: VersionRange = VersionRange { min: 1, max: 3 };
+    const VERSIONS: VersionRange = VersionRange { min: 0, max: 3 };
 
     fn decode(reader: &mut Reader, version: i16) -> Result<Self, DecodeError> {
         if !Self::VERSIONS.contains(version) {
@@ -87,7 +87,9 @@ impl DescribeAclsResource {
         let mut message = Self::default();
         message.resource_type = reader.i8()?;
         message.resource_name = reader.flex_string(flexible)?;
-        message.pattern_type = reader.i8()?;
+        if version >= 1 {
+            message.pattern_type = reader.i8()?;
+        }
         message.acls = reader.array(flexible, 5, |reader| {
             AclDescription::decode(reader, version)
         })?;
@@ -101,7 +103,9 @@ impl DescribeAclsResource {
         let flexible = version >= 2;
         writer.i8(self.resource_type);
         writer.flex_string(flexible, &self.resource_name);
-        writer.i8(self.pattern_type);
+        if version >= 1 {
+            writer.i8(self.pattern_type);
+        }
         writer.array(flexible, &self.acls, |writer, value| {
             value.encode(writer, version)
         });

@@ -11,7 +11,7 @@ pub struct DescribeConfigsRequest {
 }
 
 impl Message for DescribeConfigsRequest {
-    const VERSIONS: VersionRange = VersionRange { min: 1, max: 4 };
+    const VERSIONS: VersionRange = VersionRange { min: 0, max: 4 };
 
     fn decode(reader: &mut Reader, version: i16) -> Result<Self, DecodeError> {
         if !Self::VERSIONS.contains(version) {
@@ -22,7 +22,9 @@ impl Message for DescribeConfigsRequest {
         message.resources = reader.array(flexible, 4, |reader| {
             DescribeConfigsResource::decode(reader, version)
         })?;
-        message.include_synonyms = reader.bool()?;
+        if version >= 1 {
+            message.include_synonyms = reader.bool()?;
+        }
         if version >= 3 {
             message.include_documentation = reader.bool()?;
         }
@@ -38,7 +40,9 @@ impl Message for DescribeConfigsRequest {
         writer.array(flexible, &self.resources, |writer, value| {
             value.encode(writer, version)
         });
-        writer.bool(self.include_synonyms);
+        if version >= 1 {
+            writer.bool(self.include_synonyms);
+        }
         if version >= 3 {
             writer.bool(self.include_documentation);
         }

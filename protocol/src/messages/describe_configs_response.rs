@@ -10,7 +10,7 @@ pub struct DescribeConfigsResponse {
 }
 
 impl Message for DescribeConfigsResponse {
-    const VERSIONS: VersionRange = VersionRange { min: 1, max: 4 };
+    const VERSIONS: VersionRange = VersionRange { min: 0, max: 4 };
 
     fn decode(reader: &mut Reader, version: i16) -> Result<Self, DecodeError> {
         if !Self::VERSIONS.contains(version) {
@@ -74,7 +74,7 @@ impl DescribeConfigsResult {
         message.error_message = reader.flex_nullable_string(flexible)?;
         message.resource_type = reader.i8()?;
         message.resource_name = reader.flex_string(flexible)?;
-        message.configs = reader.array(flexible, 9, |reader| {
+        message.configs = reader.array(flexible, 7, |reader| {
             DescribeConfigsResourceResult::decode(reader, version)
         })?;
         if flexible {
@@ -103,6 +103,7 @@ pub struct DescribeConfigsResourceResult {
     pub name: String,
     pub value: Option<String>,
     pub read_only: bool,
+    pub is_default: bool,
     pub config_source: i8,
     pub is_sensitive: bool,
     pub synonyms: Vec<DescribeConfigsSynonym>,
@@ -116,6 +117,7 @@ impl Default for DescribeConfigsResourceResult {
             name: String::new(),
             value: Some(String::new()),
             read_only: false,
+            is_default: false,
             config_source: -1,
             is_sensitive: false,
             synonyms: Vec::new(),
@@ -132,11 +134,18 @@ impl DescribeConfigsResourceResult {
         message.name = reader.flex_string(flexible)?;
         message.value = reader.flex_nullable_string(flexible)?;
         message.read_only = reader.bool()?;
-        message.config_source = reader.i8()?;
+        if version <= 0 {
+            message.is_default = reader.bool()?;
+        }
+        if version >= 1 {
+            message.config_source = reader.i8()?;
+        }
         message.is_sensitive = reader.bool()?;
-        message.synonyms = reader.array(flexible, 4, |reader| {
-            DescribeConfigsSynonym::decode(reader, version)
-        })?;
+        if version >= 1 {
+            message.synonyms = reader.array(flexible, 4, |reader| {
+                DescribeConfigsSynonym::decode(reader, version)
+            })?;
+        }
         if version >= 3 {
             message.config_type = reader.i8()?;
             message.documentation = reader.flex_nullable_string(flexible)?;
@@ -152,11 +161,18 @@ impl DescribeConfigsResourceResult {
         writer.flex_string(flexible, &self.name);
         writer.flex_nullable_string(flexible, self.value.as_deref());
         writer.bool(self.read_only);
-        writer.i8(self.config_source);
+        if version <= 0 {
+            writer.bool(self.is_default);
+        }
+        if version >= 1 {
+            writer.i8(self.config_source);
+        }
         writer.bool(self.is_sensitive);
-        writer.array(flexible, &self.synonyms, |writer, value| {
-            value.encode(writer, version)
-        });
+        if version >= 1 {
+            writer.array(flexible, &self.synonyms, |writer, value| {
+                value.encode(writer, version)
+            });
+        }
         if version >= 3 {
             writer.i8(self.config_type);
             writer.flex_nullable_string(flexible, self.documentation.as_deref());

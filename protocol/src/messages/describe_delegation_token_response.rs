@@ -13,7 +13,7 @@ pub struct DescribeDelegationTokenResponse {
 }
 
 impl Message for DescribeDelegationTokenResponse {
-    const VERSIONS: VersionRange = VersionRange { min: 1, max: 3 };
+    const VERSIONS: VersionRange = VersionRange { min: 0, max: 3 };
 
     fn decode(reader: &mut Reader, version: i16) -> Result<Self, DecodeError> {
         if !Self::VERSIONS.contains(version) {

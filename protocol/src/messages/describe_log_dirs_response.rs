@@ -11,7 +11,7 @@ pub struct DescribeLogDirsResponse {
 }
 
 impl Message for DescribeLogDirsResponse {
-    const VERSIONS: VersionRange = VersionRange { min: 1, max: 5 };
+    const VERSIONS: VersionRange = VersionRange { min: 0, max: 5 };
 
     fn decode(reader: &mut Reader, version: i16) -> Result<Self, DecodeError> {
         if !Self::VERSIONS.contains(version) {

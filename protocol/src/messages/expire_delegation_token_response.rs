@@ -11,7 +11,7 @@ pub struct ExpireDelegationTokenResponse {
 }
 
 impl Message for ExpireDelegationTokenResponse {
-    const VERSIONS: VersionRange = VersionRange { min: 1, max: 2 };
+    const VERSIONS: VersionRange = VersionRange { min: 0, max: 2 };
 
     fn decode(reader: &mut Reader, version: i16) -> Result<Self, DecodeError> {
         if !Self::VERSIONS.contains(version) {

@@ -12,7 +12,7 @@ pub struct ListOffsetsRequest {
 }
 
 impl Message for ListOffsetsRequest {
-    const VERSIONS: VersionRange = VersionRange { min: 1, max: 11 };
+    const VERSIONS: VersionRange = VersionRange { min: 0, max: 11 };
 
     fn decode(reader: &mut Reader, version: i16) -> Result<Self, DecodeError> {
         if !Self::VERSIONS.contains(version) {
@@ -92,6 +92,7 @@ pub struct ListOffsetsPartition {
     pub partition_index: i32,
     pub current_leader_epoch: i32,
     pub timestamp: i64,
+    pub max_num_offsets: i32,
 }
 
 impl Default for ListOffsetsPartition {
@@ -100,6 +101,7 @@ impl Default for ListOffsetsPartition {
             partition_index: 0,
             current_leader_epoch: -1,
             timestamp: 0,
+            max_num_offsets: 1,
         }
     }
 }
@@ -113,6 +115,9 @@ impl ListOffsetsPartition {
             message.current_leader_epoch = reader.i32()?;
         }
         message.timestamp = reader.i64()?;
+        if version <= 0 {
+            message.max_num_offsets = reader.i32()?;
+        }
         if flexible {
             reader.skip_tagged_fields()?;
         }
@@ -126,6 +131,9 @@ impl ListOffsetsPartition {
             writer.i32(self.current_leader_epoch);
         }
         writer.i64(self.timestamp);
+        if version <= 0 {
+            writer.i32(self.max_num_offsets);
+        }
         if flexible {
             writer.empty_tagged_fields();
         }

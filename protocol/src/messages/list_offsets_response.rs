@@ -10,7 +10,7 @@ pub struct ListOffsetsResponse {
 }
 
 impl Message for ListOffsetsResponse {
-    const VERSIONS: VersionRange = VersionRange { min: 1, max: 11 };
+    const VERSIONS: VersionRange = VersionRange { min: 0, max: 11 };
 
     fn decode(reader: &mut Reader, version: i16) -> Result<Self, DecodeError> {
         if !Self::VERSIONS.contains(version) {
@@ -60,7 +60,7 @@ impl ListOffsetsTopicResponse {
         let flexible = version >= 6;
         let mut message = Self::default();
         message.name = reader.flex_string(flexible)?;
-        message.partitions = reader.array(flexible, 22, |reader| {
+        message.partitions = reader.array(flexible, 10, |reader| {
             ListOffsetsPartitionResponse::decode(reader, version)
         })?;
         if flexible {
@@ -85,6 +85,7 @@ impl ListOffsetsTopicResponse {
 pub struct ListOffsetsPartitionResponse {
     pub partition_index: i32,
     pub error_code: i16,
+    pub old_style_offsets: Vec<i64>,
     pub timestamp: i64,
     pub offset: i64,
     pub leader_epoch: i32,
@@ -95,6 +96,7 @@ impl Default for ListOffsetsPartitionResponse {
         Self {
             partition_index: 0,
             error_code: 0,
+            old_style_offsets: Vec::new(),
             timestamp: -1,
             offset: -1,
             leader_epoch: -1,
@@ -108,8 +110,13 @@ impl ListOffsetsPartitionResponse {
         let mut message = Self::default();
         message.partition_index = reader.i32()?;
         message.error_code = reader.i16()?;
-        message.timestamp = reader.i64()?;
-        message.offset = reader.i64()?;
+        if version <= 0 {
+            message.old_style_offsets = reader.array(flexible, 8, Reader::i64)?;
+        }
+        if version >= 1 {
+            message.timestamp = reader.i64()?;
+            message.offset = reader.i64()?;
+        }
         if version >= 4 {
             message.leader_epoch = reader.i32()?;
         }
@@ -123,8 +130,15 @@ impl ListOffsetsPartitionResponse {
         let flexible = version >= 6;
         writer.i32(self.partition_index);
         writer.i16(self.error_code);
-        writer.i64(self.timestamp);
-        writer.i64(self.offset);
+        if version <= 0 {
+            writer.array(flexible, &self.old_style_offsets, |writer, value| {
+                writer.i64(*value)
+            });
+        }
+        if version >= 1 {
+            writer.i64(self.timestamp);
+            writer.i64(self.offset);
+        }
         if version >= 4 {
             writer.i32(self.leader_epoch);
         }

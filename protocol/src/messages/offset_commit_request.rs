@@ -28,7 +28,7 @@ impl Default for OffsetCommitRequest {
 }
 
 impl Message for OffsetCommitRequest {
-    const VERSIONS: VersionRange = VersionRange { min: 2, max: 10 };
+    const VERSIONS: VersionRange = VersionRange { min: 1, max: 10 };
 
     fn decode(reader: &mut Reader, version: i16) -> Result<Self, DecodeError> {
         if !Self::VERSIONS.contains(version) {
@@ -42,7 +42,7 @@ impl Message for OffsetCommitRequest {
         if version >= 7 {
             message.group_instance_id = reader.flex_nullable_string(flexible)?;
         }
-        if version <= 4 {
+        if (2..=4).contains(&version) {
             message.retention_time_ms = reader.i64()?;
         }
         message.topics = reader.array(flexible, 3, |reader| {
@@ -63,7 +63,7 @@ impl Message for OffsetCommitRequest {
         if version >= 7 {
             writer.flex_nullable_string(flexible, self.group_instance_id.as_deref());
         }
-        if version <= 4 {
+        if (2..=4).contains(&version) {
             writer.i64(self.retention_time_ms);
         }
         writer.array(flexible, &self.topics, |writer, value| {
@@ -123,6 +123,7 @@ pub struct OffsetCommitRequestPartition {
     pub partition_index: i32,
     pub committed_offset: i64,
     pub committed_leader_epoch: i32,
+    pub commit_timestamp: i64,
     pub committed_metadata: Option<String>,
 }
 
@@ -132,6 +133,7 @@ impl Default for OffsetCommitRequestPartition {
             partition_index: 0,
             committed_offset: 0,
             committed_leader_epoch: -1,
+            commit_timestamp: -1,
             committed_metadata: Some(String::new()),
         }
     }
@@ -146,6 +148,9 @@ impl OffsetCommitRequestPartition {
         if version >= 6 {
             message.committed_leader_epoch = reader.i32()?;
         }
+        if version <= 1 {
+            message.commit_timestamp = reader.i64()?;
+        }
         message.committed_metadata = reader.flex_nullable_string(flexible)?;
         if flexible {
             reader.skip_tagged_fields()?;
@@ -159,6 +164,9 @@ impl OffsetCommitRequestPartition {
         writer.i64(self.committed_offset);
         if version >= 6 {
             writer.i32(self.committed_leader_epoch);
+        }
+        if version <= 1 {
+            writer.i64(self.commit_timestamp);
         }
         writer.flex_nullable_string(flexible, self.committed_metadata.as_deref());
         if flexible {

@@ -15,7 +15,7 @@ pub struct ProduceRequest {
 }
 
 impl Message for ProduceRequest {
-    const VERSIONS: VersionRange = VersionRange { min: 3, max: 13 };
+    const VERSIONS: VersionRange = VersionRange { min: 0, max: 13 };
 
     fn decode(reader: &mut Reader, version: i16) -> Result<Self, DecodeError> {
         if !Self::VERSIONS.contains(version) {
@@ -23,7 +23,9 @@ impl Message for ProduceRequest {
         }
         let flexible = version >= 9;
         let mut message = Self::default();
-        message.transactional_id = reader.flex_nullable_string(flexible)?;
+        if version >= 3 {
+            message.transactional_id = reader.flex_nullable_string(flexible)?;
+        }
         message.acks = reader.i16()?;
         message.timeout_ms = reader.i32()?;
         message.topic_data = reader.array(flexible, 3, |reader| {
@@ -38,7 +40,9 @@ impl Message for ProduceRequest {
     fn encode(&self, writer: &mut Writer, version: i16) {
         Self::VERSIONS.assert_contains(version);
         let flexible = version >= 9;
-        writer.flex_nullable_string(flexible, self.transactional_id.as_deref());
+        if version >= 3 {
+            writer.flex_nullable_string(flexible, self.transactional_id.as_deref());
+        }
         writer.i16(self.acks);
         writer.i32(self.timeout_ms);
         writer.array(flexible, &self.topic_data, |writer, value| {

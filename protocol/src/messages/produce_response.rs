@@ -12,7 +12,7 @@ pub struct ProduceResponse {
 }
 
 impl Message for ProduceResponse {
-    const VERSIONS: VersionRange = VersionRange { min: 3, max: 13 };
+    const VERSIONS: VersionRange = VersionRange { min: 0, max: 13 };
 
     fn decode(reader: &mut Reader, version: i16) -> Result<Self, DecodeError> {
         if !Self::VERSIONS.contains(version) {
@@ -23,7 +23,9 @@ impl Message for ProduceResponse {
         message.responses = reader.array(flexible, 3, |reader| {
             TopicProduceResponse::decode(reader, version)
         })?;
-        message.throttle_time_ms = reader.i32()?;
+        if version >= 1 {
+            message.throttle_time_ms = reader.i32()?;
+        }
         if flexible {
             reader.tagged_fields(|reader, tag| {
                 match tag {
@@ -45,7 +47,9 @@ impl Message for ProduceResponse {
         writer.array(flexible, &self.responses, |writer, value| {
             value.encode(writer, version)
         });
-        writer.i32(self.throttle_time_ms);
+        if version >= 1 {
+            writer.i32(self.throttle_time_ms);
+        }
         if flexible {
             let mut tags = writer.tagged_fields();
             if version >= 10 && !self.node_endpoints.is_empty() {
@@ -81,7 +85,7 @@ impl TopicProduceResponse {
         if version >= 13 {
             message.topic_id = reader.uuid()?;
         }
-        message.partition_responses = reader.array(flexible, 22, |reader| {
+        message.partition_responses = reader.array(flexible, 14, |reader| {
             PartitionProduceResponse::decode(reader, version)
         })?;
         if flexible {
@@ -141,7 +145,9 @@ impl PartitionProduceResponse {
         message.index = reader.i32()?;
         message.error_code = reader.i16()?;
         message.base_offset = reader.i64()?;
-        message.log_append_time_ms = reader.i64()?;
+        if version >= 2 {
+            message.log_append_time_ms = reader.i64()?;
+        }
         if version >= 5 {
             message.log_start_offset = reader.i64()?;
         }
@@ -170,7 +176,9 @@ impl PartitionProduceResponse {
         writer.i32(self.index);
         writer.i16(self.error_code);
         writer.i64(self.base_offset);
-        writer.i64(self.log_append_time_ms);
+        if version >= 2 {
+            writer.i64(self.log_append_time_ms);
+        }
         if version >= 5 {
             writer.i64(self.log_start_offset);
         }

@@ -7,10 +7,11 @@ use crate::codec::{DecodeError, Message, Reader, Request, Writer};
 pub struct StreamsGroupDescribeRequest {
     pub group_ids: Vec<String>,
     pub include_authorized_operations: bool,
+    pub include_topology_description: bool,
 }
 
 impl Message for StreamsGroupDescribeRequest {
-    const VERSIONS: VersionRange = VersionRange { min: 0, max: 0 };
+    const VERSIONS: VersionRange = VersionRange { min: 0, max: 1 };
 
     fn decode(reader: &mut Reader, version: i16) -> Result<Self, DecodeError> {
         if !Self::VERSIONS.contains(version) {
@@ -19,6 +20,9 @@ impl Message for StreamsGroupDescribeRequest {
         let mut message = Self::default();
         message.group_ids = reader.array(true, 1, Reader::compact_string)?;
         message.include_authorized_operations = reader.bool()?;
+        if version >= 1 {
+            message.include_topology_description = reader.bool()?;
+        }
         reader.skip_tagged_fields()?;
         Ok(message)
     }
@@ -29,6 +33,9 @@ impl Message for StreamsGroupDescribeRequest {
             writer.compact_string(value)
         });
         writer.bool(self.include_authorized_operations);
+        if version >= 1 {
+            writer.bool(self.include_topology_description);
+        }
         writer.empty_tagged_fields();
     }
 }

@@ -10,7 +10,7 @@ pub struct StreamsGroupDescribeResponse {
 }
 
 impl Message for StreamsGroupDescribeResponse {
-    const VERSIONS: VersionRange = VersionRange { min: 0, max: 0 };
+    const VERSIONS: VersionRange = VersionRange { min: 0, max: 1 };
 
     fn decode(reader: &mut Reader, version: i16) -> Result<Self, DecodeError> {
         if !Self::VERSIONS.contains(version) {
@@ -49,6 +49,9 @@ pub struct DescribedGroup {
     pub topology: Option<Topology>,
     pub members: Vec<Member>,
     pub authorized_operations: i32,
+    pub topology_description: Option<TopologyDescription>,
+    pub topology_description_status: i8,
+    pub assignor_name: Option<String>,
 }
 
 impl Default for DescribedGroup {
@@ -63,6 +66,9 @@ impl Default for DescribedGroup {
             topology: None,
             members: Vec::new(),
             authorized_operations: i32::MIN,
+            topology_description: None,
+            topology_description_status: 0,
+            assignor_name: None,
         }
     }
 }
@@ -79,6 +85,12 @@ impl DescribedGroup {
         message.topology = reader.nullable_struct(|reader| Topology::decode(reader, version))?;
         message.members = reader.array(true, 28, |reader| Member::decode(reader, version))?;
         message.authorized_operations = reader.i32()?;
+        if version >= 1 {
+            message.topology_description =
+                reader.nullable_struct(|reader| TopologyDescription::decode(reader, version))?;
+            message.topology_description_status = reader.i8()?;
+            message.assignor_name = reader.compact_nullable_string()?;
+        }
         reader.skip_tagged_fields()?;
         Ok(message)
     }
@@ -97,6 +109,13 @@ impl DescribedGroup {
             value.encode(writer, version)
         });
         writer.i32(self.authorized_operations);
+        if version >= 1 {
+            writer.nullable_struct(self.topology_description.as_ref(), |writer, value| {
+                value.encode(writer, version)
+            });
+            writer.i8(self.topology_description_status);
+            writer.compact_nullable_string(self.assignor_name.as_deref());
+        }
         writer.empty_tagged_fields();
     }
 }
@@ -371,6 +390,36 @@ impl Assignment {
 }
 
 #[derive(Debug, Clone, PartialEq, Default)]
+pub struct TopologyDescription {
+    pub subtopologies: Vec<TopologyDescriptionSubtopology>,
+    pub global_stores: Vec<TopologyDescriptionGlobalStore>,
+}
+
+impl TopologyDescription {
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, DecodeError> {
+        let mut message = Self::default();
+        message.subtopologies = reader.array(true, 3, |reader| {
+            TopologyDescriptionSubtopology::decode(reader, version)
+        })?;
+        message.global_stores = reader.array(true, 15, |reader| {
+            TopologyDescriptionGlobalStore::decode(reader, version)
+        })?;
+        reader.skip_tagged_fields()?;
+        Ok(message)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) {
+        writer.array(true, &self.subtopologies, |writer, value| {
+            value.encode(writer, version)
+        });
+        writer.array(true, &self.global_stores, |writer, value| {
+            value.encode(writer, version)
+        });
+        writer.empty_tagged_fields();
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
 pub struct TaskIds {
     pub subtopology_id: String,
     pub partitions: Vec<i32>,
@@ -388,6 +437,94 @@ impl TaskIds {
     fn encode(&self, writer: &mut Writer, _version: i16) {
         writer.compact_string(&self.subtopology_id);
         writer.array(true, &self.partitions, |writer, value| writer.i32(*value));
+        writer.empty_tagged_fields();
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct TopologyDescriptionSubtopology {
+    pub subtopology_id: String,
+    pub nodes: Vec<TopologyDescriptionNode>,
+}
+
+impl TopologyDescriptionSubtopology {
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, DecodeError> {
+        let mut message = Self::default();
+        message.subtopology_id = reader.compact_string()?;
+        message.nodes = reader.array(true, 7, |reader| {
+            TopologyDescriptionNode::decode(reader, version)
+        })?;
+        reader.skip_tagged_fields()?;
+        Ok(message)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) {
+        writer.compact_string(&self.subtopology_id);
+        writer.array(true, &self.nodes, |writer, value| {
+            value.encode(writer, version)
+        });
+        writer.empty_tagged_fields();
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct TopologyDescriptionGlobalStore {
+    pub source: TopologyDescriptionNode,
+    pub processor: TopologyDescriptionNode,
+}
+
+impl TopologyDescriptionGlobalStore {
+    fn decode(reader: &mut Reader, version: i16) -> Result<Self, DecodeError> {
+        let mut message = Self::default();
+        message.source = TopologyDescriptionNode::decode(reader, version)?;
+        message.processor = TopologyDescriptionNode::decode(reader, version)?;
+        reader.skip_tagged_fields()?;
+        Ok(message)
+    }
+
+    fn encode(&self, writer: &mut Writer, version: i16) {
+        self.source.encode(writer, version);
+        self.processor.encode(writer, version);
+        writer.empty_tagged_fields();
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct TopologyDescriptionNode {
+    pub name: String,
+    pub node_type: i8,
+    pub source_topics: Vec<String>,
+    pub sink_topic: Option<String>,
+    pub stores: Vec<String>,
+    pub successors: Vec<String>,
+}
+
+impl TopologyDescriptionNode {
+    fn decode(reader: &mut Reader, _version: i16) -> Result<Self, DecodeError> {
+        let mut message = Self::default();
+        message.name = reader.compact_string()?;
+        message.node_type = reader.i8()?;
+        message.source_topics = reader.array(true, 1, Reader::compact_string)?;
+        message.sink_topic = reader.compact_nullable_string()?;
+        message.stores = reader.array(true, 1, Reader::compact_string)?;
+        message.successors = reader.array(true, 1, Reader::compact_string)?;
+        reader.skip_tagged_fields()?;
+        Ok(message)
+    }
+
+    fn encode(&self, writer: &mut Writer, _version: i16) {
+        writer.compact_string(&self.name);
+        writer.i8(self.node_type);
+        writer.array(true, &self.source_topics, |writer, value| {
+            writer.compact_string(value)
+        });
+        writer.compact_nullable_string(self.sink_topic.as_deref());
+        writer.array(true, &self.stores, |writer, value| {
+            writer.compact_string(value)
+        });
+        writer.array(true, &self.successors, |writer, value| {
+            writer.compact_string(value)
+        });
         writer.empty_tagged_fields();
     }
 }

@@ -49,7 +49,7 @@ impl Default for StreamsGroupHeartbeatRequest {
 }
 
 impl Message for StreamsGroupHeartbeatRequest {
-    const VERSIONS: VersionRange = VersionRange { min: 0, max: 0 };
+    const VERSIONS: VersionRange = VersionRange { min: 0, max: 1 };
 
     fn decode(reader: &mut Reader, version: i16) -> Result<Self, DecodeError> {
         if !Self::VERSIONS.contains(version) {

@@ -11,12 +11,14 @@ pub struct StreamsGroupHeartbeatResponse {
     pub member_id: String,
     pub member_epoch: i32,
     pub heartbeat_interval_ms: i32,
-    pub acceptable_recovery_lag: i32,
+    pub acceptable_recovery_lag_legacy: i32,
     pub task_offset_interval_ms: i32,
+    pub acceptable_recovery_lag: i64,
     pub status: Option<Vec<Status>>,
     pub active_tasks: Option<Vec<TaskIds>>,
     pub standby_tasks: Option<Vec<TaskIds>>,
     pub warmup_tasks: Option<Vec<TaskIds>>,
+    pub topology_description_required: bool,
     pub endpoint_information_epoch: i32,
     pub partitions_by_user_endpoint: Option<Vec<EndpointToPartitions>>,
 }
@@ -30,12 +32,14 @@ impl Default for StreamsGroupHeartbeatResponse {
             member_id: String::new(),
             member_epoch: 0,
             heartbeat_interval_ms: 0,
-            acceptable_recovery_lag: 0,
+            acceptable_recovery_lag_legacy: 0,
             task_offset_interval_ms: 0,
+            acceptable_recovery_lag: -1,
             status: Some(Vec::new()),
             active_tasks: None,
             standby_tasks: None,
             warmup_tasks: None,
+            topology_description_required: false,
             endpoint_information_epoch: 0,
             partitions_by_user_endpoint: None,
         }
@@ -43,7 +47,7 @@ impl Default for StreamsGroupHeartbeatResponse {
 }
 
 impl Message for StreamsGroupHeartbeatResponse {
-    const VERSIONS: VersionRange = VersionRange { min: 0, max: 0 };
+    const VERSIONS: VersionRange = VersionRange { min: 0, max: 1 };
 
     fn decode(reader: &mut Reader, version: i16) -> Result<Self, DecodeError> {
         if !Self::VERSIONS.contains(version) {
@@ -56,8 +60,13 @@ impl Message for StreamsGroupHeartbeatResponse {
         message.member_id = reader.compact_string()?;
         message.member_epoch = reader.i32()?;
         message.heartbeat_interval_ms = reader.i32()?;
-        message.acceptable_recovery_lag = reader.i32()?;
+        if version <= 0 {
+            message.acceptable_recovery_lag_legacy = reader.i32()?;
+        }
         message.task_offset_interval_ms = reader.i32()?;
+        if version >= 1 {
+            message.acceptable_recovery_lag = reader.i64()?;
+        }
         message.status =
             reader.nullable_array(true, 3, |reader| Status::decode(reader, version))?;
         message.active_tasks =
@@ -66,6 +75,9 @@ impl Message for StreamsGroupHeartbeatResponse {
             reader.nullable_array(true, 3, |reader| TaskIds::decode(reader, version))?;
         message.warmup_tasks =
             reader.nullable_array(true, 3, |reader| TaskIds::decode(reader, version))?;
+        if version >= 1 {
+            message.topology_description_required = reader.bool()?;
+        }
         message.endpoint_information_epoch = reader.i32()?;
         message.partitions_by_user_endpoint = reader.nullable_array(true, 7, |reader| {
             EndpointToPartitions::decode(reader, version)
@@ -82,8 +94,13 @@ impl Message for StreamsGroupHeartbeatResponse {
         writer.compact_string(&self.member_id);
         writer.i32(self.member_epoch);
         writer.i32(self.heartbeat_interval_ms);
-        writer.i32(self.acceptable_recovery_lag);
+        if version <= 0 {
+            writer.i32(self.acceptable_recovery_lag_legacy);
+        }
         writer.i32(self.task_offset_interval_ms);
+        if version >= 1 {
+            writer.i64(self.acceptable_recovery_lag);
+        }
         writer.nullable_array(true, self.status.as_deref(), |writer, value| {
             value.encode(writer, version)
         });
@@ -96,6 +113,9 @@ impl Message for StreamsGroupHeartbeatResponse {
         writer.nullable_array(true, self.warmup_tasks.as_deref(), |writer, value| {
             value.encode(writer, version)
         });
+        if version >= 1 {
+            writer.bool(self.topology_description_required);
+        }
         writer.i32(self.endpoint_information_epoch);
         writer.nullable_array(
             true,

@@ -2,6 +2,7 @@
 
 use crate::api_key::{ApiKey, VersionRange};
 use crate::codec::{DecodeError, Message, Reader, Request, Writer};
+use crate::types::Uuid;
 
 #[derive(Debug, Clone, PartialEq)]
 pub struct TxnOffsetCommitRequest {
@@ -31,7 +32,7 @@ impl Default for TxnOffsetCommitRequest {
 }
 
 impl Message for TxnOffsetCommitRequest {
-    const VERSIONS: VersionRange = VersionRange { min: 0, max: 5 };
+    const VERSIONS: VersionRange = VersionRange { min: 0, max: 6 };
 
     fn decode(reader: &mut Reader, version: i16) -> Result<Self, DecodeError> {
         if !Self::VERSIONS.contains(version) {
@@ -81,6 +82,7 @@ impl Message for TxnOffsetCommitRequest {
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct TxnOffsetCommitRequestTopic {
     pub name: String,
+    pub topic_id: Uuid,
     pub partitions: Vec<TxnOffsetCommitRequestPartition>,
 }
 
@@ -88,7 +90,12 @@ impl TxnOffsetCommitRequestTopic {
     fn decode(reader: &mut Reader, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 3;
         let mut message = Self::default();
-        message.name = reader.flex_string(flexible)?;
+        if version <= 5 {
+            message.name = reader.flex_string(flexible)?;
+        }
+        if version >= 6 {
+            message.topic_id = reader.uuid()?;
+        }
         message.partitions = reader.array(flexible, 14, |reader| {
             TxnOffsetCommitRequestPartition::decode(reader, version)
         })?;
@@ -100,7 +107,12 @@ impl TxnOffsetCommitRequestTopic {
 
     fn encode(&self, writer: &mut Writer, version: i16) {
         let flexible = version >= 3;
-        writer.flex_string(flexible, &self.name);
+        if version <= 5 {
+            writer.flex_string(flexible, &self.name);
+        }
+        if version >= 6 {
+            writer.uuid(self.topic_id);
+        }
         writer.array(flexible, &self.partitions, |writer, value| {
             value.encode(writer, version)
         });

@@ -2,6 +2,7 @@
 
 use crate::api_key::VersionRange;
 use crate::codec::{DecodeError, Message, Reader, Writer};
+use crate::types::Uuid;
 
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct TxnOffsetCommitResponse {
@@ -10,7 +11,7 @@ pub struct TxnOffsetCommitResponse {
 }
 
 impl Message for TxnOffsetCommitResponse {
-    const VERSIONS: VersionRange = VersionRange { min: 0, max: 5 };
+    const VERSIONS: VersionRange = VersionRange { min: 0, max: 6 };
 
     fn decode(reader: &mut Reader, version: i16) -> Result<Self, DecodeError> {
         if !Self::VERSIONS.contains(version) {
@@ -48,6 +49,7 @@ impl Message for TxnOffsetCommitResponse {
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct TxnOffsetCommitResponseTopic {
     pub name: String,
+    pub topic_id: Uuid,
     pub partitions: Vec<TxnOffsetCommitResponsePartition>,
 }
 
@@ -55,7 +57,12 @@ impl TxnOffsetCommitResponseTopic {
     fn decode(reader: &mut Reader, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 3;
         let mut message = Self::default();
-        message.name = reader.flex_string(flexible)?;
+        if version <= 5 {
+            message.name = reader.flex_string(flexible)?;
+        }
+        if version >= 6 {
+            message.topic_id = reader.uuid()?;
+        }
         message.partitions = reader.array(flexible, 6, |reader| {
             TxnOffsetCommitResponsePartition::decode(reader, version)
         })?;
@@ -67,7 +74,12 @@ impl TxnOffsetCommitResponseTopic {
 
     fn encode(&self, writer: &mut Writer, version: i16) {
         let flexible = version >= 3;
-        writer.flex_string(flexible, &self.name);
+        if version <= 5 {
+            writer.flex_string(flexible, &self.name);
+        }
+        if version >= 6 {
+            writer.uuid(self.topic_id);
+        }
         writer.array(flexible, &self.partitions, |writer, value| {
             value.encode(writer, version)
         });

@@ -183,6 +183,8 @@ Codec::request::<messages::alter_share_group_offsets_request::AlterShareGroupOff
 Codec::of::<messages::alter_share_group_offsets_response::AlterShareGroupOffsetsResponse>("AlterShareGroupOffsetsResponse"),
 Codec::request::<messages::delete_share_group_offsets_request::DeleteShareGroupOffsetsRequest>("DeleteShareGroupOffsetsRequest"),
 Codec::of::<messages::delete_share_group_offsets_response::DeleteShareGroupOffsetsResponse>("DeleteShareGroupOffsetsResponse"),
+Codec::request::<messages::unregister_controller_request::UnregisterControllerRequest>("UnregisterControllerRequest"),
+Codec::of::<messages::unregister_controller_response::UnregisterControllerResponse>("UnregisterControllerResponse"),
 Codec::of::<messages::coordinator::legacy_offset_commit_key::LegacyOffsetCommitKey>("LegacyOffsetCommitKey"),
 Codec::of::<messages::coordinator::legacy_offset_commit_value::LegacyOffsetCommitValue>("LegacyOffsetCommitValue"),
 Codec::of::<messages::coordinator::offset_commit_key::OffsetCommitKey>("OffsetCommitKey"),
@@ -271,4 +273,5 @@ Codec::of::<messages::metadata::abort_transaction_record::AbortTransactionRecord
 Codec::of::<messages::metadata::remove_delegation_token_record::RemoveDelegationTokenRecord>("RemoveDelegationTokenRecord"),
 Codec::of::<messages::metadata::register_controller_record::RegisterControllerRecord>("RegisterControllerRecord"),
 Codec::of::<messages::metadata::clear_elr_record::ClearElrRecord>("ClearElrRecord"),
+Codec::of::<messages::metadata::unregister_controller_record::UnregisterControllerRecord>("UnregisterControllerRecord"),
 ];

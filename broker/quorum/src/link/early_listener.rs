@@ -313,7 +313,7 @@ impl EarlyListener {
 
 fn versions(error: ErrorCode) -> ApiVersionsResponse {
     let version = |key: ApiKey| {
-        let versions = key.advertised_versions();
+        let versions = key.versions();
         ApiVersion {
             api_key: key.code(),
             min_version: versions.min,

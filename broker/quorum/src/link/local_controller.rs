@@ -194,6 +194,7 @@ async fn kraft_versions_at(
     let request = ApiVersionsRequest {
         client_software_name: String::from("millrace"),
         client_software_version: String::from(env!("CARGO_PKG_VERSION")),
+        ..Default::default()
     };
     let response = call(&mut connection, &request).await?;
     let mut features = response.supported_features.iter();

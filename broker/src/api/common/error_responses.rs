@@ -172,12 +172,14 @@ impl ErrorResponse for TxnOffsetCommitRequest {
     fn error_response(self, error: ErrorCode) -> Self::Response {
         let topics = map_all(self.topics, |topic| TxnOffsetCommitResponseTopic {
             name: topic.name,
+            topic_id: topic.topic_id,
             partitions: map_all(topic.partitions, |partition| {
                 TxnOffsetCommitResponsePartition {
                     partition_index: partition.partition_index,
                     error_code: error.code(),
                 }
             }),
+            ..Default::default()
         });
         Self::Response {
             topics,

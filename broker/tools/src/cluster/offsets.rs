@@ -69,6 +69,7 @@ impl Cluster {
                         partition_index: topic_partition.1,
                         current_leader_epoch: -1,
                         timestamp,
+                        ..Default::default()
                     },
                 )
             });

@@ -113,6 +113,7 @@ pub(super) fn api_versions(cluster: &mut Cluster, node: i32) -> Result<ApiVersio
     let request = ApiVersionsRequest {
         client_software_name: env!("CARGO_PKG_NAME").into(),
         client_software_version: env!("CARGO_PKG_VERSION").into(),
+        ..Default::default()
     };
     let response = cluster.call(node, &request)?;
     check(response.error_code).map(|()| response)

@@ -9,6 +9,8 @@ pub struct StreamsGroupMetadataValue {
     pub metadata_hash: i64,
     pub validated_topology_epoch: i32,
     pub last_assignment_configs: Option<Vec<LastAssignmentConfig>>,
+    pub stored_description_topology_epoch: i32,
+    pub failed_description_topology_epoch: i32,
 }
 
 impl Default for StreamsGroupMetadataValue {
@@ -18,6 +20,8 @@ impl Default for StreamsGroupMetadataValue {
             metadata_hash: 0,
             validated_topology_epoch: -1,
             last_assignment_configs: Some(Vec::new()),
+            stored_description_topology_epoch: -1,
+            failed_description_topology_epoch: -1,
         }
     }
 }
@@ -40,6 +44,8 @@ impl Message for StreamsGroupMetadataValue {
                         LastAssignmentConfig::decode(reader, version)
                     })?
                 }
+                2 => message.stored_description_topology_epoch = reader.i32()?,
+                3 => message.failed_description_topology_epoch = reader.i32()?,
                 _ => return Ok(false),
             }
             Ok(true)
@@ -66,6 +72,16 @@ impl Message for StreamsGroupMetadataValue {
                     self.last_assignment_configs.as_deref(),
                     |writer, value| value.encode(writer, version),
                 )
+            });
+        }
+        if self.stored_description_topology_epoch != -1 {
+            tags.field(2, |writer| {
+                writer.i32(self.stored_description_topology_epoch)
+            });
+        }
+        if self.failed_description_topology_epoch != -1 {
+            tags.field(3, |writer| {
+                writer.i32(self.failed_description_topology_epoch)
             });
         }
         tags.finish();

@@ -24,6 +24,7 @@ pub mod remove_user_scram_credential_record;
 pub mod topic_record;
 pub mod unfence_broker_record;
 pub mod unregister_broker_record;
+pub mod unregister_controller_record;
 pub mod user_scram_credential_record;
 pub mod zk_migration_state_record;
 
@@ -54,6 +55,7 @@ use remove_user_scram_credential_record::RemoveUserScramCredentialRecord;
 use topic_record::TopicRecord;
 use unfence_broker_record::UnfenceBrokerRecord;
 use unregister_broker_record::UnregisterBrokerRecord;
+use unregister_controller_record::UnregisterControllerRecord;
 use user_scram_credential_record::UserScramCredentialRecord;
 use zk_migration_state_record::ZkMigrationStateRecord;
 
@@ -86,6 +88,7 @@ pub enum MetadataRecord {
     RemoveDelegationToken(RemoveDelegationTokenRecord),
     RegisterController(RegisterControllerRecord),
     ClearElr(ClearElrRecord),
+    UnregisterController(UnregisterControllerRecord),
 }
 
 impl MetadataRecord {
@@ -118,6 +121,7 @@ impl MetadataRecord {
             Self::RemoveDelegationToken(_) => RemoveDelegationTokenRecord::TYPE,
             Self::RegisterController(_) => RegisterControllerRecord::TYPE,
             Self::ClearElr(_) => ClearElrRecord::TYPE,
+            Self::UnregisterController(_) => UnregisterControllerRecord::TYPE,
         }
     }
 
@@ -150,6 +154,7 @@ impl MetadataRecord {
             Self::RemoveDelegationToken(_) => RemoveDelegationTokenRecord::VERSIONS,
             Self::RegisterController(_) => RegisterControllerRecord::VERSIONS,
             Self::ClearElr(_) => ClearElrRecord::VERSIONS,
+            Self::UnregisterController(_) => UnregisterControllerRecord::VERSIONS,
         }
     }
 
@@ -235,6 +240,9 @@ impl MetadataRecord {
                 RegisterControllerRecord::decode(reader, version).map(Self::RegisterController)
             }
             ClearElrRecord::TYPE => ClearElrRecord::decode(reader, version).map(Self::ClearElr),
+            UnregisterControllerRecord::TYPE => {
+                UnregisterControllerRecord::decode(reader, version).map(Self::UnregisterController)
+            }
             _ => Err(DecodeError::UnknownRecordType(record_type)),
         }
     }
@@ -271,6 +279,7 @@ impl MetadataRecord {
             Self::RemoveDelegationToken(record) => record.encode(writer, version),
             Self::RegisterController(record) => record.encode(writer, version),
             Self::ClearElr(record) => record.encode(writer, version),
+            Self::UnregisterController(record) => record.encode(writer, version),
         }
     }
 }

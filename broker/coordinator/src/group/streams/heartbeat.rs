@@ -167,6 +167,7 @@ impl StreamsGroup {
                 -1
             },
             last_assignment_configs: Some(vec![standbys]),
+            ..self.stored.epoch.clone().unwrap_or_default()
         };
         if self.stored.is_empty() && self.delayed_until <= context.now.monotonic {
             let delay = context
