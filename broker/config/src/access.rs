@@ -69,6 +69,7 @@ impl AccessSettings {
             }),
             tokens: read
                 .optional("delegation.token.secret.key")
+                .or_else(|| read.optional("delegation.token.master.key"))
                 .map(|key| TokenSettings {
                     secret_key: Secret::new(key),
                     lifetime_ms_max: read.long("delegation.token.max.lifetime.ms"),

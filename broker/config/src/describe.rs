@@ -116,38 +116,43 @@ pub fn topic<'a>(
     let is_listed = |setting: &&Setting| {
         !setting.name.starts_with("millrace.") || overrides.contains_key(setting.name)
     };
-    table::topic().filter(is_listed).map(move |setting| {
-        let names: Vec<_> = rows::topic::broker_synonyms(setting.name)
-            .iter()
-            .map(|(name, _)| *name)
-            .collect();
-        let mut synonyms = synonyms(setting, &names, layers);
-        let own = overrides.get(setting.name).cloned();
-        if let Some(own) = &own {
-            let value = unless_sensitive(setting, Some(own.clone()));
-            let source = Source::DynamicTopic;
-            synonyms.insert(
-                0,
-                Synonym {
-                    name: setting.name.into(),
-                    value,
-                    source,
-                },
-            );
-        }
-        let value = own.or_else(|| topic::default_text(setting, layers));
-        let source = synonyms
-            .first()
-            .map_or(Source::Default, |first| first.source);
-        Entry {
-            name: setting.name.into(),
-            setting,
-            value: unless_sensitive(setting, value),
-            source,
-            read_only: false,
-            synonyms,
-        }
-    })
+    let removed = rows::topic::TOPIC_REMOVED_NAMES.iter();
+    let removed = removed.filter(|setting| overrides.contains_key(setting.name));
+    table::topic()
+        .filter(is_listed)
+        .chain(removed)
+        .map(move |setting| {
+            let names: Vec<_> = rows::topic::broker_synonyms(setting.name)
+                .iter()
+                .map(|(name, _)| *name)
+                .collect();
+            let mut synonyms = synonyms(setting, &names, layers);
+            let own = overrides.get(setting.name).cloned();
+            if let Some(own) = &own {
+                let value = unless_sensitive(setting, Some(own.clone()));
+                let source = Source::DynamicTopic;
+                synonyms.insert(
+                    0,
+                    Synonym {
+                        name: setting.name.into(),
+                        value,
+                        source,
+                    },
+                );
+            }
+            let value = own.or_else(|| topic::inherited_text(setting, overrides, layers));
+            let source = synonyms
+                .first()
+                .map_or(Source::Default, |first| first.source);
+            Entry {
+                name: setting.name.into(),
+                setting,
+                value: unless_sensitive(setting, value),
+                source,
+                read_only: false,
+                synonyms,
+            }
+        })
 }
 
 /// Describes all settings of a group that has these overrides. The others default to the broker

@@ -3,13 +3,16 @@
 
 use std::collections::BTreeMap;
 
+use super::older_releases::{
+    BROKER_TIMESTAMP_AFTER, KAFKA_4_METADATA_VERSION, NO_LIMIT, raise_to_minimum,
+};
 use super::problem::Origin;
 use super::table;
 
 /// The source of a value, lowest precedence first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Layer {
-    /// A default that depends on the machine.
+    /// A default that depends on the machine, or on the cluster's `metadata.version`.
     Machine,
     /// Applies if no other source has a value: `--default`, and listeners derived from the
     /// advertised ones.
@@ -81,6 +84,8 @@ pub struct Layers {
     given: BTreeMap<String, Vec<Given>>,
     /// Settings of key stores and trust stores that refer to a configuration provider, as they were written.
     pub(crate) store_references: Vec<(String, Given)>,
+    /// The cluster's `metadata.version` is one of Kafka 3.
+    pub(crate) is_kafka_3: bool,
 }
 
 impl Layers {
@@ -136,13 +141,28 @@ impl Layers {
                     name,
                     Given {
                         layer,
-                        text: text.clone(),
+                        text: raise_to_minimum(name, text),
                         origin: Origin::Dynamic,
                     },
                 );
             }
         }
         layers
+    }
+
+    /// Adds the defaults of a cluster at this `metadata.version`. Level 0 means that it is not known yet.
+    #[must_use]
+    pub fn at_metadata_version(mut self, level: i16) -> Self {
+        self.is_kafka_3 = (1..KAFKA_4_METADATA_VERSION).contains(&level);
+        if self.is_kafka_3 {
+            let no_limit = Given {
+                layer: Layer::Machine,
+                text: NO_LIMIT.to_owned(),
+                origin: Origin::Dynamic,
+            };
+            self.add(BROKER_TIMESTAMP_AFTER, no_limit);
+        }
+        self
     }
 
     /// Returns the effective value of a broker setting, or `None` if it is unset and has no

@@ -27,6 +27,7 @@ pub mod load;
 mod memory;
 pub mod monitoring;
 mod notices;
+pub mod older_releases;
 pub mod pattern;
 pub mod problem;
 pub mod properties;

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::layers::{Layer, Layers};
+use super::older_releases::{raise_to_minimum, timestamp_difference};
 use super::rows::topic::{Unit, broker_synonyms};
 use super::setting::{Setting, list_elements};
 use super::table;
@@ -166,10 +167,15 @@ struct Reader<'a> {
 
 impl Reader<'_> {
     fn text(&self, name: &str) -> String {
-        let own = self.overrides.get(name).map(|text| text.trim().to_owned());
+        let own = self
+            .overrides
+            .get(name)
+            .map(|text| raise_to_minimum(name, text.trim()));
         match (own, table::find_topic(name)) {
             (Some(own), Some(setting)) if setting.check(&own).is_ok() => own,
-            (_, Some(setting)) => default_text(setting, self.layers).unwrap_or_default(),
+            (_, Some(setting)) => {
+                inherited_text(setting, self.overrides, self.layers).unwrap_or_default()
+            }
             (_, None) => String::new(),
         }
     }
@@ -238,8 +244,18 @@ impl Reader<'_> {
     }
 }
 
-/// Returns the value for a topic without an override: the broker's synonyms, then the default.
-pub(crate) fn default_text(setting: &Setting, layers: &Layers) -> Option<String> {
+/// Returns the value of a setting that is not among the topic's `overrides`.
+pub(crate) fn inherited_text(
+    setting: &Setting,
+    overrides: &BTreeMap<String, String>,
+    layers: &Layers,
+) -> Option<String> {
+    let default = default_text(setting, layers)?;
+    Some(timestamp_difference(setting.name, &default, overrides, layers).unwrap_or(default))
+}
+
+/// Returns the first of the broker's synonyms that is set, or else the default.
+fn default_text(setting: &Setting, layers: &Layers) -> Option<String> {
     let dynamic = [Layer::DynamicBroker, Layer::DynamicCluster];
     let synonyms = broker_synonyms(setting.name);
     let given = |layer: Option<Layer>| {

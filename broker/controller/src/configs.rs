@@ -345,7 +345,9 @@ pub(crate) fn check_changes(
         return check_client_metrics(&values);
     }
     let invalid = |text: String| ApiError::new(ErrorCode::InvalidConfig, text);
-    check_values(resource.kind, &values).map_err(invalid)?;
+    let mut checked = values.clone();
+    checked.retain(|name, value| !is_left_by_another_release(image, resource, name, value));
+    check_values(resource.kind, &checked).map_err(invalid)?;
     if resource.kind == ResourceType::Topic {
         let layers = || settings.catalog.layers(image, settings.node_id);
         tiering::check_topic(image.configs.of(resource).map(Arc::as_ref), &values, layers)
@@ -355,6 +357,18 @@ pub(crate) fn check_changes(
         check_group(&values, &settings.catalog.layers(image, settings.node_id))?;
     }
     Ok(())
+}
+
+/// Whether a value is already stored although it is not valid here. It must not block changes to other configs.
+fn is_left_by_another_release(
+    image: &ClusterImage,
+    resource: &ConfigResource,
+    name: &str,
+    value: &str,
+) -> bool {
+    let is_stored = image.configs.value(resource, name) == Some(value);
+    let setting = ConfigCatalog::setting(resource.kind, name);
+    is_stored && setting.is_none_or(|setting| check_value(setting, value).is_err())
 }
 
 fn check_broker_changes(

@@ -19,6 +19,9 @@ use sasl::scram::{ITERATIONS, Scram};
 use crate::Outcome;
 use crate::configs::push_or_reject;
 
+/// 3.5-IV2. Older nodes cannot apply the records of SCRAM credentials.
+const SCRAM_METADATA_VERSION: i16 = 11;
+
 pub fn alter_user_scram_credentials(
     image: &ClusterImage,
     request: &AlterUserScramCredentialsRequest,
@@ -48,7 +51,7 @@ pub fn alter_user_scram_credentials(
     let mut records = Vec::new();
     let mut results = Vec::new();
     for (user, change) in altered {
-        let error = push_or_reject(&mut records, change);
+        let error = push_or_reject(&mut records, check_metadata_version(image).and(change));
         results.push(AlterUserScramCredentialsResult {
             user: user.to_owned(),
             error_code: error.code.code(),
@@ -60,6 +63,14 @@ pub fn alter_user_scram_credentials(
         ..Default::default()
     };
     (records, response)
+}
+
+fn check_metadata_version(image: &ClusterImage) -> Result<(), ApiError> {
+    if image.metadata_version() < SCRAM_METADATA_VERSION {
+        let text = "The current metadata.version does not support SCRAM";
+        return Err(ApiError::new(ErrorCode::UnsupportedVersion, text));
+    }
+    Ok(())
 }
 
 fn delete(

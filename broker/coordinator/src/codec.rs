@@ -3,6 +3,9 @@
 use bytes::Bytes;
 use protocol::codec::{DecodeError, Message, Reader, Writer};
 
+/// The `metadata.version` (3.5-IV0) from which every broker loads the value versions that have tagged fields.
+pub(crate) const TAGGED_VALUES_METADATA_VERSION: i16 = 9;
+
 /// Serializes a message after its prefix: the record type for a key, the version for a value.
 pub(crate) fn versioned<M: Message>(prefix: i16, message: &M, version: i16) -> Bytes {
     let mut writer = Writer::with_capacity(64);

@@ -90,6 +90,12 @@ pub trait Machine: Sized + 'static {
 
     fn encode(record: &Self::Record) -> EncodedRecord;
 
+    /// Like [`Machine::encode`], but in a version that every broker of a cluster at this `metadata.version` can
+    /// load.
+    fn encode_for(record: &Self::Record, _metadata_version: i16) -> EncodedRecord {
+        Self::encode(record)
+    }
+
     /// Decodes a record. Returns `None` for a record type that this state machine does not use.
     ///
     /// # Errors

@@ -55,6 +55,7 @@ impl ConfigCatalog {
         let cluster = dynamic(ConfigResource::default_broker());
         self.layers
             .with_dynamic(&cluster, &dynamic(ConfigResource::broker(node_id)))
+            .at_metadata_version(image.metadata_version())
     }
 }
 

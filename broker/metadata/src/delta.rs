@@ -180,9 +180,10 @@ impl MetadataDelta {
             MetadataRecord::RemoveDelegationToken(record) => {
                 Arc::make_mut(&mut self.image.delegation_tokens).remove(&record.token_id);
             }
-            // Clusters migrated from ZooKeeper still contain `ZkMigrationState`, which no longer has any
-            // effect.
-            MetadataRecord::NoOp(_) | MetadataRecord::ZkMigrationState(_) => {}
+            MetadataRecord::ZkMigrationState(record) => {
+                self.image.zk_migration_state = record.zk_migration_state;
+            }
+            MetadataRecord::NoOp(_) => {}
             MetadataRecord::BeginTransaction(_)
             | MetadataRecord::EndTransaction(_)
             | MetadataRecord::AbortTransaction(_) => return Err(ApplyError::TransactionOutOfOrder),
@@ -454,6 +455,11 @@ impl MetadataDelta {
     }
 
     fn set_config(&mut self, record: &ConfigRecord) -> Result<(), ApplyError> {
+        // In its snapshots, an older Kafka controller writes this in place of a resource type that it does not know.
+        const UNKNOWN_TO_WRITER: i8 = 0;
+        if record.resource_type == UNKNOWN_TO_WRITER {
+            return Ok(());
+        }
         let kind =
             ResourceType::from_code(record.resource_type).ok_or(ApplyError::UnknownResource {
                 code: record.resource_type,

@@ -69,6 +69,9 @@ pub struct ClusterImage {
     pub acls: AclsImage,
     pub delegation_tokens: Arc<BTreeMap<String, DelegationTokenRecord>>,
     pub next_producer_id: i64,
+    /// The state of the migration from ZooKeeper, or 0 if there was none. Snapshots keep it for Kafka 3 controllers,
+    /// which exit if it contradicts their configuration.
+    pub zk_migration_state: i8,
     pub applied: LogPosition,
 }
 
@@ -87,6 +90,7 @@ impl ClusterImage {
             acls: AclsImage::default(),
             delegation_tokens: Arc::default(),
             next_producer_id: 0,
+            zk_migration_state: 0,
             applied: LogPosition::START,
         }
     }

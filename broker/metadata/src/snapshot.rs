@@ -9,6 +9,7 @@ use protocol::messages::metadata::register_broker_record::{
     BrokerEndpoint, BrokerFeature, RegisterBrokerRecord,
 };
 use protocol::messages::metadata::topic_record::TopicRecord;
+use protocol::messages::metadata::zk_migration_state_record::ZkMigrationStateRecord;
 use protocol::types::Uuid;
 
 use crate::image::{BrokerImage, ClusterImage, METADATA_VERSION, PartitionImage};
@@ -18,6 +19,10 @@ use crate::records::MetadataRecord;
 /// others. Topics are sorted by name.
 pub fn image_records(image: &ClusterImage) -> Vec<MetadataRecord> {
     let mut records = feature_records(image);
+    let zk_migration_state = image.zk_migration_state;
+    if zk_migration_state != 0 {
+        records.push(ZkMigrationStateRecord { zk_migration_state }.into());
+    }
     let brokers = image.brokers.values();
     records.extend(brokers.map(|broker| broker_record(broker).into()));
     records.extend(image.controllers.values().cloned().map(Into::into));

@@ -331,7 +331,9 @@ impl<M: Coordinated> Running<M> {
         if records.is_empty() {
             return None;
         }
-        let encoded: Vec<EncodedRecord> = records.iter().map(M::encode).collect();
+        let metadata_version = shard.image().metadata_version();
+        let encode = |record| M::encode_for(record, metadata_version);
+        let encoded: Vec<EncodedRecord> = records.iter().map(encode).collect();
         let bytes_max = self.partition.log().config().max_message_bytes;
         let options = batch_options(transaction);
         let batches = match batches(&encoded, options, wall_ms, bytes_max, is_divisible) {

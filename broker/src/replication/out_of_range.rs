@@ -6,6 +6,9 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::list_offsets_request::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
 };
+use protocol::messages::offset_for_leader_epoch_request::{
+    OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
+};
 use storage::log::LogId;
 
 use crate::replication::plan::Position;
@@ -17,6 +20,8 @@ const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
 const EARLIEST_LOCAL: i64 = -4;
 const LATEST_TIERED: i64 = -5;
+/// Kafka 3.9. An older leader takes that timestamp for a time.
+const LATEST_TIERED_FROM_VERSION: i16 = 9;
 
 /// The offset lookups for one replica. They return `None` if the leader does not provide the offsets, or the offsets do
 /// not explain the error.
@@ -45,11 +50,20 @@ impl OffsetLookup<'_> {
 
     /// After `OFFSET_MOVED_TO_TIERED_STORAGE`.
     pub(super) async fn tiered(mut self) -> Result<Option<Change>, ConnectionError> {
-        let mut offsets = Vec::new();
-        for timestamp in [EARLIEST, EARLIEST_LOCAL, LATEST_TIERED] {
-            offsets.extend(self.offset(timestamp).await?);
-        }
-        let [(earliest, _), (earliest_local, _), latest_tiered] = offsets[..] else {
+        let Some((earliest, _)) = self.offset(EARLIEST).await? else {
+            return Ok(None);
+        };
+        let Some((earliest_local, local_epoch)) = self.offset(EARLIEST_LOCAL).await? else {
+            return Ok(None);
+        };
+        let latest_tiered = if self.connection.outlet.version::<ListOffsetsRequest>()?
+            >= LATEST_TIERED_FROM_VERSION
+        {
+            self.offset(LATEST_TIERED).await?
+        } else {
+            self.offset_before(earliest_local, local_epoch).await?
+        };
+        let Some(latest_tiered) = latest_tiered else {
             return Ok(None);
         };
         Ok(Some(Change::RestartFromTier(LeaderOffsets {
@@ -58,6 +72,43 @@ impl OffsetLookup<'_> {
             earliest_local,
             latest_tiered,
         })))
+    }
+
+    /// Returns the offset before `offset`, which has `epoch`, with its own leader epoch.
+    async fn offset_before(
+        &mut self,
+        offset: i64,
+        epoch: i32,
+    ) -> Result<Option<(i64, i32)>, ConnectionError> {
+        if epoch == 0 {
+            return Ok(Some((offset - 1, epoch)));
+        }
+        let request = OffsetForLeaderEpochRequest {
+            replica_id: self.replica_id,
+            topics: vec![OffsetForLeaderTopic {
+                topic: self.log.topic.to_string(),
+                partitions: vec![OffsetForLeaderPartition {
+                    partition: self.log.partition,
+                    current_leader_epoch: self.position.leader_epoch,
+                    leader_epoch: epoch - 1,
+                }],
+            }],
+        };
+        let response = self.connection.call(&request).await?;
+        let topic = response.topics.first();
+        let previous = topic.and_then(|topic| topic.partitions.first());
+        let previous = previous.filter(|previous| previous.error_code == ErrorCode::None.code());
+        Ok(previous.map(|previous| {
+            let starts_epoch = previous.end_offset >= offset;
+            (
+                offset - 1,
+                if starts_epoch {
+                    previous.leader_epoch
+                } else {
+                    epoch
+                },
+            )
+        }))
     }
 
     /// Returns the leader's offset for a special timestamp, with its leader epoch.

@@ -238,6 +238,8 @@ impl Plan {
             }
         }
         FetchRequest {
+            // Up to version 14, which is the newest of Kafka 3.4, the follower is named here.
+            replica_id: replica.replica_id,
             replica_state: replica,
             max_wait_ms: i32::try_from(wait_max.as_millis()).unwrap_or(i32::MAX),
             min_bytes: settings.fetch_bytes_min,

@@ -255,16 +255,15 @@ impl Shard {
         controller_listener: Option<&str>,
         request: R,
         version: i16,
-    ) -> Option<R::Response> {
-        let controller = match controller_listener {
-            Some(name) => &self.own_controller.as_ref()?.for_listener(name),
-            None => &self.control,
+    ) -> ControlResponse {
+        let controller = match (controller_listener, &self.own_controller) {
+            (Some(name), Some(own)) => &own.for_listener(name),
+            (Some(_), None) => return ControlResponse::Unavailable,
+            (None, _) => &self.control,
         };
         let request = request.into_control(version);
-        R::unwrap_response(
-            self.submit(controller, request, Some(Box::new(requester)))
-                .await,
-        )
+        self.submit(controller, request, Some(Box::new(requester)))
+            .await
     }
 
     async fn submit(
@@ -323,11 +322,7 @@ impl Shard {
         fetches::image_changed(self, change);
         coordinator_runtime::group::topics_deleted(self, change);
         self.delete_logs(&change.topics_deleted, &placement_before);
-        if change
-            .configs_changed
-            .iter()
-            .any(|resource| resource.kind == ResourceType::Broker)
-        {
+        if topic_configs::changes_defaults(change) {
             self.apply_broker_configs();
         } else {
             self.reconfigure_topics(&change.configs_changed);

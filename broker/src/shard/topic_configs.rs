@@ -11,6 +11,12 @@ use metadata::delta::ImageChange;
 use metadata::image::{ClusterImage, ConfigResource, ResourceType, TopicImage};
 use protocol::types::Uuid;
 
+/// Whether the values that topics inherit may have changed. Some depend on `metadata.version`.
+pub(crate) fn changes_defaults(change: &ImageChange) -> bool {
+    let mut changed = change.configs_changed.iter();
+    change.features_changed || changed.any(|resource| resource.kind == ResourceType::Broker)
+}
+
 /// Computes a topic's config at its first use, and keeps it until the metadata changes it.
 #[derive(Debug, Default)]
 pub(crate) struct TopicConfigs {
@@ -46,7 +52,7 @@ impl TopicConfigs {
     /// Invalidates the entries that a new image has made stale.
     pub(crate) fn forget(&self, image: &ClusterImage, change: &ImageChange) {
         let changed = &change.configs_changed;
-        if change.initial || changed.iter().any(|one| one.kind == ResourceType::Broker) {
+        if change.initial || changes_defaults(change) {
             self.known.borrow_mut().clear();
             *self.layers.borrow_mut() = None;
             return;

@@ -1,8 +1,11 @@
 //! Adds partitions to a transaction, or verifies them, at a coordinator on another broker. Shell.
 
+use std::sync::Once;
+
 use config::internal_topics::TRANSACTION_STATE_TOPIC;
 use coordinator::txn::partitions::PartitionsRequest;
 use coordinator::txn::transaction::{Topics, TransactionVersion};
+use metadata::image::METADATA_VERSION;
 use protocol::error_code::ErrorCode;
 use protocol::messages::add_partitions_to_txn_request::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
@@ -11,6 +14,10 @@ use protocol::messages::add_partitions_to_txn_request::{
 use crate::coordinator_runtime::key;
 use crate::replication::peers;
 use crate::shard::Shard;
+
+const KAFKA_3_6_METADATA_VERSION: i16 = 12;
+
+static SKIPPED_VERIFICATION: Once = Once::new();
 
 /// Returns the remote coordinator of a transactional id, or `None` if it is this broker or there is
 /// none.
@@ -32,12 +39,22 @@ pub(crate) async fn add_or_verify(
     coordinator: i32,
     request: &PartitionsRequest,
 ) -> Result<Topics, ErrorCode> {
+    let verify_only = request.version == TransactionVersion::Classic;
+    if verify_only && !can_verify(shard, coordinator) {
+        SKIPPED_VERIFICATION.call_once(|| {
+            tracing::warn!(
+                coordinator,
+                "transactional writes are not verified while their coordinator is older than Kafka 3.6"
+            );
+        });
+        return Ok(Topics::new());
+    }
     let topics = request.topics.iter();
     let transaction = AddPartitionsToTxnTransaction {
         transactional_id: request.transactional_id.clone(),
         producer_id: request.producer.id,
         producer_epoch: request.producer.epoch,
-        verify_only: request.version == TransactionVersion::Classic,
+        verify_only,
         topics: topics
             .map(|(name, partitions)| AddPartitionsToTxnTopic {
                 name: name.clone(),
@@ -61,7 +78,11 @@ pub(crate) async fn add_or_verify(
         for partition in topic.results_by_partition {
             match check(partition.partition_error_code) {
                 Ok(()) => {}
-                Err(ErrorCode::TransactionAbortable) => {
+                // Kafka 3.6 and 3.7 report a missing partition as `INVALID_TXN_STATE`.
+                Err(error)
+                    if error == ErrorCode::TransactionAbortable
+                        || (verify_only && error == ErrorCode::InvalidTxnState) =>
+                {
                     let partitions = missing.entry(topic.name.clone()).or_default();
                     partitions.insert(partition.partition_index);
                 }
@@ -70,6 +91,15 @@ pub(crate) async fn add_or_verify(
         }
     }
     Ok(missing)
+}
+
+/// Whether a broker's release has the versions of `AddPartitionsToTxn` that brokers send to each other.
+fn can_verify(shard: &Shard, broker_id: i32) -> bool {
+    let image = shard.image();
+    let broker = image.brokers.get(&broker_id);
+    let mut features = broker.iter().flat_map(|broker| &broker.features);
+    !features
+        .any(|feature| feature.name == METADATA_VERSION && feature.max < KAFKA_3_6_METADATA_VERSION)
 }
 
 pub(crate) fn check(code: i16) -> Result<(), ErrorCode> {

@@ -1,6 +1,6 @@
 //! Authorization, delegation tokens, quotas, and settings that Kafka has removed. Pure.
 
-use super::{ANY, HONOURED, JVM_PLUGIN, ONE, settings};
+use super::{ANY, HONOURED, JVM_PLUGIN, ONE, TIMESTAMP_DIFFERENCE, settings};
 use crate::setting::Treatment;
 
 const PACED: Treatment =
@@ -61,7 +61,7 @@ String "log.message.format.version" = null, ANY, ReadOnly, REMOVED,
     "Version of the record format.";
 String "log.message.downconversion.enable" = null, ANY, ReadOnly, REMOVED,
     "Down-convert records to older formats for old clients.";
-String "log.message.timestamp.difference.max.ms" = null, ANY, ReadOnly, REMOVED,
+String "log.message.timestamp.difference.max.ms" = null, ANY, ClusterWide, TIMESTAMP_DIFFERENCE,
     "How far a record's timestamp may differ from the clock.";
 String "advertised.host.name" = null, ANY, ReadOnly, ONLY_LISTENERS,
     "Host name advertised to clients.";
@@ -85,6 +85,14 @@ String "controlled.shutdown.retry.backoff.ms" = null, ANY, ReadOnly, REMOVED,
     "Backoff between retries of a controlled shutdown.";
 Password "password.encoder.secret" = null, ANY, ReadOnly, REMOVED,
     "Secret for passwords in ZooKeeper.";
+String "password.encoder.keyfactory.algorithm" = null, ANY, ReadOnly, REMOVED,
+    "Key derivation for passwords in ZooKeeper.";
+String "password.encoder.key.length" = null, ANY, ReadOnly, REMOVED,
+    "Key length for passwords in ZooKeeper.";
+String "password.encoder.iterations" = null, ANY, ReadOnly, REMOVED,
+    "Iteration count for passwords in ZooKeeper.";
+String "offsets.commit.required.acks" = null, ANY, ReadOnly, REMOVED,
+    "Acknowledgements that an offset commit waits for.";
 String "auto.include.jmx.reporter" = null, ANY, ReadOnly, REMOVED,
     "Report metrics through JMX.";
 Password "password.encoder.old.secret" = null, ANY, ReadOnly, REMOVED,
@@ -95,6 +103,6 @@ String "quota.producer.default" = null, ANY, ReadOnly, REMOVED,
     "Default producer quota in bytes per second.";
 String "quota.consumer.default" = null, ANY, ReadOnly, REMOVED,
     "Default consumer quota in bytes per second.";
-Password "delegation.token.master.key" = null, ANY, ReadOnly, REMOVED,
+Password "delegation.token.master.key" = null, ANY, ReadOnly, Treatment::Mapped("used if delegation.token.secret.key is not set"),
     "Older name of delegation.token.secret.key.";
 }

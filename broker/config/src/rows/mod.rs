@@ -58,6 +58,9 @@ const THREADS: Treatment = Treatment::Ignored(
 );
 const JVM_PLUGIN: Treatment =
     Treatment::Refused("Java classes cannot be loaded; there is no JVM in this process");
+const TIMESTAMP_DIFFERENCE: Treatment = Treatment::Mapped(
+    "applies only while metadata.version is below 4.0; set the before.max.ms and after.max.ms limits instead",
+);
 const CONNECTIONS: Treatment =
     Treatment::Ignored("connections between the nodes of a cluster have limits of their own");
 

@@ -1,6 +1,6 @@
 //! Settings of one topic, and the broker settings that each takes its default from. Pure.
 
-use super::{ANY, HONOURED, MIB, ONE, ZERO, settings};
+use super::{ANY, HONOURED, MIB, ONE, TIMESTAMP_DIFFERENCE, ZERO, settings};
 use crate::setting::{Range, Treatment};
 
 const FLUSHED_ALREADY: Treatment = Treatment::Mapped(
@@ -44,7 +44,7 @@ Long "max.compaction.lag.ms" = "9223372036854775807", ONE, ClusterWide, HONOURED
 Int "max.message.bytes" = "1048588", ZERO, ClusterWide, HONOURED,
     "Maximum size of a record batch.";
 Long "message.timestamp.after.max.ms" = "3600000", ZERO, ClusterWide, HONOURED,
-    "How far a record's timestamp may be in the future.";
+    "How far a record's timestamp may be in the future; by default unlimited while metadata.version is below 4.0.";
 Long "message.timestamp.before.max.ms" = "9223372036854775807", ZERO, ClusterWide, HONOURED,
     "How far a record's timestamp may be in the past.";
 String "message.timestamp.type" = "CreateTime", Range::OneOf(&["CreateTime", "LogAppendTime"]), ClusterWide, HONOURED,
@@ -82,13 +82,13 @@ Bool "unclean.leader.election.enable" = "false", ANY, ClusterWide, HONOURED,
 }
 
 settings! {
-/// Accepted because tools still send them; they have no effect and are not described.
+/// Accepted because tools still send them; they are described only if a topic sets them.
 TOPIC_REMOVED_NAMES:
 String "message.format.version" = null, ANY, ClusterWide, REMOVED,
     "Version of the record format.";
 String "message.downconversion.enable" = null, ANY, ClusterWide, REMOVED,
     "Down-convert records to older formats for old clients.";
-String "message.timestamp.difference.max.ms" = null, ANY, ClusterWide, REMOVED,
+String "message.timestamp.difference.max.ms" = null, ANY, ClusterWide, TIMESTAMP_DIFFERENCE,
     "How far a record's timestamp may differ from the clock.";
 Int "internal.segment.bytes" = null, ANY, ClusterWide, Treatment::Ignored("for the Java broker's own tests"),
     "For the Java broker's own tests.";

@@ -25,6 +25,10 @@ impl Machine for Groups {
         record.encode()
     }
 
+    fn encode_for(record: &GroupRecord, metadata_version: i16) -> EncodedRecord {
+        record.encode_for(metadata_version)
+    }
+
     fn decode(key: &Bytes, value: Option<&Bytes>) -> Result<Option<GroupRecord>, DecodeError> {
         GroupRecord::decode(key, value)
     }

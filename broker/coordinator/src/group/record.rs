@@ -10,7 +10,7 @@ use protocol::messages::coordinator::legacy_offset_commit_key::LegacyOffsetCommi
 use protocol::messages::coordinator::offset_commit_key::OffsetCommitKey;
 use protocol::messages::coordinator::offset_commit_value::OffsetCommitValue;
 
-use crate::codec::{decode_value, versioned};
+use crate::codec::{TAGGED_VALUES_METADATA_VERSION, decode_value, versioned};
 use crate::group::consumer::records::{ConsumerRecord, is_consumer_key};
 use crate::group::share::ShareRecord;
 use crate::group::streams::StreamsRecord;
@@ -20,6 +20,7 @@ const KEY_VERSION: i16 = 0;
 const GROUP_METADATA_VERSION: i16 = 3;
 /// The version that includes the topic id.
 const OFFSET_COMMIT_VERSION: i16 = 4;
+const OFFSET_COMMIT_VERSION_WITHOUT_TAGS: i16 = 3;
 /// The only version with an expiration time, used when the client overrides the retention.
 const OFFSET_COMMIT_VERSION_WITH_EXPIRY: i16 = 1;
 
@@ -43,7 +44,12 @@ pub enum GroupRecord {
 }
 
 impl GroupRecord {
+    /// Encodes the record in its newest version.
     pub fn encode(&self) -> EncodedRecord {
+        self.encode_for(i16::MAX)
+    }
+
+    pub(crate) fn encode_for(&self, metadata_version: i16) -> EncodedRecord {
         match self {
             Self::Share(group, record) => record.encode(group),
             Self::Streams(group, record) => record.encode(group),
@@ -54,10 +60,12 @@ impl GroupRecord {
             Self::OffsetCommit { key, value } => EncodedRecord {
                 key: versioned(OffsetCommitKey::TYPE, key, KEY_VERSION),
                 value: value.as_ref().map(|value| {
-                    let version = if value.expire_timestamp == -1 {
-                        OFFSET_COMMIT_VERSION
-                    } else {
+                    let version = if value.expire_timestamp != -1 {
                         OFFSET_COMMIT_VERSION_WITH_EXPIRY
+                    } else if metadata_version < TAGGED_VALUES_METADATA_VERSION {
+                        OFFSET_COMMIT_VERSION_WITHOUT_TAGS
+                    } else {
+                        OFFSET_COMMIT_VERSION
                     };
                     versioned(version, value, version)
                 }),

@@ -7,7 +7,7 @@ use protocol::messages::coordinator::transaction_log_value::{
     PartitionsSchema, TransactionLogValue,
 };
 
-use crate::codec::{decode_value, versioned};
+use crate::codec::{TAGGED_VALUES_METADATA_VERSION, decode_value, versioned};
 use crate::machine::EncodedRecord;
 use crate::txn::transaction::{
     ProducerIdentity, Topics, TransactionMetadata, TransactionState, TransactionVersion,
@@ -15,6 +15,7 @@ use crate::txn::transaction::{
 
 /// The version that has the fields of KIP-890.
 const VALUE_VERSION: i16 = 1;
+const VALUE_VERSION_WITHOUT_TAGS: i16 = 0;
 /// The encoding of an absent producer id or timestamp.
 const NONE: i64 = -1;
 
@@ -26,16 +27,28 @@ pub struct TransactionRecord {
 }
 
 impl TransactionRecord {
+    /// Encodes the record in its newest version.
     pub fn encode(&self) -> EncodedRecord {
+        self.encode_for(i16::MAX)
+    }
+
+    pub(crate) fn encode_for(&self, metadata_version: i16) -> EncodedRecord {
+        let encode_value = |metadata: &TransactionMetadata| {
+            let has_tags = metadata_version >= TAGGED_VALUES_METADATA_VERSION
+                || metadata.version == TransactionVersion::EpochBump;
+            let version = if has_tags {
+                VALUE_VERSION
+            } else {
+                VALUE_VERSION_WITHOUT_TAGS
+            };
+            versioned(version, &value_of(metadata), version)
+        };
         let key = TransactionLogKey {
             transactional_id: self.transactional_id.clone(),
         };
         EncodedRecord {
             key: versioned(TransactionLogKey::TYPE, &key, 0),
-            value: self
-                .metadata
-                .as_ref()
-                .map(|metadata| versioned(VALUE_VERSION, &value_of(metadata), VALUE_VERSION)),
+            value: self.metadata.as_ref().map(encode_value),
         }
     }
 
@@ -115,6 +128,16 @@ fn metadata_of(value: &Bytes) -> Result<TransactionMetadata, DecodeError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn values_have_version_0_while_kafka_3_4_may_load_them() {
+        let record = TransactionRecord {
+            transactional_id: "id".to_owned(),
+            metadata: Some(TransactionMetadata::new(77, 60_000, 5)),
+        };
+        let version = |level| record.encode_for(level).value.unwrap()[1];
+        assert_eq!([8, 9].map(version), [0, 1]);
+    }
 
     #[test]
     fn records_round_trip() {

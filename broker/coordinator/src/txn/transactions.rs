@@ -175,6 +175,10 @@ impl Machine for Transactions {
         record.encode()
     }
 
+    fn encode_for(record: &TransactionRecord, metadata_version: i16) -> EncodedRecord {
+        record.encode_for(metadata_version)
+    }
+
     fn decode(
         key: &Bytes,
         value: Option<&Bytes>,

@@ -121,6 +121,8 @@ macro_rules! declare {
             Unavailable,
             /// Nothing was done, because this node is not the active controller.
             NotController,
+            /// Nothing was done, because the active controller lacks the API, or a field that the request uses.
+            UnsupportedVersion,
         }
 
         impl ControlRequest {

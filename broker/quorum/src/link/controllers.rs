@@ -7,11 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_channel::Receiver;
-use client::{Connection, ConnectionError};
+use client::{Connection, ConnectionError, Security};
 use config::cluster::ControllerAddress;
 use futures_lite::future;
 use host::process_metrics::ProcessMetric;
 use host::resolver::resolve;
+use metadata::image::BrokerEndpoint;
 use protocol::codec::Request;
 use runtime::event::Event;
 use runtime::ring::Ring;
@@ -206,6 +207,32 @@ impl Controllers {
     }
 
     pub(super) async fn connect(&self, host: &str, port: u16) -> Result<Connection, CallError> {
+        self.connect_with(host, port, &self.controller_security()?)
+            .await
+    }
+
+    /// Connects to a broker's inter-broker listener.
+    pub(super) async fn connect_to_broker(
+        &self,
+        endpoint: &BrokerEndpoint,
+    ) -> Result<Connection, CallError> {
+        let security = self.security.load().to_brokers.clone();
+        let security = security.map_err(CallError::Security)?;
+        self.connect_with(&endpoint.host, endpoint.port, &security)
+            .await
+    }
+
+    fn controller_security(&self) -> Result<Security, CallError> {
+        let security = self.security.load().to_controllers.clone();
+        security.map_err(CallError::Security)
+    }
+
+    async fn connect_with(
+        &self,
+        host: &str,
+        port: u16,
+        security: &Security,
+    ) -> Result<Connection, CallError> {
         let addresses = resolve(host, port).await;
         let addresses = addresses.map_err(|source| {
             let host = host.to_owned();
@@ -216,7 +243,7 @@ impl Controllers {
             source: io::ErrorKind::NotFound.into(),
         };
         for address in addresses {
-            match self.open(host, address).await {
+            match self.open(host, address, security).await {
                 Ok(connection) => return Ok(connection),
                 Err(error) => last_error = error,
             }
@@ -224,21 +251,24 @@ impl Controllers {
         Err(last_error)
     }
 
-    async fn open(&self, host: &str, address: SocketAddr) -> Result<Connection, CallError> {
-        let security = self
-            .security
-            .load()
-            .to_controllers
-            .clone()
-            .map_err(CallError::Security)?;
+    async fn open(
+        &self,
+        host: &str,
+        address: SocketAddr,
+        security: &Security,
+    ) -> Result<Connection, CallError> {
         let opening = Connection::open_secured(
             self.ring.clone(),
             (host, address),
             &self.client_id,
-            &security,
+            security,
         );
         let opened = tasks::timeout(REQUEST_TIMEOUT, Box::pin(opening)).await;
         Ok(opened.map_err(|_| CallError::Timeout { address })??)
+    }
+
+    pub(super) fn has_active(&self) -> bool {
+        self.active.borrow().is_some()
     }
 
     pub(super) fn set_active(&self, location: Option<ControllerLocation>) {
@@ -282,7 +312,8 @@ impl Controllers {
                 Transport::Local(self.local.clone().ok_or(CallError::NotController)?)
             }
             ControllerLocation::Resolved(host, address) => {
-                Transport::Remote(Box::new(self.open(host, *address).await?))
+                let security = self.controller_security()?;
+                Transport::Remote(Box::new(self.open(host, *address, &security).await?))
             }
             ControllerLocation::Unresolved(host, port) => {
                 Transport::Remote(Box::new(self.connect(host, *port).await?))

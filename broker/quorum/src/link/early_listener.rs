@@ -13,7 +13,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use client::wire::Wire;
 use config::access::AccessSettings;
-use controller::features::SUPPORTED;
 use host::logging::line_limit::LineLimit;
 use metadata::acls::{CLUSTER_NAME, Operation, Resource};
 use metadata::image::ClusterImage;
@@ -22,9 +21,7 @@ use protocol::codec::{Reader, Request};
 use protocol::error_code::ErrorCode;
 use protocol::frame::RequestHeader;
 use protocol::messages::api_versions_request::ApiVersionsRequest;
-use protocol::messages::api_versions_response::{
-    ApiVersion, ApiVersionsResponse, SupportedFeatureKey,
-};
+use protocol::messages::api_versions_response::{ApiVersion, ApiVersionsResponse};
 use protocol::messages::begin_quorum_epoch_request::BeginQuorumEpochRequest;
 use protocol::messages::end_quorum_epoch_request::EndQuorumEpochRequest;
 use protocol::messages::fetch_request::FetchRequest;
@@ -40,6 +37,7 @@ use security::{ListenerSecurity, audit};
 use tls::Handshake;
 
 use super::controllers::submit_for_node;
+use super::registration::supported_features;
 use super::state::LinkState;
 use crate::active::request::ControllerApi;
 use crate::driver::queue::ControlHandle;
@@ -270,12 +268,12 @@ impl EarlyListener {
                 };
                 encode_response::<ApiVersionsRequest>(
                     &oldest,
-                    &versions(ErrorCode::UnsupportedVersion),
+                    &versions(ErrorCode::UnsupportedVersion, oldest.api_version),
                 )
             });
         }
         if key == ApiKey::ApiVersions {
-            let served = versions(ErrorCode::None);
+            let served = versions(ErrorCode::None, header.api_version);
             return Some(encode_response::<ApiVersionsRequest>(&header, &served));
         }
         if !self.is_authorized(&peer.caller, key) {
@@ -311,7 +309,7 @@ impl EarlyListener {
     }
 }
 
-fn versions(error: ErrorCode) -> ApiVersionsResponse {
+fn versions(error: ErrorCode, api_version: i16) -> ApiVersionsResponse {
     let version = |key: ApiKey| {
         let versions = key.versions();
         ApiVersion {
@@ -320,15 +318,10 @@ fn versions(error: ErrorCode) -> ApiVersionsResponse {
             max_version: versions.max,
         }
     };
-    let features = SUPPORTED.iter().map(|feature| SupportedFeatureKey {
-        name: feature.name.to_owned(),
-        min_version: feature.min,
-        max_version: feature.max,
-    });
     ApiVersionsResponse {
         error_code: error.code(),
         api_keys: SERVED.map(version).to_vec(),
-        supported_features: features.collect(),
+        supported_features: supported_features(api_version),
         finalized_features_epoch: -1,
         ..Default::default()
     }

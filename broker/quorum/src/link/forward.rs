@@ -14,11 +14,13 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::describe_quorum_request::{
     DescribeQuorumRequest, PartitionData, TopicData,
 };
+use protocol::messages::envelope_request::EnvelopeRequest;
 use runtime::{clock, tasks};
 use security::principal::Requester;
 
 use super::controllers::{CallError, ControllerChannel, RETRY_BACKOFF, Transport, submit};
 use super::envelope::{self, EnvelopeError};
+use super::older_controller;
 use super::state::LinkState;
 
 use crate::active::call::{ControllerCall, Reply};
@@ -39,6 +41,8 @@ enum ForwardError {
     Envelope(#[from] EnvelopeError),
     #[error("another controller is active")]
     ControllerChanged,
+    #[error("it is an older release that lacks this API, or an option that the request uses")]
+    UnsupportedVersion,
 }
 
 impl From<ConnectionError> for ForwardError {
@@ -144,6 +148,14 @@ async fn forward(
                 tracing::warn!("failed to forward {api} to the controller: {cause}");
                 return ControlResponse::Unavailable;
             }
+            Err(cause @ ForwardError::UnsupportedVersion) => {
+                let api = request.key();
+                tracing::warn!(
+                    "failed to forward {api} to the controller: {cause}; upgrade or replace the controllers first"
+                );
+                *channel = None; // A newer controller may take this address.
+                return ControlResponse::UnsupportedVersion;
+            }
             Err(error) => {
                 tracing::debug!("retrying {}: {error}", request.key());
                 *channel = None;
@@ -180,7 +192,10 @@ async fn attempt(
             }
         }
     };
-    let response = future::or(sending, moved).await?;
+    let mut response = future::or(sending, moved).await?;
+    if let ControlResponse::UpdateFeatures(updated) = &mut response {
+        older_controller::report_failed_update(updated, request.version());
+    }
     if is_not_controller(&response) {
         return Err(ForwardError::ControllerChanged);
     }
@@ -266,10 +281,14 @@ async fn send_as<R: Request>(
     version: i16,
     requester: Option<&Requester>,
 ) -> Result<R::Response, ForwardError> {
-    let version = connection.outlet.version::<R>()?.min(version);
     let Some(requester) = requester else {
         return Ok(Box::pin(connection.call_up_to(request, version)).await?);
     };
+    // A controller that is still starting has no `Envelope` either, and the request is retried.
+    connection.outlet.version::<EnvelopeRequest>()?;
+    let newest = connection.versions().newest::<R>();
+    let version = older_controller::forwarded_version(request, version, newest);
+    let version = version.ok_or(ForwardError::UnsupportedVersion)?;
     let envelope = envelope::wrap(request, version, requester);
     let response = Box::pin(connection.call(&envelope)).await?;
     Ok(envelope::unwrap::<R>(response, version)?)

@@ -1,59 +1,13 @@
-//! Establishes the cluster id and directory ids of this broker. Shell: it reads and writes files, and queries a
-//! controller.
+//! Establishes the identity of this broker's directories. Shell: it reads and writes files.
 
 use std::path::Path;
 
-use client::ConnectionError;
 use host::log_dir::{LogDirs, ids};
 use host::random::random_source;
-use protocol::error_code::ErrorCode;
-use protocol::messages::describe_cluster_request::DescribeClusterRequest;
 
 use super::JoinError;
-use super::controllers::{CallError, Controllers, RETRY_BACKOFF, call};
-use super::requirements::NOT_AUTHORIZED;
 use crate::driver::startup::random_id;
 use crate::format::meta_properties::MetaProperties;
-
-const CONTROLLER_ENDPOINT_TYPE: i8 = 2;
-
-/// Gets the cluster id from a controller, retrying until one responds.
-pub(super) async fn cluster_id(
-    controllers: &Controllers,
-    mut report: impl FnMut(String),
-) -> String {
-    loop {
-        match request_cluster_id(controllers).await {
-            Ok(Ok(id)) => return id,
-            Ok(Err(code)) => report(format!(
-                "failed to get the cluster id from a controller: {code}"
-            )),
-            Err(CallError::Connection(ConnectionError::NoVersion(_))) => {
-                report(
-                    "failed to get the cluster id from a controller: it is still starting, or older than Kafka 3.7".to_owned(),
-                );
-            }
-            Err(error) => report(format!("no response from any controller yet: {error}")),
-        }
-        runtime::tasks::sleep(RETRY_BACKOFF).await;
-    }
-}
-
-async fn request_cluster_id(
-    controllers: &Controllers,
-) -> Result<Result<String, &'static str>, CallError> {
-    let request = DescribeClusterRequest {
-        endpoint_type: CONTROLLER_ENDPOINT_TYPE,
-        ..DescribeClusterRequest::default()
-    };
-    let mut connection = controllers.any().await?;
-    let response = call(&mut connection, &request).await?;
-    Ok(match ErrorCode::from_code(response.error_code) {
-        Some(ErrorCode::None) => Ok(response.cluster_id),
-        Some(ErrorCode::ClusterAuthorizationFailed) => Err(NOT_AUTHORIZED),
-        code => Err(code.map_or("an unknown error", ErrorCode::name)),
-    })
-}
 
 /// The directory's identity, or a new one for an unused directory. Only reads.
 pub(super) fn identify(

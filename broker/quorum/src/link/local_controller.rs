@@ -7,11 +7,13 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use async_channel::Receiver;
-use client::Connection;
+use client::{Connection, ConnectionError};
 use metadata::image::{ClusterImage, KRAFT_VERSION};
+use metadata::records::CONTROLLER_REGISTRATION;
 use protocol::error_code::ErrorCode;
 use protocol::messages::api_versions_request::ApiVersionsRequest;
 use protocol::messages::controller_registration_request::ControllerRegistrationRequest;
+use protocol::messages::vote_request::VoteRequest;
 use runtime::tasks;
 
 use super::controllers::{CallError, ControllerChannel, ControllerLocation, RETRY_BACKOFF, call};
@@ -33,6 +35,14 @@ enum RequestError {
     Call(#[from] CallError),
     #[error(transparent)]
     Response(#[from] ResponseError),
+}
+
+#[derive(Debug, thiserror::Error)]
+enum VoterError {
+    #[error(transparent)]
+    Call(#[from] CallError),
+    #[error("{}", .0.map_or("an unknown error", ErrorCode::name))]
+    Rejected(Option<ErrorCode>),
 }
 
 impl RequestError {
@@ -97,6 +107,8 @@ pub(super) async fn process_events(
                     (Rc::clone(&state), Rc::clone(&idle), controller.clone());
                 let sending = async move {
                     let result = send_raft_request(&state, &idle, &address, &request).await;
+                    let failure = result.as_ref().err().map(ToString::to_string);
+                    state.record_raft_request(&address, failure);
                     controller.enqueue(match result {
                         Ok(raft_response) => Event::RaftResponse {
                             call,
@@ -144,7 +156,9 @@ async fn send_raft_request(
     address: &Address,
     request: &OutboundRequest,
 ) -> Result<RaftResponse, RequestError> {
+    // A response is only assumed on a new connection, which shows that the voter is running.
     let kept = idle.borrow_mut().remove(address);
+    let kept = kept.filter(|connection| assumed_response(connection, request).is_none());
     if let Some(mut connection) = kept
         && let Ok(raft_response) = exchange(&mut connection, request).await
     {
@@ -153,9 +167,16 @@ async fn send_raft_request(
     }
     let (host, port) = address;
     let mut connection = state.controllers.connect(host, *port).await?;
-    let raft_response = exchange(&mut connection, request).await?;
+    let raft_response = match assumed_response(&connection, request) {
+        Some(assumed) => assumed,
+        None => exchange(&mut connection, request).await?,
+    };
     idle.borrow_mut().insert(address.clone(), connection);
     Ok(raft_response)
+}
+
+fn assumed_response(connection: &Connection, request: &OutboundRequest) -> Option<RaftResponse> {
+    request.assumed_response(connection.versions().newest::<VoteRequest>())
 }
 
 async fn exchange(
@@ -222,7 +243,9 @@ pub(super) async fn maintain_registration(
             tasks::sleep(RETRY_BACKOFF).await;
             continue;
         }
-        let current_leader = channel.as_ref().map(ControllerChannel::location);
+        let current_leader = channel
+            .as_ref()
+            .map(|channel| (channel.location(), state.controllers.epoch.get()));
         let joins = may_join(&state.image());
         let needed =
             voter_updates::needed_request(&quorum, &voter, joins, updated_leader == current_leader);
@@ -234,8 +257,18 @@ pub(super) async fn maintain_registration(
         };
         match result {
             Ok(()) => updated_leader = current_leader,
-            Err(text) => {
-                tracing::warn!("failed to update this controller in the voter set: {text}");
+            // The leader is still starting, or is older than Kafka 3.9 and so has only static voters.
+            Err(VoterError::Call(CallError::Connection(ConnectionError::NoVersion(_)))) => {
+                channel = None
+            }
+            // Kafka 3.9 and 4.0 cannot upgrade a static quorum, so they have no use for the update.
+            Err(VoterError::Rejected(Some(ErrorCode::UnsupportedVersion)))
+                if quorum.kraft_version == 0 =>
+            {
+                updated_leader = current_leader;
+            }
+            Err(error) => {
+                tracing::warn!("failed to update this controller in the voter set: {error}");
                 channel = None; // the connection may be dead
             }
         }
@@ -251,7 +284,8 @@ async fn register(
     let active = state.controllers.active(channel).await?;
     let image = state.image();
     let known = image.controllers.get(&request.controller_id);
-    if known.is_none_or(|known| known.incarnation_id != request.incarnation_id) {
+    let is_outdated = known.is_none_or(|known| known.incarnation_id != request.incarnation_id);
+    if is_outdated && image.metadata_version() >= CONTROLLER_REGISTRATION {
         let response = active.send(request).await?;
         if response.error_code != 0 {
             let (code, text) = (
@@ -269,7 +303,7 @@ async fn send_voter_request(
     channel: &mut ControllerChannel,
     voter: &raft::Voter,
     needed: VoterRequest,
-) -> Result<(), String> {
+) -> Result<(), VoterError> {
     let cluster_id = &state.identity.cluster_id;
     let code = match needed {
         VoterRequest::Update => {
@@ -295,9 +329,8 @@ async fn send_voter_request(
                 .map(|response| response.error_code)
         }
     };
-    match code {
-        Ok(0) => Ok(()),
-        Ok(code) => Err(format!("error {code}")),
-        Err(error) => Err(error.to_string()),
+    match ErrorCode::from_code(code?) {
+        Some(ErrorCode::None) => Ok(()),
+        code => Err(VoterError::Rejected(code)),
     }
 }

@@ -7,6 +7,7 @@
 //! snapshot and the records after it.
 
 mod clean_shutdown;
+mod cluster_id;
 pub mod cluster_link;
 mod controllers;
 pub mod dead_broker;
@@ -21,6 +22,7 @@ mod local_controller;
 mod lost_replicas;
 pub(crate) mod metadata_thread;
 mod observer;
+mod older_controller;
 mod publisher;
 pub(crate) mod registration;
 mod requirements;
@@ -50,6 +52,7 @@ use runtime::ring::{Ring, RingError, RingOptions};
 use runtime::tasks;
 use security::SharedSecurity;
 
+use self::cluster_id::ClusterIdSearch;
 use self::controllers::{CallError, Controllers, RETRY_BACKOFF, Transport, call};
 use self::early_listener::EarlyListener;
 use self::lifecycle::LifecycleCommand;
@@ -57,7 +60,7 @@ use self::observer::{MetadataObserver, ReplicaIdentity};
 pub use self::publisher::Publish;
 use self::publisher::Publisher;
 use self::requirements::UnmetRequirement;
-use self::state::{LinkState, RecurringError};
+use self::state::LinkState;
 use crate::driver::queue::{ControlQueue, channel};
 use crate::driver::startup::random_id;
 use crate::driver::thread::LocalController;
@@ -68,12 +71,14 @@ use crate::link::registration::{broker_registration, controller_registration};
 
 /// How often a waiting caller checks for shutdown.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// How often a controller-only node, which waits for its quorum without a limit, logs the reason.
+const WAITING_LOG_INTERVAL: Duration = Duration::from_secs(30);
 
 #[derive(Debug, thiserror::Error)]
 pub enum JoinError {
     #[error(transparent)]
     UnmetRequirement(#[from] UnmetRequirement),
-    #[error("the controller rejected this broker's registration: {}", .code.name())]
+    #[error("the controller rejected this broker's registration with {}: {}", .code.name(), rejection_remedy(*.code))]
     Rejected { code: ErrorCode },
     #[error("this broker has not joined its cluster within {seconds} s: {reason}")]
     Timeout { seconds: u64, reason: String },
@@ -94,6 +99,16 @@ pub enum JoinError {
     Ring(#[from] RingError),
     #[error("the metadata thread has died")]
     Died,
+}
+
+fn rejection_remedy(code: ErrorCode) -> &'static str {
+    if code == ErrorCode::InconsistentClusterId {
+        "set the addresses of its own controllers, or give it an empty directory (log.dirs)"
+    } else if code == ErrorCode::UnsupportedVersion {
+        "the cluster has a feature level that this version of Millrace does not support; see kafka-features describe"
+    } else {
+        "check that no other broker has a copy of its directories; the active controller's log has the cause"
+    }
 }
 
 #[derive(Debug, Clone)]
@@ -319,11 +334,10 @@ async fn join(
     let (state, running) = match local {
         Some(local) => start_with_local_controller(&ring, &options, local, publisher),
         None => {
+            let search = ClusterIdSearch::new(ring.clone(), &options)?;
+            let cluster_id = tasks::timeout(timeout, Box::pin(search.run())).await;
+            let cluster_id = cluster_id.map_err(|_| timed_out(search.waiting_reason()))?;
             let controllers = Controllers::new(ring, &options, None);
-            let mut failure = RecurringError::default();
-            let requesting = identity::cluster_id(&controllers, |text| failure.report(text));
-            let cluster_id = tasks::timeout(timeout, requesting).await;
-            let cluster_id = cluster_id.map_err(|_| timed_out(failure.text))?;
             let identity = identity::identify(&options.data_dir, options.node_id, &cluster_id)?;
             let replica = ReplicaIdentity {
                 cluster_id: cluster_id.into(),
@@ -337,9 +351,18 @@ async fn join(
     };
     let epoch = if options.cluster.has_broker {
         let registered = tasks::timeout(timeout, register(&state, &options)).await;
-        Some(registered.map_err(|_| timed_out(state.task_errors()))??)
+        Some(registered.map_err(|_| timed_out(state.waiting_reason()))??)
     } else {
-        state.caught_up().await;
+        while tasks::timeout(WAITING_LOG_INTERVAL, state.caught_up())
+            .await
+            .is_err()
+        {
+            tracing::warn!(
+                "this controller has not joined its cluster yet: {}",
+                state.waiting_reason()
+            );
+        }
+        requirements::check_levels(&state.image())?;
         if options.access.authorizer.is_none() {
             requirements::check_acls(&state.image())?;
         }

@@ -37,6 +37,11 @@ const SNAPSHOT_BYTES_MAX: usize = 1 << 30;
 pub(super) enum FetchError {
     #[error("the request failed: {}", .0.map_or("an unknown error", ErrorCode::name))]
     Rejected(Option<ErrorCode>),
+    #[error(
+        "it has another cluster id than this broker's directory (INCONSISTENT_CLUSTER_ID): set the addresses of the broker's \
+         own controllers, or give it an empty directory (log.dirs)"
+    )]
+    OtherCluster,
     #[error("the response has no metadata partition")]
     MissingPartition,
     #[error("its leader epoch {received} is older than the current epoch {current}")]
@@ -64,6 +69,7 @@ impl FetchError {
     pub(super) fn is_content_error(&self) -> bool {
         match self {
             Self::Rejected(_)
+            | Self::OtherCluster
             | Self::MissingPartition
             | Self::StaleEpoch { .. }
             | Self::Snapshot => false,
@@ -79,9 +85,17 @@ impl FetchError {
 /// The identity with which this broker fetches.
 #[derive(Debug, Clone)]
 pub(super) struct ReplicaIdentity {
+    /// Empty while it is not known.
     pub(super) cluster_id: Arc<str>,
     pub(super) node_id: i32,
     pub(super) directory_id: Uuid,
+}
+
+impl ReplicaIdentity {
+    /// The cluster id for a request. A controller does not check an absent one.
+    fn known_cluster_id(&self) -> Option<String> {
+        (!self.cluster_id.is_empty()).then(|| self.cluster_id.to_string())
+    }
 }
 
 /// The next request to the leader.
@@ -201,7 +215,7 @@ impl MetadataObserver {
             ..FetchPartition::default()
         };
         FetchRequest {
-            cluster_id: Some(self.replica.cluster_id.to_string()),
+            cluster_id: self.replica.known_cluster_id(),
             replica_id: self.replica.node_id,
             replica_state: ReplicaState {
                 replica_id: self.replica.node_id,
@@ -227,7 +241,7 @@ impl MetadataObserver {
             replica_directory_id: self.replica.directory_id,
         };
         FetchSnapshotRequest {
-            cluster_id: Some(self.replica.cluster_id.to_string()),
+            cluster_id: self.replica.known_cluster_id(),
             replica_id: self.replica.node_id,
             max_bytes: RESPONSE_BYTES,
             topics: vec![TopicSnapshot {
@@ -507,6 +521,7 @@ fn end_of(batch: &Batch) -> Position {
 fn check_top_level_error(error: i16) -> Result<(), FetchError> {
     match ErrorCode::from_code(error) {
         Some(ErrorCode::None) => Ok(()),
+        Some(ErrorCode::InconsistentClusterId) => Err(FetchError::OtherCluster),
         code => Err(FetchError::Rejected(code)),
     }
 }

@@ -5,6 +5,7 @@
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 
+use config::older_releases::KAFKA_4_METADATA_VERSION;
 use host::fatal::Fatal;
 use metadata::delta::ImageChange;
 use metadata::difference::change_between;
@@ -87,6 +88,13 @@ impl Publisher {
         }
         (self.publish)(Arc::clone(image), Arc::new(change));
         let before = self.published.replace(Some(Arc::clone(image)));
+        let is_kafka_3 = |image: &ClusterImage| image.metadata_version() < KAFKA_4_METADATA_VERSION;
+        if before.as_deref().is_some_and(is_kafka_3) && !is_kafka_3(image) {
+            tracing::warn!(
+                "metadata.version is now 4.0 or later: records more than one hour in the future are rejected unless \
+                 log.message.timestamp.after.max.ms is set, and message.timestamp.difference.max.ms no longer applies"
+            );
+        }
         let has_acls = |image: &ClusterImage| check_acls(image).is_err();
         // Exiting would let anyone who adds an ACL stop all such nodes at once.
         if !self.has_authorizer && has_acls(image) && !before.as_deref().is_some_and(has_acls) {

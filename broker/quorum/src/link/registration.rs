@@ -1,7 +1,9 @@
-//! Builds this node's `BrokerRegistration` and `ControllerRegistration` requests. Pure.
+//! Builds this node's `BrokerRegistration` and `ControllerRegistration` requests, and lists the features that it
+//! supports. Pure.
 
 use controller::features;
 use metadata::image::BrokerEndpoint;
+use protocol::messages::api_versions_response::SupportedFeatureKey;
 use protocol::messages::broker_registration_request::{
     BrokerRegistrationRequest, Feature, Listener,
 };
@@ -11,6 +13,25 @@ use protocol::messages::controller_registration_request::{
 use protocol::types::Uuid;
 
 use crate::format::meta_properties::MetaProperties;
+
+/// The first version of `ApiVersions` that may list a feature whose minimum level is 0. A Kafka 3.7 or older
+/// controller exits when it reads one.
+const FEATURES_FROM_ZERO_FROM_VERSION: i16 = 4;
+
+/// The features of this release, for an `ApiVersions` response of this version.
+pub(super) fn supported_features(api_version: i16) -> Vec<SupportedFeatureKey> {
+    let from_zero = api_version >= FEATURES_FROM_ZERO_FROM_VERSION;
+    let visible = features::SUPPORTED
+        .iter()
+        .filter(|feature| from_zero || feature.min > 0);
+    visible
+        .map(|feature| SupportedFeatureKey {
+            name: feature.name.to_owned(),
+            min_version: feature.min,
+            max_version: feature.max,
+        })
+        .collect()
+}
 
 /// `previous_epoch` is the broker epoch of the previous incarnation, if it shut down cleanly.
 pub(crate) fn broker_registration(
@@ -66,5 +87,20 @@ pub(crate) fn controller_registration(
         zk_migration_ready: false,
         listeners: controllers.iter().map(listener).collect(),
         features: features::SUPPORTED.iter().map(feature).collect(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn features_from_level_zero_are_hidden_from_kafka_3() {
+        let names: Vec<_> = supported_features(3)
+            .into_iter()
+            .map(|key| key.name)
+            .collect();
+        assert_eq!(names, ["metadata.version"]);
+        assert_eq!(supported_features(4).len(), features::SUPPORTED.len());
     }
 }

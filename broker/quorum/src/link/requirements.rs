@@ -4,6 +4,10 @@ use controller::features::SUPPORTED;
 use metadata::image::{ClusterImage, METADATA_VERSION};
 use protocol::error_code::ErrorCode;
 use protocol::messages::describe_acls_request::DescribeAclsRequest;
+use protocol::releases;
+
+/// The states `MIGRATION` and `PRE_MIGRATION`, in which the active controller must also write to ZooKeeper.
+const ZK_MIGRATION_IN_PROGRESS: [i8; 2] = [1, 2];
 
 pub(super) const NOT_AUTHORIZED: &str =
     "CLUSTER_AUTHORIZATION_FAILED: add the user of this node to super.users of the others";
@@ -15,6 +19,16 @@ pub enum UnmetRequirement {
          newer Millrace"
     )]
     MetadataVersion { level: i16, supported_max: i16 },
+    #[error(
+        "the cluster has metadata.version {level}, from before KRaft was released for production. Upgrade it first: \
+         kafka-features --bootstrap-server HOST:PORT upgrade --metadata 3.3"
+    )]
+    PreviewMetadataVersion { level: i16 },
+    #[error(
+        "the cluster's migration from ZooKeeper is not finalized. Finalize it first: move every broker to KRaft, then restart \
+         the controllers without zookeeper.metadata.migration.enable"
+    )]
+    ZkMigration,
     #[error(
         "the cluster has {name} at level {level}, which this version of Millrace knows up to {supported_max}. Downgrade it first, \
          if it is unused: kafka-features --bootstrap-server HOST:PORT downgrade --feature {name}={supported_max}"
@@ -40,12 +54,15 @@ pub enum UnmetRequirement {
     },
 }
 
-/// Checks the finalized features, and that every unfenced broker has `listener`, the inter-broker listener.
-pub(super) fn check(
-    image: &ClusterImage,
-    node_id: i32,
-    listener: &str,
-) -> Result<(), UnmetRequirement> {
+/// Checks the finalized features, and that no migration from ZooKeeper is in progress.
+pub(super) fn check_levels(image: &ClusterImage) -> Result<(), UnmetRequirement> {
+    if ZK_MIGRATION_IN_PROGRESS.contains(&image.zk_migration_state) {
+        return Err(UnmetRequirement::ZkMigration);
+    }
+    let level = image.metadata_version();
+    if level < releases::OLDEST {
+        return Err(UnmetRequirement::PreviewMetadataVersion { level });
+    }
     // metadata.version first: a newer cluster is likely to have newer features too
     let mut features: Vec<_> = image.features.iter().collect();
     features.sort_by_key(|(name, _)| &***name != METADATA_VERSION);
@@ -68,7 +85,16 @@ pub(super) fn check(
             });
         }
     }
+    Ok(())
+}
 
+/// Runs [`check_levels`], and checks that every unfenced broker has `listener`, the inter-broker listener.
+pub(super) fn check(
+    image: &ClusterImage,
+    node_id: i32,
+    listener: &str,
+) -> Result<(), UnmetRequirement> {
+    check_levels(image)?;
     let others = image.brokers.values().filter(|broker| broker.id != node_id);
     for broker in others {
         if !broker.fenced && broker.endpoint(listener).is_none() {
@@ -120,8 +146,10 @@ pub(super) fn has_authorizer(error: i16) -> bool {
 #[cfg(test)]
 mod tests {
     use controller::fixtures::{apply, cluster};
+    use metadata::snapshot::image_records;
     use protocol::messages::metadata::access_control_entry_record::AccessControlEntryRecord;
     use protocol::messages::metadata::feature_level_record::FeatureLevelRecord;
+    use protocol::messages::metadata::zk_migration_state_record::ZkMigrationStateRecord;
 
     use super::*;
 
@@ -155,6 +183,31 @@ mod tests {
         let image = with(METADATA_VERSION, 99);
         let text = check(&image, 1, "PLAINTEXT").unwrap_err().to_string();
         assert!(text.contains("metadata.version 99"), "{text}");
+    }
+
+    #[test]
+    fn a_migration_from_zookeeper_must_be_finalized() {
+        let in_state = |zk_migration_state| {
+            let record = ZkMigrationStateRecord { zk_migration_state };
+            let migrated = apply(&cluster(1), &[record.into()]);
+            let empty = ClusterImage::empty("".into());
+            check_levels(&apply(&empty, &image_records(&migrated)))
+        };
+        assert_eq!(in_state(1), Err(UnmetRequirement::ZkMigration));
+        assert_eq!(in_state(2), Err(UnmetRequirement::ZkMigration));
+        assert_eq!(in_state(3), Ok(()));
+    }
+
+    #[test]
+    fn a_preview_metadata_version_must_be_upgraded() {
+        let level = FeatureLevelRecord {
+            name: METADATA_VERSION.to_owned(),
+            feature_level: 4,
+        };
+        let text = check_levels(&apply(&cluster(1), &[level.into()]))
+            .unwrap_err()
+            .to_string();
+        assert!(text.ends_with("upgrade --metadata 3.3"), "{text}");
     }
 
     #[test]

@@ -15,6 +15,7 @@ use runtime::tasks::Task;
 use super::controllers::Controllers;
 use super::observer::MetadataObserver;
 use super::publisher::Publisher;
+use crate::driver::peers::Address;
 use crate::format::meta_properties::MetaProperties;
 use crate::log::loader::ImageUpdate;
 
@@ -30,6 +31,7 @@ const LOG_INTERVAL: Duration = Duration::from_secs(10);
 /// The tasks of the link thread.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum TaskKind {
+    ClusterId,
     Fetch,
     Register,
     Heartbeat,
@@ -38,13 +40,13 @@ pub(super) enum TaskKind {
 
 /// A recurring error with rate-limited logging. Its text may differ for each controller that is tried.
 #[derive(Debug, Default)]
-pub(super) struct RecurringError {
-    pub(super) text: String,
+struct RecurringError {
+    text: String,
     logged_at: Option<Duration>,
 }
 
 impl RecurringError {
-    pub(super) fn report(&mut self, text: String) {
+    fn report(&mut self, text: String) {
         let now = clock::monotonic();
         let is_due = |at| now.saturating_sub(at) > LOG_INTERVAL;
         if text != self.text && self.logged_at.is_none_or(is_due) {
@@ -71,6 +73,8 @@ pub(super) struct LinkState {
     unreadable_since: Cell<Option<Duration>>,
     /// The current error of each task.
     task_errors: RefCell<BTreeMap<TaskKind, RecurringError>>,
+    /// The controllers to which the last Raft request failed, with its error.
+    failed_controllers: RefCell<BTreeMap<Address, String>>,
 }
 
 impl LinkState {
@@ -92,6 +96,7 @@ impl LinkState {
             early_listeners: RefCell::default(),
             unreadable_since: Cell::new(None),
             task_errors: RefCell::default(),
+            failed_controllers: RefCell::default(),
         }
     }
 
@@ -229,12 +234,46 @@ impl LinkState {
         self.task_errors.borrow_mut().remove(&task_kind).is_some()
     }
 
-    pub(super) fn task_errors(&self) -> String {
+    /// Records the outcome of a Raft request to another controller.
+    pub(super) fn record_raft_request(&self, address: &Address, failure: Option<String>) {
+        let mut failed = self.failed_controllers.borrow_mut();
+        match failure {
+            Some(text) => failed.insert(address.clone(), text),
+            None => failed.remove(address),
+        };
+    }
+
+    /// Explains why this node has not joined its cluster yet. The text is never empty.
+    pub(super) fn waiting_reason(&self) -> String {
         let task_errors = self.task_errors.borrow();
-        let texts: Vec<&str> = task_errors
+        let mut texts: Vec<String> = task_errors
             .values()
-            .map(|error| error.text.as_str())
+            .map(|error| error.text.clone())
             .collect();
+        if texts.is_empty() {
+            texts.push(self.progress().to_owned());
+        }
+        let failed = self.failed_controllers.borrow();
+        texts.extend(
+            failed
+                .iter()
+                .map(|((host, port), error)| format!("controller {host}:{port}: {error}")),
+        );
         texts.join("; ")
+    }
+
+    fn progress(&self) -> &'static str {
+        if !self.controllers.has_active() {
+            "the metadata quorum has no leader: start a majority of its voters, and check that they reach each other at \
+             the addresses in controller.quorum.voters or controller.quorum.bootstrap.servers"
+        } else if self.is_caught_up() {
+            "the active controller has not committed the registration: check that a majority of the voters is running"
+        } else if self.image().metadata_version() == 0 && self.applied_offset() >= 0 {
+            "the cluster has no metadata.version, as it was formatted by Kafka 3.2 or older: run kafka-features \
+             --bootstrap-server HOST:PORT upgrade --metadata 3.3"
+        } else {
+            "it has not caught up with the metadata log: check that a majority of the voters is running, or raise \
+             initial.broker.registration.timeout.ms"
+        }
     }
 }

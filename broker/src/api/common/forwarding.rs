@@ -2,19 +2,27 @@
 //!
 //! The request is forwarded unchanged. The controller's response is returned once the change is committed and this
 //! shard has the new image. If no controller is available the connection is closed, which clients treat as a lost
-//! broker.
+//! broker. A request that an older controller cannot process as it was meant fails with `UNSUPPORTED_VERSION`.
 
 use std::time::Duration;
 
 use protocol::codec::Message as _;
-use quorum::ControllerApi;
+use protocol::error_code::ErrorCode;
+use quorum::{ControlResponse, ControllerApi};
 use security::principal::Requester;
 
+use crate::api::common::error_responses::ErrorResponse;
 use crate::api::{Call, CloseReason, Outcome};
 
-pub(crate) async fn forward<R: ControllerApi>(call: Call) -> Result<Outcome, CloseReason> {
-    let request: R = call.request()?;
-    Ok(call.respond(&send_to_controller(&call, request, call.header.api_version).await?))
+pub(crate) async fn forward<R: ControllerApi + ErrorResponse>(
+    call: Call,
+) -> Result<Outcome, CloseReason> {
+    let response = submit::<R>(&call, call.request()?, call.header.api_version).await;
+    if response == ControlResponse::UnsupportedVersion {
+        let request: R = call.request()?;
+        return Ok(call.respond(&request.error_response(ErrorCode::UnsupportedVersion)));
+    }
+    Ok(call.respond(&unwrap_and_throttle::<R>(&call, response)?))
 }
 
 /// Forwards the request as its principal, and mutes the connection for the returned throttle time.
@@ -23,6 +31,10 @@ pub(crate) async fn send_to_controller<R: ControllerApi>(
     request: R,
     version: i16,
 ) -> Result<R::Response, CloseReason> {
+    unwrap_and_throttle::<R>(call, submit(call, request, version).await)
+}
+
+async fn submit<R: ControllerApi>(call: &Call, request: R, version: i16) -> ControlResponse {
     let requester = Requester {
         caller: (*call.caller).clone(),
         client_id: call.header.client_id.clone(),
@@ -33,11 +45,19 @@ pub(crate) async fn send_to_controller<R: ControllerApi>(
         .endpoint
         .name;
     let controller_listener = is_controller_listener.then_some(listener.as_str());
-    let response = shard
+    shard
         .send_to_controller_as(requester, controller_listener, request, version)
-        .await;
-    let mut response = response.ok_or(CloseReason::NoController)?;
-    if !is_controller_listener && let Some(throttle @ 1..) = response.throttle_time_ms().copied() {
+        .await
+}
+
+fn unwrap_and_throttle<R: ControllerApi>(
+    call: &Call,
+    response: ControlResponse,
+) -> Result<R::Response, CloseReason> {
+    let mut response = R::unwrap_response(response).ok_or(CloseReason::NoController)?;
+    if !call.connection.is_controller_listener()
+        && let Some(throttle @ 1..) = response.throttle_time_ms().copied()
+    {
         call.mute(Duration::from_millis(throttle.unsigned_abs().into()));
     }
     Ok(response)

@@ -22,6 +22,8 @@ use crate::log::batches::{self, MetadataBatchError};
 use crate::log::voters::uuid_of;
 
 const RESPONSE_BYTES: i32 = 1 << 20;
+/// The first version of `Vote` that has pre-votes, from Kafka 4.0.
+const PRE_VOTE_FROM_VERSION: i16 = 2;
 
 /// An outbound Raft request.
 #[derive(Clone, Debug, PartialEq)]
@@ -31,6 +33,28 @@ pub(crate) enum OutboundRequest {
     EndEpoch(EndQuorumEpochRequest),
     Fetch(FetchRequest),
     FetchSnapshot(FetchSnapshotRequest),
+}
+
+impl OutboundRequest {
+    /// The response to use instead of sending a pre-vote to a voter whose newest `Vote` version lacks the flag. That
+    /// voter would take it for a real vote in the current epoch and reject it forever, so it counts as granted, and
+    /// the real election decides.
+    pub(crate) fn assumed_response(&self, vote_version: Option<i16>) -> Option<RaftResponse> {
+        let Self::Vote(request) = self else {
+            return None;
+        };
+        let partition = request.topics.first()?.partitions.first()?;
+        let response = Response {
+            epoch: partition.replica_epoch,
+            leader: None,
+            outcome: Outcome::Vote { granted: true },
+        };
+        let is_unsupported = partition.pre_vote && vote_version? < PRE_VOTE_FROM_VERSION;
+        is_unsupported.then_some(RaftResponse {
+            response,
+            leader: None,
+        })
+    }
 }
 
 /// A parsed response, with the address of the leader that it names.
@@ -347,4 +371,29 @@ pub(crate) fn parse_fetch_snapshot_response(
         },
     };
     Ok(raft_response(&status, outcome, leader))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::log::voters::replica_key;
+
+    #[test]
+    fn only_a_pre_vote_to_a_kafka_3_voter_is_not_sent() {
+        let assumed = |pre_vote, version| {
+            let vote = raft::VoteRequest {
+                epoch: 5,
+                candidate: replica_key(1, Uuid::ZERO),
+                voter: None,
+                log_end: Position::default(),
+                pre_vote,
+            };
+            let request = build_request(Request::Vote(vote), "c", &[]);
+            let assumed = request.assumed_response(Some(version))?.response;
+            Some((assumed.epoch, assumed.outcome))
+        };
+        assert_eq!(assumed(true, 1), Some((5, Outcome::Vote { granted: true })));
+        assert_eq!(assumed(true, 2), None);
+        assert_eq!(assumed(false, 0), None);
+    }
 }
