@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::effective::Reader;
 use super::group_overrides::{Bounded, GroupOverrides, MembershipSettings, count, millis};
+use crate::dead_letters::{self, DeadLetterSettings};
 use crate::duration;
 use crate::dynamic::DynamicConfigs;
 
@@ -21,6 +22,7 @@ pub struct ShareGroupSettings {
     pub initialize_retry: Duration,
     pub updates_per_snapshot: usize,
     pub prune_interval: Duration,
+    pub dead_letters: DeadLetterSettings,
 }
 
 /// How records are delivered to one group.
@@ -33,6 +35,8 @@ pub struct DeliveryRules {
     pub may_renew: bool,
     pub reads_committed: bool,
     pub reset: Reset,
+    /// Whether records that are rejected or reach the delivery limit go to a dead-letter topic.
+    pub has_dead_letter_topic: bool,
 }
 
 /// The initial offset of a group in a partition.
@@ -76,10 +80,16 @@ impl ShareGroupSettings {
                 "share.coordinator.snapshot.update.records.per.snapshot",
             ),
             prune_interval: read.duration("share.coordinator.state.topic.prune.interval.ms"),
+            dead_letters: DeadLetterSettings::read(read),
         }
     }
 
-    pub fn delivery(&self, group_id: &str, configs: &dyn DynamicConfigs) -> DeliveryRules {
+    pub fn delivery(
+        &self,
+        group_id: &str,
+        configs: &dyn DynamicConfigs,
+        share_version: i16,
+    ) -> DeliveryRules {
         let group = GroupOverrides::new(group_id, configs);
         DeliveryRules {
             lock_time: millis(self.lock_time.of(group)),
@@ -93,6 +103,8 @@ impl ShareGroupSettings {
                 .text(RESET)
                 .and_then(Reset::parse)
                 .unwrap_or(Reset::Latest),
+            has_dead_letter_topic: share_version >= dead_letters::SHARE_VERSION_MIN
+                && dead_letters::topic_of(group_id, configs).is_some(),
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Validates group configs against the bounds in the broker's configuration. Pure.
 
+use config::dead_letters::{RESERVED_PREFIX, TOPIC_NAME};
 use config::dynamic::ConfigMap;
 use config::layers::Layers;
 use config::share_groups::{RESET, Reset};
@@ -101,6 +102,14 @@ pub(crate) fn check_group(values: &ConfigMap, layers: &Layers) -> Result<(), Api
     {
         return reject(format!(
             "{RESET} must be earliest, latest or by_duration:PnDTnHnMn.nS"
+        ));
+    }
+    if values
+        .get(TOPIC_NAME)
+        .is_some_and(|name| name.trim().starts_with(RESERVED_PREFIX))
+    {
+        return reject(format!(
+            "{TOPIC_NAME}: DLQ topic name must not start with '{RESERVED_PREFIX}'"
         ));
     }
     for bounds in &BOUNDS {

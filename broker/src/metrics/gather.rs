@@ -24,6 +24,7 @@ use crate::partition::Bounds;
 use crate::shard::Shard;
 use crate::shard::long_work::Pieces;
 use crate::shard::stalls::Activity;
+use crate::share::dead_letters::counts::CountsByGroup;
 
 /// Maximum committed offsets copied per shard. Further groups are counted without their offsets.
 const OFFSETS_MAX: usize = 100_000;
@@ -60,6 +61,7 @@ pub(super) struct ShardSnapshot {
     /// High watermarks of partitions that this shard's groups consume and other brokers lead.
     pub(super) remote_high_watermarks: BTreeMap<PartitionId, i64>,
     pub(super) share_lags: Vec<(String, Vec<(PartitionId, i64)>)>,
+    pub(super) dead_letters: CountsByGroup,
     pub(super) software: HashMap<[String; 2], u64>,
     pub(super) replica_lag: i64,
     /// Number of stalled partitions per activity.
@@ -206,6 +208,7 @@ fn snapshot_counters(shard: &Shard) -> ShardSnapshot {
         topics: meters.topics.clone(),
         errors: meters.errors.clone(),
         replica_lag: meters.replica_lags.values().copied().max().unwrap_or(0),
+        dead_letters: shard.shares.dead_letters.counts.borrow().clone(),
         stalled: shard.stalls.counts(),
         copy_lag_bytes: shard.tiering.lag_bytes(shard),
         failed_logs: shard.partitions.failed(),

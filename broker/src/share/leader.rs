@@ -14,6 +14,7 @@ use coordinator::share::state::ShareKey;
 use coordinator::share::window::AcquireLimits;
 use futures_lite::future;
 use metadata::delta::ImageChange;
+use metadata::image::ResourceType;
 use protocol::error_code::ErrorCode;
 use protocol::messages::share_fetch_response::AcquiredRecords;
 use protocol::partition_id::PartitionId;
@@ -236,9 +237,22 @@ async fn visit(
     .await;
 }
 
-/// Wakes the share partitions, so that waiting fetches fail immediately if their partition has a
-/// new leader or is deleted.
+pub(crate) fn delivery_rules(shard: &Shard, group: &str) -> DeliveryRules {
+    let image = shard.image();
+    let settings = &shard.settings.groups.share;
+    settings.delivery(group, &**image, image.feature("share.version"))
+}
+
+/// Applies changed group configs, which matter when a lock expires without a request. Wakes the share
+/// partitions, so that waiting fetches fail immediately if their partition has a new leader or is
+/// deleted.
 pub(crate) fn image_changed(shard: &Shard, change: &ImageChange) {
+    let mut changed = change.configs_changed.iter();
+    if change.features_changed || changed.any(|resource| resource.kind == ResourceType::Group) {
+        for (key, partition) in shard.shares.partitions.borrow().iter() {
+            partition.set_rules(delivery_rules(shard, &key.group));
+        }
+    }
     if !change.partitions_changed.is_empty() || !change.topics_deleted.is_empty() {
         for partition in shard.shares.partitions.borrow().values() {
             partition.notify_changed();

@@ -5,11 +5,13 @@
 //! ```text
 //! session                         on the connection: the partitions that a member fetches from
 //! leader, partition, read_ahead   on the shard that owns the topic partition: locks, in memory
+//! dead_letters                    on the same shard: the producer to the group's dead-letter topic
 //! persister, remote_coordinator   the client of the share coordinator, local or remote
 //! state_topic                     on the shard that owns the key's partition of `__share_group_state`
 //! ```
 //! Acquisitions are never persisted. An acknowledgement is persisted before its response is sent.
 
+pub(crate) mod dead_letters;
 pub(crate) mod leader;
 mod partition;
 pub(crate) mod persister;
@@ -28,6 +30,7 @@ use foldhash::HashMap;
 use crate::coordinator_runtime::Coordinators;
 use crate::replication::peers::IDLE_MAX;
 use crate::shard::budget::Budget;
+use crate::share::dead_letters::DeadLetters;
 use crate::share::partition::SharePartition;
 
 /// The share partitions and share coordinators of one shard.
@@ -38,6 +41,7 @@ pub(crate) struct Shares {
     /// Limits the requests in flight to each remote coordinator; each request uses a connection. A
     /// broker that hangs exhausts only its own budget.
     remote_requests: RefCell<HashMap<i32, Budget>>,
+    pub(crate) dead_letters: DeadLetters,
 }
 
 impl Shares {

@@ -2,7 +2,8 @@
 //! waiting fetches and its state writes. Shell.
 //!
 //! Only one write is in flight at a time. It includes everything that was acknowledged during the
-//! previous write.
+//! previous write. A dead letter is produced after its record is durably in the state ARCHIVING, and
+//! the record is archived after that, so a new leader repeats what the former did not finish.
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -24,6 +25,7 @@ use runtime::{clock, tasks};
 use crate::partition::{Isolation, Partition};
 use crate::shard::Shard;
 use crate::shard::budget::Budget;
+use crate::share::dead_letters::Writer;
 use crate::share::leader::{Delivery, FetchPass};
 use crate::share::persister;
 use crate::share::read_ahead::ReadAhead;
@@ -42,7 +44,7 @@ pub(crate) struct SharePartition {
     state_epoch: Cell<Option<i32>>,
     /// The error with which it was closed. The next fetch creates a new instance.
     closed_with: Cell<Option<ErrorCode>>,
-    /// The group's configuration as of the latest request.
+    /// The group's configuration as of the latest request or config change.
     rules: Cell<DeliveryRules>,
     window: RefCell<Window>,
     /// A single permit that serializes reads of the log.
@@ -55,6 +57,10 @@ pub(crate) struct SharePartition {
     /// The acknowledgements that get their response after the next write.
     unwritten: RefCell<Vec<Sender<ErrorCode>>>,
     is_writing: Cell<bool>,
+    is_writing_dead_letters: Cell<bool>,
+    /// Only its dead letters have kept it open, so the group's offsets may have been altered or
+    /// deleted.
+    may_be_stale: Cell<bool>,
     changed: Event,
     /// Notified when the load has completed or the share partition is closed.
     loaded: Event,
@@ -85,6 +91,8 @@ impl SharePartition {
             waiting_fetches: RefCell::default(),
             unwritten: RefCell::default(),
             is_writing: Cell::default(),
+            is_writing_dead_letters: Cell::default(),
+            may_be_stale: Cell::default(),
             changed: Event::default(),
             loaded: Event::default(),
         });
@@ -116,6 +124,10 @@ impl SharePartition {
             .until(|| self.state_epoch.get().is_some() || self.closed_with.get().is_some())
             .await;
         let _reading = self.reading.acquire(1).await;
+        if self.may_be_stale.get() {
+            Box::pin(self.close_if_stale(shard)).await?;
+            self.may_be_stale.set(false);
+        }
         let mut delivery = Delivery::default();
         for _ in 0..CHUNKS_MAX {
             self.check(shard)?;
@@ -227,6 +239,11 @@ impl SharePartition {
         self.notify_changed();
     }
 
+    pub(crate) fn set_rules(&self, rules: DeliveryRules) {
+        self.rules.set(rules);
+        self.notify_changed();
+    }
+
     pub(crate) fn notify_changed(&self) {
         self.changed.notify();
     }
@@ -271,6 +288,20 @@ impl SharePartition {
         }
     }
 
+    /// Closes the share partition unless the coordinator still has the state that it loaded.
+    ///
+    /// # Errors
+    /// The coordinator is unavailable.
+    async fn close_if_stale(&self, shard: &Rc<Shard>) -> Result<(), ErrorCode> {
+        let leader_epoch = self.leader_epoch;
+        match persister::execute(shard, &self.key, &Operation::Read { leader_epoch }).await {
+            Ok(state) if Some(state.state_epoch) == self.state_epoch.get() => {}
+            Err(error @ ErrorCode::CoordinatorNotAvailable) => return Err(to_client_error(error)),
+            Ok(_) | Err(_) => self.close(shard, ErrorCode::NotLeaderOrFollower),
+        }
+        Ok(())
+    }
+
     async fn run(self: Rc<Self>, shard: Rc<Shard>) {
         if let Err(error) = self.load(&shard).await {
             return self.close(&shard, to_client_error(error));
@@ -287,8 +318,15 @@ impl SharePartition {
             if self.has_unwritten() && !self.is_writing.replace(true) {
                 tasks::spawn(Rc::clone(&self).write_all(Rc::clone(&shard))).detach();
             }
+            let has_dead_letters = self.window.borrow().has_dead_letters();
+            if has_dead_letters && !self.is_writing_dead_letters.replace(true) {
+                tasks::spawn(Rc::clone(&self).write_dead_letters(Rc::clone(&shard))).detach();
+            }
             let lock_ends = self.window.borrow().next_deadline();
-            if lock_ends.is_none() && !self.is_writing.get() && self.sessions.borrow().is_empty() {
+            let is_unused = lock_ends.is_none() && self.sessions.borrow().is_empty();
+            if is_unused && has_dead_letters {
+                self.may_be_stale.set(true);
+            } else if is_unused && !self.is_writing.get() {
                 return self.close(&shard, ErrorCode::NotLeaderOrFollower);
             }
             let deadline = lock_ends
@@ -371,6 +409,44 @@ impl SharePartition {
                 Ok(found.map_or(bounds.high_watermark, |found| found.offset))
             }
         }
+    }
+
+    /// Runs until no dead letters are left, or the share partition is closed.
+    async fn write_dead_letters(self: Rc<Self>, shard: Rc<Shard>) {
+        let mut writer = Writer::new(&shard, &self.key, &self.log);
+        while self.check(&shard).is_ok() {
+            let rules = self.rules.get();
+            let letters = self
+                .window
+                .borrow()
+                .dead_letters(&rules, writer.records_max());
+            if letters.is_empty() || !self.wait_until_written().await {
+                break;
+            }
+            match writer.write(&letters).await {
+                Ok(finished) => {
+                    self.window.borrow_mut().archive(&letters[..finished]);
+                    self.notify_changed();
+                }
+                Err(backoff) => {
+                    tasks::sleep(backoff).await;
+                    if self.may_be_stale.get() {
+                        // An unavailable coordinator is asked again after the next attempt.
+                        let (Ok(()) | Err(_)) = Box::pin(self.close_if_stale(&shard)).await;
+                    }
+                }
+            }
+        }
+        self.is_writing_dead_letters.set(false);
+    }
+
+    /// Waits until all changes so far are durable. Returns false if the share partition is closed
+    /// first.
+    async fn wait_until_written(&self) -> bool {
+        let (sender, written) = async_channel::bounded(1);
+        self.unwritten.borrow_mut().push(sender);
+        self.notify_changed();
+        written.recv().await == Ok(ErrorCode::None)
     }
 
     fn has_unwritten(&self) -> bool {

@@ -6,6 +6,7 @@ mod builder;
 mod compacted;
 mod compression;
 mod control;
+mod copy;
 mod decompressor;
 mod error;
 mod plain;
@@ -29,6 +30,7 @@ pub use compression::{
     Compression, CompressionError, DECOMPRESSED_BYTES_MAX, compress, decompress,
 };
 pub use control::{ControlRecord, ControlType};
+pub use copy::{CopyLimits, KeyAndValue, copy_records};
 pub use error::{BatchError, RecordFault, RecordFaultKind};
 pub use recompress::{StoredForm, recompress};
 pub use record::{Header, Headers, Record, RecordError, RecordIter, records_of};

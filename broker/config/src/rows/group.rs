@@ -29,6 +29,10 @@ String "share.auto.offset.reset" = "latest", ANY, ClusterWide, HONOURED,
     "Initial offset of this share group: latest, earliest, or by_duration:PnDTnHnMn.nS.";
 String "share.isolation.level" = "read_uncommitted", Range::OneOf(&["read_committed", "read_uncommitted"]), ClusterWide, HONOURED,
     "Whether this share group reads only committed transactional records, or all records.";
+String "errors.deadletterqueue.topic.name" = "", ANY, ClusterWide, HONOURED,
+    "Dead-letter topic for the records that this share group rejects or fails to process; empty for none.";
+Bool "errors.deadletterqueue.copy.record.enable" = "false", ANY, ClusterWide, HONOURED,
+    "Copy the key and value of the original record to the dead-letter topic of this share group.";
 Int "streams.session.timeout.ms" = "45000", ONE, ClusterWide, HONOURED,
     "Session timeout of the members of this streams group.";
 Int "streams.heartbeat.interval.ms" = "5000", ONE, ClusterWide, HONOURED,

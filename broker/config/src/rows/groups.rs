@@ -119,6 +119,12 @@ Int "group.share.max.share.sessions" = "2000", ONE, ReadOnly, HONOURED,
     "Maximum number of share sessions.";
 String "group.share.persister.class.name" = "org.apache.kafka.server.share.persister.DefaultStatePersister", ANY, ReadOnly, Treatment::Ignored("the state is always kept in __share_group_state"),
     "Java class that persists share group state.";
+String "group.share.dlq.manager.class.name" = "org.apache.kafka.server.share.dlq.DefaultShareGroupDLQManager", ANY, ReadOnly, Treatment::Ignored("the broker itself writes to dead-letter topics"),
+    "Java class that writes to the dead-letter topics of share groups.";
+Bool "errors.deadletterqueue.auto.create.topics.enable" = "false", ANY, ClusterWide, HONOURED,
+    "Create the dead-letter topic of a share group when it is first needed.";
+String "errors.deadletterqueue.topic.name.prefix" = "dlq.", ANY, ClusterWide, HONOURED,
+    "Required prefix of the names of dead-letter topics; empty allows every name.";
 Int "group.streams.session.timeout.ms" = "45000", ONE, ReadOnly, HONOURED,
     "Session timeout of streams group members.";
 Int "group.streams.min.session.timeout.ms" = "45000", ONE, ReadOnly, HONOURED,

@@ -23,6 +23,8 @@ Int "compression.zstd.level" = "3", Range::Between(-131_072, 22), ClusterWide, H
     "Compression level for zstd.";
 Long "delete.retention.ms" = "86400000", ZERO, ClusterWide, HONOURED,
     "How long tombstones are retained in a compacted log.";
+Bool "errors.deadletterqueue.group.enable" = "false", ANY, ClusterWide, HONOURED,
+    "Whether share groups may use this topic as their dead-letter topic.";
 Long "file.delete.delay.ms" = "60000", ZERO, ClusterWide, HONOURED,
     "Delay before a file that was removed from the log is deleted from disk.";
 Long "flush.messages" = "9223372036854775807", ONE, ClusterWide, FLUSHED_ALREADY,

@@ -8,8 +8,9 @@ use protocol::error_code::ErrorCode;
 pub enum AcknowledgeType {
     Accept,
     Release,
-    /// Also used for a gap: an offset at which the member found no record.
     Reject,
+    /// The member found no record at the offset.
+    Gap,
     /// The member needs more time and renews its acquisition lock.
     Renew,
 }
@@ -39,9 +40,10 @@ pub fn read<'a>(
         };
         for code in types {
             let acknowledge_type = match code {
+                0 => AcknowledgeType::Gap,
                 1 => AcknowledgeType::Accept,
                 2 => AcknowledgeType::Release,
-                0 | 3 => AcknowledgeType::Reject,
+                3 => AcknowledgeType::Reject,
                 4 if may_renew => AcknowledgeType::Renew,
                 _ => return Err(ErrorCode::InvalidRequest),
             };

@@ -11,6 +11,8 @@ use protocol::types::Uuid;
 /// Kafka's ids of the delivery states that are persisted.
 pub(crate) const AVAILABLE: i8 = 0;
 pub(crate) const ACKNOWLEDGED: i8 = 2;
+/// Waits to be written to the dead-letter topic.
+pub(crate) const ARCHIVING: i8 = 3;
 pub(crate) const ARCHIVED: i8 = 4;
 /// The start offset before the first fetch. In an update, it leaves the start offset unchanged.
 pub const NO_OFFSET: i64 = -1;
@@ -78,6 +80,17 @@ pub enum Operation {
     Write(State),
     Delete,
     Summarize,
+}
+
+impl Operation {
+    pub(crate) fn has_negative_epoch(&self) -> bool {
+        match self {
+            Self::Initialize { state_epoch, .. } => *state_epoch < 0,
+            Self::Read { leader_epoch } => *leader_epoch < 0,
+            Self::Write(state) => state.state_epoch < 0 || state.leader_epoch < 0,
+            Self::Delete | Self::Summarize => false,
+        }
+    }
 }
 
 /// Converts state batches between messages, each of which has its own type for the same four

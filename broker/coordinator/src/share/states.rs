@@ -1,6 +1,7 @@
 //! The share coordinator's rules: the states of one partition of `__share_group_state`, as snapshots and updates in Kafka's
 //! format. Pure.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,9 +22,6 @@ use crate::codec::{decode_value, versioned};
 use crate::convert_state_batches;
 use crate::machine::{Decision, EncodedRecord, Machine, Now, Replay, Transaction};
 use crate::share::state::{NO_OFFSET, Operation, ShareKey, State, StateBatch, combine_batches};
-
-/// An epoch in a request that is neither validated nor stored.
-const NO_EPOCH: i32 = -1;
 
 /// The value of a record of `__share_group_state`. `End` is the tombstone.
 #[derive(Clone, Debug, PartialEq)]
@@ -64,20 +62,22 @@ impl ShareStates {
     /// Validates an operation and returns the change to write, if any.
     ///
     /// # Errors
-    /// The state epoch or the leader epoch is fenced, or the state is not initialized.
+    /// The state epoch or the leader epoch is negative or fenced, or the state is not initialized.
     pub fn decide(
         &self,
         key: &ShareKey,
         operation: &Operation,
         wall_ms: i64,
     ) -> Result<Option<Change>, ErrorCode> {
-        let is_older = |given: i32, known: i32| given != NO_EPOCH && given < known;
+        if operation.has_negative_epoch() {
+            return Err(ErrorCode::InvalidRequest);
+        }
         let known = self.states.get(key);
         let (state, updates) = match (operation, known) {
             (Operation::Summarize, _) | (Operation::Delete, None) => return Ok(None),
             (Operation::Delete, _) => return Ok(Some(Change::End)),
             (Operation::Initialize { state_epoch, .. }, Some((state, _)))
-                if is_older(*state_epoch, state.state_epoch) =>
+                if *state_epoch < state.state_epoch =>
             {
                 return Err(ErrorCode::FencedStateEpoch);
             }
@@ -111,20 +111,18 @@ impl ShareStates {
         if let Operation::Read { leader_epoch } | Operation::Write(State { leader_epoch, .. }) =
             operation
         {
-            if is_older(*leader_epoch, state.leader_epoch) {
+            if *leader_epoch < state.leader_epoch {
                 return Err(ErrorCode::FencedLeaderEpoch);
             }
-            update.leader_epoch = state.leader_epoch.max(*leader_epoch);
+            update.leader_epoch = *leader_epoch;
         }
         if let Operation::Write(written) = operation {
-            if is_older(written.state_epoch, state.state_epoch) {
+            if written.state_epoch < state.state_epoch {
                 return Err(ErrorCode::FencedStateEpoch);
             }
             // A delayed write that had timed out must not make finished records available again.
-            if written.start_offset == NO_OFFSET || written.start_offset >= state.start_offset {
-                update.start_offset = state.start_offset.max(written.start_offset);
-                update.delivery_complete_count = written.delivery_complete_count;
-            }
+            update.start_offset = state.start_offset.max(written.start_offset);
+            update.delivery_complete_count = complete_count_after(state, written);
             update.state_batches =
                 convert_state_batches!(written.batches, share_update_value::StateBatch);
         } else if update.leader_epoch == state.leader_epoch {
@@ -192,6 +190,16 @@ impl ShareStates {
             is_divisible: true,
             ..Decision::with(records.collect(), ())
         }
+    }
+}
+
+/// A count is relative to its start offset, and can only grow while that stays the same.
+fn complete_count_after(state: &ShareSnapshotValue, written: &State) -> i32 {
+    let stored = state.delivery_complete_count;
+    match written.start_offset.cmp(&state.start_offset) {
+        Ordering::Less => stored,
+        Ordering::Equal => stored.max(written.delivery_complete_count),
+        Ordering::Greater => written.delivery_complete_count,
     }
 }
 

@@ -13,6 +13,7 @@ use protocol::types::Uuid;
 
 use crate::machine::{Machine as _, Replay};
 use crate::share::acknowledgement::{self, AcknowledgeType};
+use crate::share::dead_letter::Cause;
 use crate::share::state::{Operation, ShareKey, State};
 use crate::share::states::ShareStates;
 use crate::share::window::{AcquireLimits, Holder, Window};
@@ -26,6 +27,11 @@ const RULES: DeliveryRules = DeliveryRules {
     may_renew: true,
     reads_committed: false,
     reset: Reset::Earliest,
+    has_dead_letter_topic: false,
+};
+const WITH_DEAD_LETTERS: DeliveryRules = DeliveryRules {
+    has_dead_letter_topic: true,
+    ..RULES
 };
 
 fn key() -> ShareKey {
@@ -243,6 +249,115 @@ fn former_leaders_and_states_are_fenced_and_a_late_write_moves_nothing_back() {
 }
 
 #[test]
+fn negative_epochs_are_invalid() {
+    let write = |state_epoch, leader_epoch| {
+        Operation::Write(State {
+            state_epoch,
+            leader_epoch,
+            ..State::default()
+        })
+    };
+    let initialize = Operation::Initialize {
+        state_epoch: -1,
+        start_offset: 0,
+    };
+    let read = Operation::Read { leader_epoch: -1 };
+    for operation in [initialize, read, write(-1, 0), write(0, -1)] {
+        let result = execute(&mut initialized(), &operation);
+        assert_eq!(result, Err(ErrorCode::InvalidRequest), "{operation:?}");
+    }
+}
+
+#[test]
+fn the_complete_count_falls_only_when_the_start_offset_rises() {
+    let mut states = initialized();
+    let writes = [(0, 3), (0, 2), (-1, 9), (4, 1), (3, 7), (4, 2)];
+    let counts = writes.map(|(start_offset, delivery_complete_count)| {
+        let write = Operation::Write(State {
+            start_offset,
+            delivery_complete_count,
+            ..State::default()
+        });
+        execute(&mut states, &write).unwrap();
+        states.state(&key()).delivery_complete_count
+    });
+    assert_eq!(counts, [3, 3, 3, 1, 1, 2]);
+}
+
+/// Offsets, delivery counts and causes.
+fn dead_letters(window: &Window) -> Vec<(i64, i16, Cause)> {
+    let letters = window.dead_letters(&WITH_DEAD_LETTERS, usize::MAX);
+    assert_eq!(window.has_dead_letters(), !letters.is_empty());
+    letters
+        .iter()
+        .map(|letter| (letter.offset, letter.delivery_count, letter.cause))
+        .collect()
+}
+
+#[test]
+fn a_dead_letter_holds_the_start_offset_until_it_is_written_by_any_leader() {
+    let (mut window, mut states) = (Window::new(0, &[]), initialized());
+    let now = Duration::ZERO;
+    fetch(&mut window, "a", 5, true, now);
+    let acknowledgements = vec![
+        (0..1, AcknowledgeType::Gap),
+        (1..3, AcknowledgeType::Reject),
+        (3..4, AcknowledgeType::Accept),
+    ];
+    window
+        .acknowledge("a", &acknowledgements, &WITH_DEAD_LETTERS, now)
+        .unwrap();
+    for delivery_count in 2..=RULES.deliveries_max {
+        window.unlock(&WITH_DEAD_LETTERS, |_, _| true);
+        assert_eq!(fetch(&mut window, "a", 1, true, now), [(4, delivery_count)]);
+    }
+    window.unlock(&WITH_DEAD_LETTERS, |_, _| true);
+    let waiting = [
+        (1, 1, Cause::Rejected),
+        (2, 1, Cause::Rejected),
+        (4, 5, Cause::DeliveryLimit),
+    ];
+    assert_eq!(dead_letters(&window), waiting);
+
+    for (written, (start_offset, complete_count)) in
+        [(1, 1), (2, 1), (4, 0)].into_iter().enumerate()
+    {
+        execute(&mut states, &Operation::Write(window.take_changes())).unwrap();
+        let state = states.state(&key());
+        assert_eq!(state.start_offset, start_offset);
+        assert_eq!(state.delivery_complete_count, complete_count);
+        window = Window::new(state.start_offset, &state.batches); // a new leader
+        window.archive_gap(&(0..5)); // retention has deleted the originals
+        assert_eq!(dead_letters(&window), waiting[written..]);
+        assert_eq!(window.next_offset(&RULES), Some(5));
+        window.archive(&window.dead_letters(&RULES, 1));
+    }
+    assert_eq!(dead_letters(&window), []);
+    assert_eq!(window.take_changes().start_offset, 5);
+}
+
+#[test]
+fn a_record_that_is_rejected_at_its_last_delivery_counts_as_rejected() {
+    let mut window = Window::new(0, &[]);
+    let rules = DeliveryRules {
+        deliveries_max: 1,
+        ..WITH_DEAD_LETTERS
+    };
+    fetch(&mut window, "a", 2, true, Duration::ZERO);
+    let acknowledgements = vec![
+        (0..1, AcknowledgeType::Reject),
+        (1..2, AcknowledgeType::Release),
+    ];
+    window
+        .acknowledge("a", &acknowledgements, &rules, Duration::ZERO)
+        .unwrap();
+    assert_eq!(
+        dead_letters(&window),
+        [(0, 1, Cause::Rejected), (1, 1, Cause::DeliveryLimit)]
+    );
+}
+
+#[test]
 fn acknowledgements_become_ranges_or_are_rejected() {
     let read =
         |batches: &[(i64, i64, &[i8])]| acknowledgement::read(batches.iter().copied(), false);
@@ -250,7 +365,8 @@ fn acknowledgements_become_ranges_or_are_rejected() {
         read(&[(0, 4, &[1]), (5, 7, &[1, 0, 3])]),
         Ok(vec![
             (0..6, AcknowledgeType::Accept),
-            (6..8, AcknowledgeType::Reject)
+            (6..7, AcknowledgeType::Gap),
+            (7..8, AcknowledgeType::Reject)
         ])
     );
     for wrong in [

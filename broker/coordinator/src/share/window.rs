@@ -15,7 +15,10 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::share_fetch_response::AcquiredRecords;
 
 use crate::share::acknowledgement::{AcknowledgeType, Acknowledgements};
-use crate::share::state::{ACKNOWLEDGED, ARCHIVED, AVAILABLE, State, StateBatch, combine_batches};
+use crate::share::dead_letter::{Cause, DeadLetter};
+use crate::share::state::{
+    ACKNOWLEDGED, ARCHIVED, ARCHIVING, AVAILABLE, State, StateBatch, combine_batches,
+};
 
 /// The holder of a lock: a member in one of its sessions. The member may acknowledge records from
 /// any of its sessions, but closing a session releases only that session's records.
@@ -29,8 +32,33 @@ pub struct Holder {
 enum RecordState {
     Available,
     Locked(Holder, Duration),
+    /// Waits to be written to the dead-letter topic. The cause is not persisted, so a loaded record
+    /// has none.
+    Archiving(Option<Cause>),
     /// Acknowledged or archived.
     Finished(i8),
+}
+
+impl RecordState {
+    fn undeliverable(cause: Cause, rules: &DeliveryRules) -> Self {
+        if rules.has_dead_letter_topic {
+            Self::Archiving(Some(cause))
+        } else {
+            Self::Finished(ARCHIVED)
+        }
+    }
+
+    fn is_archiving(&self) -> bool {
+        matches!(self, Self::Archiving(_))
+    }
+
+    fn persisted(&self) -> i8 {
+        match self {
+            Self::Available | Self::Locked(..) => AVAILABLE,
+            Self::Archiving(_) => ARCHIVING,
+            Self::Finished(state) => *state,
+        }
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -60,6 +88,8 @@ pub struct Window {
     /// The changes since the last write.
     changes: Vec<StateBatch>,
     is_changed: bool,
+    /// The number of offsets in the state `Archiving`.
+    archiving: i64,
 }
 
 impl Window {
@@ -74,7 +104,9 @@ impl Window {
         for batch in combine_batches(batches, start) {
             let record_state = match batch.delivery_state {
                 ..ACKNOWLEDGED => RecordState::Available,
-                state => RecordState::Finished(state),
+                ACKNOWLEDGED => RecordState::Finished(ACKNOWLEDGED),
+                ARCHIVING => RecordState::Archiving(None),
+                ARCHIVED.. => RecordState::Finished(ARCHIVED),
             };
             window.extend(batch.last_offset + 1);
             window.set(
@@ -183,7 +215,7 @@ impl Window {
             for (offsets, deliveries) in self.find(offsets, |record_state| {
                 *record_state == RecordState::Available
             }) {
-                self.transition(offsets, ARCHIVED, deliveries);
+                self.transition(offsets, RecordState::Finished(ARCHIVED), deliveries);
             }
         }
     }
@@ -203,7 +235,7 @@ impl Window {
     ) -> Result<(), ErrorCode> {
         let is_foreign = |record_state: &RecordState| match record_state {
             RecordState::Locked(holder, _) => *holder.member != *member,
-            RecordState::Available | RecordState::Finished(_) => true,
+            RecordState::Available | RecordState::Archiving(_) | RecordState::Finished(_) => true,
         };
         for (offsets, acknowledge_type) in all {
             if offsets.end > self.end {
@@ -221,8 +253,16 @@ impl Window {
         for (offsets, acknowledge_type) in all {
             for (offsets, deliveries) in self.find(offsets, |_| true) {
                 match acknowledge_type {
-                    AcknowledgeType::Accept => self.transition(offsets, ACKNOWLEDGED, deliveries),
-                    AcknowledgeType::Reject => self.transition(offsets, ARCHIVED, deliveries),
+                    AcknowledgeType::Accept => {
+                        self.transition(offsets, RecordState::Finished(ACKNOWLEDGED), deliveries);
+                    }
+                    AcknowledgeType::Gap => {
+                        self.transition(offsets, RecordState::Finished(ARCHIVED), deliveries);
+                    }
+                    AcknowledgeType::Reject => {
+                        let rejected = RecordState::undeliverable(Cause::Rejected, rules);
+                        self.transition(offsets, rejected, deliveries);
+                    }
                     AcknowledgeType::Release => self.release(offsets, deliveries, rules),
                     AcknowledgeType::Renew => self.renew(offsets, now + rules.lock_time),
                 }
@@ -240,7 +280,7 @@ impl Window {
     ) {
         let should_release = |record_state: &RecordState| match record_state {
             RecordState::Locked(holder, until) => should_release(holder, *until),
-            RecordState::Available | RecordState::Finished(_) => false,
+            RecordState::Available | RecordState::Archiving(_) | RecordState::Finished(_) => false,
         };
         for (offsets, deliveries) in self.find(&(self.start..self.end), should_release) {
             self.release(offsets, deliveries, rules);
@@ -253,9 +293,46 @@ impl Window {
             .values()
             .filter_map(|span| match span.record_state {
                 RecordState::Locked(_, until) => Some(until),
-                RecordState::Available | RecordState::Finished(_) => None,
+                RecordState::Available | RecordState::Archiving(_) | RecordState::Finished(_) => {
+                    None
+                }
             })
             .min()
+    }
+
+    pub fn has_dead_letters(&self) -> bool {
+        self.archiving > 0
+    }
+
+    /// Returns the first records that wait to be written to the dead-letter topic.
+    pub fn dead_letters(&self, rules: &DeliveryRules, count_max: usize) -> Vec<DeadLetter> {
+        let of_spans = self.spans.iter().filter_map(|(first, span)| {
+            let RecordState::Archiving(cause) = span.record_state else {
+                return None;
+            };
+            let likely_cause = if span.deliveries < rules.deliveries_max {
+                Cause::Rejected
+            } else {
+                Cause::DeliveryLimit
+            };
+            Some((*first..span.end).map(move |offset| DeadLetter {
+                offset,
+                delivery_count: span.deliveries,
+                cause: cause.unwrap_or(likely_cause),
+            }))
+        });
+        of_spans.flatten().take(count_max).collect()
+    }
+
+    /// Archives records that [`Self::dead_letters`] has returned.
+    pub fn archive(&mut self, letters: &[DeadLetter]) {
+        for run in letters.chunk_by(|letter, next| letter.offset + 1 == next.offset) {
+            let offsets = run[0].offset..run[run.len() - 1].offset + 1;
+            for (offsets, deliveries) in self.find(&offsets, RecordState::is_archiving) {
+                self.archiving -= offsets.end - offsets.start;
+                self.transition(offsets, RecordState::Finished(ARCHIVED), deliveries);
+            }
+        }
     }
 
     pub fn is_changed(&self) -> bool {
@@ -289,28 +366,23 @@ impl Window {
     }
 
     fn release(&mut self, offsets: Range<i64>, deliveries: i16, rules: &DeliveryRules) {
-        let state = if deliveries < rules.deliveries_max {
-            AVAILABLE
+        let record_state = if deliveries < rules.deliveries_max {
+            RecordState::Available
         } else {
-            ARCHIVED
+            RecordState::undeliverable(Cause::DeliveryLimit, rules)
         };
-        self.transition(offsets, state, deliveries);
+        self.transition(offsets, record_state, deliveries);
     }
 
     /// Applies a state change and queues it for the next write.
-    fn transition(&mut self, offsets: Range<i64>, delivery_state: i8, delivery_count: i16) {
+    fn transition(&mut self, offsets: Range<i64>, record_state: RecordState, delivery_count: i16) {
         self.is_changed = true;
         self.changes.push(StateBatch {
             first_offset: offsets.start,
             last_offset: offsets.end - 1,
-            delivery_state,
+            delivery_state: record_state.persisted(),
             delivery_count,
         });
-        let record_state = if delivery_state == AVAILABLE {
-            RecordState::Available
-        } else {
-            RecordState::Finished(delivery_state)
-        };
         self.set(offsets, record_state, delivery_count);
     }
 
@@ -353,6 +425,9 @@ impl Window {
         record_state: RecordState,
         deliveries: i16,
     ) {
+        if record_state.is_archiving() {
+            self.archiving += end - start;
+        }
         for at in [end, start] {
             if let Some((_, span)) = self.spans.range_mut(..at).next_back()
                 && span.end > at

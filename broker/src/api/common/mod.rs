@@ -1,7 +1,7 @@
 //! What the request handlers share. No file here is an API. Pure and shell; each file says which.
 
 pub(crate) mod authorization;
-pub(super) mod batch_validation;
+pub(crate) mod batch_validation;
 pub(super) mod chunked_response;
 pub(super) mod committed_offsets;
 pub(super) mod error_responses;

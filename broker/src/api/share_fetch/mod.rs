@@ -238,7 +238,7 @@ fn enter(
     Ok(SessionRequest {
         group: Arc::clone(&session.group),
         holder: session.holder.clone(),
-        rules: settings.delivery(&session_key.0, &**shard.image()),
+        rules: leader::delivery_rules(shard, &session_key.0),
         closed: (epoch == FINAL_EPOCH).then(|| session_key.clone()),
     })
 }

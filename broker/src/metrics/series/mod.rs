@@ -1,6 +1,7 @@
 //! Every metric, under the names that dashboards query: Strimzi's and Confluent's for Kafka's JMX, those of `kafka_exporter`,
 //! Redpanda's where Kafka has none, and our own. Pure.
 
+mod dead_letters;
 mod groups;
 mod node;
 mod partitions;
@@ -48,6 +49,7 @@ impl Scrape<'_> {
             stalls::write(self, out);
             tiering::write(self, out);
             groups::write(self, out);
+            dead_letters::write(self, out);
             groups::transactions(self, out);
         }
     }

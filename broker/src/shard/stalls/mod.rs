@@ -34,10 +34,12 @@ pub(crate) enum Activity {
     Recovery,
     /// Compaction keeps tombstones and transaction markers for a replica that is not in the ISR.
     Compaction,
+    /// The leader of a share partition writes to the dead-letter topic.
+    DeadLetter,
 }
 
 impl Activity {
-    pub(crate) const ALL: [Self; 7] = [
+    pub(crate) const ALL: [Self; 8] = [
         Self::Replication,
         Self::IsrChange,
         Self::Coordinator,
@@ -45,6 +47,7 @@ impl Activity {
         Self::Move,
         Self::Recovery,
         Self::Compaction,
+        Self::DeadLetter,
     ];
 
     /// Its name in the log and in the metric.
@@ -57,6 +60,7 @@ impl Activity {
             Self::Move => "directory_move",
             Self::Recovery => "replica_recovery",
             Self::Compaction => "compaction",
+            Self::DeadLetter => "dead_letter",
         }
     }
 }

@@ -128,6 +128,15 @@ impl ShareOrStreamsGroup for ShareGroup {
         }
         self.timers.cancel_all(member_id);
         self.bump_epoch(context);
+        if self.stored.members.is_empty() {
+            // Without a timestamp, the assignment interval does not delay the next member.
+            let assigned = Assigned {
+                assignment_epoch: self.stored.group_epoch(),
+                assignment_timestamp: 0,
+            };
+            self.stored
+                .write(context, ShareRecord::Assigned(Some(assigned)));
+        }
     }
 
     fn loaded(&mut self, context: &OperationContext<'_>) {
