@@ -9,16 +9,15 @@ use protocol::api_key::ApiKey;
 use protocol::error_code::ErrorCode;
 use protocol::messages::api_versions_request::ApiVersionsRequest;
 use protocol::messages::api_versions_response::{
-    ApiVersion, ApiVersionsResponse, FinalizedFeatureKey, SupportedFeatureKey,
+    ApiVersion, ApiVersionsResponse, FinalizedFeatureKey,
 };
+use quorum::link::supported_features;
 
 use crate::api::{Call, CloseReason, Outcome};
 use crate::net::response::Response;
 
 /// A longer client software name or version is not stored.
 const SOFTWARE_BYTES_MAX: usize = 128;
-/// Older clients reject a feature whose minimum level is 0 as malformed.
-const FEATURES_FROM_ZERO_FROM_VERSION: i16 = 4;
 
 pub(crate) fn handle(call: &Call) -> Result<Outcome, CloseReason> {
     let version = call.header.api_version;
@@ -50,7 +49,7 @@ pub(crate) fn handle(call: &Call) -> Result<Outcome, CloseReason> {
     let advertised = call.served().iter().filter(is_advertised);
     Ok(call.respond(&ApiVersionsResponse {
         api_keys: advertised.map(|key| api_version(*key)).collect(),
-        supported_features: supported(&image, shard.settings.node_id, version),
+        supported_features: supported_features(version),
         finalized_features_epoch: image.applied.offset,
         finalized_features: finalized(&image),
         ..Default::default()
@@ -64,24 +63,6 @@ fn api_version(key: ApiKey) -> ApiVersion {
         min_version: versions.min,
         max_version: versions.max,
     }
-}
-
-fn supported(image: &ClusterImage, node_id: i32, version: i16) -> Vec<SupportedFeatureKey> {
-    let from_zero = version >= FEATURES_FROM_ZERO_FROM_VERSION;
-    let features = image
-        .brokers
-        .get(&node_id)
-        .map_or(&[][..], |broker| &broker.features);
-    let visible = features
-        .iter()
-        .filter(|feature| from_zero || feature.min > 0);
-    visible
-        .map(|feature| SupportedFeatureKey {
-            name: feature.name.clone(),
-            min_version: feature.min,
-            max_version: feature.max,
-        })
-        .collect()
 }
 
 fn finalized(image: &ClusterImage) -> Vec<FinalizedFeatureKey> {

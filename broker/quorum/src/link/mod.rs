@@ -59,6 +59,7 @@ use self::lifecycle::LifecycleCommand;
 use self::observer::{MetadataObserver, ReplicaIdentity};
 pub use self::publisher::Publish;
 use self::publisher::Publisher;
+pub use self::registration::supported_features;
 use self::requirements::UnmetRequirement;
 use self::state::LinkState;
 use crate::driver::queue::{ControlQueue, channel};

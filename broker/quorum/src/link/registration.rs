@@ -19,7 +19,7 @@ use crate::format::meta_properties::MetaProperties;
 const FEATURES_FROM_ZERO_FROM_VERSION: i16 = 4;
 
 /// The features of this release, for an `ApiVersions` response of this version.
-pub(super) fn supported_features(api_version: i16) -> Vec<SupportedFeatureKey> {
+pub fn supported_features(api_version: i16) -> Vec<SupportedFeatureKey> {
     let from_zero = api_version >= FEATURES_FROM_ZERO_FROM_VERSION;
     let visible = features::SUPPORTED
         .iter()
