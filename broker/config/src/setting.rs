@@ -306,7 +306,8 @@ fn duration_unit_ms(unit: &str) -> Option<i64> {
     }
 }
 
-fn size_unit(unit: &str) -> Option<i64> {
+/// The bytes of a unit such as `MiB`. Every unit is binary.
+pub fn size_unit(unit: &str) -> Option<i64> {
     match unit.to_ascii_lowercase().as_str() {
         "b" => Some(1),
         "k" | "kb" | "kib" => Some(1 << 10),

@@ -107,6 +107,29 @@ pub(crate) fn join<T: Display>(items: impl IntoIterator<Item = T>, separator: &s
         .join(separator)
 }
 
+/// Lists the first few items of what may be a long list.
+pub(crate) fn some_of<T: Display>(items: impl IntoIterator<Item = T>) -> String {
+    const LISTED_MAX: usize = 5;
+    let mut items = items.into_iter();
+    let listed = join(items.by_ref().take(LISTED_MAX), ", ");
+    match items.count() {
+        0 => listed,
+        more => format!("{listed} and {more} more"),
+    }
+}
+
+/// Formats a size in the largest binary unit that it reaches.
+pub(crate) fn size(bytes: u64) -> String {
+    let units = [("TiB", 40), ("GiB", 30), ("MiB", 20), ("KiB", 10)];
+    match units.into_iter().find(|(_, shift)| bytes >> shift > 0) {
+        Some((unit, shift)) => {
+            let tenths = (u128::from(bytes) * 10) >> shift;
+            format!("{}.{} {unit}", tenths / 10, tenths % 10)
+        }
+        None => format!("{bytes} B"),
+    }
+}
+
 pub(crate) fn or_dash(value: Option<impl Display>) -> String {
     value.map_or_else(|| "-".into(), |value| value.to_string())
 }
@@ -164,6 +187,16 @@ pub(crate) fn columns(head: &[(&str, usize)], rows: &[Vec<String>], gap: &str) -
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn sizes_and_long_lists_are_short() {
+        assert_eq!(
+            [0, 1023, 1536, 5 << 30].map(size),
+            ["0 B", "1023 B", "1.5 KiB", "5.0 GiB"]
+        );
+        assert_eq!(some_of(1..=2), "1, 2");
+        assert_eq!(some_of(1..=7), "1, 2, 3, 4, 5 and 2 more");
+    }
 
     #[test]
     fn brackets_keep_a_list_together() {

@@ -10,6 +10,7 @@ use super::check::{CheckArguments, TuneArguments};
 use super::cluster::arguments::ClusterCommand;
 use super::generate::GenerateCommand;
 use super::log::arguments::LogCommand;
+use super::migrate::arguments::MigrateCommand;
 
 /// The whole command line.
 #[derive(Debug, Parser)]
@@ -51,6 +52,9 @@ pub(crate) enum Command {
     /// Run a local cluster, show cluster status, decommission a node, or recover the quorum
     #[command(subcommand)]
     Cluster(ClusterCommand),
+    /// Check a running Apache Kafka cluster, and move its partitions to Millrace brokers or back
+    #[command(subcommand)]
+    Migrate(MigrateCommand),
     /// Dump, verify and repair log files without a running broker
     #[command(subcommand)]
     Log(LogCommand),

@@ -9,6 +9,7 @@ mod cluster;
 mod generate;
 mod json;
 mod log;
+mod migrate;
 mod preflight;
 mod row;
 mod show;
@@ -71,6 +72,7 @@ pub fn run(start: impl FnOnce(Settings) -> anyhow::Result<()>) -> ExitCode {
         })) => command.run(),
         Some(Command::Config(arguments)) => print_config(&arguments),
         Some(Command::Cluster(command)) => cluster::run(&command),
+        Some(Command::Migrate(command)) => exit_code(migrate::run(&command)),
         Some(Command::Log(command)) => log::run(&command),
         Some(Command::Storage(command)) => storage::run(&command),
     }

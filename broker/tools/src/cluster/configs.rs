@@ -1,6 +1,10 @@
 //! Config requests for topics, brokers and groups, and client quota requests. Shell.
 
+use std::collections::BTreeMap;
+
 use anyhow::{Context as _, Result};
+use host::escape::escaped;
+use protocol::error_code::ErrorCode;
 use protocol::messages::describe_client_quotas_request::{
     ComponentData, DescribeClientQuotasRequest,
 };
@@ -14,6 +18,7 @@ use protocol::messages::list_config_resources_request::ListConfigResourcesReques
 use serde::Deserialize;
 
 use crate::cluster::error::{check, check_with_message};
+use crate::cluster::topics::TOPICS_PER_REQUEST;
 use crate::cluster::{ANY, Cluster};
 use crate::text::number;
 
@@ -97,6 +102,45 @@ impl Cluster {
             .configs
             .sort_by(|one, other| one.name.cmp(&other.name));
         Ok(result.configs)
+    }
+
+    /// The configs that each topic overrides, among `keys` if given. A topic that no longer exists is left out.
+    pub(crate) fn topic_overrides(
+        &mut self,
+        topics: &[&str],
+        keys: Option<&[&str]>,
+    ) -> Result<BTreeMap<String, BTreeMap<String, String>>> {
+        let keys: Option<Vec<String>> =
+            keys.map(|keys| keys.iter().map(|key| (*key).to_owned()).collect());
+        let mut overrides = BTreeMap::new();
+        for topics in topics.chunks(TOPICS_PER_REQUEST) {
+            let resources = topics.iter().map(|topic| DescribeConfigsResource {
+                resource_type: Kind::Topic as i8,
+                resource_name: (*topic).to_owned(),
+                configuration_keys: keys.clone(),
+            });
+            let request = DescribeConfigsRequest {
+                resources: resources.collect(),
+                ..Default::default()
+            };
+            for result in self.call_with_failover(&request)?.results {
+                let topic = result.resource_name;
+                if result.error_code == ErrorCode::UnknownTopicOrPartition.code() {
+                    continue;
+                }
+                check_with_message(result.error_code, result.error_message).with_context(|| {
+                    format!("cannot describe the configs of topic {}", escaped(&topic))
+                })?;
+                let own_source = Kind::Topic.own_source(&topic);
+                let own = result
+                    .configs
+                    .into_iter()
+                    .filter(|config| config.config_source == own_source);
+                let values = own.filter_map(|config| Some((config.name, config.value?)));
+                overrides.insert(topic, values.collect());
+            }
+        }
+        Ok(overrides)
     }
 
     pub fn alter_configs(

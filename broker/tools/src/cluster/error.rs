@@ -26,6 +26,11 @@ pub(crate) fn check_with_message(code: i16, message: Option<String>) -> Result<(
     Err(BrokerError { code, message }.into())
 }
 
+/// Whether a broker responded with an error that a retry will not change.
+pub(crate) fn is_refusal(error: &anyhow::Error) -> bool {
+    BrokerError::code_of(error).is_some_and(|code| !code.is_retriable())
+}
+
 impl BrokerError {
     pub(crate) fn code_of(error: &anyhow::Error) -> Option<ErrorCode> {
         error.downcast_ref::<Self>().map(|refused| refused.code)

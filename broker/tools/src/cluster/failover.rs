@@ -29,13 +29,18 @@ impl Cluster {
         request: &R,
         timeout: Duration,
     ) -> Result<Option<R::Response>> {
-        let outer_deadline = self.deadline.replace(clock::monotonic() + timeout);
-        let response = self.call_with_failover(request);
-        self.deadline = outer_deadline;
-        match response {
+        match self.within(timeout, |cluster| cluster.call_with_failover(request)) {
             Err(error) if error.is::<DeadlineExceeded>() => Ok(None),
             response => response.map(Some),
         }
+    }
+
+    /// Runs `calls`, whose requests fail once `timeout` has passed.
+    pub(crate) fn within<T>(&mut self, timeout: Duration, calls: impl FnOnce(&mut Self) -> T) -> T {
+        let outer_deadline = self.deadline.replace(clock::monotonic() + timeout);
+        let result = calls(self);
+        self.deadline = outer_deadline;
+        result
     }
 
     /// Tries each bootstrap broker once, even after an error that is not retriable.

@@ -27,7 +27,7 @@ use crate::cluster::{ANY, Cluster, TIMEOUT_MS, TopicPartition};
 
 /// Kafka has no topic with a longer name.
 const TOPIC_NAME_BYTES_MAX: usize = 249;
-const TOPICS_PER_REQUEST: usize = 500;
+pub(super) const TOPICS_PER_REQUEST: usize = 500;
 /// The memory of one partition in the topic cache.
 const CACHED_PARTITION_BYTES: usize = 192;
 

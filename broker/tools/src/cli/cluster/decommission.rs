@@ -2,39 +2,31 @@
 //! partitions, removes it from the voters, and unregisters it. Progress is read from the cluster,
 //! so each step can be interrupted and repeated.
 
-use std::collections::BTreeMap;
 use std::io::{self, Write as _};
 use std::time::Duration;
 
 use anyhow::{anyhow, bail};
 use client::ResponseError;
 use protocol::error_code::ErrorCode;
-use protocol::messages::alter_partition_reassignments_request::{
-    AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
-};
 use protocol::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
 use protocol::messages::unregister_broker_request::UnregisterBrokerRequest;
 
 use super::arguments::DecommissionArguments;
 use super::describe::describe_cluster;
-use super::plan::{Move, plan};
+use super::reassign::plan::Goal;
+use super::reassign::{Event, Executor, Outcome, STALL_TIMEOUT};
 use super::state::ClusterState;
+use crate::cli::print_error;
 use crate::cluster::Cluster;
+use crate::text::some_of;
 
-/// Maximum concurrent reassignments. Each one copies a whole partition.
-const REASSIGNMENTS_MAX: usize = 50;
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-const CHANGE_TIMEOUT_MS: i32 = 30_000;
 /// A controller with auto-join enabled rejoins the voters within this time.
 const REJOIN_LIMIT: Duration = Duration::from_secs(5);
 /// How many times such a controller is removed before the command fails.
 const REMOVALS_MAX: u32 = 3;
 /// Attempts per request, to outlast a controller failover or another change in progress.
 const ATTEMPTS_MAX: u32 = 30;
-/// Polls to wait for a target broker, which may still be starting.
-const STUCK_POLLS_MAX: u32 = 3;
-/// Maximum number of partitions listed in an error message.
-const NAMED_MAX: usize = 5;
 
 /// Returns when the node has been removed.
 pub(super) fn run(cluster: &mut Cluster, arguments: &DecommissionArguments) -> anyhow::Result<()> {
@@ -43,7 +35,7 @@ pub(super) fn run(cluster: &mut Cluster, arguments: &DecommissionArguments) -> a
     check(&state, id)?;
     let broker = state.brokers.get(&id);
     let is_running = broker.is_some_and(|broker| !broker.is_fenced);
-    move_partitions(cluster, arguments, state)?;
+    move_partitions(cluster, arguments)?;
     for _ in 0..REMOVALS_MAX {
         let was_voter = remove_voter(cluster, id)?;
         unregister(cluster, id)?;
@@ -86,94 +78,32 @@ fn check(state: &ClusterState, id: i32) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn move_partitions(
-    cluster: &mut Cluster,
-    arguments: &DecommissionArguments,
-    mut state: ClusterState,
-) -> anyhow::Result<()> {
+fn move_partitions(cluster: &mut Cluster, arguments: &DecommissionArguments) -> anyhow::Result<()> {
     let id = arguments.id;
+    let goal = Goal::Drain {
+        broker: id,
+        may_shrink: arguments.allow_fewer_replicas,
+    };
     let mut reported = 0;
-    let mut stuck_polls = 0;
-    loop {
-        let left: Vec<_> = state
-            .partitions
-            .iter()
-            .filter(|partition| partition.replicas.contains(&id))
-            .collect();
-        if left.len() != reported {
-            reported = left.len();
+    let mut report = |event: Event| match event {
+        Event::Progress(progress) if progress.partitions_left != reported => {
+            reported = progress.partitions_left;
             print_progress(&format!("node {id} has {reported} partitions"));
         }
-        if left.is_empty() {
-            return Ok(());
-        }
-        let in_progress = left
-            .iter()
-            .filter(|partition| partition.is_reassigning())
-            .count();
-        let mut next = plan(&state, id, arguments.allow_fewer_replicas);
-        if next.stuck.is_empty() {
-            stuck_polls = 0;
-            next.moves
-                .truncate(REASSIGNMENTS_MAX.saturating_sub(in_progress));
-            reassign(cluster, next.moves)?;
-        } else if stuck_polls < STUCK_POLLS_MAX {
-            stuck_polls += 1;
-        } else {
-            let count = next.stuck.len();
-            let names = &next.stuck[..next.stuck.len().min(NAMED_MAX)];
-            bail!(
-                "{count} partitions have a replica on every unfenced broker ({}): add a broker, or run this command with \
-                 --allow-fewer-replicas",
-                names.join(", ")
-            );
-        }
-        cluster.pause(POLL_INTERVAL);
-        state = describe_cluster(cluster)?;
-    }
-}
-
-fn reassign(cluster: &mut Cluster, moves: Vec<Move>) -> anyhow::Result<()> {
-    let mut topics: BTreeMap<String, Vec<ReassignablePartition>> = BTreeMap::new();
-    for Move {
-        topic,
-        index,
-        replicas,
-    } in moves
-    {
-        topics
-            .entry(topic)
-            .or_default()
-            .push(ReassignablePartition {
-                partition_index: index,
-                replicas: Some(replicas),
-            });
-    }
-    if topics.is_empty() {
-        return Ok(());
-    }
-    let topics = topics.into_iter();
-    let request = AlterPartitionReassignmentsRequest {
-        timeout_ms: CHANGE_TIMEOUT_MS,
-        topics: topics
-            .map(|(name, partitions)| ReassignableTopic { name, partitions })
-            .collect(),
-        ..Default::default()
+        Event::Progress(_) => {}
+        Event::Warning(text) => print_error(&text),
     };
-    let response = cluster.call_with_failover(&request)?;
-    let of_partitions = response.responses.iter().flat_map(|topic| {
-        let partitions = topic.partitions.iter();
-        partitions.map(|partition| (partition.error_code, partition.error_message.clone()))
-    });
-    let results = of_partitions.chain([(response.error_code, response.error_message.clone())]);
-    for (code, message) in results {
-        match ResponseError::check(code) {
-            // The next poll shows whether the reassignment is still needed.
-            Err(refusal) if refusal.is_retriable() => {}
-            _ => check_response(code, message)?,
-        }
+    let executor = Executor::new(goal, None, STALL_TIMEOUT);
+    match executor.run(cluster, &|| false, &mut report)? {
+        Outcome::Complete => Ok(()),
+        Outcome::Interrupted => bail!("interrupted"),
+        Outcome::Blocked(blocked) => bail!(
+            "{} partitions have a replica on every unfenced broker ({}): add a broker, or run this command with \
+             --allow-fewer-replicas",
+            blocked.len(),
+            some_of(blocked.iter().map(|blocked| &blocked.partition))
+        ),
     }
-    Ok(())
 }
 
 /// Removes the node from the voters. Returns whether it was a voter.

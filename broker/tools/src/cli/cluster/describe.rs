@@ -1,26 +1,58 @@
-//! Fetches the state of a cluster: brokers, quorum, reassignments and partitions. Shell.
+//! Fetches the state of a cluster: brokers, quorum, reassignments, partitions and their sizes. Shell.
 
 use std::time::Duration;
 
+use anyhow::Context as _;
 use client::ResponseError;
 use metadata::image::METADATA_TOPIC;
 use protocol::messages::describe_cluster_request::DescribeClusterRequest;
+use protocol::messages::describe_cluster_response::DescribeClusterResponse;
 use protocol::messages::describe_quorum_request::{
     DescribeQuorumRequest, PartitionData, TopicData,
 };
 use protocol::messages::list_partition_reassignments_request::ListPartitionReassignmentsRequest;
+use protocol::messages::list_partition_reassignments_response::ListPartitionReassignmentsResponse;
 use protocol::messages::metadata_request::MetadataRequest;
 
+use super::sizes::Sizes;
 use super::state::{ClusterState, Quorum};
-use crate::cluster::Cluster;
+use crate::cluster::error::{check, is_refusal};
+use crate::cluster::{Cluster, TIMEOUT_MS};
 
 const BROKER_ENDPOINTS: i8 = 1;
 /// Timeout for requests that need the active controller, since there may be none.
 const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(5);
+/// A broker that has stopped responding stays unfenced for a while.
+const BROKER_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Describes what can be known even without an active controller.
+///
 /// # Errors
 /// Fails if no broker responds.
-pub(super) fn describe_cluster(cluster: &mut Cluster) -> anyhow::Result<ClusterState> {
+pub(crate) fn describe_cluster(cluster: &mut Cluster) -> anyhow::Result<ClusterState> {
+    let brokers = describe_brokers(cluster)?;
+    let quorum = describe_quorum(cluster)?;
+    let mut reassignments = None;
+    if quorum.is_some() {
+        reassignments = cluster.call_with_timeout(&all_reassignments(), CONTROLLER_TIMEOUT)?;
+    }
+    let state = describe_partitions(cluster, &brokers, &reassignments.unwrap_or_default())?;
+    Ok(ClusterState { quorum, ..state })
+}
+
+/// Describes brokers and partitions, without the quorum.
+///
+/// # Errors
+/// Also fails if the reassignments are unknown, because a partition that is being reassigned would seem to have a
+/// higher replication factor.
+pub(crate) fn describe_assignments(cluster: &mut Cluster) -> anyhow::Result<ClusterState> {
+    let brokers = describe_brokers(cluster)?;
+    let reassignments = cluster.call_with_failover(&all_reassignments())?;
+    check(reassignments.error_code).context("cannot list the reassignments")?;
+    describe_partitions(cluster, &brokers, &reassignments)
+}
+
+fn describe_brokers(cluster: &mut Cluster) -> anyhow::Result<DescribeClusterResponse> {
     let request = DescribeClusterRequest {
         endpoint_type: BROKER_ENDPOINTS,
         include_fenced_brokers: true,
@@ -28,26 +60,50 @@ pub(super) fn describe_cluster(cluster: &mut Cluster) -> anyhow::Result<ClusterS
     };
     let described = cluster.call_with_failover(&request)?;
     ResponseError::check(described.error_code)?;
-    let quorum = describe_quorum(cluster)?;
-    let mut reassignments = None;
-    if quorum.is_some() {
-        let request = ListPartitionReassignmentsRequest {
-            topics: None,
-            ..Default::default()
-        };
-        reassignments = cluster.call_with_timeout(&request, CONTROLLER_TIMEOUT)?;
+    Ok(described)
+}
+
+fn all_reassignments() -> ListPartitionReassignmentsRequest {
+    ListPartitionReassignmentsRequest {
+        topics: None,
+        timeout_ms: TIMEOUT_MS,
     }
-    // Metadata is fetched after the reassignments, so that one that completes in between appears as
-    // completed.
+}
+
+/// Metadata is fetched after the reassignments, so that one that completes in between appears as completed.
+fn describe_partitions(
+    cluster: &mut Cluster,
+    brokers: &DescribeClusterResponse,
+    reassignments: &ListPartitionReassignmentsResponse,
+) -> anyhow::Result<ClusterState> {
     let all_topics = MetadataRequest {
         topics: None,
         ..Default::default()
     };
     let metadata = cluster.call_with_failover(&all_topics)?;
-    Ok(ClusterState {
-        quorum,
-        ..ClusterState::new(&described, &metadata, &reassignments.unwrap_or_default())
-    })
+    Ok(ClusterState::new(brokers, &metadata, reassignments))
+}
+
+/// Asks every available broker for the sizes of its replicas. One that does not respond is left out.
+///
+/// # Errors
+/// A broker refuses the request.
+pub(crate) fn describe_sizes(cluster: &mut Cluster, state: &ClusterState) -> anyhow::Result<Sizes> {
+    let mut sizes = Sizes::default();
+    // A broker may have returned with another address.
+    cluster.brokers()?;
+    for broker in state.available_brokers() {
+        match cluster.within(BROKER_TIMEOUT, |cluster| cluster.log_dirs(broker)) {
+            Ok(directories) => sizes.add(broker, directories),
+            Err(error) if is_refusal(&error) => {
+                return Err(error.context(format!(
+                    "cannot describe the log directories of broker {broker}"
+                )));
+            }
+            Err(_) => {}
+        }
+    }
+    Ok(sizes)
 }
 
 /// Returns `None` if the quorum has no leader.

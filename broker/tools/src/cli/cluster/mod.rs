@@ -3,12 +3,13 @@
 
 pub(crate) mod arguments;
 mod decommission;
-mod describe;
+pub(super) mod describe;
 mod local_node;
-mod plan;
 mod prepare;
+pub(super) mod reassign;
 mod recover_quorum;
-mod state;
+pub(super) mod sizes;
+pub(super) mod state;
 mod status;
 mod up;
 
@@ -18,7 +19,8 @@ use std::time::Duration;
 use anyhow::Context as _;
 use client::Security;
 use config::address::RawAddress;
-use config::client_properties::{read_properties, to_layers};
+use config::client_properties::{complete, read_properties, to_layers};
+use config::load::process_environment;
 use security::outbound;
 
 use self::arguments::{ClusterArguments, ClusterCommand};
@@ -42,9 +44,10 @@ pub(super) fn run(command: &ClusterCommand) -> ExitCode {
     super::exit_code(done)
 }
 
-fn open(arguments: &ClusterArguments) -> anyhow::Result<Cluster> {
+pub(super) fn open(arguments: &ClusterArguments) -> anyhow::Result<Cluster> {
     let file = arguments.command_config.as_deref();
     let properties = file.map(read_properties).transpose()?.unwrap_or_default();
+    let properties = complete(properties, &process_environment())?;
     let security = outbound::of_tool(&to_layers(&properties))?;
     new_client(&arguments.bootstrap_server, security)
 }

@@ -1,6 +1,6 @@
 //! The state of a cluster as its brokers describe it: nodes, quorum and replica assignments. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use config::listeners::HostPort;
 use protocol::messages::describe_cluster_response::DescribeClusterResponse;
@@ -9,43 +9,45 @@ use protocol::messages::list_partition_reassignments_response::ListPartitionReas
 use protocol::messages::metadata_response::MetadataResponse;
 use protocol::types::Uuid;
 
+use crate::cluster::TopicPartition;
+
 /// A replica that has not fetched for this long is not following. A voter fetches at least twice
 /// per second.
 const FETCH_AGE_MAX_MS: i64 = 10_000;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Broker {
-    pub(super) address: String,
-    pub(super) rack: Option<String>,
-    pub(super) is_fenced: bool,
+pub(crate) struct Broker {
+    pub(crate) address: String,
+    pub(crate) rack: Option<String>,
+    pub(crate) is_fenced: bool,
 }
 
 /// A voter or observer of the metadata log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Controller {
-    pub(super) id: i32,
-    pub(super) directory_id: Uuid,
-    pub(super) is_voter: bool,
+pub(crate) struct Controller {
+    pub(crate) id: i32,
+    pub(crate) directory_id: Uuid,
+    pub(crate) is_voter: bool,
     /// Lag behind the leader in records, or `None` if the node has never fetched.
-    pub(super) lag: Option<i64>,
-    pub(super) last_fetch_age_ms: Option<i64>,
+    pub(crate) lag: Option<i64>,
+    pub(crate) last_fetch_age_ms: Option<i64>,
 }
 
 impl Controller {
-    pub(super) fn is_fetching(&self) -> bool {
+    pub(crate) fn is_fetching(&self) -> bool {
         self.last_fetch_age_ms
             .is_some_and(|silent| silent <= FETCH_AGE_MAX_MS)
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Quorum {
-    pub(super) leader: i32,
-    pub(super) controllers: Vec<Controller>,
+pub(crate) struct Quorum {
+    pub(crate) leader: i32,
+    pub(crate) controllers: Vec<Controller>,
 }
 
 impl Quorum {
-    pub(super) fn new(described: &PartitionData) -> Self {
+    pub(crate) fn new(described: &PartitionData) -> Self {
         let voters = described
             .current_voters
             .iter()
@@ -76,7 +78,7 @@ impl Quorum {
         }
     }
 
-    pub(super) fn voter(&self, id: i32) -> Option<&Controller> {
+    pub(crate) fn voter(&self, id: i32) -> Option<&Controller> {
         let mut voters = self
             .controllers
             .iter()
@@ -86,44 +88,54 @@ impl Quorum {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Partition {
-    pub(super) topic: String,
-    pub(super) index: i32,
-    pub(super) leader: Option<i32>,
-    pub(super) replicas: Vec<i32>,
-    pub(super) isr: Vec<i32>,
+pub(crate) struct Partition {
+    pub(crate) topic: String,
+    pub(crate) index: i32,
+    pub(crate) leader: Option<i32>,
+    pub(crate) replicas: Vec<i32>,
+    pub(crate) isr: Vec<i32>,
     /// The replicas that a reassignment is adding; `removing` has those that it is removing.
-    pub(super) adding: Vec<i32>,
-    pub(super) removing: Vec<i32>,
+    pub(crate) adding: Vec<i32>,
+    pub(crate) removing: Vec<i32>,
 }
 
 impl Partition {
-    pub(super) fn name(&self) -> String {
+    pub(crate) fn name(&self) -> String {
         format!("{}-{}", self.topic, self.index)
     }
 
-    pub(super) fn is_reassigning(&self) -> bool {
+    pub(crate) fn id(&self) -> TopicPartition {
+        (self.topic.clone(), self.index)
+    }
+
+    /// The replicas that the partition has once its reassignment, if any, is complete.
+    pub(crate) fn target_replicas(&self) -> impl Iterator<Item = i32> {
+        let replicas = self.replicas.iter().copied();
+        replicas.filter(|id| !self.removing.contains(id))
+    }
+
+    pub(crate) fn is_reassigning(&self) -> bool {
         !self.adding.is_empty() || !self.removing.is_empty()
     }
 
     /// Whether a replica is outside the ISR, ignoring those that a reassignment is adding.
-    pub(super) fn is_under_replicated(&self) -> bool {
+    pub(crate) fn is_under_replicated(&self) -> bool {
         let mut settled = self.replicas.iter().filter(|id| !self.adding.contains(id));
         settled.any(|id| !self.isr.contains(id))
     }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct ClusterState {
-    pub(super) cluster_id: String,
-    pub(super) brokers: BTreeMap<i32, Broker>,
+pub(crate) struct ClusterState {
+    pub(crate) cluster_id: String,
+    pub(crate) brokers: BTreeMap<i32, Broker>,
     /// `None` if the quorum has no leader.
-    pub(super) quorum: Option<Quorum>,
-    pub(super) partitions: Vec<Partition>,
+    pub(crate) quorum: Option<Quorum>,
+    pub(crate) partitions: Vec<Partition>,
 }
 
 impl ClusterState {
-    pub(super) fn new(
+    pub(crate) fn new(
         cluster: &DescribeClusterResponse,
         metadata: &MetadataResponse,
         moving: &ListPartitionReassignmentsResponse,
@@ -153,7 +165,12 @@ impl ClusterState {
                     topic: name.to_owned(),
                     index,
                     leader: Some(partition.leader_id).filter(|leader| *leader >= 0),
-                    replicas: partition.replica_nodes.clone(),
+                    // The controller lists the reassignments, and a broker's metadata may be older.
+                    replicas: moving
+                        .map_or(&partition.replica_nodes, |reassignment| {
+                            &reassignment.replicas
+                        })
+                        .clone(),
                     isr: partition.isr_nodes.clone(),
                     adding: moving
                         .map(|reassignment| reassignment.adding_replicas.clone())
@@ -173,9 +190,47 @@ impl ClusterState {
         }
     }
 
+    /// Whether a broker is registered and unfenced. Before Kafka 4.0, fenced brokers are not listed.
+    pub(crate) fn is_available(&self, id: i32) -> bool {
+        self.brokers
+            .get(&id)
+            .is_some_and(|broker| !broker.is_fenced)
+    }
+
+    pub(crate) fn available_brokers(&self) -> impl Iterator<Item = i32> {
+        self.brokers
+            .keys()
+            .copied()
+            .filter(|id| self.is_available(*id))
+    }
+
+    /// The brokers that have replicas and are not available.
+    pub(crate) fn unavailable_brokers(&self) -> BTreeSet<i32> {
+        let replicas = self
+            .partitions
+            .iter()
+            .flat_map(|partition| &partition.replicas);
+        replicas
+            .copied()
+            .filter(|id| !self.is_available(*id))
+            .collect()
+    }
+
+    pub(crate) fn rack_of(&self, id: i32) -> Option<&str> {
+        self.brokers.get(&id)?.rack.as_deref()
+    }
+
+    /// The topic names, in order.
+    pub(crate) fn topics(&self) -> impl Iterator<Item = &str> {
+        let topics = self
+            .partitions
+            .chunk_by(|one, other| one.topic == other.topic);
+        topics.map(|partitions| partitions[0].topic.as_str())
+    }
+
     /// Whether all voters follow, no broker is fenced, and no partition is offline or
     /// under-replicated.
-    pub(super) fn is_healthy(&self) -> bool {
+    pub(crate) fn is_healthy(&self) -> bool {
         let follow = |quorum: &Quorum| {
             let mut voters = quorum
                 .controllers
@@ -188,6 +243,31 @@ impl ClusterState {
             && self.brokers.values().all(|broker| !broker.is_fenced)
             && partitions
                 .all(|partition| partition.leader.is_some() && !partition.is_under_replicated())
+    }
+}
+
+#[cfg(test)]
+impl ClusterState {
+    /// Brokers with ids from 1 in these racks, and a topic `t` whose partitions have these replicas.
+    pub(crate) fn example(racks: &[Option<&str>], replicas: &[&[i32]]) -> Self {
+        let broker = |rack: &Option<&str>| Broker {
+            address: String::new(),
+            rack: rack.map(str::to_owned),
+            is_fenced: false,
+        };
+        let partition = |(index, replicas): (i32, &&[i32])| Partition {
+            topic: String::from("t"),
+            index,
+            leader: replicas.first().copied(),
+            replicas: replicas.to_vec(),
+            isr: replicas.to_vec(),
+            ..Partition::default()
+        };
+        Self {
+            brokers: (1..).zip(racks.iter().map(broker)).collect(),
+            partitions: (0..).zip(replicas).map(partition).collect(),
+            ..Self::default()
+        }
     }
 }
 

@@ -1,0 +1,169 @@
+//! Keeps the replication throttles in step with the running reassignments. Shell.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{Context as _, Result};
+use config::layers::Source;
+use host::escape::escaped;
+use protocol::error_code::ErrorCode;
+
+use super::Event;
+use super::plan::Move;
+use super::throttle_values::{
+    self, Entries, RATES, REPLICAS, is_own, own_entries, rate_value, with_entries,
+};
+use crate::cli::cluster::state::ClusterState;
+use crate::cluster::Cluster;
+use crate::cluster::configs::{Change, Kind};
+use crate::cluster::error::{BrokerError, is_refusal};
+
+#[derive(Debug)]
+pub(crate) struct Throttle {
+    /// Bytes per second for each broker and direction. With `None`, throttles are only removed.
+    rate: Option<u64>,
+    /// The own entries that each topic has, or `None` before the topics were read.
+    topics: Option<BTreeMap<String, Entries>>,
+    /// The rate that was applied to each broker. A broker that is not listed may have one from an earlier run.
+    brokers: BTreeMap<i32, Option<u64>>,
+    /// The brokers whose own rates have been reported.
+    reported: BTreeSet<i32>,
+}
+
+impl Throttle {
+    pub(crate) fn new(rate: Option<u64>) -> Self {
+        Self {
+            rate,
+            topics: None,
+            brokers: BTreeMap::new(),
+            reported: BTreeSet::new(),
+        }
+    }
+
+    /// Throttles exactly these reassignments. Without any, it removes all that this or an earlier run has set.
+    pub(super) fn apply(
+        &mut self,
+        cluster: &mut Cluster,
+        state: &ClusterState,
+        moves: &[Move<'_>],
+        report: &mut dyn FnMut(Event),
+    ) -> Result<()> {
+        let rate = self.rate.filter(|_| !moves.is_empty());
+        let wanted = rate
+            .map(|_| throttle_values::entries(moves))
+            .unwrap_or_default();
+        self.apply_to_topics(cluster, state, &wanted)?;
+        for broker in state.available_brokers() {
+            if self.brokers.get(&broker) != Some(&rate) {
+                self.apply_to_broker(cluster, broker, rate, report)
+                    .with_context(|| format!("cannot change the throttle of broker {broker}"))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The brokers that still have a rate, because they were not available when it was to be removed.
+    pub(super) fn brokers_with_rate(&self) -> Vec<i32> {
+        self.brokers
+            .iter()
+            .filter_map(|(broker, rate)| rate.map(|_| *broker))
+            .collect()
+    }
+
+    fn apply_to_topics(
+        &mut self,
+        cluster: &mut Cluster,
+        state: &ClusterState,
+        wanted: &BTreeMap<String, Entries>,
+    ) -> Result<()> {
+        let applied = match &mut self.topics {
+            Some(applied) => applied,
+            unread => unread.insert(read_own_entries(cluster, state)?),
+        };
+        let mut changed: BTreeSet<String> = applied.keys().chain(wanted.keys()).cloned().collect();
+        changed.retain(|topic| applied.get(topic) != wanted.get(topic));
+        let names: Vec<&str> = changed.iter().map(String::as_str).collect();
+        for (topic, lists) in cluster.topic_overrides(&names, Some(&REPLICAS))? {
+            // A request that times out may still take effect. Empty entries differ from all that can be wanted.
+            applied.insert(topic.clone(), Entries::default());
+            let own = wanted.get(&topic).cloned().unwrap_or_default();
+            let changes = REPLICAS.iter().zip(&own).map(|(name, own)| {
+                let list = lists.get(*name).map_or("", String::as_str);
+                ((*name).to_owned(), with_entries(list, own))
+            });
+            let altered = cluster.alter_configs(Kind::Topic, &topic, changes);
+            match altered {
+                Err(error)
+                    if BrokerError::code_of(&error) == Some(ErrorCode::UnknownTopicOrPartition) => {
+                }
+                altered => altered.with_context(|| {
+                    format!("cannot change the throttle of topic {}", escaped(&topic))
+                })?,
+            }
+            applied.insert(topic, own);
+        }
+        applied.retain(|topic, _| wanted.contains_key(topic));
+        Ok(())
+    }
+
+    /// A rate that the operator has set, for this broker or for all, is left as it is.
+    fn apply_to_broker(
+        &mut self,
+        cluster: &mut Cluster,
+        broker: i32,
+        rate: Option<u64>,
+        report: &mut dyn FnMut(Event),
+    ) -> Result<()> {
+        let resource = broker.to_string();
+        let configs = cluster.configs(Kind::Broker, &resource)?;
+        let had_rate = self.brokers.get(&broker).is_some_and(Option::is_some);
+        let mut changes: Vec<Change> = Vec::new();
+        let mut kept = Vec::new();
+        for name in RATES {
+            // Only a synonym has the value as it was written.
+            let synonyms = configs.iter().filter(|config| config.name == name);
+            let mut synonyms = synonyms.flat_map(|config| &config.synonyms);
+            let configured = synonyms.find(|synonym| synonym.source != Source::Default.wire_code());
+            match configured.and_then(|synonym| synonym.value.as_deref()) {
+                Some(value) if !is_own(value) => kept.push(format!("{name}={}", escaped(value))),
+                None if rate.is_none() && !had_rate => {}
+                Some(_) | None => changes.push((name.to_owned(), rate.map(rate_value))),
+            }
+        }
+        if rate.is_some() && !kept.is_empty() && self.reported.insert(broker) {
+            let kept = kept.join(" and ");
+            report(Event::Warning(format!(
+                "broker {broker} keeps its {kept}, which applies instead of --throttle"
+            )));
+        }
+        if !changes.is_empty() {
+            let altered = cluster.alter_configs(Kind::Broker, &resource, changes);
+            if altered.as_ref().is_err_and(|error| !is_refusal(error)) {
+                // It may still take effect, so the broker's state is unknown.
+                self.brokers.remove(&broker);
+            }
+            altered?;
+        }
+        self.brokers.insert(broker, rate);
+        Ok(())
+    }
+}
+
+fn read_own_entries(
+    cluster: &mut Cluster,
+    state: &ClusterState,
+) -> Result<BTreeMap<String, Entries>> {
+    let names: Vec<&str> = state.topics().collect();
+    let mut topics = BTreeMap::new();
+    for (topic, lists) in cluster.topic_overrides(&names, Some(&REPLICAS))? {
+        let own = REPLICAS.map(|name| {
+            lists
+                .get(name)
+                .map(|list| own_entries(list))
+                .unwrap_or_default()
+        });
+        if own != Entries::default() {
+            topics.insert(topic, own);
+        }
+    }
+    Ok(topics)
+}

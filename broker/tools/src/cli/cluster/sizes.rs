@@ -1,0 +1,75 @@
+//! The sizes of replicas and the free disk space, as `DescribeLogDirs` reports them. Pure.
+
+use std::collections::BTreeMap;
+
+use protocol::messages::describe_log_dirs_response::DescribeLogDirsResult;
+
+use super::state::Partition;
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Sizes {
+    /// Bytes by topic, and then by partition index and broker.
+    replicas: BTreeMap<String, BTreeMap<(i32, i32), u64>>,
+    /// The free bytes of each broker that reports them.
+    usable: BTreeMap<i32, u64>,
+}
+
+impl Sizes {
+    pub(crate) fn add(&mut self, broker: i32, directories: Vec<DescribeLogDirsResult>) {
+        for directory in directories {
+            if let Ok(usable) = u64::try_from(directory.usable_bytes) {
+                let total = self.usable.entry(broker).or_default();
+                *total = total.saturating_add(usable);
+            }
+            for topic in directory.topics {
+                let replicas = self.replicas.entry(topic.name).or_default();
+                // A future replica is a second copy that moves between two directories.
+                for replica in topic
+                    .partitions
+                    .iter()
+                    .filter(|replica| !replica.is_future_key)
+                {
+                    let bytes = u64::try_from(replica.partition_size).unwrap_or(0);
+                    replicas.insert((replica.partition_index, broker), bytes);
+                }
+            }
+        }
+    }
+
+    /// The size of one replica; 0 if the broker has not reported it.
+    pub(crate) fn of_replica(&self, partition: &Partition, broker: i32) -> u64 {
+        let replicas = self.replicas.get(&partition.topic);
+        let bytes = replicas.and_then(|replicas| replicas.get(&(partition.index, broker)));
+        bytes.copied().unwrap_or(0)
+    }
+
+    /// The size of the largest replica, which is about what a new one must copy.
+    pub(crate) fn of_partition(&self, partition: &Partition) -> u64 {
+        let replicas = partition.replicas.iter();
+        let sizes = replicas.map(|broker| self.of_replica(partition, *broker));
+        sizes.max().unwrap_or(0)
+    }
+
+    pub(crate) fn usable(&self, broker: i32) -> Option<u64> {
+        self.usable.get(&broker).copied()
+    }
+
+    /// The topics of which any broker has a replica.
+    pub(crate) fn topics(&self) -> impl Iterator<Item = &str> {
+        self.replicas.keys().map(String::as_str)
+    }
+}
+
+#[cfg(test)]
+impl Sizes {
+    /// The replicas of a topic `t` as partition index, broker and bytes; and free bytes by broker.
+    pub(crate) fn example(replicas: &[(i32, i32, u64)], usable: &[(i32, u64)]) -> Self {
+        let replicas = replicas
+            .iter()
+            .map(|&(index, broker, bytes)| ((index, broker), bytes));
+        Self {
+            replicas: BTreeMap::from([(String::from("t"), replicas.collect())]),
+            usable: usable.iter().copied().collect(),
+        }
+    }
+}
