@@ -1,5 +1,5 @@
-//! The Produce API: parses requests (versions 3 to 13) without copying records, and encodes
-//! responses (versions 0 to 13). Pure.
+//! The Produce API: parses requests without copying records, and encodes responses, in versions 0 to
+//! 13. Pure.
 //!
 //! The request keeps the received body, and each partition stores only the range of its records, so
 //! a request with many partitions is cheap.
@@ -13,9 +13,11 @@ use crate::codec::{DecodeError, Reader, Writer};
 use crate::error_code::ErrorCode;
 use crate::records::{BatchError, RecordFault};
 
+/// The first version with record batches and transactions. Older ones carry message sets.
+pub(crate) const RECORD_BATCHES_SINCE: i16 = 3;
 const FLEXIBLE_SINCE: i16 = 9;
 const TOPIC_ID_SINCE: i16 = 13;
-const VERSIONS: std::ops::RangeInclusive<i16> = 3..=13;
+const VERSIONS: std::ops::RangeInclusive<i16> = 0..=13;
 
 /// A Produce request. Topics and partitions are in the order in which they were sent.
 #[derive(Debug, Clone)]
@@ -70,7 +72,11 @@ impl ProduceRequest {
         }
         let flexible = version >= FLEXIBLE_SINCE;
         let mut reader = Reader::new(body.clone());
-        let transactional_id = reader.flex_nullable_string(flexible)?;
+        let transactional_id = if version >= RECORD_BATCHES_SINCE {
+            reader.flex_nullable_string(flexible)?
+        } else {
+            None
+        };
         let acks = reader.i16()?;
         let timeout_ms = reader.i32()?;
         let form = TopicsForm {
@@ -148,10 +154,7 @@ impl ProduceRequest {
         node_endpoints: &[NodeEndpoint],
         throttle_time_ms: i32,
     ) {
-        assert!(
-            (0..=*VERSIONS.end()).contains(&version),
-            "version {version}"
-        );
+        assert!(VERSIONS.contains(&version), "version {version}");
         assert_eq!(
             outcomes.len(),
             self.partitions.len(),
@@ -241,10 +244,18 @@ impl ProduceOutcome {
         }
     }
 
+    /// Producers of message sets do not know `KAFKA_STORAGE_ERROR`, and would not retry.
+    fn error_code_in(&self, version: i16) -> ErrorCode {
+        if version < RECORD_BATCHES_SINCE && self.error_code == ErrorCode::KafkaStorageError {
+            return ErrorCode::NotLeaderOrFollower;
+        }
+        self.error_code
+    }
+
     fn write(&self, writer: &mut Writer, version: i16, partition: i32) {
         let flexible = version >= FLEXIBLE_SINCE;
         writer.i32(partition);
-        writer.i16(self.error_code.code());
+        writer.i16(self.error_code_in(version).code());
         writer.i64(self.base_offset);
         if version >= 2 {
             writer.i64(self.log_append_time_ms);

@@ -1,23 +1,26 @@
-//! Corrupt and random bytes for everything that reads batches, Produce and Fetch: no panic, and
-//! no more memory than the bytes received justify. Seeded; `MILLRACE_FUZZ_SECONDS` sets how long.
+//! Corrupt and random bytes for everything that reads batches, message sets, Produce and Fetch: no
+//! panic, and no more memory than the bytes received justify. Seeded; `MILLRACE_FUZZ_SECONDS` sets how long.
 //! One test only: the allocator counts for the whole process.
 
 #![expect(clippy::unwrap_used, reason = "a test fails by a panic")]
 #![expect(unsafe_code, reason = "counting needs an allocator of our own")]
+
+mod message_encoder;
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use message_encoder::{Entry, framed};
 use protocol::codec::{Message, Writer};
 use protocol::fetch::FetchRequest;
 use protocol::messages::{fetch_request, produce_request};
 use protocol::produce::{ProduceOutcome, ProduceRequest};
 use protocol::records::{
     BatchBuilder, BatchHeader, BatchIter, BatchOptions, Compression, ControlRecord, ProduceRules,
-    RecordIter, decompress, first_at_or_after, max_timestamp_record, records_of, set_max_timestamp,
-    validate_produced,
+    RecordIter, ReplicaRules, check_crc, convert_produced, convert_replicated, decompress,
+    first_at_or_after, max_timestamp_record, records_of, set_max_timestamp, validate_produced,
 };
 use protocol::types::Uuid;
 
@@ -181,6 +184,102 @@ fn fuzz_codec(dice: &mut Dice) {
     }
 }
 
+/// Entries, some of them wrappers. Corruption inside an entry gets a right CRC, and so reaches the deeper
+/// checks.
+fn message_set(dice: &mut Dice, magic: u8, depth: usize) -> Vec<u8> {
+    let mut set = Vec::new();
+    let mut offset = 0;
+    for _ in 0..=dice.below(3) {
+        offset += i64::from(dice.byte() % 16);
+        let value = vec![dice.byte(); dice.below(200)];
+        let entry = Entry {
+            offset,
+            magic: magic ^ u8::from(dice.below(32) == 0),
+            attributes: dice.byte() & 0b1000,
+            timestamp: 1_000,
+            key: Some(b"key"),
+            value: Some(&value),
+        };
+        let mut bytes = if dice.below(2 + 30 * depth) == 0 {
+            let codec = Compression::ALL[1 + dice.below(4)];
+            entry.wrap(codec, &message_set(dice, magic, depth + 1))
+        } else {
+            entry.encode()
+        };
+        if dice.below(6) == 0 {
+            let mut body = bytes.split_off(16);
+            dice.corrupt(&mut body);
+            bytes = framed(offset, &body);
+        }
+        set.extend(bytes);
+    }
+    if dice.below(4) == 0 {
+        dice.corrupt(&mut set);
+    }
+    set
+}
+
+/// Whatever is converted is a well-formed batch.
+fn convert_message_set(set: &[u8]) {
+    let rules = ProduceRules {
+        decompressed_bytes_max: CAP,
+        ..ProduceRules::default()
+    };
+    let replica = ReplicaRules {
+        from_offset: 3,
+        leader_epoch: 0,
+        batch_bytes_max: CAP,
+    };
+    let produced = convert_produced(set, &rules, None, None);
+    let replicated = convert_replicated(set, replica).map(|converted| converted.batches);
+    for batches in [produced, replicated].into_iter().flatten() {
+        let mut walk = BatchIter::new(&batches);
+        for (_, header, batch) in &mut walk {
+            check_crc(batch, &header).unwrap();
+            let payload = records_of(batch, &header, CAP).unwrap();
+            let records = RecordIter::new(&payload).map(|record| record.unwrap().offset_delta);
+            let deltas: Vec<i32> = records.collect();
+            assert_eq!(Ok(deltas.len()), usize::try_from(header.records_count));
+            assert!(deltas[0] == 0 && deltas.is_sorted_by(|a, b| a < b));
+            assert!(header.base_offset >= 0 && deltas.last() <= Some(&header.last_offset_delta));
+        }
+        assert_eq!(walk.position(), batches.len());
+    }
+}
+
+fn fuzz_message_set(dice: &mut Dice) {
+    let magic = dice.byte() & 1;
+    let set = message_set(dice, magic, 0);
+    let peak = peak_of(|| convert_message_set(&set));
+    assert!(
+        peak <= 4 * CAP + CODEC_BYTES,
+        "{peak} bytes for {}",
+        set.len()
+    );
+}
+
+/// One message of 16 MiB, within the limit and beyond it.
+fn large_wrappers_are_converted_in_little_memory() {
+    let zeros = vec![0; 16 << 20];
+    let inner = Entry {
+        value: Some(&zeros),
+        ..Entry::default()
+    };
+    let inner = inner.encode();
+    for codec in [Compression::Gzip, Compression::Snappy, Compression::Lz4] {
+        let wrapper = Entry::default().wrap(codec, &inner);
+        for (decompressed_bytes_max, is_accepted) in [(32 << 20, true), (CAP, false)] {
+            let rules = ProduceRules {
+                decompressed_bytes_max,
+                ..ProduceRules::default()
+            };
+            let convert = || convert_produced(&wrapper, &rules, None, None);
+            let peak = peak_of(|| assert_eq!(convert().is_ok(), is_accepted));
+            assert!(peak <= 4 * CAP, "{codec:?} takes {peak} bytes");
+        }
+    }
+}
+
 fn encoded(message: &impl Message, version: i16) -> Vec<u8> {
     let mut writer = Writer::new();
     message.encode(&mut writer, version);
@@ -188,7 +287,7 @@ fn encoded(message: &impl Message, version: i16) -> Vec<u8> {
 }
 
 fn fuzz_produce(dice: &mut Dice) {
-    let version = 3 + i16::try_from(dice.below(11)).unwrap();
+    let version = i16::try_from(dice.below(14)).unwrap();
     let topic = produce_request::TopicProduceData {
         name: "topic".to_owned(),
         topic_id: Uuid::from_u128(7),
@@ -201,7 +300,7 @@ fn fuzz_produce(dice: &mut Dice) {
         ],
     };
     let request = produce_request::ProduceRequest {
-        transactional_id: Some("txn".to_owned()),
+        transactional_id: (version >= 3).then(|| "txn".to_owned()),
         acks: -1,
         timeout_ms: 1_000,
         topic_data: vec![topic; dice.below(4)],
@@ -308,6 +407,7 @@ fn bombs_stay_small() {
 fn hostile_bytes_cost_little_and_break_nothing() {
     huge_counts_cost_nothing();
     bombs_stay_small();
+    large_wrappers_are_converted_in_little_memory();
     let seconds = std::env::var("MILLRACE_FUZZ_SECONDS").ok();
     let seconds = seconds.map_or(5, |text| text.parse().expect("a number of seconds"));
     let (start, limit) = (Instant::now(), Duration::from_secs(seconds));
@@ -316,6 +416,7 @@ fn hostile_bytes_cost_little_and_break_nothing() {
         let dice = &mut Dice(rounds);
         fuzz_batch(dice);
         fuzz_codec(dice);
+        fuzz_message_set(dice);
         fuzz_produce(dice);
         fuzz_fetch(dice);
         rounds += 1;

@@ -196,7 +196,7 @@ fn trailing_bytes_of_a_request_are_ignored() {
 
 #[test]
 fn unserved_versions_are_rejected() {
-    for version in [-1, 0, 2, 14, i16::MAX] {
+    for version in [-1, 14, i16::MAX] {
         assert!(ProduceRequest::parse(Bytes::from(vec![0; 100]), version).is_err());
     }
     for version in [-1, 0, 3, 19, i16::MIN] {

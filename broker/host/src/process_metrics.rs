@@ -10,6 +10,8 @@ pub enum ProcessMetric {
     MetadataErrors,
     AcceptorBlockedMicros,
     SlowRequests,
+    ProduceConversions,
+    ReplicaConversions,
     RemoteCopies,
     RemoteCopyBytes,
     RemoteCopyErrors,

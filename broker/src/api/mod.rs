@@ -68,6 +68,7 @@ use protocol::frame::RequestHeader;
 use security::principal::Caller;
 
 use crate::api::common::authorization::RequestAuthorizer;
+use crate::metrics::meters::truncate_name;
 use crate::net::client_quotas::Rates;
 use crate::net::connection::Connection;
 use crate::net::frames::Frame;
@@ -136,6 +137,15 @@ pub(crate) enum Outcome {
 pub(crate) enum CloseReason {
     #[error("api key {key} version {version} is not served here")]
     NotServed { key: i16, version: i16 },
+    #[error(
+        "{key} v{version} is too old: client_id={client_id:?} needs {key} v{needed} or later; upgrade the client, or raise the Kafka version in its configuration",
+        needed = key.versions().min
+    )]
+    Outdated {
+        key: ApiKey,
+        version: i16,
+        client_id: Box<str>,
+    },
     #[error("cannot read the {what}: {error}")]
     Malformed {
         what: &'static str,
@@ -334,5 +344,18 @@ fn served(header: &RequestHeader, connection: &Connection) -> Result<ApiKey, Clo
         return Err(not_served);
     };
     let known = key.versions().contains(header.api_version) || key == ApiKey::ApiVersions;
-    if known { Ok(key) } else { Err(not_served) }
+    if known {
+        return Ok(key);
+    }
+    if !(0..key.versions().min).contains(&header.api_version) {
+        return Err(not_served);
+    }
+    let mut meters = connection.shard.meters.borrow_mut();
+    *meters.outdated_requests.entry(key).or_default() += 1;
+    let client_id = header.client_id.as_deref().unwrap_or_default();
+    Err(CloseReason::Outdated {
+        key,
+        version: header.api_version,
+        client_id: truncate_name(client_id).into(),
+    })
 }

@@ -1,4 +1,4 @@
-//! `Produce` (0), versions 3-13 (advertised from 0, KAFKA-18659): append record batches. Shell.
+//! `Produce` (0), versions 0-13: append record batches, or the message sets of versions 0-2 after conversion. Shell.
 //!
 //! This is the third step of the produce path. Batches are validated on the connection's shard and sent to the
 //! shards that own their partitions, one hop for each. They are appended there in the order of the connection's
@@ -376,6 +376,8 @@ impl Append {
 pub(crate) enum BatchRejection {
     Code(ErrorCode),
     Batch(BatchError),
+    /// An empty message set, which Kafka acknowledges without an offset.
+    NoMessages,
 }
 
 impl From<ErrorCode> for BatchRejection {
@@ -395,6 +397,7 @@ impl BatchRejection {
         match self {
             Self::Code(code) => ProduceOutcome::failed(*code, None),
             Self::Batch(error) => ProduceOutcome::rejected(error),
+            Self::NoMessages => ProduceOutcome::appended(-1, -1, -1),
         }
     }
 }

@@ -55,6 +55,7 @@ pub(super) struct ShardSnapshot {
     pub(super) work: ShardWork,
     pub(super) topics: HashMap<Uuid, TopicCounts>,
     pub(super) errors: HashMap<(ApiKey, i16), u64>,
+    pub(super) outdated_requests: HashMap<ApiKey, u64>,
     pub(super) logs: Vec<(PartitionId, LogStats)>,
     /// Group ids are truncated and protocol types dropped, because clients choose both.
     pub(super) groups: Vec<GroupSummary>,
@@ -207,6 +208,7 @@ fn snapshot_counters(shard: &Shard) -> ShardSnapshot {
     ShardSnapshot {
         topics: meters.topics.clone(),
         errors: meters.errors.clone(),
+        outdated_requests: meters.outdated_requests.clone(),
         replica_lag: meters.replica_lags.values().copied().max().unwrap_or(0),
         dead_letters: shard.shares.dead_letters.counts.borrow().clone(),
         stalled: shard.stalls.counts(),

@@ -54,6 +54,8 @@ pub(crate) struct Meters {
     /// Totals over all topics, including deleted ones.
     pub(super) all_topics: TopicCounts,
     pub(super) errors: HashMap<(ApiKey, i16), u64>,
+    /// Requests of a version below the supported range.
+    pub(crate) outdated_requests: HashMap<ApiKey, u64>,
     /// Connections opened and closed, per listener.
     pub(super) connections: HashMap<usize, ConnectionCounters>,
     /// By user and client id.

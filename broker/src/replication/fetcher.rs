@@ -18,6 +18,7 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::fetch_request::ReplicaState;
 use protocol::messages::fetch_response::{FetchResponse, PartitionData};
 use protocol::partition_id::PartitionId;
+use protocol::records::starts_with_message;
 use runtime::clock;
 use runtime::event::Event;
 
@@ -377,12 +378,24 @@ impl Fetcher {
             {
                 Ok(Change::Restart(data.log_start_offset))
             }
-            FetchAction::Append => Ok(Change::Append(Fetched {
-                records: data.records.unwrap_or_default(),
-                high_watermark: data.high_watermark,
-                log_start_offset: data.log_start_offset,
-                _grant: size.grant(),
-            })),
+            FetchAction::Append => {
+                let records = data.records.unwrap_or_default();
+                // With a lower epoch than the leader's own for these offsets, every fetch would diverge.
+                let first_epoch = if before.last_epoch < 0 && starts_with_message(&records) {
+                    Box::pin(lookup.earliest_epoch()).await?
+                } else {
+                    Some(0)
+                };
+                first_epoch.ok_or(Retry::Soon).map(|first_epoch| {
+                    Change::Append(Fetched {
+                        records,
+                        high_watermark: data.high_watermark,
+                        log_start_offset: data.log_start_offset,
+                        first_epoch: first_epoch.max(0),
+                        _grant: size.grant(),
+                    })
+                })
+            }
             FetchAction::Truncate { epoch, end_offset } => {
                 let own_epoch_end = log.end_offset_for_epoch(epoch);
                 let offset = truncation_offset(own_epoch_end, epoch, end_offset, before.end_offset);

@@ -48,6 +48,11 @@ impl OffsetLookup<'_> {
         Ok(is_behind.then_some(Change::Restart(leader_start)))
     }
 
+    /// The leader epoch that the leader counts its first records to; -1 if it has none for them.
+    pub(super) async fn earliest_epoch(mut self) -> Result<Option<i32>, ConnectionError> {
+        Ok(self.offset(EARLIEST).await?.map(|(_, epoch)| epoch))
+    }
+
     /// After `OFFSET_MOVED_TO_TIERED_STORAGE`.
     pub(super) async fn tiered(mut self) -> Result<Option<Change>, ConnectionError> {
         let Some((earliest, _)) = self.offset(EARLIEST).await? else {

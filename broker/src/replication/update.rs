@@ -5,8 +5,11 @@ use std::rc::Rc;
 
 use anyhow::{Context as _, ensure};
 use bytes::Bytes;
+use host::process_metrics::ProcessMetric;
 use protocol::partition_id::PartitionId;
-use protocol::records::{BatchHeader, BatchIter};
+use protocol::records::{
+    BatchHeader, BatchIter, ReplicaRules, convert_replicated, starts_with_message,
+};
 use runtime::{clock, tasks};
 use storage::log::{AppendError, Log, Origin, gap};
 
@@ -25,6 +28,8 @@ pub(super) struct Fetched {
     pub(super) records: Bytes,
     pub(super) high_watermark: i64,
     pub(super) log_start_offset: i64,
+    /// The leader epoch for messages of format v0 and v1, which have none, unless the log has one already.
+    pub(super) first_epoch: i32,
     /// The memory of the response that `records` is a part of.
     pub(super) _grant: Option<Rc<Grant>>,
 }
@@ -84,7 +89,7 @@ pub(super) async fn apply_all(shard: Rc<Shard>, updates: Vec<Update>) -> Outcome
     let mut appended = Vec::with_capacity(updates.len());
     let mut step_bytes = 0;
     for update in &updates {
-        appended.push(update.append(&mut step_bytes).await);
+        appended.push(update.append(&shard, &mut step_bytes).await);
     }
     let mut outcomes = Vec::with_capacity(updates.len());
     for (update, appended) in updates.iter().zip(appended) {
@@ -104,12 +109,61 @@ impl Update {
     }
 
     /// `step_bytes` counts the bytes appended since the task last yielded.
-    async fn append(&self, step_bytes: &mut usize) -> anyhow::Result<()> {
+    async fn append(&self, shard: &Shard, step_bytes: &mut usize) -> anyhow::Result<()> {
         let Change::Append(fetched) = &self.change else {
             return Ok(());
         };
+        let mut rest = &fetched.records[..];
+        loop {
+            rest = self.append_batches(rest, step_bytes).await?;
+            if !starts_with_message(rest) || !self.is_current() {
+                return Ok(());
+            }
+            let entries = fetched.records.slice_ref(rest);
+            let converted_bytes =
+                Box::pin(self.append_messages(shard, entries, fetched.first_epoch, step_bytes))
+                    .await?;
+            rest = &rest[converted_bytes..];
+        }
+    }
+
+    /// Converts and appends the first of these entries of message format v0 or v1, and returns their size.
+    async fn append_messages(
+        &self,
+        shard: &Shard,
+        entries: Bytes,
+        first_epoch: i32,
+        step_bytes: &mut usize,
+    ) -> anyhow::Result<usize> {
+        let log = self.partition.log();
+        let from_offset = log.end_offset();
+        let rules = ReplicaRules {
+            from_offset,
+            leader_epoch: log.latest_epoch().unwrap_or(first_epoch),
+            batch_bytes_max: shard.settings.limits.decompressed_bytes_max as usize,
+        };
+        let work = move || convert_replicated(&entries, rules);
+        let converted = shard.computing.run(work).await;
+        let converted = converted.context("cannot spawn a thread to convert old messages")?;
+        let converted = converted.with_context(|| {
+            format!(
+                "cannot convert the leader's message of format v0 or v1 at offset {from_offset}"
+            )
+        })?;
+        self.append_batches(&converted.batches, step_bytes).await?;
+        ProcessMetric::ReplicaConversions.add(converted.records);
+        Ok(converted.entry_bytes)
+    }
+
+    /// Appends the whole batches at the start of `records`, and returns the bytes after them.
+    async fn append_batches<'a>(
+        &self,
+        records: &'a [u8],
+        step_bytes: &mut usize,
+    ) -> anyhow::Result<&'a [u8]> {
         let (log, now_ms) = (self.partition.log(), clock::now_ms());
-        for (_, header, batch) in BatchIter::new(&fetched.records) {
+        let mut batches = BatchIter::new(records);
+        for (_, header, batch) in &mut batches {
             if *step_bytes >= APPEND_STEP_BYTES {
                 *step_bytes = 0;
                 tasks::turn_end().await;
@@ -125,7 +179,7 @@ impl Update {
                 Box::pin(self.append_overlapping(&header, batch, now_ms)).await?;
             }
         }
-        Ok(())
+        Ok(&records[batches.position()..])
     }
 
     /// A batch that begins before the log end offset and ends after it.

@@ -17,7 +17,7 @@ fn unknown_api_keys_and_versions_close_the_connection() {
         (9999, 0),
         (-1, 0),
         (32_767, 0),
-        (key(ApiKey::Produce), 2),
+        (key(ApiKey::Produce), -1),
         (key(ApiKey::Produce), 14),
         (key(ApiKey::Fetch), 3),
         (key(ApiKey::Fetch), -1),

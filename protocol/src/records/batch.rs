@@ -19,7 +19,7 @@ pub const LOG_OVERHEAD_BYTES: usize = offset_of!(RawHeader, partition_leader_epo
 pub const MAGIC_POSITION: usize = offset_of!(RawHeader, magic);
 /// The first byte of a batch that its CRC covers.
 const CRC_COVERS_FROM: usize = offset_of!(RawHeader, attributes);
-/// The one record format that exists since Kafka 4.0.
+/// The record format of batches, and the only one in a log.
 pub const MAGIC: i8 = 2;
 /// The timestamp of a record that carries none.
 pub const NO_TIMESTAMP: i64 = -1;

@@ -2,17 +2,13 @@
 //! payload. Pure. Output is bounded by the caller and grows as it is produced, so that neither a
 //! stated length nor a decompression bomb decides what is allocated.
 
-use std::io::{self, BufRead, Read, Write};
+use std::io::{self, BufRead, Write};
 
-use flate2::write::GzEncoder;
-use lz4_flex::frame::{BlockMode, BlockSize, FrameEncoder, FrameInfo};
-
-use super::decompressor::{Decompressor, XERIAL_HEADER};
+use super::compressor::Compressor;
+use super::decompressor::Decompressor;
 
 /// The default limit on the decompressed size of a batch.
 pub const DECOMPRESSED_BYTES_MAX: usize = 128 << 20;
-
-const XERIAL_BLOCK_BYTES: usize = 32 << 10;
 
 /// A batch's codec, by the number in its attributes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -128,15 +124,11 @@ fn encode(
     codec: Compression,
     level: Option<i32>,
     payload: &mut impl BufRead,
-    mut out: impl Write,
+    out: impl Write,
 ) -> io::Result<()> {
-    match codec {
-        Compression::None => copy(payload, &mut out),
-        Compression::Gzip => compress_gzip(level, payload, out),
-        Compression::Snappy => compress_snappy(payload, out),
-        Compression::Lz4 => compress_lz4(payload, out),
-        Compression::Zstd => zstd::stream::copy_encode(payload, out, level.unwrap_or_default()),
-    }
+    let mut compressor = Compressor::new(codec, level, out)?;
+    copy(payload, &mut compressor)?;
+    compressor.finish()
 }
 
 /// As `io::copy`, without a buffer of its own.
@@ -152,55 +144,15 @@ fn copy(from: &mut impl BufRead, into: &mut impl Write) -> io::Result<()> {
     }
 }
 
-fn compress_gzip(
-    level: Option<i32>,
-    payload: &mut impl BufRead,
-    out: impl Write,
-) -> io::Result<()> {
-    let level = match level.map(u32::try_from) {
-        Some(Ok(level @ 0..=9)) => flate2::Compression::new(level),
-        None | Some(Err(_)) => flate2::Compression::default(),
-        Some(Ok(_)) => return Err(invalid("gzip has the levels 0 to 9")),
-    };
-    let mut encoder = GzEncoder::new(out, level);
-    copy(payload, &mut encoder)?;
-    encoder.finish().map(drop)
-}
-
-fn compress_snappy(payload: &mut impl BufRead, mut out: impl Write) -> io::Result<()> {
-    out.write_all(&XERIAL_HEADER)?;
-    let mut encoder = snap::raw::Encoder::new();
-    let mut chunk = Vec::with_capacity(XERIAL_BLOCK_BYTES);
-    loop {
-        chunk.clear();
-        let mut room = payload.by_ref().take(XERIAL_BLOCK_BYTES as u64);
-        if room.read_to_end(&mut chunk)? == 0 {
-            return Ok(());
-        }
-        let block = encoder.compress_vec(&chunk)?;
-        let length = i32::try_from(block.len()).map_err(|_| invalid("the block is too long"))?;
-        out.write_all(&length.to_be_bytes())?;
-        out.write_all(&block)?;
-    }
-}
-
-/// Java reads independent blocks only.
-fn compress_lz4(payload: &mut impl BufRead, out: impl Write) -> io::Result<()> {
-    let info = FrameInfo::new()
-        .block_mode(BlockMode::Independent)
-        .block_size(BlockSize::Max64KB);
-    let mut encoder = FrameEncoder::with_frame_info(info, out);
-    copy(payload, &mut encoder)?;
-    encoder.finish()?;
-    Ok(())
-}
-
 pub(super) fn invalid(reason: &'static str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, reason)
 }
 
 #[cfg(test)]
 mod tests {
+    use lz4_flex::frame::{BlockMode, BlockSize, FrameEncoder, FrameInfo};
+
+    use super::super::decompressor::XERIAL_HEADER;
     use super::*;
 
     const CAP: usize = 1 << 20;

@@ -2,6 +2,7 @@
 //! Pure.
 
 use super::compression::CompressionError;
+use super::message_set::MessageSetError;
 use super::record::RecordError;
 use crate::error_code::ErrorCode;
 
@@ -16,8 +17,10 @@ pub enum BatchError {
     Truncated { needed: usize, available: usize },
     #[error("batch length {batch_length} leaves no room for the header")]
     LengthTooSmall { batch_length: i32 },
-    #[error("message format {magic} is no longer supported")]
+    #[error("message format {magic} is not allowed here; it must be 2")]
     OldFormat { magic: i8 },
+    #[error(transparent)]
+    MessageSet(#[from] MessageSetError),
     #[error("message format {magic} is unknown")]
     UnknownFormat { magic: i8 },
     #[error("the stored crc is {stored:#010x} but the bytes give {computed:#010x}")]
@@ -105,6 +108,7 @@ impl From<&BatchError> for ErrorCode {
             | BatchError::WrongCrc { .. } => Self::CorruptMessage,
             BatchError::TooLarge { .. }
             | BatchError::Compression(CompressionError::TooLarge { .. }) => Self::MessageTooLarge,
+            BatchError::MessageSet(error) => error.code(),
             BatchError::ZstdNotAllowed { .. } => Self::UnsupportedCompressionType,
             BatchError::BadProducerEpoch { .. } => Self::InvalidProducerEpoch,
             BatchError::InvalidRecords { .. } if error.is_timestamp_error() => {

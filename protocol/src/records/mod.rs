@@ -1,14 +1,16 @@
-//! Record batches of format v2 (magic 2), the only one that Millrace reads and writes.
-//! Pure: bytes in, values or bytes out. Nothing here trusts a number it reads.
+//! Record batches of format v2 (magic 2), the only one that Millrace stores; older formats are
+//! converted. Pure: bytes in, values or bytes out. Nothing here trusts a number it reads.
 
 mod batch;
 mod builder;
 mod compacted;
 mod compression;
+mod compressor;
 mod control;
 mod copy;
 mod decompressor;
 mod error;
+mod message_set;
 mod plain;
 mod recompress;
 mod record;
@@ -32,6 +34,10 @@ pub use compression::{
 pub use control::{ControlRecord, ControlType};
 pub use copy::{CopyLimits, KeyAndValue, copy_records};
 pub use error::{BatchError, RecordFault, RecordFaultKind};
+pub use message_set::{
+    ConvertedEntries, MessageSetError, ReplicaRules, convert_produced, convert_replicated,
+    is_message_set, starts_with_message,
+};
 pub use recompress::{StoredForm, recompress};
 pub use record::{Header, Headers, Record, RecordError, RecordIter, records_of};
 pub use search::{RecordTimestamp, first_at_or_after, max_timestamp_record};

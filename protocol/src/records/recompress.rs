@@ -31,12 +31,7 @@ pub fn recompress(
     to: StoredForm,
 ) -> Result<Vec<u8>, BatchError> {
     let payload = batch.get(BATCH_HEADER_BYTES..).unwrap_or_default();
-    let mut output = BoundedBatch {
-        batch: Vec::with_capacity(batch.len().min(to.bytes_max)),
-        bytes: BATCH_HEADER_BYTES,
-        bytes_max: to.bytes_max,
-    };
-    output.batch.extend_from_slice(&[0; BATCH_HEADER_BYTES]);
+    let mut output = BoundedBatch::new(payload.len(), to.bytes_max);
     let from = (header.compression()?, payload);
     convert(
         from,
@@ -44,32 +39,52 @@ pub fn recompress(
         (to.codec, to.level),
         &mut output,
     )?;
-    let BoundedBatch {
-        mut batch,
-        bytes,
-        bytes_max,
-    } = output;
-    let too_large = BatchError::TooLarge { bytes, bytes_max };
-    if bytes > bytes_max {
-        return Err(too_large);
-    }
-    let header = BatchHeader {
-        batch_length: i32::try_from(bytes - LOG_OVERHEAD_BYTES).map_err(|_| too_large)?,
+    output.finish(&BatchHeader {
         attributes: (header.attributes & !COMPRESSION_BITS) | to.codec.id(),
         ..*header
-    };
-    if let Some(start) = batch.first_chunk_mut() {
-        *start = header.to_bytes();
-    }
-    seal(&mut batch);
-    Ok(batch)
+    })
 }
 
-/// The output batch. Bytes beyond `bytes_max` are counted but not stored.
-struct BoundedBatch {
+/// A batch whose payload is being written. Bytes beyond `bytes_max` are counted but not stored.
+pub(super) struct BoundedBatch {
     batch: Vec<u8>,
     bytes: usize,
     bytes_max: usize,
+}
+
+impl BoundedBatch {
+    /// `payload_bytes` is an estimate.
+    pub(super) fn new(payload_bytes: usize, bytes_max: usize) -> Self {
+        let mut batch = Vec::with_capacity((BATCH_HEADER_BYTES + payload_bytes).min(bytes_max));
+        batch.extend_from_slice(&[0; BATCH_HEADER_BYTES]);
+        Self {
+            batch,
+            bytes: BATCH_HEADER_BYTES,
+            bytes_max,
+        }
+    }
+
+    /// Returns the batch with this header, whose length and CRC are replaced.
+    pub(super) fn finish(self, header: &BatchHeader) -> Result<Vec<u8>, BatchError> {
+        let Self {
+            mut batch,
+            bytes,
+            bytes_max,
+        } = self;
+        let too_large = BatchError::TooLarge { bytes, bytes_max };
+        if bytes > bytes_max {
+            return Err(too_large);
+        }
+        let header = BatchHeader {
+            batch_length: i32::try_from(bytes - LOG_OVERHEAD_BYTES).map_err(|_| too_large)?,
+            ..*header
+        };
+        if let Some(start) = batch.first_chunk_mut() {
+            *start = header.to_bytes();
+        }
+        seal(&mut batch);
+        Ok(batch)
+    }
 }
 
 impl Write for BoundedBatch {

@@ -11,8 +11,10 @@ use super::batch::{
 use super::compression::{Compression, DECOMPRESSED_BYTES_MAX};
 use super::error::{BatchError, RecordFault, RecordFaultKind};
 use super::record_checks::{FAULTS_MAX, RecordChecks};
+use crate::produce::RECORD_BATCHES_SINCE;
 
-const ZSTD_SINCE_VERSION: i16 = 7;
+/// The Produce versions that must not carry zstd. Kafka does not check the older ones.
+const VERSIONS_WITHOUT_ZSTD: RangeInclusive<i16> = RECORD_BATCHES_SINCE..=6;
 
 /// The validation rules, from the topic's configuration and the request's version.
 #[derive(Debug, Clone)]
@@ -99,7 +101,7 @@ pub fn validate_produced(records: &[u8], rules: &ProduceRules) -> Result<ValidBa
     let header = only_batch(records)?;
     let compression = header.compression()?;
     let version = rules.produce_version;
-    if compression == Compression::Zstd && version < ZSTD_SINCE_VERSION {
+    if compression == Compression::Zstd && VERSIONS_WITHOUT_ZSTD.contains(&version) {
         return Err(BatchError::ZstdNotAllowed { version });
     }
     let base_offset = header.base_offset;

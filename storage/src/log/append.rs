@@ -254,7 +254,9 @@ impl Log {
             config,
         );
         state.note_producer(stored_header, entry.end, entry.now_ms, config.producers_max);
-        let after = state.active().pending();
+        let active = state.active();
+        active.appended_ms = entry.now_ms;
+        let after = active.pending();
         self.store.appended(self, &mut state.listed, before..after);
         if rolled && !std::mem::replace(&mut state.listed.sealing, true) {
             self.start_sealing();

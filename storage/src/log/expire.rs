@@ -9,6 +9,7 @@ use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
 
+use protocol::records::BatchHeader;
 use thiserror::Error;
 
 use crate::log::partition_dir::retire;
@@ -92,9 +93,7 @@ impl Log {
             };
             let deleted = match check.classify(segment) {
                 RetentionDecision::Delete => true,
-                RetentionDecision::DeleteIfBefore(oldest) => {
-                    self.last_written(base).await? < oldest
-                }
+                RetentionDecision::DeleteIfBefore(oldest) => self.is_older(base, oldest).await?,
                 RetentionDecision::Keep => false,
             };
             if !deleted {
@@ -121,21 +120,52 @@ impl Log {
         Some((segment.base_offset, old))
     }
 
-    /// The largest timestamp of a segment, or its file's modification time if it has no timestamps.
+    /// Whether [`Self::newest_record_ms`] is before `oldest`, mostly without reading the segment.
+    async fn is_older(&self, base: i64, oldest: i64) -> Result<bool, ReadError> {
+        if self.last_written(base).await? >= oldest {
+            return Ok(false);
+        }
+        Ok(self.modified_ms(base) < oldest || self.newest_record_ms(base).await? < oldest)
+    }
+
+    /// The largest timestamp of a segment, or its modification time if it has no timestamps.
     pub(super) async fn last_written(&self, base: i64) -> Result<i64, ReadError> {
         if let Some(max) = self.segment_max_timestamp(base).await?
             && max >= 0
         {
             return Ok(max);
         }
-        let path = directory::segment_path(&self.dir.path, base);
-        let file = self.store.ring.file_info(&path);
-        Ok(file.map_or_else(|_| self.created_ms(base), |file| file.modified_ms))
+        Ok(self.modified_ms(base))
     }
 
-    fn created_ms(&self, base: i64) -> i64 {
+    /// The time from which a segment's retention counts. Records without a timestamp, such as those of
+    /// message format v0, must not expire with the older records before them.
+    pub(super) async fn newest_record_ms(&self, base: i64) -> Result<i64, ReadError> {
+        let last_written = self.last_written(base).await?;
+        let last_batch = self.last_batch_of(base).await;
+        if last_batch.is_some_and(|batch| batch.records_count > 0 && batch.max_timestamp < 0) {
+            return Ok(last_written.max(self.modified_ms(base)));
+        }
+        Ok(last_written)
+    }
+
+    /// `None` if the batch cannot be read: a corrupt segment expires too.
+    async fn last_batch_of(&self, base: i64) -> Option<BatchHeader> {
+        let (_, OldSegment { end_offset, .. }) = self.old_segment(Some(base))?;
+        let slice = self.read(end_offset - 1, 1, end_offset, true).await.ok()?;
+        let batch = slice.to_vec(&self.store.ring, &self.store.pool).await;
+        BatchHeader::parse(&batch.ok()?).ok()
+    }
+
+    /// The file's modification time, unless later appends are only in the journal.
+    fn modified_ms(&self, base: i64) -> i64 {
+        let path = directory::segment_path(&self.dir.path, base);
+        let file = self.store.ring.file_info(&path);
         let state = self.state.borrow();
-        state.by_base(base).map_or(0, |segment| segment.created_ms)
+        let (created_ms, appended_ms) = state
+            .by_base(base)
+            .map_or((0, 0), |segment| (segment.created_ms, segment.appended_ms));
+        appended_ms.max(file.map_or(created_ms, |file| file.modified_ms))
     }
 
     /// Rolls a new segment if the log still ends at `end_offset`.

@@ -24,6 +24,8 @@ use runtime::extent::{ExtentPool, ExtentSlice, PAGE_BYTES};
 pub(crate) struct Segment {
     pub(crate) base_offset: i64,
     pub(crate) created_ms: i64,
+    /// When the last batch was appended, by the broker's clock; 0 if that was before the log was opened.
+    pub(crate) appended_ms: i64,
     pub(crate) first_timestamp: Option<i64>,
     /// Bytes appended.
     pub(crate) appended: u64,
@@ -81,6 +83,7 @@ impl Segment {
         Self {
             base_offset,
             created_ms,
+            appended_ms: 0,
             first_timestamp: None,
             appended: 0,
             gathered: 0,

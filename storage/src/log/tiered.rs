@@ -88,7 +88,7 @@ impl Log {
             }
             (state.end_of(at), state.segments[at].appended)
         };
-        let max_timestamp = self.last_written(base_offset).await?;
+        let max_timestamp = self.newest_record_ms(base_offset).await?;
         if self.swaps.get() != swaps || self.swapping.get() || self.start_offset() >= end_offset {
             return Ok(None);
         }

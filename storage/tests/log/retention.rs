@@ -4,6 +4,7 @@
 use std::path::Path;
 use std::rc::Rc;
 
+use protocol::records::{BatchBuilder, BatchOptions, NO_TIMESTAMP};
 use storage::log::retention::Retention;
 use storage::log::{Log, LogConfig, LogPart, ReadError};
 use storage::store::Store;
@@ -272,6 +273,27 @@ fn a_corrupt_index_is_rebuilt() {
             check(&store, &log, 300).await;
             assert!(log.enforce_retention(time_of(250)).await.unwrap() >= 4);
             check(&store, &log, 300).await;
+        },
+    );
+}
+
+/// The clock of the test begins at 1970, so the file's modification time is far in its future.
+#[test]
+fn records_without_a_timestamp_do_not_expire_with_older_ones() {
+    let dir = tempfile::tempdir().unwrap();
+    run(
+        dir.path(),
+        Setup::default(),
+        async |Broker { store, .. }| {
+            let log = open(&store, by_age(100)).await;
+            fill(&store, &log, 10).await;
+            let mut untimed = BatchBuilder::new(BatchOptions::default());
+            untimed.append(NO_TIMESTAMP, None, Some(b"value"), &[]);
+            append_durably(&store, &log, &untimed.build()).await;
+            settle().await;
+            assert_eq!(log.enforce_retention(time_of(1_000)).await.unwrap(), 0);
+            assert_eq!(log.start_offset(), 0);
+            assert_eq!(log.enforce_retention(i64::MAX).await.unwrap(), 1);
         },
     );
 }

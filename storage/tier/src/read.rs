@@ -4,11 +4,11 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use anyhow::{Result, ensure};
+use anyhow::{Result, bail, ensure};
 use bytes::Bytes;
 use object_store::ObjectStoreExt as _;
 use protocol::records::{
-    BATCH_HEADER_BYTES, BatchHeader, BatchIter, DECOMPRESSED_BYTES_MAX, check_crc,
+    BATCH_HEADER_BYTES, BatchError, BatchHeader, BatchIter, DECOMPRESSED_BYTES_MAX, check_crc,
     first_at_or_after,
 };
 use storage::log::TimestampOffset;
@@ -94,6 +94,11 @@ impl Bucket {
             let head = self
                 .range(segment, LOG, position..position + BATCH_HEADER_BYTES)
                 .await?;
+            if let Err(BatchError::OldFormat { magic }) = BatchHeader::parse(&head) {
+                bail!(
+                    "it has message format v{magic} at byte {position}, which is not converted in the remote tier; read these records from a Kafka broker, or delete them"
+                );
+            }
             let header = BatchHeader::parse(&head)?;
             let end = position + bytes_needed(&head)?;
             let is_behind = position == indexed && indexed > 0 && header.base_offset > offset;

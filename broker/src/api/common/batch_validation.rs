@@ -1,15 +1,16 @@
 //! Converts a produced batch to the form in which its topic stores it: validated, and recompressed if the topic
-//! sets its own codec. Shell.
+//! sets its own codec. The message set of an old producer becomes one batch. Shell.
 //!
 //! A batch with a large decompressed size is processed on a separate thread, so that it delays no other request.
 //! That size is known only during decompression: a batch of a few kilobytes can hold hundreds of megabytes.
 
 use bytes::Bytes;
 use config::topic::TopicConfig;
+use host::process_metrics::ProcessMetric;
 use protocol::error_code::ErrorCode;
 use protocol::records::{
-    BatchError, BatchHeader, CompressionError, ProduceRules, StoredForm, ValidBatch, recompress,
-    validate_produced,
+    BatchError, BatchHeader, CompressionError, ProduceRules, StoredForm, ValidBatch,
+    convert_produced, is_message_set, recompress, validate_produced,
 };
 
 use crate::api::produce::BatchRejection;
@@ -47,6 +48,9 @@ pub(crate) async fn validate(
         Err(error) if is_long_work(&error, &rules) => {
             // Boxed to keep the futures of the other requests small.
             Box::pin(validate_on_thread(shard, records, rules, config.clone())).await
+        }
+        Err(_) if is_message_set(&records, rules.produce_version) => {
+            Box::pin(convert(shard, records, rules, config)).await
         }
         stored => {
             let (recompressed, batch) = stored?;
@@ -105,6 +109,62 @@ async fn validate_on_thread(
         let (recompressed, batch) = as_stored(&records, &rules, &config, THREAD_LIMITS)?;
         Ok((recompressed.map_or(records, Bytes::from), batch))
     };
+    run_on_thread(shard, work).await
+}
+
+/// Returns the batch for a message set. Converting costs as much as recompressing, and has its limits.
+async fn convert(
+    shard: &Shard,
+    set: Bytes,
+    rules: ProduceRules,
+    config: &TopicConfig,
+) -> Result<(Bytes, ValidBatch), BatchRejection> {
+    if set.is_empty() {
+        return Err(BatchRejection::NoMessages);
+    }
+    let is_small = set.len() <= INLINE_LIMITS.recompressed_max;
+    let inline = is_small.then(|| converted(&set, &rules, config, INLINE_LIMITS));
+    let is_final = |result: &Result<_, BatchError>| {
+        !result
+            .as_ref()
+            .is_err_and(|error| is_long_work(error, &rules))
+    };
+    let (records, batch) = if let Some(result) = inline.filter(is_final) {
+        result?
+    } else {
+        let config = config.clone();
+        run_on_thread(shard, move || {
+            converted(&set, &rules, &config, THREAD_LIMITS)
+        })
+        .await?
+    };
+    ProcessMetric::ProduceConversions.add(batch.header.records_count);
+    Ok((records, batch))
+}
+
+/// Converts a message set within `limits`, and validates the batch like any other.
+fn converted(
+    set: &[u8],
+    rules: &ProduceRules,
+    config: &TopicConfig,
+    limits: DecompressionLimits,
+) -> Result<(Bytes, ValidBatch), BatchError> {
+    let rules = ProduceRules {
+        trusts_compressed_batches: false,
+        decompressed_bytes_max: rules.decompressed_bytes_max.min(limits.recompressed_max),
+        ..rules.clone()
+    };
+    let codec = stored_codec(config);
+    let level = codec.and(config.compression_level);
+    let records = convert_produced(set, &rules, codec, level)?;
+    let batch = validate_produced(&records, &rules)?;
+    Ok((records.into(), batch))
+}
+
+async fn run_on_thread(
+    shard: &Shard,
+    work: impl FnOnce() -> Result<(Bytes, ValidBatch), BatchError> + Send + 'static,
+) -> Result<(Bytes, ValidBatch), BatchRejection> {
     match shard.computing.run(work).await {
         Ok(stored) => stored.map_err(BatchRejection::Batch),
         Err(error) => {

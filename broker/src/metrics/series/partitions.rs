@@ -250,16 +250,21 @@ fn traffic(scrape: &Scrape<'_>, topics: &[&Arc<TopicImage>], out: &mut Expositio
             },
         );
     }
-    for direction in ["produce", "fetch"] {
-        let help = format!(
-            "Always 0: no {direction} converts records, because there is only one record format."
-        );
-        out.one(
-            &counter(&format!("{direction}messageconversions")),
-            &help,
-            0.0,
-        );
-    }
+    out.one(
+        &counter("producemessageconversions"),
+        "Number of produced records that were converted from message format v0 or v1.",
+        scrape.tally(ProcessMetric::ProduceConversions),
+    );
+    out.one(
+        &counter("fetchmessageconversions"),
+        "Always 0: records are not converted for consumers.",
+        0.0,
+    );
+    out.one(
+        "millrace_replica_message_conversions_total",
+        "Number of replicated records that were converted from message format v0 or v1.",
+        scrape.tally(ProcessMetric::ReplicaConversions),
+    );
 }
 
 fn replication(scrape: &Scrape<'_>, out: &mut Exposition) {

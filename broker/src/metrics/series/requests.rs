@@ -4,6 +4,7 @@ use std::iter;
 use std::ops::Range;
 
 use host::process_metrics::ProcessMetric;
+use protocol::api_key::ApiKey;
 use protocol::error_code::ErrorCode;
 
 use crate::metrics::exposition::{Exposition, label_text};
@@ -43,6 +44,7 @@ const BUCKETS: Range<u32> = 6..26;
 
 pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
     times(scrape, out);
+    outdated_requests(scrape, out);
     connections(scrape, out);
     quotas(scrape, out);
     let all = &scrape.window.now.requests;
@@ -134,6 +136,22 @@ fn times(scrape: &Scrape<'_>, out: &mut Exposition) {
         "kafka_server_fetchsessioncache_incrementalfetchsessionevictionspersec",
         "Number of evicted incremental fetch sessions.",
         scrape.sum(|shard| shard.evicted_fetch_sessions as f64),
+    );
+}
+
+fn outdated_requests(scrape: &Scrape<'_>, out: &mut Exposition) {
+    out.many(
+        "millrace_outdated_requests_total",
+        "Number of requests whose version is too old, per API. Each closes its connection.",
+        |family| {
+            for key in ApiKey::ALL.iter().filter(|key| key.versions().min > 0) {
+                let count = scrape.sum(|shard| {
+                    let count = shard.outdated_requests.get(key);
+                    count.copied().unwrap_or(0) as f64
+                });
+                family.add(&[("request", &key.name())], count);
+            }
+        },
     );
 }
 

@@ -34,6 +34,7 @@ pub(super) struct Frames<'a> {
     frame: Option<Frame>,
     has_started: bool,
     is_strict: bool,
+    checks_header: bool,
 }
 
 /// The header of a frame, and its content so far.
@@ -56,12 +57,17 @@ impl<'a> Frames<'a> {
             frame: None,
             has_started: false,
             is_strict: false,
+            checks_header: true,
         }
     }
 
     /// Accepts only what Apache Kafka's Java clients can read: one frame of independent blocks.
     pub(super) fn make_strict(&mut self) {
         self.is_strict = true;
+    }
+
+    pub(super) fn ignore_header_checksum(&mut self) {
+        self.checks_header = false;
     }
 
     /// Returns the size of the block, which is 0 only at the end of the payload.
@@ -74,7 +80,9 @@ impl<'a> Frames<'a> {
                 None if self.is_strict && self.has_started => {
                     return Err(invalid("data follows the lz4 frame"));
                 }
-                None => self.frame.insert(Frame::take_header(rest)?),
+                None => self
+                    .frame
+                    .insert(Frame::take_header(rest, self.checks_header)?),
             };
             if self.is_strict && !frame.has(INDEPENDENT_BLOCKS) {
                 return Err(invalid("the blocks of an lz4 frame must be independent"));
@@ -91,7 +99,7 @@ impl<'a> Frames<'a> {
 }
 
 impl Frame {
-    fn take_header(rest: &mut &[u8]) -> io::Result<Self> {
+    fn take_header(rest: &mut &[u8], checks_header: bool) -> io::Result<Self> {
         if u32::from_le_bytes(take(rest)?) != MAGIC {
             return Err(invalid("an lz4 frame has the wrong magic number"));
         }
@@ -113,7 +121,7 @@ impl Frame {
         };
         let descriptor = &descriptor[..descriptor.len() - rest.len()];
         let [_, checksum, ..] = XxHash32::oneshot(0, descriptor).to_le_bytes();
-        if take(rest)? != [checksum] {
+        if take(rest)? != [checksum] && checks_header {
             return Err(invalid("an lz4 frame has the wrong header checksum"));
         }
         Ok(Self {

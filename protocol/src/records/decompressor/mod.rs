@@ -119,6 +119,13 @@ impl<'a> Decompressor<'a> {
         self
     }
 
+    /// For message format v0, whose writers computed that checksum over the wrong bytes (KIP-57).
+    pub(super) fn ignore_lz4_header_checksum(&mut self) {
+        if let Source::Lz4(frames) = &mut self.source {
+            frames.ignore_header_checksum();
+        }
+    }
+
     /// Decompresses the next block to the start of the buffer. Returns its size, which is 0 only
     /// at the end of the payload.
     fn next_block(&mut self) -> io::Result<usize> {
