@@ -10,6 +10,7 @@ from collections import defaultdict
 import paths
 import usual
 from caller import KEYS, Caller, soon
+from dead_letters import DeadLetterQueue, numbered
 from node_access import HTTP, http, millrace, output, scrape, values
 from queues import SMALL, Queue
 from servers import Servers
@@ -24,7 +25,8 @@ SETTINGS = SMALL | {
     "controller.quorum.voters": f"1@127.0.0.1:{CONTROLLER_PORT}",
 }
 # A metric without a series is not exported. These appear only after `exercise`; one stands for each group.
-CONDITIONAL_METRICS = ("kafka_consumergroup_lag_sum", "kafka_consumergroup_members", "kafka_sharegroup_lag_sum", "kafka_log_log_size",
+CONDITIONAL_METRICS = ("millrace_dead_letters_dropped_total",
+                       "kafka_consumergroup_lag_sum", "kafka_consumergroup_members", "kafka_sharegroup_lag_sum", "kafka_log_log_size",
                        "kafka_network_requestmetrics_errors_total", "kafka_server_produce_byte_rate", "kafka_server_fetch_byte_rate",
                        "kafka_server_request_request_time", "kafka_server_socket_server_metrics_connections")
 # Clients name the metrics that they push, so the page has no row for this name and this help text.
@@ -63,6 +65,9 @@ def exercise(port: int, admin: Caller) -> None:
     queue = Queue(port, "jobs")
     queue.begin()
     queue.write(range(2))
+    rejecting = DeadLetterQueue(port)
+    rejecting.produce(numbered(1))
+    rejecting.reject(1)
     admin.call("Produce", 9, usual.produce("absent"))
     admin.must("ApiVersions", 3, {"client_software_name": "reference", "client_software_version": "1"})
 

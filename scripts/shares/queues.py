@@ -42,7 +42,8 @@ class Queue:
     def begin(self) -> None:
         """Gives the group its state, for consumers that fetch without having joined."""
         topic = {"topic_name": self.name, "partitions": [{"partition_index": index, "start_offset": 0} for index in self.partitions]}
-        self.admin.must("AlterShareGroupOffsets", 0, {"group_id": self.name, "topics": [topic]})
+        coordinator = Caller(self.admin.must("FindCoordinator", 3, {"key": self.name})["port"])
+        coordinator.must("AlterShareGroupOffsets", 0, {"group_id": self.name, "topics": [topic]})
 
     def lags(self) -> list[int]:
         return [part["lag"] for group in self._offsets().get("groups", []) for topic in group["topics"] for part in topic["partitions"]]
