@@ -509,7 +509,9 @@ fn link_to_cluster(
     let lanes = Arc::clone(&shards.lanes);
     let startup_logs = Arc::clone(&shards.startup_logs);
     let placer = RefCell::new(Placer::new(settings.node_id, lanes.shards(), startup_logs));
+    let format = disks::format::FormatUpdater::new(settings.data_dir.clone());
     let publish = move |image: Arc<ClusterImage>, change: Arc<ImageChange>| {
+        format.update(&image);
         let placement = placer.borrow_mut().place(&image, &change);
         for shard in 0..lanes.shards() {
             let (image, change) = (Arc::clone(&image), Arc::clone(&change));

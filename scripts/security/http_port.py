@@ -16,7 +16,7 @@ from collections.abc import Callable, Iterator
 import network
 import paths
 import usual
-from acls import ALLOW, DENY, Acl, Kind, Operation, creation
+from acls import ALLOW, DENY, Acl, Kind, Operation, creation, grant, revoke
 from caller import KEYS, PATIENCE, Caller, soon
 from certificates import Authority
 from guarded import ADMIN, ALICE, BOB, alone
@@ -191,7 +191,14 @@ def host_acls(servers: Servers) -> str:
         expect(topics(login, browser), FORBIDDEN, "ACL")
     expect(topics(BOB, "127.0.0.78"), OK, "payroll")
     expect(topics(ADMIN, browser), OK, "payroll")
-    return "the console does not bypass ACLs that name hosts"
+    revoke(admin)
+    grant(admin, *(Acl(f"User:{login.user}", Operation.ALL, Kind.TOPIC, "payroll", permission_type=permission, host=host)
+                   for login, host, permission in ((BOB, "127.0.0.0/8", ALLOW), (BOB, "10.255.255.0/30", ALLOW),
+                                                   (BOB, "127.0.0.76/31", DENY), (ALICE, "127.0.0.0/30", ALLOW))))
+    for login in (ALICE, BOB):
+        expect(topics(login, browser), FORBIDDEN, "ACL")
+    expect(topics(BOB, "127.0.0.78"), OK, "payroll")
+    return "the console does not bypass ACLs that name hosts or address ranges"
 
 
 def blocked_addresses(servers: Servers) -> str:

@@ -161,26 +161,31 @@ pub fn group<'a>(
     overrides: &'a BTreeMap<String, String>,
     layers: &'a Layers,
 ) -> impl Iterator<Item = Entry> + 'a {
-    table::group().map(move |setting| {
-        let broker_name = format!("group.{}", setting.name);
-        let mut synonyms = match table::find_broker(&broker_name) {
-            Some(row) => synonyms(setting, &[row.name], layers),
-            None => defaults(setting),
-        };
-        let own = overrides.get(setting.name).cloned();
-        if let Some(own) = &own {
-            synonyms.insert(0, synonym(setting, own, Source::DynamicGroup));
-        }
-        let effective = synonyms.first();
-        Entry {
-            name: setting.name.into(),
-            setting,
-            value: effective.and_then(|synonym| synonym.value.clone()),
-            source: effective.map_or(Source::Default, |synonym| synonym.source),
-            read_only: false,
-            synonyms,
-        }
-    })
+    let internal = rows::group::GROUP_INTERNAL.iter();
+    let set_internal = internal.filter(|setting| overrides.contains_key(setting.name));
+    rows::group::GROUP
+        .iter()
+        .chain(set_internal)
+        .map(move |setting| {
+            let broker_name = format!("group.{}", setting.name);
+            let mut synonyms = match table::find_broker(&broker_name) {
+                Some(row) => synonyms(setting, &[row.name], layers),
+                None => defaults(setting),
+            };
+            let own = overrides.get(setting.name).cloned();
+            if let Some(own) = &own {
+                synonyms.insert(0, synonym(setting, own, Source::DynamicGroup));
+            }
+            let effective = synonyms.first();
+            Entry {
+                name: setting.name.into(),
+                setting,
+                value: effective.and_then(|synonym| synonym.value.clone()),
+                source: effective.map_or(Source::Default, |synonym| synonym.source),
+                read_only: false,
+                synonyms,
+            }
+        })
 }
 
 /// Describes all settings of a client metrics subscription. Defaults are not listed as synonyms.
@@ -390,7 +395,7 @@ mod tests {
         let own = BTreeMap::from([("share.auto.offset.reset".to_owned(), "earliest".to_owned())]);
         let layers = layers(&[("group.share.heartbeat.interval.ms", "7000")]);
         let entries: Vec<_> = group(&own, &layers).collect();
-        assert_eq!(entries.len(), table::group().count());
+        assert_eq!(entries.len(), rows::group::GROUP.len());
         let heartbeat = named(group(&own, &layers), "share.heartbeat.interval.ms");
         assert_eq!(
             (heartbeat.value.as_deref(), heartbeat.source),

@@ -11,6 +11,7 @@ pub mod address;
 pub mod client_properties;
 pub mod cluster;
 pub mod consumer_groups;
+pub mod copy_lag;
 pub mod dead_letters;
 pub mod describe;
 pub mod duration;

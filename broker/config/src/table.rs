@@ -29,7 +29,7 @@ pub fn topic() -> impl Iterator<Item = &'static Setting> {
 
 /// Every setting of a group resource.
 pub fn group() -> impl Iterator<Item = &'static Setting> {
-    rows::group::GROUP.iter()
+    rows::group::GROUP.iter().chain(rows::group::GROUP_INTERNAL)
 }
 
 /// Every setting of a client-metrics resource.

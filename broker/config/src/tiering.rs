@@ -8,7 +8,7 @@ use super::relations::problem;
 use crate::internal_topics::InternalTopic;
 use crate::layers::Layers;
 use crate::problem::Problem;
-use crate::topic::TopicConfig;
+use crate::topic::{TopicConfig, check_copy_lag};
 
 const ENABLED: &str = "remote.log.storage.system.enable";
 const CLASSES: [(&str, &str); 2] = [
@@ -156,6 +156,8 @@ pub fn check_topic(
         RemoteStorageMode::ReadOnly if limits.iter().any(|order| order.is_ne()) => {
             "With remote.log.copy.disable=true the local retention must be the total one, or -2."
         }
-        RemoteStorageMode::Copies | RemoteStorageMode::ReadOnly => return Ok(()),
+        RemoteStorageMode::Copies | RemoteStorageMode::ReadOnly => {
+            return check_copy_lag(values, layers);
+        }
     })
 }

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use super::copy_lag::CopyLag;
 use super::layers::{Layer, Layers};
 use super::older_releases::{raise_to_minimum, timestamp_difference};
 use super::rows::topic::{Unit, broker_synonyms};
@@ -63,6 +64,7 @@ pub struct TopicConfig {
     pub index_interval_bytes: u32,
     pub index_bytes_max: u32,
     pub max_message_bytes: u32,
+    pub max_decompressed_message_bytes: u32,
     pub min_cleanable_dirty_ratio: f64,
     pub min_compaction_lag_ms: u64,
     pub max_compaction_lag_ms: u64,
@@ -74,6 +76,8 @@ pub struct TopicConfig {
     pub tier: RemoteStorageMode,
     pub local_retention_bytes: Option<u64>,
     pub local_retention_ms: Option<u64>,
+    /// Never more than the local retention.
+    pub remote_copy_lag: CopyLag,
     pub segment_bytes: u32,
     pub segment_ms: u64,
     pub segment_jitter_ms: u64,
@@ -116,6 +120,7 @@ impl TopicConfig {
             index_interval_bytes: read.u32("index.interval.bytes"),
             index_bytes_max: read.u32("segment.index.bytes"),
             max_message_bytes: read.u32("max.message.bytes"),
+            max_decompressed_message_bytes: read.u32("max.decompressed.message.bytes"),
             min_cleanable_dirty_ratio: read.double("min.cleanable.dirty.ratio"),
             min_compaction_lag_ms: read.u64("min.compaction.lag.ms"),
             max_compaction_lag_ms: read.u64("max.compaction.lag.ms"),
@@ -125,6 +130,10 @@ impl TopicConfig {
             tier: read.tier(),
             local_retention_bytes: read.local("retention.bytes"),
             local_retention_ms: read.local("retention.ms"),
+            remote_copy_lag: CopyLag {
+                ms: read.copy_lag("ms"),
+                bytes: read.copy_lag("bytes"),
+            },
             segment_bytes: read.u32("segment.bytes"),
             segment_ms: read.u64("segment.ms"),
             segment_jitter_ms: read.u64("segment.jitter.ms"),
@@ -154,6 +163,27 @@ pub fn check_batch_validation(overrides: &BTreeMap<String, String>) -> Result<()
             "Invalid value header for configuration {COMPRESSED_BATCH_VALIDATION}: a compacted topic needs full \
              validation"
         ));
+    }
+    Ok(())
+}
+
+/// Checks that the copy lag of a topic with these overrides is within its local retention.
+///
+/// # Errors
+/// The text for the client.
+pub fn check_copy_lag(
+    overrides: &BTreeMap<String, String>,
+    layers: &Layers,
+) -> Result<(), &'static str> {
+    let read = Reader { overrides, layers };
+    let exceeds = |unit| {
+        let lag = read.bounded(&format!("remote.copy.lag.{unit}"));
+        lag.is_some() && lag != read.copy_lag(unit)
+    };
+    if exceeds("ms") || exceeds("bytes") {
+        return Err(
+            "remote.copy.lag.ms and remote.copy.lag.bytes must not exceed local.retention.ms and local.retention.bytes.",
+        );
     }
     Ok(())
 }
@@ -232,6 +262,13 @@ impl Reader<'_> {
             -2 => self.bounded(total),
             local => u64::try_from(local).ok(),
         }
+    }
+
+    /// -1 stands for the local retention, which also bounds a lag that comes from the broker's configuration.
+    fn copy_lag(&self, unit: &str) -> Option<u64> {
+        let lag = self.bounded(&format!("remote.copy.lag.{unit}"));
+        let local_retention = self.local(&format!("retention.{unit}"));
+        lag.into_iter().chain(local_retention).min()
     }
 
     /// Negative means no bound.
@@ -376,6 +413,27 @@ mod tests {
         assert_eq!(validation(&own, &[]), Header);
         assert_eq!(validation(&both, &[]), Full);
         assert_eq!(validation(&own, &[("log.cleanup.policy", "compact")]), Full);
+    }
+
+    #[test]
+    fn the_copy_lag_is_bounded_by_the_local_retention() {
+        let lag = |ms, bytes| CopyLag { ms, bytes };
+        assert_eq!(topic(&[], &[]).remote_copy_lag, lag(Some(0), None));
+        let own = [
+            ("remote.copy.lag.ms", "-1"),
+            ("local.retention.ms", "7"),
+            ("retention.bytes", "9"),
+        ];
+        assert_eq!(topic(&own, &[]).remote_copy_lag, lag(Some(7), Some(9)));
+        let broker = [("log.remote.copy.lag.ms", "8")];
+        assert_eq!(topic(&[], &broker).remote_copy_lag, lag(Some(8), None));
+        assert_eq!(
+            topic(&own[1..2], &broker).remote_copy_lag,
+            lag(Some(7), None)
+        );
+        let short = BTreeMap::from([("local.retention.ms".to_owned(), "7".to_owned())]);
+        assert!(check_copy_lag(&short, &layers(&broker)).is_err());
+        assert!(check_copy_lag(&BTreeMap::new(), &layers(&broker)).is_ok());
     }
 
     #[test]

@@ -14,7 +14,12 @@ struct Bounds {
     max: &'static str,
 }
 
-const BOUNDS: [Bounds; 12] = [
+const BOUNDS: [Bounds; 13] = [
+    Bounds {
+        name: "streams.num.warmup.replicas",
+        min: None,
+        max: "group.streams.max.warmup.replicas",
+    },
     Bounds {
         name: "share.delivery.count.limit",
         min: Some("group.share.min.delivery.count.limit"),

@@ -32,6 +32,7 @@ pub mod scram_credentials;
 pub mod sessions;
 pub mod topics;
 pub mod unregister_broker;
+pub mod unregister_controller;
 
 use std::time::Duration;
 

@@ -171,6 +171,9 @@ impl MetadataDelta {
                 let controllers = Arc::make_mut(&mut self.image.controllers);
                 controllers.insert(record.controller_id, record.clone());
             }
+            MetadataRecord::UnregisterController(record) => {
+                Arc::make_mut(&mut self.image.controllers).remove(&record.controller_id);
+            }
             MetadataRecord::AccessControlEntry(record) => self.image.acls.add(record),
             MetadataRecord::RemoveAccessControlEntry(record) => self.image.acls.remove(record.id),
             MetadataRecord::DelegationToken(record) => {

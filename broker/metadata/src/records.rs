@@ -28,6 +28,7 @@ use protocol::messages::metadata::remove_user_scram_credential_record::RemoveUse
 use protocol::messages::metadata::topic_record::TopicRecord;
 use protocol::messages::metadata::unfence_broker_record::UnfenceBrokerRecord;
 use protocol::messages::metadata::unregister_broker_record::UnregisterBrokerRecord;
+use protocol::messages::metadata::unregister_controller_record::UnregisterControllerRecord;
 use protocol::messages::metadata::user_scram_credential_record::UserScramCredentialRecord;
 use protocol::messages::metadata::zk_migration_state_record::ZkMigrationStateRecord;
 
@@ -147,6 +148,7 @@ metadata_records! {
     RemoveDelegationToken(RemoveDelegationTokenRecord) = 26, [];
     RegisterController(RegisterControllerRecord) = 27, [];
     ClearElr(ClearElrRecord) = 28, [];
+    UnregisterController(UnregisterControllerRecord) = 29, [];
 }
 
 #[cfg(test)]

@@ -5,7 +5,9 @@ use std::collections::HashSet;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use config::dynamic::ConfigMap;
 use config::listener_config::{LISTENER_PREFIX, ListenerConfig};
+use config::topic::check_copy_lag;
 use controller::configs::{APPEND, DELETE, SET, SUBTRACT};
 use host::logging;
 use metadata::acls::Operation::AlterConfigs;
@@ -60,7 +62,8 @@ async fn handle_on_broker(
     let validate_only = request.validate_only;
     let mut response = IncrementalAlterConfigsResponse::default();
     for resource in others {
-        match check_listeners(shard, &resource).await {
+        let checked = check_listeners(shard, &resource).await;
+        match checked.and_then(|()| check_default_copy_lag(shard, &resource)) {
             Ok(()) => request.resources.push(resource),
             Err(error) => response.responses.push(resource_response(&resource, error)),
         }
@@ -122,11 +125,8 @@ async fn check_listeners(shard: &Shard, resource: &AlterConfigsResource) -> Resu
     if !is_own || changes.is_empty() {
         return Ok(());
     }
-    let image = shard.image();
-    let dynamic = |resource| image.configs.of(&resource).map(|values| (**values).clone());
-    let cluster = dynamic(ConfigResource::default_broker()).unwrap_or_default();
-    let own = ConfigResource::broker(shard.settings.node_id);
-    let mut own = dynamic(own).unwrap_or_default();
+    let cluster = dynamic_configs(shard, &ConfigResource::default_broker());
+    let mut own = dynamic_configs(shard, &ConfigResource::broker(shard.settings.node_id));
     for change in &changes {
         match (&change.value, change.config_operation) {
             (Some(value), SET) => own.insert(change.name.clone(), value.clone()),
@@ -163,6 +163,46 @@ async fn check_listeners(shard: &Shard, resource: &AlterConfigsResource) -> Resu
     let loaded = shard.computing.run(load).await;
     let loaded = loaded.map_err(anyhow::Error::from).flatten();
     loaded.map_err(|error| invalid_request(format!("{error:#}")))
+}
+
+/// Validates a change of the default copy lag or retention. Only a broker knows its static values of these.
+fn check_default_copy_lag(shard: &Shard, resource: &AlterConfigsResource) -> Result<(), ApiError> {
+    let is_related = |config: &&AlterableConfig| {
+        [
+            "log.remote.copy.lag.",
+            "log.local.retention.",
+            "log.retention.",
+        ]
+        .iter()
+        .any(|prefix| config.name.starts_with(prefix))
+    };
+    let changes: Vec<_> = resource.configs.iter().filter(is_related).collect();
+    if resource.resource_type != ResourceType::Broker.code() || changes.is_empty() {
+        return Ok(());
+    }
+    let node_id = shard.settings.node_id;
+    let mut cluster = dynamic_configs(shard, &ConfigResource::default_broker());
+    let mut own = dynamic_configs(shard, &ConfigResource::broker(node_id));
+    let changed = match resource.resource_name.as_str() {
+        "" => &mut cluster,
+        name if name.parse() == Ok(node_id) => &mut own,
+        _ => return Ok(()),
+    };
+    for change in changes {
+        match (&change.value, change.config_operation) {
+            (Some(value), SET) => changed.insert(change.name.clone(), value.clone()),
+            _ => changed.remove(&change.name),
+        };
+    }
+    let layers = shard.settings.layers().with_dynamic(&cluster, &own);
+    check_copy_lag(&ConfigMap::new(), &layers)
+        .map_err(|text| ApiError::new(ErrorCode::InvalidRequest, text))
+}
+
+fn dynamic_configs(shard: &Shard, resource: &ConfigResource) -> ConfigMap {
+    let image = shard.image();
+    let values = image.configs.of(resource);
+    values.map(|values| (**values).clone()).unwrap_or_default()
 }
 
 /// Applies all changes of the resource, or none.

@@ -10,6 +10,7 @@ use protocol::messages::elect_leaders_request::ElectLeadersRequest;
 use protocol::messages::list_partition_reassignments_request::ListPartitionReassignmentsRequest;
 use protocol::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
 use protocol::messages::unregister_broker_request::UnregisterBrokerRequest;
+use protocol::messages::unregister_controller_request::UnregisterControllerRequest;
 use protocol::messages::update_features_request::UpdateFeaturesRequest;
 
 use super::{
@@ -141,4 +142,5 @@ apis! {
     DescribeShareGroupOffsets => sequential describe_share_group_offsets::handle;
     AlterShareGroupOffsets => sequential share_group_offsets::alter;
     DeleteShareGroupOffsets => sequential share_group_offsets::delete;
+    UnregisterController => sequential forward::<UnregisterControllerRequest>;
 }

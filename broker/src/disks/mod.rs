@@ -3,9 +3,10 @@
 //!
 //! With several directories, `assignment` picks one for each partition and reports it to the controller, `locate` finds
 //! a partition's log, and `moves` moves it to another directory. `start` prepares the directories at startup. `healing`
-//! replaces replicas that are missing or corrupt.
+//! replaces replicas that are missing or corrupt. `format` raises the format number with the cluster's metadata version.
 
 pub(crate) mod assignment;
+pub(crate) mod format;
 mod hang;
 pub(crate) mod healing;
 pub(crate) mod locate;

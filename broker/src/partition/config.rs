@@ -85,6 +85,7 @@ fn jitter(topic: &TopicConfig, id: PartitionId) -> u64 {
 pub(crate) fn produce_rules(topic: &TopicConfig, settings: &Settings) -> ProduceRules {
     ProduceRules {
         max_message_bytes: topic.max_message_bytes as usize,
+        record_bytes_max: topic.max_decompressed_message_bytes as usize,
         is_compacted: topic.cleanup_policy.compact,
         timestamp_type: timestamp_type(topic),
         timestamp_before_max_ms: signed(topic.timestamp_before_max_ms),

@@ -5,6 +5,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use anyhow::{Result, ensure};
+use config::copy_lag::CopyLag;
 use config::tiering::RemoteStorageMode;
 use config::topic::TopicConfig;
 use host::process_metrics::ProcessMetric;
@@ -69,7 +70,7 @@ pub(super) async fn step(shard: &Rc<Shard>, id: PartitionId, now_ms: i64) -> Res
     let remote_deletion = delete_objects(shard, id).await;
     let local_deletion = apply_local_retention(shard, log, &config, now_ms).await;
     let copy = if config.tier == RemoteStorageMode::Copies && partition.is_led_here() {
-        copy_next(shard, log).await
+        copy_next(shard, log, config.remote_copy_lag, now_ms).await
     } else {
         Ok(false)
     };
@@ -167,13 +168,17 @@ async fn apply_local_retention(
     Ok(!log.is_truncating() && log.delete_copied(before).await? > 0)
 }
 
-/// Copies the next segment to the remote store. Returns whether a copy was completed.
-async fn copy_next(shard: &Rc<Shard>, log: &Log) -> Result<bool> {
+/// Copies the next segment to the remote store, if it is due. Returns whether a copy was completed.
+async fn copy_next(shard: &Rc<Shard>, log: &Log, lag: CopyLag, now_ms: i64) -> Result<bool> {
     let (tiering, id) = (&shard.tiering, log.id().partition_id());
     let from = tiering.uncopied(log);
     let Some(local) = log.copyable(from).await? else {
         return Ok(false);
     };
+    let (newer_bytes, _) = log.bytes_from(local.end_offset);
+    if !lag.is_due(now_ms.saturating_sub(local.max_timestamp), newer_bytes) {
+        return Ok(false);
+    }
     let last_attempt = tiering.attempts.borrow().get(&id).copied();
     let mut segment = Segment::of(log.id(), &local, last_attempt.unwrap_or_default());
     ensure!(

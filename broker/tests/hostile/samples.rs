@@ -244,6 +244,9 @@ fn cluster_admin() -> Vec<Sample> {
             topics: vec![quorum],
         }),
         sample(&m::unregister_broker_request::UnregisterBrokerRequest { broker_id: 77 }),
+        sample(
+            &m::unregister_controller_request::UnregisterControllerRequest { controller_id: 77 },
+        ),
         sample(&m::add_raft_voter_request::AddRaftVoterRequest {
             listeners: vec![Default::default()],
             ..Default::default()

@@ -54,6 +54,14 @@ pub enum BatchError {
     TransactionalWithoutProducerId,
     #[error("record {index} is malformed: {error}")]
     BadRecord { index: i32, error: RecordError },
+    #[error(
+        "record {index} has {bytes} bytes when decompressed, more than max.decompressed.message.bytes ({bytes_max})"
+    )]
+    RecordTooLarge {
+        index: i32,
+        bytes: usize,
+        bytes_max: usize,
+    },
     #[error("record {index} has offset delta {offset_delta}")]
     OffsetDelta { index: i32, offset_delta: i32 },
     #[error("the batch holds {found} records but its header says {records_count}")]
@@ -126,6 +134,7 @@ impl From<&BatchError> for ErrorCode {
             | BatchError::BadSequence { .. }
             | BatchError::TransactionalWithoutProducerId
             | BatchError::BadRecord { .. }
+            | BatchError::RecordTooLarge { .. }
             | BatchError::OffsetDelta { .. }
             | BatchError::RecordsMissing { .. }
             | BatchError::RecordsLeftOver { .. }

@@ -56,9 +56,10 @@ impl<'a> RecordChecks<'a> {
         codec: Compression,
         payload: &[u8],
         decompressed_bytes_max: usize,
+        record_bytes_max: usize,
     ) -> Result<i64, BatchError> {
         if codec != Compression::None {
-            self.check_compressed(codec, payload, decompressed_bytes_max)?;
+            self.check_compressed(codec, payload, decompressed_bytes_max, record_bytes_max)?;
         } else if let Some(error) = self.check_slice(payload)?.stopped_by {
             let index = self.validated.records;
             return Err(BatchError::BadRecord { index, error });
@@ -82,6 +83,7 @@ impl<'a> RecordChecks<'a> {
         codec: Compression,
         payload: &[u8],
         bytes_max: usize,
+        record_bytes_max: usize,
     ) -> Result<(), BatchError> {
         let mut input = Decompressor::new(codec, payload, bytes_max).strict();
         loop {
@@ -90,10 +92,13 @@ impl<'a> RecordChecks<'a> {
             if block.is_empty() {
                 return Ok(());
             }
-            let checked = self.check_slice(block)?;
+            // A record that exceeds the limit is never whole in the slice, so only the stream checks sizes.
+            let slice = &block[..block.len().min(record_bytes_max)];
+            let checked = self.check_slice(slice)?;
             input.consume(checked.bytes);
             if checked.stopped_by.is_some() {
-                let record = stream::read_record(&mut input, codec, self.validated.records)?;
+                let index = self.validated.records;
+                let record = stream::read_record(&mut input, codec, index, record_bytes_max)?;
                 self.check_record(record)?;
             }
         }

@@ -65,7 +65,7 @@ fn first_where(
         let Some(index) = offsets.next_index(!block.is_empty())? else {
             break;
         };
-        let record = read_record(&mut input, codec, index)?;
+        let record = read_record(&mut input, codec, index, usize::MAX)?;
         offsets.check(record.offset_delta)?;
         let offset_delta = i64::from(record.offset_delta);
         let found = RecordTimestamp {

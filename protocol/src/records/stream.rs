@@ -20,6 +20,7 @@ const PAYLOAD: u8 = 0x7f;
 enum Stop {
     Record(RecordError),
     Compression(io::Error),
+    TooLarge { bytes: usize },
 }
 
 impl From<RecordError> for Stop {
@@ -28,19 +29,25 @@ impl From<RecordError> for Stop {
     }
 }
 
-/// Reads the next record, which has this index in its batch.
+/// Reads the next record, which has this index in its batch. `bytes_max` limits its size without the length field.
 pub(super) fn read_record(
     input: &mut Decompressor<'_>,
     codec: Compression,
     index: i32,
+    bytes_max: usize,
 ) -> Result<RecordFacts, BatchError> {
     let mut stream = RecordStream {
         input,
         record_left: usize::MAX, // the length lies before the record
     };
-    stream.record().map_err(|stop| match stop {
+    stream.record(bytes_max).map_err(|stop| match stop {
         Stop::Record(error) => BatchError::BadRecord { index, error },
         Stop::Compression(error) => CompressionError::of(codec, error).into(),
+        Stop::TooLarge { bytes } => BatchError::RecordTooLarge {
+            index,
+            bytes,
+            bytes_max,
+        },
     })
 }
 
@@ -51,9 +58,14 @@ struct RecordStream<'a, 'payload> {
 }
 
 impl RecordStream<'_, '_> {
-    fn record(&mut self) -> Result<RecordFacts, Stop> {
+    fn record(&mut self, bytes_max: usize) -> Result<RecordFacts, Stop> {
         let length = self.varint()?;
         self.record_left = usize::try_from(length).map_err(|_| RecordError::Length(length))?;
+        if self.record_left > bytes_max {
+            return Err(Stop::TooLarge {
+                bytes: self.record_left,
+            });
+        }
         self.skip(1)?; // the attributes have no meaning yet
         let timestamp_delta = self.varlong()?;
         let offset_delta = self.varint()?;
@@ -182,7 +194,7 @@ mod tests {
         let mut input = Decompressor::new(Compression::None, payload, usize::MAX);
         let mut records = Vec::new();
         while !input.fill_buf().unwrap().is_empty() {
-            records.push(read_record(&mut input, Compression::None, 0).ok()?);
+            records.push(read_record(&mut input, Compression::None, 0, usize::MAX).ok()?);
         }
         Some(records)
     }

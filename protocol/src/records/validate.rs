@@ -15,6 +15,8 @@ use crate::produce::RECORD_BATCHES_SINCE;
 
 /// The Produce versions that must not carry zstd. Kafka does not check the older ones.
 const VERSIONS_WITHOUT_ZSTD: RangeInclusive<i16> = RECORD_BATCHES_SINCE..=6;
+/// The default and highest value of `max.decompressed.message.bytes`, which means no limit.
+const NO_RECORD_LIMIT: usize = 2_147_483_639;
 
 /// The validation rules, from the topic's configuration and the request's version.
 #[derive(Debug, Clone)]
@@ -35,8 +37,10 @@ pub struct ProduceRules {
     pub produce_version: i16,
     /// The limit on the decompressed size of a batch.
     pub decompressed_bytes_max: usize,
+    /// `max.decompressed.message.bytes`: of one record of a compressed batch. At least 1.
+    pub record_bytes_max: usize,
     /// A compressed batch with a valid CRC and a plausible header is not decompressed. It has no
-    /// effect on a compacted topic.
+    /// effect on a compacted topic, or with a limit on the size of records.
     pub trusts_compressed_batches: bool,
 }
 
@@ -52,6 +56,7 @@ impl Default for ProduceRules {
             now_ms: 0,
             produce_version: 13,
             decompressed_bytes_max: DECOMPRESSED_BYTES_MAX,
+            record_bytes_max: NO_RECORD_LIMIT,
             trusts_compressed_batches: false,
         }
     }
@@ -122,7 +127,12 @@ pub fn validate_produced(records: &[u8], rules: &ProduceRules) -> Result<ValidBa
         header.max_timestamp
     } else {
         let checks = RecordChecks::new(&header, rules.is_compacted, allowed_timestamps(rules));
-        checks.run(compression, payload, rules.decompressed_bytes_max)?
+        checks.run(
+            compression,
+            payload,
+            rules.decompressed_bytes_max,
+            rules.record_bytes_max,
+        )?
     };
     Ok(ValidBatch {
         header,
@@ -202,7 +212,8 @@ fn reject_log_append_time(header: &BatchHeader) -> Result<(), BatchError> {
 /// Whether a compressed batch is accepted without reading its records. An implausible header is
 /// no reason to reject a batch: its records decide, as in any other topic.
 fn is_trusted(header: &BatchHeader, payload: &[u8], rules: &ProduceRules) -> bool {
-    if !rules.trusts_compressed_batches || rules.is_compacted {
+    let needs_records = rules.is_compacted || rules.record_bytes_max < NO_RECORD_LIMIT;
+    if !rules.trusts_compressed_batches || needs_records {
         return false;
     }
     let allowed = allowed_timestamps(rules);

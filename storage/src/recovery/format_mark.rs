@@ -14,13 +14,15 @@ use crate::durable_file;
 /// The mark's file.
 const FILE: &str = "format.version";
 /// The newest format that this release reads.
-const FORMAT: u32 = 3;
+const FORMAT: u32 = 4;
 /// The format of a broker that has never been part of a cluster.
 const ALONE: u32 = 1;
 /// The metadata log names the quorum's voters, and has records of several nodes.
 const IN_CLUSTER: u32 = 2;
 /// Some records may be elsewhere: in further data directories, or in the remote tier.
 const SPREAD: u32 = 3;
+/// The cluster has `metadata.version` 32 or later, so the host of an ACL may be a CIDR range.
+const CIDR_METADATA: u32 = 4;
 const FIRST_LINE: &str = "Millrace data directory";
 
 /// Why a data directory is rejected.
@@ -84,6 +86,14 @@ pub fn mark_data_elsewhere(data_dir: &Path) -> io::Result<()> {
     raise(data_dir, SPREAD)
 }
 
+/// Marks the directory of a node whose cluster may have ACLs for address ranges, which older versions would ignore.
+///
+/// # Errors
+/// The mark cannot be read or written.
+pub fn mark_cidr_metadata(data_dir: &Path) -> io::Result<()> {
+    raise(data_dir, CIDR_METADATA)
+}
+
 fn raise(data_dir: &Path, least: u32) -> io::Result<()> {
     let text = std::fs::read_to_string(data_dir.join(FILE))?;
     if format_in(&text).is_some_and(|format| format >= least) {
@@ -116,7 +126,7 @@ mod tests {
         std::fs::write(dir.path().join(FILE), text_of(FORMAT + 1)).unwrap();
         let newer = check_format(dir.path()).unwrap_err().to_string();
         assert!(
-            newer.contains("format 4, this version reads up to 3"),
+            newer.contains("format 5, this version reads up to 4"),
             "{newer}"
         );
         std::fs::write(dir.path().join(FILE), text_of(ALONE)).unwrap();
@@ -124,6 +134,11 @@ mod tests {
         mark_in_cluster(dir.path()).unwrap();
         let text = std::fs::read_to_string(dir.path().join(FILE)).unwrap();
         assert_eq!(text, text_of(IN_CLUSTER));
+        check_format(dir.path()).unwrap();
+        mark_cidr_metadata(dir.path()).unwrap();
+        mark_data_elsewhere(dir.path()).unwrap();
+        let text = std::fs::read_to_string(dir.path().join(FILE)).unwrap();
+        assert_eq!(text, text_of(CIDR_METADATA));
         check_format(dir.path()).unwrap();
         std::fs::write(dir.path().join(FILE), "garbage").unwrap();
         let corrupt = check_format(dir.path());

@@ -26,7 +26,9 @@ use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use thiserror::Error;
 
-pub use self::format_mark::{FormatMarkError, check_format, mark_data_elsewhere, mark_in_cluster};
+pub use self::format_mark::{
+    FormatMarkError, check_format, mark_cidr_metadata, mark_data_elsewhere, mark_in_cluster,
+};
 use self::inventory::RecoveryInventory;
 use self::journal_scan::ScannedJournal;
 pub use self::options::RecoveryOptions;

@@ -1,7 +1,7 @@
 //! Settings of a group and of a client metrics subscription, which are separate resource types in
 //! `DescribeConfigs` and `IncrementalAlterConfigs`. Pure.
 
-use super::{ANY, HONOURED, ONE, ZERO, settings};
+use super::{ANY, HONOURED, NO_OFFLOAD, NO_RACK_TAGS, NO_WARMUP, ONE, ZERO, settings};
 use crate::setting::Range;
 
 settings! { GROUP:
@@ -43,6 +43,27 @@ Int "streams.initial.rebalance.delay.ms" = "3000", ZERO, ClusterWide, HONOURED,
     "How long the first rebalance of this streams group waits for more members.";
 Int "streams.assignment.interval.ms" = "1000", ZERO, ClusterWide, HONOURED,
     "Minimum interval between two assignments of this streams group.";
+String "streams.assignor.name" = null, Range::OneOf(&["sticky"]), ClusterWide, HONOURED,
+    "Task assignor of this streams group.";
+List "streams.rack.aware.assignment.tags" = "", ANY, ClusterWide, NO_RACK_TAGS,
+    "Client tags over which the standby tasks of this streams group are spread.";
+}
+
+settings! {
+/// Kafka marks these as internal. They are described only for a group that sets them.
+GROUP_INTERNAL:
+Bool "consumer.assignor.offload.enable" = "true", ANY, ClusterWide, NO_OFFLOAD,
+    "Whether the Java broker computes this consumer group's assignments on a background thread.";
+Bool "share.assignor.offload.enable" = "true", ANY, ClusterWide, NO_OFFLOAD,
+    "Whether the Java broker computes this share group's assignments on a background thread.";
+Bool "streams.assignor.offload.enable" = "true", ANY, ClusterWide, NO_OFFLOAD,
+    "Whether the Java broker computes this streams group's assignments on a background thread.";
+Int "streams.num.warmup.replicas" = "2", ZERO, ClusterWide, NO_WARMUP,
+    "Number of warm-up replicas in this streams group.";
+Long "streams.acceptable.recovery.lag" = "10000", ZERO, ClusterWide, NO_WARMUP,
+    "Lag at which a warm-up replica of this streams group counts as caught up.";
+Int "streams.task.offset.interval.ms" = "60000", ONE, ClusterWide, NO_WARMUP,
+    "Interval at which the members of this streams group report their task offsets.";
 }
 
 settings! { CLIENT_METRICS:

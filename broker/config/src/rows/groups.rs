@@ -1,6 +1,8 @@
 //! Group and share coordinators, transactions and producer ids: the broker's side. Pure.
 
-use super::{ANY, HONOURED, MINUS_ONE, ONE, THREADS, ZERO, settings};
+use super::{
+    ANY, HONOURED, MINUS_ONE, NO_OFFLOAD, NO_RACK_TAGS, NO_WARMUP, ONE, THREADS, ZERO, settings,
+};
 use crate::setting::{Range, Treatment};
 
 const REPLICAS: Range = Range::AtLeast(1);
@@ -151,6 +153,28 @@ Int "group.streams.min.assignment.interval.ms" = "0", ZERO, ReadOnly, HONOURED,
     "Lower bound of a streams group's assignment interval.";
 Int "group.streams.max.assignment.interval.ms" = "15000", ZERO, ReadOnly, HONOURED,
     "Upper bound of a streams group's assignment interval.";
+List "group.streams.assignors" = "sticky", Range::ListOf(&["sticky"]), ReadOnly, HONOURED,
+    "Task assignors for streams groups.";
+List "group.streams.rack.aware.assignment.tags" = "", ANY, ReadOnly, NO_RACK_TAGS,
+    "Client tags over which the standby tasks of a streams group are spread.";
+Class "group.streams.topology.description.plugin.class" = null, ANY, ReadOnly, Treatment::Ignored("Java classes cannot be loaded, so no topology descriptions are stored"),
+    "Java class that stores the topology descriptions of streams groups.";
+Int "group.streams.num.warmup.replicas" = "2", ZERO, ReadOnly, NO_WARMUP,
+    "Number of warm-up replicas in a streams group.";
+Int "group.streams.max.warmup.replicas" = "20", ZERO, ReadOnly, NO_WARMUP,
+    "Upper bound of a streams group's warm-up replicas.";
+Long "group.streams.acceptable.recovery.lag" = "10000", ZERO, ReadOnly, NO_WARMUP,
+    "Lag at which a warm-up replica counts as caught up.";
+Int "group.streams.task.offset.interval.ms" = "60000", ONE, ReadOnly, NO_WARMUP,
+    "Interval at which streams group members report their task offsets.";
+Int "group.streams.min.task.offset.interval.ms" = "15000", ONE, ReadOnly, NO_WARMUP,
+    "Lower bound of a streams group's task offset interval.";
+Bool "group.consumer.assignor.offload.enable" = "true", ANY, ClusterWide, NO_OFFLOAD,
+    "Whether the Java broker computes consumer group assignments on a background thread.";
+Bool "group.share.assignor.offload.enable" = "true", ANY, ClusterWide, NO_OFFLOAD,
+    "Whether the Java broker computes share group assignments on a background thread.";
+Bool "group.streams.assignor.offload.enable" = "true", ANY, ClusterWide, NO_OFFLOAD,
+    "Whether the Java broker computes streams group assignments on a background thread.";
 Int "share.coordinator.state.topic.num.partitions" = "50", ONE, ReadOnly, HONOURED,
     "Number of partitions of the share group state topic.";
 Short "share.coordinator.state.topic.replication.factor" = "3", REPLICAS, ReadOnly, HONOURED,

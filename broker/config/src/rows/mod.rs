@@ -52,6 +52,7 @@ const MINUS_ONE: Range = Range::AtLeast(-1);
 const ZERO: Range = Range::AtLeast(0);
 const ONE: Range = Range::AtLeast(1);
 const MIB: Range = Range::AtLeast(1 << 20);
+const RECORD_BYTES: Range = Range::Between(1, 2_147_483_639);
 const HONOURED: Treatment = Treatment::Honoured;
 const THREADS: Treatment = Treatment::Ignored(
     "there are no thread pools: one shard per core does all the work (see millrace.shards)",
@@ -63,6 +64,12 @@ const TIMESTAMP_DIFFERENCE: Treatment = Treatment::Mapped(
 );
 const CONNECTIONS: Treatment =
     Treatment::Ignored("connections between the nodes of a cluster have limits of their own");
+
+const NO_OFFLOAD: Treatment =
+    Treatment::Ignored("assignments are computed on the coordinator's shard");
+const NO_WARMUP: Treatment = Treatment::Ignored("the streams assignor uses no warm-up replicas");
+const NO_RACK_TAGS: Treatment =
+    Treatment::Ignored("the streams assignor does not consider client tags");
 
 const METRICS: Treatment =
     Treatment::Ignored("rates and quantiles are always of the last 30 to 60 seconds");

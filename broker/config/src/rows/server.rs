@@ -1,7 +1,8 @@
 //! Identity, listeners, connections and requests. Pure.
 
 use super::{
-    ANY, CONNECTIONS, HONOURED, JVM_PLUGIN, MINUS_ONE, NOT_EMPTY, ONE, THREADS, ZERO, settings,
+    ANY, CONNECTIONS, HONOURED, JVM_PLUGIN, MINUS_ONE, NOT_EMPTY, ONE, RECORD_BYTES, THREADS, ZERO,
+    settings,
 };
 use crate::setting::{Range, Treatment};
 
@@ -88,6 +89,8 @@ Int "default.replication.factor" = "1", ONE, ReadOnly, HONOURED,
     "Default replication factor of a new topic.";
 Int "message.max.bytes" = "1048588", ZERO, ClusterWide, HONOURED,
     "Maximum size of a record batch.";
+Int "max.decompressed.message.bytes" = "2147483639", RECORD_BYTES, ClusterWide, HONOURED,
+    "Maximum decompressed size of one record in a produced compressed batch.";
 Int "fetch.max.bytes" = "57671680", Range::AtLeast(1024), ReadOnly, HONOURED,
     "Maximum bytes in a fetch response, even if the client requests more.";
 Int "max.incremental.fetch.session.cache.slots" = "1000", ZERO, ReadOnly, HONOURED,

@@ -1,6 +1,6 @@
 //! Tiered storage. Pure.
 
-use super::{ANY, HONOURED, ONE, THREADS, ZERO, settings};
+use super::{ANY, HONOURED, MINUS_ONE, ONE, THREADS, ZERO, settings};
 use crate::setting::{Range, Treatment};
 
 const BUILT_IN: Treatment = Treatment::Ignored("the store's client and its metadata are built in");
@@ -70,6 +70,10 @@ Long "log.local.retention.ms" = "-2", LOCAL, ClusterWide, HONOURED,
     "How long segments are retained locally once they are in remote storage; -2 uses log.retention.ms.";
 Long "log.local.retention.bytes" = "-2", LOCAL, ClusterWide, HONOURED,
     "Maximum local size of a tiered partition; -2 uses log.retention.bytes.";
+Long "log.remote.copy.lag.ms" = "0", MINUS_ONE, ClusterWide, HONOURED,
+    "Age of its newest record at which a sealed segment is copied to remote storage, unless log.remote.copy.lag.bytes is reached first; -1 uses the local retention.";
+Long "log.remote.copy.lag.bytes" = "-1", MINUS_ONE, ClusterWide, HONOURED,
+    "Bytes of newer log after which a sealed segment is copied to remote storage, unless log.remote.copy.lag.ms is reached first; -1 uses the local retention.";
 Long "remote.log.manager.copy.max.bytes.per.second" = "9223372036854775807", ONE, ClusterWide, HONOURED,
     "Maximum bytes per second copied to remote storage.";
 Int "remote.log.manager.copy.quota.window.num" = "11", ONE, ReadOnly, PACED,

@@ -1,6 +1,8 @@
 //! Settings of one topic, and the broker settings that each takes its default from. Pure.
 
-use super::{ANY, HONOURED, MIB, ONE, TIMESTAMP_DIFFERENCE, ZERO, settings};
+use super::{
+    ANY, HONOURED, MIB, MINUS_ONE, ONE, RECORD_BYTES, TIMESTAMP_DIFFERENCE, ZERO, settings,
+};
 use crate::setting::{Range, Treatment};
 
 const FLUSHED_ALREADY: Treatment = Treatment::Mapped(
@@ -43,6 +45,8 @@ Long "local.retention.ms" = "-2", LOCAL, ClusterWide, HONOURED,
     "How long segments are retained locally once they are in remote storage; -2 uses retention.ms.";
 Long "max.compaction.lag.ms" = "9223372036854775807", ONE, ClusterWide, HONOURED,
     "Maximum time that a record stays uncompacted.";
+Int "max.decompressed.message.bytes" = "2147483639", RECORD_BYTES, ClusterWide, HONOURED,
+    "Maximum decompressed size of one record in a produced compressed batch.";
 Int "max.message.bytes" = "1048588", ZERO, ClusterWide, HONOURED,
     "Maximum size of a record batch.";
 Long "message.timestamp.after.max.ms" = "3600000", ZERO, ClusterWide, HONOURED,
@@ -61,6 +65,10 @@ Int "min.insync.replicas" = "1", ONE, ClusterWide, HONOURED,
     "Minimum ISR size (in-sync replicas) for a write with acks=all to succeed.";
 Bool "preallocate" = "false", ANY, ClusterWide, Treatment::Ignored("space is always preallocated ahead of the writer"),
     "Preallocate the file of a new segment.";
+Long "remote.copy.lag.bytes" = "-1", MINUS_ONE, ClusterWide, HONOURED,
+    "Bytes of newer log after which a sealed segment is copied to remote storage, unless remote.copy.lag.ms is reached first; -1 uses the local retention.";
+Long "remote.copy.lag.ms" = "0", MINUS_ONE, ClusterWide, HONOURED,
+    "Age of its newest record at which a sealed segment is copied to remote storage, unless remote.copy.lag.bytes is reached first; -1 uses the local retention.";
 Bool "remote.log.copy.disable" = "false", ANY, ClusterWide, HONOURED,
     "Stop copying segments to remote storage.";
 Bool "remote.log.delete.on.disable" = "false", ANY, ClusterWide, HONOURED,
@@ -124,6 +132,7 @@ pub(crate) fn broker_synonyms(topic_setting: &str) -> &'static [(&'static str, U
         "local.retention.bytes" => &[("log.local.retention.bytes", Same)],
         "local.retention.ms" => &[("log.local.retention.ms", Same)],
         "max.compaction.lag.ms" => &[("log.cleaner.max.compaction.lag.ms", Same)],
+        "max.decompressed.message.bytes" => &[("max.decompressed.message.bytes", Same)],
         "max.message.bytes" => &[("message.max.bytes", Same)],
         "message.timestamp.after.max.ms" => &[("log.message.timestamp.after.max.ms", Same)],
         "message.timestamp.before.max.ms" => &[("log.message.timestamp.before.max.ms", Same)],
@@ -132,6 +141,8 @@ pub(crate) fn broker_synonyms(topic_setting: &str) -> &'static [(&'static str, U
         "min.compaction.lag.ms" => &[("log.cleaner.min.compaction.lag.ms", Same)],
         "min.insync.replicas" => &[("min.insync.replicas", Same)],
         "preallocate" => &[("log.preallocate", Same)],
+        "remote.copy.lag.bytes" => &[("log.remote.copy.lag.bytes", Same)],
+        "remote.copy.lag.ms" => &[("log.remote.copy.lag.ms", Same)],
         "retention.bytes" => &[("log.retention.bytes", Same)],
         "retention.ms" => &[
             ("log.retention.ms", Same),

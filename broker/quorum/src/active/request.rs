@@ -18,6 +18,7 @@ use controller::replica_directories::assign_replicas_to_dirs;
 use controller::scram_credentials::alter_user_scram_credentials;
 use controller::topics::create_topics;
 use controller::unregister_broker::unregister_broker;
+use controller::unregister_controller::unregister_controller;
 use controller::{ControllerContext, Outcome, Random};
 use metadata::image::ClusterImage;
 use protocol::api_key::ApiKey;
@@ -51,6 +52,7 @@ use protocol::messages::list_partition_reassignments_request::ListPartitionReass
 use protocol::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
 use protocol::messages::renew_delegation_token_request::RenewDelegationTokenRequest;
 use protocol::messages::unregister_broker_request::UnregisterBrokerRequest;
+use protocol::messages::unregister_controller_request::UnregisterControllerRequest;
 use protocol::messages::update_features_request::UpdateFeaturesRequest;
 use protocol::messages::update_raft_voter_request::UpdateRaftVoterRequest;
 use protocol::messages::vote_request::VoteRequest;
@@ -84,6 +86,7 @@ macro_rules! for_each_controller_api {
             DescribeQuorum(DescribeQuorumRequest),
             UpdateFeatures(UpdateFeaturesRequest),
             UnregisterBroker(UnregisterBrokerRequest),
+            UnregisterController(UnregisterControllerRequest),
             AddRaftVoter(AddRaftVoterRequest),
             RemoveRaftVoter(RemoveRaftVoterRequest),
             UpdateRaftVoter(UpdateRaftVoterRequest),
@@ -216,6 +219,10 @@ impl ControlRequest {
             Self::UnregisterBroker(request, _) => {
                 let unregistered = unregister_broker(image, request, settings);
                 map(unregistered, Response::UnregisterBroker)
+            }
+            Self::UnregisterController(request, _) => {
+                let unregistered = unregister_controller(image, request, settings);
+                map(unregistered, Response::UnregisterController)
             }
             Self::BrokerRegistration(request, _) => {
                 let registered = register_broker(image, request, context);

@@ -79,6 +79,7 @@ impl SurvivingVoter {
             configured: &options.configured,
             formatted: BootstrapMetadata::read(&options.data_dir)?.quorum,
             is_standalone: false,
+            is_own_host: host::host_name::is_own,
         };
         let (_, snapshot_quorum) = recover_quorums(found, &log, log.snapshot.as_ref())?;
         let latest_voters = log

@@ -11,6 +11,7 @@ use async_channel::Sender;
 use config::Settings;
 use config::cluster::ControllerAddress;
 use config::listeners::SecurityProtocol;
+use host::host_name;
 use host::random::random_source;
 use metadata::delta;
 use metadata::image::{ClusterImage, directories};
@@ -30,6 +31,7 @@ use crate::log::checkpoint::SnapshotContents;
 use crate::log::disk_full::DiskFullPolicy;
 use crate::log::metadata_log::{self, MetadataLog, MetadataLogError, RecoveredLog};
 use crate::log::voters::{ControlBatches, replica_key, voter};
+use crate::node_options::controller_endpoints;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ControlError {
@@ -135,13 +137,19 @@ pub fn check_identity(settings: &Settings) -> Result<(), ControlError> {
     if let Some(identity) = MetaProperties::load(&settings.metadata_dir)? {
         return Ok(identity.check(settings.node_id, settings.cluster_id.as_deref())?);
     }
-    initial_quorum(QuorumSources {
-        own: &voter(settings.node_id, directories::UNASSIGNED, &[]),
+    let endpoints = controller_endpoints(settings);
+    let found = QuorumSources {
+        own: &voter(settings.node_id, directories::UNASSIGNED, &endpoints),
         listener: &cluster.controller_listener,
         configured: &cluster.controllers,
         formatted: BootstrapMetadata::read(&settings.metadata_dir)?.quorum,
         is_standalone: true,
-    })?;
+        is_own_host: host_name::is_own,
+    };
+    let may_join = cluster.auto_joins_quorum && settings.cluster_id.is_some();
+    if !(may_join && found.names_only_other_nodes()) {
+        initial_quorum(found)?;
+    }
     Ok(())
 }
 
@@ -247,13 +255,19 @@ pub(crate) fn start(
     } = prepared;
     let formatted = BootstrapMetadata::read(&options.data_dir)?;
     let snapshot = recovered.snapshot.take();
-    let found = QuorumSources {
+    // The bootstrap records of a log that has metadata are never used.
+    if snapshot.is_none() && records_of(recovered.batches.iter()).next().is_none() {
+        formatted.check_supported()?;
+    }
+    let mut found = QuorumSources {
         own: &local,
         listener: &options.listener,
         configured: &options.configured,
         formatted: formatted.quorum,
-        is_standalone: is_new,
+        is_standalone: false,
+        is_own_host: host_name::is_own,
     };
+    found.is_standalone = is_new && !joins_unformatted(&options, &found);
     let (configured, quorum) = recover_quorums(found, &recovered, snapshot.as_ref())?;
     let state = RecoveredState {
         vote: recovered.vote,
@@ -301,6 +315,26 @@ pub(crate) fn start(
         options.listener,
         events,
     )?)
+}
+
+/// Whether a node with a new directory joins an existing quorum instead of creating one. Logs the decision.
+fn joins_unformatted(options: &ControlOptions, found: &QuorumSources<'_>) -> bool {
+    if !options.auto_joins || !found.names_only_other_nodes() {
+        return false;
+    }
+    let has_cluster_id = options.cluster_id.is_some();
+    if has_cluster_id {
+        tracing::info!(
+            "joining the quorum of controller.quorum.bootstrap.servers; to create a new cluster instead, empty the \
+             directory and run millrace storage format --standalone"
+        );
+    } else {
+        tracing::warn!(
+            "creating a new cluster although controller.quorum.bootstrap.servers names another node; to join its \
+             cluster, empty the directory and set cluster.id"
+        );
+    }
+    has_cluster_id
 }
 
 /// Returns the initial quorum, which applies if neither log nor snapshot names voters, and the quorum as of the

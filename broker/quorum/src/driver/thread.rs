@@ -50,6 +50,8 @@ pub struct ControlOptions {
     pub listener: String,
     /// The voters and bootstrap servers of the configuration.
     pub configured: Vec<ControllerAddress>,
+    /// `controller.quorum.auto.join.enable`.
+    pub auto_joins: bool,
     pub timeouts: QuorumTimeouts,
     pub settings: ControllerSettings,
     /// Bytes of log after which a snapshot is taken.

@@ -1,5 +1,8 @@
 //! Reads and writes the files that `storage format` leaves for the first startup: the initial voters and the
 //! bootstrap records. They are the same files as those of Apache Kafka's tool. Shell.
+//!
+//! Up to Kafka 4.3 the records are in `bootstrap.checkpoint`. From 4.4 on they are in the first snapshot of the
+//! metadata log, with the voters. Both layouts are read; the older one is written, which every release reads.
 
 use std::path::Path;
 use std::{fs, io};
@@ -27,6 +30,20 @@ pub enum BootstrapError {
         file: String,
         source: CheckpointError,
     },
+    #[error(
+        "the metadata directory was formatted with {name}={level}, and this version of Millrace supports levels {min} \
+         to {max}: empty the directory and format it with millrace storage format, or with a supported --release-version"
+    )]
+    Unsupported {
+        name: String,
+        level: i16,
+        min: i16,
+        max: i16,
+    },
+    #[error(
+        "the bootstrap records of the metadata directory have no {METADATA_VERSION}: empty the directory and format it again"
+    )]
+    NoMetadataVersion,
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -47,11 +64,42 @@ impl BootstrapMetadata {
             &directory.join(DIRECTORY),
             &checkpoint::file_name(BOOTSTRAP_SNAPSHOT),
         )?;
-        let records = read(directory, BOOTSTRAP)?.map(|contents| contents.records);
+        let SnapshotContents {
+            mut records,
+            quorum,
+        } = first.unwrap_or_default();
+        if records.is_empty() {
+            records = read(directory, BOOTSTRAP)?.unwrap_or_default().records;
+        }
+        // `metadata.version` determines the versions of the records after it.
+        records.sort_by_key(|record| !is_metadata_version(record));
         Ok(Self {
-            quorum: first.map(|contents| contents.quorum),
-            records: supported(records.unwrap_or_default()),
+            quorum: Some(quorum).filter(|quorum| !quorum.voters.is_empty()),
+            records,
         })
+    }
+
+    /// Checks that a cluster can start with these records.
+    pub(crate) fn check_supported(&self) -> Result<(), BootstrapError> {
+        if !self.records.is_empty() && !self.records.iter().any(is_metadata_version) {
+            return Err(BootstrapError::NoMetadataVersion);
+        }
+        for record in &self.records {
+            let MetadataRecord::FeatureLevel(record) = record else {
+                continue;
+            };
+            let known = SUPPORTED.iter().find(|known| known.name == record.name);
+            let (min, max) = known.map_or((0, 0), |known| (known.min, known.max));
+            if !(min..=max).contains(&record.feature_level) {
+                return Err(BootstrapError::Unsupported {
+                    name: record.name.clone(),
+                    level: record.feature_level,
+                    min,
+                    max,
+                });
+            }
+        }
+        Ok(())
     }
 
     /// # Errors
@@ -88,25 +136,8 @@ fn read(directory: &Path, file: &str) -> Result<Option<SnapshotContents>, Bootst
     }
 }
 
-/// Drops feature levels that this release does not support, and puts `metadata.version` first. Without a
-/// `metadata.version` the records are unusable, and none are returned.
-fn supported(mut records: Vec<MetadataRecord>) -> Vec<MetadataRecord> {
-    records.retain(|record| {
-        let MetadataRecord::FeatureLevel(level) = record else {
-            return true;
-        };
-        let mut supported = SUPPORTED.iter();
-        supported.any(|known| {
-            known.name == level.name && (known.min..=known.max).contains(&level.feature_level)
-        })
-    });
-    let is_version = |record: &MetadataRecord| matches!(record, MetadataRecord::FeatureLevel(level) if level.name == METADATA_VERSION);
-    records.sort_by_key(|record| !is_version(record));
-    if records.first().is_some_and(is_version) {
-        records
-    } else {
-        Vec::new()
-    }
+fn is_metadata_version(record: &MetadataRecord) -> bool {
+    matches!(record, MetadataRecord::FeatureLevel(level) if level.name == METADATA_VERSION)
 }
 
 #[cfg(test)]
@@ -150,16 +181,46 @@ mod tests {
     }
 
     #[test]
-    fn unsupported_features_are_dropped() {
-        let from_kafka = vec![
-            level("later.version", 1),
-            level("group.version", 1),
-            level(METADATA_VERSION, 30),
-        ];
-        assert_eq!(
-            supported(from_kafka),
-            [level(METADATA_VERSION, 30), level("group.version", 1)]
-        );
-        assert!(supported(vec![level(METADATA_VERSION, 34), level("group.version", 1)]).is_empty());
+    fn the_records_of_the_first_snapshot_take_precedence() {
+        let folder = tempfile::tempdir().unwrap();
+        let older = BootstrapMetadata {
+            quorum: None,
+            records: vec![level(METADATA_VERSION, 30)],
+        };
+        older.write(folder.path()).unwrap();
+        let records = vec![level(METADATA_VERSION, 27), level("group.version", 1)];
+        let snapshot = SnapshotContents {
+            records: records.clone(),
+            quorum: Quorum::default(),
+        };
+        let log = folder.path().join(DIRECTORY);
+        fs::create_dir_all(&log).unwrap();
+        let path = log.join(checkpoint::file_name(BOOTSTRAP_SNAPSHOT));
+        fs::write(path, snapshot.encode(27, 0, 0)).unwrap();
+        let read = BootstrapMetadata::read(folder.path()).unwrap();
+        assert_eq!((read.quorum, read.records), (None, records));
+    }
+
+    #[test]
+    fn unsupported_levels_are_rejected() {
+        let check = |records| {
+            let quorum = None;
+            let checked = BootstrapMetadata { quorum, records }.check_supported();
+            checked.map_err(|error| error.to_string())
+        };
+        let version = || level(METADATA_VERSION, 33);
+        assert_eq!(check(Vec::new()), Ok(()));
+        assert_eq!(check(vec![version(), level("later.version", 0)]), Ok(()));
+        for (records, part) in [
+            (
+                vec![version(), level("later.version", 1)],
+                "later.version=1",
+            ),
+            (vec![level(METADATA_VERSION, 99)], "metadata.version=99"),
+            (vec![level("group.version", 1)], "no metadata.version"),
+        ] {
+            let text = check(records).unwrap_err();
+            assert!(text.contains(part), "{text}");
+        }
     }
 }

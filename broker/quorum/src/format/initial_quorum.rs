@@ -1,6 +1,7 @@
 //! Determines the initial voters, which apply until the log names any: those that the directory was formatted
 //! with, the configured ones, or this node alone. Pure.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use config::cluster::ControllerAddress;
@@ -18,6 +19,31 @@ pub struct QuorumSources<'a> {
     /// The node has not been assigned to a quorum: the directory is new, or the node has led a log that names
     /// no voters.
     pub is_standalone: bool,
+    /// Whether a host name or address is this machine's.
+    pub is_own_host: fn(&str) -> bool,
+}
+
+impl QuorumSources<'_> {
+    /// Whether there are bootstrap servers and no static voters, and none of the servers is this node.
+    pub(crate) fn names_only_other_nodes(&self) -> bool {
+        let is_other = |address: &ControllerAddress| address.id.is_none() && !self.is_own(address);
+        !self.configured.is_empty() && self.configured.iter().all(is_other)
+    }
+
+    fn is_own(&self, address: &ControllerAddress) -> bool {
+        let endpoints = self.own.endpoints.iter();
+        let mut on_same_port = endpoints.filter(|own| own.port == address.port);
+        on_same_port.any(|own| {
+            match (own.host.parse::<IpAddr>(), address.host.parse::<IpAddr>()) {
+                // Several nodes of one machine may use the same port on different loopback addresses.
+                (Ok(own), Ok(other)) if own.is_loopback() && other.is_loopback() => own == other,
+                _ => {
+                    own.host.eq_ignore_ascii_case(&address.host)
+                        || (self.is_own_host)(&address.host)
+                }
+            }
+        })
+    }
 }
 
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
@@ -35,10 +61,10 @@ pub fn initial_quorum(found: QuorumSources<'_>) -> Result<Quorum, NotFormatted> 
         own,
         listener,
         configured,
-        formatted,
         is_standalone,
+        ..
     } = found;
-    if let Some(formatted) = formatted {
+    if let Some(formatted) = found.formatted {
         return Ok(formatted);
     }
     let voters: Vec<Voter> = (configured.iter())
@@ -50,14 +76,10 @@ pub fn initial_quorum(found: QuorumSources<'_>) -> Result<Quorum, NotFormatted> 
             voters: Arc::new(VoterSet::new(voters)),
         });
     }
-    let is_local = |address: &ControllerAddress| {
-        let mut endpoints = own.endpoints.iter();
-        endpoints.any(|own| own.port == address.port)
-    };
     // Kafka's sample configuration has one address, which users often leave unchanged when they change the
     // listener's port.
-    let is_another = |address| !is_standalone && !is_local(address);
-    let has_other_nodes = configured.len() > 1 || configured.iter().any(is_another);
+    let has_other_nodes =
+        configured.len() > 1 || (!is_standalone && found.names_only_other_nodes());
     if voters.is_empty() && has_other_nodes {
         return if is_standalone {
             Err(NotFormatted)
@@ -118,6 +140,7 @@ mod tests {
             configured,
             formatted: None,
             is_standalone,
+            is_own_host: |host| host == "alias",
         })?;
         Ok((quorum.kraft_version, quorum.voters.ids().collect()))
     }
@@ -131,6 +154,17 @@ mod tests {
         assert_eq!(decide(&[address(None, 9193)], false), Ok((1, vec![])));
         let three = [1, 2, 3].map(|id| address(Some(id), 9092 + u16::try_from(id).unwrap()));
         assert_eq!(decide(&three, true), Ok((0, vec![1, 2, 3])));
+    }
+
+    #[test]
+    fn the_same_port_on_another_host_is_another_node() {
+        let on = |host: &str| ControllerAddress {
+            host: host.to_owned(),
+            ..address(None, 9093)
+        };
+        assert_eq!(decide(&[on("other")], false), Ok((1, vec![])));
+        assert_eq!(decide(&[on("alias")], false), Ok((1, vec![1])));
+        assert_eq!(decide(&[on("localhost")], false), Ok((1, vec![1])));
     }
 
     #[test]

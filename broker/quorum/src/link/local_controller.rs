@@ -233,15 +233,27 @@ pub(super) async fn maintain_registration(
 ) {
     let (mut channel, mut quorum) = (None, raft::Quorum::default());
     let mut updated_leader = None;
+    let mut has_registered = false;
     loop {
         while let Ok(newer) = quorums.try_recv() {
             quorum = newer;
         }
-        if let Err(error) = register(&state, &mut channel, &registration).await {
-            tracing::debug!("this controller is not registered yet: {error}");
-            channel = None;
-            tasks::sleep(RETRY_BACKOFF).await;
-            continue;
+        // A controller that was removed from the voters and then unregistered stays so until it restarts.
+        let is_removed = has_registered
+            && !quorum.voters.has(voter.key)
+            && !state
+                .image()
+                .controllers
+                .contains_key(&registration.controller_id);
+        let wanted = (!is_removed).then_some(&registration);
+        match register(&state, &mut channel, wanted).await {
+            Ok(is_registered) => has_registered |= is_registered,
+            Err(error) => {
+                tracing::debug!("this controller is not registered yet: {error}");
+                channel = None;
+                tasks::sleep(RETRY_BACKOFF).await;
+                continue;
+            }
         }
         let current_leader = channel
             .as_ref()
@@ -276,26 +288,33 @@ pub(super) async fn maintain_registration(
     }
 }
 
+/// Connects to the active controller, and sends the request unless the image has that registration. Returns whether
+/// this controller is registered.
 async fn register(
     state: &LinkState,
     channel: &mut Option<ControllerChannel>,
-    request: &ControllerRegistrationRequest,
-) -> Result<(), CallError> {
-    let active = state.controllers.active(channel).await?;
+    request: Option<&ControllerRegistrationRequest>,
+) -> Result<bool, CallError> {
+    // Read before the wait, during which this controller may be removed and unregistered.
     let image = state.image();
+    let active = state.controllers.active(channel).await?;
+    let Some(request) = request else {
+        return Ok(false);
+    };
     let known = image.controllers.get(&request.controller_id);
-    let is_outdated = known.is_none_or(|known| known.incarnation_id != request.incarnation_id);
-    if is_outdated && image.metadata_version() >= CONTROLLER_REGISTRATION {
-        let response = active.send(request).await?;
-        if response.error_code != 0 {
-            let (code, text) = (
-                response.error_code,
-                response.error_message.unwrap_or_default(),
-            );
-            tracing::debug!("this controller is not registered: error {code} {text}");
-        }
+    if known.is_some_and(|known| known.incarnation_id == request.incarnation_id) {
+        return Ok(true);
     }
-    Ok(())
+    if image.metadata_version() < CONTROLLER_REGISTRATION {
+        return Ok(false);
+    }
+    let response = active.send(request).await?;
+    let code = response.error_code;
+    if code != 0 {
+        let text = response.error_message.unwrap_or_default();
+        tracing::debug!("this controller is not registered: error {code} {text}");
+    }
+    Ok(code == 0)
 }
 
 async fn send_voter_request(

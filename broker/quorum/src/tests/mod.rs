@@ -38,6 +38,7 @@ fn options(data_dir: &Path) -> ControlOptions {
         controllers: Vec::new(),
         listener: String::from("CONTROLLER"),
         configured: Vec::new(),
+        auto_joins: false,
         timeouts: QuorumTimeouts {
             election: second,
             fetch: second,

@@ -137,6 +137,7 @@ fn a_token_needs_the_providers_signature_and_the_right_claims() {
         scope_claim: "scope".into(),
         scopes: Vec::new(),
         audiences: vec!["kafka".into()],
+        allows_any_audience: false,
         issuer: Some("i".into()),
         skew_ms: 30_000,
     };

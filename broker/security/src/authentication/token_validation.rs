@@ -12,6 +12,8 @@ use super::server_config::{HANDLER, Verifier};
 const VALIDATING_HANDLER: &str = "OAuthBearerValidatorCallbackHandler";
 const AUDIENCE: &str = "sasl.oauthbearer.expected.audience";
 const ISSUER: &str = "sasl.oauthbearer.expected.issuer";
+const ANY_AUDIENCE: &str = "sasl.oauthbearer.allow.unverified.audience";
+const ANY_ISSUER: &str = "sasl.oauthbearer.allow.unverified.issuer";
 
 pub(super) fn load(settings: &ListenerConfig<'_>, module: &Module) -> anyhow::Result<Verifier> {
     let handlers = [
@@ -30,6 +32,7 @@ fn signed_tokens(settings: &ListenerConfig<'_>, module: &Module) -> anyhow::Resu
         "sasl.oauthbearer.jwt.validator.class",
         &["DefaultJwtValidator", "BrokerJwtValidator"],
     )?;
+    let is_true = |name| settings.text(name).eq_ignore_ascii_case("true");
     let expected = ClaimRules {
         subject_claim: settings.text("sasl.oauthbearer.sub.claim.name").to_owned(),
         scope_claim: settings
@@ -37,16 +40,18 @@ fn signed_tokens(settings: &ListenerConfig<'_>, module: &Module) -> anyhow::Resu
             .to_owned(),
         scopes: Vec::new(),
         audiences: settings.list(AUDIENCE).map(str::to_owned).collect(),
+        allows_any_audience: is_true(ANY_AUDIENCE),
         issuer: settings.get(ISSUER).map(str::to_owned),
         skew_ms: settings.number::<i64>("sasl.oauthbearer.clock.skew.seconds") * 1000,
     };
-    if expected.audiences.is_empty() {
+    // Kafka refuses to start in these two cases from 4.4 on. Configurations of its earlier releases must still start.
+    if expected.audiences.is_empty() && !expected.allows_any_audience {
         tracing::warn!(
             listener = settings.listener(),
             "{AUDIENCE} is not set: tokens without aud are accepted whichever service they are for, and tokens with aud are rejected"
         );
     }
-    if expected.issuer.is_none() {
+    if expected.issuer.is_none() && !is_true(ANY_ISSUER) {
         tracing::warn!(
             listener = settings.listener(),
             "{ISSUER} is not set: tokens of every issuer that uses the provider's keys are accepted"
@@ -86,6 +91,7 @@ fn unsigned_tokens(settings: &ListenerConfig<'_>, module: &Module) -> anyhow::Re
             .map(str::to_owned)
             .collect(),
         audiences: Vec::new(),
+        allows_any_audience: false,
         issuer: None,
         skew_ms: option("AllowableClockSkewMs", "0").parse().unwrap_or(0),
     };

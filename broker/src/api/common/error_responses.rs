@@ -93,6 +93,7 @@ top_level_error! {
     share_fetch_request::ShareFetchRequest,
     sync_group_request::SyncGroupRequest,
     unregister_broker_request::UnregisterBrokerRequest with error_message,
+    unregister_controller_request::UnregisterControllerRequest with error_message,
     update_features_request::UpdateFeaturesRequest with error_message,
     update_raft_voter_request::UpdateRaftVoterRequest,
     vote_request::VoteRequest,

@@ -49,6 +49,7 @@ use protocol::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
 use protocol::messages::sync_group_request::SyncGroupRequest;
 use protocol::messages::txn_offset_commit_request::TxnOffsetCommitRequest;
 use protocol::messages::unregister_broker_request::UnregisterBrokerRequest;
+use protocol::messages::unregister_controller_request::UnregisterControllerRequest;
 use protocol::messages::update_features_request::UpdateFeaturesRequest;
 use protocol::messages::update_raft_voter_request::UpdateRaftVoterRequest;
 use protocol::messages::vote_request::VoteRequest;
@@ -203,6 +204,9 @@ fn authorize_cluster_request(call: &Call) -> DeniedResponse {
         }
         ApiKey::UpdateFeatures => require_on_cluster::<UpdateFeaturesRequest>(call, Alter),
         ApiKey::UnregisterBroker => require_on_cluster::<UnregisterBrokerRequest>(call, Alter),
+        ApiKey::UnregisterController => {
+            require_on_cluster::<UnregisterControllerRequest>(call, Alter)
+        }
         ApiKey::AddRaftVoter => require_on_cluster::<AddRaftVoterRequest>(call, Alter),
         ApiKey::RemoveRaftVoter => require_on_cluster::<RemoveRaftVoterRequest>(call, Alter),
         _ => authorize_node_request(call),

@@ -23,6 +23,7 @@ use protocol::messages::fetch_snapshot_request::FetchSnapshotRequest;
 use protocol::messages::list_partition_reassignments_request::ListPartitionReassignmentsRequest;
 use protocol::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
 use protocol::messages::unregister_broker_request::UnregisterBrokerRequest;
+use protocol::messages::unregister_controller_request::UnregisterControllerRequest;
 use protocol::messages::update_features_request::UpdateFeaturesRequest;
 use protocol::messages::update_raft_voter_request::UpdateRaftVoterRequest;
 use protocol::messages::vote_request::VoteRequest;
@@ -78,4 +79,5 @@ apis! {
     AddRaftVoter => sequential forward::<AddRaftVoterRequest>;
     RemoveRaftVoter => sequential forward::<RemoveRaftVoterRequest>;
     UpdateRaftVoter => sequential forward::<UpdateRaftVoterRequest>;
+    UnregisterController => sequential forward::<UnregisterControllerRequest>;
 }

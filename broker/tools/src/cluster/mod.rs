@@ -4,6 +4,7 @@
 pub(crate) mod acls;
 pub(crate) mod assignment;
 pub mod configs;
+mod controllers;
 pub(crate) mod error;
 mod failover;
 pub mod groups;

@@ -31,12 +31,17 @@ pub(super) struct ClusterTool {
 
 #[derive(Debug, Subcommand)]
 enum ClusterAction {
+    ApiVersions,
     ClusterId,
     ListEndpoints {
         #[arg(long)]
         include_fenced_brokers: bool,
     },
     Unregister {
+        #[arg(short, long)]
+        id: i32,
+    },
+    UnregisterController {
         #[arg(short, long)]
         id: i32,
     },
@@ -104,6 +109,11 @@ impl Script for ClusterTool {
                 check_with_message(response.error_code, response.error_message)?;
                 outln!("Broker {id} is no longer registered.");
             }
+            ClusterAction::UnregisterController { id } => {
+                cluster.unregister_controller(id)?;
+                outln!("Controller {id} is no longer registered.");
+            }
+            ClusterAction::ApiVersions => ApiVersions {}.run(cluster)?,
             ClusterAction::ListEndpoints {
                 include_fenced_brokers,
             } => {

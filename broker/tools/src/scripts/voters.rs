@@ -30,6 +30,8 @@ pub(super) struct RemoveController {
     #[arg(short = 'd', long, allow_hyphen_values = true)]
     controller_directory_id: String,
     #[arg(long)]
+    unregister: bool,
+    #[arg(long)]
     dry_run: bool,
 }
 
@@ -89,6 +91,16 @@ impl RemoveController {
         };
         // Kafka's tool prints two spaces here.
         outln!("{action}  KRaft controller {voter_id} with directory id {voter_directory_id}");
+        match (self.unregister, self.dry_run) {
+            (false, _) => {}
+            (true, true) => outln!("DRY RUN of unregistering KRaft controller {voter_id}"),
+            (true, false) => {
+                cluster.unregister_former_voter(voter_id).with_context(|| {
+                    format!("the voter was removed, but is still registered; retry with kafka-cluster unregister-controller --id {voter_id}")
+                })?;
+                outln!("Unregistered KRaft controller {voter_id}");
+            }
+        }
         Ok(())
     }
 }

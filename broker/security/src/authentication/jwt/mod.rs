@@ -31,6 +31,8 @@ pub(super) struct ClaimRules {
     pub(super) scopes: Vec<String>,
     /// A signed token must have one of these audiences, or none if the list is empty.
     pub(super) audiences: Vec<String>,
+    /// With an empty list of audiences, a token may have any.
+    pub(super) allows_any_audience: bool,
     pub(super) issuer: Option<String>,
     pub(super) skew_ms: i64,
 }
@@ -95,7 +97,7 @@ impl ClaimRules {
 
     fn check_origin(&self, claims: &Value) -> Result<(), &'static str> {
         let is_for_us = match self.audiences.as_slice() {
-            [] => claims["aud"].is_null(),
+            [] => self.allows_any_audience || claims["aud"].is_null(),
             ours => texts(&claims["aud"])
                 .any(|audience| ours.iter().any(|expected| expected == audience)),
         };

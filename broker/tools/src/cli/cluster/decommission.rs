@@ -39,6 +39,7 @@ pub(super) fn run(cluster: &mut Cluster, arguments: &DecommissionArguments) -> a
     for _ in 0..REMOVALS_MAX {
         let was_voter = remove_voter(cluster, id)?;
         unregister(cluster, id)?;
+        cluster.unregister_controller_if_possible(id)?;
         if !was_voter || !is_running {
             print_progress(&format!(
                 "node {id} is out of the cluster; a start would bring it back"

@@ -188,6 +188,7 @@ fn initial_voters(
                 configured: &cluster.controllers,
                 formatted: None,
                 is_standalone: true,
+                is_own_host: host::host_name::is_own,
             };
             return Ok(Some(initial_quorum(found)?).filter(|quorum| quorum.kraft_version > 0));
         }
