@@ -195,6 +195,32 @@ impl ApiKey {
         self.facts().versions
     }
 
+    /// The oldest version that Kafka 4 serves (KIP-896). Older ones are served to clients, but
+    /// never sent.
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "no older version of the other APIs is served"
+    )]
+    pub const fn baseline_version(self) -> i16 {
+        match self {
+            Self::Produce => 3,
+            Self::OffsetCommit | Self::CreateTopics => 2,
+            Self::ListOffsets
+            | Self::DeleteTopics
+            | Self::DescribeAcls
+            | Self::CreateAcls
+            | Self::DeleteAcls
+            | Self::DescribeConfigs
+            | Self::AlterReplicaLogDirs
+            | Self::DescribeLogDirs
+            | Self::CreateDelegationToken
+            | Self::RenewDelegationToken
+            | Self::ExpireDelegationToken
+            | Self::DescribeDelegationToken => 1,
+            _ => self.versions().min,
+        }
+    }
+
     /// The first version with the flexible encoding, or none.
     pub const fn flexible_from(self) -> Option<i16> {
         match self.facts().flexible_from {

@@ -114,7 +114,9 @@ class Judge:
 
     def _ranges(self, side):
         answer = side.ask(18, 0, {})
-        return {entry["api_key"]: (entry["min_version"], entry["max_version"]) for entry in answer["api_keys"]}
+        ranges = {entry["api_key"]: (entry["min_version"], entry["max_version"]) for entry in answer["api_keys"]}
+        # Kafka 4 advertises Produce from version 0, but serves it from 3. old_sequences.py compares those below.
+        return ranges | {0: (3, ranges[0][1])}
 
 
 def reporter(shown):

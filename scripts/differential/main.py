@@ -8,7 +8,9 @@ import time
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "lib"))
+import old_sequences
 import paths
+import releases
 import schema
 import sequences
 import share_sequences
@@ -31,7 +33,7 @@ SETTINGS = {"num.partitions": 1, "group.initial.rebalance.delay.ms": 0, "group.m
                for kind, time in (("share", "session.timeout"), ("streams", "session.timeout"), ("share", "record.lock.duration"))}}
 BEFORE = share_sequences.BEFORE | streams_sequences.BEFORE
 # Would end the broker's part in its own cluster, or the connection's.
-NOT_MADE_UP = {"UnregisterBroker", "AddRaftVoter", "RemoveRaftVoter", "SaslHandshake", "SaslAuthenticate"}
+NOT_MADE_UP = {"UnregisterBroker", "UnregisterController", "AddRaftVoter", "RemoveRaftVoter", "SaslHandshake", "SaslAuthenticate"}
 
 
 def main():
@@ -40,16 +42,20 @@ def main():
     parser.add_argument("--requests", type=int, default=8, help="made-up requests for each API and version")
     parser.add_argument("--only", action="append", metavar="API", help="make up requests of this API alone; may be repeated")
     parser.add_argument("--shards", type=int, default=2)
+    parser.add_argument("--old-versions", action="store_true", help="compare the versions that Kafka 4 removed, with Apache Kafka 3.9")
     options = parser.parse_args()
     directory = fresh_directory("differential")
-    brokers = [Broker(kind, paths.FIRST_PORT + 60 + 10 * place, directory / kind, options.shards, SETTINGS) for place, kind in enumerate(("millrace", "kafka"))]
+    release, settings, known, compare = releases.REFERENCE, SETTINGS, "known-differences.txt", compare_all
+    if options.old_versions:
+        release, settings, known, compare = old_sequences.RELEASE, SETTINGS | old_sequences.SETTINGS, "known-differences-old.txt", compare_old
+    brokers = [Broker(kind, paths.FIRST_PORT + 60 + 10 * place, directory / kind, options.shards, settings, release) for place, kind in enumerate(("millrace", "kafka"))]
     try:
         for broker in brokers:
             broker.start()
         messages = schema.load(paths.ROOT / "protocol" / "schemas")
         shown = collections.Counter()
-        judge = Judge(*(Side(broker.kind, broker.port, messages) for broker in brokers), messages, Known(HERE / "known-differences.txt"), reporter(shown))
-        compare_all(judge, messages, options)
+        judge = Judge(*(Side(broker.kind, broker.port, messages) for broker in brokers), messages, Known(HERE / known), reporter(shown))
+        compare(judge, messages, options)
         ended = [broker for broker in brokers if not broker.alive()]
         for broker in ended:
             print(f"{broker.kind} ended\n{broker.log_tail()}")
@@ -81,6 +87,20 @@ def compare_all(judge, messages, options):
                 judge.ask(api, version, maker.request(version))
                 if api == "JoinGroup":
                     judge.rebalances_end()
+
+
+def compare_old(judge, messages, options):
+    run = sequences.Run(judge, 0)
+    sequences.fixture(run)
+    for sequence in old_sequences.ALL if not options.only else []:
+        sequence(run)
+    for api in options.only or old_sequences.VERSIONS:
+        if api == "Produce":  # the made-up ones have today's message format
+            continue
+        maker = Maker(random.Random(f"{options.seed} {api}"), messages["request", judge.keys[api]])
+        for version in old_sequences.VERSIONS[api]:
+            for _ in range(options.requests):
+                judge.ask(api, version, maker.request(version))
 
 
 main()

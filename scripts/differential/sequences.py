@@ -257,13 +257,20 @@ def transaction(run):
                                                    "transactions": [{**me, "topics": [{"name": TOPIC, "partitions": [0]}]}]})
     produce_as(run, producer, 0, 0, transactional_id=id_)
     run.ask("AddOffsetsToTxn", {**me, "group_id": group})
-    run.ask("TxnOffsetCommit", {**me, "group_id": group, "generation_id": -1, "topics": [
-        {"name": TOPIC, "partitions": [{"partition_index": 0, "committed_offset": 5, "committed_leader_epoch": -1, "committed_metadata": ""}]}]})
+    run.ask("TxnOffsetCommit", lambda version: {**me, "group_id": group, "generation_id": -1, "topics": [
+        {**topic_at(version, 6), "partitions": [{"partition_index": 0, "committed_offset": 5, "committed_leader_epoch": -1, "committed_metadata": ""}]}]})
     for member in ({"generation_id": 1, "member_id": "nobody"}, {"generation_id": -1, "member_id": "nobody"}, {"generation_id": 1, "member_id": ""},
                    {"generation_id": -1, "member_id": "", "group_instance_id": "i-1"}):
         for group_id in (group, run.name("classic"), "nowhere"):
-            run.ask("TxnOffsetCommit", {**me, **member, "group_id": group_id, "topics": [
-                {"name": TOPIC, "partitions": [{"partition_index": 0, "committed_offset": 9, "committed_leader_epoch": -1, "committed_metadata": ""}]}]}, version_min=3)
+            run.ask("TxnOffsetCommit", lambda version: {**me, **member, "group_id": group_id, "topics": [
+                {**topic_at(version, 6), "partitions": [{"partition_index": 0, "committed_offset": 9, "committed_leader_epoch": -1, "committed_metadata": ""}]}]}, version_min=3)
+    member = {"group_id": run.name("txn-modern"), "member_id": "mmmmmmmmmmmmmmmmmmmmmg"}
+    run.ask("ConsumerGroupHeartbeat", {**member, "member_epoch": 0, "rebalance_timeout_ms": 30000, "subscribed_topic_names": [TOPIC], "topic_partitions": []})
+    for epoch in (0, 99):
+        run.ask("TxnOffsetCommit", lambda version: {**me, **member, "generation_id": epoch, "topics": [
+            {**topic_at(version, 6), "partitions": [{"partition_index": 0, "committed_offset": 9}]}]}, version_min=3)
+    run.ask("ConsumerGroupHeartbeat", {**member, "member_epoch": -1})
+    run.ask("DeleteGroups", {"groups_names": [member["group_id"]]})
     offsets(run, group)
     run.ask("DescribeTransactions", {"transactional_ids": [id_, "missing"]})
     run.ask("ListTransactions", {"state_filters": ["Ongoing"]})
@@ -292,7 +299,10 @@ def admin(run):
     run.ask("DescribeLogDirs", {"topics": [{"topic": name, "partitions": [0, 1]}]})
     run.ask("ElectLeaders", {"election_type": 0, "topic_partitions": [{"topic": name, "partitions": [0, 9]}], "timeout_ms": 5000})
     run.ask("DescribeTopicPartitions", {"topics": [{"name": name}], "response_partition_limit": 2000})
-    run.ask("DescribeCluster", {"endpoint_type": 1})
+    run.note("cluster", run.ask("DescribeCluster", {"endpoint_type": 1}), lambda answer: answer["cluster_id"], is_id=False)
+    for cluster_id, node_id in [(Ref("cluster"), 1), (Ref("cluster"), 2), ("another", 1), (Ref("cluster"), -1), (None, 1)]:
+        run.ask("ApiVersions", {"client_software_name": "differential", "client_software_version": "1", "cluster_id": cluster_id, "node_id": node_id})
+    run.ask("UnregisterController", {"controller_id": 9})
     run.ask("ApiVersions", {"client_software_name": "differential", "client_software_version": "1"})
     run.ask("DeleteTopics", lambda version: {"topic_names": [name], "topics": [{"name": name}], "timeout_ms": 5000})
 

@@ -32,7 +32,8 @@ class Member:
         self.run.note(self.epoch.variable, answers, lambda answer: answer["member_epoch"], is_id=False)
 
     def look(self) -> None:
-        self.run.ask("StreamsGroupDescribe", {"group_ids": [self.who["group_id"], "missing"], "include_authorized_operations": True})
+        self.run.ask("StreamsGroupDescribe", {"group_ids": [self.who["group_id"], "missing"], "include_authorized_operations": True,
+                                              "include_topology_description": True})
 
     def leave(self) -> None:
         self.beat(member_epoch=-1)
@@ -83,6 +84,34 @@ def streams_members(run: Run) -> None:
     second.look()
 
 
+def streams_static_members(run: Run) -> None:
+    group = name_a_group(run)
+    settings = {"streams.rack.aware.assignment.tags": "zone", "streams.task.offset.interval.ms": "20000",
+                "streams.acceptable.recovery.lag": "5"}
+    configs = [{"name": name, "value": value} for name, value in settings.items()]
+    resources = {"resources": [{"resource_type": 32, "resource_name": group, "configs": configs, "configuration_keys": None}]}
+    run.ask("IncrementalAlterConfigs", resources)
+    run.ask("DescribeConfigs", resources)
+    first, second = Member(run, group), Member(run, group, "second")
+    instance: Fields = {"instance_id": "instance", "process_id": "process"}
+    first.join(PLAIN, **instance)
+    reported = [{"subtopology_id": "0", "partition": 1, "offset": 5}]
+    first.beat(task_offsets=reported, task_end_offsets=reported, **instance, **owning(0, 1, 2))
+    first.beat(task_offsets=[], **instance)
+    first.look()
+    second.join(PLAIN, **instance)
+    for fields in ({"instance_id": "unknown"}, {"instance_id": ""}, {"member_epoch": -2}, {"member_epoch": -2, **instance}):
+        first.beat(**fields)
+    first.look()
+    second.join(PLAIN, **instance)
+    first.beat(member_epoch=2, **instance)
+    commit(run, group, second.epoch, "second")
+    second.look()
+    second.beat(client_tags=[{"key": "zone", "value": "a"}], **instance)
+    second.beat(member_epoch=-1, **instance)
+    second.look()
+
+
 def streams_topics(run: Run) -> None:
     """One task for each part, so that there is one way only to place them and their standbys."""
     group = name_a_group(run)
@@ -130,6 +159,6 @@ def streams_topologies(run: Run) -> None:
         member.look()
 
 
-ALL = (streams_members, streams_topics, streams_topologies)
+ALL = (streams_members, streams_static_members, streams_topics, streams_topologies)
 # What is done before each made-up request of an API.
 BEFORE = {"StreamsGroupHeartbeat": name_a_group, "StreamsGroupDescribe": begin}

@@ -67,6 +67,8 @@ POOLS = {
     "log_start_offset": ([-1, 0], []),
     "high_watermark": ([0], []),
     "timestamp": ([-1, -2, -3, 0, 1000], [-4, -5, -6, -7, 1 << 60]),
+    "max_num_offsets": ([1], [0]),
+    "commit_timestamp": ([-1], [RECORD_TIME_MS]),
     "offset": ([0], [-1, -2, 99]),
     "committed_offset": ([1, 7], [-1, 0]),
     "committed_metadata": (["", "note", None], ["m" * 5000]),
@@ -139,6 +141,7 @@ POOLS = {
     "reason": ([None, "because"], ["r" * 300]),
     "validate_only": ([False, True], []),
     "cluster_id": ([None], ["another"]),
+    "ApiVersions.node_id": ([-1], [1, 9]),
     "replica_epoch": ([-1], [7]),
 }
 # For the APIs of share and streams groups these go before the others.

@@ -141,8 +141,8 @@ def compatibility_page(servers: Servers, port: int) -> str:
         "Kafka compatibility",
         "[differences.md](differences.md) lists the known differences from Apache Kafka.",
         "## APIs",
-        "The versions that `ApiVersions` advertises with the default settings. As in Kafka 4, Produce is advertised from version 0\n"
-        "because older librdkafka needs that, but versions below 3 are rejected.",
+        "The versions that `ApiVersions` advertises with the default settings. They include most of those that Kafka 4 removed:\n"
+        "see [old-clients.md](old-clients.md).",
         table(["key", "API", "broker listener", "controller listener"], apis),
         "## Tools",
         "The binary acts as these scripts, without a JVM: see [commands.md](commands.md). Use Apache Kafka's own for the others.",

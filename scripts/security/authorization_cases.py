@@ -244,6 +244,7 @@ ADMINISTERING = [
     Case("AlterPartitionReassignments", "ALTER cluster", {"topics": topics(partitions=[{}])}),
     Case("UpdateFeatures", "ALTER cluster", {"feature_updates": [{"feature": "group.version", "max_version_level": 1}]}),
     Case("UnregisterBroker", "ALTER cluster", {"broker_id": NO_NODE}),
+    Case("UnregisterController", "ALTER cluster", {"controller_id": NO_NODE}),
     Case("AddRaftVoter", "ALTER cluster", {"cluster_id": "another", "voter_id": NO_NODE, "timeout_ms": 30_000}),
     Case("RemoveRaftVoter", "ALTER cluster", {"cluster_id": "another", "voter_id": NO_NODE}),
     Case("CreatePartitions", "ALTER one", lambda number: {"topics": topics([f"one-{number}", "one-missing", "two-missing"], count=2,

@@ -2,7 +2,7 @@
 
 use config::describe::{self, Entry, Synonym};
 use config::dynamic::ConfigMap;
-use config::layers::Layers;
+use config::layers::{Layers, Source};
 use host::logging::loggers::Loggers;
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
@@ -153,7 +153,7 @@ fn to_result(entry: Entry, request: &DescribeConfigsRequest) -> DescribeConfigsR
         name: entry.name.into_owned(),
         value: entry.value,
         read_only: entry.read_only,
-        is_default: false,
+        is_default: entry.source == Source::Default,
         config_source: entry.source.wire_code(),
         is_sensitive: setting.is_sensitive(),
         synonyms: synonyms.into_iter().map(synonym).collect(),

@@ -1,4 +1,4 @@
-//! `ApiVersions` (18), versions 0-4: the APIs of this listener and the features of the cluster. Shell.
+//! `ApiVersions` (18), versions 0-5: the APIs of this listener and the features of the cluster. Shell.
 //!
 //! This is the only API that responds to an unsupported version. The response uses version 0 and carries the error
 //! and the supported range (KIP-511), so that any client can find a common version.
@@ -25,10 +25,9 @@ pub(crate) fn handle(call: &Call) -> Result<Outcome, CloseReason> {
         return Ok(unsupported(call));
     }
     let request: ApiVersionsRequest = call.request()?;
-    if !has_valid_software(&request, version) {
-        let error_code = ErrorCode::InvalidRequest.into();
+    if let Err(error) = validate(call, &request) {
         return Ok(call.respond(&ApiVersionsResponse {
-            error_code,
+            error_code: error.into(),
             ..Default::default()
         }));
     }
@@ -54,6 +53,25 @@ pub(crate) fn handle(call: &Call) -> Result<Outcome, CloseReason> {
         finalized_features: finalized(&image),
         ..Default::default()
     }))
+}
+
+/// From version 5 on, a client may name the broker that it expects at this address (KIP-1242).
+fn validate(call: &Call, request: &ApiVersionsRequest) -> Result<(), ErrorCode> {
+    let names_node = request.node_id != -1;
+    if !has_valid_software(request, call.header.api_version)
+        || request.cluster_id.is_some() != names_node
+    {
+        return Err(ErrorCode::InvalidRequest);
+    }
+    if !names_node || call.connection.is_controller_listener() {
+        return Ok(());
+    }
+    let shard = &call.connection.shard;
+    let is_this_broker = request.node_id == shard.settings.node_id
+        && request.cluster_id.as_deref() == Some(&*shard.image().cluster_id);
+    is_this_broker
+        .then_some(())
+        .ok_or(ErrorCode::RebootstrapRequired)
 }
 
 fn api_version(key: ApiKey) -> ApiVersion {

@@ -1,4 +1,4 @@
-//! `DeleteGroups` (42), versions 0-2: one hop for each group, many concurrently. Each deletion is durable before
+//! `DeleteGroups` (42), versions 0-3: one hop for each group, many concurrently. Each deletion is durable before
 //! the response is sent. Shell.
 
 use std::cell::Cell;

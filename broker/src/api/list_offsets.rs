@@ -1,7 +1,8 @@
-//! `ListOffsets` (2), versions 1-11: earliest, latest, by timestamp, and the special ones. Shell.
+//! `ListOffsets` (2), versions 0-11: earliest, latest, by timestamp, and the special ones. Shell.
 //!
 //! One hop to each owning shard. A lookup by timestamp searches the index and then the batch. Lookups that need
-//! remote storage are repeated in a second pass, which may be slow.
+//! remote storage are repeated in a second pass, which may be slow. Version 0 returns a list of offsets, which has one
+//! entry at most.
 
 use std::collections::BTreeMap;
 use std::collections::HashSet;
@@ -43,6 +44,8 @@ const NOT_FOUND: TimestampOffset = TimestampOffset {
 /// Marks a lookup for the second pass. It is never sent to a client.
 const NEEDS_REMOTE_LOOKUP: ErrorCode = ErrorCode::OffsetMovedToTieredStorage;
 const CONCURRENT_REMOTE_LOOKUPS_MAX: usize = 8;
+/// Earlier clients do not know `OFFSET_NOT_AVAILABLE`.
+const OFFSET_NOT_AVAILABLE_FROM_VERSION: i16 = 5;
 /// The first version that supports each special timestamp. Earlier versions get `UNSUPPORTED_VERSION`.
 const SPECIAL_FROM_VERSION: [(i64, i16); 4] = [
     (MAX_TIMESTAMP, 7),
@@ -75,14 +78,18 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
         let (repeated, mut reported) = (repeated(&topic.partitions), HashSet::new());
         for requested in topic.partitions {
             let index = requested.partition_index;
-            let is_repeated = repeated.contains(&index);
+            let is_repeated = version > 0 && repeated.contains(&index);
             if is_repeated && !reported.insert(index) {
                 continue; // report a duplicate only once
             }
             match authorized.and_then(|()| check(id, &requested, is_repeated, version)) {
                 Err(error) => partitions.push(partition_response(index, Err(error))),
                 Ok(id) => {
-                    positions.push((response.topics.len(), partitions.len()));
+                    positions.push((
+                        response.topics.len(),
+                        partitions.len(),
+                        requested.max_num_offsets,
+                    ));
                     queries.push((id, (requested, isolation)));
                     // A placeholder until the owning shard returns the result.
                     let none = Err(ErrorCode::UnknownServerError);
@@ -95,12 +102,47 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
             partitions,
         });
     }
-    let found = lookup_all(shard, queries, request.timeout_ms).await;
-    for ((topic, partition), found) in positions.into_iter().zip(found) {
+    let found = if version == 0 {
+        lookup_all_or_end(shard, queries).await
+    } else {
+        lookup_all(shard, queries, request.timeout_ms).await
+    };
+    for ((topic, partition, offsets_max), found) in positions.into_iter().zip(found) {
+        let found = found.map_err(|error| error_of_version(error, version));
         let result = &mut response.topics[topic].partitions[partition];
         *result = partition_response(result.partition_index, found);
+        if version == 0 && offsets_max > 0 && result.offset >= 0 {
+            result.old_style_offsets.push(result.offset);
+        }
     }
     Ok(call.respond(&response))
+}
+
+fn error_of_version(error: ErrorCode, version: i16) -> ErrorCode {
+    if error == ErrorCode::OffsetNotAvailable && version < OFFSET_NOT_AVAILABLE_FROM_VERSION {
+        ErrorCode::LeaderNotAvailable
+    } else {
+        error
+    }
+}
+
+/// Like `lookup_all`, but a time after the last record finds the end of the log, as version 0 expects.
+async fn lookup_all_or_end(
+    shard: &Rc<Shard>,
+    queries: Vec<(PartitionId, (ListOffsetsPartition, Isolation))>,
+) -> Vec<Result<TimestampOffset, ErrorCode>> {
+    // The ends are read first, so that a record that arrives between the lookups is not skipped.
+    let mut latest = queries.clone();
+    for (_, (requested, _)) in &mut latest {
+        requested.timestamp = LATEST;
+    }
+    let ends = query_owners(shard, latest, lookup_local).await;
+    let found = lookup_all(shard, queries, 0).await;
+    found
+        .into_iter()
+        .zip(ends)
+        .map(|(found, end)| if found == Ok(NOT_FOUND) { end } else { found })
+        .collect()
 }
 
 /// The response to a request with an unknown isolation level.

@@ -1,5 +1,5 @@
-//! `DescribeLogDirs` (35), versions 1-5: the log directories, with the size of every partition.
-//! `AlterReplicaLogDirs` (34), versions 1-2: starts moving replicas between them. Shell.
+//! `DescribeLogDirs` (35), versions 0-5: the log directories, with the size of every partition.
+//! `AlterReplicaLogDirs` (34), versions 0-2: starts moving replicas between them. Shell.
 //!
 //! The sizes come from the owning shards, one hop to each, because a log has bytes that are not in its files yet.
 

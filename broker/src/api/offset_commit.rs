@@ -1,7 +1,8 @@
-//! `OffsetCommit` (8), versions 2-10. Shell: the rules are in `group::offset_commit`.
+//! `OffsetCommit` (8), versions 1-10. Shell: the rules are in `group::offset_commit`.
 //!
 //! Unknown partitions are rejected here. The others go to the group's coordinator in one hop, and the response is
-//! sent when the commit is durable. Version 10 identifies topics by id.
+//! sent when the commit is durable. Version 10 identifies topics by id. The commit time is always the broker's, also
+//! where a client of version 1 gives its own.
 
 use std::rc::Rc;
 
@@ -76,10 +77,7 @@ fn collect_topic(
     offsets: &mut Vec<OffsetToCommit>,
 ) -> Option<OffsetCommitResponseTopic> {
     let known = if version >= TOPIC_IDS_FROM_VERSION {
-        let known = image
-            .topic_by_id(topic.topic_id)
-            .ok_or(ErrorCode::UnknownTopicId);
-        known.and_then(|known| authorizer.readable_topic(image, &known.name))
+        authorizer.readable_topic_by_id(image, topic.topic_id)
     } else {
         authorizer.readable_topic(image, &topic.name)
     };

@@ -3,7 +3,9 @@
 use config::group_overrides::millis;
 use coordinator::group::operation::IfMissing;
 use coordinator::group::operation::WAITING_INTERVAL_MS;
-use coordinator::group::streams::{MISSING_INTERNAL_TOPICS, StreamsGroup, request};
+use coordinator::group::streams::{
+    MISSING_CLIENT_TAGS, MISSING_INTERNAL_TOPICS, StreamsGroup, request,
+};
 use metadata::acls::Operation::{Describe, Read};
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
@@ -24,6 +26,10 @@ use crate::api::{Call, CloseReason, Outcome};
 const CREATE_TOPICS_VERSION: i16 = 7;
 /// How long a heartbeat waits for the controller to create topics. The next heartbeat retries.
 const CREATION_TIMEOUT_MS: i32 = 3_000;
+/// Earlier clients fail on this status.
+const MISSING_CLIENT_TAGS_FROM_VERSION: i16 = 1;
+/// The `topology_description_status` of a broker that has no plugin to store descriptions.
+const DESCRIPTION_NOT_STORED: i8 = 1;
 
 fn check_offered(call: &Call) -> Result<(), ErrorCode> {
     let shard = &call.connection.shard;
@@ -66,6 +72,11 @@ async fn process_heartbeat(
         },
     )
     .await?;
+    if call.header.api_version < MISSING_CLIENT_TAGS_FROM_VERSION
+        && let Some(statuses) = &mut response.status
+    {
+        statuses.retain(|status| status.status_code != MISSING_CLIENT_TAGS);
+    }
     if let Some(status) = response
         .status
         .iter_mut()
@@ -123,7 +134,12 @@ async fn create_internal_topics(call: &Call, topics: Vec<CreatableTopic>) -> Res
 pub(super) async fn describe(call: Call) -> Result<Outcome, CloseReason> {
     let request: StreamsGroupDescribeRequest = call.request()?;
     let with_operations = request.include_authorized_operations;
-    let groups = describe_all(&call, request.group_ids, with_operations, describe_one).await;
+    let mut groups = describe_all(&call, request.group_ids, with_operations, describe_one).await;
+    if request.include_topology_description {
+        for group in groups.iter_mut().filter(|group| group.error_code == 0) {
+            group.topology_description_status = DESCRIPTION_NOT_STORED;
+        }
+    }
     Ok(call.respond(&StreamsGroupDescribeResponse {
         groups,
         ..Default::default()

@@ -1,15 +1,15 @@
-//! `TxnOffsetCommit` (28), versions 0-5: commits group offsets that take effect if the transaction commits. Shell:
+//! `TxnOffsetCommit` (28), versions 0-6: commits group offsets that take effect if the transaction commits. Shell:
 //! the rules are in `group::offset_commit`.
 //!
 //! The records are written to the group's partition of `__consumer_offsets` as part of the transaction. The
 //! transaction must include that partition, which `AddOffsetsToTxn` adds, or from version 5 on this request itself
-//! (KIP-890).
+//! (KIP-890). Version 6 identifies topics by id.
 
 use std::rc::Rc;
 
 use config::internal_topics::GROUP_OFFSETS_TOPIC;
 use coordinator::group::Groups;
-use coordinator::group::offset_commit::{Committer, OffsetToCommit};
+use coordinator::group::offset_commit::{Committer, OffsetToCommit, TXN_TOPIC_IDS_FROM_VERSION};
 use coordinator::machine::{Decision, Transaction};
 use coordinator::txn::transaction::ProducerIdentity;
 use metadata::image::ClusterImage;
@@ -65,6 +65,7 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
             call.authorizer(),
             &image,
             topic,
+            version,
             &mut offsets,
         ));
     }
@@ -91,9 +92,14 @@ fn collect_topic(
     authorizer: RequestAuthorizer<'_>,
     image: &ClusterImage,
     topic: TxnOffsetCommitRequestTopic,
+    version: i16,
     offsets: &mut Vec<OffsetToCommit>,
 ) -> Option<TxnOffsetCommitResponseTopic> {
-    let known = authorizer.readable_topic(image, &topic.name);
+    let known = if version >= TXN_TOPIC_IDS_FROM_VERSION {
+        authorizer.readable_topic_by_id(image, topic.topic_id)
+    } else {
+        authorizer.readable_topic(image, &topic.name)
+    };
     let requested = topic
         .partitions
         .into_iter()

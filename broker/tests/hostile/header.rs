@@ -23,7 +23,7 @@ fn unknown_api_keys_and_versions_close_the_connection() {
         (key(ApiKey::Fetch), -1),
         (key(ApiKey::Metadata), 14),
         (key(ApiKey::Metadata), i16::MAX),
-        (key(ApiKey::CreateTopics), 1),
+        (key(ApiKey::OffsetCommit), 0),
     ];
     for (key, version) in unsupported {
         let mut client = broker.client();
@@ -62,7 +62,7 @@ fn inter_broker_requests_close_the_connection_on_a_client_listener() {
 #[test]
 fn any_version_of_api_versions_gets_a_response() {
     let broker = Broker::start();
-    for version in [5, 127, i16::MAX, -1, i16::MIN] {
+    for version in [6, 127, i16::MAX, -1, i16::MIN] {
         let mut client = broker.client();
         let frame = requests::request(ApiKey::ApiVersions, version, |body| body.raw(&[0xff; 9]));
         client.send_frame(&frame);
@@ -75,7 +75,7 @@ fn any_version_of_api_versions_gets_a_response() {
             .iter()
             .find(|key| key.api_key == 18)
             .unwrap();
-        assert_eq!((itself.min_version, itself.max_version), (0, 4));
+        assert_eq!((itself.min_version, itself.max_version), (0, 5));
         assert!(
             client.call(4, &software("a", "1")).error_code == 0,
             "the connection stays usable"

@@ -30,7 +30,7 @@ impl Versions {
         let served = R::KEY.versions();
         let offered = self.ranges.get(&R::KEY.code())?;
         let newest = schema.max.min(served.max).min(offered.max);
-        (newest >= schema.min.max(offered.min)).then_some(newest)
+        (newest >= R::KEY.baseline_version().max(offered.min)).then_some(newest)
     }
 }
 

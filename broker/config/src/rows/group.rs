@@ -62,7 +62,7 @@ Int "streams.num.warmup.replicas" = "2", ZERO, ClusterWide, NO_WARMUP,
     "Number of warm-up replicas in this streams group.";
 Long "streams.acceptable.recovery.lag" = "10000", ZERO, ClusterWide, NO_WARMUP,
     "Lag at which a warm-up replica of this streams group counts as caught up.";
-Int "streams.task.offset.interval.ms" = "60000", ONE, ClusterWide, NO_WARMUP,
+Int "streams.task.offset.interval.ms" = "60000", ONE, ClusterWide, HONOURED,
     "Interval at which the members of this streams group report their task offsets.";
 }
 

@@ -165,9 +165,9 @@ Int "group.streams.max.warmup.replicas" = "20", ZERO, ReadOnly, NO_WARMUP,
     "Upper bound of a streams group's warm-up replicas.";
 Long "group.streams.acceptable.recovery.lag" = "10000", ZERO, ReadOnly, NO_WARMUP,
     "Lag at which a warm-up replica counts as caught up.";
-Int "group.streams.task.offset.interval.ms" = "60000", ONE, ReadOnly, NO_WARMUP,
+Int "group.streams.task.offset.interval.ms" = "60000", ONE, ReadOnly, HONOURED,
     "Interval at which streams group members report their task offsets.";
-Int "group.streams.min.task.offset.interval.ms" = "15000", ONE, ReadOnly, NO_WARMUP,
+Int "group.streams.min.task.offset.interval.ms" = "15000", ONE, ReadOnly, HONOURED,
     "Lower bound of a streams group's task offset interval.";
 Bool "group.consumer.assignor.offload.enable" = "true", ANY, ClusterWide, NO_OFFLOAD,
     "Whether the Java broker computes consumer group assignments on a background thread.";

@@ -13,7 +13,10 @@ use crate::group::record::GroupRecord;
 use crate::group::{GroupDecision, Groups, Kind};
 use crate::machine::{Now, Transaction};
 
-/// The first version that identifies topics by id.
+/// The first version of `TxnOffsetCommit` that identifies topics by id. It is also the first that
+/// returns `GROUP_ID_NOT_FOUND` and `STALE_MEMBER_EPOCH` (KIP-1319).
+pub const TXN_TOPIC_IDS_FROM_VERSION: i16 = 6;
+/// The first version of `OffsetCommit` that identifies topics by id.
 pub const TOPIC_IDS_FROM_VERSION: i16 = 10;
 /// The first version that returns `GROUP_ID_NOT_FOUND` for an unknown group.
 const GROUP_ID_NOT_FOUND_FROM_VERSION: i16 = 9;
@@ -40,11 +43,29 @@ impl Committer {
     }
 
     /// Returns the error for an offset whose topic does not exist.
-    pub(crate) fn unknown_topic(&self) -> ErrorCode {
-        if self.version >= TOPIC_IDS_FROM_VERSION {
+    fn unknown_topic(&self, in_transaction: bool) -> ErrorCode {
+        let ids_from_version = if in_transaction {
+            TXN_TOPIC_IDS_FROM_VERSION
+        } else {
+            TOPIC_IDS_FROM_VERSION
+        };
+        if self.version >= ids_from_version {
             ErrorCode::UnknownTopicId
         } else {
             ErrorCode::UnknownTopicOrPartition
+        }
+    }
+
+    /// Returns the error as this version of `TxnOffsetCommit` reports it.
+    fn transactional_error(&self, error: ErrorCode) -> ErrorCode {
+        let is_new = matches!(
+            error,
+            ErrorCode::GroupIdNotFound | ErrorCode::StaleMemberEpoch
+        );
+        if is_new && self.version < TXN_TOPIC_IDS_FROM_VERSION {
+            ErrorCode::IllegalGeneration
+        } else {
+            error
         }
     }
 }
@@ -86,7 +107,7 @@ impl Groups {
         };
         let offsets = offsets.into_iter().zip(errors).collect();
         let times = (now.wall_ms, expire_ms);
-        let mut decision = self.records_of(committer, offsets, times, image);
+        let mut decision = self.records_of(committer, false, offsets, times, image);
         decision.is_divisible = true;
         decision
     }
@@ -104,11 +125,14 @@ impl Groups {
     ) -> GroupDecision<CommitResult> {
         let errors = match self.check_committer(committer, &offsets, true) {
             Ok(errors) => errors,
-            Err(error) => return GroupDecision::only(Err(error)),
+            Err(error) => return GroupDecision::only(Err(committer.transactional_error(error))),
         };
+        let errors = errors
+            .into_iter()
+            .map(|error| committer.transactional_error(error));
         let offsets = offsets.into_iter().zip(errors).collect();
         let times = (now.wall_ms, -1);
-        let mut decision = self.records_of(committer, offsets, times, image);
+        let mut decision = self.records_of(committer, true, offsets, times, image);
         decision.transaction = Some(transaction);
         // The transaction's marker makes the records atomic even across batches.
         decision.is_divisible = true;
@@ -145,7 +169,7 @@ impl Groups {
                 Err(ErrorCode::GroupMaxSizeReached)
             }
             None if !is_member => Ok(all_allowed()),
-            None if !in_transaction && committer.version >= GROUP_ID_NOT_FOUND_FROM_VERSION => {
+            None if in_transaction || committer.version >= GROUP_ID_NOT_FOUND_FROM_VERSION => {
                 Err(ErrorCode::GroupIdNotFound)
             }
             None => Err(ErrorCode::IllegalGeneration),
@@ -155,6 +179,7 @@ impl Groups {
     fn records_of(
         &self,
         committer: &Committer,
+        in_transaction: bool,
         offsets: Vec<(OffsetToCommit, ErrorCode)>,
         (commit_ms, expire_ms): (i64, i64),
         image: &ClusterImage,
@@ -169,7 +194,7 @@ impl Groups {
             }
             // The topic may have been deleted since the request arrived.
             if known != Some(offset.topic_id) && image.topic_by_id(offset.topic_id).is_none() {
-                outcomes.push(committer.unknown_topic());
+                outcomes.push(committer.unknown_topic(in_transaction));
                 continue;
             }
             known = Some(offset.topic_id);

@@ -179,6 +179,24 @@ fn a_transaction_of_a_member_is_fenced_by_its_generation() {
 }
 
 #[test]
+fn a_transactional_commit_reports_an_unknown_group_from_version_6_on() {
+    let mut harness = Harness::new();
+    for (version, error) in [
+        (5, ErrorCode::IllegalGeneration),
+        (6, ErrorCode::GroupIdNotFound),
+    ] {
+        let member = Committer {
+            version,
+            ..committer("a", 1)
+        };
+        assert_eq!(
+            harness.commit_in_transaction(7, &member, &[("t", 0, 5)]),
+            Err(error)
+        );
+    }
+}
+
+#[test]
 fn offsets_of_a_group_that_is_empty_expire_and_the_group_with_them() {
     let mut harness = Harness::new();
     harness.commit("", -1, &[("t", 0, 1), ("t", 1, 2)]).unwrap();

@@ -162,6 +162,16 @@ impl RequestAuthorizer<'_> {
             .ok_or(ErrorCode::UnknownTopicOrPartition)?)
     }
 
+    /// Like `readable_topic`. An unknown id is reported before the ACLs are checked.
+    pub(crate) fn readable_topic_by_id(
+        self,
+        image: &ClusterImage,
+        id: Uuid,
+    ) -> Result<&TopicImage, ErrorCode> {
+        let topic = image.topic_by_id(id).ok_or(ErrorCode::UnknownTopicId)?;
+        self.readable_topic(image, &topic.name)
+    }
+
     /// Resolves and authorizes the topic of a produce or fetch. An unauthorized client gets the same error whether
     /// or not a name exists. Topic ids are not secret.
     pub(crate) fn resolve_topic<'i>(

@@ -39,6 +39,8 @@ async fn submit<R: ControllerApi>(call: &Call, request: R, version: i16) -> Cont
         caller: (*call.caller).clone(),
         client_id: call.header.client_id.clone(),
     };
+    // A Kafka 4 controller lacks the oldest versions, whose fields are a subset of the baseline's.
+    let version = version.max(R::KEY.baseline_version());
     let shard = &call.connection.shard;
     let is_controller_listener = call.connection.is_controller_listener();
     let listener = &shard.settings.listeners[call.connection.listener]

@@ -37,6 +37,10 @@ pub(crate) fn fence<R>(
     let hash = preview.metadata_hash(context.image);
     let epoch = group.epoch().saturating_add(1);
     builder.records.push(ConsumerRecord::epoch(epoch, hash));
+    if removed.len() == group.member_count() {
+        // An empty group has nothing to assign. Without a time, its next assignment is not delayed.
+        builder.records.push(ConsumerRecord::target_epoch(epoch, 0));
+    }
     Step {
         removed: removed.iter().map(|id| (*id).to_owned()).collect(),
         ..builder.finish(response)

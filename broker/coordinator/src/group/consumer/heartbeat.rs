@@ -22,6 +22,7 @@ use crate::group::consumer::resolution::{self, PatternChange};
 use crate::group::consumer::static_member;
 use crate::group::consumer::step::{Context, Step, StepBuilder};
 use crate::group::consumer::subscription::Preview;
+use crate::group::consumer::target::changes_assignor;
 
 /// Validates the fields that do not depend on the group.
 ///
@@ -173,7 +174,9 @@ fn join_or_update(
     };
     let names_changed = member.topic_names != before.topic_names;
     let pattern = resolution::on_heartbeat(&mut builder, preview, before.pattern(), &member)?;
-    let bump = names_changed || pattern == PatternChange::Resolved;
+    let assignor_changed =
+        member.server_assignor != before.server_assignor && changes_assignor(preview, context);
+    let bump = names_changed || assignor_changed || pattern == PatternChange::Resolved;
     let epoch = builder.next_epoch(preview, bump);
     let (target_epoch, target) = builder.next_target(preview, &member, epoch);
     let reported = request.topic_partitions.as_deref();

@@ -1,6 +1,6 @@
 //! Computes the target assignment for the group's next epoch. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use config::consumer_groups::Assignor;
 
@@ -32,6 +32,16 @@ pub(super) fn next<'a>(
         group.members.insert(&member.id, subscriber);
     }
     assign(assignor(preview, context), group)
+}
+
+/// Whether the pending changes select another assignor.
+pub(super) fn changes_assignor(preview: Preview<'_>, context: Context<'_>) -> bool {
+    let unchanged = Preview {
+        group: preview.group,
+        removed: &BTreeSet::new(),
+        updated: None,
+    };
+    assignor(preview, context) != assignor(unchanged, context)
 }
 
 fn assignor(preview: Preview<'_>, context: Context<'_>) -> Assignor {

@@ -15,7 +15,10 @@ use protocol::messages::streams_group_heartbeat_response::{
 
 use super::StreamsGroup;
 use super::layout::{Layout, inputs};
+use super::task_offsets::TaskOffsets;
 use super::tasks::{self, Tasks};
+
+const ASSIGNOR_NAME: &str = "sticky";
 
 impl StreamsGroup {
     /// Describes the group. The caller fills in the group id.
@@ -23,6 +26,11 @@ impl StreamsGroup {
         let members = self.stored.members.iter().map(|(id, member)| {
             let member = member.clone();
             let current = self.stored.current.get(id);
+            let [task_offsets, task_end_offsets] = self
+                .task_offsets
+                .get(id)
+                .map(TaskOffsets::describe)
+                .unwrap_or_default();
             Member {
                 member_id: id.clone(),
                 member_epoch: current.map_or(0, |current| current.member_epoch),
@@ -44,6 +52,8 @@ impl StreamsGroup {
                         value: tag.value,
                     })
                     .collect(),
+                task_offsets,
+                task_end_offsets,
                 assignment: assignment(&current.map(tasks::assigned).unwrap_or_default()),
                 target_assignment: assignment(&tasks::targeted(self.stored.targets.get(id))),
                 ..Default::default()
@@ -59,6 +69,7 @@ impl StreamsGroup {
                 .as_ref()
                 .map(|stored| topology(stored, image)),
             members: members.collect(),
+            assignor_name: Some(ASSIGNOR_NAME.to_owned()),
             ..Default::default()
         }
     }

@@ -16,8 +16,9 @@ use super::assignor::{self, Candidate};
 use super::layout::Layout;
 use super::reconcile::UNRELEASED;
 use super::request::{self, LEAVE_EPOCH};
+use super::static_member::needs_rebalance;
 use super::tasks::{self, Tasks};
-use super::{Assigned, Epoch, StreamsGroup, StreamsRecord, Target, Topology};
+use super::{Assigned, Epoch, MISSING_CLIENT_TAGS, StreamsGroup, StreamsRecord, Target, Topology};
 use crate::group::common::client::ClientInfo;
 use crate::group::common::validation::{check_epoch, require};
 use crate::group::operation::{OperationContext, ShareOrStreamsGroup as _};
@@ -40,42 +41,45 @@ impl StreamsGroup {
     ) -> Result<(Response, Vec<CreatableTopic>), ApiError> {
         let id = &request.member_id;
         let owned = request::owned_tasks(request);
-        let before = self.stored.current.get(id).cloned().unwrap_or_default();
-        let previous_tasks = tasks::assigned(&before);
+        let replaced = self.check_instance(request)?;
+        if replaced.is_none() {
+            self.check_member(context, request, owned.as_ref())?;
+        }
         let mut response = Response {
             member_id: id.clone(),
-            member_epoch: LEAVE_EPOCH,
+            member_epoch: request.member_epoch,
             status: Some(Vec::new()),
-            active_tasks: None,
-            standby_tasks: None,
-            warmup_tasks: None,
-            partitions_by_user_endpoint: None,
             ..Default::default()
         };
-        match (self.stored.members.contains_key(id), request.member_epoch) {
-            (false, 0) => context.check_group_size(self.stored.members.len())?,
-            (false, _) => return Err(context.unknown_member(id)),
-            (true, 0) => {}
-            (true, LEAVE_EPOCH) => {
-                self.record_shutdown_request(request);
+        if request.member_epoch < 0 {
+            self.record_shutdown_request(request);
+            if request.member_epoch == LEAVE_EPOCH {
                 self.remove_member(context, id);
-                return Ok((response, Vec::new()));
+            } else {
+                self.leave_temporarily(context, id);
             }
-            (true, epoch) => {
-                let owns_only_assigned =
-                    |owned: &Tasks| owned.keys().all(|key| previous_tasks.contains_key(key));
-                let missed_response = epoch == before.previous_member_epoch
-                    && owned.as_ref().is_some_and(owns_only_assigned);
-                check_epoch(epoch == before.member_epoch || missed_response)?;
-            }
+            return Ok((response, Vec::new()));
         }
-        let layout = self.update_member(context, request, sender, owned.as_ref())?;
+        let previous_endpoint = self.endpoint_of(replaced.as_ref().unwrap_or(id)).cloned();
+        let layout = self.update_member(
+            context,
+            request,
+            sender,
+            owned.as_ref(),
+            replaced.as_deref(),
+        )?;
         self.record_shutdown_request(request);
+        let task_offsets = self.task_offsets.entry(id.clone()).or_default();
+        task_offsets.update(request, &layout);
         let delay = self.assign_if_due(context, &layout);
+        let before = self.stored.current.get(id).cloned().unwrap_or_default();
         let after = self.reconcile(context, id, &before, owned.as_ref());
-        let current_tasks = tasks::assigned(&after);
-        if request.member_epoch == 0 || current_tasks != previous_tasks {
-            self.bump_endpoint_epoch(id);
+        let (previous_tasks, current_tasks) = (tasks::assigned(&before), tasks::assigned(&after));
+        let endpoint = self.endpoint_of(id);
+        if endpoint != previous_endpoint.as_ref()
+            || (endpoint.is_some() && current_tasks != previous_tasks)
+        {
+            self.bump_endpoint_epoch();
         }
         // A member that reports tasks other than its assigned ones may have missed a response.
         if request.member_epoch == 0
@@ -97,8 +101,42 @@ impl StreamsGroup {
         response.partitions_by_user_endpoint = (request.endpoint_information_epoch
             != self.endpoint_epoch)
             .then(|| self.endpoints(context.image));
-        response.status = Some(self.statuses(id, delay, &layout));
+        let (settings, group_id) = (&context.settings.streams, context.group_id);
+        response.task_offset_interval_ms =
+            settings.task_offset_interval_ms(group_id, context.image);
+        response.acceptable_recovery_lag =
+            settings.acceptable_recovery_lag(group_id, context.image);
+        let mut statuses = self.statuses(id, delay, &layout);
+        statuses.extend(self.missing_client_tags(context, id));
+        response.status = Some(statuses);
         Ok((response, layout.to_create.clone()))
+    }
+
+    /// Validates the sender's member id and epoch.
+    fn check_member(
+        &self,
+        context: &OperationContext<'_>,
+        request: &Request,
+        owned: Option<&Tasks>,
+    ) -> Result<(), ApiError> {
+        let id = &request.member_id;
+        match (self.stored.members.contains_key(id), request.member_epoch) {
+            (false, 0) => context.check_group_size(self.stored.members.len()),
+            (false, _) => Err(context.unknown_member(id)),
+            (true, ..=0) => Ok(()),
+            (true, epoch) => check_epoch(self.stored.current.get(id).is_some_and(|current| {
+                let owns_only_assigned = |owned: &Tasks| {
+                    let assigned = tasks::assigned(current);
+                    owned.keys().all(|key| assigned.contains_key(key))
+                };
+                let missed_response = || {
+                    epoch == current.previous_member_epoch
+                        && !self.has_left(id)
+                        && owned.is_some_and(owns_only_assigned)
+                };
+                epoch == current.member_epoch || missed_response()
+            })),
+        }
     }
 
     fn record_shutdown_request(&mut self, request: &Request) {
@@ -109,18 +147,21 @@ impl StreamsGroup {
     }
 
     /// Records the member and the first topology, and bumps the epoch if an input of the assignment
-    /// changed.
+    /// changed. `replaced` is the static member whose place the sender takes.
     fn update_member(
         &mut self,
         context: &mut OperationContext<'_>,
         request: &Request,
         sender: &ClientInfo,
         owned: Option<&Tasks>,
+        replaced: Option<&str>,
     ) -> Result<Rc<Layout>, ApiError> {
         let id = &request.member_id;
         let sent_topology = request::topology(request);
-        let member = request::member(request, sender, self.stored.members.get(id));
-        let is_changed = self.stored.members.get(id) != Some(&member);
+        let before = self.stored.members.get(replaced.unwrap_or(id));
+        let member = request::member(request, sender, before);
+        let is_changed = replaced.is_some() || before != Some(&member);
+        let starts_rebalance = before.is_none_or(|before| needs_rebalance(before, &member));
         let first = sent_topology
             .clone()
             .filter(|_| self.stored.topology.is_none());
@@ -150,6 +191,7 @@ impl StreamsGroup {
             _ => Rc::new(Layout::new(topology, context.image)?),
         };
         owned.map_or(Ok(()), |owned| layout.check_tasks(owned))?;
+        layout.check_tasks(&request::warmup_tasks(request))?;
         let standbys = LastAssignmentConfig {
             key: String::from("num.standby.replicas"),
             value: context
@@ -176,7 +218,10 @@ impl StreamsGroup {
                 .initial_delay(context.group_id, context.image);
             self.delayed_until = context.now.monotonic + delay;
         }
-        if is_changed || self.stored.epoch.as_ref() != Some(&epoch) {
+        if let Some(replaced) = replaced {
+            self.replace_member(context, replaced, id);
+        }
+        if starts_rebalance || self.stored.epoch.as_ref() != Some(&epoch) {
             epoch.epoch += 1;
             self.stored
                 .write(context, StreamsRecord::Epoch(Some(epoch)));
@@ -245,6 +290,22 @@ impl StreamsGroup {
         self.stored
             .write(context, StreamsRecord::Assigned(Some(assigned)));
         None
+    }
+
+    fn missing_client_tags(&self, context: &OperationContext<'_>, id: &str) -> Option<Status> {
+        let tags = &self.stored.members.get(id)?.client_tags;
+        let mut missing = context
+            .settings
+            .streams
+            .required_tags(context.group_id, context.image);
+        missing.retain(|required| tags.iter().all(|tag| tag.key != *required));
+        (!missing.is_empty()).then(|| Status {
+            status_code: MISSING_CLIENT_TAGS,
+            status_detail: format!(
+                "The member lacks client tags that its group requires: {}. Set client.tag.KEY for each.",
+                missing.join(", ")
+            ),
+        })
     }
 
     fn statuses(&self, id: &str, delay: Option<&str>, layout: &Layout) -> Vec<Status> {

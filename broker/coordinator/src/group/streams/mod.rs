@@ -7,10 +7,13 @@ mod heartbeat;
 mod layout;
 mod reconcile;
 pub mod request;
+mod static_member;
+mod task_offsets;
 mod tasks;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -18,13 +21,16 @@ use config::group_overrides::Membership;
 use config::groups::GroupSettings;
 use metadata::image::ClusterImage;
 use protocol::messages::coordinator::streams_group_current_member_assignment_value::StreamsGroupCurrentMemberAssignmentValue as Current;
-use protocol::messages::coordinator::streams_group_member_metadata_value::StreamsGroupMemberMetadataValue as Member;
+use protocol::messages::coordinator::streams_group_member_metadata_value::{
+    Endpoint, StreamsGroupMemberMetadataValue as Member,
+};
 use protocol::messages::coordinator::streams_group_metadata_value::StreamsGroupMetadataValue as Epoch;
 use protocol::messages::coordinator::streams_group_target_assignment_member_value::StreamsGroupTargetAssignmentMemberValue as Target;
 use protocol::messages::coordinator::streams_group_target_assignment_metadata_value::StreamsGroupTargetAssignmentMetadataValue as Assigned;
 use protocol::messages::coordinator::streams_group_topology_value::StreamsGroupTopologyValue as Topology;
 
 use self::layout::Layout;
+use self::task_offsets::TaskOffsets;
 use crate::group::Kind;
 use crate::group::common::member_timers::MemberTimers;
 use crate::group::operation::{OperationContext, ShareOrStreamsGroup};
@@ -46,6 +52,8 @@ stored_records! {
 
 /// The `status_code` that reports internal topics which do not exist yet.
 pub const MISSING_INTERNAL_TOPICS: i8 = 3;
+/// The `status_code` that reports client tags which the group requires and the member lacks.
+pub const MISSING_CLIENT_TAGS: i8 = 6;
 
 #[derive(Debug, Default)]
 pub struct StreamsGroup {
@@ -59,6 +67,8 @@ pub struct StreamsGroup {
     endpoint_epoch: i32,
     /// The member that requested the shutdown of the whole application.
     shutdown_requested_by: Option<String>,
+    /// What each member has reported about its state stores. It is not persisted.
+    task_offsets: BTreeMap<String, TaskOffsets>,
 }
 
 impl StreamsGroup {
@@ -85,11 +95,21 @@ impl StreamsGroup {
         }
     }
 
-    fn bump_endpoint_epoch(&mut self, member_id: &str) {
-        let member = self.stored.members.get(member_id);
-        if member.is_some_and(|member| member.user_endpoint.is_some()) {
-            self.endpoint_epoch = self.endpoint_epoch.wrapping_add(1);
+    fn endpoint_of(&self, member_id: &str) -> Option<&Endpoint> {
+        self.stored.members.get(member_id)?.user_endpoint.as_ref()
+    }
+
+    fn bump_endpoint_epoch(&mut self) {
+        self.endpoint_epoch = self.endpoint_epoch.wrapping_add(1);
+    }
+
+    /// Deletes the member's records and its state in memory.
+    fn delete_member(&mut self, context: &mut OperationContext<'_>, member_id: &str) {
+        for tombstone in StreamsRecord::member_tombstones(member_id) {
+            self.stored.write(context, tombstone);
         }
+        self.timers.cancel_all(member_id);
+        self.task_offsets.remove(member_id);
     }
 }
 
@@ -126,19 +146,25 @@ impl ShareOrStreamsGroup for StreamsGroup {
     }
 
     fn remove_member(&mut self, context: &mut OperationContext<'_>, member_id: &str) {
-        self.bump_endpoint_epoch(member_id);
+        if self.endpoint_of(member_id).is_some() {
+            self.bump_endpoint_epoch();
+        }
         let epoch = Epoch {
             epoch: self.stored.group_epoch() + 1,
             ..self.stored.epoch.clone().unwrap_or_default()
         };
-        for tombstone in StreamsRecord::member_tombstones(member_id) {
-            self.stored.write(context, tombstone);
-        }
+        self.delete_member(context, member_id);
         self.stored
             .write(context, StreamsRecord::Epoch(Some(epoch)));
-        self.timers.cancel_all(member_id);
         if self.stored.is_empty() {
             self.shutdown_requested_by = None;
+            // An empty group has nothing to assign. Without a time, its next assignment is not delayed.
+            let assigned = Assigned {
+                assignment_epoch: self.stored.group_epoch(),
+                assignment_timestamp: 0,
+            };
+            self.stored
+                .write(context, StreamsRecord::Assigned(Some(assigned)));
         }
     }
 

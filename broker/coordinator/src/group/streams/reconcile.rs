@@ -1,12 +1,13 @@
 //! Reconciles a member's tasks with its target assignment. Pure.
 //!
 //! A member revokes tasks first, and receives a task only when it is free: no two members run it,
-//! and no two members of one process use its state directory.
+//! and no two members of one process use its state directory. A task that changes its role on a
+//! member does so within one response, so that the member keeps its state stores open.
 
 use config::group_overrides::millis;
 use protocol::messages::coordinator::streams_group_current_member_assignment_value::TaskIds;
 
-use super::tasks::{self, Role, Tasks};
+use super::tasks::{self, Role, Task, Tasks};
 use super::{Current, Stored, StreamsGroup, StreamsRecord};
 use crate::group::common::member_timers::{MemberTimers, Timer};
 use crate::group::operation::OperationContext;
@@ -39,9 +40,15 @@ impl StreamsGroup {
             return before.clone();
         }
         let target = tasks::targeted(self.stored.targets.get(id));
+        // A standby task that is to be promoted stays until the active task is free.
         let (mut kept, revoked): (Tasks, Tasks) = tasks::assigned(before)
             .into_iter()
-            .partition(|(key, _)| target.contains_key(key));
+            .partition(|(key, _)| target.contains_key(key) || target.contains_key(&as_active(key)));
+        let mut wanted: Tasks = target
+            .keys()
+            .filter(|key| !kept.contains_key(key))
+            .map(|key| (key.clone(), epoch))
+            .collect();
         let mut after = Current {
             member_epoch: before.member_epoch,
             previous_member_epoch: before.member_epoch,
@@ -53,15 +60,15 @@ impl StreamsGroup {
                 after.active_tasks_pending_revocation,
                 after.standby_tasks_pending_revocation,
             ] = recorded(&revoked);
-        } else {
-            let wanted = target
-                .keys()
-                .filter(|key| !kept.contains_key(key))
-                .map(|key| (key.clone(), epoch))
-                .collect();
+            // Only an active task that is demoted gets its new role before the revocation ends.
+            wanted.retain(|key, _| revoked.contains_key(&as_active(key)));
             kept.extend(self.free_tasks(id, wanted));
+        } else {
+            let granted = self.free_tasks(id, wanted);
+            kept.retain(|key, _| !granted.contains_key(&as_active(key)));
+            kept.extend(granted);
             after.member_epoch = epoch;
-            after.state = if kept.len() == target.len() {
+            after.state = if kept.keys().eq(target.keys()) {
                 STABLE
             } else {
                 UNRELEASED
@@ -116,6 +123,10 @@ impl Stored {
             _ => timers.stop(&(id.to_owned(), Timer::Revocation)),
         }
     }
+}
+
+fn as_active((_, task): &(Role, Task)) -> (Role, Task) {
+    (Role::Active, task.clone())
 }
 
 fn recorded(tasks: &Tasks) -> [Vec<TaskIds>; 2] {

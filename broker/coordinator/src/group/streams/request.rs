@@ -17,9 +17,10 @@ use super::{Member, Topology};
 use crate::group::common::client::ClientInfo;
 use crate::group::common::validation::{check_ids, require};
 
-/// The epoch with which a member leaves. The next lower one would be a static member's temporary
-/// leave.
+/// The epoch with which a member leaves.
 pub(super) const LEAVE_EPOCH: i32 = -1;
+/// The epoch with which a static member leaves temporarily.
+pub(super) const STATIC_LEAVE_EPOCH: i32 = -2;
 /// The maximum number of tasks in a group. This many, with an epoch each, fit in one record.
 pub(super) const TASKS_MAX: usize = 50_000;
 
@@ -73,16 +74,15 @@ pub fn validate(request: &Request) -> Result<(), ApiError> {
 fn validate_member(request: &Request) -> Result<(), ApiError> {
     let check = |condition, message| require(condition, ErrorCode::InvalidRequest, message);
     check(
-        request.instance_id.is_none(),
-        "Static membership is not yet supported.",
+        request
+            .instance_id
+            .as_ref()
+            .is_none_or(|id| !id.trim().is_empty()),
+        "InstanceId can't be empty.",
     )?;
     check(
-        request.task_offsets.is_none() && request.task_end_offsets.is_none(),
-        "Offsets of tasks are not supported yet.",
-    )?;
-    check(
-        request.warmup_tasks.as_ref().is_none_or(Vec::is_empty),
-        "WarmupTasks are not supported yet.",
+        request.member_epoch != STATIC_LEAVE_EPOCH || request.instance_id.is_some(),
+        "InstanceId can't be null.",
     )?;
     check(
         subtopologies(request).all(|subtopology| subtopology.source_topic_regex.is_empty()),
@@ -94,7 +94,7 @@ fn validate_member(request: &Request) -> Result<(), ApiError> {
         request.rack_id.as_deref(),
     )?;
     check(
-        request.member_epoch >= LEAVE_EPOCH,
+        request.member_epoch >= STATIC_LEAVE_EPOCH,
         "MemberEpoch is invalid.",
     )?;
     let lists = [
@@ -142,9 +142,19 @@ pub(super) fn owned_tasks(request: &Request) -> Option<Tasks> {
     ))
 }
 
-/// Returns the member updated from the request. Omitted fields keep their values.
+/// Returns the warm-up tasks that the member reports, as standby tasks. None are ever assigned.
+pub(super) fn warmup_tasks(request: &Request) -> Tasks {
+    let reported = request.warmup_tasks.as_deref().unwrap_or_default();
+    tasks::of_lists(&[], reported, |ids| {
+        (&ids.subtopology_id, &ids.partitions, &[])
+    })
+}
+
+/// Returns the member updated from the request. Omitted fields keep their values, except for the
+/// endpoint of a member that joins.
 pub(super) fn member(request: &Request, sender: &ClientInfo, before: Option<&Member>) -> Member {
     let new = || Member {
+        instance_id: None,
         rack_id: None,
         user_endpoint: None,
         ..Member::default()
@@ -159,7 +169,7 @@ pub(super) fn member(request: &Request, sender: &ClientInfo, before: Option<&Mem
             .collect()
     });
     Member {
-        instance_id: None,
+        instance_id: request.instance_id.clone().or(before.instance_id),
         rack_id: request.rack_id.clone().or(before.rack_id),
         client_id: sender.client_id.clone(),
         client_host: sender.client_host.clone(),
@@ -179,7 +189,7 @@ pub(super) fn member(request: &Request, sender: &ClientInfo, before: Option<&Mem
                 host: endpoint.host,
                 port: endpoint.port,
             })
-            .or(before.user_endpoint),
+            .or(before.user_endpoint.filter(|_| request.member_epoch != 0)),
         client_tags: tags.unwrap_or(before.client_tags),
     }
 }

@@ -31,7 +31,11 @@ fn send_heartbeat(
     member_epoch: i32,
     owned: &[i32],
 ) -> Result<(i32, Vec<i32>), ErrorCode> {
-    let request = Request {
+    send(harness, &heartbeat(member, member_epoch, owned))
+}
+
+fn heartbeat(member: &str, member_epoch: i32, owned: &[i32]) -> Request {
+    Request {
         member_id: member.into(),
         member_epoch,
         process_id: Some(member.into()),
@@ -46,9 +50,12 @@ fn send_heartbeat(
         }]),
         standby_tasks: Some(Vec::new()),
         ..Default::default()
-    };
+    }
+}
+
+fn send(harness: &mut Harness, request: &Request) -> Result<(i32, Vec<i32>), ErrorCode> {
     let (response, _) = harness.run_operation(|group: &mut StreamsGroup, context| {
-        group.heartbeat(context, &request, &ClientInfo::default())
+        group.heartbeat(context, request, &ClientInfo::default())
     })?;
     Ok((
         response.member_epoch,
@@ -114,6 +121,60 @@ fn a_member_that_keeps_a_task_too_long_is_fenced() {
         send_heartbeat(&mut harness, "b", 3, &[]),
         Ok((4, vec![0, 1, 2, 3]))
     );
+}
+
+/// A heartbeat of the one instance of a static member.
+fn send_static(
+    harness: &mut Harness,
+    member: &str,
+    member_epoch: i32,
+) -> Result<(i32, Vec<i32>), ErrorCode> {
+    let request = Request {
+        instance_id: Some("instance".into()),
+        process_id: Some("process".into()),
+        ..heartbeat(member, member_epoch, &[])
+    };
+    send(harness, &request)
+}
+
+#[test]
+fn a_static_member_that_restarts_keeps_its_tasks_without_a_rebalance() {
+    let mut harness = Harness::new();
+    assert_eq!(send_static(&mut harness, "a", 0), Ok((1, vec![])));
+    harness.advance(Duration::from_secs(3));
+    assert_eq!(send_static(&mut harness, "a", 1), Ok((2, vec![0, 1, 2, 3])));
+    assert_eq!(
+        send_static(&mut harness, "b", 0),
+        Err(ErrorCode::UnreleasedInstanceId)
+    );
+    assert_eq!(send_static(&mut harness, "a", -2), Ok((-2, vec![])));
+    assert_eq!(
+        send_static(&mut harness, "a", 1),
+        Err(ErrorCode::FencedMemberEpoch)
+    );
+    harness.restart();
+    assert_eq!(send_static(&mut harness, "b", 0), Ok((2, vec![0, 1, 2, 3])));
+    assert_eq!(
+        send_static(&mut harness, "a", 2),
+        Err(ErrorCode::FencedInstanceId)
+    );
+    harness.restart();
+    assert_eq!(
+        harness.commit("b", 2, &[("t", 1, 5)]),
+        Ok(vec![ErrorCode::None])
+    );
+}
+
+#[test]
+fn a_static_member_that_does_not_return_is_removed_when_its_session_expires() {
+    let mut harness = Harness::new();
+    send_static(&mut harness, "a", 0).unwrap();
+    send_static(&mut harness, "a", -2).unwrap();
+    harness.advance(Duration::from_secs(46));
+    let group = harness.groups.find::<StreamsGroup>(GROUP).unwrap();
+    let described = group.describe(&harness.image);
+    assert_eq!(described.group_state, "Empty");
+    assert_eq!(described.assignment_epoch, described.group_epoch);
 }
 
 #[test]
