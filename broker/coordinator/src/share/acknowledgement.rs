@@ -4,6 +4,11 @@ use std::ops::Range;
 
 use protocol::error_code::ErrorCode;
 
+/// Kafka accepts -1, like any other offset before the start offset.
+const OFFSET_MIN: i64 = -1;
+/// The end and the length of every range must fit in an `i64`.
+const OFFSET_MAX: i64 = i64::MAX - 2;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AcknowledgeType {
     Accept,
@@ -29,8 +34,8 @@ pub fn read<'a>(
 ) -> Result<Acknowledgements, ErrorCode> {
     let mut all = Acknowledgements::new();
     for (mut first, last, types) in batches {
-        let earliest = all.last().map_or(0, |(offsets, _)| offsets.end);
-        if first < earliest || last < first || last == i64::MAX {
+        let earliest = all.last().map_or(OFFSET_MIN, |(offsets, _)| offsets.end);
+        if first < earliest || last < first || last > OFFSET_MAX {
             return Err(ErrorCode::InvalidRequest);
         }
         let each = match types.len() {

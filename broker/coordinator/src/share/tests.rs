@@ -369,6 +369,12 @@ fn acknowledgements_become_ranges_or_are_rejected() {
             (7..8, AcknowledgeType::Reject)
         ])
     );
+    assert_eq!(
+        read(&[(-1, 4, &[1])]),
+        Ok(vec![(-1..5, AcknowledgeType::Accept)])
+    );
+    assert!(read(&[(-2, 4, &[1])]).is_err());
+    assert!(read(&[(-1, i64::MAX - 1, &[1])]).is_err());
     for wrong in [
         (3, 2, &[1][..]),
         (1, 1, &[]),

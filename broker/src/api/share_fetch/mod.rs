@@ -93,7 +93,10 @@ pub(super) async fn acknowledge(mut call: Call) -> Result<HandlerResult, CloseRe
     Ok(pending(
         call.release_body_and_estimate(HELD_FACTOR),
         async move {
-            let (acknowledged, _) = accepted.serve(&call, acks, None).await;
+            let has_acks = acks.values().flatten().any(|acks| !acks.is_empty());
+            let (mut acknowledged, _) = accepted.serve(&call, acks, None).await;
+            // As in Kafka, a request that acknowledges nothing gets only its errors.
+            acknowledged.retain(|_, error| has_acks || !error.is_none());
             call.respond(&responses::of_acknowledge(
                 &call,
                 &accepted.rules,

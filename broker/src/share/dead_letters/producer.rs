@@ -141,6 +141,6 @@ async fn validate(
         Ok(validated) => Ok(validated),
         Err(BatchRejection::Code(code)) => Err(code),
         Err(BatchRejection::Batch(error)) => Err(error.code()),
-        Err(_) => Err(ErrorCode::InvalidRecord),
+        Err(BatchRejection::NoMessages) => Err(ErrorCode::InvalidRecord),
     }
 }

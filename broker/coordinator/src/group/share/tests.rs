@@ -140,6 +140,17 @@ fn a_session_timeout_removes_the_member_and_keeps_the_group() {
 }
 
 #[test]
+fn an_empty_group_has_a_current_assignment_epoch() {
+    let mut harness = Harness::new();
+    send_heartbeat(&mut harness, "a", 0, false).unwrap();
+    send_heartbeat(&mut harness, "a", -1, false).unwrap();
+    harness.restart();
+    let stored = &harness.groups.find::<ShareGroup>(GROUP).unwrap().stored;
+    assert_eq!(stored.assignment_epoch(), stored.group_epoch());
+    assert_eq!(stored.assigned_at_ms(), 0);
+}
+
+#[test]
 fn an_interrupted_deletion_is_remembered() {
     let mut harness = Harness::new();
     let begin = |harness: &mut Harness| {
