@@ -79,7 +79,11 @@ class BrokerClient(Caller):
                    "-X", "fetch.wait.max.ms=10", "-f", r"%o %T %k %s\n"]
         lines = subprocess.run(command, text=True, capture_output=True, timeout=TIMEOUT, check=True).stdout.splitlines()
         fields = (line.split(" ", 3) for line in lines)
-        return [Record(int(offset), int(timestamp), key, value) for offset, timestamp, key, value in fields]
+        records = [Record(int(offset), int(timestamp), key, value) for offset, timestamp, key, value in fields]
+        if self.node.kind == "kafka":
+            # librdkafka reports the missing timestamp of a v0 message as 0, Kafka's own consumer as -1.
+            return [record._replace(timestamp=record.timestamp or -1) for record in records]
+        return records
 
     def delete_records(self, topic: str, before: int) -> None:
         topics = [{"name": topic, "partitions": [{"partition_index": 0, "offset": before}]}]

@@ -85,7 +85,7 @@ def kafka_python(_kafka: BrokerClient, millrace: BrokerClient) -> str:
 
 def invalid_sets(now: int) -> dict[str, bytes]:
     """Each is sent to a compacted topic that limits the size and the timestamps."""
-    sets = {}
+    sets: dict[str, bytes] = {}
     for magic in (0, 1):
         one, other = message(magic, b"key", b"value", 0, now), message(1 - magic, b"key", b"value", 0, now)
         gzipped = wrapper(magic, "gzip", one)

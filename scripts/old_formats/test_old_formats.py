@@ -34,7 +34,7 @@ FOLLOWER_PARTS: dict[str, Part] = {
 }
 PARTS = PRODUCER_PARTS | FOLLOWER_PARTS
 FROM_ZOOKEEPER = "from-zookeeper"
-SETTINGS = {"offsets.topic.num.partitions": 1, "log.retention.check.interval.ms": 500}
+SETTINGS = {"offsets.topic.num.partitions": 1, "log.retention.check.interval.ms": 500, "log.initial.task.delay.ms": 0}
 
 
 def passes(name: str, part: Callable[[], str]) -> bool:
