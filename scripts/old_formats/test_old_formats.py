@@ -1,6 +1,6 @@
 """Message formats v0 and v1, from producers and in the logs of Apache Kafka 3.9.
 
-Without arguments, all parts but `from-zookeeper` run, in one cluster of a Kafka broker and a Millrace broker."""
+Without arguments, all parts but `from-zookeeper` run. Most share one cluster of a Kafka broker and a Millrace broker."""
 import argparse
 import functools
 import time
@@ -12,6 +12,7 @@ import producer_parts
 from broker_client import TIMEOUT, BrokerClient, with_metrics
 from cluster import Cluster
 from from_zookeeper import from_zookeeper
+from remote_tier import remote_tier
 from servers import FAILURES
 from skips import exit_with_counts
 
@@ -33,7 +34,7 @@ FOLLOWER_PARTS: dict[str, Part] = {
     "group-offsets": follower_parts.group_offsets,
 }
 PARTS = PRODUCER_PARTS | FOLLOWER_PARTS
-FROM_ZOOKEEPER = "from-zookeeper"
+WITH_OWN_CLUSTER = {"remote-tier": remote_tier, "from-zookeeper": from_zookeeper}
 SETTINGS = {"offsets.topic.num.partitions": 1, "log.retention.check.interval.ms": 500, "log.initial.task.delay.ms": 0}
 
 
@@ -64,14 +65,13 @@ def run_in_mixed_cluster(names: list[str]) -> list[bool]:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("parts", nargs="*", metavar="part", help=", ".join([*PARTS, FROM_ZOOKEEPER]))
-    chosen = parser.parse_args().parts or list(PARTS)
-    if unknown := set(chosen) - {*PARTS, FROM_ZOOKEEPER}:
+    parser.add_argument("parts", nargs="*", metavar="part", help=", ".join([*PARTS, *WITH_OWN_CLUSTER]))
+    chosen = parser.parse_args().parts or [*PARTS, "remote-tier"]
+    if unknown := set(chosen) - {*PARTS, *WITH_OWN_CLUSTER}:
         parser.error(f"unknown parts: {', '.join(sorted(unknown))}")
     names = [name for name in PARTS if name in chosen]
     results = run_in_mixed_cluster(names) if names else []
-    if FROM_ZOOKEEPER in chosen:
-        results.append(passes(FROM_ZOOKEEPER, from_zookeeper))
+    results += [passes(name, part) for name, part in WITH_OWN_CLUSTER.items() if name in chosen]
     exit_with_counts(results.count(True), results.count(False), 0)
 
 
