@@ -16,6 +16,7 @@ CONTROLLERS = (1, 2, 3)
 BROKER = 4
 PARTITIONS = 4
 SHARDS = 3
+SNAPSHOT_BYTES = 300  # less than the records of one topic
 SASL_PORT_OFFSET = 20
 TOPICS = ("app-plain", "app-transactional", "app-open")
 TOPIC, GROUP, TRANSACTIONAL_ID = 2, 3, 5
@@ -80,7 +81,7 @@ class TakeoverCluster:
             "transaction.state.log.replication.factor": len(self.voters),
         }
         if kind == "millrace":
-            node.settings["millrace.shards"] = SHARDS
+            node.settings |= {"millrace.shards": SHARDS, "metadata.log.max.record.bytes.between.snapshots": SNAPSHOT_BYTES}
         elif self.level != self.cluster.release:
             node.format_options = ["--release-version", self.level]
         return node

@@ -218,7 +218,8 @@ fn is_trusted(header: &BatchHeader, payload: &[u8], rules: &ProduceRules) -> boo
     }
     let allowed = allowed_timestamps(rules);
     // Some clients leave the max timestamp unset, and rely on the broker to compute it.
-    let has_valid_timestamps = allowed.contains(&header.base_timestamp)
+    let has_valid_timestamps = header.base_timestamp >= 0
+        && allowed.contains(&header.base_timestamp)
         && allowed.contains(&header.max_timestamp)
         && header.base_timestamp <= header.max_timestamp;
     // Otherwise a batch of a few bytes could take two billion offsets.
@@ -226,13 +227,13 @@ fn is_trusted(header: &BatchHeader, payload: &[u8], rules: &ProduceRules) -> boo
     has_valid_timestamps && has_a_byte_per_record && !header.has_delete_horizon()
 }
 
-/// Which timestamps records may have; `NO_TIMESTAMP` is always allowed.
+/// Which timestamps records may have; `NO_TIMESTAMP` is always allowed. As in Kafka, they may be before 1970.
 fn allowed_timestamps(rules: &ProduceRules) -> RangeInclusive<i64> {
     if rules.timestamp_type == TimestampType::LogAppendTime {
         return i64::MIN..=i64::MAX;
     }
     let earliest = rules.now_ms.saturating_sub(rules.timestamp_before_max_ms);
-    earliest.max(0)..=rules.now_ms.saturating_add(rules.timestamp_after_max_ms)
+    earliest..=rules.now_ms.saturating_add(rules.timestamp_after_max_ms)
 }
 
 /// The timestamp fields that the stored header needs, or `None` if it already has them.
@@ -532,7 +533,7 @@ mod tests {
             let indexes: Vec<i32> = error.faults().iter().map(|fault| fault.index).collect();
             assert_eq!(
                 (indexes.as_slice(), code),
-                ([2, 4, 6].as_slice(), ErrorCode::InvalidTimestamp)
+                ([2, 6].as_slice(), ErrorCode::InvalidTimestamp)
             );
         }
         let strict = ProduceRules {

@@ -6,12 +6,14 @@ the process."""
 from __future__ import annotations
 
 import collections
+import contextlib
 import functools
 import os
 import sys
 import threading
 import time
 import traceback
+import typing
 from collections.abc import Callable
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Producer, TopicPartition
@@ -21,17 +23,20 @@ PARTITIONS = 4
 PLAIN, TRANSACTIONAL, OPEN = "app-plain", "app-transactional", "app-open"
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
 IDLE_OFFSET = 3
+COORDINATOR_ERRORS = (KafkaError.NOT_COORDINATOR, KafkaError.COORDINATOR_NOT_AVAILABLE, KafkaError.COORDINATOR_LOAD_IN_PROGRESS)
+Result = typing.TypeVar("Result")
 
 
-def retry(call: Callable[[], object]) -> None:
+def retry(call: Callable[[], Result]) -> Result:
     deadline = time.monotonic() + TIMEOUT
     while True:
         try:
-            call()
-            return
+            return call()
         except KafkaException as failure:
-            if not failure.args[0].retriable() or time.monotonic() > deadline:
+            error = failure.args[0]
+            if not (error.retriable() or error.code() in COORDINATOR_ERRORS) or time.monotonic() > deadline:
                 raise
+        time.sleep(0.1)
 
 
 def wait_until(what: str, check: Callable[[], object]) -> None:
@@ -71,8 +76,8 @@ class Clients:
         self._member = self._consumer("app-members")
         self._member.subscribe([PLAIN])
         self._in_transaction = self._consumer("app-in-transaction")
-        self._idle = self._consumer("app-idle")
-        self._idle.commit(offsets=[TopicPartition(PLAIN, 0, IDLE_OFFSET, "note")], asynchronous=False)
+        with contextlib.closing(self._consumer("app-idle")) as idle:
+            retry(functools.partial(idle.commit, offsets=[TopicPartition(PLAIN, 0, IDLE_OFFSET, "note")], asynchronous=False))
         for step in (self._produce, self._transact, self._consume):
             repeat(step)
 
@@ -107,8 +112,8 @@ class Clients:
         with self._between_transactions:
             expected = sorted(self._committed * PARTITIONS)
             wait_until("exactly the committed transactions are visible", lambda: sorted(self._read(TRANSACTIONAL)) == expected)
-            assert self._offset(self._in_transaction).offset == self._committed[-1], "the offset committed in a transaction differs"
-        idle = self._offset(self._idle)
+            assert self._offset("app-in-transaction").offset == self._committed[-1], "the offset committed in a transaction differs"
+        idle = self._offset("app-idle")
         assert (idle.offset, idle.metadata) == (IDLE_OFFSET, "note"), f"the offset of the idle group is {idle}"
         return f"{len(acknowledged)} records and {len(self._committed)} transactions"
 
@@ -125,7 +130,8 @@ class Clients:
         return Producer({**self._settings, "enable.idempotence": True, "message.timeout.ms": 600_000, **settings})
 
     def _transactional_producer(self, transactional_id: str) -> Producer:
-        producer = self._producer({"transactional.id": transactional_id, "transaction.timeout.ms": 900_000})
+        # Kafka 3.3 can lose a request when an ISR changes, and by default the client waits for it as long as for a transaction.
+        producer = self._producer({"transactional.id": transactional_id, "transaction.timeout.ms": 900_000, "socket.timeout.ms": 15_000})
         retry(functools.partial(producer.init_transactions, TIMEOUT))
         return producer
 
@@ -169,14 +175,16 @@ class Clients:
         if message is not None and message.error() is None:
             self._consumed.add(int(message.value()))
 
-    def _offset(self, consumer: Consumer) -> TopicPartition:
-        return consumer.committed([TopicPartition(PLAIN, 0)], TIMEOUT)[0]
+    def _offset(self, group: str) -> TopicPartition:
+        with contextlib.closing(self._consumer(group)) as consumer:
+            return retry(functools.partial(consumer.committed, [TopicPartition(PLAIN, 0)], TIMEOUT))[0]
 
     def _read(self, topic: str) -> list[int]:
         """The committed values of a topic, up to its current end."""
         consumer = self._consumer("app-reader", **{"enable.partition.eof": True, "enable.auto.commit": False})
         consumer.assign([TopicPartition(topic, partition, 0) for partition in range(PARTITIONS)])
-        values, ended = [], set()
+        values: list[int] = []
+        ended: set[int] = set()
         while len(ended) < PARTITIONS:
             message = consumer.poll(TIMEOUT)
             assert message is not None, f"{topic} was not read to its end"
