@@ -161,7 +161,6 @@ fn to_result(entry: Entry, request: &DescribeConfigsRequest) -> DescribeConfigsR
         documentation: request
             .include_documentation
             .then(|| setting.doc.to_owned()),
-        ..Default::default()
     }
 }
 

@@ -118,7 +118,6 @@ fn collect_topic(
         name: topic.name,
         topic_id: topic.topic_id,
         partitions,
-        ..Default::default()
     })
 }
 

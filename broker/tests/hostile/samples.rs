@@ -17,6 +17,7 @@ pub(crate) fn all() -> Vec<Sample> {
         admin(),
         descriptions(),
         cluster_admin(),
+        nodes_and_features(),
         quotas_and_credentials(),
         security(),
         members(),
@@ -209,10 +210,6 @@ fn cluster_admin() -> Vec<Sample> {
         path: "/".to_owned(),
         topics: vec![Default::default()],
     };
-    let quorum = m::describe_quorum_request::TopicData {
-        topic_name: "__cluster_metadata".to_owned(),
-        partitions: vec![Default::default()],
-    };
     [
         sample(&m::delete_records_request::DeleteRecordsRequest {
             topics: vec![deleted],
@@ -240,6 +237,16 @@ fn cluster_admin() -> Vec<Sample> {
                 ..Default::default()
             },
         ),
+    ]
+    .concat()
+}
+
+fn nodes_and_features() -> Vec<Sample> {
+    let quorum = m::describe_quorum_request::TopicData {
+        topic_name: "__cluster_metadata".to_owned(),
+        partitions: vec![Default::default()],
+    };
+    [
         sample(&m::describe_quorum_request::DescribeQuorumRequest {
             topics: vec![quorum],
         }),

@@ -180,7 +180,6 @@ impl ErrorResponse for TxnOffsetCommitRequest {
                     error_code: error.code(),
                 }
             }),
-            ..Default::default()
         });
         Self::Response {
             topics,

@@ -192,14 +192,6 @@ impl StreamsGroup {
         };
         owned.map_or(Ok(()), |owned| layout.check_tasks(owned))?;
         layout.check_tasks(&request::warmup_tasks(request))?;
-        let standbys = LastAssignmentConfig {
-            key: String::from("num.standby.replicas"),
-            value: context
-                .settings
-                .streams
-                .standbys(context.group_id, context.image)
-                .to_string(),
-        };
         let mut epoch = Epoch {
             epoch: self.stored.group_epoch(),
             metadata_hash: layout.metadata_hash,
@@ -208,7 +200,7 @@ impl StreamsGroup {
             } else {
                 -1
             },
-            last_assignment_configs: Some(vec![standbys]),
+            last_assignment_configs: Some(assignment_configs(context)),
             ..self.stored.epoch.clone().unwrap_or_default()
         };
         if self.stored.is_empty() && self.delayed_until <= context.now.monotonic {
@@ -349,4 +341,14 @@ fn is_same_topology(one: &Topology, other: &Topology) -> bool {
         (topology.epoch, parts)
     });
     one == other
+}
+
+/// The settings whose change needs a new assignment.
+fn assignment_configs(context: &OperationContext<'_>) -> Vec<LastAssignmentConfig> {
+    let settings = &context.settings.streams;
+    let standbys = settings.standbys(context.group_id, context.image);
+    vec![LastAssignmentConfig {
+        key: String::from("num.standby.replicas"),
+        value: standbys.to_string(),
+    }]
 }

@@ -189,7 +189,7 @@ pub(super) fn member(request: &Request, sender: &ClientInfo, before: Option<&Mem
                 host: endpoint.host,
                 port: endpoint.port,
             })
-            .or(before.user_endpoint.filter(|_| request.member_epoch != 0)),
+            .or_else(|| before.user_endpoint.filter(|_| request.member_epoch != 0)),
         client_tags: tags.unwrap_or(before.client_tags),
     }
 }
