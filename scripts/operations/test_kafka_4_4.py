@@ -1,7 +1,6 @@
 """What Apache Kafka 4.4 adds: feature levels, formatted directories, ACLs for address ranges, unregistering controllers, and settings."""
 import contextlib
 import socket
-import time
 from collections.abc import Iterator
 
 import paths
@@ -11,7 +10,7 @@ from bearer_tokens import takes
 from caller import PATIENCE, Caller, Fields, errors, soon
 from cluster import CLUSTER_ID, VOTERS, Cluster, Node
 from guarded import alone
-from ledger import Ledger
+from ledger import VALUE_BYTES, Ledger
 from logins import SCRAM_256, Login
 from node_access import output
 from own_scripts import OwnScripts
@@ -26,8 +25,6 @@ GROUP_RESOURCE, CONTROLLER_ENDPOINTS, GZIP = 32, 2, 1
 AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
 AUTO_JOIN = {"controller.quorum.auto.join.enable": "true"}
 ALICE = Login.of("alice", SCRAM_256)
-# Longer than the interval at which a controller checks its registration.
-REGISTRATION_SECONDS = 3
 
 
 class Ipv6Caller(Caller):
@@ -183,7 +180,8 @@ def ipv4_ranges(servers: Servers) -> str:
         found = {source: may_write(Caller(admin.port, source=source)) for source in expected}
         assert found == expected, found
         scripts = OwnScripts(f"127.0.0.1:{admin.port}")
-        scripts.run("AclCommand", "--add", "--allow-principal", "User:*", "--allow-host", "127.0.2.0/31", "--operation", "Write", "--topic", "t")
+        scripts.run("AclCommand", "--add", "--allow-principal", "User:*", "--allow-host", "127.0.2.0/31",
+                    "--operation", "Write", "--topic", "t")
         soon("the range of kafka-acls applies", lambda: may_write(Caller(admin.port, source="127.0.2.0")))
         scripts.close()
     return "the first and last address are inside; a denied range beats an allowed one; invalid ranges are rejected"
@@ -241,8 +239,8 @@ def controllers(servers: Servers) -> str:
         scripts.run("ClusterTool", "unregister-controller", "--id", "4", status=1)
 
         for runner in (tools, scripts):
-            assert runner.run("ClusterTool", "unregister-controller", "--id", "3") == "Controller 3 is no longer registered.\n"
-            time.sleep(REGISTRATION_SECONDS)
+            printed, _ = runner.outcome("ClusterTool", "unregister-controller", "--bootstrap-server", third.bootstrap, "--id", "3")
+            assert printed == "Controller 3 is no longer registered.\n"
             soon("a running voter registers again", lambda: registered_at(first) == {1, 2, 3})
         assert scripts.run("ClusterTool", "api-versions").count("UnregisterController(94): 0 [usable: 0]") == 3
 
@@ -303,22 +301,23 @@ def copy_lag(servers: Servers) -> str:
     admin, unlimited = Caller(broker.port), TIERED | {"local.retention.bytes": -2}
     assert create(admin, "t", TIERED | {"remote.copy.lag.bytes": 2 << 20}) == {INVALID_CONFIG}
     assert create(admin, "t", TIERED | {"local.retention.ms": 1000}) == {INVALID_CONFIG}
-    overrides: dict[str, dict[str, object]] = {"waits": {}, "size": {"remote.copy.lag.bytes": 3 << 20}, "at-once": {"remote.copy.lag.ms": 0}}
-    for topic, own in overrides.items():
-        assert not create(admin, topic, unlimited | own)
-        Ledger(broker.bootstrap, topic).write(600)
+    count = 600
+    for topic in ("age", "size"):
+        assert not create(admin, topic, unlimited)
+        Ledger(broker.bootstrap, topic).write(count)
 
-    def is_copied(topic: str, segments: int) -> bool:
-        """Whether exactly the oldest segments are copied."""
-        bases = sorted(int(file.stem) for file in broker.directory.glob(f"{topic}-0/*.log"))
-        return offset(admin, topic, LATEST_TIERED) + 1 == bases[segments]
+    def base_offset(topic: str, segment: int) -> int:
+        return sorted(int(file.stem) for file in broker.directory.glob(f"{topic}-0/*.log"))[segment]
 
-    soon("all sealed segments are copied", lambda: is_copied("at-once", -1))
-    soon("the segments with 3 MiB after them are copied", lambda: is_copied("size", 2))
-    assert is_copied("waits", 0)
-    assert not alter(admin, "waits", {"remote.copy.lag.ms": 1})
-    soon("old segments are copied", lambda: is_copied("waits", -1))
-    assert is_copied("size", 2)
+    def is_copied_before(topic: str, segment: int) -> bool:
+        return offset(admin, topic, LATEST_TIERED) + 1 == base_offset(topic, segment)
+
+    assert not alter(admin, "size", {"remote.copy.lag.bytes": (count - base_offset("size", 2)) * VALUE_BYTES})
+    soon("the segments with enough bytes after them are copied", lambda: is_copied_before("size", 2))
+    assert is_copied_before("age", 0)
+    assert not alter(admin, "age", {"remote.copy.lag.ms": 60_000})  # the records are two hours old
+    soon("all sealed segments are copied", lambda: is_copied_before("age", -1))
+    assert is_copied_before("size", 2)
     return "segments wait for their age or for newer bytes; a lag above the local retention is rejected"
 
 
