@@ -11,6 +11,8 @@ use crate::cli::cluster::state::{ClusterState, Partition};
 use crate::text::{join, some_of};
 
 pub(super) const NOT_KRAFT: &str = "the cluster uses ZooKeeper, or a release before 3.3: migrate it to KRaft first, or copy it with MirrorMaker 2";
+/// A static voter is replaced by an empty one, so the others must be a majority.
+const STATIC_VOTERS_MIN: usize = 3;
 
 pub(super) fn is_kraft(features: &BTreeMap<String, i16>) -> bool {
     features.contains_key(METADATA_VERSION)
@@ -101,6 +103,10 @@ fn controllers(survey: &Survey) -> Vec<Finding> {
         )
     };
     let mut findings = vec![Level::Ok.finding(Subject::Controllers, detail)];
+    if !survey.has_dynamic_quorum() && survey.voters().len() < STATIC_VOTERS_MIN {
+        let detail = "too few static voters to replace one safely: keep the Apache Kafka controllers, or make the quorum dynamic, which needs Kafka 4.1";
+        findings.push(Level::Action.finding(Subject::Controllers, detail));
+    }
     let voters = quorum
         .controllers
         .iter()

@@ -282,7 +282,7 @@ fn mechanism_problem(
     {
         return Some((
             Level::Action,
-            "it accepts unsigned tokens, which Millrace does only if they are enabled explicitly",
+            "it accepts unsigned tokens, which Millrace does only if the JAAS entry has an unsecured... option",
         ));
     }
     let uses_jaas_file = !file.contains_key(&config.own_name("sasl.jaas.config"));

@@ -30,8 +30,9 @@ use crate::text::join;
 
 /// The default time after which a reassignment that does not advance is reported.
 pub(crate) const STALL_TIMEOUT: Duration = Duration::from_secs(60);
-/// The minimum pause between polls. On a large cluster, the pause is as long as the poll took.
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// The pause after a poll is as long as the poll took, within these limits, to spare a large cluster.
+const PAUSE_MIN: Duration = Duration::from_secs(1);
+const PAUSE_MAX: Duration = Duration::from_secs(3);
 /// How long polls may fail, to outlast a restart or a controller failover.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(120);
 /// Polls to wait for a target broker, which may still be starting.
@@ -116,7 +117,7 @@ impl Executor {
                     }
                 },
             }
-            cluster.pause(POLL_INTERVAL.max(clock::monotonic() - began));
+            cluster.pause((clock::monotonic() - began).clamp(PAUSE_MIN, PAUSE_MAX));
         }
     }
 
