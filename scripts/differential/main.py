@@ -21,10 +21,11 @@ from judge import Judge, reporter, summary
 from side import Side
 from values import Maker
 
-SETTINGS = {"num.partitions": 1, "group.initial.rebalance.delay.ms": 0, "group.min.session.timeout.ms": 100,
-            "offsets.topic.num.partitions": 5, "transaction.state.log.num.partitions": 5,
-            # a broker alone; Apache Kafka's defaults are for three
-            "offsets.topic.replication.factor": 1, "transaction.state.log.replication.factor": 1, "transaction.state.log.min.isr": 1,
+COMMON_SETTINGS = {"num.partitions": 1, "group.initial.rebalance.delay.ms": 0, "group.min.session.timeout.ms": 100,
+                   "offsets.topic.num.partitions": 5, "transaction.state.log.num.partitions": 5,
+                   # a broker alone; Apache Kafka's defaults are for three
+                   "offsets.topic.replication.factor": 1, "transaction.state.log.replication.factor": 1, "transaction.state.log.min.isr": 1}
+SETTINGS = {**COMMON_SETTINGS,
             "share.coordinator.state.topic.replication.factor": 1, "share.coordinator.state.topic.min.isr": 1,
             "share.coordinator.state.topic.num.partitions": 5,
             # no answer about a share or streams group depends on a clock
@@ -47,7 +48,7 @@ def main():
     directory = fresh_directory("differential")
     release, settings, known, compare = releases.REFERENCE, SETTINGS, "known-differences.txt", compare_all
     if options.old_versions:
-        release, settings, known, compare = old_sequences.RELEASE, SETTINGS | old_sequences.SETTINGS, "known-differences-old.txt", compare_old
+        release, settings, known, compare = old_sequences.RELEASE, COMMON_SETTINGS | old_sequences.SETTINGS, "known-differences-old.txt", compare_old
     brokers = [Broker(kind, paths.FIRST_PORT + 60 + 10 * place, directory / kind, options.shards, settings, release) for place, kind in enumerate(("millrace", "kafka"))]
     try:
         for broker in brokers:

@@ -55,10 +55,11 @@ def message_sets(run: Run) -> None:
 def broken_message_sets(run: Run) -> None:
     for magic in (0, 1):
         whole = message_set(magic)
-        for records in (whole[:8] + struct.pack(">i", 5) + whole[12:], whole[:12] + bytes(4) + whole[16:], whole[:11],
+        for records in (whole[:8] + struct.pack(">i", 5) + whole[12:], whole[:12] + bytes(4) + whole[16:],
                         wrapper(magic, gzip.compress(b"")), wrapper(magic, gzip.compress(message_set(magic, GZIP))),
                         wrapper(magic, gzip.compress(message_set(1 - magic))), wrapper(magic, b"no gzip"), wrapper(magic, whole, ZSTD)):
             produce(run, BROKEN, records, 2)
+        produce(run, TOPIC, whole[:-1], 2)
 
 
 def listed_offsets(run: Run) -> None:

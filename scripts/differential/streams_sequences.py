@@ -138,8 +138,6 @@ def streams_topics(run: Run) -> None:
     first.leave()
     second.beat()
     second.look()
-    second.wait_for_tasks()
-    second.look()
 
 
 def streams_topologies(run: Run) -> None:

@@ -45,8 +45,8 @@ class ClusterTools:
 
     def api_versions(self):
         shown = self.run("BrokerApiVersionsCommand")
-        for line in ("Produce(0): 0 to 13", "Fetch(1): 4 to 18", "Metadata(3): 0 to 13", "DescribeLogDirs(35): 1 to 5", "UpdateFeatures(57): 0 to 2",
-                     "ShareFetch(78): 1 to 2", "StreamsGroupHeartbeat(88): 0 "):
+        for line in ("Produce(0): 0 to 13", "Fetch(1): 4 to 18", "Metadata(3): 0 to 13", "DescribeLogDirs(35): 0 to 5", "UpdateFeatures(57): 0 to 2",
+                     "ShareFetch(78): 1 to 2", "StreamsGroupHeartbeat(88): 0 to 1"):
             assert line in shown, (line, shown)
         assert "UNSUPPORTED" in shown  # the tool knows APIs that only controllers serve
 

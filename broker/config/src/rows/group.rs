@@ -43,7 +43,7 @@ Int "streams.initial.rebalance.delay.ms" = "3000", ZERO, ClusterWide, HONOURED,
     "How long the first rebalance of this streams group waits for more members.";
 Int "streams.assignment.interval.ms" = "1000", ZERO, ClusterWide, HONOURED,
     "Minimum interval between two assignments of this streams group.";
-String "streams.assignor.name" = null, Range::OneOf(&["sticky"]), ClusterWide, HONOURED,
+String "streams.assignor.name" = "sticky", Range::OneOf(&["sticky"]), ClusterWide, HONOURED,
     "Task assignor of this streams group.";
 List "streams.rack.aware.assignment.tags" = "", ANY, ClusterWide, NO_RACK_TAGS,
     "Client tags over which the standby tasks of this streams group are spread.";

@@ -1,6 +1,13 @@
 """Old Python clients, for scripts/test-old-clients: `driver.py LIBRARY BOOTSTRAP ACTION TOPIC [CODEC]`. Runs on Python 3.6."""
+import importlib
 import sys
-from typing import Any
+from typing import TYPE_CHECKING
+
+# Only the library under test is on the path.
+if TYPE_CHECKING:
+    from confluent_kafka import Consumer
+    from confluent_kafka.admin import AdminClient
+    from kafka import KafkaConsumer
 
 RECORDS = [(b"key-%d" % number, b"value-%d" % number) for number in range(20)]
 COMMITTED_OFFSET = 7
@@ -9,17 +16,15 @@ TIMEOUT_SECONDS = 30
 
 class Librdkafka:
     def __init__(self, bootstrap: str, topic: str) -> None:
-        import confluent_kafka
-        self.library, self.topic = confluent_kafka, topic
+        self.library, self.topic = importlib.import_module("confluent_kafka"), topic
         self.settings = {"bootstrap.servers": bootstrap}
 
-    def consumer(self) -> Any:
+    def consumer(self) -> "Consumer":
         return self.library.Consumer({**self.settings, "group.id": self.topic, "enable.auto.commit": False,
                                       "default.topic.config": {"auto.offset.reset": "earliest"}})
 
-    def admin(self) -> Any:
-        import confluent_kafka.admin
-        return confluent_kafka.admin.AdminClient(self.settings)
+    def admin(self) -> "AdminClient":
+        return importlib.import_module("confluent_kafka.admin").AdminClient(self.settings)
 
     def produce(self, codec: str) -> None:
         producer = self.library.Producer({**self.settings, "compression.codec": codec})
@@ -57,12 +62,11 @@ class Librdkafka:
 
 class KafkaPython:
     def __init__(self, bootstrap: str, topic: str, api_version: "tuple[int, ...] | None") -> None:
-        import kafka
-        self.library, self.topic = kafka, topic
+        self.library, self.topic = importlib.import_module("kafka"), topic
         self.settings = {"bootstrap_servers": bootstrap, "api_version": api_version}
-        self.partition = kafka.TopicPartition(topic, 0)
+        self.partition = self.library.TopicPartition(topic, 0)
 
-    def consumer(self) -> Any:
+    def consumer(self) -> "KafkaConsumer":
         consumer = self.library.KafkaConsumer(group_id=self.topic, enable_auto_commit=False, **self.settings)
         consumer.assign([self.partition])
         return consumer
@@ -85,9 +89,8 @@ class KafkaPython:
 
 class Pykafka:
     def __init__(self, bootstrap: str, topic: str) -> None:
-        import pykafka
-        self.library, self.group = pykafka, topic.encode()
-        self.client = pykafka.KafkaClient(hosts=bootstrap)
+        self.library, self.group = importlib.import_module("pykafka"), topic.encode()
+        self.client = self.library.KafkaClient(hosts=bootstrap)
         self.topic = self.client.topics[topic.encode()]
 
     def produce(self, codec: str) -> None:
