@@ -35,6 +35,18 @@ impl Cluster {
         }
     }
 
+    /// Puts all brokers but `avoided` before the bootstrap brokers.
+    pub(crate) fn prefer_other_brokers(&mut self, avoided: i32) -> Result<()> {
+        let mut servers = Vec::new();
+        for id in self.brokers()?.into_keys().filter(|id| *id != avoided) {
+            servers.push(self.address_of(id)?);
+        }
+        servers.append(&mut self.route.servers);
+        self.route.servers = servers;
+        self.connections.clear();
+        Ok(())
+    }
+
     /// Runs `calls`, whose requests fail once `timeout` has passed.
     pub(crate) fn within<T>(&mut self, timeout: Duration, calls: impl FnOnce(&mut Self) -> T) -> T {
         let outer_deadline = self.deadline.replace(clock::monotonic() + timeout);

@@ -36,6 +36,13 @@ pub(super) fn run(cluster: &mut Cluster, arguments: &DecommissionArguments) -> a
     let broker = state.brokers.get(&id);
     let is_running = broker.is_some_and(|broker| !broker.is_fenced);
     move_partitions(cluster, arguments)?;
+    let is_voter = state
+        .quorum
+        .is_some_and(|quorum| quorum.voter(id).is_some());
+    if is_running && is_voter {
+        // An Apache Kafka broker no longer reaches the controller once its node is removed from the voters.
+        cluster.prefer_other_brokers(id)?;
+    }
     for _ in 0..REMOVALS_MAX {
         let was_voter = remove_voter(cluster, id)?;
         unregister(cluster, id)?;

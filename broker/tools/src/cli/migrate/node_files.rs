@@ -1,7 +1,6 @@
 //! Derives the `server.properties` of the Millrace nodes from the configs of the Apache Kafka brokers. Pure.
 
 use std::fmt::Write as _;
-use std::net::IpAddr;
 
 use config::listeners::Endpoint;
 
@@ -163,16 +162,10 @@ impl NodeFile {
     }
 }
 
-/// Replaces a host that belongs to the old node. Wildcard and loopback addresses mean the same on any machine.
+/// Replaces the old node's host, which a new node must never advertise.
 fn without_host(listener: &str) -> String {
-    let is_loopback = |host: &str| {
-        host == "localhost"
-            || host
-                .parse::<IpAddr>()
-                .is_ok_and(|address| address.is_loopback())
-    };
     match Endpoint::parse(listener) {
-        Ok(endpoint) if !endpoint.is_on_every_interface() && !is_loopback(&endpoint.host) => {
+        Ok(endpoint) if !endpoint.is_on_every_interface() => {
             format!("{}://{NEW_HOST}:{}", endpoint.name, endpoint.port)
         }
         Ok(_) | Err(_) => listener.to_owned(),
