@@ -116,7 +116,7 @@ class Judge:
         answer = side.ask(18, 0, {})
         ranges = {entry["api_key"]: (entry["min_version"], entry["max_version"]) for entry in answer["api_keys"]}
         # Kafka 4 advertises Produce from version 0, but serves it from 3. old_sequences.py compares those below.
-        return ranges | {0: (3, ranges[0][1])}
+        return {key: (3 if key == 0 else oldest, newest) for key, (oldest, newest) in ranges.items()}
 
 
 def reporter(shown):
