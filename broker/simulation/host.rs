@@ -290,6 +290,13 @@ impl Simulator for Host {
         })
     }
 
+    fn set_modified(&self, path: &Path, modified: Duration) -> io::Result<()> {
+        let disk = &mut self.state.borrow_mut().disk;
+        let file = disk.find(path).and_then(|node| disk.file_mut(node));
+        file.map_err(io::Error::from_raw_os_error)?.modified = modified;
+        Ok(())
+    }
+
     fn file_len(&self, file: i32) -> u64 {
         let state = self.state.borrow();
         state.disk.file(node(file)).map_or(0, |file| file.now.len())

@@ -110,6 +110,28 @@ fn only_old_requests_without_a_batch_carry_message_sets() {
 }
 
 #[test]
+fn the_limit_on_records_follows_the_codec_that_was_sent() {
+    let rules = ProduceRules {
+        record_bytes_max: 10,
+        ..ProduceRules::default()
+    };
+    let plain = set(1, &[0]);
+    let mut compressed = Vec::new();
+    compress(Compression::Gzip, None, &plain, &mut compressed).unwrap();
+    let wrapper = Entry {
+        attributes: 1,
+        value: Some(&compressed),
+        ..entry(1, 0)
+    };
+    let decompressed = convert_produced(&wrapper.encode(), &rules, Some(Compression::None), None);
+    assert!(matches!(
+        decompressed,
+        Err(BatchError::RecordTooLarge { .. })
+    ));
+    convert_produced(&plain, &rules, Some(Compression::Gzip), None).unwrap();
+}
+
+#[test]
 fn the_lz4_header_checksum_is_ignored_only_in_v0() {
     for (magic, is_accepted) in [(0, true), (1, false)] {
         let mut frame = Vec::new();

@@ -42,7 +42,7 @@ pub fn write_compacted(
     };
     if header.timestamp_type() == TimestampType::CreateTime {
         let timestamps = records.iter().map(|record| timestamp_of(header, record));
-        compacted.max_timestamp = timestamps.max().unwrap_or(NO_TIMESTAMP);
+        compacted.max_timestamp = timestamps.fold(NO_TIMESTAMP, i64::max);
     }
     let mut payload = Vec::new();
     match delete_horizon {
@@ -168,7 +168,7 @@ mod tests {
     proptest! {
         #[test]
         fn retained_records_are_unchanged(
-            timestamps in prop::collection::vec(0..1_000_000_i64, 1..40),
+            timestamps in prop::collection::vec(-1_000_000..1_000_000_i64, 1..40),
             keep: u64,
             codec in prop::sample::select(Compression::ALL.to_vec()),
             horizon in prop::option::of(-5..2_000_000_i64),
@@ -182,7 +182,7 @@ mod tests {
             write_compacted(&header, &kept, horizon, &mut out).unwrap();
             let (after, records) = contents(&out[3..]);
             let expected: Vec<_> = all.into_iter().filter(|(_, _, delta)| keep >> (delta % 64) & 1 == 1).collect();
-            prop_assert_eq!(after.max_timestamp, expected.iter().map(|(_, timestamp, _)| *timestamp).max().unwrap_or(-1));
+            prop_assert_eq!(after.max_timestamp, expected.iter().map(|(_, timestamp, _)| *timestamp).fold(-1, i64::max));
             prop_assert_eq!(records, expected);
             prop_assert_eq!(after.delete_horizon(), horizon);
             prop_assert_eq!((after.base_offset, after.last_offset()), (header.base_offset, header.last_offset()));

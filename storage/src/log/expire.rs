@@ -158,7 +158,7 @@ impl Log {
     }
 
     /// The file's modification time, unless later appends are only in the journal.
-    fn modified_ms(&self, base: i64) -> i64 {
+    pub(super) fn modified_ms(&self, base: i64) -> i64 {
         let path = directory::segment_path(&self.dir.path, base);
         let file = self.store.ring.file_info(&path);
         let state = self.state.borrow();

@@ -91,7 +91,8 @@ impl Index {
             });
         }
         self.end_position += batch.bytes;
-        self.max_timestamp = self.max_timestamp.max(Some(batch.max_timestamp));
+        let max_timestamp = batch.max_timestamp.max(NO_TIMESTAMP); // the lowest that an entry may have
+        self.max_timestamp = self.max_timestamp.max(Some(max_timestamp));
     }
 
     /// The last boundary at or before the batch that holds `offset_delta`.

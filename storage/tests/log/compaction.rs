@@ -205,6 +205,30 @@ fn a_record_with_an_offset_outside_its_batch_fails_the_round_and_removes_nothing
 }
 
 #[test]
+fn a_compacted_segment_keeps_its_modification_time() {
+    let dir = tempfile::tempdir().unwrap();
+    run(
+        dir.path(),
+        Setup::default(),
+        async |Broker { store, .. }| {
+            let log = open(&store).await;
+            fill(&store, &log, 1, 150).await;
+            settle().await;
+            let partition = dir.path().join("topic7-0");
+            let written_ms = 5 * NOW;
+            for name in names(&partition, ".log") {
+                let segment = partition.join(name);
+                store.ring().set_modified_ms(&segment, written_ms).unwrap();
+            }
+            round(&store, &log, NOW, LIMITS).await.unwrap();
+            let first = partition.join(format!("{:020}.log", 0));
+            let compacted = store.ring().file_info(&first).unwrap();
+            assert_eq!(compacted.modified_ms, written_ms);
+        },
+    );
+}
+
+#[test]
 fn the_latest_record_of_each_key_stays_at_its_offset() {
     let dir = tempfile::tempdir().unwrap();
     let written = run(

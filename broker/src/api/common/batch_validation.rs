@@ -157,6 +157,11 @@ fn converted(
     let codec = stored_codec(config);
     let level = codec.and(config.compression_level);
     let records = convert_produced(set, &rules, codec, level)?;
+    // The limit on records applies to what the client compressed, and the conversion has checked it.
+    let rules = ProduceRules {
+        record_bytes_max: ProduceRules::default().record_bytes_max,
+        ..rules
+    };
     let batch = validate_produced(&records, &rules)?;
     Ok((records.into(), batch))
 }

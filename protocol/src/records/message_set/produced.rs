@@ -46,6 +46,13 @@ pub fn convert_produced(
         last_inner_offset = offset;
         let offset_delta = offset_deltas.next();
         let offset_delta = offset_delta.ok_or(MessageSetError::Offsets { offset })?;
+        if source.wrapper.is_some() && message.entry_bytes > rules.record_bytes_max {
+            return Err(BatchError::RecordTooLarge {
+                index: offset_delta,
+                bytes: message.entry_bytes,
+                bytes_max: rules.record_bytes_max,
+            });
+        }
         let outer = source.wrapper.as_ref().unwrap_or(message);
         check_timestamp_type(outer, offset_delta, rules)?;
         Ok(Some(offset_delta))

@@ -5,6 +5,7 @@ use std::ffi::OsString;
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
+use std::time::{Duration, UNIX_EPOCH};
 
 use super::simulator::{Request, Simulator};
 use super::{Driver, File, Ring, sys};
@@ -95,6 +96,19 @@ impl Ring {
             bytes: metadata.len(),
             modified_ms: clock::ms_of(metadata.modified()?),
         })
+    }
+
+    /// Sets a file's modification time.
+    ///
+    /// # Errors
+    /// As open(2) and utimensat(2).
+    pub fn set_modified_ms(&self, path: &Path, modified_ms: i64) -> io::Result<()> {
+        let modified = Duration::from_millis(modified_ms.try_into().unwrap_or(0));
+        if let Some(simulator) = self.simulator() {
+            return simulator.set_modified(path, modified);
+        }
+        let file = self.call_with_descriptor(|| std::fs::File::open(path))?;
+        file.set_modified(UNIX_EPOCH + modified)
     }
 
     /// Whether there is a file or a directory of this name.

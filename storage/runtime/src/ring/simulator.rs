@@ -98,6 +98,12 @@ pub trait Simulator {
     /// As stat(2).
     fn file_info(&self, path: &Path) -> io::Result<FileInfo>;
 
+    /// Sets a file's modification time, counted from the epoch.
+    ///
+    /// # Errors
+    /// As utimensat(2).
+    fn set_modified(&self, path: &Path, modified: Duration) -> io::Result<()>;
+
     /// The length of an open file.
     fn file_len(&self, file: i32) -> u64;
 
