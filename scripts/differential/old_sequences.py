@@ -59,7 +59,7 @@ def broken_message_sets(run: Run) -> None:
                         wrapper(magic, gzip.compress(b"")), wrapper(magic, gzip.compress(message_set(magic, GZIP))),
                         wrapper(magic, gzip.compress(message_set(1 - magic))), wrapper(magic, b"no gzip"), wrapper(magic, whole, ZSTD)):
             produce(run, BROKEN, records, 2)
-        produce(run, TOPIC, whole[:-1], 2)
+        produce(run, TOPIC, whole[:11], 2)
 
 
 def listed_offsets(run: Run) -> None:
