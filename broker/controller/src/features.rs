@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use metadata::image::{
     ClusterImage, ConfigResource, KRAFT_VERSION, METADATA_VERSION, ResourceType,
 };
-use metadata::records::{ELIGIBLE_LEADERS, MetadataRecord};
+use metadata::records::{CONTROLLER_REGISTRATION, ELIGIBLE_LEADERS, MetadataRecord};
 use protocol::error_code::ErrorCode;
 use protocol::messages::metadata::config_record::ConfigRecord;
 use protocol::messages::metadata::feature_level_record::FeatureLevelRecord;
@@ -159,16 +159,7 @@ pub fn update_features(
         match update_feature(image, update, metadata_version, settings) {
             Ok(changes) => records.extend(changes),
             Err(text) => {
-                let text = format!(
-                    "The update failed for all features since the following feature had an error: \
-                     {text}"
-                );
-                let response = UpdateFeaturesResponse {
-                    error_code: ErrorCode::InvalidUpdateVersion.code(),
-                    error_message: Some(text),
-                    ..Default::default()
-                };
-                return (Vec::new(), response);
+                return (Vec::new(), failure(&text));
             }
         }
     }
@@ -188,6 +179,48 @@ pub fn update_features(
         ..Default::default()
     };
     (records, response)
+}
+
+fn failure(cause: &str) -> UpdateFeaturesResponse {
+    let text = format!(
+        "The update failed for all features since the following feature had an error: {cause}"
+    );
+    UpdateFeaturesResponse {
+        error_code: ErrorCode::InvalidUpdateVersion.code(),
+        error_message: Some(text),
+        ..Default::default()
+    }
+}
+
+/// Validates a whole request before any part of it is applied, and returns the response if it fails. Besides the
+/// checks of [`update_features`], no level is raised while the supported levels of one of the `voters` are unknown.
+pub fn reject_update(
+    image: &ClusterImage,
+    request: &UpdateFeaturesRequest,
+    version: i16,
+    settings: &ControllerSettings,
+    mut voters: impl Iterator<Item = i32>,
+) -> Option<UpdateFeaturesResponse> {
+    let (_, response) = update_features(image, request, version, settings);
+    if response.error_code != ErrorCode::None.code() {
+        return Some(response);
+    }
+    if image.metadata_version() < CONTROLLER_REGISTRATION {
+        return None;
+    }
+    let mut updates = request.feature_updates.iter();
+    let raised =
+        updates.find(|update| update.max_version_level > image.feature(&update.feature))?;
+    let is_known = |id: &i32| {
+        *id == settings.node_id
+            || image.controllers.contains_key(id)
+            || image.brokers.contains_key(id)
+    };
+    let unknown = voters.find(|id| !is_known(id))?;
+    let (name, level) = (&raised.feature, raised.max_version_level);
+    Some(failure(&format!(
+        "Invalid update version {level} for feature {name}. controller {unknown} has not registered, and may not support this feature"
+    )))
 }
 
 fn update_feature(
@@ -338,6 +371,22 @@ mod tests {
             feature_updates: vec![update],
             ..Default::default()
         }
+    }
+
+    #[test]
+    fn no_level_is_raised_while_a_voter_or_broker_may_not_support_it() {
+        let request = update(KRAFT_VERSION, 1, UPGRADE);
+        let rejection = |image: &ClusterImage, voters: &[i32]| {
+            let response = reject_update(image, &request, 2, &settings(), voters.iter().copied());
+            response
+                .and_then(|response| response.error_message)
+                .unwrap_or_default()
+        };
+        let image = cluster(2);
+        assert_eq!(rejection(&image, &[1, 2]), "");
+        assert!(rejection(&image, &[1, 2, 3]).contains("controller 3 has not registered"));
+        let older = image.with_broker(2, |broker| broker.features.clear());
+        assert!(rejection(&older, &[1]).ends_with("Broker 2 does not support this feature."));
     }
 
     fn rejected(name: &str, level: i16, upgrade_type: i8) -> String {

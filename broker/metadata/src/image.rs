@@ -126,6 +126,12 @@ impl ClusterImage {
         self.feature(METADATA_VERSION)
     }
 
+    /// Whether this is a used cluster that Kafka 3.2 or older formatted, which wrote no feature levels.
+    pub fn predates_metadata_version(&self) -> bool {
+        self.features.is_empty()
+            && (!self.brokers.is_empty() || self.topics.iter().next().is_some())
+    }
+
     /// Brokers that may lead and follow partitions, in order of their ids.
     pub fn usable_brokers(&self) -> impl Iterator<Item = &Arc<BrokerImage>> {
         self.brokers.values().filter(|broker| broker.is_active())

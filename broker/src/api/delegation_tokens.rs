@@ -22,7 +22,7 @@ use protocol::messages::renew_delegation_token_response::RenewDelegationTokenRes
 use security::delegation_token::{self, is_owner_or_renewer, owner_and_renewers};
 use security::principal::{USER, kind_and_name};
 
-use crate::api::common::forwarding::send_to_controller;
+use crate::api::common::forwarding::forward;
 use crate::api::{Call, CloseReason, Outcome};
 
 const NOT_ALLOWED: ErrorCode = ErrorCode::DelegationTokenRequestNotAllowed;
@@ -53,9 +53,7 @@ pub(crate) async fn create(call: Call) -> Result<Outcome, CloseReason> {
     {
         ErrorCode::InvalidPrincipalType
     } else {
-        return Ok(
-            call.respond(&send_to_controller(&call, request, call.header.api_version).await?)
-        );
+        return forward::<CreateDelegationTokenRequest>(call).await;
     };
     Ok(call.respond(&CreateDelegationTokenResponse {
         issue_timestamp_ms: NO_TIMESTAMP,
@@ -66,31 +64,27 @@ pub(crate) async fn create(call: Call) -> Result<Outcome, CloseReason> {
 }
 
 pub(crate) async fn renew(call: Call) -> Result<Outcome, CloseReason> {
-    let request: RenewDelegationTokenRequest = call.request()?;
-    let response = if allows_token_requests(&call) {
-        send_to_controller(&call, request, call.header.api_version).await?
-    } else {
-        RenewDelegationTokenResponse {
-            error_code: NOT_ALLOWED.code(),
-            expiry_timestamp_ms: NO_TIMESTAMP,
-            ..Default::default()
-        }
-    };
-    Ok(call.respond(&response))
+    if allows_token_requests(&call) {
+        return forward::<RenewDelegationTokenRequest>(call).await;
+    }
+    call.request::<RenewDelegationTokenRequest>()?;
+    Ok(call.respond(&RenewDelegationTokenResponse {
+        error_code: NOT_ALLOWED.code(),
+        expiry_timestamp_ms: NO_TIMESTAMP,
+        ..Default::default()
+    }))
 }
 
 pub(crate) async fn expire(call: Call) -> Result<Outcome, CloseReason> {
-    let request: ExpireDelegationTokenRequest = call.request()?;
-    let response = if allows_token_requests(&call) {
-        send_to_controller(&call, request, call.header.api_version).await?
-    } else {
-        ExpireDelegationTokenResponse {
-            error_code: NOT_ALLOWED.code(),
-            expiry_timestamp_ms: NO_TIMESTAMP,
-            ..Default::default()
-        }
-    };
-    Ok(call.respond(&response))
+    if allows_token_requests(&call) {
+        return forward::<ExpireDelegationTokenRequest>(call).await;
+    }
+    call.request::<ExpireDelegationTokenRequest>()?;
+    Ok(call.respond(&ExpireDelegationTokenResponse {
+        error_code: NOT_ALLOWED.code(),
+        expiry_timestamp_ms: NO_TIMESTAMP,
+        ..Default::default()
+    }))
 }
 
 pub(crate) fn describe(call: &Call) -> Result<Outcome, CloseReason> {

@@ -351,6 +351,10 @@ impl RaftDriver {
         space: ReservedSpace,
         random: Random<'_>,
     ) -> Result<Option<Input>, DriverError> {
+        if let Some(rejection) = self.reject_feature_update(&controller_call.request) {
+            (controller_call.reply)(rejection);
+            return Ok(None);
+        }
         let sole_voter = self.sole_voter();
         let Some(active) = &mut self.active else {
             (controller_call.reply)(ControlResponse::NotController);
@@ -522,6 +526,11 @@ impl RaftDriver {
             active.skip_to(status.log_end);
             active.send_applied_responses(self.applied.offset);
         } else if status.high_watermark.is_some() && self.applied.offset == status.log_end.offset {
+            if self.loader.image().predates_metadata_version() {
+                // Bootstrap records would raise the level of a running cluster. The link rejects it instead.
+                self.set_caught_up();
+                return Ok(());
+            }
             if self.loader.is_within_transaction() {
                 let reason = Some(String::from("Controller failover"));
                 let abort = MetadataRecord::from(AbortTransactionRecord { reason });
@@ -561,7 +570,14 @@ impl RaftDriver {
 
     fn notify_caught_up(&mut self) {
         let is_up_to_date = self.active.is_some() || self.has_reached_leader();
-        if !self.is_caught_up && is_up_to_date && !self.loader.image().features.is_empty() {
+        let image = self.loader.image();
+        if is_up_to_date && (!image.features.is_empty() || image.predates_metadata_version()) {
+            self.set_caught_up();
+        }
+    }
+
+    fn set_caught_up(&mut self) {
+        if !self.is_caught_up {
             self.is_caught_up = true;
             self.notify(QuorumEvent::CaughtUp);
         }

@@ -267,6 +267,7 @@ pub(crate) fn start(
         is_standalone: false,
         is_own_host: host_name::is_own,
     };
+    found.keep_static_for_older_brokers(&formatted.records);
     found.is_standalone = is_new && !joins_unformatted(&options, &found);
     let (configured, quorum) = recover_quorums(found, &recovered, snapshot.as_ref())?;
     let state = RecoveredState {

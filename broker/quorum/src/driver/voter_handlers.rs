@@ -128,7 +128,25 @@ impl RaftDriver {
         }
     }
 
+    /// Returns the response to a feature update that the active controller must reject.
+    pub(super) fn reject_feature_update(
+        &self,
+        request: &ControlRequest,
+    ) -> Option<ControlResponse> {
+        let ControlRequest::UpdateFeatures(request, version) = request else {
+            return None;
+        };
+        let image = self.active.as_ref()?.proposed();
+        let voters = self.quorum.voters.ids();
+        features::reject_update(image, request, *version, &self.settings, voters)
+            .map(ControlResponse::UpdateFeatures)
+    }
+
     async fn upgrade(&mut self, mut remainder: ControllerCall) -> Result<(), DriverError> {
+        if let Some(rejection) = self.reject_feature_update(&remainder.request) {
+            (remainder.reply)(rejection);
+            return Ok(());
+        }
         let mut level = self.quorum.kraft_version;
         if let ControlRequest::UpdateFeatures(request, _) = &mut remainder.request {
             level = features::take_kraft_upgrade(request).unwrap_or(level);

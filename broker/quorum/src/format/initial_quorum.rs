@@ -5,7 +5,12 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use config::cluster::ControllerAddress;
+use metadata::image::METADATA_VERSION;
+use metadata::records::MetadataRecord;
 use raft::{DirectoryId, Endpoint, Quorum, ReplicaKey, Voter, VoterSet};
+
+/// 3.9-IV0, the first level of a release that has `kraft.version` 1.
+const DYNAMIC_QUORUM_METADATA_VERSION: i16 = 21;
 
 /// What is known about the quorum at startup.
 #[derive(Debug)]
@@ -28,6 +33,26 @@ impl QuorumSources<'_> {
     pub(crate) fn names_only_other_nodes(&self) -> bool {
         let is_other = |address: &ControllerAddress| address.id.is_none() && !self.is_own(address);
         !self.configured.is_empty() && self.configured.iter().all(is_other)
+    }
+
+    /// Keeps a single configured voter static if the `bootstrap` records have a `metadata.version` whose brokers
+    /// cannot follow a dynamic quorum.
+    pub(crate) fn keep_static_for_older_brokers(&mut self, bootstrap: &[MetadataRecord]) {
+        let is_older = |record: &MetadataRecord| {
+            matches!(record, MetadataRecord::FeatureLevel(feature)
+                if feature.name == METADATA_VERSION && feature.feature_level < DYNAMIC_QUORUM_METADATA_VERSION)
+        };
+        let own_id = self.own.key.id;
+        if let [address] = self.configured
+            && address.id == Some(own_id)
+            && bootstrap.iter().any(is_older)
+        {
+            let voter = configured_voter(own_id, address, self.listener);
+            self.formatted.get_or_insert(Quorum {
+                kraft_version: 0,
+                voters: Arc::new(VoterSet::new([voter])),
+            });
+        }
     }
 
     fn is_own(&self, address: &ControllerAddress) -> bool {
@@ -114,6 +139,7 @@ fn configured_voter(id: i32, address: &ControllerAddress, listener: &str) -> Vot
 #[cfg(test)]
 mod tests {
     use metadata::image::BrokerEndpoint;
+    use protocol::messages::metadata::feature_level_record::FeatureLevelRecord;
     use protocol::types::Uuid;
 
     use super::*;
@@ -154,6 +180,30 @@ mod tests {
         assert_eq!(decide(&[address(None, 9193)], false), Ok((1, vec![])));
         let three = [1, 2, 3].map(|id| address(Some(id), 9092 + u16::try_from(id).unwrap()));
         assert_eq!(decide(&three, true), Ok((0, vec![1, 2, 3])));
+    }
+
+    #[test]
+    fn a_single_voter_stays_static_below_kafka_3_9() {
+        let is_static = |feature_level| {
+            let mut found = QuorumSources {
+                own: &voter(1, Uuid::from_u128(5), &[]),
+                listener: "CONTROLLER",
+                configured: &[address(Some(1), 9093)],
+                formatted: None,
+                is_standalone: false,
+                is_own_host: |_| false,
+            };
+            let name = METADATA_VERSION.to_owned();
+            found.keep_static_for_older_brokers(&[FeatureLevelRecord {
+                name,
+                feature_level,
+            }
+            .into()]);
+            found
+                .formatted
+                .is_some_and(|quorum| quorum.kraft_version == 0)
+        };
+        assert_eq!([20, 21].map(is_static), [true, false]);
     }
 
     #[test]

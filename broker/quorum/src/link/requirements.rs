@@ -211,6 +211,18 @@ mod tests {
     }
 
     #[test]
+    fn a_used_cluster_without_feature_levels_must_be_upgraded() {
+        let mut image = ClusterImage::empty("".into());
+        assert!(!image.predates_metadata_version());
+        image.brokers = cluster(1).brokers.clone();
+        assert!(image.predates_metadata_version());
+        assert_eq!(
+            check_levels(&image),
+            Err(UnmetRequirement::PreviewMetadataVersion { level: 0 })
+        );
+    }
+
+    #[test]
     fn security_disabled_means_no_authorizer() {
         let check = |code: ErrorCode| has_authorizer(code.code());
         assert!(check(ErrorCode::None));
