@@ -213,7 +213,7 @@ fn out_of_range_timestamps_are_rejected_with_a_record_error() {
         vec![
             ("two hours ahead", at(now + 7_200_000, create), invalid),
             ("maximum timestamp", at(i64::MAX, create), invalid),
-            ("-2", at(-2, create), invalid),
+            ("minimum timestamp", at(i64::MIN, create), invalid),
             (
                 "LogAppendTime set by the client",
                 at(now, TimestampType::LogAppendTime),
