@@ -35,6 +35,11 @@ pub(super) fn run(cluster: &mut Cluster, arguments: &DecommissionArguments) -> a
     check(&state, id)?;
     let broker = state.brokers.get(&id);
     let is_running = broker.is_some_and(|broker| !broker.is_fenced);
+    if !is_running {
+        print_error(&format!(
+            "warning: node {id} is not a running broker, so only the topics that this principal may describe are checked for its replicas"
+        ));
+    }
     move_partitions(cluster, arguments)?;
     let is_voter = state
         .quorum

@@ -1,10 +1,12 @@
 //! Fetches the state of a cluster: brokers, quorum, reassignments, partitions and their sizes. Shell.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::Context as _;
 use client::ResponseError;
 use metadata::image::METADATA_TOPIC;
+use protocol::error_code::ErrorCode;
 use protocol::messages::describe_cluster_request::DescribeClusterRequest;
 use protocol::messages::describe_cluster_response::DescribeClusterResponse;
 use protocol::messages::describe_quorum_request::{
@@ -16,8 +18,9 @@ use protocol::messages::metadata_request::MetadataRequest;
 
 use super::sizes::Sizes;
 use super::state::{ClusterState, Quorum};
-use crate::cluster::error::{check, is_refusal};
+use crate::cluster::error::{check, check_with_message, is_refusal};
 use crate::cluster::{Cluster, TIMEOUT_MS};
+use crate::text::some_of;
 
 const BROKER_ENDPOINTS: i8 = 1;
 /// Timeout for requests that need the active controller, since there may be none.
@@ -104,6 +107,31 @@ pub(crate) fn describe_sizes(cluster: &mut Cluster, state: &ClusterState) -> any
         }
     }
     Ok(sizes)
+}
+
+/// # Errors
+/// ACLs hide a topic in the log directories from the metadata, so that it would stay on its brokers unnoticed.
+pub(crate) fn check_topics_visible(
+    cluster: &mut Cluster,
+    state: &ClusterState,
+    sizes: &Sizes,
+) -> anyhow::Result<()> {
+    let listed: BTreeSet<&str> = state.topics().collect();
+    let unlisted: Vec<&str> = sizes
+        .topics()
+        .filter(|topic| !listed.contains(topic))
+        .collect();
+    let denied = ErrorCode::TopicAuthorizationFailed.code();
+    let mut hidden = cluster.metadata(Some(&unlisted), false)?.topics;
+    hidden.retain(|topic| topic.error_code == denied);
+    if hidden.is_empty() {
+        return Ok(());
+    }
+    let names = some_of(hidden.iter().flat_map(|topic| &topic.name));
+    let message = format!(
+        "not authorized to describe topic {names}: use a principal that may describe all topics"
+    );
+    check_with_message(denied, Some(message))
 }
 
 /// Returns `None` if the quorum has no leader.

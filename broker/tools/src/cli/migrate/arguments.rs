@@ -47,7 +47,7 @@ pub(crate) struct RunArguments {
     /// Show what each target broker would receive, and change nothing
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// Cancel the reassignments that an interrupted run left, and remove its throttles
+    /// Cancel every reassignment to the target brokers, whoever started it, and remove the throttles of earlier runs
     #[arg(long, conflicts_with = "dry_run")]
     pub(crate) cancel: bool,
     /// Print one JSON object per line

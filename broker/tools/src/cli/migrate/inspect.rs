@@ -2,9 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use metadata::image::METADATA_VERSION;
-use protocol::error_code::ErrorCode;
 use protocol::messages::api_versions_request::ApiVersionsRequest;
 use protocol::messages::api_versions_response::ApiVersionsResponse;
 use protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
@@ -12,14 +11,15 @@ use protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic
 use protocol::messages::fetch_response::FetchResponse;
 
 use super::survey::{KafkaBroker, MessageFormats, Survey, is_millrace};
-use crate::cli::cluster::describe::{describe_assignments, describe_cluster, describe_sizes};
+use crate::cli::cluster::describe::{
+    check_topics_visible, describe_assignments, describe_cluster, describe_sizes,
+};
 use crate::cli::cluster::sizes::Sizes;
 use crate::cli::cluster::state::{ClusterState, Partition};
 use crate::cluster::Cluster;
 use crate::cluster::configs::Kind;
 use crate::cluster::error::check;
 use crate::cluster::offsets::EARLIEST;
-use crate::text::some_of;
 
 /// The partitions whose first batches are fetched at once.
 const FETCHES_MAX: usize = 50;
@@ -62,22 +62,11 @@ pub(super) fn survey(cluster: &mut Cluster, features: BTreeMap<String, i16>) -> 
 /// Describes the partitions and their sizes.
 ///
 /// # Errors
-/// Also fails if ACLs hide a topic from the metadata, because it would stay on the old brokers unnoticed.
+/// Also fails if ACLs hide a topic from the metadata.
 pub(super) fn all_partitions(cluster: &mut Cluster) -> Result<(ClusterState, Sizes)> {
     let state = describe_assignments(cluster)?;
     let sizes = describe_sizes(cluster, &state)?;
-    let listed: BTreeSet<&str> = state.topics().collect();
-    let unlisted: Vec<&str> = sizes
-        .topics()
-        .filter(|topic| !listed.contains(topic))
-        .collect();
-    let mut hidden = cluster.metadata(Some(&unlisted), false)?.topics;
-    hidden.retain(|topic| topic.error_code == ErrorCode::TopicAuthorizationFailed.code());
-    ensure!(
-        hidden.is_empty(),
-        "not authorized to describe topic {}: use a principal that may describe all topics",
-        some_of(hidden.iter().flat_map(|topic| &topic.name))
-    );
+    check_topics_visible(cluster, &state, &sizes)?;
     Ok((state, sizes))
 }
 

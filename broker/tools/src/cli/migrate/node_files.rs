@@ -23,6 +23,8 @@ pub(super) struct NodeFile {
     pub(super) replaces: i32,
     /// Listeners still have the old node's hosts.
     pub(super) values: Values,
+    /// Whether the values come from another node than the one that it succeeds.
+    is_derived: bool,
 }
 
 /// A broker for each Apache Kafka broker, and a controller for each voter whose address is known or free to choose.
@@ -58,6 +60,7 @@ fn controller(survey: &Survey, voter: i32, node_id: i64) -> Option<NodeFile> {
     let old = combined.or_else(|| survey.brokers.first())?;
     let mut file = NodeFile {
         replaces: voter,
+        is_derived: combined.is_none(),
         ..NodeFile::new(survey, old, "controller", node_id)
     };
     file.values.remove("broker.rack");
@@ -93,6 +96,7 @@ impl NodeFile {
             node_id,
             replaces: old.id,
             values: carried_over(old),
+            is_derived: false,
         };
         file.values.remove("broker.id");
         file.set("node.id", node_id.to_string());
@@ -146,6 +150,9 @@ impl NodeFile {
         } else {
             "# Give it its own addresses and empty log directories.\n"
         });
+        if self.is_derived {
+            text.push_str("# These are a broker's values. Check the old controller's file for policy classes and other settings.\n");
+        }
         for (name, value) in &self.values {
             let key = escape(name, &['=', ':', ' ', '#', '!']);
             // writing to a String cannot fail

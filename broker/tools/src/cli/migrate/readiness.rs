@@ -107,6 +107,19 @@ fn controllers(survey: &Survey) -> Vec<Finding> {
         let detail = "too few static voters to replace one safely: keep the Apache Kafka controllers, or make the quorum dynamic, which needs Kafka 4.1";
         findings.push(Level::Action.finding(Subject::Controllers, detail));
     }
+    let mut dedicated = survey.voters();
+    dedicated.retain(|id| !survey.state.brokers.contains_key(id));
+    if !dedicated.is_empty() {
+        let detail = format!(
+            "the configs of controller {} cannot be examined: check its file for policy classes and for settings such as delete.topic.enable",
+            join(dedicated, ",")
+        );
+        findings.push(Level::Action.finding(Subject::Plugins, detail));
+    }
+    if survey.has_dynamic_quorum() {
+        let detail = "add the addresses of the Millrace controllers to controller.quorum.bootstrap.servers in every file, or the brokers lose the quorum when the old controllers leave";
+        findings.push(Level::Action.finding(Subject::Controllers, detail));
+    }
     let voters = quorum
         .controllers
         .iter()

@@ -81,6 +81,14 @@ fn is_affected(changed: &ChangedSetting, value: &str) -> bool {
 /// `file` has the configs of the broker's successor.
 pub(super) fn of_broker(broker: &KafkaBroker, file: &Values) -> Vec<Finding> {
     let mut findings = dropped(broker);
+    findings.extend(broker.overriding.iter().filter_map(|name| {
+        let value = file.get(name)?.as_deref().unwrap_or("VALUE");
+        let id = file.get("node.id")?.as_deref()?;
+        let detail = format!(
+            "a cluster-wide value outranks {name} in the file; before `migrate run`: kafka-configs --alter --entity-type brokers --entity-name {id} --add-config {name}={value}"
+        );
+        Some(Level::Action.finding(Subject::Settings, detail))
+    }));
     findings.extend(changes_for(broker).filter_map(|changed| changed_setting(broker, changed)));
     let hidden: Vec<_> = file
         .iter()
@@ -105,7 +113,10 @@ pub(super) fn of_broker(broker: &KafkaBroker, file: &Values) -> Vec<Finding> {
         .iter()
         .all(|finding| finding.subject != Subject::Plugins)
     {
-        findings.push(Level::Ok.finding(Subject::Plugins, "no custom Java class is configured"));
+        findings.push(Level::Ok.finding(
+            Subject::Plugins,
+            "no custom Java class is configured on the brokers",
+        ));
     }
     findings
 }

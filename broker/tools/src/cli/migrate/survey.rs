@@ -56,6 +56,8 @@ pub(super) struct KafkaBroker {
     pub(super) own: Values,
     /// The dynamic configs of all brokers, which a successor gets from the metadata log.
     pub(super) cluster_wide: Values,
+    /// The dynamic configs of this broker id that override a cluster-wide one, which a file cannot do.
+    pub(super) overriding: Vec<String>,
 }
 
 impl KafkaBroker {
@@ -86,6 +88,12 @@ impl KafkaBroker {
             broker
                 .own
                 .extend(from(Source::DynamicBroker).or_else(|| from(Source::StaticBroker)));
+            let mut sources = config.synonyms.iter().map(|synonym| synonym.source);
+            let has_cluster_wide =
+                sources.any(|source| source == Source::DynamicCluster.wire_code());
+            if has_cluster_wide && from(Source::DynamicBroker).is_some() {
+                broker.overriding.push(name.clone());
+            }
             broker.cluster_wide.extend(from(Source::DynamicCluster));
         }
         broker
@@ -175,6 +183,19 @@ mod tests {
             synonyms: synonyms.collect(),
             ..Default::default()
         }
+    }
+
+    #[test]
+    fn a_per_broker_value_above_a_cluster_wide_one_is_noted() {
+        let configs = [
+            config(
+                "a",
+                &[(Source::DynamicBroker, "1"), (Source::DynamicCluster, "2")],
+            ),
+            config("b", &[(Source::DynamicBroker, "1")]),
+            config("c", &[(Source::DynamicCluster, "2")]),
+        ];
+        assert_eq!(KafkaBroker::new(1, 21, &configs).overriding, ["a"]);
     }
 
     #[test]

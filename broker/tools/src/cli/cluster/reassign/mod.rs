@@ -22,9 +22,9 @@ use self::plan::{Blocked, Goal, Move, plan};
 use self::progress::{Progress, Tracker};
 use self::schedule::Schedule;
 use self::throttle::Throttle;
-use super::describe::{describe_assignments, describe_sizes};
+use super::describe::{check_topics_visible, describe_assignments, describe_sizes};
 use super::state::{ClusterState, Partition};
-use crate::cluster::error::{check_with_message, is_refusal};
+use crate::cluster::error::{BrokerError, check_with_message, is_refusal};
 use crate::cluster::{Cluster, TIMEOUT_MS, by_topic};
 use crate::text::join;
 
@@ -66,11 +66,20 @@ pub(crate) struct Executor {
     /// When a missing target broker was last reported.
     missing_reported_at: Option<Duration>,
     is_stopping: bool,
+    /// Whether the controller is asked to refuse a change of the replication factor. Before Kafka 4.1 it cannot.
+    guards_factor: bool,
 }
 
 impl Executor {
     pub(crate) fn new(goal: Goal, throttle: Option<Throttle>, stall_timeout: Duration) -> Self {
         Self {
+            guards_factor: !matches!(
+                goal,
+                Goal::Drain {
+                    may_shrink: true,
+                    ..
+                }
+            ),
             goal,
             throttle,
             stall_timeout,
@@ -99,7 +108,7 @@ impl Executor {
             }
             let began = clock::monotonic();
             match self.poll(cluster, report) {
-                Ok(Some(outcome)) => return self.check_rates_removed().map(|()| outcome),
+                Ok(Some(outcome)) => return self.check_rates_removed(report).map(|()| outcome),
                 Ok(None) => failing_since = None,
                 Err(error) if is_refusal(&error) => {
                     // The refusal is the error to report, also if it prevents this.
@@ -137,6 +146,7 @@ impl Executor {
         let cancellations = running.iter().map(|running| (running.partition, None));
         alter_reassignments(cluster, cancellations, true)?;
         self.apply_throttle(cluster, &state, &[], report)?;
+        self.check_rates_removed(report)?;
         Ok(running.len())
     }
 
@@ -163,17 +173,7 @@ impl Executor {
 
         let active = [plan.running.as_slice(), &starting].concat();
         self.apply_throttle(cluster, &state, &active, report)?;
-        let targets = starting
-            .iter()
-            .map(|planned| (planned.partition, Some(planned.replicas.clone())));
-        let may_shrink = matches!(
-            self.goal,
-            Goal::Drain {
-                may_shrink: true,
-                ..
-            }
-        );
-        alter_reassignments(cluster, targets, may_shrink)?;
+        self.start(cluster, &starting)?;
 
         report(Event::Progress(
             self.tracker.update(now, &plan, &active, &sizes),
@@ -185,6 +185,7 @@ impl Executor {
             report(Event::Warning(stall));
         }
         Ok(if plan.partition_count() == 0 {
+            check_topics_visible(cluster, &state, &sizes)?;
             Some(Outcome::Complete)
         } else if !active.is_empty() {
             None
@@ -193,6 +194,19 @@ impl Executor {
         } else {
             (self.blocked_polls > BLOCKED_POLLS_MAX).then_some(Outcome::Blocked(plan.blocked))
         })
+    }
+
+    fn start(&mut self, cluster: &mut Cluster, moves: &[Move<'_>]) -> Result<()> {
+        let targets = moves
+            .iter()
+            .map(|planned| (planned.partition, Some(planned.replicas.clone())));
+        let started = alter_reassignments(cluster, targets, !self.guards_factor);
+        let code = started.as_ref().err().and_then(BrokerError::code_of);
+        if self.guards_factor && code == Some(ErrorCode::UnsupportedVersion) {
+            self.guards_factor = false;
+            return self.start(cluster, moves);
+        }
+        started
     }
 
     /// Returns whether all target brokers are available, and reports those that are not.
@@ -241,7 +255,12 @@ impl Executor {
         self.apply_throttle(cluster, &state, &running, report)
     }
 
-    fn check_rates_removed(&self) -> Result<()> {
+    fn check_rates_removed(&self, report: &mut dyn FnMut(Event)) -> Result<()> {
+        for broker in self.throttle.iter().flat_map(Throttle::unexamined_brokers) {
+            report(Event::Warning(format!(
+                "broker {broker} is not available and may have the throttle rate of an earlier run: if it returns, repeat this command with --cancel"
+            )));
+        }
         let brokers = self
             .throttle
             .as_ref()

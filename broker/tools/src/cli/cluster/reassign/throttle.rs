@@ -27,6 +27,8 @@ pub(crate) struct Throttle {
     brokers: BTreeMap<i32, Option<u64>>,
     /// The brokers whose own rates have been reported.
     reported: BTreeSet<i32>,
+    /// The brokers that were not available at some time.
+    missed: BTreeSet<i32>,
 }
 
 impl Throttle {
@@ -36,6 +38,7 @@ impl Throttle {
             topics: None,
             brokers: BTreeMap::new(),
             reported: BTreeSet::new(),
+            missed: BTreeSet::new(),
         }
     }
 
@@ -51,6 +54,9 @@ impl Throttle {
         let wanted = rate
             .map(|_| throttle_values::entries(moves))
             .unwrap_or_default();
+        self.missed.extend(state.unavailable_brokers());
+        self.missed
+            .extend(state.brokers.keys().filter(|id| !state.is_available(**id)));
         self.apply_to_topics(cluster, state, &wanted)?;
         for broker in state.available_brokers() {
             if self.brokers.get(&broker) != Some(&rate) {
@@ -67,6 +73,14 @@ impl Throttle {
             .iter()
             .filter_map(|(broker, rate)| rate.map(|_| *broker))
             .collect()
+    }
+
+    /// The brokers that were never available, so that a rate from an earlier run could not be removed.
+    pub(super) fn unexamined_brokers(&self) -> impl Iterator<Item = i32> {
+        self.missed
+            .iter()
+            .copied()
+            .filter(|id| !self.brokers.contains_key(id))
     }
 
     fn apply_to_topics(
