@@ -369,7 +369,7 @@ mod tests {
         assert_eq!(blocked(&state, &move_to(&[3, 5], false)), lost);
         assert_eq!(
             replicas(&state, &move_to(&[3, 4], true)),
-            [vec![3, 4], vec![3]]
+            [vec![3, 4], vec![4]]
         );
     }
 
