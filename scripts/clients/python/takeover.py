@@ -127,7 +127,10 @@ class Clients:
         return "NONE" if errors[0] is None else errors[0].name()
 
     def _producer(self, settings: dict[str, object]) -> Producer:
-        return Producer({**self._settings, "enable.idempotence": True, "message.timeout.ms": 600_000, **settings})
+        # With several requests in flight, a new leader may reject the first and find the next out of sequence. librdkafka then
+        # raises its epoch and resends records that the former leader had appended, which duplicates them.
+        in_order = {"enable.idempotence": True, "max.in.flight": 1}
+        return Producer({**self._settings, **in_order, "message.timeout.ms": 600_000, **settings})
 
     def _transactional_producer(self, transactional_id: str) -> Producer:
         # Kafka 3.3 can lose a request when an ISR changes, and by default the client waits for it as long as for a transaction.
