@@ -304,8 +304,8 @@ impl Transactional {
             let name = topic.name.clone();
             (!partitions.is_empty()).then_some(TxnOffsetCommitRequestTopic {
                 name,
+                topic_id: topic.id,
                 partitions,
-                ..Default::default()
             })
         });
         let request = TxnOffsetCommitRequest {
