@@ -32,9 +32,8 @@ class DumpLog:
         """Every change of the state of a transactional id."""
         shown = self.dump("__transaction_state-*/*.log", "--transaction-log-decoder")
         key = rf'key: {{"type":"0","data":{{"transactionalId":"{self.transactional_id}"}}}}'
-        states = [int(state) for state in re.findall(rf'{key} payload: .*?"transactionStatus":(\d)', shown)]
-        empty, ongoing, prepare_commit, complete_commit = 0, 1, 2, 4
-        assert sorted(set(states), key=states.index) == [empty, ongoing, prepare_commit, complete_commit], states
+        states = re.findall(rf'{key} payload: .*?"transactionStatus":"(\w+)"', shown)
+        assert sorted(set(states), key=states.index) == ["Empty", "Ongoing", "PrepareCommit", "CompleteCommit"], states
         assert re.search(rf'{key}.*"topic":"{self.topic}","partitionIds":\[0\]', shown), shown[-2000:]
 
     def offsets(self):
