@@ -7,7 +7,7 @@ import statistics
 
 from works import NEAR_THE_FLOOR
 
-NAMES = {"millrace": "Millrace, durable", "kafka": "Apache Kafka 4.3 as shipped", "kafka-sync": "Apache Kafka 4.3, flush.messages=1",
+NAMES = {"millrace": "Millrace, durable", "kafka": "Apache Kafka 4.4 as shipped", "kafka-sync": "Apache Kafka 4.4, flush.messages=1",
          "floor": "the floor"}
 FLOOR = "The floor is one thread that receives, checks, writes and answers."
 # What stands around the table in a page that keeps it.

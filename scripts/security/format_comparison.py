@@ -99,6 +99,8 @@ def principals(port: int, listener: Listener) -> Principals:
 
 def on_one_broker(servers: Servers, kind: str, port: int, listeners: Sequence[Listener]) -> list[Result]:
     settings = node_settings(kind, port, {f"{TESTED}{number}": listener for number, listener in enumerate(listeners)})
+    if kind == "kafka":  # it does not start without an expected audience and issuer, where Millrace warns
+        settings |= {f"sasl.oauthbearer.allow.unverified.{name}": "true" for name in ("audience", "issuer")}
     urls = ",".join(listener.properties[ALLOWED_URLS] for listener in listeners if listener.properties)
     broker = Broker(kind, port, servers.directory / kind, servers.options.shards, settings)
     servers.processes.append(broker)

@@ -247,8 +247,7 @@ def tokens(files: Files) -> list[Listener]:
     def with_claims(*changes: Members) -> list[Client]:
         return clients({label(change): signer.token(claims(change)) for change in changes})
 
-    unchecked = {"sasl.oauthbearer.expected.audience": ABSENT, "sasl.oauthbearer.expected.issuer": ABSENT,
-                 "sasl.oauthbearer.allow.unverified.audience": "true", "sasl.oauthbearer.allow.unverified.issuer": "true"}
+    unchecked = {"sasl.oauthbearer.expected.audience": ABSENT, "sasl.oauthbearer.expected.issuer": ABSENT}
     renamed = {"sasl.oauthbearer.sub.claim.name": "email", "sasl.oauthbearer.scope.claim.name": "scp"}
     skewed, now = {"sasl.oauthbearer.clock.skew.seconds": HOUR}, int(time.time())
     # The malformed tokens come first, because the log leaves out lines when many connections fail.
