@@ -39,7 +39,7 @@ class OldLog:
 
 
 def old_logs() -> dict[str, OldLog]:
-    logs = {topic: OldLog() for topic in ("old", "corrupt", "late-epoch", *STARTS_INSIDE)}
+    logs = {topic: OldLog() for topic in ("old", "corrupt", "late-epoch", "two-epochs", *STARTS_INSIDE)}
     for magic, codec in itertools.product((0, 1), CODECS):
         logs["old"].add(magic, codec, list(range(5)))
         logs["old"].add(magic, codec, [2, 3, 7])
@@ -48,6 +48,7 @@ def old_logs() -> dict[str, OldLog]:
     for topic, magic in STARTS_INSIDE.items():
         logs[topic].add(magic, "gzip", list(range(50)))
     logs["late-epoch"].add(1, "none", [0, 1, 2])
+    logs["two-epochs"].add(1, "none", list(range(6)))
     logs["corrupt"].add(1, "none", [0, 1, 2])
     logs["corrupt"].data += message(1, b"key", CORRUPT_VALUE, 3, NOW)
     logs["corrupt"].records.append(Record(3, NOW, "key", CORRUPT_VALUE.decode()))
@@ -99,6 +100,7 @@ def install_old_logs(kafka: BrokerClient) -> None:
         (directory / SEGMENT).write_bytes(data)
     # What remains when a topic went back to an old format in epoch 1, and the batches before that were deleted.
     (kafka.node.data / "late-epoch-0/leader-epoch-checkpoint").write_text("0\n1\n1 0\n")
+    (kafka.node.data / "two-epochs-0/leader-epoch-checkpoint").write_text("0\n2\n0 0\n1 3\n")
     kafka.node.start(3 * TIMEOUT)
     for topic in segments:
         kafka.wait_until_leader(topic)
@@ -157,12 +159,16 @@ def log_start(kafka: BrokerClient, millrace: BrokerClient) -> str:
 
 
 def late_epoch(kafka: BrokerClient, millrace: BrokerClient) -> str:
-    """The leader counts its first messages to an epoch above 0, and would report any lower one as diverging."""
+    """The leader counts its first or its later messages to an epoch above 0, and would report any lower one as diverging."""
     checkpoint = (kafka.node.data / "late-epoch-0/leader-epoch-checkpoint").read_text()
     assert checkpoint.splitlines()[2] == "1 0", checkpoint
-    millrace.take_over(["late-epoch"])
-    assert millrace.read("late-epoch") == old_logs()["late-epoch"].records
-    return "the partition moves"
+    checkpoint = (kafka.node.data / "two-epochs-0/leader-epoch-checkpoint").read_text()
+    assert checkpoint.splitlines()[2:4] == ["0 0", "1 3"], checkpoint
+    topics = ["late-epoch", "two-epochs"]
+    millrace.take_over(topics)
+    for topic in topics:
+        assert millrace.read(topic) == old_logs()[topic].records, topic
+    return "the partitions move"
 
 
 def group_offsets(kafka: BrokerClient, millrace: BrokerClient) -> str:

@@ -381,8 +381,8 @@ impl Fetcher {
             FetchAction::Append => {
                 let records = data.records.unwrap_or_default();
                 // With a lower epoch than the leader's own for these offsets, every fetch would diverge.
-                let first_epoch = if before.last_epoch < 0 && starts_with_message(&records) {
-                    Box::pin(lookup.earliest_epoch()).await?
+                let first_epoch = if starts_with_message(&records) {
+                    Box::pin(lookup.next_epoch()).await?
                 } else {
                     Some(0)
                 };
@@ -391,7 +391,7 @@ impl Fetcher {
                         records,
                         high_watermark: data.high_watermark,
                         log_start_offset: data.log_start_offset,
-                        first_epoch: first_epoch.max(0),
+                        first_epoch,
                         _grant: size.grant(),
                     })
                 })

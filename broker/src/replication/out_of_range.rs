@@ -1,5 +1,5 @@
 //! Finds where a follower continues when its log end offset is outside the leader's local log. Queries the leader with
-//! `ListOffsets`. Shell.
+//! `ListOffsets` and `OffsetForLeaderEpoch`. Shell.
 
 use client::{Connection, ConnectionError};
 use protocol::error_code::ErrorCode;
@@ -48,9 +48,26 @@ impl OffsetLookup<'_> {
         Ok(is_behind.then_some(Change::Restart(leader_start)))
     }
 
-    /// The leader epoch that the leader counts its first records to; -1 if it has none for them.
-    pub(super) async fn earliest_epoch(mut self) -> Result<Option<i32>, ConnectionError> {
-        Ok(self.offset(EARLIEST).await?.map(|(_, epoch)| epoch))
+    /// The leader epoch that the leader counts the replica's next record to. It is at least the replica's last, and 0.
+    pub(super) async fn next_epoch(mut self) -> Result<Option<i32>, ConnectionError> {
+        let (last, next_offset) = (self.position.last_epoch.max(0), self.position.end_offset);
+        let Some((_, end_offset)) = self.end_of_epoch(last).await? else {
+            return Ok(None);
+        };
+        if end_offset < 0 || end_offset > next_offset {
+            return Ok(Some(last));
+        }
+        let mut epoch = self.position.leader_epoch;
+        while epoch > last {
+            match self.end_of_epoch(epoch - 1).await? {
+                None => return Ok(None),
+                Some((previous, end_offset)) if end_offset > next_offset => {
+                    epoch = previous.min(epoch - 1);
+                }
+                Some(_) => break,
+            }
+        }
+        Ok(Some(epoch.max(last)))
     }
 
     /// After `OFFSET_MOVED_TO_TIERED_STORAGE`.
@@ -88,6 +105,15 @@ impl OffsetLookup<'_> {
         if epoch == 0 {
             return Ok(Some((offset - 1, epoch)));
         }
+        let previous = self.end_of_epoch(epoch - 1).await?;
+        Ok(previous.map(|(previous, end_offset)| {
+            let starts_epoch = end_offset >= offset;
+            (offset - 1, if starts_epoch { previous } else { epoch })
+        }))
+    }
+
+    /// Returns the leader's largest epoch up to `epoch`, with its end offset. Both are -1 if it has none.
+    async fn end_of_epoch(&mut self, epoch: i32) -> Result<Option<(i32, i64)>, ConnectionError> {
         let request = OffsetForLeaderEpochRequest {
             replica_id: self.replica_id,
             topics: vec![OffsetForLeaderTopic {
@@ -95,25 +121,15 @@ impl OffsetLookup<'_> {
                 partitions: vec![OffsetForLeaderPartition {
                     partition: self.log.partition,
                     current_leader_epoch: self.position.leader_epoch,
-                    leader_epoch: epoch - 1,
+                    leader_epoch: epoch,
                 }],
             }],
         };
         let response = self.connection.call(&request).await?;
         let topic = response.topics.first();
-        let previous = topic.and_then(|topic| topic.partitions.first());
-        let previous = previous.filter(|previous| previous.error_code == ErrorCode::None.code());
-        Ok(previous.map(|previous| {
-            let starts_epoch = previous.end_offset >= offset;
-            (
-                offset - 1,
-                if starts_epoch {
-                    previous.leader_epoch
-                } else {
-                    epoch
-                },
-            )
-        }))
+        let found = topic.and_then(|topic| topic.partitions.first());
+        let found = found.filter(|found| found.error_code == ErrorCode::None.code());
+        Ok(found.map(|found| (found.leader_epoch, found.end_offset)))
     }
 
     /// Returns the leader's offset for a special timestamp, with its leader epoch.

@@ -28,7 +28,7 @@ pub(super) struct Fetched {
     pub(super) records: Bytes,
     pub(super) high_watermark: i64,
     pub(super) log_start_offset: i64,
-    /// The leader epoch for messages of format v0 and v1, which have none, unless the log has one already.
+    /// The leader epoch for messages of format v0 and v1, which have none, unless the log has a higher one.
     pub(super) first_epoch: i32,
     /// The memory of the response that `records` is a part of.
     pub(super) _grant: Option<Rc<Grant>>,
@@ -139,7 +139,7 @@ impl Update {
         let from_offset = log.end_offset();
         let rules = ReplicaRules {
             from_offset,
-            leader_epoch: log.latest_epoch().unwrap_or(first_epoch),
+            leader_epoch: log.latest_epoch().unwrap_or(0).max(first_epoch),
             batch_bytes_max: shard.settings.limits.decompressed_bytes_max as usize,
         };
         let work = move || convert_replicated(&entries, rules);
