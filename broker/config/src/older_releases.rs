@@ -69,7 +69,7 @@ pub const CHANGED: &[ChangedSetting] = &[
                 BROKER_TIMESTAMP_AFTER,
             ],
         },
-        effect: "it applies only while metadata.version is below 4.0",
+        effect: "Millrace applies it while metadata.version is below 4.0, even where Kafka 4 ignores it",
     },
     ChangedSetting {
         broker_name: "log.segment.bytes",

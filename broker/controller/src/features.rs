@@ -192,35 +192,54 @@ fn failure(cause: &str) -> UpdateFeaturesResponse {
     }
 }
 
+/// The nodes that apply the metadata log.
+#[derive(Debug, Default)]
+pub struct QuorumMembers {
+    pub voters: Vec<i32>,
+    /// The replicas that are fetching from the leader.
+    pub fetching: Vec<i32>,
+}
+
 /// Validates a whole request before any part of it is applied, and returns the response if it fails. Besides the
-/// checks of [`update_features`], no level is raised while the supported levels of one of the `voters` are unknown.
+/// checks of [`update_features`], the controllers among the `members` must support the levels, and no level is raised
+/// while those of a voter are unknown.
+///
+/// Unlike in Kafka, a controller that has left the quorum and stopped does not count. Its registration can only be
+/// removed at a level that it would block.
 pub fn reject_update(
     image: &ClusterImage,
     request: &UpdateFeaturesRequest,
     version: i16,
     settings: &ControllerSettings,
-    mut voters: impl Iterator<Item = i32>,
+    members: &QuorumMembers,
 ) -> Option<UpdateFeaturesResponse> {
     let (_, response) = update_features(image, request, version, settings);
     if response.error_code != ErrorCode::None.code() {
         return Some(response);
     }
-    if image.metadata_version() < CONTROLLER_REGISTRATION {
-        return None;
-    }
-    let mut updates = request.feature_updates.iter();
-    let raised =
-        updates.find(|update| update.max_version_level > image.feature(&update.feature))?;
-    let is_known = |id: &i32| {
-        *id == settings.node_id
-            || image.controllers.contains_key(id)
-            || image.brokers.contains_key(id)
-    };
-    let unknown = voters.find(|id| !is_known(id))?;
-    let (name, level) = (&raised.feature, raised.max_version_level);
-    Some(failure(&format!(
-        "Invalid update version {level} for feature {name}. controller {unknown} has not registered, and may not support this feature"
-    )))
+    let is_remote = |id: &&i32| **id != settings.node_id;
+    let is_registered =
+        |id: &i32| image.controllers.contains_key(id) || image.brokers.contains_key(id);
+    let mut voters = members.voters.iter().filter(is_remote);
+    let unregistered = voters.find(|id| !is_registered(id));
+    let unregistered = unregistered.filter(|_| image.metadata_version() >= CONTROLLER_REGISTRATION);
+    request.feature_updates.iter().find_map(|update| {
+        let (name, level) = (&update.feature, update.max_version_level);
+        let ids = members.voters.iter().chain(&members.fetching);
+        let cause = match (
+            check_controllers(image, update, ids.filter(is_remote)),
+            unregistered,
+        ) {
+            (Err(cause), _) => cause,
+            (Ok(()), Some(id)) if level > image.feature(name) => {
+                format!("controller {id} has not registered, and may not support this feature")
+            }
+            (Ok(()), _) => return None,
+        };
+        Some(failure(&format!(
+            "Invalid update version {level} for feature {name}. {cause}"
+        )))
+    })
 }
 
 fn update_feature(
@@ -268,38 +287,39 @@ fn changes_records(lower: i16, higher: i16) -> bool {
     new.any(|level| (lower + 1..=higher).contains(level))
 }
 
-/// Checks that every node supports the level. One that does not would exit at the first record that depends on
-/// it.
-fn check_nodes(
+/// Checks that every broker supports the level. A node that does not would exit at the first record that depends
+/// on it.
+fn check_brokers(image: &ClusterImage, name: &str, requested: i16) -> Result<(), String> {
+    image.brokers.values().try_for_each(|broker| {
+        let range = broker.features.iter().find(|range| *range.name == *name);
+        let range = range.map(|range| (range.min, range.max));
+        check_range(&format!("Broker {}", broker.id), range, requested)
+    })
+}
+
+/// Checks that the registered controllers among `ids` support the level.
+fn check_controllers<'a>(
     image: &ClusterImage,
-    name: &str,
-    requested: i16,
-    local_id: i32,
+    update: &FeatureUpdateKey,
+    ids: impl Iterator<Item = &'a i32>,
 ) -> Result<(), String> {
-    let brokers = image.brokers.values().map(|broker| {
-        let features = broker.features.iter();
-        let mut ranges = features.map(|range| (&*range.name, range.min, range.max));
-        let range = ranges.find(|(feature, ..)| *feature == name);
-        (format!("Broker {}", broker.id), range)
-    });
-    let controllers = image.controllers.values();
-    let others = controllers.filter(|controller| controller.controller_id != local_id);
-    let others = others.map(|controller| {
-        let features = controller.features.iter();
-        let mut ranges = features.map(|range| {
-            let (min, max) = (range.min_supported_version, range.max_supported_version);
-            (&*range.name, min, max)
-        });
-        let range = ranges.find(|(feature, ..)| *feature == name);
-        (format!("Controller {}", controller.controller_id), range)
-    });
-    for (node, range) in brokers.chain(others) {
-        let (_, min, max) = range.unwrap_or((name, 0, 0));
-        if !(min..=max).contains(&requested) {
-            return Err(not_supported(&node, min, max));
-        }
+    let mut controllers = ids.filter_map(|id| image.controllers.get(id));
+    controllers.try_for_each(|controller| {
+        let mut ranges = controller.features.iter();
+        let range = ranges.find(|range| range.name == update.feature);
+        let range = range.map(|range| (range.min_supported_version, range.max_supported_version));
+        let node = format!("Controller {}", controller.controller_id);
+        check_range(&node, range, update.max_version_level)
+    })
+}
+
+fn check_range(node: &str, supported: Option<(i16, i16)>, requested: i16) -> Result<(), String> {
+    let (min, max) = supported.unwrap_or((0, 0));
+    if (min..=max).contains(&requested) {
+        Ok(())
+    } else {
+        Err(not_supported(node, min, max))
     }
-    Ok(())
 }
 
 fn not_supported(node: &str, min: i16, max: i16) -> String {
@@ -332,7 +352,7 @@ fn check_update(
             let node = format!("Local controller {node_id}");
             return Err(not_supported(&node, feature.min, feature.max));
         }
-        Some(_) => check_nodes(image, name, requested, node_id)?,
+        Some(_) => check_brokers(image, name, requested)?,
         None if requested == 0 => return Err(format!("Feature {name} not found.")),
         None => {
             return Err(format!(
@@ -357,6 +377,8 @@ fn check_update(
 
 #[cfg(test)]
 mod tests {
+    use protocol::messages::metadata::register_controller_record::RegisterControllerRecord;
+
     use super::*;
     use crate::fixtures::{apply, cluster, settings};
 
@@ -377,7 +399,11 @@ mod tests {
     fn no_level_is_raised_while_a_voter_or_broker_may_not_support_it() {
         let request = update(KRAFT_VERSION, 1, UPGRADE);
         let rejection = |image: &ClusterImage, voters: &[i32]| {
-            let response = reject_update(image, &request, 2, &settings(), voters.iter().copied());
+            let members = QuorumMembers {
+                voters: voters.to_vec(),
+                ..QuorumMembers::default()
+            };
+            let response = reject_update(image, &request, 2, &settings(), &members);
             response
                 .and_then(|response| response.error_message)
                 .unwrap_or_default()
@@ -387,6 +413,27 @@ mod tests {
         assert!(rejection(&image, &[1, 2, 3]).contains("controller 3 has not registered"));
         let older = image.with_broker(2, |broker| broker.features.clear());
         assert!(rejection(&older, &[1]).ends_with("Broker 2 does not support this feature."));
+    }
+
+    #[test]
+    fn a_controller_limits_upgrades_until_it_has_left_the_quorum_and_stopped() {
+        let without_features = RegisterControllerRecord {
+            controller_id: 9,
+            ..Default::default()
+        };
+        let image = apply(&cluster(1), &[without_features.into()]);
+        let request = update(KRAFT_VERSION, 1, UPGRADE);
+        let rejection = |voters: &[i32], fetching: &[i32]| {
+            let members = QuorumMembers {
+                voters: voters.to_vec(),
+                fetching: fetching.to_vec(),
+            };
+            reject_update(&image, &request, 2, &settings(), &members)?.error_message
+        };
+        let unsupported = "Controller 9 does not support this feature.";
+        assert!(rejection(&[1, 9], &[]).unwrap().ends_with(unsupported));
+        assert!(rejection(&[1], &[9]).unwrap().ends_with(unsupported));
+        assert_eq!(rejection(&[1], &[]), None);
     }
 
     fn rejected(name: &str, level: i16, upgrade_type: i8) -> String {

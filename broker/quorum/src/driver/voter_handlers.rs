@@ -1,6 +1,8 @@
 //! Handles voter changes and `kraft.version` upgrades on the active controller, from request to response.
 //! Shell.
 
+use std::time::Duration;
+
 use controller::features;
 use protocol::api_error::ApiError;
 use protocol::messages::add_raft_voter_request::AddRaftVoterRequest;
@@ -13,6 +15,9 @@ use crate::active::call::{ControllerCall, Reply};
 use crate::active::request::{ControlRequest, ControlResponse};
 use crate::driver::voter_changes;
 use crate::driver::{DriverError, QuorumEvent, RaftDriver};
+
+/// An observer that has not fetched for this long counts as stopped.
+const STOPPED_AFTER: Duration = Duration::from_secs(10);
 
 /// A voter change in progress, with the callback for its response.
 pub(super) enum PendingChange {
@@ -137,8 +142,16 @@ impl RaftDriver {
             return None;
         };
         let image = self.active.as_ref()?.proposed();
-        let voters = self.quorum.voters.ids();
-        features::reject_update(image, request, *version, &self.settings, voters)
+        let status = self.node.status();
+        let fetching = status
+            .followers
+            .iter()
+            .filter(|(_, progress)| status.now.saturating_sub(progress.fetched_at) < STOPPED_AFTER);
+        let members = features::QuorumMembers {
+            voters: self.quorum.voters.ids().collect(),
+            fetching: fetching.map(|(key, _)| key.id).collect(),
+        };
+        features::reject_update(image, request, *version, &self.settings, &members)
             .map(ControlResponse::UpdateFeatures)
     }
 

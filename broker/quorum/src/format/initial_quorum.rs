@@ -48,7 +48,7 @@ impl QuorumSources<'_> {
             && bootstrap.iter().any(is_older)
         {
             let voter = configured_voter(own_id, address, self.listener);
-            self.formatted.get_or_insert(Quorum {
+            self.formatted.get_or_insert_with(|| Quorum {
                 kraft_version: 0,
                 voters: Arc::new(VoterSet::new([voter])),
             });

@@ -214,7 +214,7 @@ mod tests {
     fn a_used_cluster_without_feature_levels_must_be_upgraded() {
         let mut image = ClusterImage::empty("".into());
         assert!(!image.predates_metadata_version());
-        image.brokers = cluster(1).brokers.clone();
+        image.brokers = cluster(1).brokers;
         assert!(image.predates_metadata_version());
         assert_eq!(
             check_levels(&image),
