@@ -48,7 +48,7 @@ def old_logs() -> dict[str, OldLog]:
     for topic, magic in STARTS_INSIDE.items():
         logs[topic].add(magic, "gzip", list(range(50)))
     logs["late-epoch"].add(1, "none", [0, 1, 2])
-    logs["two-epochs"].add(1, "none", list(range(6)))
+    logs["two-epochs"].add(1, "none", [0, 1, 5, 6])  # the second epoch begins in the gap
     logs["corrupt"].add(1, "none", [0, 1, 2])
     logs["corrupt"].data += message(1, b"key", CORRUPT_VALUE, 3, NOW)
     logs["corrupt"].records.append(Record(3, NOW, "key", CORRUPT_VALUE.decode()))

@@ -225,7 +225,12 @@ pub fn reject_update(
     let unregistered = unregistered.filter(|_| image.metadata_version() >= CONTROLLER_REGISTRATION);
     request.feature_updates.iter().find_map(|update| {
         let (name, level) = (&update.feature, update.max_version_level);
-        let ids = members.voters.iter().chain(&members.fetching);
+        // A broker may once have been a controller. Its registration as a broker is the current one.
+        let observers = members
+            .fetching
+            .iter()
+            .filter(|id| !image.brokers.contains_key(id));
+        let ids = members.voters.iter().chain(observers);
         let cause = match (
             check_controllers(image, update, ids.filter(is_remote)),
             unregistered,
@@ -434,6 +439,21 @@ mod tests {
         assert!(rejection(&[1, 9], &[]).unwrap().ends_with(unsupported));
         assert!(rejection(&[1], &[9]).unwrap().ends_with(unsupported));
         assert_eq!(rejection(&[1], &[]), None);
+    }
+
+    #[test]
+    fn a_broker_is_not_limited_by_its_former_registration_as_a_controller() {
+        let without_features = RegisterControllerRecord {
+            controller_id: 2,
+            ..Default::default()
+        };
+        let image = apply(&cluster(2), &[without_features.into()]);
+        let members = QuorumMembers {
+            voters: vec![1],
+            fetching: vec![2],
+        };
+        let request = update(KRAFT_VERSION, 1, UPGRADE);
+        assert!(reject_update(&image, &request, 2, &settings(), &members).is_none());
     }
 
     fn rejected(name: &str, level: i16, upgrade_type: i8) -> String {

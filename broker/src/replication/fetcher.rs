@@ -382,7 +382,7 @@ impl Fetcher {
                 let records = data.records.unwrap_or_default();
                 // With a lower epoch than the leader's own for these offsets, every fetch would diverge.
                 let first_epoch = if starts_with_message(&records) {
-                    Box::pin(lookup.next_epoch()).await?
+                    Box::pin(lookup.epoch_of(&records)).await?
                 } else {
                     Some(0)
                 };

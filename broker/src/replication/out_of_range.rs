@@ -48,9 +48,19 @@ impl OffsetLookup<'_> {
         Ok(is_behind.then_some(Change::Restart(leader_start)))
     }
 
-    /// The leader epoch that the leader counts the replica's next record to. It is at least the replica's last, and 0.
-    pub(super) async fn next_epoch(mut self) -> Result<Option<i32>, ConnectionError> {
-        let (last, next_offset) = (self.position.last_epoch.max(0), self.position.end_offset);
+    /// The leader epoch that the leader counts the first of these fetched messages to. It is at least the replica's
+    /// last, and 0.
+    pub(super) async fn epoch_of(
+        mut self,
+        messages: &[u8],
+    ) -> Result<Option<i32>, ConnectionError> {
+        let last = self.position.last_epoch.max(0);
+        // Compaction may have left a gap before it.
+        let first_offset = messages
+            .first_chunk()
+            .copied()
+            .map_or(0, i64::from_be_bytes);
+        let next_offset = first_offset.max(self.position.end_offset);
         let Some((_, end_offset)) = self.end_of_epoch(last).await? else {
             return Ok(None);
         };

@@ -99,6 +99,7 @@ impl NodeFile {
             is_derived: false,
         };
         file.values.remove("broker.id");
+        file.values.remove("cordoned.log.dirs"); // they would refuse the partitions
         file.set("node.id", node_id.to_string());
         file.set("process.roles", role);
         file.set("cluster.id", survey.state.cluster_id.as_str());
@@ -245,11 +246,13 @@ mod tests {
             ("ssl.principal.mapping.rules", rules),
             ("ssl.key.password", ""),
             ("num.io.threads", "8"),
+            ("cordoned.log.dirs", "*"),
         ];
         let files = files(Uuid::ZERO, &configs);
         let broker = &files["broker-101.properties"];
         assert_eq!(broker["node.id"], "101");
         assert_eq!(broker["process.roles"], "broker");
+        assert!(!broker.contains_key("cordoned.log.dirs"));
         assert_eq!(broker["listeners"], "PLAINTEXT://<new host>:9092");
         assert!(Endpoint::parse(&broker["advertised.listeners"]).is_err());
         assert_eq!(broker["ssl.principal.mapping.rules"], rules);
