@@ -16,6 +16,7 @@ ODD: dict[str, list] = {
     "host": ["", "::1", "no host"],
 }
 ODD_ACLS = [GOOD._replace(**{field: value}) for field, values in ODD.items() for value in values]
+MANY_ACLS_SECONDS = 400  # on a busy machine Apache Kafka takes more than a minute for them
 AT_ONCE_MAX = 10_000
 NAMES = ["a", "ab", "abc", "abd", "b", "hardcode"]
 HOSTS = ["127.0.0.1", "127.0.0.2"]
@@ -48,7 +49,8 @@ def compare_limits(pair: Pair) -> None:
     steps = [*(("CreateAcls", acls.creation(*some)) for some in (many, many[1:], many[:1])),
              *(("DeleteAcls", acls.deletion(EVERY._replace(host=host))) for host in (None, *HOSTS))]
     for number, (api, request) in enumerate(steps):
-        pair.equal(api, 3, f"many at once, step {number}", [errors(admin.call(api, 3, request)) for admin in pair.admins])
+        found = [errors(admin.call(api, 3, request, MANY_ACLS_SECONDS)) for admin in pair.admins]
+        pair.equal(api, 3, f"many at once, step {number}", found)
     pair.settle()
     pair.ask("DescribeAcls", 3, EVERY.as_filter())
 
