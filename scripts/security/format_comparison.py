@@ -99,8 +99,6 @@ def principals(port: int, listener: Listener) -> Principals:
 
 def on_one_broker(servers: Servers, kind: str, port: int, listeners: Sequence[Listener]) -> list[Result]:
     settings = node_settings(kind, port, {f"{TESTED}{number}": listener for number, listener in enumerate(listeners)})
-    if kind == "kafka":  # it does not start without an expected audience and issuer, where Millrace warns
-        settings |= {f"sasl.oauthbearer.allow.unverified.{name}": "true" for name in ("audience", "issuer")}
     urls = ",".join(listener.properties[ALLOWED_URLS] for listener in listeners if listener.properties)
     broker = Broker(kind, port, servers.directory / kind, servers.options.shards, settings)
     servers.processes.append(broker)
@@ -193,7 +191,12 @@ def generate(servers: Servers, generators: Mapping[str, Generator]) -> tuple[dic
 
 def compare_tokens(servers: Servers) -> str:
     kinds, listeners = generate(servers, {"tokens": token_cases.tokens, "keys": token_cases.keys})
-    millrace = on_one_broker(servers, "millrace", KAFKA_PORT + NODE_PORTS, listeners)
+    # Without the waivers Kafka does not start. Millrace warns, and rejects the tokens that have an audience.
+    waived = next(listener for listener in listeners if token_cases.WAIVERS.keys() <= listener.settings.keys())
+    without_waivers = {name: value for name, value in waived.settings.items() if name not in token_cases.WAIVERS}
+    *millrace, unwaived = on_one_broker(servers, "millrace", KAFKA_PORT + NODE_PORTS,
+                                        [*listeners, dataclasses.replace(waived, settings=without_waivers)])
+    assert unwaived.principals[:2] == [None, "alice"], unwaived.principals
     seen = summary(servers, kinds, on_one_broker(servers, "kafka", KAFKA_PORT, listeners), millrace, by_listener=False)
     for name in ("audience", "issuer"):
         warnings = [line for line in millrace[0].log.splitlines() if f"sasl.oauthbearer.expected.{name} is not set" in line]

@@ -21,6 +21,7 @@ ABSENT = object()
 MODULE = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required"
 HASHES: dict[str, hashes.HashAlgorithm] = {"256": hashes.SHA256(), "384": hashes.SHA384(), "512": hashes.SHA512()}
 CURVES = {"ES256": ec.SECP256R1(), "ES384": ec.SECP384R1(), "ES512": ec.SECP521R1()}
+WAIVERS = {"sasl.oauthbearer.allow.unverified.audience": "true", "sasl.oauthbearer.allow.unverified.issuer": "true"}
 HOUR = 3600
 NOT_JSON = "is not valid JSON"
 UNSUPPORTED_KEY = "only RSA, P-256, P-384, P-521 and Ed25519 keys are supported"
@@ -247,7 +248,7 @@ def tokens(files: Files) -> list[Listener]:
     def with_claims(*changes: Members) -> list[Client]:
         return clients({label(change): signer.token(claims(change)) for change in changes})
 
-    unchecked = {"sasl.oauthbearer.expected.audience": ABSENT, "sasl.oauthbearer.expected.issuer": ABSENT}
+    unchecked = {"sasl.oauthbearer.expected.audience": ABSENT, "sasl.oauthbearer.expected.issuer": ABSENT, **WAIVERS}
     renamed = {"sasl.oauthbearer.sub.claim.name": "email", "sasl.oauthbearer.scope.claim.name": "scp"}
     skewed, now = {"sasl.oauthbearer.clock.skew.seconds": HOUR}, int(time.time())
     # The malformed tokens come first, because the log leaves out lines when many connections fail.
