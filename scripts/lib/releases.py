@@ -6,6 +6,8 @@ import paths
 # The release of `paths.JARS`. scripts/install has the full version of the others.
 REFERENCE = "4.4"
 RELEASES = ("3.3", "3.4", "3.5", "3.7", "3.9", "4.0", "4.1", "4.3", REFERENCE)
+# The newest release whose file connectors and MirrorMaker 2 are available from Maven.
+WITH_CONNECTORS = "4.3"
 LOG_PATTERN = "%d{HH:mm:ss.SSS} %p %c{1}: %m%n"
 
 
