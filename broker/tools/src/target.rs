@@ -21,11 +21,24 @@ pub(crate) struct Target {
     #[arg(long, global = true, value_name = "FILE", aliases = ["producer.config", "consumer.config", "admin.config"])]
     command_config: Option<PathBuf>,
     /// A client property; may be repeated
-    #[arg(long, global = true, value_name = "NAME=VALUE", value_parser = pair, num_args = 1.., aliases = ["producer-property", "consumer-property", "producer-props"])]
+    #[arg(long, global = true, value_name = "NAME=VALUE", value_parser = pair, aliases = ["producer-property", "consumer-property", "producer-props"])]
     command_property: Vec<(String, String)>,
 }
 
 impl Target {
+    /// The target of one of Kafka's scripts, which parse these options in Kafka's forms.
+    pub(crate) fn of_script(
+        bootstrap_server: Option<String>,
+        command_config: Option<PathBuf>,
+        command_property: Vec<(String, String)>,
+    ) -> Self {
+        Self {
+            bootstrap_server,
+            command_config,
+            command_property,
+        }
+    }
+
     /// Creates the client. `retry_timeout` is how long retriable errors are retried.
     pub(crate) fn open(&self, client_id: &str, retry_timeout: Duration) -> Result<Cluster> {
         let mut properties = self

@@ -18,8 +18,9 @@ use signal_hook::consts::{SIGCHLD, SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 
 use super::arguments::UpArguments;
-use super::new_client;
 use super::prepare::{self, NodeDirectory};
+use crate::cluster::{Cluster, ConnectOptions};
+use crate::text::address;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const LOCK_TIMEOUT: Duration = Duration::from_secs(30);
@@ -132,7 +133,16 @@ impl Node {
 /// Waits until all nodes serve. Returns false if a stop signal arrives first.
 fn wait_until_ready(nodes: &mut [Node], signals: &mut Signals) -> anyhow::Result<bool> {
     let addresses: Vec<_> = nodes.iter().map(|node| node.address.clone()).collect();
-    let mut cluster = new_client(&addresses.join(","), client::Security::default())?;
+    let route = ConnectOptions {
+        servers: addresses
+            .iter()
+            .map(|text| address(text))
+            .collect::<anyhow::Result<_>>()?,
+        security: client::Security::default(),
+        client_id: "millrace-cluster".to_owned(),
+        local_addresses: Vec::new(),
+    };
+    let mut cluster = Cluster::new(route, Duration::ZERO)?;
     while !has_stop_signal(signals.pending()) {
         let mut nodes = nodes.iter_mut();
         if let Some(node) = nodes.find_map(|node| node.has_exited().then_some(node)) {

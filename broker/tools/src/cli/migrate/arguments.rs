@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use config::setting::size_unit;
 
-use crate::cli::cluster::arguments::ClusterArguments;
 use crate::cli::cluster::reassign::STALL_TIMEOUT;
+use crate::target::Target;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum MigrateCommand {
@@ -23,7 +23,7 @@ pub(crate) enum MigrateCommand {
 #[derive(Args, Clone, Debug)]
 pub(crate) struct CheckArguments {
     #[command(flatten)]
-    pub(crate) cluster: ClusterArguments,
+    pub(crate) cluster: Target,
     /// Write the properties files to this directory instead of printing them
     #[arg(long, value_name = "DIR")]
     pub(crate) output: Option<PathBuf>,
@@ -35,7 +35,7 @@ pub(crate) struct CheckArguments {
 #[derive(Args, Clone, Debug)]
 pub(crate) struct RunArguments {
     #[command(flatten)]
-    pub(crate) cluster: ClusterArguments,
+    pub(crate) cluster: Target,
     #[command(flatten)]
     pub(crate) target: TargetArguments,
     /// Bytes per second that each broker may send, and receive, for the new replicas; or `off`
