@@ -20,7 +20,7 @@ mod voters;
 
 use std::ffi::OsString;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -32,6 +32,7 @@ use crate::cluster::Cluster;
 use crate::cluster::error::BrokerError;
 use crate::output::exit_code;
 use crate::target::Target;
+use crate::text::pair;
 
 /// Init containers that create topics rely on this timeout while their broker starts.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
@@ -79,6 +80,20 @@ pub(crate) const SCRIPTS: [(&str, Runner); 22] = [
     ),
 ];
 
+/// The connection options in Kafka's forms, in which one option may have several values.
+#[derive(Args, Debug)]
+struct ScriptTarget {
+    /// Brokers to connect to [default: 127.0.0.1:9092]
+    #[arg(short, long, global = true, value_name = "HOST:PORT,...")]
+    bootstrap_server: Option<String>,
+    /// Properties file of a Java client: security.protocol, ssl.*, sasl.*
+    #[arg(long, global = true, value_name = "FILE", aliases = ["producer.config", "consumer.config", "admin.config"])]
+    command_config: Option<PathBuf>,
+    /// A client property; may be repeated
+    #[arg(long, global = true, value_name = "NAME=VALUE", value_parser = pair, num_args = 1.., aliases = ["producer-property", "consumer-property", "producer-props"])]
+    command_property: Vec<(String, String)>,
+}
+
 pub(crate) trait Script: Args {
     /// Some scripts also print a failure on standard output, after this prefix.
     const FAILURE: Option<&str> = None;
@@ -87,7 +102,7 @@ pub(crate) trait Script: Args {
 }
 
 fn run<S: Script>(name: &'static str, line: &[OsString]) -> ExitCode {
-    let grammar = Target::augment_args(S::augment_args(clap::Command::new(name)));
+    let grammar = ScriptTarget::augment_args(S::augment_args(clap::Command::new(name)));
     let grammar = grammar
         .about("Millrace's stand-in for Kafka's script of this name; the options mean the same.")
         .version(env!("CARGO_PKG_VERSION"))
@@ -99,7 +114,7 @@ fn run<S: Script>(name: &'static str, line: &[OsString]) -> ExitCode {
     let parsed = grammar.try_get_matches_from(line).and_then(|matches| {
         Ok((
             S::from_arg_matches(&matches)?,
-            Target::from_arg_matches(&matches)?,
+            ScriptTarget::from_arg_matches(&matches)?,
         ))
     });
     let (script, target) = match parsed {
@@ -109,6 +124,11 @@ fn run<S: Script>(name: &'static str, line: &[OsString]) -> ExitCode {
             return ExitCode::from(u8::from(error.use_stderr()));
         }
     };
+    let target = Target::of_script(
+        target.bootstrap_server,
+        target.command_config,
+        target.command_property,
+    );
     let cluster = target.open(name.trim_start_matches("kafka-"), RETRY_TIMEOUT);
     exit_code(
         cluster.and_then(|mut cluster| script.run(&mut cluster)),

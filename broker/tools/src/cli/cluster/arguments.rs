@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 
 use crate::cli::arguments::parse_override;
+use crate::target::Target;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ClusterCommand {
@@ -43,7 +44,7 @@ pub(crate) struct RecoverQuorumArguments {
 #[derive(Args, Clone, Debug)]
 pub(crate) struct StatusArguments {
     #[command(flatten)]
-    pub(crate) cluster: ClusterArguments,
+    pub(crate) cluster: Target,
     /// Print one JSON object per line
     #[arg(long)]
     pub(crate) json: bool,
@@ -55,20 +56,10 @@ pub(crate) struct DecommissionArguments {
     #[arg(value_name = "ID")]
     pub(crate) id: i32,
     #[command(flatten)]
-    pub(crate) cluster: ClusterArguments,
+    pub(crate) cluster: Target,
     /// Reduce the replication factor of partitions whose replica no other broker can take
     #[arg(long)]
     pub(crate) allow_fewer_replicas: bool,
-}
-
-#[derive(Args, Clone, Debug)]
-pub(crate) struct ClusterArguments {
-    /// Brokers to connect to
-    #[arg(long, value_name = "HOST:PORT,...", default_value = "127.0.0.1:9092")]
-    pub(crate) bootstrap_server: String,
-    /// Properties of a Java client, as for Kafka's tools: security.protocol, ssl.*, sasl.*
-    #[arg(long, value_name = "FILE")]
-    pub(crate) command_config: Option<PathBuf>,
 }
 
 #[derive(Args, Clone, Debug)]
