@@ -11,6 +11,8 @@ pub mod groups;
 pub mod limits;
 pub mod offsets;
 mod topics;
+pub(crate) mod transactions;
+pub(crate) mod voters;
 
 use std::collections::BTreeMap;
 use std::mem;
