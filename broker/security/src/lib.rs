@@ -4,6 +4,7 @@ pub mod audit;
 pub mod authentication;
 pub mod authorizer;
 pub mod delegation_token;
+pub mod http_client;
 mod java_regex;
 pub mod kerberos;
 pub mod outbound;

@@ -4,7 +4,6 @@
 use std::cell::RefCell;
 use std::fs::File;
 use std::io::{self, Read};
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
@@ -13,17 +12,15 @@ use base64::engine::general_purpose::STANDARD;
 use config::layers::Layers;
 use config::listener_config::ListenerConfig;
 use runtime::clock;
-use rustls::crypto::aws_lc_rs;
 use sasl::Secret;
 use sasl::jaas::Module;
 use serde_json::Value;
 use ureq::Agent;
-use ureq::tls::{Certificate, RootCerts, TlsConfig};
 
 use super::jwks::KeySet;
 use super::jwt;
 use super::refreshed::{Backoff, Refreshed};
-use crate::tls::trusted_or_system;
+use crate::http_client;
 
 pub(super) const JWKS_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
 const TOKEN_URL: &str = "sasl.oauthbearer.token.endpoint.url";
@@ -143,15 +140,7 @@ impl Endpoint {
             ));
         }
         let options = Layers::of(module.options_after(""));
-        let trusted = trusted_or_system(&ListenerConfig::for_client(&options))?;
-        let trusted = trusted
-            .iter()
-            .map(|der| Certificate::from_der(der).to_owned());
-        let tls = TlsConfig::builder()
-            .unversioned_rustls_crypto_provider(Arc::new(aws_lc_rs::default_provider()))
-            .root_certs(RootCerts::from(trusted));
-        let config = Agent::config_builder()
-            .tls_config(tls.build())
+        let config = http_client::config(&options)?
             .https_only(!url.starts_with("http:"))
             .timeout_global(Some(REQUEST_TIMEOUT));
         Ok(Self::Web(config.build().new_agent(), url.to_owned()))

@@ -1,0 +1,166 @@
+//! Avro data as JSON. A union is its value, bytes are Base64, and a decimal is a string of digits. Pure.
+
+use std::collections::BTreeMap;
+
+use anyhow::{anyhow, ensure};
+use apache_avro::reader::datum::GenericDatumReader;
+use apache_avro::schema::{NamesRef, ResolvedSchema};
+use apache_avro::types::Value;
+use apache_avro::{BigDecimal, Schema, util};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde::ser::{Error as _, Serialize, Serializer};
+
+use crate::json_text::json_text;
+use crate::schema::Source;
+
+/// The library's limits for one record. A few bytes can announce an array of any length.
+const ALLOCATION_BYTES_MAX: usize = 64 << 20;
+const DEPTH_MAX: usize = 64;
+/// Converting a number to decimal digits takes quadratic time.
+const DECIMAL_BITS_MAX: u64 = 4096;
+
+pub(crate) struct AvroSchema {
+    root: Schema,
+    references: Vec<Schema>,
+}
+
+impl AvroSchema {
+    pub(crate) fn compile(source: &Source) -> anyhow::Result<Self> {
+        util::max_allocation_bytes(ALLOCATION_BYTES_MAX);
+        util::max_decode_recursion_depth(DEPTH_MAX);
+        let references = source.references.iter().map(|reference| &reference.text);
+        let (root, references) = Schema::parse_str_with_list(&source.text, references)?;
+        Ok(Self { root, references })
+    }
+
+    pub(crate) fn decode(&self, mut data: &[u8]) -> anyhow::Result<String> {
+        // Confluent's serializers write top-level bytes without their length.
+        if matches!(self.root, Schema::Bytes) {
+            return json_text(|serializer| STANDARD.encode(data).serialize(serializer));
+        }
+        let resolved = ResolvedSchema::new_with_schemata(
+            self.references.iter().chain([&self.root]).collect(),
+        )?;
+        let names = resolved.get_names().clone();
+        let reader = GenericDatumReader::builder(&self.root)
+            .resolved_writer_schemata(resolved)
+            .build()?;
+        // The library's messages already include their causes.
+        let value = reader
+            .read_value(&mut data)
+            .map_err(|error| anyhow!("{error}"))?;
+        ensure!(
+            data.is_empty(),
+            "{} bytes follow the end of the data",
+            data.len()
+        );
+        let json = Json {
+            value: &value,
+            schema: Some(&self.root),
+            names: &names,
+        };
+        json_text(|serializer| json.serialize(serializer))
+    }
+}
+
+/// A value with its schema, which has the scale of a decimal.
+struct Json<'a> {
+    value: &'a Value,
+    schema: Option<&'a Schema>,
+    names: &'a NamesRef<'a>,
+}
+
+impl<'a> Json<'a> {
+    /// An item of an array or map, or the field or union variant at `index`.
+    fn child(&self, value: &'a Value, index: usize) -> Self {
+        let schema = match self.schema {
+            Some(Schema::Array(array)) => Some(&*array.items),
+            Some(Schema::Map(map)) => Some(&*map.types),
+            Some(Schema::Union(union)) => union.variants().get(index),
+            Some(Schema::Record(record)) => record.fields.get(index).map(|field| &field.schema),
+            _ => None,
+        };
+        let schema = match schema {
+            Some(Schema::Ref { name }) => self.names.get(name).copied(),
+            defined => defined,
+        };
+        Self {
+            value,
+            schema,
+            names: self.names,
+        }
+    }
+
+    fn scale(&self) -> Option<i64> {
+        let Some(Schema::Decimal(decimal)) = self.schema else {
+            return None;
+        };
+        decimal.scale.try_into().ok()
+    }
+}
+
+impl Serialize for Json<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self.value {
+            Value::Null => serializer.serialize_unit(),
+            Value::Boolean(value) => value.serialize(serializer),
+            Value::Int(number) | Value::Date(number) | Value::TimeMillis(number) => {
+                number.serialize(serializer)
+            }
+            Value::Long(number)
+            | Value::TimeMicros(number)
+            | Value::TimestampMillis(number)
+            | Value::TimestampMicros(number)
+            | Value::TimestampNanos(number)
+            | Value::LocalTimestampMillis(number)
+            | Value::LocalTimestampMicros(number)
+            | Value::LocalTimestampNanos(number) => number.serialize(serializer),
+            Value::Float(number) if number.is_finite() => number.serialize(serializer),
+            Value::Double(number) if number.is_finite() => number.serialize(serializer),
+            Value::Float(number) => serializer.collect_str(number),
+            Value::Double(number) => serializer.collect_str(number),
+            Value::String(text) | Value::Enum(_, text) => text.serialize(serializer),
+            Value::Bytes(bytes) | Value::Fixed(_, bytes) => {
+                STANDARD.encode(bytes).serialize(serializer)
+            }
+            Value::Uuid(uuid) => serializer.collect_str(uuid),
+            Value::Decimal(unscaled) => {
+                let scale = self
+                    .scale()
+                    .ok_or_else(|| S::Error::custom("a decimal has no scale"))?;
+                serialize_decimal(&BigDecimal::new(unscaled.clone().into(), scale), serializer)
+            }
+            Value::BigDecimal(number) => serialize_decimal(number, serializer),
+            Value::Duration(duration) => serializer.collect_map([
+                ("months", u32::from(duration.months())),
+                ("days", u32::from(duration.days())),
+                ("milliseconds", u32::from(duration.millis())),
+            ]),
+            Value::Union(index, value) => self.child(value, *index as usize).serialize(serializer),
+            Value::Array(items) => {
+                serializer.collect_seq(items.iter().map(|item| self.child(item, 0)))
+            }
+            Value::Map(entries) => {
+                let entries = entries
+                    .iter()
+                    .map(|(key, value)| (key, self.child(value, 0)));
+                entries.collect::<BTreeMap<_, _>>().serialize(serializer)
+            }
+            Value::Record(fields) => {
+                let fields = fields.iter().enumerate();
+                serializer.collect_map(
+                    fields.map(|(index, (name, value))| (name, self.child(value, index))),
+                )
+            }
+        }
+    }
+}
+
+fn serialize_decimal<S: Serializer>(number: &BigDecimal, serializer: S) -> Result<S::Ok, S::Error> {
+    let (unscaled, scale) = number.as_bigint_and_scale();
+    if unscaled.bits() > DECIMAL_BITS_MAX || scale.unsigned_abs() > DECIMAL_BITS_MAX {
+        return Err(S::Error::custom("a decimal has too many digits"));
+    }
+    number.to_plain_string().serialize(serializer)
+}

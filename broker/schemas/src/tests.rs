@@ -1,0 +1,263 @@
+//! Decodes records through a registry that the test runs.
+
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::TcpListener;
+use std::sync::{Arc, Mutex};
+use std::thread;
+
+use serde_json::{Value, json};
+
+use crate::{Decoder, Decoding, Registry};
+
+/// Returns its URL and the heads of the requests so far. A number as a response is a status code.
+fn serve(responses: Value) -> (String, Arc<Mutex<Vec<String>>>) {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    let requests = Arc::new(Mutex::new(Vec::new()));
+    let recorded = Arc::clone(&requests);
+    thread::spawn(move || {
+        for stream in listener.incoming() {
+            let mut stream = stream.unwrap();
+            let lines = BufReader::new(&stream).lines().map(Result::unwrap);
+            let head: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
+            let response = &responses[head[0].split([' ', '?']).nth(1).unwrap()];
+            recorded.lock().unwrap().push(head.join("\n"));
+            let status = response
+                .as_u64()
+                .unwrap_or(if response.is_null() { 404 } else { 200 });
+            drop(write!(
+                stream,
+                "HTTP/1.1 {status} X\r\nConnection: close\r\n\r\n{response}"
+            ));
+        }
+    });
+    (url, requests)
+}
+
+fn decoder(properties: &[(&str, &str)]) -> Decoder {
+    let properties = properties
+        .iter()
+        .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
+    Decoder::new(Registry::new(&properties.collect()).unwrap())
+}
+
+fn decoder_of(responses: Value) -> Decoder {
+    decoder(&[("schema.registry.url", &serve(responses).0)])
+}
+
+fn decode(decoder: &Decoder, id: u8, data: &[u8]) -> Result<String, String> {
+    let decoded = decoder.decode(Decoding::Auto, &[&[0, 0, 0, 0, id], data].concat());
+    decoded
+        .map(|decoded| decoded.text)
+        .map_err(|error| error.to_string())
+}
+
+#[track_caller]
+fn assert_fails(decoded: Result<String, String>, reason: &str) {
+    let error = decoded.unwrap_err();
+    assert!(error.contains(reason), "{error}");
+}
+
+fn reference(name: &str, subject: &str) -> Value {
+    json!({"name": name, "subject": subject, "version": 1})
+}
+
+/// Schema 1 is Avro, 2 Protobuf and 3 JSON Schema. Each has references.
+fn schemas() -> Value {
+    let money = r#"{"type":"fixed","name":"Money","namespace":"shop","size":2,"logicalType":"decimal","precision":4,"scale":2}"#;
+    let item = r#"{"type":"record","name":"Item","namespace":"shop","fields":[{"name":"price","type":"Money"}]}"#;
+    let order = r#"{"type":"record","name":"Order","namespace":"shop","fields":[{"name":"total","type":"Money"},
+        {"name":"note","type":["null","string"]},{"name":"items","type":{"type":"array","items":"Item"}},{"name":"blob","type":"bytes"}]}"#;
+    let event = r#"syntax = "proto3"; import "a/user.proto"; import "google/protobuf/timestamp.proto"; import "confluent/meta.proto";
+        import "google/type/date.proto"; import "google/type/timeofday.proto"; import "google/type/money.proto";
+        import "google/type/latlng.proto"; import "confluent/type/decimal.proto";
+        message First { int32 the_number = 1 [(confluent.field_meta) = {doc: "x"}]; }
+        message Second { map<string, string> tags = 1; message Inner { User user = 1; google.protobuf.Timestamp at = 2; } }"#;
+    let person = r#"{"type":"object","properties":{"age":{"$ref":"age.json"}},"required":["age"]}"#;
+    json!({
+        "/schemas/ids/1": {"schema": order, "references": [reference("shop.Item", "item"), reference("shop.Money", "money")]},
+        "/subjects/item/versions/1": {"schema": item, "references": [reference("shop.Money", "money")]},
+        "/subjects/money/versions/1": {"schema": money},
+        "/schemas/ids/2": {"schemaType": "PROTOBUF", "schema": event, "references": [reference("a/user.proto", "a/user")]},
+        "/subjects/a%2Fuser/versions/1": {"schema": r#"syntax = "proto3"; message User { string name = 1; }"#},
+        "/schemas/ids/3": {"schemaType": "JSON", "schema": person, "references": [reference("age.json", "age")]},
+        "/subjects/age/versions/1": {"schema": r#"{"type":"integer"}"#},
+    })
+}
+
+const ORDER: &[u8] = b"\x04\xd2\x02\x04hi\x02\xff\xfb\x00\x02\xff";
+const INNER: &[u8] = b"\x04\x02\x00\x0a\x05\x0a\x03ann\x12\x02\x08\x3c";
+const PERSON: &[u8] = b"{\"z\":1.50,\n\"age\":7}";
+
+#[test]
+fn decodes_without_a_schema() {
+    let decoder = decoder(&[]);
+    let cases: [(&str, &[u8], Result<&str, &str>); 12] = [
+        ("auto", "grüß\n".as_bytes(), Ok("grüß\n")),
+        ("auto", b"\0\0\0\0\x01a", Ok("000000000161")),
+        ("text", b"a\xff", Err("invalid UTF-8 at byte 1")),
+        ("base64", b"\xff", Ok("/w==")),
+        ("int16", b"\xff\xfe", Ok("-2")),
+        ("int32", b"\0\0\x01\0", Ok("256")),
+        ("int64", b"\0\0\x01\0", Err("int64 needs 8 bytes, not 4")),
+        ("float", &0.1_f32.to_be_bytes(), Ok("0.1")),
+        ("double", &f64::NAN.to_be_bytes(), Ok("NaN")),
+        (
+            "uuid",
+            &[0x11; 16],
+            Ok("11111111-1111-1111-1111-111111111111"),
+        ),
+        (
+            "uuid",
+            b"11111111-1111-1111-1111-111111111111",
+            Ok("11111111-1111-1111-1111-111111111111"),
+        ),
+        (
+            "registry",
+            b"\0\0\0\0\x01a",
+            Err("no schema registry is configured"),
+        ),
+    ];
+    for (name, bytes, expected) in cases {
+        let decoded = decoder.decode(name.parse().unwrap(), bytes);
+        let decoded = decoded
+            .map(|decoded| decoded.text)
+            .map_err(|error| error.to_string());
+        assert_eq!(
+            decoded.as_deref().map_err(String::as_str),
+            expected,
+            "{name}"
+        );
+    }
+}
+
+#[test]
+fn decodes_avro_with_references_and_decimals() {
+    let decoder = decoder_of(schemas());
+    let expected = r#"{"total":"12.34","note":"hi","items":[{"price":"-0.05"}],"blob":"/w=="}"#;
+    assert_eq!(decode(&decoder, 1, ORDER).unwrap(), expected);
+    assert_fails(
+        decode(&decoder, 1, &ORDER[..5]),
+        "does not match schema 1 (avro)",
+    );
+    assert_fails(
+        decode(&decoder, 1, &[ORDER, b"xy"].concat()),
+        "2 bytes follow",
+    );
+    let huge_array = b"\x04\xd2\x00\xfe\xff\xff\xff\x07";
+    assert_fails(decode(&decoder, 1, huge_array), "does not match schema 1");
+}
+
+#[test]
+fn decodes_the_protobuf_message_type_that_the_indexes_name() {
+    let decoder = decoder_of(schemas());
+    assert_eq!(decode(&decoder, 2, b"\0").unwrap(), r#"{"the_number":0}"#);
+    assert_eq!(
+        decode(&decoder, 2, INNER).unwrap(),
+        r#"{"user":{"name":"ann"},"at":"1970-01-01T00:01:00Z"}"#
+    );
+    assert_fails(decode(&decoder, 2, b"\x02\x04"), "no message type 2");
+    assert_fails(decode(&decoder, 2, b"\0\x48\x01"), "no field 9");
+}
+
+#[test]
+fn validates_json_and_keeps_its_text() {
+    let decoder = decoder_of(schemas());
+    assert_eq!(
+        decode(&decoder, 3, PERSON).unwrap(),
+        r#"{"z":1.50, "age":7}"#
+    );
+    assert_fails(decode(&decoder, 3, br#"{"age":"old"}"#), "/age");
+}
+
+#[test]
+fn a_schema_reaches_no_file() {
+    let manifest = concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml");
+    let decoder = decoder_of(json!({
+        "/schemas/ids/1": {"schemaType": "JSON", "schema": json!({"$ref": format!("file://{manifest}")}).to_string()},
+        "/schemas/ids/2": {"schemaType": "PROTOBUF", "schema": r#"syntax = "proto3"; import "Cargo.toml";"#},
+    }));
+    assert_fails(decode(&decoder, 1, b"1"), "not a registered reference");
+    assert_fails(decode(&decoder, 2, b"\0"), "not found");
+}
+
+#[test]
+fn deep_data_is_an_error_and_no_stack_overflow() {
+    let avro =
+        r#"{"type":"record","name":"Node","fields":[{"name":"next","type":["null","Node"]}]}"#;
+    let decoder = decoder_of(json!({
+        "/schemas/ids/1": {"schema": avro},
+        "/schemas/ids/2": {"schemaType": "PROTOBUF", "schema": r#"syntax = "proto3"; message Node { Node next = 1; }"#},
+        "/schemas/ids/3": {"schemaType": "JSON", "schema": r##"{"items":{"$ref":"#"}}"##},
+    }));
+    let nested = |depth| {
+        let mut message = Vec::new();
+        for _ in 0..depth {
+            let mut outer = vec![0x0a];
+            prost::encoding::encode_varint(message.len() as u64, &mut outer);
+            message.splice(..0, outer);
+        }
+        [&[0], message.as_slice()].concat()
+    };
+    let arrays = |depth| ["[".repeat(depth), "]".repeat(depth)].concat().into_bytes();
+    assert_fails(decode(&decoder, 1, &vec![2; 100_000]), "does not match");
+    assert_fails(decode(&decoder, 2, &nested(1000)), "does not match");
+    assert_fails(decode(&decoder, 3, &arrays(1000)), "does not match");
+    decode(&decoder, 2, &nested(99)).unwrap();
+    decode(&decoder, 3, &arrays(127)).unwrap();
+}
+
+#[test]
+fn corrupt_data_gives_json_or_an_error() {
+    let decoder = decoder_of(schemas());
+    let mut random = fastrand::Rng::with_seed(40);
+    for (id, data) in [(1, ORDER), (2, INNER), (3, PERSON)] {
+        for _ in 0..1000 {
+            let mut data = data.to_vec();
+            let position = random.usize(..data.len());
+            data[position] = random.u8(..);
+            match decode(&decoder, id, &data) {
+                Ok(text) => assert!(serde_json::from_str::<Value>(&text).is_ok(), "{text}"),
+                Err(reason) => assert!(reason.contains("does not match"), "{reason}"),
+            }
+        }
+    }
+}
+
+#[test]
+fn fetches_a_schema_once_and_backs_off_after_a_failure() {
+    let (url, requests) =
+        serve(json!({"/schemas/ids/1": {"schema": "\"int\""}, "/schemas/ids/3": 503}));
+    let decoder = decoder(&[("schema.registry.url", &url)]);
+    for _ in 0..2 {
+        assert_eq!(decode(&decoder, 1, b"\x02").unwrap(), "1");
+        assert_fails(decode(&decoder, 2, b""), "does not have schema 2");
+        assert_fails(decode(&decoder, 3, b""), "unavailable");
+        assert_fails(decode(&decoder, 4, b""), "503");
+    }
+    assert_eq!(
+        decode(&decoder, 0, b"\0\0\x07").unwrap(),
+        "0000000000000007"
+    );
+    assert_eq!(requests.lock().unwrap().len(), 3);
+}
+
+#[test]
+fn sends_credentials_tries_the_next_url_and_shows_no_password() {
+    let (failing, first) = serve(json!({"/schemas/ids/1": 500, "/schemas/ids/2": 500}));
+    let (working, second) =
+        serve(json!({"/base/schemas/ids/1": {"schema": "\"int\""}, "/base/schemas/ids/2": 401}));
+    let urls = format!("{}, {working}/base/", failing.replace("//", "//a:p%40ss@"));
+    let decoder = decoder(&[
+        ("schema.registry.url", &urls),
+        ("basic.auth.user.info", "b:c"),
+    ]);
+    assert_eq!(decode(&decoder, 1, b"\x02").unwrap(), "1");
+    assert!(first.lock().unwrap()[0].contains("Basic YTpwQHNz"));
+    assert!(second.lock().unwrap()[0].contains("Basic Yjpj"));
+    let shown = format!("{:?} {decoder:?}", decode(&decoder, 2, b""));
+    assert!(
+        shown.contains("401") && !shown.contains("40ss") && !shown.contains("YTpw"),
+        "{shown}"
+    );
+}
