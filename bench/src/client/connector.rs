@@ -78,9 +78,8 @@ fn explain(error: ConnectionError, address: SocketAddr) -> ConnectionError {
         } else {
             io::Error::other(hinted(source))
         }
-    } else if matches!(error, ConnectionError::Length(_)) {
-        let what = "the response is not in the Kafka protocol, and may be TLS";
-        io::Error::new(io::ErrorKind::InvalidData, hinted(&what))
+    } else if let ConnectionError::WrongProtocol { protocol, .. } = &error {
+        io::Error::new(io::ErrorKind::InvalidData, hinted(protocol))
     } else if matches!(error, ConnectionError::Timeout(_)) {
         let source = io::ErrorKind::TimedOut.into();
         return ConnectionError::Connect { address, source };

@@ -12,6 +12,8 @@ use super::problem::{Notice, Origin, Severity};
 
 /// The cluster id for a new data directory, in Bitnami's images.
 pub(crate) const INITIAL_CLUSTER_ID: &str = "KAFKA_KRAFT_CLUSTER_ID";
+/// Names the profile of the client commands. It is no setting.
+pub const PROFILE_VARIABLE: &str = "MILLRACE_PROFILE";
 /// These variables are translated into a Millrace log filter.
 const LOG_VARIABLES: [&str; 2] = ["KAFKA_LOG4J_ROOT_LOGLEVEL", "KAFKA_LOG4J_LOGGERS"];
 
@@ -79,7 +81,10 @@ pub(crate) fn assignments(variables: &[(String, String)]) -> Vec<Assignment> {
                 path,
                 variable,
             );
-        } else if is_for_java(variable) || is_set_by_platform(variable, value) {
+        } else if variable == PROFILE_VARIABLE
+            || is_for_java(variable)
+            || is_set_by_platform(variable, value)
+        {
         } else if let Some(rest) = variable.strip_prefix("KAFKA_CFG_") {
             add(Precedence::KafkaCfg, property_name(rest), value, variable);
         } else if let Some(rest) = variable.strip_prefix("KAFKA_") {

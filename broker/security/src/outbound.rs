@@ -9,8 +9,8 @@ use config::layers::Layers;
 use config::listener_config::ListenerConfig;
 use config::listeners::SecurityProtocol;
 
-use super::authentication::credentials;
-use super::tls::client_config;
+use super::authentication::{credentials, jwt};
+use super::tls::{client_config, subject_name};
 
 /// The configuration, or the reason why no connection can be made. The error is harmless for a
 /// standalone node.
@@ -42,6 +42,24 @@ pub fn of_tool(properties: &Layers) -> anyhow::Result<client::Security> {
     let protocol = SecurityProtocol::parse(&name.to_ascii_uppercase());
     let protocol = protocol.with_context(|| format!("security.protocol: {name:?} is not known"))?;
     load(&settings, protocol, "sasl.mechanism", None)
+}
+
+/// The user that a client authenticates as, before the broker's mapping rules. `None` if the credentials do not say.
+pub fn user_name(security: &client::Security) -> Option<String> {
+    match security.credentials.as_deref() {
+        Some(Credentials::Plain { user, .. } | Credentials::Scram { user, .. }) => {
+            Some(user.clone())
+        }
+        Some(Credentials::Bearer(token)) => jwt::claimed_subject(token().expose()),
+        Some(Credentials::Kerberos(initiator)) => initiator.principal().map(str::to_owned),
+        None => {
+            let tls = security.tls.as_ref();
+            match tls.and_then(|tls| tls.client_auth_cert_resolver.resolve(&[], &[])) {
+                Some(own) => subject_name(own.cert.first()?),
+                None => Some("ANONYMOUS".to_owned()),
+            }
+        }
+    }
 }
 
 fn load(

@@ -80,6 +80,26 @@ pub(crate) fn time_ms(text: &str) -> Result<i64> {
         .timestamp_millis())
 }
 
+/// Like [`time_ms`], but also takes a date alone, a time without seconds, a space before the time, and an age such as `-1h30m`.
+pub(crate) fn point_in_time(text: &str, now_ms: i64) -> Option<i64> {
+    if let Some(age) = text.strip_prefix('-') {
+        let age = humantime::parse_duration(age).ok()?;
+        return now_ms.checked_sub(age.as_millis().try_into().ok()?);
+    }
+    let (date, time) = text.split_once(['T', ' ']).unwrap_or((text, "00:00"));
+    let (time, zone) = time.split_at(time.find(['Z', '+', '-']).unwrap_or(time.len()));
+    let seconds = if time.matches(':').count() == 1 {
+        ":00"
+    } else {
+        ""
+    };
+    // With a two-digit year, the order of the fields would be a guess.
+    let has_full_year = date.find('-') == Some("YYYY".len());
+    time_ms(&format!("{date}T{time}{seconds}{zone}"))
+        .ok()
+        .filter(|_| has_full_year)
+}
+
 /// ISO 8601, with whole numbers only: `P1DT2H30M`.
 pub(crate) fn duration_ms(text: &str) -> Result<i64> {
     const EXPECTED: &str = "expected a duration such as P1DT2H30M";
@@ -128,6 +148,18 @@ pub(crate) fn size(bytes: u64) -> String {
         }
         None => format!("{bytes} B"),
     }
+}
+
+/// Formats an error with its causes. A cause that the message before it already quotes is left out.
+pub(crate) fn with_causes(error: &anyhow::Error) -> String {
+    let mut text = error.to_string();
+    for cause in error.chain().skip(1) {
+        let cause = cause.to_string();
+        if !text.ends_with(&cause) {
+            text = format!("{text}: {cause}");
+        }
+    }
+    text
 }
 
 pub(crate) fn or_dash(value: Option<impl Display>) -> String {
@@ -199,6 +231,15 @@ mod tests {
     }
 
     #[test]
+    fn a_cause_is_printed_once() {
+        let error = anyhow!("refused").context("cannot connect: refused");
+        assert_eq!(
+            with_causes(&error.context("broker 1")),
+            "broker 1: cannot connect: refused"
+        );
+    }
+
+    #[test]
     fn brackets_keep_a_list_together() {
         let read = pairs("a=1, b=[x,y=2],c=").unwrap();
         assert_eq!(
@@ -224,6 +265,30 @@ mod tests {
         assert_eq!(duration_ms("pt").unwrap(), 0);
         for invalid in ["1h", "PT1.5S", "PT+1S", "PT1S1H", "PTS", "P4294967296D"] {
             assert!(duration_ms(invalid).is_err(), "{invalid}");
+        }
+    }
+
+    #[test]
+    fn a_point_in_time_may_be_a_date_or_an_age() {
+        for (text, expected) in [
+            ("1970-01-02", 86_400_000),
+            ("1970-01-01 00:01", 60_000),
+            ("1970-01-01T02:01+02:00", 60_000),
+            ("1970-01-01T00:00:01.5Z", 1500),
+            ("-15m", 9_100_000),
+            ("-1h30m", 4_600_000),
+        ] {
+            assert_eq!(point_in_time(text, 10_000_000), Some(expected), "{text}");
+        }
+        for invalid in [
+            "",
+            "15m",
+            "-15x",
+            "01-02-26",
+            "1970-13-01",
+            "1970-01-01T25:00",
+        ] {
+            assert_eq!(point_in_time(invalid, 0), None, "{invalid}");
         }
     }
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use gssapi::Initiator;
+use protocol::error_code::ErrorCode;
 use protocol::messages::sasl_authenticate_request::SaslAuthenticateRequest;
 use protocol::messages::sasl_authenticate_response::SaslAuthenticateResponse;
 use protocol::messages::sasl_handshake_request::SaslHandshakeRequest;
@@ -75,6 +76,11 @@ pub(crate) async fn authenticate(
     let offered = connection
         .exchange(&SaslHandshakeRequest { mechanism }, i16::MAX)
         .await?;
+    if offered.error_code == ErrorCode::IllegalSaslState.code() {
+        let reason =
+            "this port does not use SASL, but security.protocol is SASL_PLAINTEXT or SASL_SSL";
+        return Err(authentication_error(connection.address(), reason));
+    }
     if offered.error_code != 0 {
         let reason = format!(
             "{credentials:?} is not among the enabled mechanisms {:?}",

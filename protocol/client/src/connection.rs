@@ -23,6 +23,7 @@ use rustls::pki_types::ServerName;
 use tls::Handshake;
 
 use super::authentication::{Credentials, Reauthentication, authenticate};
+use super::foreign_protocol::ForeignProtocol;
 use super::versions::{self, Versions};
 use super::wire::{Incoming, NoFrame, Outgoing, Wire};
 
@@ -53,8 +54,13 @@ pub enum ConnectionError {
     Timeout(#[from] Elapsed),
     #[error("the response to {api} would take more than {bytes_max} bytes of memory")]
     TooLarge { api: ApiKey, bytes_max: usize },
-    #[error("the length of an answer is {0}")]
+    #[error("a response has the invalid length {0}")]
     Length(i32),
+    #[error("{address}: {protocol}")]
+    WrongProtocol {
+        address: SocketAddr,
+        protocol: ForeignProtocol,
+    },
     #[error("response has correlation id {received}, expected {expected}")]
     Correlation { received: i32, expected: i32 },
     #[error("the {api} response cannot be read: {source}")]
@@ -71,6 +77,7 @@ impl ConnectionError {
         match self {
             Self::Connect { .. } | Self::Io { .. } | Self::Closed { .. } | Self::Timeout(_) => true,
             Self::Length(_)
+            | Self::WrongProtocol { .. }
             | Self::TooLarge { .. }
             | Self::Authentication { .. }
             | Self::Correlation { .. }
@@ -185,7 +192,13 @@ impl Connection {
             host: host.into(),
             reauthentication: None,
         };
-        connection.outlet.versions = Rc::new(versions::negotiate(&mut connection).await?);
+        connection.outlet.versions = match versions::negotiate(&mut connection).await {
+            Err(ConnectionError::Length(length)) => {
+                let protocol = ForeignProtocol::of_length(length);
+                return Err(ConnectionError::WrongProtocol { address, protocol });
+            }
+            negotiated => Rc::new(negotiated?),
+        };
         if let Some(credentials) = security.credentials.clone() {
             connection.reauthentication =
                 Box::pin(authenticate(&mut connection, credentials)).await?;

@@ -4,6 +4,7 @@
 
 mod authentication;
 mod connection;
+mod foreign_protocol;
 mod response_error;
 mod versions;
 pub mod wire;
@@ -12,5 +13,6 @@ pub use self::authentication::Credentials;
 pub use self::connection::{
     Connection, ConnectionError, ReadHalf, Security, WriteHalf, set_length,
 };
+pub use self::foreign_protocol::ForeignProtocol;
 pub use self::response_error::ResponseError;
 pub use self::versions::Versions;

@@ -60,6 +60,14 @@ impl Initiator {
         })
     }
 
+    /// The client's principal, unless it is the default one of a ticket cache.
+    pub fn principal(&self) -> Option<&str> {
+        match &self.identity.source {
+            TicketSource::Keytab(keytab) => Some(&keytab.principal),
+            TicketSource::Cache { principal, .. } => principal.as_deref(),
+        }
+    }
+
     /// Gets a ticket for the service on `host`; returns the first message.
     ///
     /// # Errors

@@ -4,7 +4,7 @@ pub(crate) mod credentials;
 mod exchange;
 mod jaas_file;
 mod jwks;
-mod jwt;
+pub(crate) mod jwt;
 mod modules;
 mod provider;
 mod refreshed;

@@ -16,3 +16,4 @@ mod warnings;
 pub(crate) use self::client::client_config;
 pub(crate) use self::materials::trusted_or_system;
 pub use self::server::TlsServer;
+pub(crate) use self::subject::subject_name;

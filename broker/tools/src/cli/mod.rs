@@ -14,14 +14,15 @@ mod preflight;
 mod row;
 mod show;
 mod storage;
+mod suggestion;
 
 use std::env;
 use std::io::{self, Write};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use arguments::{Command, CommandLine, ConfigArguments, StartArguments};
-use clap::Parser;
+use clap::{CommandFactory as _, Parser};
 use config::Settings;
 use config::effective::Machine;
 use config::load::{Inputs, MOUNTED_FILE, load, process_environment};
@@ -30,6 +31,7 @@ use host::logging;
 use host::{cores, host_name, memory};
 
 use crate::scripts::SCRIPTS;
+use crate::text::with_causes;
 
 /// Exit code for a failure at startup or at run time. A clean shutdown exits with 0.
 const FAILED: u8 = 1;
@@ -49,6 +51,10 @@ pub fn run(start: impl FnOnce(Settings) -> anyhow::Result<()>) -> ExitCode {
         .find(|script| is_invoked_as(script.0))
     {
         line.insert(1, command.into());
+    }
+    let is_file = |word: &str| Path::new(word).exists();
+    if let Some(message) = suggestion::unknown_command(&CommandLine::command(), &line, is_file) {
+        return fail(&message, INVALID_USAGE);
     }
     let line = match CommandLine::try_parse_from(line) {
         Ok(line) => line,
@@ -100,7 +106,7 @@ fn run_broker(
     drop(log);
     match result {
         Ok(()) => ExitCode::SUCCESS,
-        Err(error) => fail(&format!("{error:#}"), FAILED),
+        Err(error) => fail(&with_causes(&error), FAILED),
     }
 }
 
@@ -199,5 +205,5 @@ fn print_error(text: &str) {
 }
 
 fn exit_code(done: anyhow::Result<u8>) -> ExitCode {
-    done.map_or_else(|error| fail(&format!("{error:#}"), FAILED), ExitCode::from)
+    done.map_or_else(|error| fail(&with_causes(&error), FAILED), ExitCode::from)
 }

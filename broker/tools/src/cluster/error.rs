@@ -4,6 +4,8 @@ use anyhow::Result;
 use host::escape::escaped;
 use protocol::error_code::ErrorCode;
 
+use crate::text::with_causes;
+
 #[derive(Debug, thiserror::Error)]
 #[error("{message}")]
 pub(crate) struct BrokerError {
@@ -39,7 +41,7 @@ impl BrokerError {
     /// Formats an error with the name of the Java exception, which users' scripts search for.
     pub(crate) fn java_style(error: &anyhow::Error) -> String {
         let Some(code) = Self::code_of(error) else {
-            return format!("{error:#}");
+            return with_causes(error);
         };
         let name = format!("{code:?}");
         let name = match name.as_str() {
@@ -53,6 +55,9 @@ impl BrokerError {
                 .trim_end_matches("Exception")
                 .trim_end_matches("Error"),
         };
-        format!("org.apache.kafka.common.errors.{name}Exception: {error:#}")
+        format!(
+            "org.apache.kafka.common.errors.{name}Exception: {}",
+            with_causes(error)
+        )
     }
 }

@@ -7,11 +7,12 @@ use anyhow::{Context as _, Result};
 use protocol::messages::list_offsets_request::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
 };
+use runtime::clock;
 
 use crate::cluster::error::check;
 use crate::cluster::limits::check_repetition;
 use crate::cluster::{Cluster, TIMEOUT_MS, TopicPartition, by_topic};
-use crate::text::time_ms;
+use crate::text::point_in_time;
 
 /// The special timestamps of `ListOffsets` for the end and the start of a log.
 pub const LATEST: i64 = -1;
@@ -43,7 +44,9 @@ impl FromStr for Position {
             (_, Ok(count)) if text.starts_with(['+', '-']) => Self::Shift(count),
             (_, Ok(offset)) => Self::Offset(offset),
             (_, Err(_)) => Self::Time(
-                time_ms(text).context("expected start, end, an offset, -N, +N or a time")?,
+                point_in_time(text, clock::now_ms()).context(
+                    "expected start, end, an offset, -N, +N, a time such as 2026-01-31 or 2026-01-31T12:00:00 (UTC, unless it has a zone), or an age such as -15m",
+                )?,
             ),
         })
     }

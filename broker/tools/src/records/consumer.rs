@@ -41,6 +41,8 @@ pub(crate) struct Consumer {
     source: Source,
     /// Where to start if the group has no committed offset.
     from: Position,
+    /// Where to stop. It is resolved in each partition when that is assigned.
+    pub(crate) until: Option<Position>,
     pub(crate) count_max: Option<u64>,
     pub(crate) idle_timeout: Option<Duration>,
     pub(crate) count: u64,
@@ -54,6 +56,7 @@ impl Consumer {
         Self {
             source,
             from,
+            until: None,
             count_max: None,
             idle_timeout: None,
             count: 0,
@@ -89,6 +92,12 @@ impl Consumer {
             if clock::monotonic() >= next_heartbeat_at || self.reader.positions.is_empty() {
                 self.poll_membership(cluster, listener)?;
                 next_heartbeat_at = clock::monotonic() + HEARTBEAT_INTERVAL;
+            }
+            if !self.reader.ends.is_empty()
+                && self.reader.unfinished().next().is_none()
+                && !self.reader.positions.is_empty()
+            {
+                break;
             }
             let before = self.count;
             self.reader.poll(cluster, WAIT_MS, &mut |record| {
@@ -141,6 +150,12 @@ impl Consumer {
                     .into_iter()
                     .filter(|(partition, _)| assigned.binary_search(partition).is_ok()),
             );
+        }
+        if let Some(until) = self.until {
+            let ends = cluster.resolve_position(&assigned, until, &Offsets::new())?;
+            for (partition, end) in ends {
+                self.reader.ends.entry(partition).or_insert(end);
+            }
         }
         listener(Event::Assigned(&added))?;
         positions.append(&mut added);

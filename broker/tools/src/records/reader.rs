@@ -64,6 +64,8 @@ pub type RecordCallback<'a> = &'a mut dyn FnMut(&Consumed<'_>) -> Result<bool>;
 pub struct Reader {
     /// The next offset of each partition.
     pub positions: Offsets,
+    /// The offset before which reading stops, for the partitions that have one.
+    pub(crate) ends: Offsets,
     /// The maximum decompressed size of a batch.
     pub batch_bytes_max: usize,
     /// How many leaders one poll fetches from, chosen at random.
@@ -76,10 +78,19 @@ impl Reader {
     pub fn new(positions: Offsets) -> Self {
         Self {
             positions,
+            ends: Offsets::new(),
             batch_bytes_max: DECOMPRESSED_BYTES_MAX,
             leaders_max: usize::MAX,
             had_records: true,
         }
+    }
+
+    /// The positions that have not reached their ends.
+    pub(crate) fn unfinished(&self) -> impl Iterator<Item = (&TopicPartition, &i64)> {
+        let positions = self.positions.iter();
+        positions.filter(|(partition, position)| {
+            self.ends.get(partition).is_none_or(|end| *position < end)
+        })
     }
 
     /// Fetches once. Returns false if the callback wants no more. Honors the property `isolation.level`.
@@ -89,7 +100,7 @@ impl Reader {
         wait_ms: u16,
         on_record: RecordCallback<'_>,
     ) -> Result<bool> {
-        if self.positions.is_empty() {
+        if self.unfinished().next().is_none() {
             cluster.pause(Duration::from_millis(wait_ms.into()));
         }
         let wait_ms = if mem::take(&mut self.had_records) {
@@ -123,7 +134,7 @@ impl Reader {
     ) -> Result<Vec<(TopicPartition, fetch_response::PartitionData)>> {
         let isolation_level =
             (cluster.property("isolation.level") == Some("read_committed")).into();
-        let entries = self.positions.iter().map(|(topic_partition, offset)| {
+        let entries = self.unfinished().map(|(topic_partition, offset)| {
             (
                 topic_partition,
                 FetchPartition {
@@ -181,6 +192,7 @@ impl Reader {
         data: fetch_response::PartitionData,
         on_record: RecordCallback<'_>,
     ) -> Result<bool> {
+        let end = self.ends.get(topic_partition).copied().unwrap_or(i64::MAX);
         let position = self.positions.entry(topic_partition.clone()).or_default();
         let mut aborted = data.aborted_transactions.unwrap_or_default();
         let records = data.records.unwrap_or_default();
@@ -204,7 +216,7 @@ impl Reader {
                 for record in StoredRecords::new(&header, &payload) {
                     let record = record.with_context(unreadable)?;
                     let offset = header.base_offset + i64::from(record.offset_delta);
-                    if offset < *position {
+                    if !(*position..end).contains(&offset) {
                         continue;
                     }
                     let timestamp = match header.timestamp_type() {
@@ -226,7 +238,7 @@ impl Reader {
                     }
                 }
             }
-            *position = header.next_offset().max(*position);
+            *position = header.next_offset().min(end).max(*position);
         }
         Ok(true)
     }

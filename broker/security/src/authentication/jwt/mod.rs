@@ -211,6 +211,12 @@ pub(super) fn expires_ms(token: &str) -> Option<i64> {
     time_ms(&json(token.split('.').nth(1)?)?["exp"])
 }
 
+/// Returns the subject that a token claims, without validating the token.
+pub(crate) fn claimed_subject(token: &str) -> Option<String> {
+    let claims = json(token.split('.').nth(1)?)?;
+    claims["sub"].as_str().map(str::to_owned)
+}
+
 /// A token with these claims and no signature.
 pub(super) fn unsigned(claims: &Value) -> String {
     let header = URL_SAFE_NO_PAD.encode(r#"{"alg":"none"}"#);

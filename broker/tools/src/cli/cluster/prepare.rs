@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail};
 use config::Settings;
+use config::monitoring::HTTP_LISTENER;
 use host::cores;
 use host::random::random_source;
 use quorum::driver::startup::random_id;
@@ -16,7 +17,7 @@ use quorum::format::meta_properties::MetaProperties;
 use storage::durable_file;
 
 use super::arguments::UpArguments;
-use super::local_node::{LocalNode, new_nodes};
+use super::local_node::{LocalNode, PORTS_PER_NODE, new_nodes};
 use crate::cli::arguments::{FormatArguments, StartArguments};
 use crate::cli::storage::format;
 use crate::cli::{Environment, configure};
@@ -59,9 +60,14 @@ impl NodeDirectory {
     }
 
     pub(super) fn settings(&self) -> anyhow::Result<Settings> {
+        self.settings_with(&[])
+    }
+
+    pub(super) fn settings_with(&self, overrides: &[(String, String)]) -> anyhow::Result<Settings> {
         let arguments = StartArguments {
             file: Some(self.settings_file()),
             data: Some(self.data()),
+            overrides: overrides.to_vec(),
             ..StartArguments::default()
         };
         let configured = configure(&arguments, Environment::Ignored);
@@ -80,6 +86,11 @@ impl NodeDirectory {
             id: self.id,
             port: port(false),
             controller_port: port(true),
+            http_port: settings
+                .monitoring
+                .http
+                .as_ref()
+                .map_or(0, |endpoint| endpoint.port),
         })
     }
 
@@ -110,7 +121,33 @@ pub(super) fn nodes(arguments: &UpArguments) -> anyhow::Result<Vec<NodeDirectory
     if !ids.is_empty() {
         add(arguments, &existing, &ids)?;
     }
-    Ok(directories(&parent)?)
+    let nodes = directories(&parent)?;
+    add_missing_http_ports(&nodes, arguments.port)?;
+    Ok(nodes)
+}
+
+/// The nodes that an earlier version created have no HTTP port of their own, and would compete for the default one.
+fn add_missing_http_ports(nodes: &[NodeDirectory], first_port: u16) -> anyhow::Result<()> {
+    for node in nodes {
+        if !node.settings()?.layers().is_given(HTTP_LISTENER) {
+            let port = free_ports(first_port, &taken_ports(nodes)?, 1)?[0];
+            let properties = fs::read_to_string(node.settings_file())?;
+            node.write(&format!(
+                "{}\n{HTTP_LISTENER}=127.0.0.1:{port}\n",
+                properties.trim_end()
+            ))?;
+        }
+    }
+    Ok(())
+}
+
+fn taken_ports(nodes: &[NodeDirectory]) -> anyhow::Result<Vec<u16>> {
+    let mut ports = Vec::new();
+    for directory in nodes {
+        let node = directory.node()?;
+        ports.extend([node.port, node.controller_port, node.http_port]);
+    }
+    Ok(ports)
 }
 
 fn directories(parent: &Path) -> io::Result<Vec<NodeDirectory>> {
@@ -142,11 +179,11 @@ fn add(arguments: &UpArguments, existing: &[NodeDirectory], ids: &[u16]) -> anyh
         .iter()
         .map(NodeDirectory::node)
         .collect::<anyhow::Result<Vec<_>>>()?;
-    let taken: Vec<u16> = all
-        .iter()
-        .flat_map(|node| [node.port, node.controller_port])
-        .collect();
-    let new = new_nodes(ids, &free_ports(arguments.port, &taken, 2 * ids.len())?);
+    let taken = taken_ports(existing)?;
+    let new = new_nodes(
+        ids,
+        &free_ports(arguments.port, &taken, PORTS_PER_NODE * ids.len())?,
+    );
     all.extend(&new);
     let mut random = random_source();
     let cluster_id = match existing.first() {

@@ -71,16 +71,26 @@ struct Node {
     directory: NodeDirectory,
     /// Address of the client listener.
     address: String,
+    /// URL of the console, the metrics and the probes.
+    http: Option<String>,
     process: Child,
     exit_status: Option<ExitStatus>,
 }
 
 impl Node {
     fn start(directory: NodeDirectory, overrides: &[(String, String)]) -> anyhow::Result<Self> {
-        let settings = directory.settings()?;
+        let settings = directory.settings_with(overrides)?;
         let mut listeners = settings.client_listeners();
         let listener = listeners.next().context("no listener for clients")?;
         let address = HostPort(&listener.advertised_host, listener.advertised_port).to_string();
+        let scheme = if settings.monitoring.has_tls {
+            "https"
+        } else {
+            "http"
+        };
+        let http = settings.monitoring.http.as_ref();
+        let http =
+            http.map(|endpoint| format!("{scheme}://{}", HostPort(&endpoint.host, endpoint.port)));
         let log = File::options()
             .create(true)
             .append(true)
@@ -99,6 +109,7 @@ impl Node {
         Ok(Self {
             directory,
             address,
+            http,
             process,
             exit_status: None,
         })
@@ -199,8 +210,17 @@ fn banner(nodes: &[Node], data: &Path) -> String {
     let bootstrap = addresses.join(",");
     let first = addresses[0];
     let data = data.display();
+    let node_lines = nodes.iter().map(|node| {
+        let http = node.http.as_deref().unwrap_or("off");
+        format!(
+            "  node {:<6} console {http}  log {}\n",
+            node.directory.id,
+            node.directory.log().display()
+        )
+    });
+    let node_lines: String = node_lines.collect();
     format!(
-        "a cluster of {count} is ready after {took} ms\n  bootstrap   {bootstrap}\n  data        {data}\n  \
+        "a cluster of {count} is ready after {took} ms\n  bootstrap   {bootstrap}\n  data        {data}\n{node_lines}  \
          try         kcat -b {first} -L\nCtrl-C stops it.\n"
     )
 }

@@ -17,6 +17,7 @@ use std::process::ExitCode;
 use self::arguments::LogCommand;
 use self::target::Target;
 use super::row::Row;
+use crate::text::with_causes;
 
 /// Exit code when corruption was found or a repair is needed.
 const CORRUPT: u8 = 3;
@@ -45,7 +46,7 @@ pub(super) fn run(command: &LogCommand) -> ExitCode {
         Ok(code) => ExitCode::from(code),
         // A reader that closes the pipe early (`| head`) is not a failure.
         Err(error) if is_broken_pipe(&error) => ExitCode::SUCCESS,
-        Err(error) => super::fail(&format!("{error:#}"), super::FAILED),
+        Err(error) => super::fail(&with_causes(&error), super::FAILED),
     }
 }
 

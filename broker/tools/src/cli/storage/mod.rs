@@ -18,6 +18,7 @@ use quorum::format::meta_properties::MetaProperties;
 pub(super) use self::format::format;
 use super::arguments::{StartArguments, StorageCommand};
 use super::{Environment, FAILED, configure, fail, fail_invalid_config, print};
+use crate::text::with_causes;
 
 /// Scripts written for Kafka run `format` at every startup, some before they write the
 /// configuration file.
@@ -54,7 +55,7 @@ pub(super) fn run(command: &StorageCommand) -> ExitCode {
             print(&text);
             ExitCode::from(FAILED)
         }
-        Err(error) => fail(&format!("{error:#}"), FAILED),
+        Err(error) => fail(&with_causes(&error), FAILED),
     }
 }
 
