@@ -5,6 +5,8 @@ pub(crate) mod acls;
 pub(crate) mod assignment;
 pub mod configs;
 mod controllers;
+pub(crate) mod denial;
+mod diagnosis;
 pub(crate) mod error;
 mod failover;
 pub mod groups;
@@ -12,6 +14,7 @@ pub mod limits;
 pub mod offsets;
 mod topics;
 pub(crate) mod transactions;
+mod users;
 pub(crate) mod voters;
 
 use std::collections::BTreeMap;
@@ -151,7 +154,8 @@ impl Cluster {
         // After a failure all connections are dropped, because they may still have responses in flight.
         let mut connections = mem::take(&mut self.connections);
         let exchanging = exchange(&mut connections, requests, self.memory);
-        let responses = run_until(&ring, deadline, exchanging)??;
+        let responses = run_until(&ring, deadline, exchanging)?
+            .map_err(|error| self.explain_failed_request(error))?;
         self.connections = connections;
         Ok(responses)
     }
@@ -232,7 +236,10 @@ impl Cluster {
                     &route.security,
                 );
                 match run_until(&self.ring, self.deadline, opening)? {
-                    Err(error) if error.is_retriable() => failure = error.into(),
+                    Err(error) if error.is_retriable() => {
+                        self.check_port_speaks_tls(address, &error)?;
+                        failure = error.into();
+                    }
                     opened => return Ok(opened?),
                 }
             }
