@@ -5,13 +5,9 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use client::ResponseError;
-use metadata::image::METADATA_TOPIC;
 use protocol::error_code::ErrorCode;
 use protocol::messages::describe_cluster_request::DescribeClusterRequest;
 use protocol::messages::describe_cluster_response::DescribeClusterResponse;
-use protocol::messages::describe_quorum_request::{
-    DescribeQuorumRequest, PartitionData, TopicData,
-};
 use protocol::messages::list_partition_reassignments_request::ListPartitionReassignmentsRequest;
 use protocol::messages::list_partition_reassignments_response::ListPartitionReassignmentsResponse;
 use protocol::messages::metadata_request::MetadataRequest;
@@ -19,7 +15,8 @@ use protocol::messages::metadata_request::MetadataRequest;
 use super::sizes::Sizes;
 use super::state::{ClusterState, Quorum};
 use crate::cluster::error::{check, check_with_message, is_refusal};
-use crate::cluster::{Cluster, TIMEOUT_MS};
+use crate::cluster::{ANY, Cluster, TIMEOUT_MS};
+use crate::health::describe_quorum;
 use crate::text::some_of;
 
 const BROKER_ENDPOINTS: i8 = 1;
@@ -31,10 +28,10 @@ const BROKER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Describes what can be known even without an active controller.
 ///
 /// # Errors
-/// Fails if no broker responds.
+/// No broker responds, or the principal may not describe the cluster.
 pub(crate) fn describe_cluster(cluster: &mut Cluster) -> anyhow::Result<ClusterState> {
     let brokers = describe_brokers(cluster)?;
-    let quorum = describe_quorum(cluster)?;
+    let quorum = describe_quorum(cluster, ANY)?.as_ref().map(Quorum::new);
     let mut reassignments = None;
     if quorum.is_some() {
         reassignments = cluster.call_with_timeout(&all_reassignments(), CONTROLLER_TIMEOUT)?;
@@ -132,23 +129,4 @@ pub(crate) fn check_topics_visible(
         "not authorized to describe topic {names}: use a principal that may describe all topics"
     );
     check_with_message(denied, Some(message))
-}
-
-/// Returns `None` if the quorum has no leader.
-fn describe_quorum(cluster: &mut Cluster) -> anyhow::Result<Option<Quorum>> {
-    let partitions = vec![PartitionData { partition_index: 0 }];
-    let request = DescribeQuorumRequest {
-        topics: vec![TopicData {
-            topic_name: METADATA_TOPIC.to_owned(),
-            partitions,
-        }],
-    };
-    let Some(described) = cluster.call_with_timeout(&request, CONTROLLER_TIMEOUT)? else {
-        return Ok(None);
-    };
-    let mut partitions = described.topics.iter().flat_map(|topic| &topic.partitions);
-    Ok(partitions
-        .next()
-        .filter(|partition| partition.error_code == 0)
-        .map(Quorum::new))
 }

@@ -1,0 +1,146 @@
+//! Finds out which brokers respond, without a long wait for those that do not. Shell.
+
+use std::collections::BTreeMap;
+use std::net::{SocketAddr, ToSocketAddrs as _};
+use std::time::Duration;
+use std::{io, slice};
+
+use anyhow::{Result, anyhow};
+use client::{Connection, ConnectionError};
+use protocol::codec::Request;
+use protocol::messages::api_versions_request::ApiVersionsRequest;
+use protocol::messages::metadata_response::MetadataResponseBroker;
+use runtime::ring::Ring;
+use runtime::tasks;
+
+use crate::cluster::{ANY, Cluster, ConnectOptions, DeadlineExceeded};
+
+/// How long a broker has to accept a connection, authenticate it and respond.
+pub(crate) const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
+const CONCURRENT_PROBES_MAX: usize = 64;
+
+impl Cluster {
+    /// Opens a new connection to each broker, all at once, and keeps it for later requests. The outcome is the offset up to
+    /// which the broker has applied the metadata log, or the reason why it is unreachable.
+    ///
+    /// # Errors
+    /// A broker rejects the credentials.
+    pub fn probe(
+        &mut self,
+        brokers: BTreeMap<i32, (String, u16)>,
+    ) -> Result<BTreeMap<i32, Result<i64, String>>> {
+        let mut targets = Vec::new();
+        for (node_id, server) in brokers {
+            targets.push((node_id, server.0.clone(), self.resolve_for_probe(&server)));
+            let broker = MetadataResponseBroker {
+                node_id,
+                host: server.0,
+                port: server.1.into(),
+                rack: None,
+            };
+            self.brokers.insert(node_id, broker);
+            self.connections.remove(&node_id);
+        }
+        let ring = self.ring.clone();
+        let route = self.route.clone();
+        let probe = move |(id, host, addresses): (i32, String, io::Result<Vec<SocketAddr>>)| {
+            let probing = Box::pin(open_and_ask(ring.clone(), route.clone(), host, addresses));
+            async move { (id, tasks::timeout(PROBE_TIMEOUT, probing).await) }
+        };
+        let probing = tasks::for_each(targets, CONCURRENT_PROBES_MAX, probe);
+        let mut outcomes = BTreeMap::new();
+        for (id, outcome) in tasks::block_on(&self.ring, probing) {
+            let outcome = match outcome {
+                Ok(Ok((connection, metadata_offset))) => {
+                    self.connections.insert(id, connection);
+                    Ok(metadata_offset)
+                }
+                Ok(Err(error)) if is_rejection(&error) => return Err(error),
+                Ok(Err(error)) => Err(error.to_string()),
+                Err(_) => Err(format!("no response within {} s", PROBE_TIMEOUT.as_secs())),
+            };
+            outcomes.insert(id, outcome);
+        }
+        Ok(outcomes)
+    }
+
+    fn resolve_for_probe(&self, server: &(String, u16)) -> io::Result<Vec<SocketAddr>> {
+        let route = &self.route;
+        if !route.local_addresses.is_empty() && route.servers.first() == Some(server) {
+            return Ok(route.local_addresses.clone());
+        }
+        Ok(server.to_socket_addrs()?.collect())
+    }
+
+    /// Connects to the first bootstrap broker that responds in time, if there is a choice. A broker that is starting or
+    /// hangs accepts a connection, and then does not respond.
+    pub(crate) fn skip_unresponsive_servers(&mut self) {
+        if self.route.servers.len() < 2 || self.connections.contains_key(&ANY) {
+            return;
+        }
+        for server in self.route.servers.clone() {
+            let connect = |cluster: &mut Self| cluster.connect(slice::from_ref(&server));
+            if let Ok(connection) = self.within(PROBE_TIMEOUT, connect) {
+                self.connections.insert(ANY, connection);
+                return;
+            }
+        }
+    }
+
+    /// Sends the request to a broker or to [`ANY`]. Returns `None` if there is no response within `timeout`.
+    pub(crate) fn call_within<R: Request>(
+        &mut self,
+        node: i32,
+        request: &R,
+        timeout: Duration,
+    ) -> Result<Option<R::Response>> {
+        if node == ANY {
+            return self.call_with_timeout(request, timeout);
+        }
+        match self.within(timeout, |cluster| cluster.call_node(node, request)) {
+            Err(error) if error.is::<DeadlineExceeded>() => Ok(None),
+            response => response.map(Some),
+        }
+    }
+
+    /// Closes all connections. Later requests open new ones.
+    pub(crate) fn disconnect(&mut self) {
+        self.connections.clear();
+    }
+}
+
+fn is_rejection(error: &anyhow::Error) -> bool {
+    matches!(
+        error.downcast_ref(),
+        Some(ConnectionError::Authentication { .. })
+    )
+}
+
+async fn open_and_ask(
+    ring: Ring,
+    route: ConnectOptions,
+    host: String,
+    addresses: io::Result<Vec<SocketAddr>>,
+) -> Result<(Connection, i64)> {
+    let request = ApiVersionsRequest {
+        client_software_name: env!("CARGO_PKG_NAME").to_owned(),
+        client_software_version: env!("CARGO_PKG_VERSION").to_owned(),
+        ..Default::default()
+    };
+    let mut failure = anyhow!("{host} has no address");
+    for address in addresses.map_err(|error| anyhow!("{host}: {error}"))? {
+        let server = (host.as_str(), address);
+        match Connection::open_secured(ring.clone(), server, &route.client_id, &route.security)
+            .await
+        {
+            Ok(mut connection) => {
+                // In KRaft, the epoch of the features is the offset of the broker's metadata.
+                let metadata_offset = connection.call(&request).await?.finalized_features_epoch;
+                return Ok((connection, metadata_offset));
+            }
+            Err(error) if error.is_retriable() => failure = error.into(),
+            Err(error) => return Err(error.into()),
+        }
+    }
+    Err(failure)
+}

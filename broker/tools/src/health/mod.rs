@@ -1,0 +1,20 @@
+//! The definition of a cluster's health, behind `millrace cluster status`, the console, the HTTP probes and the health
+//! metrics. The rules are pure and work on [`Evidence`]. [`gather`] collects it from any Kafka cluster, and a node builds
+//! it from its own metadata.
+
+mod evidence;
+mod gather;
+mod problem;
+mod quorum;
+mod report;
+mod stop;
+#[cfg(test)]
+mod tests;
+
+pub use self::evidence::{Broker, BrokerState, Condition, Evidence, Throttle, Topic};
+pub(crate) use self::gather::describe_quorum;
+pub use self::gather::{gather, is_not_authorized, report};
+pub use self::problem::{Problem, ProblemKind, Severity};
+pub use self::quorum::{Controller, ControllerState, Quorum, QuorumCheck};
+pub use self::report::{BrokerReport, Counts, Move, PartitionReport, Report, TopicReport};
+pub use self::stop::{Obstacle, obstacles_to_stopping};

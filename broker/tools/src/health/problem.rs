@@ -1,0 +1,209 @@
+//! The problems of a cluster, each as a sentence for the operator. Pure.
+
+use std::collections::BTreeSet;
+
+use serde::Serialize;
+
+use super::evidence::{BrokerState, Condition};
+use super::quorum::{Controller, ControllerState};
+use super::report::{BrokerReport, Report, TopicReport};
+use crate::text::some_of;
+
+pub(super) const NO_QUORUM: &str = "no controller leads: nothing can change until a majority of the voters is back, and the metadata may be stale";
+pub(super) const STALE_METADATA: &str = "the metadata may be stale: it comes from a broker that is not known to follow the active controller";
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Problem {
+    pub kind: ProblemKind,
+    pub severity: Severity,
+    pub message: String,
+}
+
+/// Worst first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ProblemKind {
+    NoQuorum,
+    OfflinePartitions,
+    UnderMinIsr,
+    BrokerDown,
+    VoterDown,
+    StaleMetadata,
+    UnderReplicated,
+    IdleThrottle,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Severity {
+    /// Requests fail.
+    Critical,
+    /// Redundancy is reduced.
+    Warning,
+    /// The cluster is still healthy.
+    Notice,
+}
+
+impl Severity {
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Critical => "critical",
+            Self::Warning => "warning",
+            Self::Notice => "notice",
+        }
+    }
+}
+
+impl ProblemKind {
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::NoQuorum => "no_quorum",
+            Self::OfflinePartitions => "offline_partitions",
+            Self::UnderMinIsr => "under_min_isr",
+            Self::BrokerDown => "broker_down",
+            Self::VoterDown => "voter_down",
+            Self::StaleMetadata => "stale_metadata",
+            Self::UnderReplicated => "under_replicated",
+            Self::IdleThrottle => "idle_throttle",
+        }
+    }
+
+    fn with(self, message: String) -> Problem {
+        let severity = match self {
+            Self::NoQuorum | Self::OfflinePartitions | Self::UnderMinIsr => Severity::Critical,
+            Self::BrokerDown | Self::VoterDown | Self::StaleMetadata | Self::UnderReplicated => {
+                Severity::Warning
+            }
+            Self::IdleThrottle => Severity::Notice,
+        };
+        Problem {
+            kind: self,
+            severity,
+            message,
+        }
+    }
+}
+
+/// The problems that the other fields of the report show, worst first.
+pub(super) fn problems(report: &Report) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    if report.controllers.is_empty() {
+        problems.push(ProblemKind::NoQuorum.with(NO_QUORUM.to_owned()));
+    } else if report.is_stale {
+        problems.push(ProblemKind::StaleMetadata.with(STALE_METADATA.to_owned()));
+    }
+    problems.extend(partition_problems(&report.topics));
+    problems.extend(report.brokers.iter().filter_map(broker_problem));
+    let controllers = &report.controllers;
+    problems.extend((controllers.iter()).filter_map(|voter| voter_problem(voter, controllers)));
+    problems.extend(idle_throttles(report));
+    problems.sort_by_key(|problem| problem.kind);
+    problems
+}
+
+/// For example `3 partitions of orders (2), users (1)`.
+pub(super) fn partitions_of(topics: &[(&str, usize)]) -> String {
+    let count: usize = topics.iter().map(|(_, count)| count).sum();
+    let noun = if count == 1 {
+        "partition"
+    } else {
+        "partitions"
+    };
+    let names = match topics {
+        [(name, _)] => (*name).to_owned(),
+        _ => some_of(
+            topics
+                .iter()
+                .map(|(name, count)| format!("{name} ({count})")),
+        ),
+    };
+    format!("{count} {noun} of {names}")
+}
+
+fn partition_problems(topics: &[TopicReport]) -> impl Iterator<Item = Problem> {
+    let kinds = [
+        (
+            Condition::Offline,
+            ProblemKind::OfflinePartitions,
+            "offline",
+        ),
+        (
+            Condition::UnderMinIsr,
+            ProblemKind::UnderMinIsr,
+            "under min.insync.replicas, so that writes with acks=all fail",
+        ),
+        (
+            Condition::UnderReplicated,
+            ProblemKind::UnderReplicated,
+            "under-replicated",
+        ),
+    ];
+    kinds
+        .into_iter()
+        .filter_map(move |(condition, kind, text)| {
+            let mut affected = Vec::new();
+            for topic in topics {
+                let partitions = topic.partitions.iter();
+                let count = partitions
+                    .filter(|partition| partition.condition == condition)
+                    .count();
+                affected.extend((count > 0).then_some((topic.name.as_str(), count)));
+            }
+            (!affected.is_empty())
+                .then(|| kind.with(format!("{text}: {}", partitions_of(&affected))))
+        })
+}
+
+fn broker_problem(report: &BrokerReport) -> Option<Problem> {
+    let (kind, text) = match report.broker.state {
+        BrokerState::Serving => return None,
+        BrokerState::Stale => (
+            ProblemKind::StaleMetadata,
+            "has not fetched the latest metadata",
+        ),
+        BrokerState::Stopping => (ProblemKind::BrokerDown, "is shutting down"),
+        BrokerState::Unreachable => (ProblemKind::BrokerDown, "is unreachable"),
+        BrokerState::Fenced => (
+            ProblemKind::BrokerDown,
+            "is fenced: it is down, starting or cut off from the controllers",
+        ),
+        BrokerState::Missing => (
+            ProblemKind::BrokerDown,
+            "has replicas, but is not among the brokers",
+        ),
+    };
+    let id = report.id;
+    Some(kind.with(match &report.broker.error {
+        Some(error) => format!("broker {id} {text}: {error}"),
+        None => format!("broker {id} {text}"),
+    }))
+}
+
+fn voter_problem(voter: &Controller, controllers: &[Controller]) -> Option<Problem> {
+    let is_replacement =
+        |other: &Controller| other.id == voter.id && other.state == ControllerState::Observer;
+    let text = match voter.state {
+        ControllerState::Leader | ControllerState::Follower | ControllerState::Observer => {
+            return None;
+        }
+        ControllerState::Lagging => "has not caught up with the metadata log",
+        ControllerState::Missing if controllers.iter().any(is_replacement) => {
+            "runs with a new metadata directory and does not vote: remove the old voter, and add the node again"
+        }
+        ControllerState::Missing => "does not fetch the metadata log",
+    };
+    Some(ProblemKind::VoterDown.with(format!("controller {} {text}", voter.id)))
+}
+
+fn idle_throttles(report: &Report) -> Option<Problem> {
+    let throttles = report.throttles.iter();
+    let resources: BTreeSet<String> = throttles
+        .map(|throttle| format!("{} {}", throttle.resource_type, throttle.resource))
+        .collect();
+    (report.moves.is_empty() && !resources.is_empty()).then(|| {
+        ProblemKind::IdleThrottle.with(format!(
+            "replication throttles are set while no partition moves, on {}: they can slow down a replica that catches up",
+            some_of(resources)
+        ))
+    })
+}
