@@ -13,6 +13,7 @@ mod output;
 pub mod cli;
 pub mod cluster;
 mod commands;
+pub mod health;
 pub mod records;
 mod scripts;
 mod target;

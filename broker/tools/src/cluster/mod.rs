@@ -12,6 +12,7 @@ mod failover;
 pub mod groups;
 pub mod limits;
 pub mod offsets;
+pub(crate) mod probe;
 mod topics;
 pub(crate) mod transactions;
 mod users;
