@@ -9,6 +9,7 @@ use config::load::Override;
 use super::check::{CheckArguments, TuneArguments};
 use super::cluster::arguments::ClusterCommand;
 use super::generate::GenerateCommand;
+use super::kubernetes::KubernetesCommand;
 use super::log::arguments::LogCommand;
 use super::migrate::arguments::MigrateCommand;
 
@@ -71,6 +72,9 @@ pub(crate) enum Command {
     /// Generate shell completions, man pages and the kafka-*.sh scripts
     #[command(subcommand)]
     Generate(GenerateCommand),
+    /// Prepare a pod of the Helm chart: discover its cluster, zone and load balancer
+    #[command(subcommand)]
+    Kubernetes(KubernetesCommand),
 }
 
 #[derive(Args, Clone, Debug, Default)]
@@ -170,6 +174,10 @@ pub(crate) struct FormatArguments {
     /// be repeated
     #[arg(short = 'S', long, value_name = "CREDENTIAL")]
     pub(crate) add_scram: Vec<String>,
+    /// SCRAM credentials to add to a new cluster, as SCRAM-SHA-512=DIR: each file is named after a user
+    /// and contains the password; may be repeated
+    #[arg(long, value_name = "MECHANISM=DIR", value_parser = crate::text::pair)]
+    pub(crate) add_scram_from: Vec<(String, String)>,
 }
 
 impl StartArguments {

@@ -23,7 +23,7 @@ use quorum::log::voters::{uuid_of, voter};
 use quorum::node_options::controller_endpoints;
 use raft::{Quorum, Voter, VoterSet};
 
-use super::{directories, initial_controllers, scram};
+use super::{directories, initial_controllers, password_files, scram};
 use crate::cli::arguments::FormatArguments;
 
 /// The first `metadata.version` level that supports SCRAM credentials.
@@ -216,14 +216,21 @@ fn initial_records(
         Some(MetadataRecord::FeatureLevel(version)) => version.feature_level,
         _ => 0,
     };
-    if !arguments.add_scram.is_empty() && level < SCRAM_LEVEL {
+    let has_users = !(arguments.add_scram.is_empty() && arguments.add_scram_from.is_empty());
+    if has_users && level < SCRAM_LEVEL {
         let name = name_of(SCRAM_LEVEL);
         bail!("SCRAM is only supported in metadata.version {name} or later.");
     }
+    let salt = || Bytes::from(sasl::scram::nonce()); // in the form of the decoy salts
     for user in &arguments.add_scram {
-        let salt = Bytes::from(sasl::scram::nonce()); // in the form of the decoy salts
-        let credential = scram::credential(user, salt);
+        let credential = scram::credential(user, salt());
         records.extend(credential.map_err(|text| anyhow!("--add-scram: {text}"))?);
+    }
+    for (mechanism, directory) in &arguments.add_scram_from {
+        for (user, password) in password_files::read(Path::new(directory))? {
+            let credential = scram::of_password(mechanism, &user, &password, salt());
+            records.extend(credential.map_err(|text| anyhow!("--add-scram-from: {text}"))?);
+        }
     }
     Ok((level, records))
 }

@@ -21,15 +21,37 @@ const ITERATIONS: i32 = 4_096;
 pub(super) fn credential(text: &str, fresh_salt: Bytes) -> Result<Vec<MetadataRecord>, String> {
     let parts = text.trim().split_once('=');
     let (mechanism, settings) = parts.ok_or("expected MECHANISM=[name=...,password=...]")?;
+    let settings = settings
+        .strip_prefix('[')
+        .and_then(|inner| inner.strip_suffix(']'));
+    let settings = pairs(settings.ok_or("expected the settings in square brackets")?)?;
+    records(mechanism, settings, fresh_salt)
+}
+
+/// The credential for a password, which may contain any character.
+///
+/// # Errors
+/// Fails if the mechanism is not a SCRAM mechanism.
+pub(super) fn of_password(
+    mechanism: &str,
+    name: &str,
+    password: &str,
+    salt: Bytes,
+) -> Result<Vec<MetadataRecord>, String> {
+    let settings = [("name", name), ("password", password)];
+    records(mechanism, settings.into(), salt)
+}
+
+fn records(
+    mechanism: &str,
+    mut settings: BTreeMap<&str, &str>,
+    fresh_salt: Bytes,
+) -> Result<Vec<MetadataRecord>, String> {
     let Some(Mechanism::Scram(scram)) = Mechanism::named(mechanism) else {
         return Err(format!(
             "The add-scram mechanism {mechanism} is not supported."
         ));
     };
-    let settings = settings
-        .strip_prefix('[')
-        .and_then(|inner| inner.strip_suffix(']'));
-    let mut settings = pairs(settings.ok_or("expected the settings in square brackets")?)?;
     let name = settings
         .remove("name")
         .ok_or("You must supply 'name' to add-scram")?;
