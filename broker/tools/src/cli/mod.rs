@@ -8,6 +8,7 @@ mod check;
 mod cluster;
 mod generate;
 mod json;
+mod kubernetes;
 mod log;
 mod migrate;
 mod preflight;
@@ -79,6 +80,9 @@ pub fn run(start: impl FnOnce(Settings) -> anyhow::Result<()>) -> ExitCode {
         Some(Command::Config(arguments)) => print_config(&arguments),
         Some(Command::Cluster(command)) => cluster::run(&command),
         Some(Command::Migrate(command)) => exit_code(migrate::run(&command)),
+        Some(Command::Kubernetes(command)) => {
+            kubernetes::run(&command).unwrap_or_else(|error| fail(&format!("{error:#}"), FAILED))
+        }
         Some(Command::Log(command)) => log::run(&command),
         Some(Command::Storage(command)) => storage::run(&command),
     }

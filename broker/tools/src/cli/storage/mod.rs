@@ -3,6 +3,7 @@
 
 mod format;
 mod initial_controllers;
+mod password_files;
 mod scram;
 
 use std::fmt::Write as _;
