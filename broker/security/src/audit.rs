@@ -45,8 +45,7 @@ pub fn log_authorization(caller: &Caller, key: ApiKey, action: Action<'_>, rule:
 
 /// Logs the number of denials that the rate limit suppressed.
 pub fn log_suppressed() {
-    let count = DENIALS.take_suppressed();
-    if count > 0 {
+    if let Some(count) = DENIALS.take_suppressed() {
         tracing::info!(target: AUDIT, "{count} more operations were denied");
     }
 }

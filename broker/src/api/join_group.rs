@@ -116,6 +116,7 @@ fn joining(
         needs_known_id: version >= KNOWN_ID_FROM_VERSION,
         can_skip_assignment: version >= SKIP_ASSIGNMENT_FROM_VERSION,
         member_id: request.member_id,
+        reason: request.reason,
     }
 }
 

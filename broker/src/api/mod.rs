@@ -62,6 +62,7 @@ use std::time::Duration;
 
 use ::metadata::describe_topics::DescribeContext;
 use bytes::Bytes;
+use host::logging::names::api_name;
 use protocol::api_key::ApiKey;
 use protocol::codec::{DecodeError, Reader, Request};
 use protocol::frame::RequestHeader;
@@ -135,7 +136,7 @@ pub(crate) enum Outcome {
 /// Why the broker closes a connection instead of sending a response.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CloseReason {
-    #[error("api key {key} version {version} is not served here")]
+    #[error("{} v{version} is not served here", api_name(*.key))]
     NotServed { key: i16, version: i16 },
     #[error(
         "{key} v{version} is too old: client_id={client_id:?} needs {key} v{needed} or later; upgrade the client, or raise the Kafka version in its configuration",
@@ -284,6 +285,7 @@ pub(crate) async fn handle(
     let frame_bytes = frame.bytes.len();
     let mut reader = Reader::new(frame.bytes);
     let header = RequestHeader::decode(&mut reader).map_err(malformed_header)?;
+    connection.set_client_id(&header);
     let key = served(&header, connection)?;
     connection.set_current_request(key, &header);
     let body = reader.rest();

@@ -230,7 +230,15 @@ impl<M: Coordinated> Running<M> {
             return;
         }
         let partition = self.partition.log().id();
-        tracing::error!(%partition, ?error, "unloaded coordinator after a failed write");
+        let is_expected = error == ErrorCode::NotLeaderOrFollower
+            || shard.stop.is_requested()
+            || self.partition.log().is_deleted();
+        if is_expected {
+            tracing::debug!(%partition, %error, "unloaded coordinator that no longer leads");
+        } else {
+            // The storage layer logs the error if the operator must act.
+            tracing::warn!(%partition, %error, "unloaded coordinator after a failed write");
+        }
         M::coordinators(shard).forget(self.index, self);
         self.end(shard);
         super::reload_later::<M>(shard, self.index);

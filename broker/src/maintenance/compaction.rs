@@ -81,6 +81,7 @@ async fn dirtiest(shard: &Rc<Shard>, uncleanable: &Uncleanable) -> Option<Due> {
             let cleanable = match found {
                 Ok(Some(cleanable)) if cleanable.is_due(&lags) => cleanable,
                 Ok(_) => continue,
+                Err(_) if partition.log().is_deleted() => continue,
                 Err(error) => {
                     tracing::error!(partition = %partition.log().id(), "compaction failed: {error}");
                     continue;

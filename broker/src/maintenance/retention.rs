@@ -98,6 +98,7 @@ async fn check(partition: &Partition) {
             );
             runtime::tasks::sleep(PAUSE).await;
         }
+        Err(_) if log.is_deleted() => {}
         Err(error) => {
             tracing::error!(partition = %log.id(), "failed to enforce retention: {error}")
         }

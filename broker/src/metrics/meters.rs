@@ -188,7 +188,8 @@ pub(crate) fn record_response(connection: &Connection, timing: &Timing, sending:
         let client_id = connection.client_id.borrow();
         tracing::info!(
             target: "millrace::slow", total_ms, queue_ms, local_ms, remote_ms, response_queue_ms, send_ms,
-            %peer, ?user, ?client_id, correlation_id, shard = shard.index, "slow {}", key.name()
+            %peer, ?user, ?client_id, correlation_id, shard = shard.index,
+            suppressed_lines = SLOW_LINES.take_suppressed(), "slow {}", key.name()
         );
     }
 }

@@ -15,16 +15,20 @@ static CLOSES: LineLimit = LineLimit::new(LINES_A_SECOND_MAX);
 
 /// Logs that the broker closed a connection and why, or counts it for [`log_suppressed`].
 pub(crate) fn closed(peer: SocketAddr, reason: &dyn Display) {
+    closed_client(peer, None, reason);
+}
+
+/// The same for a connection whose client id may be known.
+pub(crate) fn closed_client(peer: SocketAddr, client_id: Option<&str>, reason: &dyn Display) {
     if CLOSES.try_acquire_line(clock::monotonic().as_secs()) {
-        log_suppressed();
-        tracing::warn!(%peer, "connection closed: {}", one_line(reason));
+        let suppressed_lines = CLOSES.take_suppressed();
+        tracing::warn!(client_id, suppressed_lines, %peer, "connection closed: {}", one_line(reason));
     }
 }
 
 /// Logs the number of closes whose lines were suppressed.
 pub(crate) fn log_suppressed() {
-    let count = CLOSES.take_suppressed();
-    if count > 0 {
+    if let Some(count) = CLOSES.take_suppressed() {
         tracing::warn!("{count} more connections closed (their log lines were suppressed)");
     }
 }

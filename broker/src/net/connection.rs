@@ -27,7 +27,7 @@ use tls::RecordError;
 
 use crate::api::common::authorization::AuthorizedTopics;
 use crate::api::controller::check_if_dead;
-use crate::api::{self, Outcome};
+use crate::api::{self, CloseReason, Outcome};
 use crate::metrics::meters;
 use crate::metrics::timing::{RequestInfo, Timing};
 use crate::net::affinity::Affinity;
@@ -166,6 +166,9 @@ impl Connection {
     pub(crate) fn set_current_request(&self, key: ApiKey, header: &RequestHeader) {
         self.current_request
             .set(RequestInfo::new(key, header.correlation_id));
+    }
+
+    pub(crate) fn set_client_id(&self, header: &RequestHeader) {
         meters::truncate_name(header.client_id.as_deref().unwrap_or_default())
             .clone_into(&mut self.client_id.borrow_mut());
     }
@@ -288,7 +291,7 @@ enum ConnectionError {
     #[error(transparent)]
     Frame(#[from] FrameError),
     #[error(transparent)]
-    Close(#[from] api::CloseReason),
+    Close(#[from] CloseReason),
     #[error(transparent)]
     Handshake(#[from] HandshakeFailure),
     #[error("ssl.principal.mapping.rules has no rule for the name in the client certificate")]
@@ -650,12 +653,18 @@ fn log_end(connection: &Connection, error: &ConnectionError) {
         | ConnectionError::Handshake(HandshakeFailure::Disconnected | HandshakeFailure::Io(_)) => {
             tracing::debug!(%peer, %error, "connection ended");
         }
+        // The reason names the client.
+        ConnectionError::Close(CloseReason::Outdated { .. }) => close_log::closed(peer, error),
         ConnectionError::Frame(
             FrameError::Length(_) | FrameError::Receive(_) | FrameError::Evicted,
         )
         | ConnectionError::Handshake(_)
         | ConnectionError::NoPrincipal
         | ConnectionError::Authentication(_)
-        | ConnectionError::Close(_) => close_log::closed(peer, error),
+        | ConnectionError::Close(_) => {
+            let client_id = connection.client_id.borrow();
+            let client_id = Some(client_id.as_str()).filter(|id| !id.is_empty());
+            close_log::closed_client(peer, client_id, error);
+        }
     }
 }

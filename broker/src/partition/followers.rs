@@ -154,11 +154,11 @@ impl Followers {
         self.epoch_start
     }
 
-    /// The longest time for which one of these followers has not been caught up.
-    pub(crate) fn longest_lag(&self, ids: &[i32], now: Duration) -> Option<Duration> {
-        let caught_up_at = |id: &i32| self.followers.get(id)?.caught_up_at;
-        let earliest = ids.iter().filter_map(caught_up_at).min();
-        earliest.map(|at| now.saturating_sub(at))
+    /// The members of the ISR that the proposed ISR lacks.
+    pub(crate) fn proposed_removals(&self) -> Vec<i32> {
+        let proposed = self.proposed_isr().unwrap_or(&self.isr.members);
+        let members = self.isr.members.iter().copied();
+        members.filter(|id| !proposed.contains(id)).collect()
     }
 
     pub(crate) fn isr(&self) -> &Isr {

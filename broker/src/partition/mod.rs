@@ -330,7 +330,9 @@ impl Partition {
         advanced.map_err(|error| match error {
             StartOffsetError::OutOfRange { .. } => ErrorCode::OffsetOutOfRange,
             StartOffsetError::Io(_) | StartOffsetError::StorageFailed => {
-                tracing::error!(partition = %self.log.id(), "failed to delete records: {error}");
+                if !self.log.is_deleted() {
+                    tracing::error!(partition = %self.log.id(), "failed to delete records: {error}");
+                }
                 ErrorCode::KafkaStorageError
             }
         })
@@ -416,6 +418,8 @@ impl Partition {
             ReadError::Corrupt { .. } if self.has_other_isr_member() => {
                 ErrorCode::KafkaStorageError
             }
+            // The topic was deleted, or the replica reassigned, during the read.
+            ReadError::Io(_) if self.log.is_deleted() => ErrorCode::KafkaStorageError,
             ReadError::Io(_) => {
                 tracing::error!(partition = %self.log.id(), "read failed: {error}");
                 ErrorCode::KafkaStorageError

@@ -106,9 +106,12 @@ impl Partition {
             let at = self.snapshot();
             match &mut *followers {
                 Some(followers) if !is_new_leader => {
-                    let before = followers.isr().clone();
+                    let before = followers.isr().partition_epoch;
                     followers.apply_metadata(&assignment.replicas, isr, at.now);
-                    self.log_isr_change(&before, followers);
+                    assert!(
+                        followers.isr().partition_epoch >= before,
+                        "partition epochs never fall"
+                    );
                 }
                 _ => {
                     // This lets followers with diverging records learn where the earlier epochs ended.
@@ -136,39 +139,14 @@ impl Partition {
     /// Applies the ISR that this leader proposed and the controller committed.
     pub(crate) fn isr_committed(&self, isr: Isr) {
         self.with_followers(|followers, _| {
-            let before = followers.isr().clone();
+            let before = followers.isr().partition_epoch;
             followers.apply_committed_isr(isr);
-            self.log_isr_change(&before, followers);
+            assert!(
+                followers.isr().partition_epoch >= before,
+                "partition epochs never fall"
+            );
         });
         self.log.watchers().interrupt();
-    }
-
-    fn log_isr_change(&self, before: &Isr, followers: &Followers) {
-        let after = followers.isr();
-        assert!(
-            after.partition_epoch >= before.partition_epoch,
-            "partition epochs never fall"
-        );
-        let missing_in = |isr: &Isr, of: &Isr| -> Vec<i32> {
-            let members = of.members.iter().copied();
-            members.filter(|id| !isr.members.contains(id)).collect()
-        };
-        let (removed, added) = (missing_in(after, before), missing_in(before, after));
-        if removed.is_empty() && added.is_empty() {
-            return;
-        }
-        let list = |isr: &Isr| {
-            let ids: Vec<String> = isr.members.iter().map(i32::to_string).collect();
-            ids.join(",")
-        };
-        let (partition, from, to) = (self.log.id(), list(before), list(after));
-        if removed.is_empty() {
-            tracing::info!(%partition, %from, %to, "ISR expanded");
-        } else {
-            let lag = followers.longest_lag(&removed, clock::monotonic());
-            let lag_ms = lag.and_then(|lag| u64::try_from(lag.as_millis()).ok());
-            tracing::info!(%partition, %from, %to, lag_ms, "ISR shrank");
-        }
     }
 
     fn begin_leader_epoch(&self, leader_epoch: i32, is_leader: bool) {

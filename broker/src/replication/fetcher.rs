@@ -14,6 +14,7 @@ use std::time::Duration;
 use client::{Connection, ConnectionError};
 use foldhash::HashMap;
 use futures_lite::future;
+use host::logging::names::error_name;
 use protocol::error_code::ErrorCode;
 use protocol::messages::fetch_request::ReplicaState;
 use protocol::messages::fetch_response::{FetchResponse, PartitionData};
@@ -29,7 +30,7 @@ use crate::replication::peers;
 use crate::replication::plan::Plan;
 use crate::replication::progress::Retry;
 use crate::replication::response::{
-    FetchAction, classify, error_name, has_unverified_end, keeps_only_deleted, truncation_offset,
+    FetchAction, classify, has_unverified_end, keeps_only_deleted, truncation_offset,
 };
 use crate::replication::throttle::{self, Reservation, Traffic};
 use crate::replication::update::{Change, Fetched, Update, is_settled, position};

@@ -7,8 +7,11 @@
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
+use host::logging::lists::PartitionSet;
+use host::logging::names::error_name;
 use protocol::codec::Message as _;
 use protocol::error_code::ErrorCode;
 use protocol::messages::alter_partition_request::{
@@ -19,7 +22,6 @@ use protocol::partition_id::PartitionId;
 
 use crate::partition::followers::Isr;
 use crate::replication::leader;
-use crate::replication::response::error_name;
 use crate::shard::Shard;
 use crate::shard::stalls::{Activity, StallDetail};
 
@@ -223,14 +225,37 @@ pub(crate) async fn run(shard: Rc<Shard>) {
     let interval = (shard.settings.replication.lag_max / 2).min(LAG_CHECK_INTERVAL_MAX);
     while !shard.stop.is_requested() {
         runtime::tasks::sleep(interval).await;
+        let mut lagging: BTreeMap<i32, PartitionSet> = BTreeMap::new();
         for (id, partition) in shard.partitions.all_open() {
-            let has_proposal =
-                partition.with_followers(|followers, at| followers.maybe_shrink_isr(at));
-            match has_proposal {
-                Some(true) => shard.replication.isr_changes.enqueue(&shard, id),
-                Some(false) => leader::commit(&shard, id, &partition),
+            let removals = partition.with_followers(|followers, at| {
+                let has_proposal = followers.maybe_shrink_isr(at);
+                has_proposal.then(|| followers.proposed_removals())
+            });
+            match removals {
+                Some(Some(removals)) => {
+                    for follower in removals {
+                        let topic = Arc::clone(&partition.log().id().topic);
+                        lagging.entry(follower).or_default().insert(topic, id.index);
+                    }
+                    shard.replication.isr_changes.enqueue(&shard, id);
+                }
+                Some(None) => leader::commit(&shard, id, &partition),
                 None => {}
             }
+        }
+        log_lagging(&lagging, shard.settings.replication.lag_max);
+    }
+}
+
+/// Logs the reason for an ISR change. The change itself is logged from the metadata.
+fn log_lagging(partitions_by_follower: &BTreeMap<i32, PartitionSet>, lag_max: Duration) {
+    let lag_max_ms = u64::try_from(lag_max.as_millis()).ok();
+    for (follower, partitions) in partitions_by_follower {
+        for list in partitions.lists() {
+            tracing::info!(
+                follower, lag_max_ms, count = list.count, partitions = %list.text,
+                "follower has not caught up within replica.lag.time.max.ms; removing it from the ISR"
+            );
         }
     }
 }

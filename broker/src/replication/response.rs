@@ -89,12 +89,6 @@ pub(super) fn deleted_before(
     (leader_start <= leader_high_watermark).then_some(leader_start.min(own_high_watermark))
 }
 
-/// The name of an error code from another node, for the log.
-pub(super) fn error_name(code: i16) -> String {
-    ErrorCode::from_code(code)
-        .map_or_else(|| format!("error code {code}"), |known| known.to_string())
-}
-
 #[cfg(test)]
 mod tests {
     use protocol::messages::fetch_response::EpochEndOffset;

@@ -32,7 +32,7 @@ fn unknown_api_keys_and_versions_close_the_connection() {
         client.send_frame(frame.as_slice());
         client.assert_closed();
     }
-    broker.wait_for_log("connection closed: api key 3 version 14 is not served here");
+    broker.wait_for_log("connection closed: Metadata v14 is not served here");
     broker.assert_healthy();
 }
 

@@ -111,6 +111,7 @@ pub(crate) fn joining() -> JoinRequest {
         protocols: vec![protocol("range", "m")],
         needs_known_id: false,
         can_skip_assignment: true,
+        reason: None,
     }
 }
 

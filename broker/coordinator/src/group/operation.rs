@@ -4,7 +4,7 @@
 //! An operation changes its group in place, so it must reject a request before it writes the first
 //! record.
 //!
-//! Pure but for the log line of each member that is fenced after a timeout.
+//! Pure but for the log line of each rebalance.
 
 use std::collections::BTreeSet;
 
@@ -15,6 +15,7 @@ use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 
 use crate::group::common::member_timers::{MemberTimers, Timer};
+use crate::group::common::rebalance_log::Reason;
 use crate::group::common::validation::require;
 use crate::group::record::GroupRecord;
 use crate::group::timer_queue::TimerKind;
@@ -48,7 +49,12 @@ pub trait ShareOrStreamsGroup: Default {
     fn into_kind(self) -> Kind;
     fn membership(settings: &GroupSettings, group_id: &str, image: &ClusterImage) -> Membership;
     fn timers(&mut self) -> &mut MemberTimers;
-    fn remove_member(&mut self, context: &mut OperationContext<'_>, member_id: &str);
+    fn remove_member(
+        &mut self,
+        context: &mut OperationContext<'_>,
+        member_id: &str,
+        reason: Reason,
+    );
     /// Starts the members' timers after a load.
     fn loaded(&mut self, context: &OperationContext<'_>);
 }
@@ -216,12 +222,7 @@ impl Groups {
             |group: &mut G, context| {
                 let expired: BTreeSet<String> = group.timers().take_expired(context.now.monotonic);
                 for member in expired {
-                    tracing::info!(
-                        group = group_id,
-                        member,
-                        "fenced group member after a session or rebalance timeout"
-                    );
-                    group.remove_member(context, &member);
+                    group.remove_member(context, &member, Reason::MemberTimedOut);
                 }
                 Ok(())
             },

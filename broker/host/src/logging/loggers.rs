@@ -13,12 +13,15 @@ use protocol::error_code::ErrorCode;
 pub(crate) const ROOT: &str = "root";
 /// The logger for authorization decisions, under its name in Kafka.
 pub const AUDIT: &str = "kafka.authorizer.logger";
+/// The logger for the events of brokers, topics, partitions and the quorum.
+pub const CLUSTER: &str = "millrace::cluster";
 
 /// The loggers that can be configured.
-const NAMES: [&str; 17] = [
+const NAMES: [&str; 18] = [
     AUDIT,
     "millrace",
     "millrace::api",
+    CLUSTER,
     "millrace::config",
     "millrace::control",
     "millrace::controller",

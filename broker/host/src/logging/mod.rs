@@ -1,21 +1,19 @@
-//! Log lines: tracing events as text or JSON, handed to a writer thread through a bounded queue.
-//! Shell.
+//! Log lines: tracing events as text or JSON, which `writer` takes off the calling thread. Shell.
 //!
-//! A slow terminal or a full pipe must never block a shard. When the queue is full the line is dropped and counted,
-//! and the count is logged when there is room again. Lines go to standard output, where container tools and test
-//! harnesses expect Kafka's log.
+//! Lines go to standard output, where container tools and test harnesses expect Kafka's log.
 
 mod filter;
 pub mod line_limit;
+pub mod lists;
 pub mod loggers;
+pub mod names;
+mod repeats;
+mod writer;
 
 use std::fmt::{self, Write as _};
-use std::io::{self, Write};
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
-use std::sync::{Arc, OnceLock};
+use std::io;
+use std::sync::OnceLock;
 use std::thread;
-use std::time::Duration;
 
 use thiserror::Error;
 use tracing::field::{Field, Visit};
@@ -23,21 +21,18 @@ use tracing::{Event, Subscriber};
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
-use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields, MakeWriter};
+use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
 use tracing_subscriber::registry::LookupSpan;
 use tracing_subscriber::reload;
 
-use crate::escape::{escaped, needs_escape};
+pub use self::writer::LogGuard;
+use self::writer::writer;
+use crate::escape::needs_escape;
 
 /// Testcontainers waits for a line with this text, which is Kafka's.
 const RUNNING: &str = "The broker has been unfenced. Transitioning from RECOVERY to RUNNING.";
 /// As above, for other Testcontainers modules.
 const STARTED: &str = "Kafka Server started";
-
-/// The capacity of the writer's queue, in lines.
-const QUEUED_LINES_MAX: usize = 4096;
-/// How long the process waits at exit for queued lines to be written.
-const FLUSH_WAIT: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Error)]
 pub enum LoggingError {
@@ -110,129 +105,6 @@ pub fn set_filter(filter: &str) {
 pub fn ready(node_id: i32) {
     tracing::info!(target: "millrace", "[BrokerLifecycleManager id={node_id}] {RUNNING}");
     tracing::info!(target: "millrace", "[KafkaRaftServer nodeId={node_id}] {STARTED}");
-}
-
-enum Message {
-    Line(Vec<u8>),
-    End(SyncSender<()>),
-}
-
-/// Creates writers that put whole lines into the queue.
-#[derive(Clone, Debug)]
-pub(crate) struct LogQueue {
-    sender: SyncSender<Message>,
-    dropped: Arc<AtomicU64>,
-}
-
-/// Flushes the queue when it is dropped, so drop it last.
-#[derive(Debug)]
-pub struct LogGuard {
-    sender: SyncSender<Message>,
-}
-
-impl fmt::Debug for Message {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Line(line) => write!(f, "Line({} bytes)", line.len()),
-            Self::End(_) => f.write_str("End"),
-        }
-    }
-}
-
-/// Creates the queue and spawns the writer thread.
-fn writer(output: impl Write + Send + 'static) -> io::Result<(LogQueue, LogGuard)> {
-    let (sender, receiver) = sync_channel(QUEUED_LINES_MAX);
-    let dropped = Arc::new(AtomicU64::new(0));
-    let queue = LogQueue {
-        sender: sender.clone(),
-        dropped: Arc::clone(&dropped),
-    };
-    thread::Builder::new()
-        .name("log-writer".to_owned())
-        .spawn(move || write_lines(&receiver, &dropped, output))?;
-    Ok((queue, LogGuard { sender }))
-}
-
-/// Runs until every sender is dropped. A failed write cannot be reported anywhere, so the line is lost.
-fn write_lines(receiver: &Receiver<Message>, dropped: &AtomicU64, mut output: impl Write) {
-    while let Ok(message) = receiver.recv() {
-        match message {
-            Message::Line(line) => drop(output.write_all(escaped_line(&line).as_bytes())),
-            Message::End(done) => {
-                drop(output.flush());
-                let _ = done.try_send(());
-                continue;
-            }
-        }
-        let lost = dropped.swap(0, Ordering::Relaxed);
-        if lost > 0 {
-            drop(writeln!(
-                output,
-                "{lost} log lines were dropped: they came faster than they could be written"
-            ));
-        }
-        drop(output.flush());
-    }
-}
-
-/// Escapes an event so that it stays one line, whatever client-supplied text it contains. A JSON line is already
-/// escaped.
-fn escaped_line(event: &[u8]) -> String {
-    escaped(String::from_utf8_lossy(event).trim_end_matches('\n')) + "\n"
-}
-
-impl Drop for LogGuard {
-    fn drop(&mut self) {
-        let (done, wait) = sync_channel(1);
-        // A full queue means that the output is stuck, so the queued lines are abandoned.
-        if self.sender.try_send(Message::End(done)).is_ok() {
-            let _ = wait.recv_timeout(FLUSH_WAIT);
-        }
-    }
-}
-
-impl<'a> MakeWriter<'a> for LogQueue {
-    type Writer = LineWriter<'a>;
-
-    fn make_writer(&'a self) -> Self::Writer {
-        LineWriter {
-            queue: self,
-            line: Vec::new(),
-        }
-    }
-}
-
-/// Gathers one event's line and queues it when dropped.
-#[derive(Debug)]
-pub(crate) struct LineWriter<'a> {
-    queue: &'a LogQueue,
-    line: Vec<u8>,
-}
-
-impl Write for LineWriter<'_> {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.line.extend_from_slice(bytes);
-        Ok(bytes.len())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
-}
-
-impl Drop for LineWriter<'_> {
-    fn drop(&mut self) {
-        let line = std::mem::take(&mut self.line);
-        if line.is_empty() {
-            return;
-        }
-        match self.queue.sender.try_send(Message::Line(line)) {
-            Ok(()) => {}
-            Err(TrySendError::Full(_) | TrySendError::Disconnected(_)) => {
-                self.queue.dropped.fetch_add(1, Ordering::Relaxed);
-            }
-        }
-    }
 }
 
 /// One object a line: `ts`, `level`, `target`, `thread`, `msg`, then the event's fields.
@@ -329,8 +201,12 @@ fn write_json_text(writer: &mut dyn fmt::Write, text: &str) -> fmt::Result {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::mpsc;
+    use std::io::Write;
+    use std::sync::mpsc::{self, Receiver};
 
+    use tracing_subscriber::fmt::MakeWriter as _;
+
+    use super::writer::QUEUED_LINES_MAX;
     use super::*;
 
     /// Forwards every write to a channel. With a gate, each write first waits for a message.
@@ -414,6 +290,24 @@ mod tests {
             "{count}"
         );
         assert!(all.concat().contains("log lines were dropped"));
+    }
+
+    #[test]
+    fn every_statement_is_rate_limited_unless_it_has_its_own_limit() {
+        let (written, lines) = mpsc::channel();
+        let gate = None;
+        let (queue, guard) = writer(Tap { written, gate }).unwrap();
+        let text = tracing_subscriber::fmt().with_writer(queue).finish();
+        tracing::subscriber::with_default(text, || {
+            for _ in 0..100 {
+                tracing::warn!("repeated");
+                tracing::warn!(suppressed_lines = None::<u64>, "limited elsewhere");
+            }
+        });
+        drop(guard);
+        let all = lines.iter().collect::<String>();
+        assert_eq!(all.matches("repeated").count(), 5);
+        assert_eq!(all.matches("limited elsewhere").count(), 100);
     }
 
     #[test]

@@ -6,6 +6,7 @@
 
 pub(crate) mod call;
 mod client_requests;
+mod decision_log;
 pub(crate) mod request;
 
 use std::collections::VecDeque;
@@ -15,7 +16,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use config::access::AccessSettings;
 use controller::broker_changes::{fail_over, shut_down_local_broker};
-use controller::periodic_tasks::{PeriodicTask, PeriodicTasks};
+use controller::periodic_tasks::PeriodicTasks;
 use controller::sessions::Sessions;
 use controller::{ControllerContext, ControllerSettings, Random};
 use metadata::delta::{ApplyError, MetadataDelta};
@@ -131,6 +132,9 @@ impl ActiveController {
                 }
             }
         };
+        if let Some(requester) = &requester {
+            decision_log::log_request(request.key(), requester, records.len());
+        }
         let batches = self.propose(&records)?;
         let end = if records.is_empty() {
             0
@@ -173,6 +177,10 @@ impl ActiveController {
             return Ok(Vec::new());
         }
         let records = fail_over(&self.proposed, id, settings);
+        // A broker that has shut down cleanly refuses connections too.
+        if self.proposed.is_active(id) {
+            decision_log::log_dead_broker(id);
+        }
         let batches = self.propose(&records)?;
         if self
             .proposed
@@ -205,17 +213,7 @@ impl ActiveController {
         let Some((duty, records)) = next else {
             return Ok(None);
         };
-        let count = records.len();
-        match duty {
-            PeriodicTask::FenceBroker(id) => {
-                tracing::warn!(
-                    "fenced broker {id} after heartbeat timeout, {count} metadata records"
-                );
-            }
-            PeriodicTask::BalanceLeaders | PeriodicTask::ElectUncleanLeaders => {
-                tracing::info!(?duty, "elected new leaders for {count} partitions");
-            }
-        }
+        decision_log::log_task(duty, records.len());
         self.propose(&records).map(Some)
     }
 

@@ -15,6 +15,7 @@ use raft::{Input, Outcome, Snapshot};
 
 use crate::active::call::{ControllerCall, Reply};
 use crate::active::request::{ControlRequest, ControlResponse};
+use crate::driver::quorum_log::log_rejected_request;
 use crate::driver::rpc::incoming::{self, Leader};
 use crate::log::metadata_log::MetadataLog;
 
@@ -97,8 +98,7 @@ impl InboundRequests {
                 Routed::ForNode(Input::Request { context, request })
             }
             Err(code) => {
-                let (api, name) = (call.request.key(), code.name());
-                tracing::warn!("rejected {api} request for the metadata log: {name}");
+                log_rejected_request(&call, code, cluster_id);
                 (call.reply)(error_response(&kind, code));
                 Routed::Rejected
             }

@@ -10,6 +10,7 @@ pub mod membarrier;
 mod metrics;
 pub(crate) mod peers;
 pub(crate) mod queue;
+mod quorum_log;
 pub mod quorum_recovery;
 pub(crate) mod rpc;
 pub mod startup;
@@ -33,10 +34,11 @@ use protocol::messages::metadata::abort_transaction_record::AbortTransactionReco
 use protocol::types::Uuid;
 use raft::{
     Batch, EpochState, Input, Node, Output, Position, Quorum, RecoveryError, RoleKind, Snapshot,
-    Voter,
+    Voter, VoterSet,
 };
 use runtime::clock;
 
+use self::quorum_log::{RoleLog, log_voter_changes};
 use self::voter_handlers::{PendingChange, is_voter_change};
 use crate::active::call::ControllerCall;
 use crate::active::request::{ControlRequest, ControlResponse};
@@ -158,6 +160,7 @@ pub(crate) struct RaftDriver {
     leader_watermark: Option<i64>,
     is_caught_up: bool,
     notified_active: (Option<ActiveLocation>, i32),
+    role_log: RoleLog,
     events: Sender<QuorumEvent>,
 }
 
@@ -214,6 +217,7 @@ impl RaftDriver {
             leader_watermark: None,
             is_caught_up: false,
             notified_active: (None, 0),
+            role_log: RoleLog::default(),
             events,
         };
         if let Some(snapshot) = snapshot {
@@ -485,12 +489,16 @@ impl RaftDriver {
         if let Some(fault) = output.protocol_error {
             tracing::error!("rejected invalid Raft message from another controller: {fault}");
         }
-        if let Some(epoch_state) = output.epoch_state {
-            tracing::debug!(standing = ?epoch_state, "metadata quorum");
+        if let Some(epoch_state) = output.epoch_state
+            && !self.quorum.voters.is_only(self.local.key)
+        {
+            self.role_log.log(epoch_state);
         }
         if let Some(snapshot) = output.install {
             self.load(&snapshot)?;
-            self.quorum = self.node.status().quorum;
+            let quorum = self.node.status().quorum;
+            self.set_voters(&quorum.voters);
+            self.quorum.kraft_version = quorum.kraft_version;
             self.notify(QuorumEvent::Quorum(self.quorum.clone()));
             self.inbound.set_snapshot(snapshot);
         }
@@ -540,7 +548,7 @@ impl RaftDriver {
             }
             let epoch = status.epoch_state.epoch;
             if !self.quorum.voters.is_only(self.local.key) {
-                tracing::info!("this node is the active controller, epoch {epoch}");
+                tracing::info!(epoch, "this node is the active controller");
             }
             let image = self.loader.image();
             let mut active = ActiveController::new(&self.settings, image, status.log_end);
@@ -615,7 +623,7 @@ impl RaftDriver {
                 self.quorum.kraft_version = version;
             }
             if let Some(voters) = &batch.voters {
-                self.quorum.voters = Arc::clone(voters);
+                self.set_voters(voters);
             }
             if batch.kraft_version.is_some() || batch.voters.is_some() {
                 self.notify(QuorumEvent::Quorum(self.quorum.clone()));
@@ -623,6 +631,14 @@ impl RaftDriver {
             self.notify_applied(update);
         }
         Ok(())
+    }
+
+    fn set_voters(&mut self, voters: &Arc<VoterSet>) {
+        // Earlier changes are replayed from the log.
+        if self.is_caught_up {
+            log_voter_changes(&self.quorum.voters, voters);
+        }
+        self.quorum.voters = Arc::clone(voters);
     }
 
     fn notify_applied(&mut self, update: Option<ImageUpdate>) {

@@ -8,6 +8,7 @@ use std::rc::Rc;
 use client::ConnectionError;
 use futures_lite::future;
 use host::fatal::Fatal;
+use host::logging::names::error_name;
 use metadata::image::BrokerEndpoint;
 use protocol::error_code::ErrorCode;
 use protocol::messages::broker_registration_request::BrokerRegistrationRequest;
@@ -35,6 +36,8 @@ enum DescribeError {
     Call(#[from] CallError),
     #[error("failed to get the cluster id from a controller: {0}")]
     Rejected(&'static str),
+    #[error("failed to get the cluster id from a controller: {}", error_name(*.0))]
+    Failed(i16),
 }
 
 pub(super) struct ClusterIdSearch {
@@ -54,7 +57,7 @@ impl ClusterIdSearch {
             directory_id: Uuid::ZERO,
         };
         let controllers = Controllers::new(ring, options, None);
-        let publisher = Publisher::new(Box::new(|_, _| {}), Fatal::default(), true);
+        let publisher = Publisher::new(NO_REPLICA_ID, Box::new(|_, _| {}), Fatal::default(), true);
         Ok(Self {
             state: Rc::new(LinkState::new(controllers, anonymous, publisher)),
             stored: stored.map(|identity| identity.cluster_id),
@@ -112,9 +115,7 @@ impl ClusterIdSearch {
             Some(ErrorCode::ClusterAuthorizationFailed) => {
                 Err(DescribeError::Rejected(NOT_AUTHORIZED))
             }
-            code => Err(DescribeError::Rejected(
-                code.map_or("an unknown error", ErrorCode::name),
-            )),
+            _ => Err(DescribeError::Failed(response.error_code)),
         }
     }
 

@@ -119,7 +119,7 @@ impl ControllerChannel {
     }
 }
 
-/// Sends a request from this node to the controller in this process.
+/// Sends a request to the controller in this process.
 pub(super) async fn submit(
     controller: &ControlHandle,
     request: ControlRequest,
@@ -131,15 +131,6 @@ pub(super) async fn submit(
         .recv()
         .await
         .unwrap_or(ControlResponse::Unavailable)
-}
-
-/// Like [`submit`], for a request from another node. `controller` is the handle of the listener on which it
-/// arrived.
-pub(super) async fn submit_for_node(
-    controller: &ControlHandle,
-    request: ControlRequest,
-) -> ControlResponse {
-    submit(controller, request, None).await
 }
 
 fn response_channel() -> (Reply, Receiver<ControlResponse>) {

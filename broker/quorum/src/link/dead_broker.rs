@@ -167,10 +167,6 @@ fn start_probe(
     };
     let probe = move || {
         if is_dead(&addresses, &local_addresses) {
-            tracing::warn!(
-                "broker {} is dead: its listeners refuse connections",
-                registration.id
-            );
             control.enqueue(Event::BrokerDead(registration)); // If the queue is full, the session timeout applies.
         }
         PROBES_IN_FLIGHT.fetch_sub(1, Ordering::Relaxed);

@@ -32,11 +32,11 @@ use runtime::ring::{Listener, Ring, Socket};
 use runtime::tasks::{self, Task};
 use security::authentication::{AuthenticationContext, Session, Step, encode_response};
 use security::authorizer::{self, Action, Rule};
-use security::principal::{Caller, Principal};
+use security::principal::{Caller, Principal, Requester};
 use security::{ListenerSecurity, audit};
 use tls::Handshake;
 
-use super::controllers::submit_for_node;
+use super::controllers;
 use super::registration::supported_features;
 use super::state::LinkState;
 use crate::active::request::ControllerApi;
@@ -123,6 +123,7 @@ impl EarlyListener {
             if connections.len() == CONNECTIONS_MAX {
                 if FAILURE_LINES.try_acquire_line(clock::monotonic().as_secs()) {
                     tracing::warn!(
+                        suppressed_lines = FAILURE_LINES.take_suppressed(),
                         "connection closed: a starting controller keeps at most {CONNECTIONS_MAX} open"
                     );
                 }
@@ -218,7 +219,8 @@ impl EarlyListener {
             Err(failure) => {
                 if FAILURE_LINES.try_acquire_line(clock::monotonic().as_secs()) {
                     let cause = audit::one_line(&failure);
-                    tracing::warn!(peer = %peer.caller.address, "connection closed: {cause}");
+                    let suppressed_lines = FAILURE_LINES.take_suppressed();
+                    tracing::warn!(suppressed_lines, peer = %peer.caller.address, "connection closed: {cause}");
                 }
                 tasks::sleep(sasl_config.failure_delay).await;
                 drop(peer.wire.outgoing.send(vec![failure.reply?.into()]).await);
@@ -283,7 +285,7 @@ impl EarlyListener {
         macro_rules! submit_if_served {
             ($($request:ty),*) => {
                 $(if key == <$request>::KEY {
-                    return self.submit::<$request>(&header, reader).await;
+                    return self.submit::<$request>(&header, reader, peer).await;
                 })*
             };
         }
@@ -301,10 +303,17 @@ impl EarlyListener {
         &self,
         header: &RequestHeader,
         mut reader: Reader,
+        peer: &Peer,
     ) -> Option<Bytes> {
         let request = R::decode(&mut reader, header.api_version).ok()?;
         let request = request.into_control(header.api_version);
-        let response = R::unwrap_response(submit_for_node(&self.controller, request).await)?;
+        let requester = Requester {
+            caller: peer.caller.clone(),
+            client_id: header.client_id.clone(),
+        };
+        let response =
+            controllers::submit(&self.controller, request, Some(Box::new(requester))).await;
+        let response = R::unwrap_response(response)?;
         Some(encode_response::<R>(header, &response))
     }
 }

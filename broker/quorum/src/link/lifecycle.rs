@@ -8,6 +8,7 @@ use async_channel::Receiver;
 use client::ConnectionError;
 use futures_lite::future;
 use host::log_dir::{LogDir, LogDirs, ids};
+use host::logging::names::error_name;
 use protocol::error_code::ErrorCode;
 use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
 use protocol::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
@@ -75,8 +76,7 @@ pub(super) async fn register(
                     | ErrorCode::UnsupportedVersion),
                 ) => return Err(JoinError::Rejected { code }),
                 Some(ErrorCode::ClusterAuthorizationFailed) => NOT_AUTHORIZED.to_owned(),
-                Some(code) => code.name().to_owned(),
-                None => format!("error code {}", response.error_code),
+                _ => error_name(response.error_code),
             },
             Err(error) => {
                 channel = None;
@@ -237,8 +237,7 @@ async fn send(
                  registers it again"
             ))
         }
-        Some(code) => Err(code.name().to_owned()),
-        None => Err(format!("error code {}", response.error_code)),
+        _ => Err(error_name(response.error_code)),
     }
 }
 

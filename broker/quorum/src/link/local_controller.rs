@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use async_channel::Receiver;
 use client::{Connection, ConnectionError};
+use host::logging::names::error_name;
 use metadata::image::{ClusterImage, KRAFT_VERSION};
 use metadata::records::CONTROLLER_REGISTRATION;
 use protocol::error_code::ErrorCode;
@@ -312,7 +313,10 @@ async fn register(
     let code = response.error_code;
     if code != 0 {
         let text = response.error_message.unwrap_or_default();
-        tracing::debug!("this controller is not registered: error {code} {text}");
+        tracing::debug!(
+            "this controller is not registered: {} {text}",
+            error_name(code)
+        );
     }
     Ok(code == 0)
 }

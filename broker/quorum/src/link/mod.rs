@@ -9,6 +9,7 @@
 mod clean_shutdown;
 mod cluster_id;
 pub mod cluster_link;
+mod cluster_log;
 mod controllers;
 pub mod dead_broker;
 mod early_listener;
@@ -306,7 +307,8 @@ async fn run(
         }
         Err(error) => return drop(started.send(Err(error))),
     };
-    forward::run(state, queue).await;
+    forward::run(Rc::clone(&state), queue).await;
+    state.publisher.cluster_log.flush();
     for task in running {
         task.cancel().await;
     }
@@ -328,6 +330,7 @@ async fn join(
         JoinError::Timeout { seconds, reason }
     };
     let publisher = Publisher::new(
+        options.node_id,
         publish,
         options.fatal.clone(),
         options.access.authorizer.is_some(),

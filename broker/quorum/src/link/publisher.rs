@@ -11,6 +11,7 @@ use metadata::delta::ImageChange;
 use metadata::difference::change_between;
 use metadata::image::ClusterImage;
 
+use super::cluster_log::ClusterLog;
 use super::incarnation::successor_epoch;
 use super::requirements::check_acls;
 use crate::log::loader::ImageUpdate;
@@ -28,6 +29,7 @@ pub(super) struct Publisher {
     registration: Cell<Option<(i32, i64)>>,
     has_authorizer: bool,
     pub(super) fatal: Fatal,
+    pub(super) cluster_log: ClusterLog,
 }
 
 impl std::fmt::Debug for Publisher {
@@ -39,7 +41,7 @@ impl std::fmt::Debug for Publisher {
 }
 
 impl Publisher {
-    pub(super) fn new(publish: Publish, fatal: Fatal, has_authorizer: bool) -> Self {
+    pub(super) fn new(node_id: i32, publish: Publish, fatal: Fatal, has_authorizer: bool) -> Self {
         Self {
             publish,
             published: RefCell::default(),
@@ -47,6 +49,7 @@ impl Publisher {
             registration: Cell::new(None),
             has_authorizer,
             fatal,
+            cluster_log: ClusterLog::new(node_id),
         }
     }
 
@@ -86,8 +89,13 @@ impl Publisher {
         if self.fatal.is_raised() {
             return;
         }
-        (self.publish)(Arc::clone(image), Arc::new(change));
+        let change = Arc::new(change);
+        (self.publish)(Arc::clone(image), Arc::clone(&change));
         let before = self.published.replace(Some(Arc::clone(image)));
+        match &before {
+            Some(before) => self.cluster_log.log_change(before, image, &change),
+            None => self.cluster_log.log_initial(image),
+        }
         let is_kafka_3 = |image: &ClusterImage| image.metadata_version() < KAFKA_4_METADATA_VERSION;
         if before.as_deref().is_some_and(is_kafka_3) && !is_kafka_3(image) {
             tracing::warn!(

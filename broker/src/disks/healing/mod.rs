@@ -16,13 +16,12 @@ use std::io;
 use std::rc::Rc;
 use std::time::Duration;
 
-use host::logging::line_limit::LineLimit;
 use metadata::image::directories::{LOST, MIGRATING, UNASSIGNED};
 use metadata::image::{ClusterImage, PartitionImage, TopicImage};
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use runtime::event::Event;
-use runtime::{clock, tasks};
+use runtime::tasks;
 use storage::log::LogId;
 use storage::store::Store;
 
@@ -39,9 +38,6 @@ use crate::shard::stalls::Activity;
 const INTERVAL: Duration = Duration::from_secs(1);
 /// The minimum interval between two requests to the controller.
 const REQUEST_PAUSE: Duration = Duration::from_millis(20);
-
-/// Limits log lines, because one failed disk affects thousands of replicas.
-static LINES: LineLimit = LineLimit::new(50);
 
 /// The replicas of one shard that need attention.
 #[derive(Debug)]
@@ -88,10 +84,6 @@ impl Healing {
     }
 }
 
-fn try_acquire_line() -> bool {
-    LINES.try_acquire_line(clock::monotonic().as_secs())
-}
-
 fn partition_in(
     image: &ClusterImage,
     PartitionId {
@@ -134,10 +126,8 @@ pub(crate) fn report(shard: &Shard, id: &LogId, fault: Fault) {
     {
         return;
     }
-    if try_acquire_line() {
-        let cause = fault.description();
-        tracing::warn!(partition = %id, cause, "replica cannot serve; another one leads if it can");
-    }
+    let cause = fault.description();
+    tracing::warn!(partition = %id, cause, "replica cannot serve; another one leads if it can");
     shard
         .healing
         .update(id, |replica| replica.fault = Some(fault));

@@ -8,7 +8,7 @@ use protocol::partition_id::PartitionId;
 use runtime::tasks;
 use storage::log::{Log, LogId};
 
-use super::{Fault, INTERVAL, is_replicated, try_acquire_line};
+use super::{Fault, INTERVAL, is_replicated};
 use crate::replication;
 use crate::shard::Shard;
 use crate::shard::stalls::{Activity, StallDetail};
@@ -111,7 +111,7 @@ fn reopen(shard: &Rc<Shard>, id: &LogId) {
         replica.fault = None;
         replica.is_busy = false;
     });
-    if is_replicated(shard, id.partition_id()) && try_acquire_line() {
+    if is_replicated(shard, id.partition_id()) {
         tracing::info!(partition = %id, "replica is back in service");
     }
     tasks::spawn(replication::open(Rc::clone(shard), id.partition_id())).detach();

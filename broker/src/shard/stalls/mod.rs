@@ -14,8 +14,10 @@ use runtime::clock;
 
 use crate::shard::stalls::history::History;
 
-/// One unreachable broker stalls thousands of partitions at once.
-static STALL_LINES: LineLimit = LineLimit::new(10);
+/// One unreachable broker stalls thousands of partitions at once. Each activity has its own limit, so that it hides no
+/// other.
+static STALL_LINES: [LineLimit; Activity::ALL.len()] =
+    [const { LineLimit::per_period(5, 10) }; Activity::ALL.len()];
 
 /// A kind of background work on a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -98,13 +100,15 @@ impl Stalls {
             .entry((activity, id))
             .or_insert_with(|| History::new(now));
         let backoff = history.failed(now);
-        if history.is_warning_due() && STALL_LINES.try_acquire_line(now.as_secs()) {
+        let limit = &STALL_LINES[activity as usize];
+        if history.is_warning_due() && limit.try_acquire_line(now.as_secs()) {
             history.warned();
             tracing::warn!(
                 activity = %activity.name(),
                 partition = %detail.partition,
                 peer = detail.peer,
                 seconds = history.duration().as_secs(),
+                suppressed_lines = limit.take_suppressed(),
                 "stalled: {}",
                 detail.cause
             );

@@ -205,6 +205,7 @@ impl<'a> Writer<'a> {
                 group = ?self.key.group,
                 partition = %partition_name(&self.shard.image(), self.key.id),
                 records,
+                suppressed_lines = UNCOPIED_LINES.take_suppressed(),
                 "wrote dead letters without key and value, because the originals are deleted, corrupt or too large; \
                  check max.message.bytes of the dead-letter topic"
             );

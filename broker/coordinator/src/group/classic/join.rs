@@ -10,6 +10,7 @@ use protocol::messages::join_group_response::JoinGroupResponse;
 use super::member::{Member, MemberId, Protocol, Session, millis, protocol_bytes};
 use super::{ClassicGroup, Context, State};
 use crate::group::classic::delayed::Token;
+use crate::group::common::rebalance_log::{Cause, Reason};
 use crate::group::timer_queue::TimerKind;
 
 /// A new member cannot send heartbeats while its join waits, so a client that has given up goes
@@ -37,6 +38,8 @@ pub struct JoinRequest {
     pub needs_known_id: bool,
     /// The client supports `skip_assignment` (KIP-814).
     pub can_skip_assignment: bool,
+    /// Why the client joins, in its own words (KIP-800).
+    pub reason: Option<String>,
 }
 
 impl ClassicGroup {
@@ -159,7 +162,8 @@ impl ClassicGroup {
         }
         self.insert_member(member);
         self.extend_session(&id, NEW_MEMBER_JOIN_TIME, context);
-        self.rebalance_or_complete(context);
+        let cause = Cause::of_member(Reason::MemberJoined, &id);
+        self.rebalance_or_complete(cause.with_client_reason(request.reason.as_deref()), context);
     }
 
     /// Handles a join that carries the id of an existing member.
@@ -194,10 +198,12 @@ impl ClassicGroup {
         }
     }
 
-    fn update(&mut self, request: JoinRequest, context: &mut Context<'_>) {
-        let id = Rc::from(request.member_id.as_str());
+    fn update(&mut self, mut request: JoinRequest, context: &mut Context<'_>) {
+        let id: MemberId = Rc::from(request.member_id.as_str());
+        let client_reason = request.reason.take();
         self.update_member(&id, request, context);
-        self.rebalance_or_complete(context);
+        let cause = Cause::of_member(Reason::MemberRejoined, &id);
+        self.rebalance_or_complete(cause.with_client_reason(client_reason.as_deref()), context);
     }
 
     /// Updates a member from its join request, which then waits for the rebalance.

@@ -8,6 +8,7 @@ use protocol::error_code::ErrorCode;
 use super::member::{Member, Protocol, Session};
 use super::{CONSUMER_PROTOCOL, ClassicGroup, Context, State};
 use crate::group::classic::delayed::Reply;
+use crate::group::common::rebalance_log::{Cause, Reason};
 
 /// A member in a form that both group types understand.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -89,7 +90,7 @@ impl ClassicGroup {
         for id in self.ids_in_order() {
             self.renew_session(&Rc::clone(&id), context);
         }
-        self.prepare_rebalance(context);
+        self.prepare_rebalance(Cause::of_group(Reason::Downgraded), context);
     }
 
     /// Prepares an upgrade to the consumer protocol by telling all waiting members to rejoin.

@@ -38,6 +38,7 @@ pub use self::session::LeavingMember;
 pub use self::sync::SyncRequest;
 use crate::group::GroupId;
 use crate::group::classic::delayed::{DelayedResponse, Reply, Token};
+use crate::group::common::rebalance_log::{Cause, Reason};
 use crate::group::offset_commit::Committer;
 use crate::group::record::GroupRecord;
 use crate::group::timer_queue::{TimerKind, TimerQueue};
@@ -247,7 +248,7 @@ impl ClassicGroup {
             self.renew_session(&id, context);
         }
         if self.members.len() > context.settings.members_max {
-            self.prepare_rebalance(context);
+            self.prepare_rebalance(Cause::of_group(Reason::GroupTooLarge), context);
         }
     }
 

@@ -1,5 +1,5 @@
 //! The phases of a rebalance: prepare, wait for the joins, start a generation, wait for the syncs.
-//! Pure.
+//! Pure but for the log line of each rebalance.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -9,6 +9,7 @@ use protocol::error_code::ErrorCode;
 
 use super::member::millis;
 use super::{ClassicGroup, Context, State};
+use crate::group::common::rebalance_log::{Cause, Reason};
 use crate::group::timer_queue::TimerKind;
 
 /// The rebalance phase that a group waits in, with its deadline.
@@ -35,16 +36,21 @@ enum PhaseKind {
 impl ClassicGroup {
     /// Starts a rebalance after a member was added or changed, or tries to complete the current
     /// one.
-    pub(super) fn rebalance_or_complete(&mut self, context: &mut Context<'_>) {
+    pub(super) fn rebalance_or_complete(&mut self, cause: Cause<'_>, context: &mut Context<'_>) {
         match self.state {
             State::Empty | State::CompletingRebalance | State::Stable => {
-                self.prepare_rebalance(context);
+                self.prepare_rebalance(cause, context);
             }
             State::PreparingRebalance => self.complete_if_all_joined(context),
         }
     }
 
-    pub(super) fn prepare_rebalance(&mut self, context: &mut Context<'_>) {
+    pub(super) fn prepare_rebalance(&mut self, cause: Cause<'_>, context: &mut Context<'_>) {
+        cause.log(
+            context.group_id,
+            "classic",
+            self.generation.saturating_add(1),
+        );
         if self.state == State::CompletingRebalance {
             self.fail_syncs(ErrorCode::RebalanceInProgress, context);
         }
@@ -92,10 +98,14 @@ impl ClassicGroup {
             PhaseKind::Join => self.complete_join(context),
             PhaseKind::Sync => {
                 let unsynced: Vec<_> = self.unsynced.iter().map(Rc::clone).collect();
-                for member_id in unsynced {
-                    self.remove_member(&member_id, ErrorCode::UnknownMemberId, context);
+                for member_id in &unsynced {
+                    self.remove_member(member_id, ErrorCode::UnknownMemberId, context);
                 }
-                self.prepare_rebalance(context);
+                let cause = match unsynced.first() {
+                    Some(member_id) => Cause::of_member(Reason::SyncTimedOut, member_id),
+                    None => Cause::of_group(Reason::SyncTimedOut),
+                };
+                self.prepare_rebalance(cause, context);
             }
         }
     }

@@ -7,6 +7,7 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::leave_group_response::MemberResponse;
 
 use super::{ClassicGroup, Context, MemberId, State};
+use crate::group::common::rebalance_log::{Cause, Reason};
 use crate::group::timer_queue::TimerKind;
 
 /// A member to remove. An administrator may identify it by its instance id alone.
@@ -58,18 +59,21 @@ impl ClassicGroup {
         context: &mut Context<'_>,
     ) -> Vec<MemberResponse> {
         let mut responses = Vec::with_capacity(leaving.len());
-        let mut any = false;
+        let mut first_left = None;
         for leaving in leaving {
             let left = self.leave_one(leaving, context);
-            any |= left.is_ok();
+            if left.is_ok() {
+                first_left.get_or_insert(leaving);
+            }
             responses.push(MemberResponse {
                 member_id: leaving.member_id.clone(),
                 group_instance_id: leaving.instance_id.clone(),
                 error_code: left.err().unwrap_or(ErrorCode::None).into(),
             });
         }
-        if any {
-            self.rebalance_without(context);
+        if let Some(member) = first_left {
+            let name = member.instance_id.as_ref().unwrap_or(&member.member_id);
+            self.rebalance_without(Cause::of_member(Reason::MemberLeft, name), context);
         }
         responses
     }
@@ -130,15 +134,15 @@ impl ClassicGroup {
             return;
         }
         self.remove_member(member_id, ErrorCode::UnknownMemberId, context);
-        self.rebalance_without(context);
+        self.rebalance_without(Cause::of_member(Reason::MemberTimedOut, member_id), context);
     }
 
     /// Starts or continues a rebalance after members were removed.
-    fn rebalance_without(&mut self, context: &mut Context<'_>) {
+    fn rebalance_without(&mut self, cause: Cause<'_>, context: &mut Context<'_>) {
         match self.state {
             State::Empty => {}
             State::PreparingRebalance => self.complete_if_all_joined(context),
-            State::CompletingRebalance | State::Stable => self.prepare_rebalance(context),
+            State::CompletingRebalance | State::Stable => self.prepare_rebalance(cause, context),
         }
     }
 }

@@ -7,6 +7,7 @@ use protocol::error_code::ErrorCode;
 
 use super::member::{MemberId, Session};
 use super::{ClassicGroup, Context, JoinRequest, State};
+use crate::group::common::rebalance_log::{Cause, Reason};
 
 impl ClassicGroup {
     pub(super) fn replace_static(
@@ -42,7 +43,9 @@ impl ClassicGroup {
                 context.reply_join(token, response);
             }
             // The leader may currently be computing an assignment for the old member id.
-            State::Stable | State::CompletingRebalance => self.prepare_rebalance(context),
+            State::Stable | State::CompletingRebalance => {
+                self.prepare_rebalance(Cause::of_member(Reason::StaticMemberReplaced, &id), context)
+            }
             State::PreparingRebalance => self.complete_if_all_joined(context),
             State::Empty => {
                 self.remove_member(&id, ErrorCode::UnknownMemberId, context);

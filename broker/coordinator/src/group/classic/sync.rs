@@ -7,6 +7,7 @@ use protocol::messages::sync_group_response::SyncGroupResponse;
 
 use super::{ClassicGroup, Context, State};
 use crate::group::classic::delayed::Token;
+use crate::group::common::rebalance_log::{Cause, Reason, log_stable};
 
 /// A sync request.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -79,7 +80,7 @@ impl ClassicGroup {
             // The record can never be written. Rebalance, since members may rejoin with less
             // metadata.
             self.fail_syncs(ErrorCode::UnknownServerError, context);
-            return self.prepare_rebalance(context);
+            return self.prepare_rebalance(Cause::of_group(Reason::AssignmentTooLarge), context);
         }
         for member in self.members.values_mut() {
             let assignment = assignments.remove(member.id.as_ref());
@@ -87,6 +88,7 @@ impl ClassicGroup {
             member.assignment = assignment.map_or_else(Bytes::new, |a| Bytes::copy_from_slice(&a));
         }
         self.transition_to(State::Stable, context);
+        log_stable(context.group_id, self.generation, self.members.len());
         context.records.push(self.to_record(context.group_id));
         for member_id in self.ids_in_order() {
             let response = self.sync_response(&member_id);

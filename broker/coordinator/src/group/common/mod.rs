@@ -4,4 +4,5 @@ pub mod client;
 pub mod lists;
 pub(crate) mod member_timers;
 pub(crate) mod metadata_hash;
+pub mod rebalance_log;
 pub(crate) mod validation;

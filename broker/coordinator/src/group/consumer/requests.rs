@@ -1,7 +1,7 @@
 //! Routes requests of either protocol to consumer groups, checks the group type, and applies
 //! upgrades and downgrades.
 //!
-//! Pure but for the log line of each member that is fenced after a timeout.
+//! Pure but for the log line of each rebalance.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -189,6 +189,12 @@ impl Groups {
         step: Step<R>,
         context: Context<'_>,
     ) -> GroupDecision<(R, BTreeSet<String>)> {
+        if let Some((epoch, cause)) = self
+            .consumer(group_id)
+            .and_then(|group| step.rebalance(group))
+        {
+            cause.log(group_id, "consumer", epoch);
+        }
         let response = (step.response, step.resolve);
         let Some(group) = self.groups.get_mut(group_id) else {
             return GroupDecision::only(response);
@@ -332,19 +338,17 @@ impl Groups {
             return GroupDecision::only(());
         };
         let due = group.timers.take_expired(now.monotonic);
-        for member in &due {
-            tracing::info!(
-                group = &**group_id,
-                member,
-                "fenced group member after a session or rebalance timeout"
-            );
-        }
         let removed = due.iter().map(String::as_str).collect();
         let fenced = self.run_consumer_step(
             group_id,
             &ClientInfo::default(),
             (now, image),
-            |group, context| Ok(fence::fence(group, &removed, context, ())),
+            |group, context| {
+                Ok(Step {
+                    is_timeout: true,
+                    ..fence::fence(group, &removed, context, ())
+                })
+            },
         );
         with_response(fenced, |fenced| fenced.unwrap_or(()))
     }

@@ -11,6 +11,7 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::consumer_group_heartbeat_request::TopicPartitions as ReportedPartitions;
 
 use crate::group::common::member_timers::{Timer, TimerChange};
+use crate::group::common::rebalance_log::{Cause, Reason};
 use crate::group::consumer::assignor::Assignment;
 use crate::group::consumer::group::ConsumerGroup;
 use crate::group::consumer::member::{Member, MemberState};
@@ -49,7 +50,37 @@ pub(crate) struct Step<R> {
     pub(crate) resolve: BTreeSet<String>,
     /// Members that are removed.
     pub(crate) removed: BTreeSet<String>,
+    /// They have timed out, instead of leaving.
+    pub(crate) is_timeout: bool,
     pub(crate) response: R,
+}
+
+impl<R> Step<R> {
+    /// The new group epoch and its cause, if this step bumps the epoch of `group`.
+    pub(super) fn rebalance(&self, group: &ConsumerGroup) -> Option<(i32, Cause<'_>)> {
+        let mut epoch = None;
+        let mut cause = Cause::of_group(Reason::TopicsChanged);
+        for record in &self.records {
+            if let ConsumerRecord::Group(Some(value)) = record {
+                epoch = Some(value.epoch);
+            } else if let ConsumerRecord::Member(id, Some(_)) = record {
+                let reason = match group.member(id) {
+                    Some(_) => Reason::SubscriptionChanged,
+                    None => Reason::MemberJoined,
+                };
+                cause = Cause::of_member(reason, id);
+            }
+        }
+        if let Some(id) = self.removed.first() {
+            let reason = if self.is_timeout {
+                Reason::MemberTimedOut
+            } else {
+                Reason::MemberLeft
+            };
+            cause = Cause::of_member(reason, id);
+        }
+        Some((epoch?, cause))
+    }
 }
 
 /// A step in progress, with its results so far.
@@ -78,6 +109,7 @@ impl<'a> StepBuilder<'a> {
             timers: self.timers,
             resolve: self.resolve,
             removed: BTreeSet::new(),
+            is_timeout: false,
             response,
         }
     }

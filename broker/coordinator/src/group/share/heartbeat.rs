@@ -19,6 +19,7 @@ use super::states::StateOperations;
 use super::{Assigned, Current, ShareGroup, ShareRecord, Target, partition_ids};
 use crate::group::common::client::ClientInfo;
 use crate::group::common::lists::by_key;
+use crate::group::common::rebalance_log::{Cause, Reason};
 use crate::group::common::validation::{check_epoch, check_ids, require};
 use crate::group::operation::{OperationContext, ShareOrStreamsGroup as _};
 
@@ -65,7 +66,7 @@ impl ShareGroup {
             (None, _) => return Err(context.unknown_member(id)),
             (Some(_), 0) => {}
             (Some(_), LEAVE_EPOCH) => {
-                self.remove_member(context, id);
+                self.remove_member(context, id, Reason::MemberLeft);
                 return Ok(StateOperations::new());
             }
             (Some(_), epoch) => check_epoch(self.stored.current.get(id).is_some_and(|current| {
@@ -85,11 +86,12 @@ impl ShareGroup {
             let has_other_topics = before.is_none_or(|previous| {
                 previous.subscribed_topic_names != member.subscribed_topic_names
             });
+            let reason = before.map_or(Reason::MemberJoined, |_| Reason::SubscriptionChanged);
             let record = ShareRecord::Member(id.clone(), Some(member));
             context.check_fits(&record.encode(context.group_id))?;
             self.stored.write(context, record);
             if has_other_topics {
-                self.bump_epoch(context);
+                self.bump_epoch(context, Cause::of_member(reason, id));
             }
         }
         context.renew_session(&mut self.timers, id);

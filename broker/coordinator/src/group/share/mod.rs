@@ -28,6 +28,7 @@ use protocol::types::Uuid;
 use crate::group::Kind;
 use crate::group::common::member_timers::MemberTimers;
 use crate::group::common::metadata_hash::hash_topics;
+use crate::group::common::rebalance_log::{Cause, Reason};
 use crate::group::operation::{OperationContext, ShareOrStreamsGroup};
 use crate::group::stored::stored_records;
 
@@ -81,11 +82,12 @@ impl ShareGroup {
         hash_topics(self.topic_names().into_iter(), image)
     }
 
-    fn bump_epoch(&mut self, context: &mut OperationContext<'_>) {
+    fn bump_epoch(&mut self, context: &mut OperationContext<'_>, cause: Cause<'_>) {
         let epoch = Epoch {
             epoch: self.stored.group_epoch() + 1,
             metadata_hash: self.metadata_hash(context.image),
         };
+        cause.log(context.group_id, Self::NAME, epoch.epoch);
         self.stored.write(context, ShareRecord::Epoch(Some(epoch)));
     }
 }
@@ -122,12 +124,17 @@ impl ShareOrStreamsGroup for ShareGroup {
         &mut self.timers
     }
 
-    fn remove_member(&mut self, context: &mut OperationContext<'_>, member_id: &str) {
+    fn remove_member(
+        &mut self,
+        context: &mut OperationContext<'_>,
+        member_id: &str,
+        reason: Reason,
+    ) {
         for tombstone in ShareRecord::member_tombstones(member_id) {
             self.stored.write(context, tombstone);
         }
         self.timers.cancel_all(member_id);
-        self.bump_epoch(context);
+        self.bump_epoch(context, Cause::of_member(reason, member_id));
         if self.stored.members.is_empty() {
             // Without a timestamp, the assignment interval does not delay the next member.
             let assigned = Assigned {

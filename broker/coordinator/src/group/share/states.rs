@@ -25,6 +25,7 @@ use protocol::types::Uuid;
 
 use super::{Partitions, ShareGroup, ShareRecord, States, partition_ids};
 use crate::group::common::lists::by_key;
+use crate::group::common::rebalance_log::{Cause, Reason};
 use crate::group::common::validation::require;
 use crate::group::operation::OperationContext;
 use crate::share::state::{NO_OFFSET, Operation};
@@ -118,7 +119,7 @@ impl ShareGroup {
                 .collect(),
         }));
         context.check_fits(&record.encode(context.group_id))?;
-        self.bump_epoch(context);
+        self.bump_epoch(context, Cause::of_group(Reason::ShareStateChanged));
         self.stored.write(context, record);
         Ok(())
     }
@@ -191,7 +192,7 @@ impl ShareGroup {
         }
         let recorded_hash = self.stored.epoch.as_ref().map(|epoch| epoch.metadata_hash);
         if recorded_hash != Some(self.metadata_hash(context.image)) {
-            self.bump_epoch(context);
+            self.bump_epoch(context, Cause::of_group(Reason::TopicsChanged));
         }
         self.complete_at = Some((context.image.applied.offset, self.stored.group_epoch()));
         Ok(StateOperations::new())

@@ -18,14 +18,27 @@ use super::reconcile::UNRELEASED;
 use super::request::{self, LEAVE_EPOCH};
 use super::static_member::needs_rebalance;
 use super::tasks::{self, Tasks};
-use super::{Assigned, Epoch, MISSING_CLIENT_TAGS, StreamsGroup, StreamsRecord, Target, Topology};
+use super::{
+    Assigned, Epoch, MISSING_CLIENT_TAGS, Member, StreamsGroup, StreamsRecord, Target, Topology,
+};
 use crate::group::common::client::ClientInfo;
+use crate::group::common::rebalance_log::{Cause, Reason};
 use crate::group::common::validation::{check_epoch, require};
 use crate::group::operation::{OperationContext, ShareOrStreamsGroup as _};
 
 const STALE_TOPOLOGY: i8 = 0;
 const SHUTDOWN_APPLICATION: i8 = 4;
 const ASSIGNMENT_DELAYED: i8 = 5;
+
+/// Returns `None` if the change of this member does not affect the assignment.
+fn rebalance_cause<'a>(id: &'a str, before: Option<&Member>, after: &Member) -> Option<Cause<'a>> {
+    let reason = match before {
+        None => Reason::MemberJoined,
+        Some(before) if needs_rebalance(before, after) => Reason::SubscriptionChanged,
+        Some(_) => return None,
+    };
+    Some(Cause::of_member(reason, id))
+}
 
 impl StreamsGroup {
     /// Returns the response, and the internal topics to create on behalf of the member.
@@ -54,7 +67,7 @@ impl StreamsGroup {
         if request.member_epoch < 0 {
             self.record_shutdown_request(request);
             if request.member_epoch == LEAVE_EPOCH {
-                self.remove_member(context, id);
+                self.remove_member(context, id, Reason::MemberLeft);
             } else {
                 self.leave_temporarily(context, id);
             }
@@ -161,7 +174,7 @@ impl StreamsGroup {
         let before = self.stored.members.get(replaced.unwrap_or(id));
         let member = request::member(request, sender, before);
         let is_changed = replaced.is_some() || before != Some(&member);
-        let starts_rebalance = before.is_none_or(|before| needs_rebalance(before, &member));
+        let cause = rebalance_cause(id, before, &member);
         let first = sent_topology
             .clone()
             .filter(|_| self.stored.topology.is_none());
@@ -192,7 +205,7 @@ impl StreamsGroup {
         };
         owned.map_or(Ok(()), |owned| layout.check_tasks(owned))?;
         layout.check_tasks(&request::warmup_tasks(request))?;
-        let mut epoch = Epoch {
+        let epoch = Epoch {
             epoch: self.stored.group_epoch(),
             metadata_hash: layout.metadata_hash,
             validated_topology_epoch: if layout.not_ready.is_none() {
@@ -213,17 +226,30 @@ impl StreamsGroup {
         if let Some(replaced) = replaced {
             self.replace_member(context, replaced, id);
         }
-        if starts_rebalance || self.stored.epoch.as_ref() != Some(&epoch) {
-            epoch.epoch += 1;
-            self.stored
-                .write(context, StreamsRecord::Epoch(Some(epoch)));
-        }
+        self.bump_epoch_if_changed(context, epoch, cause);
         for record in records.into_iter().flatten() {
             self.stored.write(context, record);
         }
         context.renew_session(&mut self.timers, id);
         self.layout = Some((context.image.applied.offset, Rc::clone(&layout)));
         Ok(layout)
+    }
+
+    /// Starts a rebalance if a member has caused one, or if `epoch` has other inputs than the current one.
+    fn bump_epoch_if_changed(
+        &mut self,
+        context: &mut OperationContext<'_>,
+        mut epoch: Epoch,
+        cause: Option<Cause<'_>>,
+    ) {
+        if cause.is_none() && self.stored.epoch.as_ref() == Some(&epoch) {
+            return;
+        }
+        epoch.epoch += 1;
+        let cause = cause.unwrap_or_else(|| Cause::of_group(Reason::TopicsOrConfigsChanged));
+        cause.log(context.group_id, Self::NAME, epoch.epoch);
+        self.stored
+            .write(context, StreamsRecord::Epoch(Some(epoch)));
     }
 
     /// Computes a new target assignment if one is due. Returns the reason if it is delayed.

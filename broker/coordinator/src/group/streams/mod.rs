@@ -33,6 +33,7 @@ use self::layout::Layout;
 use self::task_offsets::TaskOffsets;
 use crate::group::Kind;
 use crate::group::common::member_timers::MemberTimers;
+use crate::group::common::rebalance_log::{Cause, Reason};
 use crate::group::operation::{OperationContext, ShareOrStreamsGroup};
 use crate::group::stored::stored_records;
 
@@ -145,7 +146,12 @@ impl ShareOrStreamsGroup for StreamsGroup {
         &mut self.timers
     }
 
-    fn remove_member(&mut self, context: &mut OperationContext<'_>, member_id: &str) {
+    fn remove_member(
+        &mut self,
+        context: &mut OperationContext<'_>,
+        member_id: &str,
+        reason: Reason,
+    ) {
         if self.endpoint_of(member_id).is_some() {
             self.bump_endpoint_epoch();
         }
@@ -153,6 +159,7 @@ impl ShareOrStreamsGroup for StreamsGroup {
             epoch: self.stored.group_epoch() + 1,
             ..self.stored.epoch.clone().unwrap_or_default()
         };
+        Cause::of_member(reason, member_id).log(context.group_id, Self::NAME, epoch.epoch);
         self.delete_member(context, member_id);
         self.stored
             .write(context, StreamsRecord::Epoch(Some(epoch)));

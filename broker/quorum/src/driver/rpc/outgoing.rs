@@ -1,6 +1,7 @@
 //! Builds this node's outbound Raft requests as Kafka messages, and parses their responses. Pure.
 
 use bytes::Bytes;
+use host::logging::names::error_name;
 use metadata::image::{METADATA_TOPIC, METADATA_TOPIC_ID};
 use protocol::messages::begin_quorum_epoch_request::{self, BeginQuorumEpochRequest};
 use protocol::messages::begin_quorum_epoch_response::BeginQuorumEpochResponse;
@@ -68,7 +69,7 @@ pub struct RaftResponse {
 pub(crate) enum ResponseError {
     #[error("the response has no metadata partition")]
     MissingPartition,
-    #[error("the request failed with error {0}")]
+    #[error("the request failed with {}", error_name(*.0))]
     TopLevel(i16),
     #[error(transparent)]
     Batch(#[from] MetadataBatchError),

@@ -32,6 +32,7 @@ fn join_request(member: &str, topics: &[&str], owned: &[(&str, &[i32])]) -> Join
     subscription.encode(&mut writer, 3);
     JoinRequest {
         token: TOKEN,
+        reason: None,
         member_id: member.to_owned(),
         fresh_id: "fresh".to_owned(),
         instance_id: None,

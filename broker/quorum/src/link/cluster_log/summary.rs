@@ -1,0 +1,242 @@
+//! Decides when events are logged, and which of them share a line. Pure.
+//!
+//! Events are logged at once until a period has had `LINES_MAX` lines. Further ones wait for its end, and the next
+//! period is twice as long. So a stream of small metadata changes costs as few lines as one large change.
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+use std::time::Duration;
+
+use host::logging::lists::{List, PartitionSet, name_lists};
+
+use super::event::{Common, Event, Kind, Subject};
+
+/// The lines of a period before events wait, and the events that are logged together without a summary.
+const LINES_MAX: usize = 20;
+/// Events of one kind with more different fields than this share one summary, without those fields.
+const SUMMARIES_OF_A_KIND_MAX: usize = 8;
+const PERIOD_MIN: Duration = Duration::from_secs(1);
+const PERIOD_MAX: Duration = Duration::from_secs(8);
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Subjects {
+    Partitions(List),
+    Topics(List),
+    ConfigResources(List),
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Content {
+    Event(Box<Event>),
+    Summary(Kind, Box<Common>, Subjects),
+}
+
+#[derive(Debug)]
+pub(super) struct Line {
+    pub(super) content: Content,
+    /// When its first event happened.
+    pub(super) since: Duration,
+}
+
+/// An event, and when it happened.
+type Timed = (Event, Duration);
+
+#[derive(Debug, Default)]
+pub(super) struct Summarizer {
+    waiting: Vec<Timed>,
+    period: Duration,
+    period_end: Duration,
+    lines_in_period: usize,
+}
+
+impl Summarizer {
+    /// Returns the lines to log now.
+    pub(super) fn add(&mut self, events: Vec<Event>, now: Duration) -> Vec<Line> {
+        let mut lines = self.take_due(now);
+        if now >= self.period_end {
+            self.begin_period(PERIOD_MIN, now);
+        }
+        // A broker's event does not wait, and stays in order with the events of partitions that it causes.
+        let is_urgent = events.iter().any(|event| !event.subject.is_numerous());
+        if is_urgent {
+            lines.extend(self.take_all());
+        }
+        self.waiting
+            .extend(events.into_iter().map(|event| (event, now)));
+        if is_urgent || self.lines_in_period < LINES_MAX {
+            lines.extend(self.take_all());
+        }
+        lines
+    }
+
+    /// When the waiting events are to be logged, if there are any.
+    pub(super) fn next_due(&self) -> Option<Duration> {
+        (!self.waiting.is_empty()).then_some(self.period_end)
+    }
+
+    pub(super) fn take_due(&mut self, now: Duration) -> Vec<Line> {
+        if self.next_due().is_none_or(|due| now < due) {
+            return Vec::new();
+        }
+        self.begin_period((self.period * 2).min(PERIOD_MAX), now);
+        self.lines_in_period = LINES_MAX;
+        self.take_all()
+    }
+
+    pub(super) fn take_all(&mut self) -> Vec<Line> {
+        let events = std::mem::take(&mut self.waiting);
+        // Many events are a sign of more to come, however few lines they need.
+        self.lines_in_period += events.len();
+        if events.len() <= LINES_MAX {
+            return events.into_iter().map(single_line).collect();
+        }
+        groups(events).into_iter().flat_map(group_lines).collect()
+    }
+
+    fn begin_period(&mut self, period: Duration, now: Duration) {
+        self.period = period;
+        self.period_end = now + period;
+        self.lines_in_period = 0;
+    }
+}
+
+fn single_line((event, since): Timed) -> Line {
+    let content = Content::Event(Box::new(event));
+    Line { content, since }
+}
+
+/// Events that share a summary, with the fields that they have in common.
+struct Group {
+    common: Common,
+    events: Vec<Timed>,
+}
+
+/// Groups events by kind and common fields, in the order of each group's first event.
+fn groups(events: Vec<Timed>) -> Vec<Group> {
+    let mut variants: HashMap<Kind, Vec<Common>> = HashMap::new();
+    for (event, _) in &events {
+        let of_kind = variants.entry(event.kind).or_default();
+        if of_kind.len() <= SUMMARIES_OF_A_KIND_MAX && !of_kind.contains(&event.common) {
+            of_kind.push(event.common.clone());
+        }
+    }
+    let mut groups: Vec<Group> = Vec::new();
+    let mut positions: HashMap<(Kind, Common), usize> = HashMap::new();
+    for (event, at) in events {
+        let common = if variants[&event.kind].len() <= SUMMARIES_OF_A_KIND_MAX {
+            event.common.clone()
+        } else {
+            Common::default()
+        };
+        let position = if event.subject.is_numerous() {
+            *positions
+                .entry((event.kind, common.clone()))
+                .or_insert(groups.len())
+        } else {
+            groups.len()
+        };
+        match groups.get_mut(position) {
+            Some(group) => group.events.push((event, at)),
+            None => groups.push(Group {
+                common,
+                events: vec![(event, at)],
+            }),
+        }
+    }
+    groups
+}
+
+fn group_lines(Group { common, events }: Group) -> Vec<Line> {
+    let [(first, since), _, ..] = &events[..] else {
+        return events.into_iter().map(single_line).collect();
+    };
+    let mut partitions = PartitionSet::default();
+    let mut topics: BTreeSet<&str> = BTreeSet::new();
+    let mut resources: BTreeSet<&str> = BTreeSet::new();
+    for (event, _) in &events {
+        match &event.subject {
+            Subject::Partition(topic, index) => partitions.insert(Arc::clone(topic), *index),
+            Subject::Topic(name) => topics.extend([&**name]),
+            Subject::ConfigResource(name) => resources.extend([name.as_str()]),
+            Subject::Broker(_) | Subject::Controller(_) | Subject::Feature(_) => {
+                unreachable!("only numerous subjects are grouped")
+            }
+        }
+    }
+    let partitions = partitions.lists().into_iter().map(Subjects::Partitions);
+    let topics = name_lists(topics).into_iter().map(Subjects::Topics);
+    let resources = name_lists(resources)
+        .into_iter()
+        .map(Subjects::ConfigResources);
+    let line = |subjects| Line {
+        content: Content::Summary(first.kind, Box::new(common.clone()), subjects),
+        since: *since,
+    };
+    partitions
+        .chain(topics)
+        .chain(resources)
+        .map(line)
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn elected(index: i32, leader: i32) -> Event {
+        let mut event = Event::new(Kind::LeaderElected, Subject::Partition("t".into(), index));
+        event.common.leader = Some(leader);
+        event
+    }
+
+    fn partition_count(line: &Line) -> usize {
+        match &line.content {
+            Content::Summary(_, _, Subjects::Partitions(list)) => list.count,
+            Content::Summary(..) => 0,
+            Content::Event(_) => 1,
+        }
+    }
+
+    #[test]
+    fn few_events_are_logged_singly_and_at_once() {
+        let mut summarizer = Summarizer::default();
+        let lines = summarizer.add(vec![elected(0, 1), elected(1, 1)], Duration::ZERO);
+        assert_eq!(lines[1].content, Content::Event(Box::new(elected(1, 1))));
+        assert_eq!(summarizer.next_due(), None);
+    }
+
+    #[test]
+    fn a_minute_of_small_changes_has_few_lines_that_omit_no_partition() {
+        let mut summarizer = Summarizer::default();
+        let mut lines = Vec::new();
+        for index in 0..10_000 {
+            let now = Duration::from_millis(6) * u32::try_from(index).unwrap();
+            lines.extend(summarizer.add(vec![elected(index, index % 2)], now));
+        }
+        lines.extend(summarizer.take_due(summarizer.next_due().unwrap()));
+        assert!(lines.len() < 50, "{}", lines.len());
+        assert_eq!(lines.iter().map(partition_count).sum::<usize>(), 10_000);
+    }
+
+    #[test]
+    fn a_broker_event_follows_the_waiting_events_at_once() {
+        let mut summarizer = Summarizer::default();
+        let many = || (0..100).map(|index| elected(index, 1)).collect();
+        assert_eq!(summarizer.add(many(), Duration::ZERO).len(), 1);
+        assert!(summarizer.add(many(), Duration::ZERO).is_empty());
+        let fenced = Event::new(Kind::BrokerFenced, Subject::Broker(1));
+        let lines = summarizer.add(vec![fenced.clone()], Duration::ZERO);
+        assert_eq!(partition_count(&lines[0]), 100);
+        assert_eq!(lines[1].content, Content::Event(Box::new(fenced)));
+    }
+
+    #[test]
+    fn many_brokers_do_not_multiply_the_lines() {
+        let events = (0..1000).map(|index| elected(index, index % 100)).collect();
+        let lines = Summarizer::default().add(events, Duration::ZERO);
+        assert_eq!(
+            lines.iter().map(partition_count).collect::<Vec<_>>(),
+            [1000]
+        );
+    }
+}
