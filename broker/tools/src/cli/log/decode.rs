@@ -7,11 +7,10 @@ use coordinator::group::record::GroupRecord;
 use coordinator::machine::Machine as _;
 use coordinator::share::states::ShareStates;
 use coordinator::txn::record::TransactionRecord;
-use metadata::config_catalog::ConfigCatalog;
-use metadata::image::ResourceType;
 use metadata::records::MetadataRecord;
 
 use super::arguments::Decoder;
+use crate::scripts::dump_log::decoders::is_sensitive_config;
 
 impl Decoder {
     /// Resolves `Auto` from the name of the partition directory.
@@ -46,7 +45,7 @@ impl Decoder {
     }
 }
 
-/// Hides SCRAM credentials and sensitive configs. An unknown config is treated as sensitive.
+/// Hides SCRAM credentials and sensitive configs.
 fn without_secrets(mut record: MetadataRecord) -> MetadataRecord {
     const HIDDEN: &str = "[hidden]";
     if let MetadataRecord::UserScramCredential(user) = &mut record {
@@ -54,14 +53,9 @@ fn without_secrets(mut record: MetadataRecord) -> MetadataRecord {
             (HIDDEN.into(), HIDDEN.into(), HIDDEN.into());
     } else if let MetadataRecord::Config(config) = &mut record
         && let Some(value) = &mut config.value
+        && is_sensitive_config(config.resource_type, &config.name)
     {
-        let kind = ResourceType::from_code(config.resource_type);
-        if kind
-            .and_then(|kind| ConfigCatalog::setting(kind, &config.name))
-            .is_none_or(|setting| setting.is_sensitive())
-        {
-            HIDDEN.clone_into(value);
-        }
+        HIDDEN.clone_into(value);
     }
     record
 }
