@@ -31,7 +31,7 @@ use config::problem::{ConfigError, Notice, Severity};
 use host::logging;
 use host::{cores, host_name, memory};
 
-use crate::scripts::SCRIPTS;
+use crate::scripts::{SCRIPTS, server};
 use crate::text::with_causes;
 
 /// Exit code for a failure at startup or at run time. A clean shutdown exits with 0.
@@ -47,6 +47,11 @@ pub fn run(start: impl FnOnce(Settings) -> anyhow::Result<()>) -> ExitCode {
     if let Some((name, run)) = SCRIPTS.iter().find(|script| is_invoked_as(script.0)) {
         return run(name, &line);
     }
+    let is_daemon =
+        is_invoked_as("kafka-server-start") && line.get(1).is_some_and(|word| word == "-daemon");
+    if is_daemon {
+        line.remove(1);
+    }
     if let Some((_, command)) = generate::OWN_SCRIPTS
         .iter()
         .find(|script| is_invoked_as(script.0))
@@ -57,8 +62,8 @@ pub fn run(start: impl FnOnce(Settings) -> anyhow::Result<()>) -> ExitCode {
     if let Some(message) = suggestion::unknown_command(&CommandLine::command(), &line, is_file) {
         return fail(&message, INVALID_USAGE);
     }
-    let line = match CommandLine::try_parse_from(line) {
-        Ok(line) => line,
+    let parsed = match CommandLine::try_parse_from(&line) {
+        Ok(parsed) => parsed,
         Err(error) => {
             // clap also returns `--help` and `--version` as errors, with exit code 0. A failure to
             // print cannot be reported anywhere.
@@ -66,8 +71,14 @@ pub fn run(start: impl FnOnce(Settings) -> anyhow::Result<()>) -> ExitCode {
             return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(INVALID_USAGE));
         }
     };
-    match line.command {
-        None => run_broker(&line.start, start),
+    match parsed.command {
+        None => run_broker(&parsed.start, start),
+        Some(Command::Start(arguments)) if is_daemon => {
+            match configure(&arguments, Environment::Included) {
+                Ok(_) => exit_code(server::start_daemon(&program, &line[1..]).map(|()| 0)),
+                Err(error) => fail_invalid_config(&error),
+            }
+        }
         Some(Command::Start(arguments)) => run_broker(&arguments, start),
         Some(Command::Client(command)) => command.run(),
         Some(Command::Check(arguments)) => exit_code(check::check(&arguments)),
@@ -106,6 +117,7 @@ fn run_broker(
             Severity::Warning => tracing::warn!(target: "millrace::config", "{notice}"),
         }
     }
+    let _marker = server::mark_as_node(&settings);
     let result = start(settings);
     drop(log);
     match result {

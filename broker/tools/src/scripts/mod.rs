@@ -7,6 +7,8 @@ mod client_metrics;
 mod configs;
 mod console;
 mod consumer_groups;
+mod delegation_tokens;
+pub(crate) mod dump_log;
 mod features;
 mod group_tables;
 mod nodes;
@@ -14,7 +16,9 @@ mod offsets_csv;
 mod partitions;
 mod performance;
 mod reassignments;
+pub(crate) mod server;
 mod topics;
+mod transactions;
 mod verifiable;
 mod voters;
 
@@ -25,7 +29,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use clap::{Args, FromArgMatches as _};
+use clap::{ArgMatches, Args, FromArgMatches as _};
 use serde::de::DeserializeOwned;
 
 use crate::cluster::Cluster;
@@ -40,7 +44,7 @@ const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
 /// Runs a script with its command line.
 pub(crate) type Runner = fn(&'static str, &[OsString]) -> ExitCode;
 
-pub(crate) const SCRIPTS: [(&str, Runner); 22] = [
+pub(crate) const SCRIPTS: [(&str, Runner); 26] = [
     ("kafka-acls", run::<acls::Acls>),
     ("kafka-broker-api-versions", run::<nodes::ApiVersions>),
     ("kafka-client-metrics", run::<client_metrics::ClientMetrics>),
@@ -56,7 +60,12 @@ pub(crate) const SCRIPTS: [(&str, Runner); 22] = [
         "kafka-consumer-perf-test",
         run::<performance::ConsumerPerformance>,
     ),
+    (
+        "kafka-delegation-tokens",
+        run::<delegation_tokens::DelegationTokens>,
+    ),
     ("kafka-delete-records", run::<partitions::DeleteRecords>),
+    ("kafka-dump-log", run_local::<dump_log::DumpLog>),
     ("kafka-e2e-latency", run::<performance::EndToEndLatency>),
     ("kafka-features", run::<features::Features>),
     ("kafka-get-offsets", run::<partitions::GetOffsets>),
@@ -69,7 +78,9 @@ pub(crate) const SCRIPTS: [(&str, Runner); 22] = [
         run::<performance::ProducerPerformance>,
     ),
     ("kafka-reassign-partitions", run::<reassignments::Reassign>),
+    ("kafka-server-stop", run_local::<server::ServerStop>),
     ("kafka-topics", run::<topics::Topics>),
+    ("kafka-transactions", run::<transactions::Transactions>),
     (
         "kafka-verifiable-consumer",
         run::<verifiable::VerifiableConsumer>,
@@ -101,8 +112,12 @@ pub(crate) trait Script: Args {
     fn run(self, cluster: &mut Cluster) -> Result<()>;
 }
 
-fn run<S: Script>(name: &'static str, line: &[OsString]) -> ExitCode {
-    let grammar = ScriptTarget::augment_args(S::augment_args(clap::Command::new(name)));
+/// A script that does not connect to a cluster.
+trait LocalScript: Args {
+    fn run(self) -> Result<ExitCode>;
+}
+
+fn parse(grammar: clap::Command, line: &[OsString]) -> Result<ArgMatches, clap::Error> {
     let grammar = grammar
         .about("Millrace's stand-in for Kafka's script of this name; the options mean the same.")
         .version(env!("CARGO_PKG_VERSION"))
@@ -111,7 +126,31 @@ fn run<S: Script>(name: &'static str, line: &[OsString]) -> ExitCode {
         let takes_values = argument.get_action().takes_values();
         argument.allow_negative_numbers(takes_values)
     });
-    let parsed = grammar.try_get_matches_from(line).and_then(|matches| {
+    grammar.try_get_matches_from(line)
+}
+
+/// Prints a usage error, or the text for `--help` or `--version`.
+fn print_usage(error: &clap::Error) -> ExitCode {
+    drop(error.print());
+    ExitCode::from(u8::from(error.use_stderr()))
+}
+
+fn run_local<S: LocalScript>(name: &'static str, line: &[OsString]) -> ExitCode {
+    let matches = parse(S::augment_args(clap::Command::new(name)), line);
+    match matches.and_then(|matches| S::from_arg_matches(&matches)) {
+        Ok(script) => script.run().unwrap_or_else(|error| {
+            exit_code(Err(error), |error| {
+                errln!("{}", BrokerError::java_style(error));
+                Ok(())
+            })
+        }),
+        Err(error) => print_usage(&error),
+    }
+}
+
+fn run<S: Script>(name: &'static str, line: &[OsString]) -> ExitCode {
+    let grammar = ScriptTarget::augment_args(S::augment_args(clap::Command::new(name)));
+    let parsed = parse(grammar, line).and_then(|matches| {
         Ok((
             S::from_arg_matches(&matches)?,
             ScriptTarget::from_arg_matches(&matches)?,
@@ -119,10 +158,7 @@ fn run<S: Script>(name: &'static str, line: &[OsString]) -> ExitCode {
     });
     let (script, target) = match parsed {
         Ok(parsed) => parsed,
-        Err(error) => {
-            drop(error.print());
-            return ExitCode::from(u8::from(error.use_stderr()));
-        }
+        Err(error) => return print_usage(&error),
     };
     let target = Target::of_script(
         target.bootstrap_server,
