@@ -1,9 +1,9 @@
 //! Chooses the decoding of a key or value, and caches the registry's schemas and failures. Shell.
 
 use std::collections::HashMap;
-use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+use std::{fmt, thread};
 
 use crate::decoding::{DecodeError, Decoded, Decoding};
 use crate::registry::{FetchError, Registry};
@@ -14,6 +14,8 @@ const CACHED_SCHEMAS_MAX: usize = 1000;
 const CACHED_TEXT_BYTES_MAX: usize = 4 << 20;
 /// For this long, a failure is repeated to the following records without a new request.
 const RETRY_BACKOFF: Duration = Duration::from_secs(10);
+/// Only the pages in use take memory.
+const STACK_BYTES: usize = 256 << 20;
 
 /// Decodes keys and values. Threads may share it.
 pub struct Decoder {
@@ -58,7 +60,8 @@ impl Decoder {
         };
         match (decoding, split_schema_id(bytes)) {
             (Decoding::Auto | Decoding::Registry, Some((id, data))) => {
-                self.schema(registry, id)?.decode(id, data)
+                let schema = self.schema(registry, id)?;
+                with_large_stack(|| schema.decode(id, data))
             }
             (Decoding::Registry, None) => Err(DecodeError::new(
                 "it does not begin with a zero byte and a schema id",
@@ -72,7 +75,10 @@ impl Decoder {
             return cached;
         }
         let (schema, text_bytes) = match registry.fetch(id) {
-            Ok(source) => (Schema::compile(id, &source).map(Arc::new), source.bytes()),
+            Ok(source) => (
+                with_large_stack(|| Schema::compile(id, &source)).map(Arc::new),
+                source.bytes(),
+            ),
             Err(FetchError::Schema(error)) => (Err(error), 0),
             Err(FetchError::Unavailable(error)) => {
                 self.cache().registry_failure = Some(Failure::new(error.clone()));
@@ -87,6 +93,23 @@ impl Decoder {
     fn cache(&self) -> MutexGuard<'_, Cache> {
         self.cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// The libraries recurse as deeply as a schema or its data is nested, and a stack overflow would end the process.
+fn with_large_stack<T: Send>(
+    work: impl FnOnce() -> Result<T, DecodeError> + Send,
+) -> Result<T, DecodeError> {
+    thread::scope(|scope| {
+        let builder = thread::Builder::new()
+            .name("decode".to_owned())
+            .stack_size(STACK_BYTES);
+        let thread = builder
+            .spawn_scoped(scope, work)
+            .map_err(|error| DecodeError::new(format!("cannot start a thread: {error}")))?;
+        thread
+            .join()
+            .map_err(|_| DecodeError::new("the decoder failed"))?
+    })
 }
 
 impl fmt::Debug for Decoder {

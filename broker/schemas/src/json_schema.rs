@@ -3,7 +3,7 @@
 
 use std::error::Error;
 
-use anyhow::anyhow;
+use anyhow::{anyhow, ensure};
 use boon::{Compiler, Draft, SchemaIndex, Schemas, UrlLoader, ValidationError};
 use serde_json::Value;
 
@@ -11,6 +11,8 @@ use crate::schema::{Reference, Source};
 
 /// The base of relative references in a schema that has no `$id`.
 const ROOT_URL: &str = "registry:///registered-schema";
+/// Validation can recurse through every subschema at each level of the data.
+const RECURSION_MAX: usize = 20_000;
 
 pub(crate) struct JsonSchema {
     schemas: Schemas,
@@ -34,12 +36,25 @@ impl JsonSchema {
     pub(crate) fn decode(&self, data: &[u8]) -> anyhow::Result<String> {
         let text = str::from_utf8(data)?;
         let value: Value = serde_json::from_str(text)?;
+        ensure!(
+            depth(&value) * self.schemas.size() <= RECURSION_MAX,
+            "it is nested too deeply for so large a schema"
+        );
         self.schemas
             .validate(&value, self.root)
             .map_err(|error| anyhow!("{}", first_cause(&error)))?;
         // Valid JSON has line breaks only between tokens.
         Ok(text.replace(['\n', '\r'], " "))
     }
+}
+
+fn depth(value: &Value) -> usize {
+    let items = value.as_array().into_iter().flatten();
+    let fields = value
+        .as_object()
+        .into_iter()
+        .flat_map(|fields| fields.values());
+    1 + items.chain(fields).map(depth).max().unwrap_or(0)
 }
 
 fn first_cause<'e, 's, 'v>(error: &'e ValidationError<'s, 'v>) -> &'e ValidationError<'s, 'v> {

@@ -16,6 +16,8 @@ use crate::schema::{Reference, Source};
 
 /// The registry has no file name for the schema itself.
 const ROOT_FILE: &str = "registered-schema.proto";
+/// The compiler limits the nesting of message types, but not that of option values.
+const BRACKETS_MAX: usize = 10_000;
 const JSON_OPTIONS: SerializeOptions = SerializeOptions::new()
     .use_proto_field_name(true)
     .skip_default_fields(false);
@@ -90,6 +92,9 @@ impl FileResolver for RegisteredFiles {
         let text = text.ok_or_else(|| Error::file_not_found(name))?;
         // Some serializers register a descriptor in Base64 instead of the text, and some registries return it unchanged.
         let Ok(encoded) = STANDARD.decode(text) else {
+            if text.matches(['{', '[', '<']).count() > BRACKETS_MAX {
+                return Err(Error::new(format!("{name} has too many definitions")));
+            }
             return File::from_source(name, text);
         };
         let mut descriptor = FileDescriptorProto::decode(encoded.as_slice()).map_err(Error::new)?;

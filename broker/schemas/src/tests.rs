@@ -185,7 +185,22 @@ fn a_schema_reaches_no_file() {
 fn deep_data_is_an_error_and_no_stack_overflow() {
     let avro =
         r#"{"type":"record","name":"Node","fields":[{"name":"next","type":["null","Node"]}]}"#;
+    let mut chain: Vec<_> = (1..1000)
+        .map(|next| json!({"$ref": format!("#/chain/{next}")}))
+        .collect();
+    chain.push(json!({"items": {"$ref": "#"}}));
+    let chain = json!({"allOf": [{"$ref": "#/chain/0"}], "chain": chain}).to_string();
+    let options = |depth| {
+        format!(
+            "import 'confluent/meta.proto'; option (confluent.file_meta) = {}{};",
+            "{a".repeat(depth),
+            "}".repeat(depth)
+        )
+    };
     let decoder = decoder_of(json!({
+        "/schemas/ids/4": {"schemaType": "JSON", "schema": chain},
+        "/schemas/ids/5": {"schemaType": "PROTOBUF", "schema": options(500_000)},
+        "/schemas/ids/6": {"schemaType": "PROTOBUF", "schema": options(10_000)},
         "/schemas/ids/1": {"schema": avro},
         "/schemas/ids/2": {"schemaType": "PROTOBUF", "schema": r#"syntax = "proto3"; message Node { Node next = 1; }"#},
         "/schemas/ids/3": {"schemaType": "JSON", "schema": r##"{"items":{"$ref":"#"}}"##},
@@ -200,6 +215,10 @@ fn deep_data_is_an_error_and_no_stack_overflow() {
         [&[0], message.as_slice()].concat()
     };
     let arrays = |depth| ["[".repeat(depth), "]".repeat(depth)].concat().into_bytes();
+    assert_fails(decode(&decoder, 6, b"\0"), "cannot be used");
+    assert_fails(decode(&decoder, 5, b"\0"), "too many definitions");
+    decode(&decoder, 4, &arrays(18)).unwrap();
+    assert_fails(decode(&decoder, 4, &arrays(30)), "nested too deeply");
     assert_fails(decode(&decoder, 1, &vec![2; 100_000]), "does not match");
     assert_fails(decode(&decoder, 2, &nested(1000)), "does not match");
     assert_fails(decode(&decoder, 3, &arrays(1000)), "does not match");
