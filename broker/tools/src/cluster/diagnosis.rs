@@ -26,7 +26,7 @@ impl Cluster {
         if self.route.security.tls.is_none() || !matches!(error, ConnectionError::Io { .. }) {
             return Ok(());
         }
-        match self.probe(Connection::open(
+        match self.run_briefly(Connection::open(
             self.ring.clone(),
             address,
             &self.route.client_id,
@@ -85,12 +85,12 @@ impl Cluster {
             );
             opening.await?.call(&SaslHandshakeRequest::default()).await
         };
-        let response = self.probe(handshake)?.ok()?;
+        let response = self.run_briefly(handshake)?.ok()?;
         (response.error_code == ErrorCode::UnsupportedSaslMechanism.code())
             .then_some(response.mechanisms)
     }
 
-    fn probe<F: Future>(&self, exchange: F) -> Option<F::Output> {
+    fn run_briefly<F: Future>(&self, exchange: F) -> Option<F::Output> {
         let timeout = clock::monotonic() + PROBE_TIMEOUT;
         let deadline = self
             .deadline
