@@ -29,6 +29,6 @@ pub(crate) fn closed_client(peer: SocketAddr, client_id: Option<&str>, reason: &
 /// Logs the number of closes whose lines were suppressed.
 pub(crate) fn log_suppressed() {
     if let Some(count) = CLOSES.take_suppressed() {
-        tracing::warn!("{count} more connections closed (their log lines were suppressed)");
+        tracing::warn!(suppressed_lines = count, "{count} more connections closed");
     }
 }

@@ -153,10 +153,11 @@ fn client_ids_cannot_inject_text_into_the_log() {
         client.send_frame(&malformed);
         client.assert_closed();
     }
-    broker.wait_for_log("cannot read the Metadata");
+    broker.wait_for_log("client_id=\"xxxx");
     let log = broker.log();
     assert!(!log.contains('\u{1b}') && !log.contains('\0'), "{log:?}");
-    assert!(!log.contains("forged") && !log.contains("xxxx"), "{log}");
+    assert!(log.contains(r#"client_id="a\nWARN forged line""#), "{log}");
+    assert!(log.lines().all(|line| line.len() < 1_000), "{log}");
     broker.assert_healthy();
 }
 

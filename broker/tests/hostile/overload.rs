@@ -106,7 +106,7 @@ fn a_connection_storm_is_survived_and_its_logging_is_rate_limited() {
         client.assert_closed();
     }
     let seconds = usize::try_from(start.elapsed().as_secs()).unwrap() + 2;
-    broker.wait_for_log("more connections closed");
+    broker.wait_for_log("suppressed_lines=");
     let lines = broker.log().matches("no Kafka request but HTTP").count();
     assert!(lines <= 2 * 10 * seconds, "{lines} lines in {seconds} s");
     broker.assert_healthy();
