@@ -116,6 +116,9 @@ impl Cluster {
             let mut groups = Vec::new();
             let mut bytes = 0;
             for node in cluster.brokers()?.into_keys() {
+                if cluster.skipped_brokers.contains(&node) {
+                    continue;
+                }
                 let response = cluster.call(node, &ListGroupsRequest::default())?;
                 check(response.error_code)?;
                 for group in &response.groups {

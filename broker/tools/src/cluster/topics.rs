@@ -164,9 +164,9 @@ impl Cluster {
         self.load_topics(topic_partitions.iter().map(|(topic, _)| topic.as_str()))?;
         topic_partitions.retain(|topic_partition| {
             self.topics.contains_key(&topic_partition.0)
-                && self
-                    .partition(topic_partition)
-                    .is_ok_and(|partition| partition.leader_id >= 0)
+                && self.partition(topic_partition).is_ok_and(|partition| {
+                    partition.leader_id >= 0 && !self.skipped_brokers.contains(&partition.leader_id)
+                })
         });
         Ok(topic_partitions)
     }

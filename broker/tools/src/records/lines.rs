@@ -26,28 +26,40 @@ pub(crate) struct LineFormat {
     pub(crate) headers: Vec<(String, String)>,
 }
 
+/// Produces what `add` makes of each line of standard input. If it fails, the lines before are still produced.
+pub(crate) fn produce_lines(
+    cluster: &mut Cluster,
+    topic: &str,
+    mut add: impl FnMut(&mut Producer, &[u8]) -> Result<()>,
+) -> Result<()> {
+    let mut producer = Producer::new(cluster, topic)?;
+    let (sender, lines) = async_channel::bounded(BUFFERED_LINES_MAX);
+    thread::spawn(move || {
+        io::stdin()
+            .lock()
+            .split(b'\n')
+            .try_for_each(|line| sender.send_blocking(line))
+    });
+    for (line, number) in iter::from_fn(|| lines.recv_blocking().ok()).zip(1_u64..) {
+        let line = line?;
+        let added = add(&mut producer, line.strip_suffix(b"\r").unwrap_or(&line));
+        if added.is_err() || producer.is_full() || lines.is_empty() {
+            producer.flush(cluster)?;
+        }
+        added.with_context(|| match number {
+            1 => "line 1".to_owned(),
+            _ => format!("line {number} (the lines before it were produced)"),
+        })?;
+    }
+    Ok(())
+}
+
 impl LineFormat {
     pub(crate) fn produce(&self, cluster: &mut Cluster, topic: &str) -> Result<()> {
-        let mut producer = Producer::new(cluster, topic)?;
-        let (sender, lines) = async_channel::bounded(BUFFERED_LINES_MAX);
-        thread::spawn(move || {
-            io::stdin()
-                .lock()
-                .split(b'\n')
-                .try_for_each(|line| sender.send_blocking(line))
-        });
-        for (line, number) in iter::from_fn(|| lines.recv_blocking().ok()).zip(1_u64..) {
-            let line = line?;
-            let added = self.add(&mut producer, line.strip_suffix(b"\r").unwrap_or(&line));
-            if added.is_err() || producer.is_full() || lines.is_empty() {
-                producer.flush(cluster)?;
-            }
-            added.with_context(|| format!("line {number}"))?;
-        }
-        Ok(())
+        produce_lines(cluster, topic, |producer, line| self.add(producer, line))
     }
 
-    fn add(&self, producer: &mut Producer, mut line: &[u8]) -> Result<()> {
+    pub(crate) fn add(&self, producer: &mut Producer, mut line: &[u8]) -> Result<()> {
         let mut headers: Vec<_> = self
             .headers
             .iter()

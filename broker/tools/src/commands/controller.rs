@@ -1,0 +1,208 @@
+//! `millrace controller`. Shell.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use anyhow::{Context as _, Result, bail, ensure};
+use clap::{Args, Subcommand};
+use config::client_properties::read_properties;
+use protocol::messages::add_raft_voter_request::Listener;
+use serde_json::json;
+
+use crate::cluster::denial::Access;
+use crate::cluster::voters::{NewVoter, parse_directory_id};
+use crate::cluster::{ANY, Cluster};
+use crate::commands::Action;
+use crate::commands::report::Output;
+use crate::health::{Controller, ControllerState, Quorum, check_quorum};
+use crate::text::{address, join};
+use crate::views::Table;
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum ControllerAction {
+    /// List the voters and observers of the metadata quorum
+    List,
+    /// Make a running controller a voter
+    Add(Add),
+    /// Remove a controller from the voters, unless the others would have no majority
+    Remove {
+        /// The controller's node id
+        id: i32,
+        /// Also delete its registration, because it will not return
+        #[arg(long)]
+        unregister: bool,
+    },
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct Add {
+    /// The controller's node id
+    #[arg(required_unless_present = "config", requires = "listener")]
+    id: Option<i32>,
+    /// The address at which the other nodes reach it; may be repeated, in the order of controller.listener.names
+    #[arg(long, value_name = "NAME://HOST:PORT", value_parser = parse_listener)]
+    listener: Vec<Listener>,
+    /// Take the id and the listeners from its configuration file, on its own machine
+    #[arg(short, long, value_name = "server.properties", conflicts_with_all = ["id", "listener"])]
+    config: Option<PathBuf>,
+}
+
+impl Action for ControllerAction {
+    fn needs(&self) -> Vec<Access> {
+        match self {
+            Self::List => vec![Access::cluster("Describe")],
+            Self::Add(_) | Self::Remove { .. } => vec![Access::cluster("Alter")],
+        }
+    }
+
+    fn run(self, cluster: &mut Cluster, output: &mut Output) -> Result<()> {
+        let quorum = check_quorum(cluster, ANY, &BTreeSet::new())?;
+        let quorum = quorum
+            .context("no controller leads the cluster; `millrace cluster status` shows more")?;
+        match self {
+            Self::List => {
+                let rows = quorum.controllers.iter().map(|node| {
+                    json!([
+                        node.id,
+                        node.state.name(),
+                        node.lag,
+                        node.silent_ms,
+                        node.directory_id
+                    ])
+                });
+                output.table(&Table::new(
+                    &["node", "state", "lag", "silent_ms", "directory_id"],
+                    rows,
+                ))
+            }
+            Self::Add(arguments) => {
+                let voter = arguments.voter(&quorum)?;
+                cluster.add_voter(&voter)?;
+                output.confirm(&format!(
+                    "Added controller {} at {}.",
+                    voter.id,
+                    voter.endpoints()
+                ))
+            }
+            Self::Remove { id, unregister } => {
+                let voter = removable(&quorum, id)?;
+                cluster.remove_voter(id, parse_directory_id(&voter.directory_id)?)?;
+                if unregister {
+                    cluster.unregister_controller_if_possible(id).with_context(|| {
+                        format!("the voter was removed, but is still registered; retry with kafka-cluster.sh unregister-controller --id {id}")
+                    })?;
+                }
+                output.confirm(&format!("Removed controller {id} from the voters."))
+            }
+        }
+    }
+}
+
+impl Add {
+    fn voter(self, quorum: &Quorum) -> Result<NewVoter> {
+        if let Some(path) = &self.config {
+            let voter = NewVoter::from_properties(&read_properties(path)?)?;
+            return check_is_no_voter(quorum, voter.id).map(|()| voter);
+        }
+        let id = self.id.context("name a node id or --config")?;
+        check_is_no_voter(quorum, id)?;
+        let observers = quorum.controllers.iter().filter(|node| node.id == id);
+        let observer = observers.min_by_key(|node| node.silent_ms);
+        let observer = observer.with_context(|| {
+            format!("node {id} does not follow the metadata log: start it first")
+        })?;
+        Ok(NewVoter {
+            id,
+            directory_id: parse_directory_id(&observer.directory_id)?,
+            listeners: self.listener,
+        })
+    }
+}
+
+fn voters(quorum: &Quorum) -> impl Iterator<Item = &Controller> {
+    quorum
+        .controllers
+        .iter()
+        .filter(|node| node.state != ControllerState::Observer)
+}
+
+fn check_is_no_voter(quorum: &Quorum, id: i32) -> Result<()> {
+    ensure!(
+        voters(quorum).all(|voter| voter.id != id),
+        "node {id} is a voter already; if it has lost its disk, run `millrace controller remove {id}` first"
+    );
+    Ok(())
+}
+
+/// The removal takes effect before it is committed, so without a majority among the others the quorum would be lost.
+fn removable(quorum: &Quorum, id: i32) -> Result<&Controller> {
+    let Some(voter) = voters(quorum).find(|voter| voter.id == id) else {
+        bail!(
+            "node {id} is not a voter; the voters are {}",
+            join(voters(quorum).map(|voter| voter.id), ", ")
+        );
+    };
+    let others: Vec<_> = voters(quorum).filter(|voter| voter.id != id).collect();
+    ensure!(
+        !others.is_empty(),
+        "node {id} is the only voter: add another controller first"
+    );
+    let behind: Vec<_> = others
+        .iter()
+        .filter(|voter| !voter.is_caught_up)
+        .map(|voter| voter.id)
+        .collect();
+    ensure!(
+        2 * behind.len() < others.len(),
+        "without node {id} the voters would have no majority; these are stopped or behind: {}",
+        join(behind, ", ")
+    );
+    Ok(voter)
+}
+
+fn parse_listener(text: &str) -> Result<Listener> {
+    let (name, _) = text
+        .split_once("://")
+        .context("expected a listener such as CONTROLLER://host:9093")?;
+    let (host, port) = address(text)?;
+    Ok(Listener {
+        name: name.to_ascii_uppercase(),
+        host,
+        port,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_voter_is_removed_only_if_the_others_have_a_majority() {
+        let node = |id, state| Controller {
+            id,
+            state,
+            is_caught_up: state != ControllerState::Missing,
+            lag: None,
+            silent_ms: None,
+            directory_id: String::new(),
+        };
+        let states = [
+            ControllerState::Leader,
+            ControllerState::Follower,
+            ControllerState::Missing,
+            ControllerState::Observer,
+        ];
+        let controllers = (1..)
+            .zip(states)
+            .map(|(id, state)| node(id, state))
+            .collect();
+        let quorum = Quorum {
+            leader: 1,
+            controllers,
+        };
+        assert_eq!(
+            [1, 2, 3, 4].map(|id| removable(&quorum, id).is_ok()),
+            [false, false, true, false]
+        );
+    }
+}

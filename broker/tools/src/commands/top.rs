@@ -1,0 +1,100 @@
+//! `millrace top`. Shell.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::io::{self, IsTerminal as _, Write as _};
+use std::time::Duration;
+
+use anyhow::Result;
+use clap::Args;
+use runtime::clock;
+use serde_json::json;
+
+use crate::cluster::Cluster;
+use crate::cluster::configs::Kind;
+use crate::cluster::denial::Access;
+use crate::cluster::offsets::{LATEST, Offsets};
+use crate::commands::Action;
+use crate::commands::partial::{despite_unreachable_brokers, skip_unreachable_brokers};
+use crate::commands::report::{Output, warn};
+use crate::views::{self, Table};
+
+const BUSIEST: usize = 20;
+const CLEAR_SCREEN: &[u8] = b"\x1b[H\x1b[2J\n";
+
+#[derive(Args, Debug)]
+pub(crate) struct TopArguments {
+    /// Time between refreshes
+    #[arg(long, value_name = "SECONDS", default_value_t = 2, value_parser = clap::value_parser!(u32).range(1..))]
+    interval: u32,
+    /// Exit after this many refreshes
+    #[arg(short = 'n', long)]
+    count: Option<u64>,
+}
+
+impl Action for TopArguments {
+    fn needs(&self) -> Vec<Access> {
+        vec![Access::every_topic("Describe")]
+    }
+
+    fn run(self, cluster: &mut Cluster, output: &mut Output) -> Result<()> {
+        top(cluster, &self, output)
+    }
+}
+
+fn top(cluster: &mut Cluster, arguments: &TopArguments, output: &mut Output) -> Result<()> {
+    let json = output.is_json;
+    let unreachable = &mut output.failures;
+    *unreachable = skip_unreachable_brokers(cluster)?;
+    let mut before = end_offsets(cluster)?;
+    let mut then = clock::monotonic();
+    for _ in 0..arguments.count.unwrap_or(u64::MAX) {
+        cluster.pause(Duration::from_secs(arguments.interval.into()));
+        if !unreachable.is_empty() {
+            *unreachable = skip_unreachable_brokers(cluster)?;
+        }
+        let ends = despite_unreachable_brokers(cluster, unreachable, end_offsets)?;
+        let now = clock::monotonic();
+        let mut topics: BTreeMap<&str, (i64, i64)> = BTreeMap::new();
+        for (topic_partition, end) in &ends {
+            let (added, all) = topics.entry(&topic_partition.0).or_default();
+            *added += (end - before.get(topic_partition).unwrap_or(end)).max(0);
+            *all += end;
+        }
+        let mut topics = Vec::from_iter(topics);
+        let millis = i64::try_from((now - then).as_millis())?;
+        topics.sort_by_key(|(_, counts)| Reverse(*counts));
+        let rows = topics
+            .iter()
+            .take(BUSIEST)
+            .map(|(name, (added, total))| json!([name, added * 1000 / millis, total]));
+        let tables = [
+            Table::new(&["topic", "records_per_second", "records"], rows),
+            despite_unreachable_brokers(cluster, unreachable, views::groups)?,
+        ];
+        if !json && io::stdout().is_terminal() {
+            io::stdout().write_all(CLEAR_SCREEN)?;
+        }
+        for table in tables {
+            table.print(json)?;
+            if !json {
+                outln!("");
+            }
+        }
+        if arguments.count.is_none() {
+            unreachable
+                .iter()
+                .for_each(|failure| warn(&failure.to_string()));
+        }
+        (before, then) = (ends, now);
+    }
+    Ok(())
+}
+
+/// The end offset of every partition that has a leader.
+fn end_offsets(cluster: &mut Cluster) -> Result<Offsets> {
+    let names = cluster.names(Kind::Topic)?;
+    let topic_partitions = cluster.expand_partitions(&names)?;
+    let topic_partitions = cluster.with_leader(topic_partitions)?;
+    cluster.offsets_at(&topic_partitions, LATEST)
+}

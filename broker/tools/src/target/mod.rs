@@ -1,0 +1,122 @@
+//! The options that select the cluster and the client's credentials. Shell.
+
+pub(crate) mod profile;
+pub(crate) mod profile_store;
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::Result;
+use clap::Args;
+use config::client_properties::{Properties, complete, read_properties, to_layers};
+use config::load::process_environment;
+use security::outbound;
+
+use self::profile::{Choice, REGISTRY_URL, SERVERS};
+use self::profile_store::ProfileStore;
+use crate::cluster::{Cluster, ConnectOptions};
+use crate::text::pair;
+
+/// The client property that holds the name of the profile in use.
+pub(crate) const PROFILE_PROPERTY: &str = "millrace.profile";
+
+#[derive(Args, Debug, Clone)]
+pub(crate) struct Target {
+    #[command(flatten)]
+    options: ClientOptions,
+    /// Take the address and credentials from this profile [default: `MILLRACE_PROFILE`, or the current profile]
+    #[arg(long, global = true, value_name = "NAME")]
+    profile: Option<String>,
+    /// Kafka's scripts never use a profile: their command lines mean the same everywhere.
+    #[arg(skip)]
+    is_script: bool,
+}
+
+/// The options that become client properties.
+#[derive(Args, Debug, Clone)]
+pub(crate) struct ClientOptions {
+    /// Brokers to connect to [default: the profile's, or 127.0.0.1:9092]
+    #[arg(short, long, global = true, value_name = "HOST:PORT,...")]
+    bootstrap_server: Option<String>,
+    /// Properties file of a Java client: security.protocol, ssl.*, sasl.*
+    #[arg(long, global = true, value_name = "FILE", aliases = ["producer.config", "consumer.config", "admin.config"])]
+    command_config: Option<PathBuf>,
+    /// A client property; may be repeated
+    #[arg(long, global = true, value_name = "NAME=VALUE", value_parser = pair, aliases = ["producer-property", "consumer-property", "producer-props"])]
+    command_property: Vec<(String, String)>,
+}
+
+impl ClientOptions {
+    /// The file's properties, overridden by those on the command line.
+    pub(crate) fn properties(&self) -> Result<Properties> {
+        let file = self.command_config.as_deref();
+        let mut properties = file.map(read_properties).transpose()?.unwrap_or_default();
+        properties.extend(self.command_property.iter().cloned());
+        if let Some(servers) = &self.bootstrap_server {
+            properties.insert(SERVERS.to_owned(), servers.clone());
+        }
+        Ok(properties)
+    }
+}
+
+impl Target {
+    /// The target of one of Kafka's scripts, which parse these options in Kafka's forms.
+    pub(crate) fn of_script(
+        bootstrap_server: Option<String>,
+        command_config: Option<PathBuf>,
+        command_property: Vec<(String, String)>,
+    ) -> Self {
+        Self {
+            options: ClientOptions {
+                bootstrap_server,
+                command_config,
+                command_property,
+            },
+            profile: None,
+            is_script: true,
+        }
+    }
+
+    pub(crate) fn set_schema_registry(&mut self, url: &str) {
+        let property = (REGISTRY_URL.to_owned(), url.to_owned());
+        self.options.command_property.push(property);
+    }
+
+    /// The properties of the command line, over those of the profile if one applies.
+    fn properties(&self) -> Result<Properties> {
+        let given = self.options.properties()?;
+        let name = match profile::choose(self.profile.as_deref(), &given) {
+            Choice::Named(name) => Some(name.to_owned()),
+            Choice::Default if !self.is_script => ProfileStore::default_name()?,
+            Choice::Default | Choice::None => None,
+        };
+        let Some(name) = name else {
+            return Ok(given);
+        };
+        let stored = ProfileStore::locate()?.read(&name)?;
+        let mut properties = profile::overlay(&name, stored, given)?;
+        properties.insert(PROFILE_PROPERTY.to_owned(), name);
+        Ok(properties)
+    }
+
+    /// Creates the client. `retry_timeout` is how long retriable errors are retried.
+    pub(crate) fn open(&self, client_id: &str, retry_timeout: Duration) -> Result<Cluster> {
+        let properties = self.properties()?;
+        let properties = complete(properties, &process_environment())?;
+        let servers = properties
+            .get(SERVERS)
+            .map_or("127.0.0.1:9092", String::as_str);
+        let route = ConnectOptions {
+            servers: profile::parse_servers(servers)?,
+            security: outbound::of_tool(&to_layers(&properties))?,
+            client_id: properties
+                .get("client.id")
+                .map_or(client_id, String::as_str)
+                .to_owned(),
+            local_addresses: Vec::new(),
+        };
+        let mut cluster = Cluster::new(route, retry_timeout)?;
+        cluster.properties = properties;
+        Ok(cluster)
+    }
+}
