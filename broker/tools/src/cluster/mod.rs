@@ -13,12 +13,13 @@ pub mod groups;
 pub mod limits;
 pub mod offsets;
 pub(crate) mod probe;
+pub(crate) mod quotas;
 mod topics;
 pub(crate) mod transactions;
 mod users;
 pub(crate) mod voters;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::rc::Rc;
@@ -77,6 +78,8 @@ pub struct Cluster {
     brokers: BTreeMap<i32, MetadataResponseBroker>,
     topics: BTreeMap<String, Rc<MetadataResponseTopic>>,
     coordinators: BTreeMap<String, i32>,
+    /// Unreachable brokers, which [`Self::with_leader`] and [`Self::groups`] leave out.
+    pub(crate) skipped_brokers: BTreeSet<i32>,
 }
 
 impl Cluster {
@@ -98,6 +101,7 @@ impl Cluster {
             brokers: BTreeMap::new(),
             topics: BTreeMap::new(),
             coordinators: BTreeMap::new(),
+            skipped_brokers: BTreeSet::new(),
         })
     }
 

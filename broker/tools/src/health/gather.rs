@@ -168,7 +168,8 @@ fn probe_listed(
     Ok(newest.map(|(_, id)| id))
 }
 
-fn check_quorum(
+/// Returns `None` if there is no leader that a majority follows.
+pub(crate) fn check_quorum(
     cluster: &mut Cluster,
     source: i32,
     brokers: &BTreeSet<i32>,

@@ -12,7 +12,7 @@ mod stop;
 mod tests;
 
 pub use self::evidence::{Broker, BrokerState, Condition, Evidence, Throttle, Topic};
-pub(crate) use self::gather::describe_quorum;
+pub(crate) use self::gather::{check_quorum, describe_quorum};
 pub use self::gather::{gather, is_not_authorized, report};
 pub use self::problem::{Problem, ProblemKind, Severity};
 pub use self::quorum::{Controller, ControllerState, Quorum, QuorumCheck};
