@@ -27,6 +27,51 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "{{ $value }} partitions are under-replicated"}
+      - alert: VoterMissing
+        expr: millrace_quorum_missing_voters > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $value }} voters do not fetch the metadata log"}
+      - alert: BrokerFenced
+        expr: kafka_controller_kafkacontroller_fencedbrokercount * kafka_controller_kafkacontroller_activecontrollercount > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $value }} brokers are fenced"}
+      - alert: ReassignmentStuck
+        expr: min_over_time(millrace_reassignment_remaining_bytes[30m]) > 0 and deriv(millrace_reassignment_remaining_bytes[30m]) >= 0
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "New replicas are not catching up with {{ $labels.instance }}"}
+      - alert: ThrottleLeftBehind
+        expr: max by (job) (millrace_replication_throttle_bytes_per_second) > 0 and sum by (job) (kafka_server_replicamanager_reassigningpartitions) == 0
+        for: 1h
+        labels: {severity: info}
+        annotations: {summary: "A replication throttle is set while no partition moves"}
+      - alert: CertificateExpiring
+        expr: millrace_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400 > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.subject }} in the {{ $labels.store }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"}
+      - alert: CertificateExpired
+        expr: millrace_tls_certificate_expiry_timestamp_seconds{store="keystore"} <= time()
+        for: 0m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.subject }} of listener {{ $labels.listener }} on {{ $labels.instance }} has expired"}
+      - alert: AuthenticationsFail
+        expr: rate(kafka_server_socket_server_metrics_failed_authentication_total[5m]) > 0.1
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "Clients fail to authenticate on listener {{ $labels.listener }} of {{ $labels.instance }}"}
+      - alert: ClientsThrottled
+        expr: rate(millrace_throttle_time_seconds_total[5m]) > 0.5
+        for: 30m
+        labels: {severity: info}
+        annotations: {summary: "Clients of {{ $labels.instance }} are held back by their quotas"}
+      - alert: ServerErrors
+        expr: rate(kafka_network_requestmetrics_errors_total{error=~"UNKNOWN_SERVER_ERROR|KAFKA_STORAGE_ERROR"}[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.request }} fails with {{ $labels.error }} on {{ $labels.instance }}"}
       - alert: PartitionsStalled
         expr: millrace_stalled_partitions > 0
         for: 5m

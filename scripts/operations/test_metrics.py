@@ -8,6 +8,7 @@ import confluent_kafka
 import paths
 import usual
 from caller import Caller, soon
+from certificates import Authority
 from cluster import Cluster
 from node_access import HTTP, HTTP_PORT, Series, http, millrace, output, scrape, values
 from queues import SMALL, Queue
@@ -42,6 +43,10 @@ def in_cluster(servers: Servers) -> str:
     addresses = [f"127.0.0.1:{HTTP_PORT + place}" for place in range(3)]
     for node, address in zip(nodes, addresses, strict=True):
         node.settings |= SEEN | {"millrace.http.listener": address, "offsets.topic.num.partitions": 1}
+    nodes[0].settings |= {
+        "listeners": f"{nodes[0].settings['listeners']},SSL://127.0.0.1:{paths.FIRST_PORT + 20}",
+        "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL",
+        "ssl.keystore.type": "PEM", "ssl.keystore.location": Authority(servers.directory / "tls").sign("node", "/CN=node")}
     nodes[0].spawn()
     soon("a node without its quorum lives", lambda: http("/healthz")[0] == 200)
     assert http("/readyz") == (503, "it is starting\n")

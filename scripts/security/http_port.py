@@ -115,6 +115,8 @@ def certificates(servers: Servers) -> str:
     with running(servers, settings | {"millrace.console.listener": "CLIENTS", "millrace.http.tls": "true"}):
         for probe in ("/healthz", "/readyz"):
             expect(request(probe, tls=anonymous), OK)
+        assert request("/safe-to-stop", tls=anonymous) == (503, "503 Service Unavailable\n")
+        expect(request("/safe-to-stop", tls=trusted), 503, "majority")
         expect(request("/metrics", tls=anonymous), FORBIDDEN, "certificate")
         expect(request("/metrics", tls=trusted), OK)
         expect(topics(tls=trusted), FORBIDDEN)

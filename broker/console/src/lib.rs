@@ -1,4 +1,4 @@
-//! A node's HTTP server: `/metrics`, `/healthz`, `/readyz` and the console. It has its own threads.
+//! A node's HTTP server: `/metrics`, the probes and the console. It has its own threads.
 //! The console sends requests to the cluster like any client, with its user's credentials and ACLs.
 
 mod api;
@@ -8,6 +8,7 @@ mod messages;
 mod rebinding;
 mod response_limit;
 mod routes;
+mod safe_to_stop;
 mod server;
 mod threads;
 
@@ -17,6 +18,7 @@ use sasl::Mechanism;
 use security::tls::https::Https;
 use serde_json::Value;
 use tools::cluster::ConnectOptions;
+use tools::health::Obstacle;
 
 pub use self::server::serve;
 
@@ -27,7 +29,9 @@ pub trait Node: Send + Sync + 'static {
     /// The liveness check: why the process should be restarted, or `None` if it is healthy.
     fn liveness_failure(&self) -> Option<&'static str>;
     /// The readiness check: why the node should not get clients now, or `None` if it is ready.
-    fn readiness_failure(&self) -> Option<&'static str>;
+    fn readiness_failure(&self) -> Option<String>;
+    /// Checks the cluster, which can take many seconds, and returns the reasons not to stop this node now.
+    fn obstacles_to_stopping(&self) -> Vec<Obstacle>;
     /// Records a sample for [`Self::history`]. Called every few seconds.
     fn sample(&self);
     /// The samples of the last hour.

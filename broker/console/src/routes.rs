@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -14,6 +15,7 @@ use tokio::time::timeout;
 
 use crate::capacity::Capacity;
 use crate::connections::{Connections, HasRequest};
+use crate::safe_to_stop::StopChecks;
 use crate::server::READ_TIMEOUT;
 use crate::threads::Threads;
 use crate::{Node, Peer, api, rebinding};
@@ -39,7 +41,7 @@ const FILES: [(&str, &str, &str); 7] = [
 /// or send data elsewhere.
 const POLICY: &str = "default-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'";
 const BODY_BYTES_MAX: usize = 256 << 10;
-const PROBES: [&str; 2] = ["/healthz", "/readyz"];
+const PROBES: [&str; 3] = ["/healthz", "/readyz", "/safe-to-stop"];
 const CHECK_THREADS: usize = 2;
 const SCRAPE_THREADS: usize = 1;
 /// How long a request waits for a thread before it gets status 503.
@@ -73,6 +75,7 @@ impl Reply {
 pub(crate) struct Routes {
     pub(crate) node: Arc<dyn Node>,
     checks: Threads,
+    stop_checks: StopChecks,
     scrapes: Threads,
     calls: Threads,
     is_memory_scarce: bool,
@@ -82,6 +85,7 @@ pub(crate) struct Routes {
 impl Routes {
     pub(crate) fn new(node: Arc<dyn Node>, capacity: Capacity) -> Self {
         Self {
+            stop_checks: StopChecks::new(Arc::clone(&node)),
             node,
             checks: Threads::new(CHECK_THREADS),
             scrapes: Threads::new(SCRAPE_THREADS),
@@ -96,11 +100,25 @@ impl Routes {
         request: Request<Incoming>,
         client: Client,
         has_request: &HasRequest,
+        wait_seconds: &AtomicU64,
     ) -> anyhow::Result<Response<Full<Bytes>>> {
         let rejection = self.rejection(&request, client);
         let reply = match (rejection, request.method(), request.uri().path()) {
             (Some(reason), _, _) => Reply::new(StatusCode::FORBIDDEN, TEXT, reason.to_owned()),
             (None, &Method::POST, "/api") => self.call(request, client.peer).await?,
+            (None, &Method::GET | &Method::HEAD, "/safe-to-stop") => {
+                let query = request.uri().query();
+                let checking =
+                    self.stop_checks
+                        .handle(query, client.peer.address.ip(), wait_seconds);
+                let (status, body) = checking.await?;
+                // the reasons name topics, which `/metrics` hides from this client too
+                if client.lacks_certificate {
+                    plain(status)
+                } else {
+                    Reply::new(status, TEXT, body)
+                }
+            }
             (None, &Method::GET | &Method::HEAD, path) => self.get(path, client.peer).await?,
             _ => plain(StatusCode::METHOD_NOT_ALLOWED),
         };
@@ -152,7 +170,7 @@ impl Routes {
             }
             "/readyz" => {
                 self.run_blocking(&self.checks, address, move |node| {
-                    probe_reply(node.readiness_failure())
+                    probe_reply(node.readiness_failure().as_deref())
                 })
                 .await
             }

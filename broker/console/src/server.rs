@@ -2,8 +2,9 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use hyper::server::conn::http1;
@@ -66,8 +67,14 @@ fn spawn(routes: Arc<Routes>, stream: TcpStream, peer: SocketAddr) -> Connection
     let has_request = HasRequest::default();
     let shared = Arc::clone(&has_request);
     let task = tokio::spawn(async move {
-        let served = timeout(CONNECTION_TIMEOUT, secure(&routes, stream, peer, &shared));
-        if let Ok(Err(error)) = served.await {
+        let wait_seconds = AtomicU64::new(0);
+        let mut serving = pin!(secure(&routes, stream, peer, &shared, &wait_seconds));
+        let mut served = timeout(CONNECTION_TIMEOUT, &mut serving).await;
+        if served.is_err() {
+            let requested_wait = Duration::from_secs(wait_seconds.load(Ordering::Relaxed));
+            served = timeout(requested_wait, serving).await;
+        }
+        if let Ok(Err(error)) = served {
             tracing::debug!(%peer, "HTTP connection ended: {error}");
         }
     });
@@ -92,6 +99,7 @@ async fn secure(
     stream: TcpStream,
     address: SocketAddr,
     has_request: &HasRequest,
+    wait_seconds: &AtomicU64,
 ) -> anyhow::Result<()> {
     stream.set_nodelay(true)?;
     let mut client = Client {
@@ -102,12 +110,19 @@ async fn secure(
         lacks_certificate: false,
     };
     let Some(https) = routes.node.tls() else {
-        return serve_http(routes, stream, client, has_request).await;
+        return serve_http(routes, stream, client, has_request, wait_seconds).await;
     };
     let stream = timeout(READ_TIMEOUT, TlsAcceptor::from(https.config).accept(stream)).await??;
     client.lacks_certificate =
         https.requires_certificate && stream.get_ref().1.peer_certificates().is_none();
-    Box::pin(serve_http(routes, stream, client, has_request)).await
+    Box::pin(serve_http(
+        routes,
+        stream,
+        client,
+        has_request,
+        wait_seconds,
+    ))
+    .await
 }
 
 async fn serve_http(
@@ -115,6 +130,7 @@ async fn serve_http(
     stream: impl AsyncRead + AsyncWrite + Unpin,
     client: Client,
     has_request: &HasRequest,
+    wait_seconds: &AtomicU64,
 ) -> anyhow::Result<()> {
     let mut http = http1::Builder::new();
     http.timer(TokioTimer::new())
@@ -126,7 +142,7 @@ async fn serve_http(
             TokioIo::new(stream),
             service_fn(|request| {
                 has_request.store(true, Ordering::Relaxed);
-                routes.handle(request, client, has_request)
+                routes.handle(request, client, has_request, wait_seconds)
             }),
         )
         .await?)

@@ -99,6 +99,7 @@ fn unsupported(call: &Call) -> Outcome {
         api_keys: vec![api_version(ApiKey::ApiVersions)],
         ..Default::default()
     };
+    call.count_errors(&response);
     let mut header = call.header.clone();
     header.api_version = 0;
     Outcome::Respond(Response::of(ApiKey::ApiVersions, &header, &response))

@@ -75,13 +75,16 @@ pub(crate) async fn configs(call: Call) -> Result<Outcome, CloseReason> {
         if resources.len() == RESOURCES_IN_A_PIECE {
             shard.long_work.next_piece().await;
         }
-        response.add(&described.describe(&request, resources), resources.len());
+        let piece = described.describe(&request, resources);
+        call.count_errors(&piece);
+        response.add(&piece, resources.len());
     }
     if !results.is_empty() {
         let denied = DescribeConfigsResponse {
             results,
             ..Default::default()
         };
+        call.count_errors(&denied);
         response.add(&denied, denied.results.len());
     }
     Ok(Outcome::Respond(response.finish()))

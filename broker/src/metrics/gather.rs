@@ -10,6 +10,7 @@ use coordinator::group::Groups;
 use coordinator::group::describe::GroupSummary;
 use foldhash::HashMap;
 use host::thread_time;
+use metadata::image::ClusterImage;
 use protocol::api_key::ApiKey;
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
@@ -20,7 +21,7 @@ use crate::api::describe_share_group_offsets;
 use crate::api::list_offsets::high_watermarks;
 use crate::metrics::meters::{CLIENTS_MAX, TopicCounts, truncate_name};
 use crate::metrics::totals::ShardCounters;
-use crate::partition::Bounds;
+use crate::partition::{Bounds, Partition};
 use crate::shard::Shard;
 use crate::shard::long_work::Pieces;
 use crate::shard::stalls::Activity;
@@ -65,6 +66,8 @@ pub(super) struct ShardSnapshot {
     pub(super) dead_letters: CountsByGroup,
     pub(super) software: HashMap<[String; 2], u64>,
     pub(super) replica_lag: i64,
+    /// An estimate of what the new replicas of the partitions that this shard leads have yet to copy.
+    pub(super) reassignment_bytes_left: f64,
     /// Number of stalled partitions per activity.
     pub(super) stalled: [usize; Activity::ALL.len()],
     pub(super) copy_lag_bytes: u64,
@@ -74,6 +77,26 @@ pub(super) struct ShardSnapshot {
     pub(super) evicted_fetch_sessions: u64,
     pub(super) queued_tasks: usize,
     pub(super) queued_senders: usize,
+}
+
+/// Assumes that the offsets of the log are spread evenly over its bytes.
+fn reassignment_bytes_left(image: &ClusterImage, id: PartitionId, partition: &Partition) -> f64 {
+    let topic = image.topic_by_id(id.topic_id);
+    let assignment = topic.and_then(|topic| topic.partition(id.index));
+    let Some(assignment) = assignment.filter(|assignment| assignment.is_reassigning()) else {
+        return 0.0;
+    };
+    let log = partition.log();
+    let (start, end) = (log.start_offset(), log.end_offset());
+    let offsets_left = partition.with_followers(|followers, _| {
+        let copying = (assignment.adding_replicas.iter()).filter(|id| !assignment.isr.contains(id));
+        let copied_until =
+            copying.map(|id| followers.end_offset_of(*id).unwrap_or(start).max(start));
+        copied_until
+            .map(|offset| (end - offset).max(0) as f64)
+            .sum::<f64>()
+    });
+    offsets_left.unwrap_or(0.0) / (end - start).max(1) as f64 * log.size_bytes() as f64
 }
 
 pub(super) fn counters(shard: &Shard) -> ShardCounters {
@@ -101,6 +124,7 @@ pub(super) async fn snapshot(shard: Rc<Shard>) -> ShardSnapshot {
     let mut snapshot = snapshot_counters(&shard);
     let mut pieces = shard.long_work.pieces();
     snapshot.work = work_of(&shard, &mut pieces).await;
+    let image = shard.image();
     for (id, partition) in shard.partitions.all_open() {
         pieces.spend(1).await;
         snapshot.failed_logs += usize::from(partition.log().has_failed());
@@ -109,6 +133,7 @@ pub(super) async fn snapshot(shard: Rc<Shard>) -> ShardSnapshot {
             size_bytes: partition.log().size_bytes(),
         };
         snapshot.logs.push((id, stats));
+        snapshot.reassignment_bytes_left += reassignment_bytes_left(&image, id, &partition);
     }
     let slots = shard.clients.connections.borrow().capacity();
     for slot in 0..slots {
@@ -121,7 +146,6 @@ pub(super) async fn snapshot(shard: Rc<Shard>) -> ShardSnapshot {
             *snapshot.software.entry(software).or_default() += 1;
         }
     }
-    let image = shard.image();
     let mut offsets_left = OFFSETS_MAX;
     let mut remotely_led = BTreeSet::new();
     let is_remotely_led = |id: &PartitionId| {

@@ -9,6 +9,7 @@ pub(crate) mod http;
 pub(crate) mod meters;
 pub(crate) mod monitor;
 pub(crate) mod partition_changes;
+mod probes;
 pub(crate) mod pushed;
 mod series;
 pub(crate) mod timing;

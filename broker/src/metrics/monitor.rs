@@ -24,18 +24,21 @@ use runtime::{clock, tasks};
 use security::SharedSecurity;
 use security::tls::https::Https;
 use serde_json::{Value, json};
+use tools::health::Obstacle;
 
 use crate::metrics::console_access::TlsClients;
 use crate::metrics::exposition::Exposition;
 use crate::metrics::meters::TopicCounter;
+use crate::metrics::probes::catch_up::CatchUp;
+use crate::metrics::probes::stop;
 use crate::metrics::pushed::Pushed;
 use crate::metrics::series::Scrape;
 use crate::metrics::timing::TOTAL;
 use crate::metrics::totals::{Totals, Window};
 use crate::metrics::{console_access, gather, http};
 use crate::net::close_log;
-use crate::shard::Shard;
 use crate::shard::mailbox::Lanes;
+use crate::shard::{ACCEPTOR, Shard};
 
 const SHARD_TIMEOUT: Duration = Duration::from_secs(5);
 const WINDOW: Duration = Duration::from_secs(30);
@@ -59,6 +62,7 @@ pub(crate) struct Monitor {
     dirs: LogDirs,
     state: ArcSwap<BrokerState>,
     samples: Mutex<Samples>,
+    catch_up: Mutex<CatchUp>,
     tls_clients: TlsClients,
 }
 
@@ -87,6 +91,7 @@ impl Monitor {
             dirs,
             state: ArcSwap::from_pointee(BrokerState::Starting),
             samples: Mutex::default(),
+            catch_up: Mutex::default(),
             tls_clients: TlsClients::default(),
         }
     }
@@ -112,6 +117,28 @@ impl Monitor {
         self.samples.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    fn not_running(&self) -> Option<&'static str> {
+        match self.state() {
+            BrokerState::Starting => Some("it is starting"),
+            BrokerState::Stopping => Some("it is stopping"),
+            BrokerState::Running => None,
+        }
+    }
+
+    /// Starts `query` on a shard.
+    fn query_shard<T: Send + 'static, F: Future<Output = T> + 'static>(
+        &self,
+        index: usize,
+        query: fn(Rc<Shard>) -> F,
+    ) -> mpsc::Receiver<T> {
+        let (reply, receiver) = mpsc::channel();
+        self.lanes.send(index, move |shard| {
+            let result = query(Rc::clone(shard));
+            tasks::spawn(async move { drop(reply.send(result.await)) }).detach();
+        });
+        receiver
+    }
+
     /// Runs `query` on every shard. Returns `None` during startup or if a shard times out.
     fn query_shards<T: Send + 'static, F: Future<Output = T> + 'static>(
         &self,
@@ -120,15 +147,8 @@ impl Monitor {
         if self.state() == BrokerState::Starting {
             return None;
         }
-        let mut receivers = Vec::new();
-        for index in 0..self.lanes.shards() {
-            let (reply, receiver) = mpsc::channel();
-            self.lanes.send(index, move |shard| {
-                let result = query(Rc::clone(shard));
-                tasks::spawn(async move { drop(reply.send(result.await)) }).detach();
-            });
-            receivers.push(receiver);
-        }
+        let shards = 0..self.lanes.shards();
+        let receivers: Vec<_> = shards.map(|index| self.query_shard(index, query)).collect();
         receivers
             .iter()
             .map(|receiver| receiver.recv_timeout(SHARD_TIMEOUT).ok())
@@ -180,6 +200,7 @@ impl Node for Monitor {
         let scrape = Scrape {
             settings: &settings,
             image: &image,
+            security: &self.security.load_full(),
             window: Window {
                 before: &samples.window_starts[0],
                 now: &self.totals()?,
@@ -205,24 +226,39 @@ impl Node for Monitor {
             .then_some(SHARD_UNRESPONSIVE)
     }
 
-    fn readiness_failure(&self) -> Option<&'static str> {
-        match self.state() {
-            BrokerState::Starting => Some("it is starting"),
-            BrokerState::Stopping => Some("it is stopping"),
-            BrokerState::Running if self.dirs.iter().all(|dir| dir.has_failed()) => {
-                Some("its log directories have failed")
-            }
-            BrokerState::Running => {
-                self.image_and_settings()
-                    .map_or(Some(SHARD_UNRESPONSIVE), |(image, settings)| {
-                        (settings.cluster.has_broker && !image.is_active(settings.node_id))
-                            .then_some("it is fenced")
-                    })
-            }
+    fn readiness_failure(&self) -> Option<String> {
+        if let Some(reason) = self.not_running() {
+            return Some(reason.to_owned());
+        }
+        if self.dirs.iter().all(|dir| dir.has_failed()) {
+            return Some("its log directories have failed".to_owned());
+        }
+        let Some((image, settings)) = self.image_and_settings() else {
+            return Some(SHARD_UNRESPONSIVE.to_owned());
+        };
+        if settings.cluster.has_broker && !image.is_active(settings.node_id) {
+            return Some("it is fenced".to_owned());
+        }
+        let mut catch_up = self.catch_up.lock().unwrap_or_else(PoisonError::into_inner);
+        let behind = catch_up.update(&image, settings.node_id);
+        (behind > 0)
+            .then(|| format!("it is catching up: {behind} of its replicas are not in sync yet"))
+    }
+
+    fn obstacles_to_stopping(&self) -> Vec<Obstacle> {
+        if let Some(reason) = self.not_running() {
+            return vec![Obstacle::temporary(reason)];
+        }
+        let findings = self.query_shard(ACCEPTOR, stop::check_cluster);
+        match findings.recv_timeout(stop::CHECK_TIME_MAX + SHARD_TIMEOUT) {
+            Ok(findings) => findings.obstacles(),
+            Err(_) => vec![Obstacle::temporary(SHARD_UNRESPONSIVE)],
         }
     }
 
     fn sample(&self) {
+        // Notices the first catch-up even if no probe asks at that time.
+        self.readiness_failure();
         let samples = &mut *self.samples();
         let Some(now) = self.totals() else { return };
         let window = Window {

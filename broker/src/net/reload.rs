@@ -1,5 +1,5 @@
 //! Reloads keys, certificates and PLAIN users while the broker runs: after `kafka-configs`, and when a file has changed.
-//! Open connections keep what they have. Shell; a task of the shard that accepts.
+//! Open connections keep what they have. It also warns of certificates that expire soon. Shell; a task of the shard that accepts.
 
 use std::cell::Cell;
 use std::io;
@@ -8,12 +8,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_lite::future;
-use runtime::tasks;
-use security::SecurityInputs;
+use runtime::{clock, tasks};
+use security::{Security, SecurityInputs};
 
 use crate::shard::Shard;
 
 const RETRY_BACKOFF: Duration = Duration::from_millis(100);
+const DAY_MS: i64 = 24 * 60 * 60 * 1000;
 
 /// Applies the dynamic settings, which startup could not know, and then watches for changes in the background. No client
 /// may be accepted before this returns: the configuration file may name a user who has been removed since.
@@ -29,8 +30,15 @@ pub(crate) async fn start(shard: &Rc<Shard>) {
 }
 
 async fn watch(shard: Rc<Shard>) {
+    let mut checked: Option<(i64, Arc<Security>)> = None;
     while !shard.stop.is_requested() {
         apply_changes(&shard).await;
+        let today = clock::now_ms() / DAY_MS;
+        let security = shard.clients.security.load_full();
+        if checked.is_none_or(|(day, before)| day != today || !Arc::ptr_eq(&before, &security)) {
+            warn_of_expiring_certificates(&shard, &security);
+        }
+        checked = Some((today, security));
         let has_slept = Cell::new(false);
         let changed = shard
             .clients
@@ -38,6 +46,28 @@ async fn watch(shard: Rc<Shard>) {
             .until(|| has_slept.replace(true));
         let interval = shard.settings.tls_files_check_interval;
         future::or(tasks::sleep(interval), changed).await;
+    }
+}
+
+fn warn_of_expiring_certificates(shard: &Shard, security: &Security) {
+    let now_seconds = clock::now_ms() / 1000;
+    for (listener, secured) in shard.settings.listeners.iter().zip(&security.listeners) {
+        let expiries = secured.tls.iter().flat_map(|tls| &tls.expiries);
+        for expiry in expiries.filter(|expiry| expiry.needs_renewal(now_seconds)) {
+            let days_left = expiry.days_left(now_seconds);
+            let event = if days_left < 0 {
+                "has expired"
+            } else {
+                "expires soon"
+            };
+            tracing::warn!(
+                listener = %listener.endpoint.name,
+                store = %expiry.store.name(),
+                subject = ?expiry.subject,
+                days_left,
+                "TLS certificate {event}; renew it"
+            );
+        }
     }
 }
 

@@ -15,6 +15,7 @@ use rustls::{ServerConfig, SupportedProtocolVersion};
 
 use super::cipher_suites;
 use super::client_certificates::ClientCertificates;
+use super::expiry::{Expiry, Store};
 use super::materials::KeyMaterial;
 use super::pkix::TrustStore;
 use super::principal_rules::PrincipalRules;
@@ -27,6 +28,7 @@ use crate::principal::Principal;
 pub struct TlsServer {
     pub config: Arc<ServerConfig>,
     pub https: super::https::Https,
+    pub expiries: Vec<Expiry>,
     principals: PrincipalRules,
     /// The subject of the first certificate.
     subject: String,
@@ -49,6 +51,9 @@ impl TlsServer {
             .first()
             .map(|certificate| certificate.to_vec());
         let presented = presented.unwrap_or_default();
+        let chains = materials.own.iter().flat_map(|own| &own.cert);
+        let mut expiries = Expiry::of_store(Store::Keys, chains);
+        expiries.extend(Expiry::of_store(Store::Trust, &materials.trusted));
         let versions = versions(settings)?;
         let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
             .with_protocol_versions(&versions)
@@ -90,6 +95,7 @@ impl TlsServer {
         Ok(Self {
             https: super::https::of_listener(&config, &versions, verifier)?,
             config: Arc::new(config),
+            expiries,
             principals: principals
                 .map_err(|reason| anyhow!("{}: {reason}", settings.name_of(rules)))?,
             subject: subject_name(&presented).unwrap_or_default(),

@@ -44,7 +44,9 @@ use protocol::messages::write_txn_markers_response::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
 };
 
-pub(crate) trait ErrorResponse: Request {
+use crate::api::common::error_codes::ErrorCodes;
+
+pub(crate) trait ErrorResponse: Request<Response: ErrorCodes> {
     fn error_response(self, error: ErrorCode) -> Self::Response;
 }
 

@@ -2,12 +2,18 @@
 
 use std::time::Duration;
 
+use host::logging::line_limit::LineLimit;
+use host::process_metrics::ProcessMetric;
 use protocol::api_key::ApiKey;
 use runtime::clock;
+use security::audit::one_line;
 use security::quota::rate::{Rate, throttle_time_ms};
 
 use crate::api::Call;
-use crate::metrics::meters::QuotaType;
+use crate::metrics::meters::{QuotaType, truncate_name};
+
+/// One a minute: a client at its quota is throttled all the time.
+static THROTTLE_LINES: LineLimit = LineLimit::per_period(1, 60);
 
 impl Call {
     /// Looks up the quotas of a new request. The bytes of a produce are charged whether or not it succeeds.
@@ -72,8 +78,30 @@ impl Call {
     }
 
     pub(crate) fn mute(&self, time: Duration) {
-        self.throttle.update(|longest| longest.max(time));
+        let before = self.throttle.get();
+        if time > before {
+            self.throttle.set(time);
+            ProcessMetric::ThrottleMicros.add(time.saturating_sub(before).as_micros());
+            if before.is_zero() {
+                self.report_throttled(time);
+            }
+        }
         self.connection.quotas.mute(time);
+    }
+
+    #[cold]
+    fn report_throttled(&self, time: Duration) {
+        ProcessMetric::ThrottledRequests.add(1);
+        if THROTTLE_LINES.try_acquire_line(clock::monotonic().as_secs()) {
+            tracing::info!(
+                user = ?one_line(&self.caller.principal),
+                client_id = ?truncate_name(self.header.client_id.as_deref().unwrap_or_default()),
+                api = %self.key.name(),
+                throttle_ms = time.as_millis(),
+                suppressed_lines = THROTTLE_LINES.take_suppressed(),
+                "throttled a client that exceeds its quota"
+            );
+        }
     }
 
     /// The throttle time for the response: the longest that any quota requires, including the request time quota.

@@ -165,6 +165,7 @@ fn outcome(
 
 /// A response without partitions.
 pub(super) fn empty(call: &Call, error: ErrorCode, session_id: i32) -> Outcome {
+    call.count_error(error.code());
     send(call, FetchResponse::new(error, session_id), Vec::new())
 }
 
@@ -178,6 +179,7 @@ pub(super) fn fail_all_partitions(
     if call.header.api_version >= TOPIC_IDS_FROM_VERSION {
         return empty(call, error, 0);
     }
+    call.count_error(error.code());
     let mut response = FetchResponse::new(error, 0);
     for span in &request.topics {
         response.begin_topic(span.topic.clone());

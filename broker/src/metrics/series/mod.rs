@@ -3,6 +3,7 @@
 
 mod dead_letters;
 mod groups;
+mod health;
 mod node;
 mod partitions;
 mod requests;
@@ -19,6 +20,7 @@ use host::process_metrics::ProcessMetric;
 use host::usage::ProcessUsage;
 use metadata::image::ClusterImage;
 use protocol::partition_id::PartitionId;
+use security::Security;
 
 use crate::metrics::exposition::Exposition;
 use crate::metrics::gather::{LogStats, ShardSnapshot};
@@ -29,6 +31,7 @@ use crate::metrics::totals::Window;
 pub(super) struct Scrape<'a> {
     pub(super) settings: &'a Settings,
     pub(super) image: &'a ClusterImage,
+    pub(super) security: &'a Security,
     /// Covers at least the last 30 seconds.
     pub(super) window: Window<'a>,
     pub(super) shards: &'a [ShardSnapshot],
@@ -44,6 +47,7 @@ impl Scrape<'_> {
         node::write(self, out);
         shards::write(self, out);
         requests::write(self, out);
+        health::write(self, out);
         if self.settings.cluster.has_broker {
             partitions::write(self, out);
             stalls::write(self, out);

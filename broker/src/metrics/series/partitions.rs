@@ -6,10 +6,12 @@ use config::listeners::HostPort;
 use host::process_metrics::ProcessMetric;
 use metadata::image::{PartitionImage, TopicImage};
 use protocol::partition_id::PartitionId;
+use tools::health::{Condition, is_under_replicated};
 
 use super::partition_label;
 use crate::metrics::exposition::Exposition;
 use crate::metrics::gather::LogStats;
+use crate::metrics::probes::evidence::min_isr_of;
 use crate::metrics::series::Scrape;
 
 /// In the order of `TopicCounter`.
@@ -101,7 +103,7 @@ const LEADER_METRICS: [ReplicaMetric; 8] = [
     (
         "kafka_cluster_partition_underminisr",
         "1 if the ISR is smaller than min.insync.replicas, otherwise 0.",
-        |replica| Some((replica.partition.isr.len() < replica.min_isr).into()),
+        |replica| Some(replica.is_under_min_isr().into()),
     ),
     (
         "kafka_cluster_partition_atminisr",
@@ -112,8 +114,11 @@ const LEADER_METRICS: [ReplicaMetric; 8] = [
 
 impl Replica<'_> {
     fn is_under_replicated(&self) -> bool {
-        self.partition.isr.len() + self.partition.adding_replicas.len()
-            < self.partition.replicas.len()
+        is_under_replicated(self.partition, |_| true)
+    }
+
+    fn is_under_min_isr(&self) -> bool {
+        Condition::of(self.partition, self.min_isr, |_| true) == Condition::UnderMinIsr
     }
 }
 
@@ -166,9 +171,10 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
 
 fn partition_counts(replica_count: usize, led: &[&Replica<'_>], out: &mut Exposition) {
     let under_replicated = led.iter().filter(|replica| replica.is_under_replicated());
-    let under_min_isr = led
+    let under_min_isr = led.iter().filter(|replica| replica.is_under_min_isr());
+    let reassigning = led
         .iter()
-        .filter(|replica| replica.partition.isr.len() < replica.min_isr);
+        .filter(|replica| replica.partition.is_reassigning());
     for (name, help, count) in [
         (
             "partitioncount",
@@ -190,6 +196,11 @@ fn partition_counts(replica_count: usize, led: &[&Replica<'_>], out: &mut Exposi
             "Number of partitions that this broker leads whose ISR is smaller than min.insync.replicas.",
             under_min_isr.count(),
         ),
+        (
+            "reassigningpartitions",
+            "Number of partitions that this broker leads and that are being reassigned.",
+            reassigning.count(),
+        ),
     ] {
         out.one(
             &format!("kafka_server_replicamanager_{name}"),
@@ -202,15 +213,7 @@ fn partition_counts(replica_count: usize, led: &[&Replica<'_>], out: &mut Exposi
 fn replicas<'a>(scrape: &Scrape<'_>, topics: &[&'a Arc<TopicImage>]) -> Vec<Replica<'a>> {
     let (own, mut all) = (scrape.settings.node_id, Vec::new());
     for topic in topics {
-        let given = scrape
-            .image
-            .configs
-            .value(
-                &metadata::image::ConfigResource::topic(&topic.name),
-                "min.insync.replicas",
-            )
-            .and_then(|value| value.trim().parse().ok());
-        let min_isr = given.unwrap_or(scrape.settings.topics.defaults.min_insync_replicas as usize);
+        let min_isr = min_isr_of(scrape.image, scrape.settings, topic);
         let here = (0..)
             .zip(&topic.partitions)
             .filter(|(_, partition)| partition.replicas.contains(&own));

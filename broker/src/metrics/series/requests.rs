@@ -47,6 +47,7 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
     outdated_requests(scrape, out);
     connections(scrape, out);
     quotas(scrape, out);
+    throttling(scrape, out);
     let all = &scrape.window.now.requests;
     histograms(
         out,
@@ -85,7 +86,7 @@ fn times(scrape: &Scrape<'_>, out: &mut Exposition) {
     );
     out.many(
         &counter("errors"),
-        "Number of partition errors in Produce and Fetch responses, per error code.",
+        "Number of errors in responses, per API and error code. A response can have one for each of its entries.",
         |family| {
             for ((key, code), count) in scrape.shards.iter().flat_map(|shard| &shard.errors) {
                 family.add(
@@ -225,6 +226,11 @@ fn connections(scrape: &Scrape<'_>, out: &mut Exposition) {
         "Connections closed per second, per listener.",
         &|listener| window.rate(|totals| counters(totals, listener).closed as f64),
     );
+    per_listener(
+        "failed_authentication_total",
+        "Number of failed SASL authentications and TLS handshakes, per listener.",
+        &|listener| counters(window.now, listener).failed_authentications as f64,
+    );
     out.many(
         &names("connections"),
         "Number of connections per client software name and version.",
@@ -244,6 +250,19 @@ fn connections(scrape: &Scrape<'_>, out: &mut Exposition) {
         "kafka_network_acceptor_acceptorblockedpercent",
         "Fraction of time that new connections were blocked by a connection limit.",
         window.rate(|totals| totals.tally(ProcessMetric::AcceptorBlockedMicros)) / 1e6,
+    );
+}
+
+fn throttling(scrape: &Scrape<'_>, out: &mut Exposition) {
+    out.one(
+        "millrace_throttled_requests_total",
+        "Number of requests that were throttled by a client quota.",
+        scrape.tally(ProcessMetric::ThrottledRequests),
+    );
+    out.one(
+        "millrace_throttle_time_seconds_total",
+        "Sum of the throttle times of those requests, in seconds.",
+        scrape.tally(ProcessMetric::ThrottleMicros) / 1e6,
     );
 }
 

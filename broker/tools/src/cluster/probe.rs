@@ -25,7 +25,7 @@ impl Cluster {
     ///
     /// # Errors
     /// A broker rejects the credentials.
-    pub fn probe(
+    pub(crate) fn probe(
         &mut self,
         brokers: BTreeMap<i32, (String, u16)>,
     ) -> Result<BTreeMap<i32, Result<i64, String>>> {

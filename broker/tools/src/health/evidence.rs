@@ -68,8 +68,10 @@ impl BrokerState {
 #[derive(Clone, Debug)]
 pub struct Topic {
     pub image: Arc<TopicImage>,
-    /// `min.insync.replicas`; `None` if the principal may not describe the topic's configs.
+    /// `min.insync.replicas`; `None` if the topic's configs could not be read.
     pub min_isr: Option<usize>,
+    /// Whether the reason is that the principal may not describe them.
+    pub are_configs_denied: bool,
 }
 
 impl Topic {
@@ -132,7 +134,7 @@ pub(super) fn effective_min_isr(partition: &PartitionImage, min_isr: usize) -> u
 }
 
 /// Whether a replica is out of sync, other than those that a reassignment is adding.
-pub(super) fn is_under_replicated(partition: &PartitionImage, is_up: impl Fn(i32) -> bool) -> bool {
+pub fn is_under_replicated(partition: &PartitionImage, is_up: impl Fn(i32) -> bool) -> bool {
     let replicas = partition.replicas.iter();
     replicas
         .filter(|id| !partition.adding_replicas.contains(id))

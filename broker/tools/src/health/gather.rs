@@ -280,6 +280,7 @@ fn to_topic(mut topic: MetadataResponseTopic, reassignments: &Reassignments) -> 
     Topic {
         image: Arc::new(image),
         min_isr: None,
+        are_configs_denied: false,
     }
 }
 
@@ -354,6 +355,8 @@ fn describe_topic_configs(
             let Ok(index) = topics.binary_search_by(|topic| (*topic.image.name).cmp(name)) else {
                 continue;
             };
+            topics[index].are_configs_denied =
+                result.error_code == ErrorCode::TopicAuthorizationFailed.code();
             let min_isr = result.configs.iter().find(|config| config.name == MIN_ISR);
             topics[index].min_isr =
                 min_isr.and_then(|config| config.value.as_ref()?.trim().parse().ok());

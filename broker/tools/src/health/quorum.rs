@@ -75,7 +75,7 @@ impl Quorum {
     }
 
     /// A node that has lost its disk has two entries: the voter that it was, and an observer.
-    pub(super) fn is_caught_up(&self, id: i32) -> bool {
+    pub fn is_caught_up(&self, id: i32) -> bool {
         let mut controllers = self.controllers.iter();
         controllers.any(|controller| controller.id == id && controller.is_caught_up)
     }
@@ -85,6 +85,7 @@ impl Quorum {
 #[derive(Debug)]
 pub struct QuorumCheck {
     began_ms: i64,
+    /// The high watermark of the metadata log when the check began.
     committed: i64,
     latest: PartitionData,
 }
@@ -127,11 +128,6 @@ impl QuorumCheck {
         } else {
             *self = Self::begin(described);
         }
-    }
-
-    /// The high watermark of the metadata log when the check began.
-    pub fn committed(&self) -> i64 {
-        self.committed
     }
 
     /// Whether each voter, and each of `brokers`, has either caught up or been waited for long enough.

@@ -27,13 +27,18 @@ impl Obstacle {
 }
 
 /// The reasons not to stop `node`, worst first. Only serving brokers and voters that have caught up are relied on.
-/// A topic whose `min.insync.replicas` is unknown is taken to need all its replicas.
 pub fn obstacles_to_stopping(evidence: &Evidence, node: i32) -> Vec<Obstacle> {
     let Some(quorum) = &evidence.quorum else {
         return vec![Obstacle::temporary(NO_QUORUM)];
     };
     let mut obstacles = Vec::from_iter(quorum_obstacle(evidence, quorum, node));
     obstacles.extend(partition_obstacles(evidence, node));
+    if let Some(topic) = evidence.topics.iter().find(|topic| topic.min_isr.is_none()) {
+        let name = &topic.image.name;
+        obstacles.push(Obstacle::temporary(&format!(
+            "min.insync.replicas of topic {name} is unknown"
+        )));
+    }
     if !evidence.is_current {
         obstacles.push(Obstacle::temporary(STALE_METADATA));
     }
@@ -66,7 +71,7 @@ fn partition_obstacles(evidence: &Evidence, node: i32) -> Vec<Obstacle> {
     let users_first = (evidence.topics.iter().filter(|topic| !topic.image.internal))
         .chain(evidence.topics.iter().filter(|topic| topic.image.internal));
     for topic in users_first {
-        let min_isr = topic.min_isr.unwrap_or(usize::MAX);
+        let min_isr = topic.min_isr.unwrap_or(1);
         let mut counts: BTreeMap<Loss, usize> = BTreeMap::new();
         for partition in &topic.image.partitions {
             if let Some(loss) = loss_of(partition, min_isr, evidence, node) {

@@ -1,1 +1,258 @@
-//! Tests of the rules.
+//! Tests of the rules, on clusters of three combined nodes.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use metadata::image::{NO_LEADER, PartitionImage, TopicImage};
+use protocol::messages::describe_quorum_response::{PartitionData, ReplicaState};
+use protocol::types::Uuid;
+
+use super::{
+    Broker, BrokerState, ControllerState, Evidence, ProblemKind, QuorumCheck, Report, Throttle,
+    Topic, obstacles_to_stopping,
+};
+
+const BEGAN_MS: i64 = 50_000;
+const COMMITTED: i64 = 100;
+
+/// A log end offset, and the time of the last fetch since the check began.
+type Fetch = (i64, i64);
+const CAUGHT_UP: Fetch = (COMMITTED, 900);
+const STOPPED_JUST_BEFORE: Fetch = (COMMITTED, -50);
+
+/// The first voter leads, and its time is the present.
+fn described(voters: &[Fetch]) -> PartitionData {
+    let replica = |(replica_id, (log_end_offset, ms)): (i32, &Fetch)| ReplicaState {
+        replica_id,
+        log_end_offset: *log_end_offset,
+        last_fetch_timestamp: BEGAN_MS + ms,
+        ..Default::default()
+    };
+    PartitionData {
+        leader_id: 1,
+        high_watermark: COMMITTED,
+        current_voters: (1..).zip(voters).map(replica).collect(),
+        ..Default::default()
+    }
+}
+
+fn check_after(voters: &[Fetch]) -> QuorumCheck {
+    let mut check = QuorumCheck::begin(described(&vec![(COMMITTED, 0); voters.len()]));
+    check.update(described(voters));
+    check
+}
+
+/// The first member of the ISR leads.
+fn partition(replicas: &[i32], isr: &[i32]) -> PartitionImage {
+    PartitionImage {
+        leader: isr.first().copied().unwrap_or(NO_LEADER),
+        replicas: replicas.to_vec(),
+        isr: isr.to_vec(),
+        ..PartitionImage::default()
+    }
+}
+
+fn topic(name: &str, min_isr: usize, partitions: Vec<PartitionImage>) -> Topic {
+    let image = TopicImage {
+        name: name.into(),
+        id: Uuid::ZERO,
+        partitions,
+        internal: name.starts_with("__"),
+    };
+    Topic {
+        image: Arc::new(image),
+        min_isr: Some(min_isr),
+        are_configs_denied: false,
+    }
+}
+
+fn cluster(topics: Vec<Topic>) -> Evidence {
+    let broker = Broker {
+        address: None,
+        rack: None,
+        state: BrokerState::Serving,
+        error: None,
+    };
+    Evidence {
+        brokers: (1..=3).map(|id| (id, broker.clone())).collect(),
+        quorum: check_after(&[CAUGHT_UP; 3]).finish(),
+        is_current: true,
+        topics,
+        ..Evidence::default()
+    }
+}
+
+fn replicated() -> Evidence {
+    cluster(vec![topic("t", 2, vec![partition(&[1, 2, 3], &[1, 2, 3])])])
+}
+
+fn problem_kinds(evidence: &Evidence) -> Vec<ProblemKind> {
+    let problems = Report::new(evidence).problems;
+    problems.iter().map(|problem| problem.kind).collect()
+}
+
+/// For each obstacle, whether it is unavoidable.
+fn obstacles(evidence: &Evidence, node: i32) -> Vec<bool> {
+    let obstacles = obstacles_to_stopping(evidence, node);
+    obstacles
+        .iter()
+        .map(|obstacle| obstacle.is_unavoidable)
+        .collect()
+}
+
+#[test]
+fn a_voter_must_fetch_after_the_check_began() {
+    let no_brokers = BTreeSet::new();
+    assert!(check_after(&[CAUGHT_UP; 3]).is_complete(&no_brokers));
+    assert!(!check_after(&[CAUGHT_UP; 3]).is_complete(&BTreeSet::from([4])));
+    assert!(!check_after(&[CAUGHT_UP, CAUGHT_UP, STOPPED_JUST_BEFORE]).is_complete(&no_brokers));
+    let later = (COMMITTED, 3_600);
+    let parked_fetch = (COMMITTED, 400);
+    let behind = (COMMITTED - 1, 3_500);
+    let check = check_after(&[later, later, behind, STOPPED_JUST_BEFORE, parked_fetch]);
+    assert!(check.is_complete(&no_brokers));
+    let controllers = check.finish().unwrap().controllers;
+    let states = Vec::from_iter(controllers.iter().map(|controller| controller.state.name()));
+    assert_eq!(
+        states,
+        ["leader", "follower", "lagging", "missing", "missing"]
+    );
+}
+
+#[test]
+fn a_leader_without_a_majority_is_no_quorum() {
+    let mut evidence = replicated();
+    evidence.quorum = check_after(&[CAUGHT_UP, STOPPED_JUST_BEFORE, STOPPED_JUST_BEFORE]).finish();
+    assert_eq!(problem_kinds(&evidence), [ProblemKind::NoQuorum]);
+    assert_eq!(obstacles(&evidence, 3), [false]);
+}
+
+#[test]
+fn a_new_leader_begins_the_check_again() {
+    let mut check = check_after(&[CAUGHT_UP; 3]);
+    check.update(PartitionData {
+        leader_epoch: 1,
+        ..described(&[CAUGHT_UP; 3])
+    });
+    assert!(!check.is_complete(&BTreeSet::new()));
+}
+
+#[test]
+fn a_missing_voter_protects_the_other_two() {
+    let mut evidence = cluster(Vec::new());
+    evidence.brokers.clear();
+    evidence.quorum = check_after(&[CAUGHT_UP, CAUGHT_UP, STOPPED_JUST_BEFORE]).finish();
+    assert_eq!(
+        Report::new(&evidence).controllers[2].state,
+        ControllerState::Missing
+    );
+    assert_eq!(problem_kinds(&evidence), [ProblemKind::VoterDown]);
+    assert_eq!(obstacles(&evidence, 1), [false]);
+    assert!(obstacles(&evidence, 3).is_empty());
+}
+
+#[test]
+fn a_broker_that_is_not_serving_is_not_relied_on_while_the_isr_lists_it() {
+    assert!(Report::new(&replicated()).is_healthy);
+    assert!(obstacles(&replicated(), 1).is_empty());
+    for state in [
+        BrokerState::Unreachable,
+        BrokerState::Stale,
+        BrokerState::Stopping,
+    ] {
+        let mut evidence = replicated();
+        evidence.brokers.get_mut(&3).unwrap().state = state;
+        assert!(!Report::new(&evidence).is_healthy);
+        assert_eq!(
+            obstacles(&evidence, 1),
+            [false, false],
+            "the quorum and the partition"
+        );
+        assert!(obstacles(&evidence, 3).is_empty());
+    }
+}
+
+#[test]
+fn stale_metadata_is_neither_healthy_nor_safe() {
+    let mut evidence = replicated();
+    evidence.is_current = false;
+    assert!(!Report::new(&evidence).is_healthy);
+    assert_eq!(obstacles(&evidence, 1), [false]);
+}
+
+#[test]
+fn the_worst_comes_first_and_internal_topics_last() {
+    let short = || partition(&[1, 2, 3], &[1, 2]);
+    let mut evidence = cluster(vec![
+        topic("__consumer_offsets", 1, vec![short(); 50]),
+        topic("a", 1, vec![short()]),
+        topic("b", 3, vec![short()]),
+        topic(
+            "c",
+            1,
+            vec![short(), partition(&[3], &[3]), partition(&[1], &[1])],
+        ),
+    ]);
+    evidence.brokers.get_mut(&3).unwrap().state = BrokerState::Unreachable;
+    let report = Report::new(&evidence);
+    let names = Vec::from_iter(report.topics.iter().map(|topic| topic.name.as_str()));
+    assert_eq!(names, ["c", "b", "a", "__consumer_offsets"]);
+    let indexes = Vec::from_iter(
+        report.topics[0]
+            .partitions
+            .iter()
+            .map(|partition| partition.index),
+    );
+    assert_eq!(indexes, [1, 0]);
+    let expected = [
+        ProblemKind::OfflinePartitions,
+        ProblemKind::UnderMinIsr,
+        ProblemKind::BrokerDown,
+        ProblemKind::UnderReplicated,
+    ];
+    assert_eq!(problem_kinds(&evidence), expected);
+    assert_eq!(report.problems[0].message, "offline: 1 partition of c");
+}
+
+#[test]
+fn too_few_replicas_are_an_unavoidable_obstacle() {
+    let with = |min_isr, partition| cluster(vec![topic("t", min_isr, vec![partition])]);
+    assert_eq!(obstacles(&with(2, partition(&[1], &[1])), 1), [true]);
+    assert!(obstacles(&with(2, partition(&[1], &[1])), 2).is_empty());
+    assert_eq!(obstacles(&with(2, partition(&[1, 2], &[1, 2])), 1), [true]);
+    assert_eq!(obstacles(&with(2, partition(&[1, 2], &[1])), 1), [false]);
+    assert!(obstacles(&with(1, partition(&[1, 2], &[1, 2])), 1).is_empty());
+    assert!(
+        obstacles(&with(1, partition(&[1, 2], &[])), 1).is_empty(),
+        "already offline"
+    );
+    let mut single = cluster(Vec::new());
+    single.quorum = check_after(&[CAUGHT_UP]).finish();
+    assert_eq!(obstacles(&single, 1), [true]);
+}
+
+#[test]
+fn a_replica_that_a_partition_waits_for_must_stay() {
+    let evidence = cluster(vec![topic("t", 2, vec![partition(&[1, 2, 3], &[1])])]);
+    assert_eq!(obstacles(&evidence, 2), [false]);
+}
+
+#[test]
+fn a_move_is_healthy_and_a_throttle_without_one_is_a_notice() {
+    let moving = PartitionImage {
+        adding_replicas: vec![3],
+        ..partition(&[1, 2, 3], &[1, 2])
+    };
+    let mut evidence = cluster(vec![topic("t", 2, vec![moving])]);
+    evidence.throttles.push(Throttle {
+        resource_type: "broker",
+        resource: "1".to_owned(),
+        config: "leader.replication.throttled.rate".to_owned(),
+        value: "1000".to_owned(),
+    });
+    assert!(problem_kinds(&evidence).is_empty());
+    assert_eq!(Report::new(&evidence).moves.len(), 1);
+    evidence.topics.clear();
+    assert_eq!(problem_kinds(&evidence), [ProblemKind::IdleThrottle]);
+    assert!(Report::new(&evidence).is_healthy);
+}

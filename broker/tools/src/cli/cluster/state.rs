@@ -28,8 +28,6 @@ pub(crate) struct Controller {
     pub(crate) id: i32,
     pub(crate) directory_id: Uuid,
     pub(crate) is_voter: bool,
-    /// Lag behind the leader in records, or `None` if the node has never fetched.
-    pub(crate) lag: Option<i64>,
     pub(crate) last_fetch_age_ms: Option<i64>,
 }
 
@@ -56,15 +54,12 @@ impl Quorum {
         let leader = voters
             .clone()
             .find(|(_, replica)| replica.replica_id == described.leader_id);
-        let (end, now) = leader.map_or((0, 0), |(_, replica)| {
-            (replica.log_end_offset, replica.last_fetch_timestamp)
-        });
+        let now = leader.map_or(0, |(_, replica)| replica.last_fetch_timestamp);
         let controllers = voters.chain(observers);
         let controllers = controllers.map(|(is_voter, replica)| Controller {
             id: replica.replica_id,
             directory_id: replica.replica_directory_id,
             is_voter,
-            lag: (replica.log_end_offset >= 0).then(|| end - replica.log_end_offset),
             last_fetch_age_ms: (replica.last_fetch_timestamp >= 0)
                 .then(|| now - replica.last_fetch_timestamp),
         });
@@ -227,23 +222,6 @@ impl ClusterState {
             .chunk_by(|one, other| one.topic == other.topic);
         topics.map(|partitions| partitions[0].topic.as_str())
     }
-
-    /// Whether all voters follow, no broker is fenced, and no partition is offline or
-    /// under-replicated.
-    pub(crate) fn is_healthy(&self) -> bool {
-        let follow = |quorum: &Quorum| {
-            let mut voters = quorum
-                .controllers
-                .iter()
-                .filter(|controller| controller.is_voter);
-            voters.all(Controller::is_fetching)
-        };
-        let mut partitions = self.partitions.iter();
-        self.quorum.as_ref().is_some_and(follow)
-            && self.brokers.values().all(|broker| !broker.is_fenced)
-            && partitions
-                .all(|partition| partition.leader.is_some() && !partition.is_under_replicated())
-    }
 }
 
 #[cfg(test)]
@@ -287,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn a_voter_that_does_not_fetch_makes_the_cluster_unhealthy() {
+    fn a_silent_voter_is_listed_and_a_silent_observer_is_not() {
         let described = PartitionData {
             leader_id: 1,
             current_voters: vec![
@@ -300,29 +278,17 @@ mod tests {
         };
         let quorum = Quorum::new(&described);
         let seen = |controller: &Controller| {
-            (
-                controller.id,
-                controller.is_voter,
-                controller.lag,
-                controller.is_fetching(),
-            )
+            (controller.id, controller.is_voter, controller.is_fetching())
         };
         let seen: Vec<_> = quorum.controllers.iter().map(seen).collect();
         let expected = [
-            (1, true, Some(0), true),
-            (2, true, Some(10), true),
-            (3, true, Some(90), false),
-            (4, false, Some(0), true),
+            (1, true, true),
+            (2, true, true),
+            (3, true, false),
+            (4, false, true),
         ];
         assert_eq!(seen, expected);
         assert!(quorum.voter(4).is_none());
-        let mut state = ClusterState {
-            quorum: Some(quorum),
-            ..ClusterState::default()
-        };
-        assert!(!state.is_healthy());
-        state.quorum.as_mut().unwrap().controllers.truncate(2);
-        assert!(state.is_healthy());
     }
 
     #[test]

@@ -1,132 +1,135 @@
-//! `millrace cluster status`: prints nodes and unhealthy partitions, as tables or as JSON. Pure but
-//! for [`run`].
+//! `millrace cluster status`: checks the cluster's health, or whether a node may be stopped, once or until the answer is
+//! yes. Shell.
 
-use super::describe::describe_cluster;
-use super::state::{Broker, ClusterState, Controller, Partition, Quorum};
-use crate::cli::print;
-use crate::cli::row::{Row, table};
+use std::time::Duration;
+
+use anyhow::{Result, bail};
+use client::ConnectionError;
+use protocol::error_code::ErrorCode;
+use runtime::clock;
+
+use super::arguments::StatusArguments;
+use super::describe::{check_topics_visible, describe_assignments, describe_sizes};
+use super::status_text::{report_text, stop_text};
+use crate::cli::{print, print_error};
 use crate::cluster::Cluster;
-use crate::text::join;
+use crate::cluster::error::{check_with_message, is_refusal};
+use crate::cluster::probe::PROBE_TIMEOUT;
+use crate::health::{Evidence, Report, gather, obstacles_to_stopping};
+use crate::text::{join, some_of};
 
-/// Maximum number of partitions listed in text output.
-const LISTED_MAX: usize = 20;
+const RETRY_PAUSE: Duration = Duration::from_millis(250);
+/// The least time between two lines that say what `--wait` waits for.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Prints the state and returns whether the cluster is healthy.
-pub(super) fn run(cluster: &mut Cluster, json: bool) -> anyhow::Result<bool> {
-    let state = describe_cluster(cluster)?;
-    print(&text(&state, json));
-    Ok(state.is_healthy())
+#[derive(Debug, thiserror::Error)]
+#[error("no node {id}; there are {known}")]
+struct UnknownNode {
+    id: i32,
+    known: String,
 }
 
-fn text(state: &ClusterState, json: bool) -> String {
-    let unhealthy: Vec<Row> = state
-        .partitions
-        .iter()
-        .filter(|partition| is_unhealthy(partition))
-        .map(partition)
-        .collect();
-    let quorum = state.quorum.as_ref();
-    let groups = [
-        vec![summary(state)],
-        brokers(state),
-        quorum.map(controllers).unwrap_or_default(),
-    ];
-    if json {
-        let rows = groups.iter().flatten().chain(&unhealthy);
-        return rows.map(|row| row.render(true)).collect();
-    }
-    let mut text = groups.map(|rows| table(&rows)).join("\n");
-    if quorum.is_none() {
-        text.push_str(
-            "no controller leads: nothing can change until a majority of the voters is back\n",
-        );
-    }
-    if !unhealthy.is_empty() {
-        text.push('\n');
-        text.push_str(&table(&unhealthy[..unhealthy.len().min(LISTED_MAX)]));
-    }
-    if unhealthy.len() > LISTED_MAX {
-        text.push_str(&format!("and {} more\n", unhealthy.len() - LISTED_MAX));
-    }
-    text
+/// The outcome of one check.
+struct Answer {
+    is_yes: bool,
+    output: String,
+    /// The worst problem, if waiting can turn the answer into yes.
+    awaited: Option<String>,
 }
 
-fn is_unhealthy(partition: &Partition) -> bool {
-    partition.leader.is_none() || partition.is_under_replicated()
+/// Prints the last answer, and returns whether it is yes.
+pub(super) fn run(cluster: &mut Cluster, arguments: &StatusArguments) -> Result<bool> {
+    let began = clock::monotonic();
+    let timeout = arguments.timeout.map_or(Duration::MAX, Duration::from_secs);
+    let mut last_progress: Option<(String, Duration)> = None;
+    loop {
+        let answer = check(cluster, arguments);
+        let now = clock::monotonic();
+        let awaited = match &answer {
+            _ if !arguments.wait || now.saturating_sub(began) >= timeout => None,
+            Ok(answer) => answer.awaited.clone(),
+            Err(error) => is_temporary(cluster, error).then(|| format!("{error:#}")),
+        };
+        let Some(awaited) = awaited else {
+            let answer = answer?;
+            print(&answer.output);
+            return Ok(answer.is_yes);
+        };
+        let is_due =
+            |(text, at): &(String, Duration)| *text != awaited && now >= *at + PROGRESS_INTERVAL;
+        if last_progress.as_ref().is_none_or(is_due) {
+            print_error(&format!("waiting: {}", host::escape::escaped(&awaited)));
+            last_progress = Some((awaited, now));
+        }
+        cluster.disconnect();
+        cluster.pause(RETRY_PAUSE);
+    }
 }
 
-fn summary(state: &ClusterState) -> Row {
-    let count = |is: fn(&Partition) -> bool| {
-        state
-            .partitions
+fn check(cluster: &mut Cluster, arguments: &StatusArguments) -> Result<Answer> {
+    let evidence = gather(cluster)?;
+    let answer = match arguments.can_stop {
+        Some(id) => may_stop(&evidence, id, arguments)?,
+        None => is_healthy(&evidence, arguments.json),
+    };
+    // A restart depends on these answers, so they must not overlook the topics that ACLs hide.
+    if answer.is_yes && (arguments.wait || arguments.can_stop.is_some()) {
+        let state = describe_assignments(cluster)?;
+        let sizes = describe_sizes(cluster, &state)?;
+        check_topics_visible(cluster, &state, &sizes)?;
+    }
+    Ok(answer)
+}
+
+fn is_healthy(evidence: &Evidence, json: bool) -> Answer {
+    let report = Report::new(evidence);
+    let worst = report.problems.first().filter(|_| !report.is_healthy);
+    Answer {
+        is_yes: report.is_healthy,
+        output: report_text(&report, json),
+        awaited: worst.map(|problem| problem.message.clone()),
+    }
+}
+
+fn may_stop(evidence: &Evidence, id: i32, arguments: &StatusArguments) -> Result<Answer> {
+    let known = evidence.node_ids();
+    if evidence.is_current && !known.contains(&id) {
+        let known = join(known, ", ");
+        bail!(UnknownNode { id, known });
+    }
+    let denied = Vec::from_iter(
+        evidence
+            .topics
             .iter()
-            .filter(|partition| is(partition))
-            .count()
-    };
-    Row::new("cluster")
-        .with("id", state.cluster_id.as_str())
-        .with("healthy", state.is_healthy())
-        .with("partitions", state.partitions.len())
-        .with("leaderless", count(|partition| partition.leader.is_none()))
-        .with("under_replicated", count(Partition::is_under_replicated))
-        .with("moving", count(Partition::is_reassigning))
+            .filter(|topic| topic.are_configs_denied),
+    );
+    if !denied.is_empty() {
+        let names = some_of(denied.iter().map(|topic| &topic.image.name));
+        let message = format!(
+            "not authorized to read min.insync.replicas: this principal needs the DescribeConfigs operation on topic {names}"
+        );
+        check_with_message(ErrorCode::TopicAuthorizationFailed.code(), Some(message))?;
+    }
+    let obstacles = obstacles_to_stopping(evidence, id);
+    let temporary = obstacles.iter().find(|obstacle| !obstacle.is_unavoidable);
+    let is_yes = obstacles.is_empty() || (arguments.ignore_unavoidable && temporary.is_none());
+    Ok(Answer {
+        is_yes,
+        output: stop_text(id, is_yes, &obstacles, arguments.json),
+        awaited: temporary.map(|obstacle| obstacle.message.clone()),
+    })
 }
 
-fn brokers(state: &ClusterState) -> Vec<Row> {
-    let row = |(id, broker): (&i32, &Broker)| {
-        let count = |has: &dyn Fn(&Partition) -> bool| {
-            state
-                .partitions
-                .iter()
-                .filter(|partition| has(partition))
-                .count()
-        };
-        Row::new("broker")
-            .with("id", *id)
-            .with("address", broker.address.as_str())
-            .with("rack", broker.rack.clone())
-            .with(
-                "state",
-                if broker.is_fenced {
-                    "fenced"
-                } else {
-                    "serving"
-                },
-            )
-            .with("leads", count(&|partition| partition.leader == Some(*id)))
-            .with(
-                "replicas",
-                count(&|partition| partition.replicas.contains(id)),
-            )
+/// Whether a failed check may succeed later: the cluster is unreachable, and has not rejected the client.
+fn is_temporary(cluster: &mut Cluster, error: &anyhow::Error) -> bool {
+    let is_rejection = |error: &anyhow::Error| {
+        let cause = error.downcast_ref::<ConnectionError>();
+        cause.is_some_and(|cause| !cause.is_retriable())
     };
-    state.brokers.iter().map(row).collect()
-}
-
-fn controllers(quorum: &Quorum) -> Vec<Row> {
-    let row = |controller: &Controller| {
-        let role = if controller.id == quorum.leader {
-            "leader"
-        } else if !controller.is_voter {
-            "observer"
-        } else if controller.is_fetching() {
-            "follower"
-        } else {
-            "missing"
-        };
-        Row::new("controller")
-            .with("id", controller.id)
-            .with("state", role)
-            .with("lag", controller.lag)
-            .with("silent_ms", controller.last_fetch_age_ms)
-            .with("directory_id", controller.directory_id.to_string())
-    };
-    quorum.controllers.iter().map(row).collect()
-}
-
-fn partition(partition: &Partition) -> Row {
-    Row::new("partition")
-        .with("name", partition.name())
-        .with("leader", partition.leader)
-        .with("replicas", join(&partition.replicas, ","))
-        .with("in_sync", join(&partition.isr, ","))
+    if is_refusal(error) || is_rejection(error) || error.is::<UnknownNode>() {
+        return false;
+    }
+    // The error of a bootstrap list has only the text of its causes.
+    let connected = cluster.within(PROBE_TIMEOUT, Cluster::connect_and_authenticate);
+    !connected.is_err_and(|error| is_rejection(&error))
 }

@@ -216,7 +216,6 @@ mod tests {
             id,
             directory_id,
             is_voter: true,
-            lag: None,
             last_fetch_age_ms: None,
         };
         let mut survey = Survey {

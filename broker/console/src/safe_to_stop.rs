@@ -1,0 +1,102 @@
+//! `/safe-to-stop`: whether this node may be stopped now, or once it may. Shell.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use hyper::StatusCode;
+use tokio::time::{Instant, sleep, timeout_at};
+use tools::health::Obstacle;
+
+use crate::Node;
+use crate::threads::Threads;
+
+const WAIT_SECONDS_MAX: u64 = 3600;
+/// A check connects to every broker and polls the controller, so few run at a time.
+const THREADS: usize = 2;
+/// How long a request waits for its first check to begin, even without `wait`.
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(10);
+const RETRY_PAUSE: Duration = Duration::from_millis(500);
+
+pub(crate) struct StopChecks {
+    node: Arc<dyn Node>,
+    threads: Threads,
+}
+
+impl StopChecks {
+    pub(crate) fn new(node: Arc<dyn Node>) -> Self {
+        Self {
+            node,
+            threads: Threads::new(THREADS),
+        }
+    }
+
+    /// Returns the status and the body. Sets `wait_seconds`, by which the connection's timeout is extended.
+    pub(crate) async fn handle(
+        &self,
+        query: Option<&str>,
+        address: IpAddr,
+        wait_seconds: &AtomicU64,
+    ) -> anyhow::Result<(StatusCode, String)> {
+        let Some(wait) = parse_wait(query.unwrap_or_default()) else {
+            let usage =
+                format!("expected no query, or wait=SECONDS with at most {WAIT_SECONDS_MAX}\n");
+            return Ok((StatusCode::BAD_REQUEST, usage));
+        };
+        wait_seconds.store(wait.as_secs(), Ordering::Relaxed);
+        let began = Instant::now();
+        let mut obstacles = vec![Obstacle::temporary(
+            "too many requests are in progress; retry",
+        )];
+        let queue_deadline = began + wait.max(QUEUE_TIMEOUT);
+        while let Ok(permit) = timeout_at(queue_deadline, self.threads.acquire(address)).await {
+            let permit = permit?;
+            let node = Arc::clone(&self.node);
+            // the check keeps its permit when the client goes away
+            let check = move || (node.obstacles_to_stopping(), permit);
+            obstacles = tokio::task::spawn_blocking(check).await?.0;
+            let may_improve = obstacles.iter().any(|obstacle| !obstacle.is_unavoidable);
+            if !may_improve || began.elapsed() + RETRY_PAUSE >= wait {
+                break;
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+        if obstacles.is_empty() {
+            return Ok((StatusCode::OK, format!("{}\n", StatusCode::OK)));
+        }
+        let lines = obstacles
+            .into_iter()
+            .map(|obstacle| obstacle.message + "\n");
+        Ok((StatusCode::SERVICE_UNAVAILABLE, lines.collect()))
+    }
+}
+
+fn parse_wait(query: &str) -> Option<Duration> {
+    if query.is_empty() {
+        return Some(Duration::ZERO);
+    }
+    let seconds: u64 = query.strip_prefix("wait=")?.parse().ok()?;
+    (seconds <= WAIT_SECONDS_MAX).then(|| Duration::from_secs(seconds))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_only_parameter_is_a_bounded_wait() {
+        assert_eq!(parse_wait(""), Some(Duration::ZERO));
+        assert_eq!(parse_wait("wait=3600"), Some(Duration::from_secs(3600)));
+        for query in [
+            "wait",
+            "wait=",
+            "wait=-1",
+            "wait=1s",
+            "wait=3601",
+            "timeout=1",
+        ] {
+            assert_eq!(parse_wait(query), None, "{query}");
+        }
+    }
+}
