@@ -69,6 +69,7 @@ use protocol::frame::RequestHeader;
 use security::principal::Caller;
 
 use crate::api::common::authorization::RequestAuthorizer;
+use crate::api::common::error_codes::ErrorCodes;
 use crate::metrics::meters::truncate_name;
 use crate::net::client_quotas::Rates;
 use crate::net::connection::Connection;
@@ -252,8 +253,21 @@ impl Call {
         }
     }
 
+    fn count_errors(&self, response: &impl ErrorCodes) {
+        response.visit_error_codes(&mut |code| self.count_error(code));
+    }
+
+    /// Counts an error code of the response, unless it means no error.
+    fn count_error(&self, code: i16) {
+        if code != 0 {
+            let meters = &self.connection.shard.meters;
+            meters.borrow_mut().count_error(self.key, code);
+        }
+    }
+
     /// Builds the response from `body`, and sets its throttle time if the client is throttled.
-    pub(crate) fn respond<M: protocol::codec::Message>(&self, body: &M) -> Outcome {
+    pub(crate) fn respond<M: ErrorCodes>(&self, body: &M) -> Outcome {
+        self.count_errors(body);
         let mut body = Cow::Borrowed(body);
         if let throttle @ 1.. = self.throttle_time_ms()
             && let Some(throttle_field) = body.to_mut().throttle_time_ms()

@@ -66,11 +66,12 @@ pub(crate) struct Meters {
     pub(crate) replica_lags: HashMap<PartitionId, i64>,
 }
 
-/// The numbers of connections that a listener has opened and closed.
+/// The numbers of connections that a listener has opened and closed, and of failed authentications.
 #[derive(Debug, Default, Clone, Copy)]
 pub(crate) struct ConnectionCounters {
     pub(crate) opened: u64,
     pub(crate) closed: u64,
+    pub(crate) failed_authentications: u64,
 }
 
 /// What a client has used of one quota.
@@ -119,9 +120,13 @@ impl Meters {
         }
     }
 
+    pub(crate) fn count_error(&mut self, key: ApiKey, code: i16) {
+        *self.errors.entry((key, code)).or_default() += 1;
+    }
+
     /// Counts a partition error in a `Produce` or `Fetch` response.
     pub(crate) fn failed(&mut self, key: ApiKey, topic: Option<Uuid>, error: ErrorCode) {
-        *self.errors.entry((key, error.code())).or_default() += 1;
+        self.count_error(key, error.code());
         let counter = if key == ApiKey::Produce {
             TopicCounter::FailedProduces
         } else {

@@ -646,6 +646,17 @@ async fn append_ready_responses(
 /// Logs why the broker closed a connection. A disconnect by the peer is logged only at DEBUG.
 fn log_end(connection: &Connection, error: &ConnectionError) {
     let peer = connection.peer;
+    if matches!(
+        error,
+        ConnectionError::Handshake(HandshakeFailure::Rejected(_))
+            | ConnectionError::NoPrincipal
+            | ConnectionError::Authentication(_)
+    ) {
+        let mut meters = connection.shard.meters.borrow_mut();
+        meters
+            .connections_of(connection.listener)
+            .failed_authentications += 1;
+    }
     match error {
         ConnectionError::Frame(
             FrameError::Truncated | FrameError::Receive(ReceiveError::Io(_)),

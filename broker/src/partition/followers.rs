@@ -194,6 +194,11 @@ impl Followers {
             .filter_map(|follower| follower.end_offset)
     }
 
+    /// The log end offset of a follower, if it has fetched.
+    pub(crate) fn end_offset_of(&self, id: i32) -> Option<i64> {
+        self.followers.get(&id)?.end_offset
+    }
+
     /// The broker epoch that a follower last reported, or -1.
     pub(crate) fn broker_epoch(&self, id: i32) -> i64 {
         self.followers

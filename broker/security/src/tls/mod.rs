@@ -4,6 +4,7 @@ mod cipher_suites;
 pub mod client;
 mod client_certificates;
 mod der;
+pub mod expiry;
 pub mod https;
 mod materials;
 mod pkix;

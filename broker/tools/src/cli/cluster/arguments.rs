@@ -12,9 +12,9 @@ pub(crate) enum ClusterCommand {
     /// Run a local cluster for development and tests; Ctrl-C stops it, and its data is kept across
     /// restarts
     Up(UpArguments),
-    /// Show the state of brokers and controllers, and any offline or under-replicated partitions
+    /// Show the cluster's problems, brokers, controllers and moves, or whether a node may be stopped
     #[command(
-        after_help = "Exit codes: 0 healthy, 1 request failed, 2 invalid usage, 3 unhealthy."
+        after_help = "Exit codes: 0 healthy or may be stopped, 1 request failed or not authorized, 2 invalid usage, 3 unhealthy or must not be stopped."
     )]
     Status(StatusArguments),
     /// Decommission a node: reassign its partitions, remove it from the voters and unregister it;
@@ -48,6 +48,20 @@ pub(crate) struct StatusArguments {
     /// Print one JSON object per line
     #[arg(long)]
     pub(crate) json: bool,
+    /// Check instead whether this node may be stopped now: no partition would go offline or fall
+    /// under min.insync.replicas, and the quorum would keep its majority
+    #[arg(long, value_name = "ID")]
+    pub(crate) can_stop: Option<i32>,
+    /// Accept an outage that waiting cannot prevent, as with replication factor 1 or a single
+    /// controller
+    #[arg(long, requires = "can_stop")]
+    pub(crate) ignore_unavoidable: bool,
+    /// Repeat the check until it succeeds, also while no broker is reachable
+    #[arg(long)]
+    pub(crate) wait: bool,
+    /// Begin no further check after this time [default: no limit]
+    #[arg(long, value_name = "SECONDS", requires = "wait")]
+    pub(crate) timeout: Option<u64>,
 }
 
 #[derive(Args, Clone, Debug)]

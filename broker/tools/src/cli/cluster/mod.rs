@@ -11,6 +11,7 @@ mod recover_quorum;
 pub(super) mod sizes;
 pub(super) mod state;
 mod status;
+mod status_text;
 mod up;
 
 use std::process::ExitCode;
@@ -20,7 +21,7 @@ use self::arguments::ClusterCommand;
 use crate::cluster::Cluster;
 use crate::target::Target;
 
-/// Exit code of `status` for an unhealthy cluster.
+/// Exit code of `status` for an unhealthy cluster, or a node that must not be stopped.
 const UNHEALTHY: u8 = 3;
 
 /// Runs a `cluster` subcommand.
@@ -28,7 +29,7 @@ pub(super) fn run(command: &ClusterCommand) -> ExitCode {
     let done = match command {
         ClusterCommand::Up(arguments) => up::run(arguments).map(|()| 0),
         ClusterCommand::Status(arguments) => open(&arguments.cluster)
-            .and_then(|mut cluster| status::run(&mut cluster, arguments.json))
+            .and_then(|mut cluster| status::run(&mut cluster, arguments))
             .map(|is_healthy| if is_healthy { 0 } else { UNHEALTHY }),
         ClusterCommand::Decommission(arguments) => open(&arguments.cluster)
             .and_then(|mut cluster| decommission::run(&mut cluster, arguments))
