@@ -69,8 +69,18 @@ def search(topic: str, text: str = "", start: str = "start", refusal: re.Pattern
     return api({"messages": {"topic": topic, "text": text, "from": start, "live": False}}, refusal)
 
 
+def newest(topic: str, text: str = "", refusal: re.Pattern[str] = LIMITS) -> Request:
+    decodings = {"keyDecoding": "hex", "valueDecoding": "auto"}
+    return api({"messages": {"topic": topic, "text": text, "from": "end", "live": False, "order": "newest", **decodings}}, refusal)
+
+
+def download(topic: str, part: str, refusal: re.Pattern[str] = LIMITS) -> Request:
+    return api({"download": {"topic": topic, "partition": 0, "offset": 0, "part": part}}, refusal)
+
+
 def served_paths() -> set[str]:
-    return set(re.findall(r'"(/[\w./-]*)"', (paths.ROOT / "broker/console/src/routes.rs").read_text())) - {"/api"}
+    source = "".join((paths.ROOT / "broker/console/src" / name).read_text() for name in ("routes.rs", "files.rs"))
+    return set(re.findall(r'"(/[\w./-]*)"', source)) - {"/api"}
 
 
 def served_calls() -> set[str]:
@@ -84,14 +94,16 @@ def served_calls() -> set[str]:
 
 
 def lists() -> list[Request]:
-    calls = ("about", "history", "brokers", "topics", "groups", "acls", "quotas", "log-dirs")
-    return [*map(Request, sorted(served_paths())), *map(api, calls), api({"configs": ["broker", "1"]})]
+    calls = ("about", "history", "brokers", "topics", "groups", "acls", "quotas", "log-dirs", "health", "shards")
+    return [*map(Request, sorted(served_paths())), *map(api, calls), api({"consumers": None}), api({"sizes": None}),
+            api({"configs": ["broker", "1"]})]
 
 
 def of_topic_and_group(topic: str, group: str) -> list[Request]:
     reset = {"group": group, "topic": topic, "to": "end"}
     return [api({"partitions": topic}), api({"configs": ["topic", topic]}),
-            search(topic, start="1970-01-01T00:00:00", refusal=TIME_LIMITS),
+            search(topic, start="1970-01-01T00:00:00", refusal=TIME_LIMITS), newest(topic, refusal=TIME_LIMITS),
+            api({"consumers": topic}), api({"sizes": topic}),
             api({"group": group}), api({"plan-reset": reset}), api({"change": {"reset": reset}}),
             api({"change": {"write": {"topic": topic, "key": "k", "value": "v" * 200_000}}}),
             api({"change": {"set-config": {"topic": topic, "name": "cleanup.policy", "value": "delete" + " " * 30_000}}})]
@@ -191,6 +203,7 @@ def exercise(run: Run, admin: Caller) -> None:
         time.sleep(2)
     with run.phase("ordinary data"):
         run.singly(lists() + of_topic_and_group(ORDINARY, ORDINARY) + creation_and_deletion("brief", 1))
+        run.call(download(ORDINARY, "value", TIME_LIMITS))
     missing = routes - {request.route() for _, status, request in run.calls if status == OK}
     assert not missing, f"routes that this test does not call with success: {sorted(missing)}"
     with run.phase("loading hostile data"):
@@ -201,9 +214,10 @@ def exercise(run: Run, admin: Caller) -> None:
     no_consumers = re.compile(f"{LIMITS.pattern}|there is no consumer group")
     requests = [*lists(), *of_topic_and_group(WIDE, "many-offsets-1"), api({"configs": ["topic", CONFIGURED]}),
                 *(api({"group": group}, no_consumers if group in ("share", "streams") else LIMITS) for group in groups),
-                *map(search, topics), search(topics[0], "i" * 200_000)]
+                *map(search, topics), search(topics[0], "i" * 200_000),
+                *map(newest, topics), *(download(topic, "record") for topic in topics)]
     # these decompress the same batches as the searches without text, but go on until their time limit
-    fruitless = [search(topic, "absent") for topic in topics]
+    fruitless = [request(topic, "absent") for topic in topics for request in (search, newest)]
     once = creation_and_deletion("brief".ljust(hostile_data.TOPIC_NAME_BYTES, "b"), 1000)
     missing = routes - {request.route() for request in requests + once}
     assert not missing, f"routes that this test does not call with hostile data: {sorted(missing)}"

@@ -32,6 +32,7 @@ pub(crate) fn check(layers: &Layers, problems: &mut Vec<Problem>) {
         cluster::check(layers),
         access::check(layers),
         super::monitoring::check(layers),
+        super::monitoring::check_registry_url(layers),
         super::tiering::check(layers),
         directories(layers),
         request_memory(layers),

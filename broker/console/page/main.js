@@ -1,42 +1,37 @@
-// Shows the page that the address names, behind a login where the broker has them.
-import { PAGES } from "./pages.js";
-import { ask, card, element, failure, field, form, session } from "./parts.js";
+// Shows the page that the address names, after a login if the broker requires one.
+import { callApi, mayWrite, session } from "./api.js";
+import { loginPage } from "./login.js";
+import { PAGES, SECTIONS } from "./pages.js";
+import { badge, element, failure, loading } from "./parts.js";
+import { currentAddress } from "./route.js";
 
-/** @param {string[]} mechanisms */
-function loginPage(mechanisms) {
-  const fields = [
-    field("User", "user", { autocomplete: "username" }),
-    field("Password or token", "secret", { type: "password", required: true }),
-    element("label", {}, "Mechanism", element("select", { name: "mechanism" }, ...mechanisms.map((it) => element("option", {}, it)))),
-  ];
-  /** @param {Record<string, string>} login */
-  const logIn = async (login) => {
-    session.login = login;
-    await ask("history").catch((error) => {
-      session.login = null;
-      throw error;
-    });
-    await show();
-  };
-  return [element("h1", {}, "Log in"), card("", form(fields, { "Log in": logIn }))];
+let visit = new AbortController();
+
+/** @param {string} page */
+function updateHeader(page) {
+  const section = `#${SECTIONS.get(page) ?? page}`;
+  for (const link of document.querySelectorAll("header nav a")) {
+    link.ariaCurrent = link.getAttribute("href") === section ? "page" : null;
+  }
+  const logOut = session.login ? element("button", { onclick: () => location.reload() }, `Log out ${session.login.user}`) : "";
+  document.getElementById("who")?.replaceChildren(mayWrite() ? "" : badge("neutral", "read-only"), logOut);
 }
 
-async function page() {
-  const { mechanisms, mayWrite } = await ask("about");
-  const [name, ...parts] = (location.hash.slice(1) || "overview").split("/").map(decodeURIComponent);
-  session.mayWrite = mayWrite;
-  for (const link of document.querySelectorAll("body > nav a")) link.ariaCurrent = link.getAttribute("href")?.startsWith(`#${name}`) ? "page" : null;
-  const leave = session.login ? element("button", { onclick: () => location.reload() }, `Log out ${session.login.user}`) : "";
-  document.getElementById("who")?.replaceChildren(mayWrite ? "" : "read-only ", leave);
-  if (mechanisms.length && !session.login) return loginPage(mechanisms);
-  return Object.hasOwn(PAGES, name) ? PAGES[name](...parts) : [failure("There is no such page.")];
+/** @param {AbortSignal} left */
+async function content(left) {
+  const about = (session.about ??= await callApi("about"));
+  const route = { ...currentAddress(), left };
+  document.title = `${route.path[0] ?? route.page} · Millrace`;
+  updateHeader(route.page);
+  if (about.mechanisms.length && !session.login) return loginPage(about.mechanisms);
+  return PAGES.get(route.page)?.(route) ?? [failure("There is no such page.")];
 }
 
-async function show() {
-  // each page has a place of its own: a slow answer cannot cover a later page
-  const place = element("div", {}, element("p", { className: "faint" }, "Loading…"));
-  document.querySelector("main")?.replaceChildren(place);
-  place.replaceChildren(...(await page().catch((error) => [failure(error)])));
+function show() {
+  visit.abort();
+  visit = new AbortController();
+  // Each visit has its own element, so that a slow response cannot overwrite a later page.
+  document.querySelector("main")?.replaceChildren(loading(() => content(visit.signal)));
 }
 
 addEventListener("hashchange", show);

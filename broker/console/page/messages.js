@@ -1,112 +1,177 @@
-// The records of a topic: searched, or followed live.
-import { ask, bytes, card, count, element, failure, faint, field, form, session, sleep } from "./parts.js";
+// The records of a topic: searched page by page, or followed live.
+import { callApi, poll, session } from "./api.js";
+import { count, plural } from "./format.js";
+import { choice, field, form, numberOrNull } from "./forms.js";
+import { badge, box, card, element, failure, faint, warning } from "./parts.js";
+import { recordHeader, recordRow } from "./record.js";
+import { address, navigate } from "./route.js";
 
-/** @typedef {string | {base64: string} | null} Part */
-/** @typedef {{partition: number, offset: number, time: string, key: Part, value: Part, headers: Part[][], bytes: number}} Message */
+/** @typedef {import("./route.js").Route} Route */
+/**
+ * @typedef {object} ResultPage
+ * @property {import("./record.js").Message[]} records
+ * @property {number} searched
+ * @property {number} left The offsets that remain to be searched.
+ * @property {Record<string, number>} next
+ * @property {Record<string, number>} [ends]
+ * @property {number[]} offline
+ * @property {boolean} [unordered]
+ * @property {boolean} undecoded
+ */
 
-const LIVE_MAX = 300;
-const LIVE_INTERVAL_MS = 1000;
-const SHOWN_BYTES_MAX = 16 * 1024;
-const DEPTH_MAX = 20;
-export const POSITIONS = "start, end, an offset, -N, or a time as 2026-01-31T12:00:00";
+const LIVE_RECORDS_MAX = 300;
+const LIVE_PAUSE_MS = 1000;
+/** A call searches for about a second. One click makes further calls until it has this many records, or has made `CALLS_MAX`. */
+const RECORDS_ENOUGH = 25;
+const CALLS_MAX = 5;
+const POSITIONS = "start, end, an offset, -N records, an age such as -15m, or a UTC time such as 2026-01-31T12:00:00";
 
-/** @param {Part} part */
-function text(part) {
-  if (part === null) return "null";
-  if (typeof part === "string") return part;
-  return `0x${[...atob(part.base64)].map((it) => it.charCodeAt(0).toString(16).padStart(2, "0")).join("")}`;
-}
-
-/** Lays JSON out by its tokens: parsing and printing it would round large numbers. @param {string} source */
-function indented(source) {
-  try {
-    JSON.parse(source);
-  } catch {
-    return source;
-  }
-  let depth = 0;
-  const next = () => `\n${"  ".repeat(Math.min(depth, DEPTH_MAX))}`;
-  return source.replace(/"(?:\\.|[^"\\])*"|\{\}|\[\]|[{}[\],:]|\s+/gs, (token) => {
-    const step = Number(["{", "["].includes(token)) - Number(["}", "]"].includes(token));
-    depth += step;
-    if (step < 0) return next() + token;
-    if (step > 0 || token === ",") return token + next();
-    return token === ":" ? ": " : token.trim();
-  });
-}
-
-/** @param {Message} it */
-function row(it) {
-  const summary = element("summary", {},
-    element("bdi", { className: "faint" }, `${it.time} ${it.partition}:${it.offset}`),
-    it.key === null ? "" : element("bdi", { className: "line-0" }, text(it.key).slice(0, 40)),
-    element("bdi", {}, text(it.value).slice(0, 200)));
-  const made = element("details", {}, summary);
-  made.addEventListener("toggle", () => {
-    const parts = [["key", it.key], ["value", it.value], ...it.headers.map(([name, value]) => [`header ${text(name).slice(0, 100)}`, value])];
-    made.append(...parts.flatMap(([name, part]) => [faint(text(name)), element("pre", {}, indented(text(part)))]));
-    if (it.bytes > SHOWN_BYTES_MAX) made.append(faint(`The record has ${bytes(it.bytes)}; of each part ${bytes(SHOWN_BYTES_MAX)} are shown.`));
-  }, { once: true });
-  return made;
-}
-
-/** @param {HTMLElement} place @param {Record<string, unknown>} search */
-async function find(place, search) {
-  let searched = 0;
-  const [state, list] = [element("p", { className: "faint" }), element("div")];
-  const step = async () => {
-    const page = await ask({ messages: search });
-    [search.next, more.hidden] = [page.next, !page.left];
-    searched += page.searched;
-    list.append(...page.records.map(row));
-    state.textContent = `${count(list.children.length)} found among ${count(searched)}, ${count(page.left)} left to search`;
+/** The arguments of the call `messages`. @param {Route} route */
+function searchOf({ path: [topic], filters }) {
+  const order = filters.order || "newest";
+  return {
+    topic,
+    order,
+    partition: numberOrNull(filters.partition),
+    from: filters.from || (order === "newest" ? "end" : "start"),
+    text: filters.text ?? "",
+    keyDecoding: filters.key || "auto",
+    valueDecoding: filters.value || "auto",
+    live: false,
   };
-  const more = element("div", {}, form([], { "Go on": step }));
-  await step();
-  place.replaceChildren(state, list, more);
 }
 
-/** Until something else takes its place. @param {HTMLElement} place @param {Record<string, unknown>} search */
-async function follow(place, search) {
-  let [skipped, isPaused] = [0, false];
-  const [state, list] = [faint(""), element("div")];
-  const pause = element("button", { onclick: () => { isPaused = !isPaused; pause.textContent = isPaused ? "Go on" : "Pause"; } }, "Pause");
-  place.replaceChildren(element("p", {}, pause, " ", state), list);
-  for (; list.isConnected; await sleep(LIVE_INTERVAL_MS)) {
-    if (isPaused || document.hidden) continue;
-    try {
-      const page = await ask({ messages: search });
-      search.next = page.next;
-      skipped += page.left;
-      list.prepend(...page.records.map(row).reverse());
-      for (const old of [...list.children].slice(LIVE_MAX)) old.remove();
-      state.textContent = `Live, newest first${skipped ? `; ${count(skipped)} skipped to keep up` : ""}`;
-    } catch (error) {
-      state.replaceChildren(failure(error));
-    }
-  }
-}
-
-/** @param {string} topic */
-export async function messages(topic) {
-  const place = element("div");
+/** @param {Route} route */
+function searchForm({ path: [topic], filters }) {
+  const decodings = Object.fromEntries((session.about?.decodings ?? []).map((name) => [name === "auto" ? "" : name, name]));
+  const fields = [
+    field("Contains", "text", { type: "search", value: filters.text ?? "", placeholder: "text in key, value or headers" }),
+    field("Partition", "partition", { type: "number", min: "0", value: filters.partition ?? "", placeholder: "all" }),
+    field("From", "from", { value: filters.from ?? "", placeholder: "offset or UTC time", title: POSITIONS }),
+    choice("Order", "order", { "": "newest first", oldest: "oldest first" }, filters.order),
+    choice("Key as", "key", decodings, filters.key),
+    choice("Value as", "value", decodings, filters.value),
+  ];
   /** @param {Record<string, string>} values */
-  const search = ({ text, from, partition }) => ({ topic, text, from, partition: partition ? Number(partition) : null, live: false });
-  const finder = form([
-    field("Contains", "text"),
-    field("From", "from", { value: "start", title: POSITIONS, required: true }),
-    field("Partition", "partition", { type: "number", min: "0", placeholder: "all" }),
-  ], {
-    Search: (values) => find(place, search(values)),
-    "Follow live": async (values) => void follow(place, { ...search(values), from: "end", live: true }),
+  const search = (values) => navigate(address(["topic", topic, "Messages"], values));
+  /** @param {Record<string, string>} values */
+  const follow = (values) => search({ ...values, from: "", order: "", live: "true" });
+  const created = form(fields, { Search: search, "Follow live": follow }, "search");
+  created.role = "search";
+  for (const select of created.querySelectorAll("select")) {
+    const staysLive = filters.live && select.name !== "order";
+    select.onchange = () => created.requestSubmit(created.querySelectorAll("button")[staysLive ? 1 : 0]);
+  }
+  return created;
+}
+
+/** @param {ResultPage} page */
+function warningsOf({ offline, unordered, undecoded }) {
+  return [
+    offline.length ? warning(`The records of ${plural(offline.length, "offline partition")} are missing: ${offline.slice(0, 20).join(", ")}.`) : "",
+    unordered ? warning("Not every partition could be read in time, so the order across partitions is not exact.") : "",
+    undecoded ? warning("Some records could not be decoded, so only their bytes were searched.") : "",
+  ];
+}
+
+/** @param {string} text @param {number} shown @param {number} searched @param {number} left */
+function progressText(text, shown, searched, left) {
+  if (text) return `${count(shown)} found among ${plural(searched, "record")}${left ? `; up to ${count(left)} not searched yet` : ""}`;
+  if (left) return `${plural(shown, "record")}, and up to ${count(left)} more`;
+  return shown ? plural(shown, "record") : "No records.";
+}
+
+/** @param {Route} route */
+function searchResults(route) {
+  const search = searchOf(route);
+  const status = element("p", { role: "status", className: "faint" }, "Loading…");
+  const warnings = box("");
+  const errors = box("");
+  const list = box("records");
+  const more = element("button", { hidden: true, onclick: loadMore }, search.order === "newest" ? "Older records" : "Newer records");
+  let searched = 0;
+  /** @type {ResultPage | undefined} */
+  let lastPage;
+
+  async function loadPage() {
+    /** @type {ResultPage} */
+    const page = await callApi({ messages: { ...search, next: lastPage?.next } }, route.left);
+    page.undecoded ||= lastPage?.undecoded ?? false;
+    page.unordered ||= lastPage?.unordered;
+    lastPage = page;
+    searched += page.searched;
+    list.append(...page.records.map((message) => recordRow(message, route.filters)));
+    warnings.replaceChildren(...warningsOf(page));
+    status.textContent = progressText(search.text, list.children.length, searched, page.left);
+    more.hidden = page.left === 0;
+  }
+
+  async function loadMore() {
+    const enough = list.children.length + RECORDS_ENOUGH;
+    more.disabled = true;
+    errors.replaceChildren();
+    try {
+      for (let calls = 0; calls < CALLS_MAX && list.children.length < enough && lastPage?.left !== 0; calls += 1) await loadPage();
+    } catch (error) {
+      if (!lastPage) status.textContent = "";
+      errors.append(failure(error));
+    }
+    more.disabled = false;
+  }
+
+  loadMore();
+  return [warnings, status, recordHeader(), list, errors, more];
+}
+
+/** Starts with the newest page, and adds later records on top. @param {Route} route */
+function liveResults(route) {
+  const search = { ...searchOf(route), order: "newest", from: "end" };
+  const status = element("span", { role: "status" });
+  const notices = box("");
+  const list = box("records");
+  const pause = element("button", { onclick: togglePause }, "Pause");
+  let isPaused = false;
+  let skipped = 0;
+  /** @type {Record<string, number> | undefined} */
+  let next;
+
+  function showStatus() {
+    const state = isPaused ? badge("neutral", "Paused") : badge("good", "Live");
+    status.replaceChildren(state, " ", faint(skipped ? `${plural(skipped, "record")} skipped to keep up` : "New records appear on top"));
+  }
+
+  function togglePause() {
+    isPaused = !isPaused;
+    pause.textContent = isPaused ? "Resume" : "Pause";
+    showStatus();
+  }
+
+  async function loadNewRecords() {
+    /** @type {ResultPage} */
+    const page = await callApi({ messages: next ? { ...search, order: "oldest", live: true, next } : search }, route.left);
+    if (next) {
+      skipped += page.left;
+      page.records.reverse().sort((one, other) => other.time.localeCompare(one.time));
+    }
+    next = page.ends ?? page.next;
+    list.prepend(...page.records.map((message) => recordRow(message, route.filters)));
+    for (const old of [...list.children].slice(LIVE_RECORDS_MAX)) old.remove();
+    notices.replaceChildren(...warningsOf(page));
+    showStatus();
+  }
+
+  poll(route.left, LIVE_PAUSE_MS, async () => {
+    if (isPaused) return;
+    await loadNewRecords().catch((error) => {
+      status.replaceChildren(badge("bad", "Retrying"));
+      notices.replaceChildren(failure(error));
+    });
   });
-  const written = faint("");
-  const writer = form([field("Key", "key"), field("Value", "value")], {
-    Write: async ({ key, value }) => {
-      await ask({ change: { write: { topic, key: key || null, value } } });
-      written.textContent = `Written at ${new Date().toLocaleTimeString()}`;
-    },
-  });
-  await find(place, search({ text: "", from: "start" })).catch((error) => place.append(failure(error)));
-  return [session.mayWrite ? card("", writer, written) : "", card("", finder, place)];
+  return [notices, box("live", status, pause), recordHeader(), list];
+}
+
+/** @type {import("./route.js").Page} */
+export function messagesTab(route) {
+  const results = route.filters.live ? liveResults(route) : searchResults(route);
+  return [card("", searchForm(route)), card("", ...results)];
 }

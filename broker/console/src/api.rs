@@ -4,29 +4,34 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::anyhow;
+use anyhow::{Context as _, anyhow};
 use client::{ConnectionError, Credentials};
 use hyper::StatusCode;
 use runtime::clock;
 use sasl::{Mechanism, Secret};
+use schemas::{Decoder, Decoding};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tools::cluster::Cluster;
 use tools::cluster::configs::Kind;
 use tools::cluster::limits::MemoryLimit;
+use tools::health::is_not_authorized;
 use tools::records::producer::Producer;
-use tools::views;
+use tools::{consumers, sizes, views};
 
-use crate::messages::Search;
+use crate::messages::{Download, Search};
 use crate::response_limit::to_json;
 use crate::routes::{JSON, Reply, TEXT};
-use crate::{ConsoleAccess, Node, Peer, User};
+use crate::{ConsoleAccess, Node, Peer, User, health};
 
 const RETRY_TIMEOUT: Duration = Duration::from_secs(5);
 /// For all requests of a call that only reads.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
 /// Longer than the timeout that the brokers get, so that their response reports the outcome.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
+/// The check waits several seconds for each step at which a node does not respond.
+const HEALTH_TIMEOUT: Duration = Duration::from_secs(30);
+const BYTES: &str = "application/octet-stream";
 
 #[derive(Deserialize)]
 struct ApiRequest {
@@ -45,6 +50,12 @@ struct Login {
 #[derive(Deserialize)]
 #[serde(try_from = "String")]
 pub(crate) struct Name(pub(crate) String);
+
+impl Name {
+    fn as_str(&self) -> &str {
+        &self.0
+    }
+}
 
 impl TryFrom<String> for Name {
     type Error = &'static str;
@@ -74,7 +85,19 @@ enum Call {
     Configs(Kind, Name),
     Messages(Search),
     PlanReset(Reset),
+    Health,
+    Shards,
+    /// The groups of one topic, or of all.
+    Consumers(Option<Name>),
+    /// The sizes of one topic's partitions, or of all topics.
+    Sizes(Option<Name>),
+    Download(Download),
     Change(Change),
+}
+
+enum Output {
+    Json(Value),
+    File(Vec<u8>),
 }
 
 #[derive(Deserialize)]
@@ -106,11 +129,12 @@ struct Reset {
     to: String,
 }
 
-pub(crate) fn handle(node: &dyn Node, peer: Peer, body: &[u8]) -> Reply {
+pub(crate) fn handle(node: &dyn Node, decoder: &Decoder, peer: Peer, body: &[u8]) -> Reply {
     let parsed =
         serde_json::from_slice(body).map_err(|error| (StatusCode::BAD_REQUEST, error.into()));
-    match parsed.and_then(|request| authorize_and_execute(node, peer, request)) {
-        Ok(value) => match to_json(&value) {
+    match parsed.and_then(|request| authorize_and_execute(node, decoder, peer, request)) {
+        Ok(Output::File(bytes)) => Reply::new(StatusCode::OK, BYTES, bytes),
+        Ok(Output::Json(value)) => match to_json(&value) {
             Ok(text) => Reply::new(StatusCode::OK, JSON, text),
             Err(error) => Reply::new(StatusCode::UNPROCESSABLE_ENTITY, TEXT, error.to_string()),
         },
@@ -120,9 +144,10 @@ pub(crate) fn handle(node: &dyn Node, peer: Peer, body: &[u8]) -> Reply {
 
 fn authorize_and_execute(
     node: &dyn Node,
+    decoder: &Decoder,
     peer: Peer,
     ApiRequest { login, call }: ApiRequest,
-) -> Result<Value, (StatusCode, anyhow::Error)> {
+) -> Result<Output, (StatusCode, anyhow::Error)> {
     let forbidden = |error| (StatusCode::FORBIDDEN, error);
     let ConsoleAccess {
         mut route,
@@ -133,7 +158,13 @@ fn authorize_and_execute(
     if is_change && !may_write {
         return Err(forbidden(anyhow!("changes need millrace.console=write")));
     }
-    let about = json!({"mechanisms": mechanisms.iter().map(|mechanism| mechanism.name()).collect::<Vec<_>>(), "mayWrite": may_write});
+    let mechanism_names: Vec<_> = mechanisms
+        .iter()
+        .map(|mechanism| mechanism.name())
+        .collect();
+    let about =
+        json!({"mechanisms": mechanism_names, "mayWrite": may_write, "decodings": Decoding::ALL});
+    let is_health = matches!(call, Call::Health);
     let needs_user = !matches!(call, Call::About);
     let credentials = login.and_then(|login| login.credentials(&mechanisms));
     let user = match &credentials {
@@ -150,11 +181,14 @@ fn authorize_and_execute(
             node.log_failed_authentication(peer, reason);
             (StatusCode::UNAUTHORIZED, anyhow!("{reason}"))
         }
+        Some(_) | None if is_health && is_not_authorized(&error) => forbidden(error),
         Some(_) | None => (StatusCode::UNPROCESSABLE_ENTITY, error),
     };
     let mut cluster = Cluster::new(route, RETRY_TIMEOUT).map_err(failed)?;
     let timeout = if is_change {
         CHANGE_TIMEOUT
+    } else if is_health {
+        HEALTH_TIMEOUT
     } else {
         READ_TIMEOUT
     };
@@ -165,7 +199,7 @@ fn authorize_and_execute(
         cluster.connect_and_authenticate().map_err(failed)?;
         node.check_host_acls(peer, &user).map_err(forbidden)?;
     }
-    execute(node, &mut cluster, call, about).map_err(failed)
+    execute(node, decoder, &mut cluster, call, about).map_err(failed)
 }
 
 impl Login {
@@ -192,27 +226,33 @@ impl Login {
 
 fn execute(
     node: &dyn Node,
+    decoder: &Decoder,
     cluster: &mut Cluster,
     call: Call,
     about: Value,
-) -> anyhow::Result<Value> {
-    let table = match call {
-        Call::About => return Ok(about),
-        Call::History => return Ok(node.history()),
-        Call::Messages(search) => return search.run(cluster),
-        Call::Change(change) => return change.apply(cluster).map(|()| Value::Null),
-        Call::Brokers => views::brokers(cluster),
-        Call::Topics => views::topics(cluster),
-        Call::Groups => views::groups(cluster),
-        Call::Acls => views::acls(cluster),
-        Call::Quotas => views::quotas(cluster),
-        Call::LogDirs => views::log_dirs(cluster),
-        Call::Partitions(topic) => views::partitions(cluster, &topic.0),
-        Call::Group(group) => views::group(cluster, &group.0),
-        Call::Configs(kind, name) => views::configs(cluster, kind, &name.0, true),
-        Call::PlanReset(reset) => reset.plan(cluster).map(|plan| views::offsets(&plan)),
+) -> anyhow::Result<Output> {
+    let value = match call {
+        Call::Download(download) => return download.run(cluster, decoder).map(Output::File),
+        Call::About => about,
+        Call::History => node.history(),
+        Call::Shards => node.shard_load().context("a shard does not respond")?,
+        Call::Health => health::report(cluster)?,
+        Call::Messages(search) => search.run(cluster, decoder)?,
+        Call::Change(change) => change.apply(cluster).map(|()| Value::Null)?,
+        Call::Brokers => views::brokers(cluster)?.into(),
+        Call::Topics => views::topics(cluster)?.into(),
+        Call::Groups => views::groups(cluster)?.into(),
+        Call::Acls => views::acls(cluster)?.into(),
+        Call::Quotas => views::quotas(cluster)?.into(),
+        Call::LogDirs => views::log_dirs(cluster)?.into(),
+        Call::Partitions(topic) => views::partitions(cluster, &topic.0)?.into(),
+        Call::Consumers(topic) => consumers::table(cluster, topic.as_ref().map(Name::as_str))?,
+        Call::Sizes(topic) => sizes::table(cluster, topic.as_ref().map(Name::as_str))?,
+        Call::Group(group) => views::group(cluster, &group.0)?.into(),
+        Call::Configs(kind, name) => views::configs(cluster, kind, &name.0, true)?.into(),
+        Call::PlanReset(reset) => views::offsets(&reset.plan(cluster)?).into(),
     };
-    Ok(table?.into())
+    Ok(Output::Json(value))
 }
 
 impl Reset {

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use anyhow::anyhow;
+use anyhow::{anyhow, ensure};
 use serde_json::Value;
 
 const RESPONSE_BYTES_MAX: usize = 16 << 20;
@@ -10,14 +10,21 @@ const RESPONSE_BYTES_MAX: usize = 16 << 20;
 /// Escapes make JSON up to six times as long as its text, so the limit applies while it is written.
 pub(crate) fn to_json(value: &Value) -> anyhow::Result<String> {
     let mut writer = Bounded(Vec::new());
-    serde_json::to_writer(&mut writer, value).map_err(|_| {
-        anyhow!(
-            "the response is larger than {} MiB; use the command line",
-            RESPONSE_BYTES_MAX >> 20
-        )
-    })?;
+    serde_json::to_writer(&mut writer, value).map_err(|_| too_large())?;
     writer.0.shrink_to_fit();
     Ok(String::from_utf8(writer.0)?)
+}
+
+pub(crate) fn check_size(bytes: usize) -> anyhow::Result<()> {
+    ensure!(bytes <= RESPONSE_BYTES_MAX, too_large());
+    Ok(())
+}
+
+fn too_large() -> anyhow::Error {
+    anyhow!(
+        "the response is larger than {} MiB; use the command line",
+        RESPONSE_BYTES_MAX >> 20
+    )
 }
 
 struct Bounded(Vec<u8>);

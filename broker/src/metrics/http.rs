@@ -8,6 +8,7 @@ use anyhow::{Context as _, ensure};
 use config::Settings;
 use config::listeners::Endpoint;
 use config::monitoring::HTTP_LISTENER;
+use schemas::{Decoder, Registry};
 use security::Security;
 use security::tls::https::Https;
 use socket2::SockRef;
@@ -47,7 +48,7 @@ pub(crate) fn bind(settings: &Settings) -> anyhow::Result<Option<TcpListener>> {
 /// Serves on the socket; returns the server's address.
 ///
 /// # Errors
-/// Fails if TLS is enabled without a certificate.
+/// Fails if TLS is enabled without a certificate, or if the settings of the schema registry are invalid.
 pub(crate) fn start(
     settings: &Settings,
     socket: TcpListener,
@@ -58,6 +59,9 @@ pub(crate) fn start(
         !has_tls || console::Node::tls(&*monitor).is_some(),
         "millrace.http.tls: the listener of millrace.console.listener has no certificate"
     );
+    let registry = Registry::new(&settings.monitoring.schema_registry.0)
+        .context("millrace.console.schema.registry.*")?;
+    let decoder = Decoder::new(registry);
     let address = format!(
         "{}://{}",
         if has_tls { "https" } else { "http" },
@@ -69,7 +73,7 @@ pub(crate) fn start(
     }
     thread::Builder::new().name("http".into()).spawn(move || {
         host::lower_thread_priority(NICENESS);
-        if let Err(error) = console::serve(socket, monitor, host::memory::bytes()) {
+        if let Err(error) = console::serve(socket, monitor, decoder, host::memory::bytes()) {
             tracing::error!("HTTP server failed, metrics and console are unavailable: {error}");
         }
     })?;

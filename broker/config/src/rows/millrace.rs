@@ -82,6 +82,18 @@ List "millrace.console.hosts" = "", ANY, ReadOnly, HONOURED,
     "Host names under which browsers may reach the console, in addition to localhost, IP addresses and the advertised names.";
 Bool "millrace.console.allow.plaintext" = "false", ANY, ReadOnly, HONOURED,
     "Serve the console to other hosts over plain HTTP although its listener uses TLS; for a proxy that terminates TLS.";
+List "millrace.console.schema.registry.url" = "", ANY, ReadOnly, HONOURED,
+    "URLs of the schema registry with which the console decodes Avro, Protobuf and JSON Schema; they are tried in order.";
+Password "millrace.console.schema.registry.basic.auth.user.info" = null, ANY, ReadOnly, HONOURED,
+    "Credentials for the console's schema registry, as user:password.";
+Password "millrace.console.schema.registry.bearer.auth.token" = null, ANY, ReadOnly, HONOURED,
+    "Bearer token for the console's schema registry.";
+String "millrace.console.schema.registry.ssl.truststore.location" = null, ANY, ReadOnly, HONOURED,
+    "File with the certificates to trust for the console's schema registry; defaults to those of the system.";
+Password "millrace.console.schema.registry.ssl.truststore.password" = null, ANY, ReadOnly, HONOURED,
+    "Password of the trust store for the console's schema registry.";
+String "millrace.console.schema.registry.ssl.truststore.type" = "JKS", ANY, ReadOnly, HONOURED,
+    "Format of the trust store for the console's schema registry: PEM, PKCS12, JKS or JCEKS.";
 Int "millrace.metrics.series.max" = "2000", Range::AtLeast(100), ReadOnly, HONOURED,
     "Maximum number of series per metric; above it, the partitions of each topic are summed, and then the last topics.";
 Long "millrace.slow.request.ms" = "1000", ZERO, ReadOnly, HONOURED,

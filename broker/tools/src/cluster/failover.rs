@@ -47,9 +47,11 @@ impl Cluster {
         Ok(())
     }
 
-    /// Runs `calls`, whose requests fail once `timeout` has passed.
+    /// Runs `calls`, whose requests fail once `timeout` or the client's own deadline has passed.
     pub(crate) fn within<T>(&mut self, timeout: Duration, calls: impl FnOnce(&mut Self) -> T) -> T {
-        let outer_deadline = self.deadline.replace(clock::monotonic() + timeout);
+        let outer_deadline = self.deadline;
+        let deadline = clock::monotonic() + timeout;
+        self.deadline = Some(outer_deadline.map_or(deadline, |outer| outer.min(deadline)));
         let result = calls(self);
         self.deadline = outer_deadline;
         result
