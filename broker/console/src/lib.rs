@@ -4,6 +4,8 @@
 mod api;
 mod capacity;
 mod connections;
+mod files;
+mod health;
 mod messages;
 mod rebinding;
 mod response_limit;
@@ -36,6 +38,8 @@ pub trait Node: Send + Sync + 'static {
     fn sample(&self);
     /// The samples of the last hour.
     fn history(&self) -> Value;
+    /// This node's id, and the load of each of its shards. `None` while the node is starting or hangs.
+    fn shard_load(&self) -> Option<Value>;
     /// The TLS settings, if the port serves HTTPS.
     fn tls(&self) -> Option<Https>;
     /// The host names that browsers may use for this node, besides IP addresses and localhost.

@@ -10,6 +10,7 @@ use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::body::Incoming;
 use hyper::header::CONTENT_TYPE;
 use hyper::{Method, Request, Response, StatusCode};
+use schemas::Decoder;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
@@ -18,25 +19,11 @@ use crate::connections::{Connections, HasRequest};
 use crate::safe_to_stop::StopChecks;
 use crate::server::READ_TIMEOUT;
 use crate::threads::Threads;
-use crate::{Node, Peer, api, rebinding};
+use crate::{Node, Peer, api, files, rebinding};
 
 pub(crate) const TEXT: &str = "text/plain; charset=utf-8";
 pub(crate) const JSON: &str = "application/json";
 const METRICS: &str = "text/plain; version=0.0.4; charset=utf-8";
-const SCRIPT: &str = "text/javascript; charset=utf-8";
-const FILES: [(&str, &str, &str); 7] = [
-    (
-        "/",
-        "text/html; charset=utf-8",
-        include_str!("../page/index.html"),
-    ),
-    ("/style.css", "text/css", include_str!("../page/style.css")),
-    ("/main.js", SCRIPT, include_str!("../page/main.js")),
-    ("/pages.js", SCRIPT, include_str!("../page/pages.js")),
-    ("/messages.js", SCRIPT, include_str!("../page/messages.js")),
-    ("/charts.js", SCRIPT, include_str!("../page/charts.js")),
-    ("/parts.js", SCRIPT, include_str!("../page/parts.js")),
-];
 /// The content security policy. Even if text were interpreted as markup, it could not run scripts
 /// or send data elsewhere.
 const POLICY: &str = "default-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'";
@@ -58,15 +45,19 @@ pub(crate) struct Client {
 pub(crate) struct Reply {
     status: StatusCode,
     content_type: &'static str,
-    body: String,
+    body: Vec<u8>,
 }
 
 impl Reply {
-    pub(crate) fn new(status: StatusCode, content_type: &'static str, body: String) -> Self {
+    pub(crate) fn new(
+        status: StatusCode,
+        content_type: &'static str,
+        body: impl Into<Vec<u8>>,
+    ) -> Self {
         Self {
             status,
             content_type,
-            body,
+            body: body.into(),
         }
     }
 }
@@ -74,6 +65,7 @@ impl Reply {
 /// Each kind of work has its own threads: a busy console holds up no health check.
 pub(crate) struct Routes {
     pub(crate) node: Arc<dyn Node>,
+    decoder: Arc<Decoder>,
     checks: Threads,
     stop_checks: StopChecks,
     scrapes: Threads,
@@ -83,10 +75,11 @@ pub(crate) struct Routes {
 }
 
 impl Routes {
-    pub(crate) fn new(node: Arc<dyn Node>, capacity: Capacity) -> Self {
+    pub(crate) fn new(node: Arc<dyn Node>, decoder: Decoder, capacity: Capacity) -> Self {
         Self {
             stop_checks: StopChecks::new(Arc::clone(&node)),
             node,
+            decoder: Arc::new(decoder),
             checks: Threads::new(CHECK_THREADS),
             scrapes: Threads::new(SCRAPE_THREADS),
             calls: Threads::new(capacity.calls),
@@ -178,9 +171,9 @@ impl Routes {
                 self.run_memory_intensive(&self.scrapes, address, metrics)
                     .await
             }
-            _ => Ok(FILES.iter().find(|(name, ..)| *name == path).map_or_else(
+            _ => Ok(files::find(path).map_or_else(
                 || plain(StatusCode::NOT_FOUND),
-                |&(_, content_type, text)| Reply::new(StatusCode::OK, content_type, text.into()),
+                |(content_type, text)| Reply::new(StatusCode::OK, content_type, text),
             )),
         }
     }
@@ -198,7 +191,8 @@ impl Routes {
         let Some(body) = timeout(READ_TIMEOUT, read_body(body)).await? else {
             return Ok(plain(StatusCode::PAYLOAD_TOO_LARGE));
         };
-        let handler = move |node: &dyn Node| api::handle(node, peer, &body);
+        let decoder = Arc::clone(&self.decoder);
+        let handler = move |node: &dyn Node| api::handle(node, &decoder, peer, &body);
         self.run_memory_intensive(&self.calls, peer.address.ip(), handler)
             .await
     }

@@ -10,6 +10,7 @@ use std::time::Duration;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
+use schemas::Decoder;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};
@@ -36,6 +37,7 @@ const ACCEPT_BACKOFF: Duration = Duration::from_millis(200);
 pub fn serve(
     listener: std::net::TcpListener,
     node: Arc<dyn Node>,
+    decoder: Decoder,
     memory_bytes: Option<u64>,
 ) -> io::Result<()> {
     listener.set_nonblocking(true)?;
@@ -46,7 +48,7 @@ pub fn serve(
     runtime.block_on(async {
         tokio::spawn(sample(Arc::clone(&node)));
         let listener = TcpListener::from_std(listener)?;
-        let routes = Arc::new(Routes::new(node, Capacity::of(memory_bytes)));
+        let routes = Arc::new(Routes::new(node, decoder, Capacity::of(memory_bytes)));
         loop {
             let Ok((stream, peer)) = listener.accept().await else {
                 sleep(ACCEPT_BACKOFF).await;

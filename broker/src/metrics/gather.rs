@@ -196,6 +196,13 @@ fn software_label(text: &str) -> String {
     label.to_owned()
 }
 
+/// What a shard owns, and the number of its connections.
+pub(super) async fn work_and_connections(shard: Rc<Shard>) -> (ShardWork, usize) {
+    let work = work_of(&shard, &mut shard.long_work.pieces()).await;
+    let connections = shard.clients.connections.borrow().len();
+    (work, connections)
+}
+
 async fn work_of(shard: &Shard, pieces: &mut Pieces<'_>) -> ShardWork {
     let mut work = ShardWork {
         mailbox_calls: shard.mailbox.calls(),

@@ -72,6 +72,8 @@ struct Samples {
     /// Totals at the start of the current rate window and of the next one.
     window_starts: [Totals; 2],
     history: VecDeque<Value>,
+    /// The fraction of the last interval for which each shard was busy.
+    busy: Vec<f64>,
     pushed: Pushed,
 }
 
@@ -272,6 +274,7 @@ impl Node for Monitor {
         ]
         .map(|what| window.rate(|totals| totals.all_topics[what as usize] as f64));
         let [p50, p99] = window.quantiles_ms("Produce", TOTAL, [0.5, 0.99]);
+        samples.busy = window.busy().collect();
         let busy = window.busy().fold(0.0, f64::max);
         if samples.history.len() == HISTORY_SAMPLES {
             samples.history.pop_front();
@@ -291,6 +294,15 @@ impl Node for Monitor {
 
     fn history(&self) -> Value {
         self.samples().history.iter().cloned().collect()
+    }
+
+    fn shard_load(&self) -> Option<Value> {
+        let shards = self.query_shards(gather::work_and_connections)?;
+        let busy = self.samples().busy.clone();
+        let shards = shards.iter().enumerate().map(|(index, (work, connections))| {
+            json!({"busy": busy.get(index), "leaders": work.leaders, "replicas": work.replicas, "connections": connections})
+        });
+        Some(json!({"node": self.settings.node_id, "shards": shards.collect::<Value>()}))
     }
 
     fn tls(&self) -> Option<Https> {

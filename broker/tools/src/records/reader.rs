@@ -65,7 +65,7 @@ pub struct Reader {
     /// The next offset of each partition.
     pub positions: Offsets,
     /// The offset before which reading stops, for the partitions that have one.
-    pub(crate) ends: Offsets,
+    pub ends: Offsets,
     /// The maximum decompressed size of a batch.
     pub batch_bytes_max: usize,
     /// How many leaders one poll fetches from, chosen at random.
@@ -198,6 +198,10 @@ impl Reader {
         let records = data.records.unwrap_or_default();
         for (_, header, batch) in BatchIter::new(&records) {
             self.had_records = true;
+            if header.base_offset >= end {
+                *position = end.max(*position);
+                break;
+            }
             check_crc(batch, &header)?;
             let covers_batch = |txn: &fetch_response::AbortedTransaction| {
                 txn.producer_id == header.producer_id && txn.first_offset <= header.last_offset()
