@@ -91,7 +91,7 @@ def while_moving(cluster: HealthCluster) -> None:
 
 
 def with_two_killed(cluster: HealthCluster) -> None:
-    one, two, three = cluster.nodes
+    _, two, three = cluster.nodes
     two.kill()
     three.kill()
     found = cluster.status()
@@ -232,7 +232,8 @@ def secured(servers: Servers) -> str:
     expect_denial("DescribeConfigs", TOPIC, "orders", DESCRIBE_CONFIGS)
     until("all is granted", lambda: status(node.bootstrap, "--can-stop", 1, "--ignore-unavoidable").exit_code == HEALTHY, TIMEOUT)
 
-    wrong = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN", "sasl.jaas.config": f'{module} username="admin" password="no";'}
+    wrong = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN",
+             "sasl.jaas.config": f'{module} username="admin" password="no";'}
     assert status(f"127.0.0.1:{sasl_port}", "--wait", "--command-config", servers.properties("wrong", wrong)).exit_code == FAILED
     failures = "kafka_server_socket_server_metrics_failed_authentication_total"
     until("the failure is counted", lambda: metric(node, failures, listener="SASL_PLAINTEXT") > 0, TIMEOUT)

@@ -11,15 +11,10 @@ mod stop;
 #[cfg(test)]
 mod tests;
 
-<<<<<<< Updated upstream
-pub use self::evidence::{Broker, BrokerState, Condition, Evidence, Throttle, Topic};
-pub(crate) use self::gather::{check_quorum, describe_quorum};
-=======
 pub use self::evidence::{
     Broker, BrokerState, Condition, Evidence, Throttle, Topic, is_under_replicated,
 };
-pub(crate) use self::gather::describe_quorum;
->>>>>>> Stashed changes
+pub(crate) use self::gather::{check_quorum, describe_quorum};
 pub use self::gather::{gather, is_not_authorized, report};
 pub use self::problem::{Problem, ProblemKind, Severity};
 pub use self::quorum::{Controller, ControllerState, Quorum, QuorumCheck};
