@@ -4,15 +4,21 @@ import tempfile
 
 import paths
 
-SCRIPTS = {
-    "AclCommand": "acls", "BrokerApiVersionsCommand": "broker-api-versions", "ClientMetricsCommand": "client-metrics",
-    "ClusterTool": "cluster", "ConfigCommand": "configs", "ConsoleConsumer": "console-consumer", "ConsoleProducer": "console-producer",
-    "ConsumerGroupCommand": "consumer-groups", "ConsumerPerformance": "consumer-perf-test", "DeleteRecordsCommand": "delete-records",
-    "EndToEndLatency": "e2e-latency", "FeatureCommand": "features", "GetOffsetShell": "get-offsets", "GroupsCommand": "groups",
-    "LeaderElectionCommand": "leader-election", "LogDirsCommand": "log-dirs", "MetadataQuorumCommand": "metadata-quorum",
-    "ProducerPerformance": "producer-perf-test", "ReassignPartitionsCommand": "reassign-partitions", "TopicCommand": "topics",
-    "VerifiableConsumer": "verifiable-consumer", "VerifiableProducer": "verifiable-producer",
+# The main class of each of Kafka's scripts, as `ToolRunner` takes it.
+CLASSES = {
+    "acls": "AclCommand", "broker-api-versions": "BrokerApiVersionsCommand", "client-metrics": "ClientMetricsCommand",
+    "cluster": "ClusterTool", "configs": "ConfigCommand", "console-consumer": "consumer.ConsoleConsumer",
+    "console-producer": "ConsoleProducer", "console-share-consumer": "consumer.ConsoleShareConsumer",
+    "consumer-groups": "consumer.group.ConsumerGroupCommand", "consumer-perf-test": "ConsumerPerformance",
+    "delegation-tokens": "DelegationTokenCommand", "delete-records": "DeleteRecordsCommand", "dump-log": "DumpLogSegments",
+    "e2e-latency": "EndToEndLatency", "features": "FeatureCommand", "get-offsets": "GetOffsetShell", "groups": "GroupsCommand",
+    "leader-election": "LeaderElectionCommand", "log-dirs": "LogDirsCommand", "metadata-quorum": "MetadataQuorumCommand",
+    "producer-perf-test": "ProducerPerformance", "reassign-partitions": "reassign.ReassignPartitionsCommand",
+    "share-groups": "consumer.group.ShareGroupCommand", "storage": "kafka.tools.StorageTool",
+    "streams-groups": "streams.StreamsGroupCommand", "topics": "TopicCommand", "transactions": "TransactionsCommand",
+    "verifiable-consumer": "VerifiableConsumer", "verifiable-producer": "VerifiableProducer",
 }
+SCRIPTS = {tool.rpartition(".")[2]: script for script, tool in CLASSES.items()}
 
 
 class OwnScripts:
@@ -28,9 +34,14 @@ class OwnScripts:
         return self.outcome(tool, "--bootstrap-server", self.bootstrap, *arguments, data=data, status=status)[0]
 
     def outcome(self, tool: str, *arguments: str, data: str = "", status: int | None = 0) -> tuple[str, str]:
+        code, out, err = self.finished(tool, *arguments, data=data)
+        assert status in (None, code), f"{tool} {arguments} ended with {code}: {out[-800:]} {err}"
+        return out, err
+
+    def finished(self, tool: str, *arguments: str, data: str = "") -> tuple[int, str, str]:
+        """The exit code, standard output and standard error."""
         done = subprocess.run([self.script(tool), *arguments], input=data, capture_output=True, text=True, timeout=90)
-        assert status in (None, done.returncode), f"{tool} {arguments} ended with {done.returncode}: {done.stdout[-800:]} {done.stderr}"
-        return done.stdout, done.stderr
+        return done.returncode, done.stdout, done.stderr
 
     def close(self) -> None:
         self.directory.cleanup()

@@ -33,6 +33,12 @@ class ToolRunner:
 
     def outcome(self, tool, *arguments, data="", status=0):
         """Standard output and standard error of a tool that is told the broker's address in its arguments."""
+        code, out, err = self.finished(tool, *arguments, data=data)
+        assert status in (None, code), f"{tool} {' '.join(arguments)} ended with {code}: {out[-800:]} {err[-800:]}"
+        return out, err
+
+    def finished(self, tool, *arguments, data=""):
+        """The exit code, standard output and standard error."""
         name = tool if "." in tool and tool.split(".")[0] in ("org", "kafka") else TOOLS + tool
         limit = threading.Timer(TOOL_LIMIT, self.process.kill)
         limit.start()
@@ -42,8 +48,7 @@ class ToolRunner:
         limit.cancel()
         assert line, f"{tool} did not end within {TOOL_LIMIT} s, or took the JVM with it"
         done = json.loads(line)
-        assert status in (None, done["status"]), f"{tool} {' '.join(arguments)} ended with {done['status']}: {done['out'][-800:]} {done['err'][-800:]}"
-        return done["out"], done["err"]
+        return done["status"], done["out"], done["err"]
 
     def close(self):
         self.process.stdin.close()

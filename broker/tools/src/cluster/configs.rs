@@ -162,8 +162,13 @@ impl Cluster {
             resource_name: name.to_owned(),
             configs: configs.collect(),
         }];
+        let node = if self.uses_controllers && kind == Kind::Broker {
+            ANY
+        } else {
+            kind.node(name)?
+        };
         let response = self.call(
-            kind.node(name)?,
+            node,
             &IncrementalAlterConfigsRequest {
                 resources,
                 validate_only: false,

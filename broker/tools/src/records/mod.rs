@@ -4,4 +4,6 @@ pub(crate) mod consumer;
 pub(crate) mod lines;
 mod membership;
 pub mod producer;
+mod producer_config;
 pub mod reader;
+mod transaction;

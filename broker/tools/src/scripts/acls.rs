@@ -63,6 +63,7 @@ const CLUSTER: &str = "kafka-cluster";
 
 impl Script for Acls {
     const FAILURE: Option<&str> = Some("Error while executing ACL command: ");
+    const ACCEPTS_CONTROLLERS: bool = true;
 
     fn run(self, cluster: &mut Cluster) -> Result<()> {
         let patterns = self.patterns()?;
@@ -70,6 +71,13 @@ impl Script for Acls {
             ensure!(self.list, "name a resource, such as a --topic");
             return self.print(cluster, None);
         }
+        let is_specific =
+            ["literal", "prefixed"].contains(&&*self.resource_pattern_type.to_lowercase());
+        ensure!(
+            is_specific || !self.add,
+            "A '--resource-pattern-type' value of '{}' is not valid when adding acls.",
+            self.resource_pattern_type
+        );
         let has_principals = !self.allow_principal.is_empty() || !self.deny_principal.is_empty();
         ensure!(
             has_principals || !self.add,
@@ -80,15 +88,10 @@ impl Script for Acls {
             if self.list {
                 self.print(cluster, Some(pattern))?;
             } else if self.add {
-                outln!(
-                    "Adding ACLs for resource `{}`: \n {}\n",
-                    pattern_text(pattern),
-                    entries_text(&entries)
-                );
-                cluster.create_acls(pattern, &entries)?;
-            } else if !has_principals && self.confirm_removal(pattern, "\tall")? {
+                add(cluster, pattern, entries)?;
+            } else if !has_principals && self.confirm_removal(pattern, None)? {
                 cluster.delete_acls(pattern, None)?;
-            } else if has_principals && self.confirm_removal(pattern, &entries_text(&entries))? {
+            } else if has_principals && self.confirm_removal(pattern, Some(&entries))? {
                 entries
                     .iter()
                     .try_for_each(|entry| cluster.delete_acls(pattern, Some(entry)).map(drop))?;
@@ -165,14 +168,24 @@ impl Acls {
         Ok(all)
     }
 
-    fn confirm_removal(&self, pattern: &ResourcePattern, which: &str) -> Result<bool> {
+    fn confirm_removal(
+        &self,
+        pattern: &ResourcePattern,
+        entries: Option<&[AclDescription]>,
+    ) -> Result<bool> {
         if self.force {
             return Ok(true);
         }
-        outln!(
-            "{which}\nRemove these ACLs of `{}`? (y/n)",
-            pattern_text(pattern)
-        );
+        let filter = pattern_text(pattern);
+        match entries {
+            Some(entries) => outln!(
+                "Are you sure you want to remove ACLs: \n {} \n from resource filter `{filter}`? (y/n)",
+                entries_text(entries)
+            ),
+            None => outln!(
+                "Are you sure you want to delete all ACLs for resource filter `{filter}`? (y/n)"
+            ),
+        }
         let reply = io::stdin()
             .lines()
             .next()
@@ -205,6 +218,59 @@ impl Acls {
             }
         }
         Ok(())
+    }
+}
+
+/// Creates those of the entries that do not exist yet.
+fn add(
+    cluster: &mut Cluster,
+    pattern: &ResourcePattern,
+    entries: Vec<AclDescription>,
+) -> Result<()> {
+    let resource = RESOURCES.name(pattern.resource_type);
+    let supported = supported_operations(resource);
+    for entry in &entries {
+        let operation = OPERATIONS.name(entry.operation);
+        ensure!(
+            operation == "ALL" || supported.split(' ').any(|name| name == operation),
+            "ResourceType {resource} only supports operations ALL {supported}"
+        );
+    }
+    // A user may be allowed to alter ACLs without being allowed to describe them.
+    let existing = cluster.acls(Some(pattern)).unwrap_or_default();
+    let (old, new): (Vec<_>, Vec<_>) = entries.into_iter().partition(|entry| {
+        existing
+            .iter()
+            .any(|resource| resource.acls.contains(entry))
+    });
+    let name = pattern_text(pattern);
+    for entry in old {
+        let text = entries_text(&[entry]);
+        outln!(
+            "Acl (pattern={name}, entry={}) already exists.",
+            text.trim_start()
+        );
+    }
+    if new.is_empty() {
+        return Ok(());
+    }
+    outln!(
+        "Adding ACLs for resource `{name}`: \n {}\n",
+        entries_text(&new)
+    );
+    cluster.create_acls(pattern, &new)
+}
+
+fn supported_operations(resource: &str) -> &'static str {
+    match resource {
+        "TOPIC" => "READ WRITE CREATE DESCRIBE DELETE ALTER DESCRIBE_CONFIGS ALTER_CONFIGS",
+        "GROUP" => "READ DESCRIBE DELETE DESCRIBE_CONFIGS ALTER_CONFIGS",
+        "CLUSTER" => {
+            "CREATE CLUSTER_ACTION DESCRIBE_CONFIGS ALTER_CONFIGS IDEMPOTENT_WRITE ALTER DESCRIBE"
+        }
+        "TRANSACTIONAL_ID" => "DESCRIBE WRITE TWO_PHASE_COMMIT",
+        "USER" => "CREATE_TOKENS DESCRIBE_TOKENS",
+        _ => "DESCRIBE",
     }
 }
 

@@ -45,11 +45,17 @@ impl Script for ClientMetrics {
                 .collect();
             outln!("{}", names.join("\n"));
         } else if self.describe {
-            for name in cluster
-                .names(kind)?
-                .iter()
-                .filter(|listed| self.name.as_ref().is_none_or(|name| name == *listed))
-            {
+            let mut names = cluster.names(kind)?;
+            if let Some(name) = &self.name {
+                names.retain(|listed| listed == name);
+                if names.is_empty() {
+                    outln!(
+                        "The client metric resource {} doesn't exist and doesn't have dynamic config.",
+                        escaped(name)
+                    );
+                }
+            }
+            for name in &names {
                 outln!("Client metrics configs for {} are:", escaped(name));
                 for config in cluster.configs(kind, name)? {
                     outln!(

@@ -25,6 +25,8 @@ use crate::cluster::configs::{Change, Kind, source_name};
 use crate::cluster::error::check_with_message;
 use crate::cluster::{ANY, Cluster};
 use crate::scripts::Script;
+use crate::scripts::formatter::java_float;
+use crate::scripts::runner::try_all;
 use crate::text::{join, number, pairs};
 
 /// The match types of `DescribeClientQuotas`.
@@ -81,6 +83,8 @@ pub(super) struct Configs {
 type Entity<'a> = (&'a str, Option<&'a str>);
 
 impl Script for Configs {
+    const ACCEPTS_CONTROLLERS: bool = true;
+
     fn run(self, cluster: &mut Cluster) -> Result<()> {
         let entities = self.entities()?;
         let &(entity_kind, name) = entities.first().context("name an --entity-type")?;
@@ -155,7 +159,7 @@ impl Configs {
     fn entities(&self) -> Result<Vec<Entity<'_>>> {
         // An empty name, such as an unset shell variable, must not be mistaken for the default entity.
         let defaults = std::env::args_os()
-            .filter(|argument| argument == "--entity-default")
+            .filter(|argument| argument == "--entity-default" || argument == "-entity-default")
             .count();
         ensure!(
             self.entity_name
@@ -214,14 +218,16 @@ impl Configs {
         }
         if let Some(name) = name {
             names.retain(|listed| listed == name);
-            if names.is_empty() {
+            if self.all {
+                names = vec![name.to_owned()];
+            } else if names.is_empty() {
                 outln!(
                     "The {singular} '{}' doesn't exist and doesn't have dynamic config.",
                     escaped(name)
                 );
             }
         }
-        for name in names {
+        try_all(cluster, names, |cluster, name| {
             if name.is_empty() {
                 outln!("Default configs for {entity_kind} in the cluster are:");
             } else {
@@ -252,8 +258,8 @@ impl Configs {
                     escaped(&join(synonyms, ", "))
                 );
             }
-        }
-        Ok(())
+            Ok(())
+        })
     }
 }
 
@@ -327,10 +333,11 @@ fn print_quotas(cluster: &mut Cluster, entities: &[Entity<'_>]) -> Result<()> {
             "Quota configs for {} are {}",
             escaped(&join(entity_names, ", ")),
             join(
-                entry
-                    .values
-                    .iter()
-                    .map(|quota| format!("{}={:?}", quota.key, quota.value)),
+                entry.values.iter().map(|quota| format!(
+                    "{}={}",
+                    quota.key,
+                    java_float(quota.value)
+                )),
                 ", "
             )
         );

@@ -1,20 +1,23 @@
 //! `kafka-console-producer` and `kafka-console-consumer`. Shell.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Result, bail, ensure};
 use clap::{ArgGroup, Args};
-use config::client_properties::{Properties, read_properties};
+use runtime::clock;
 
+use super::formatter::{FormatProperties, FormatterOptions};
 use crate::cluster::Cluster;
 use crate::cluster::offsets::Position;
 use crate::commands::print_records;
 use crate::records::consumer::{Consumer, Source};
 use crate::records::lines::LineFormat;
-use crate::records::reader::Consumed;
 use crate::scripts::Script;
-use crate::text::{pair, pattern};
+use crate::text::{duration_ms, pair};
+use crate::topic_pattern::TopicPattern;
+
+const LINE_READER: &str = "org.apache.kafka.tools.LineMessageReader";
 
 #[derive(Args, Debug)]
 pub(super) struct ConsoleProducer {
@@ -24,17 +27,34 @@ pub(super) struct ConsoleProducer {
     compression_codec: Option<String>,
     #[arg(long)]
     request_required_acks: Option<String>,
+    #[arg(long, visible_alias = "max-partition-memory-bytes")]
+    batch_size: Option<u64>,
     #[arg(long)]
-    batch_size: Option<String>,
-    #[arg(long, alias = "property", value_parser = pair)]
+    max_memory_bytes: Option<u64>,
+    #[arg(long)]
+    message_send_max_retries: Option<u64>,
+    #[arg(long)]
+    retry_backoff_ms: Option<u64>,
+    #[arg(long)]
+    request_timeout_ms: Option<u64>,
+    #[arg(long)]
+    metadata_expiry_ms: Option<u64>,
+    #[arg(long)]
+    max_block_ms: Option<u64>,
+    #[arg(long)]
+    socket_buffer_size: Option<i32>,
+    /// The longest wait for more records. Always met: a batch is sent as soon as the input pauses
+    #[arg(long = "timeout", value_name = "MS")]
+    _timeout: Option<u64>,
+    /// Wait for each record's acknowledgement before sending the next
+    #[arg(long)]
+    sync: bool,
+    #[arg(long, value_name = "CLASS", default_value = LINE_READER)]
+    line_reader: String,
+    #[arg(long, visible_alias = "property", value_parser = pair)]
     reader_property: Vec<(String, String)>,
     #[arg(long)]
     reader_config: Option<PathBuf>,
-    #[arg(
-        long = "sync",
-        help = "Has no effect: a failed send always ends the command"
-    )]
-    _sync: bool,
 }
 
 #[derive(Args, Debug)]
@@ -52,114 +72,59 @@ pub(super) struct ConsoleConsumer {
     from_beginning: bool,
     #[arg(long)]
     group: Option<String>,
-    #[arg(long)]
-    max_messages: Option<u64>,
-    #[arg(long)]
-    timeout_ms: Option<u64>,
+    /// -1 means no limit
+    #[arg(long, default_value_t = -1)]
+    max_messages: i64,
+    /// -1 means no limit
+    #[arg(long, default_value_t = -1)]
+    timeout_ms: i64,
     #[arg(long, value_parser = ["read_committed", "read_uncommitted"])]
     isolation_level: Option<String>,
-    #[arg(long, alias = "property", value_parser = pair)]
-    formatter_property: Vec<(String, String)>,
+    /// Report a record that cannot be formatted, and go on
     #[arg(long)]
-    formatter_config: Option<PathBuf>,
+    skip_message_on_error: bool,
+    #[arg(long)]
+    enable_systest_events: bool,
+    #[command(flatten)]
+    formatter: FormatterOptions,
 }
 
-/// The properties of a reader or a formatter.
-struct FormatProperties(Properties);
+/// Overrides a property with a numeric option, if that was given.
+pub(super) fn set_number(cluster: &mut Cluster, name: &str, value: Option<impl ToString>) {
+    cluster.set_property(name, value.map(|value| value.to_string()).as_deref());
+}
 
-impl FormatProperties {
-    fn new(file: Option<&Path>, given: Vec<(String, String)>) -> Result<Self> {
-        let mut all = file.map(read_properties).transpose()?.unwrap_or_default();
-        all.extend(given);
-        Ok(Self(all))
-    }
-
-    fn text<'a>(&'a self, name: &str, default: &'a str) -> &'a str {
-        self.0.get(name).map_or(default, String::as_str)
-    }
-
-    fn is_enabled(&self, name: &str) -> bool {
-        self.0.get(name).map_or(name == "print.value", |value| {
-            value.trim().eq_ignore_ascii_case("true")
-        })
-    }
-
-    /// Formats bytes like the deserializer that the property `deserializer` names.
-    fn deserialize(&self, bytes: Option<&[u8]>, deserializer: &str) -> Vec<u8> {
-        let Some(bytes) = bytes else {
-            return self.text("null.literal", "null").into();
-        };
-        let number = match self.text(deserializer, "").rsplit('.').next() {
-            Some("LongDeserializer") => bytes
-                .try_into()
-                .map(|array| i64::from_be_bytes(array).to_string())
-                .ok(),
-            Some("IntegerDeserializer") => bytes
-                .try_into()
-                .map(|array| i32::from_be_bytes(array).to_string())
-                .ok(),
-            Some("DoubleDeserializer") => bytes
-                .try_into()
-                .map(|array| format!("{:?}", f64::from_be_bytes(array)))
-                .ok(),
-            Some(_) | None => None,
-        };
-        number.map_or_else(|| bytes.to_vec(), String::into_bytes)
-    }
-
-    fn line(&self, consumed: &Consumed<'_>) -> Vec<u8> {
-        let headers = || {
-            if consumed.record.headers.is_empty() {
-                return "NO_HEADERS".into();
-            }
-            let mut all = Vec::new();
-            let separator = self.text("headers.separator", ",");
-            for header in consumed.record.headers {
-                if !all.is_empty() {
-                    all.extend_from_slice(separator.as_bytes());
-                }
-                all.extend_from_slice(header.key);
-                all.push(b':');
-                all.append(&mut self.deserialize(header.value, "headers.deserializer"));
-            }
-            all
-        };
-        let parts = [
-            self.is_enabled("print.timestamp").then(|| {
-                format!(
-                    "{:?}:{}",
-                    consumed.batch.timestamp_type(),
-                    consumed.timestamp
-                )
-                .into()
-            }),
-            self.is_enabled("print.partition")
-                .then(|| format!("Partition:{}", consumed.topic_partition.1).into()),
-            self.is_enabled("print.offset")
-                .then(|| format!("Offset:{}", consumed.offset).into()),
-            self.is_enabled("print.epoch")
-                .then(|| format!("Epoch:{}", consumed.batch.partition_leader_epoch).into()),
-            self.is_enabled("print.headers").then(headers),
-            self.is_enabled("print.key")
-                .then(|| self.deserialize(consumed.record.key, "key.deserializer")),
-            self.is_enabled("print.value")
-                .then(|| self.deserialize(consumed.record.value, "value.deserializer")),
-        ];
-        let mut line = parts
-            .into_iter()
-            .flatten()
-            .collect::<Vec<Vec<u8>>>()
-            .join(self.text("key.separator", "\t").as_bytes());
-        line.extend(self.text("line.separator", "\n").bytes());
-        line
+/// Parses a value of `auto.offset.reset`.
+pub(super) fn reset_position(policy: &str) -> Result<Position> {
+    match policy.strip_prefix("by_duration:") {
+        Some(duration) => Ok(Position::Time(clock::now_ms() - duration_ms(duration)?)),
+        None => policy.parse(),
     }
 }
 
 impl Script for ConsoleProducer {
     fn run(self, cluster: &mut Cluster) -> Result<()> {
+        ensure!(
+            self.line_reader == LINE_READER,
+            "the reader {} needs a JVM class; use Apache Kafka's own script",
+            self.line_reader
+        );
         cluster.set_property("compression.type", self.compression_codec.as_deref());
         cluster.set_property("acks", self.request_required_acks.as_deref());
-        cluster.set_property("batch.size", self.batch_size.as_deref());
+        set_number(cluster, "send.buffer.bytes", self.socket_buffer_size);
+        // Without a buffer, each record is flushed when it is added.
+        let buffer_bytes = self.sync.then_some(0).or(self.max_memory_bytes);
+        for (name, value) in [
+            ("batch.size", self.batch_size),
+            ("buffer.memory", buffer_bytes),
+            ("retries", self.message_send_max_retries),
+            ("retry.backoff.ms", self.retry_backoff_ms),
+            ("request.timeout.ms", self.request_timeout_ms),
+            ("metadata.max.age.ms", self.metadata_expiry_ms),
+            ("max.block.ms", self.max_block_ms),
+        ] {
+            set_number(cluster, name, value);
+        }
         let properties =
             FormatProperties::new(self.reader_config.as_deref(), self.reader_property)?;
         let separators = [
@@ -176,38 +141,61 @@ impl Script for ConsoleProducer {
                 .then(|| properties.text("key.separator", "\t").to_owned()),
             null_marker: properties.0.get("null.marker").cloned(),
             is_lenient: properties.is_enabled("ignore.error"),
-            headers: Vec::new(),
+            ..Default::default()
         };
         lines.produce(cluster, &self.topic)
     }
 }
 
+impl ConsoleConsumer {
+    fn start_position(&self, cluster: &Cluster) -> Result<Position> {
+        match (self.offset, cluster.property("auto.offset.reset")) {
+            (Some(offset), _) => Ok(offset),
+            (None, Some(policy)) if self.from_beginning && policy != "earliest" => bail!(
+                "Can't simultaneously specify --from-beginning and 'auto.offset.reset={policy}', please remove one option"
+            ),
+            (None, _) if self.from_beginning => reset_position("earliest"),
+            (None, policy) => reset_position(policy.unwrap_or("latest")),
+        }
+    }
+}
+
 impl Script for ConsoleConsumer {
     fn run(self, cluster: &mut Cluster) -> Result<()> {
+        if let Some((option, property)) = self.group.as_deref().zip(cluster.property("group.id")) {
+            ensure!(
+                option == property,
+                "--group is {option:?}, but the property group.id is {property:?}"
+            );
+        }
         cluster.set_property("group.id", self.group.as_deref());
         cluster.set_property("isolation.level", self.isolation_level.as_deref());
-        let properties =
-            FormatProperties::new(self.formatter_config.as_deref(), self.formatter_property)?;
+        let formatter = self.formatter.build()?;
+        let from = self.start_position(cluster)?;
         self.topic
             .iter()
             .try_for_each(|topic| cluster.await_topic(topic))?;
         let source = match (self.topic, self.partition) {
             (Some(topic), Some(index)) => Source::Partition((topic, index)),
             (Some(topic), None) => Source::Topic(topic),
-            (None, _) => Source::Matching(pattern(&self.include.unwrap_or_default())?),
+            (None, _) => Source::Matching(TopicPattern::new(&self.include.unwrap_or_default())?),
         };
-        let reset = if self.from_beginning {
-            "earliest"
-        } else {
-            cluster.property("auto.offset.reset").unwrap_or("latest")
-        };
-        let mut consumer = Consumer::new(source, self.offset.map_or_else(|| reset.parse(), Ok)?);
-        consumer.count_max = self.max_messages;
-        consumer.idle_timeout = self.timeout_ms.map(Duration::from_millis);
+        let mut consumer = Consumer::new(source, from);
+        consumer.count_max = self.max_messages.try_into().ok();
+        consumer.idle_timeout = self.timeout_ms.try_into().ok().map(Duration::from_millis);
         let read = print_records(cluster, &mut consumer, |consumed| {
-            Ok(properties.line(consumed))
+            match formatter.format(consumed, None) {
+                Err(error) if self.skip_message_on_error => {
+                    errln!("Error processing message, skipping this message: {error:#}");
+                    Ok(Vec::new())
+                }
+                formatted => formatted,
+            }
         });
         errln!("Processed a total of {} messages", consumer.count);
+        if self.enable_systest_events {
+            outln!("shutdown_complete");
+        }
         read
     }
 }

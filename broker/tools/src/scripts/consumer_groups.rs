@@ -1,27 +1,36 @@
 //! `kafka-consumer-groups` and `kafka-groups`. Shell.
 
-use std::fs;
 use std::iter;
-use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
 use clap::{ArgGroup, Args};
+use config::pattern::Pattern;
 use host::escape::escaped;
 use protocol::error_code::ErrorCode;
 use protocol::messages::list_groups_response::ListedGroup;
 use protocol::messages::offset_delete_request::{
     OffsetDeleteRequest, OffsetDeleteRequestPartition, OffsetDeleteRequestTopic,
 };
-use runtime::clock;
 
-use super::{group_tables, offsets_csv};
-use crate::cluster::error::{BrokerError, check};
-use crate::cluster::limits::check_repetition;
-use crate::cluster::offsets::{Offsets, Position};
+use super::group_tables;
+use super::offset_reset::{Plans, ResetOptions};
+use super::runner::try_all;
+use crate::cluster::error::{BrokerError, check, check_with_message};
+use crate::cluster::offsets::Offsets;
 use crate::cluster::{Cluster, by_topic};
 use crate::scripts::Script;
-use crate::text::{columns, duration_ms, join, time_ms};
+use crate::text::{columns, join};
+
+const STATES: [&str; 7] = [
+    "Assigning",
+    "CompletingRebalance",
+    "Dead",
+    "Empty",
+    "PreparingRebalance",
+    "Reconciling",
+    "Stable",
+];
 
 #[derive(Args, Debug)]
 #[command(group(ArgGroup::new("action").required(true)))]
@@ -36,46 +45,24 @@ pub(super) struct ConsumerGroups {
     delete_offsets: bool,
     #[arg(long, group = "action", requires = "position")]
     reset_offsets: bool,
-    #[arg(long)]
+    #[arg(long, group = "action")]
+    validate_regex: Option<String>,
+    #[arg(long, conflicts_with_all = ["list", "all_groups"])]
     group: Vec<String>,
     #[arg(long)]
     all_groups: bool,
-    #[arg(long)]
-    topic: Vec<String>,
-    #[arg(long)]
-    all_topics: bool,
-    #[arg(long)]
+    #[arg(long, group = "view")]
     offsets: bool,
-    #[arg(long)]
+    #[arg(long, group = "view")]
     members: bool,
     #[arg(long)]
     verbose: bool,
-    #[arg(long, num_args = 0..=1, value_delimiter = ',')]
+    #[arg(long, group = "view", num_args = 0..=1, value_delimiter = ',', value_parser = STATES, ignore_case = true)]
     state: Option<Vec<String>>,
-    #[arg(long, num_args = 0..=1, value_delimiter = ',')]
+    #[arg(long, num_args = 0..=1, value_delimiter = ',', value_parser = ["Classic", "Consumer"], ignore_case = true)]
     r#type: Option<Vec<String>>,
-    #[arg(long, group = "position")]
-    to_earliest: bool,
-    #[arg(long, group = "position")]
-    to_latest: bool,
-    #[arg(long, group = "position")]
-    to_current: bool,
-    #[arg(long, group = "position")]
-    to_offset: Option<i64>,
-    #[arg(long, group = "position")]
-    shift_by: Option<i64>,
-    #[arg(long, group = "position", value_parser = time_ms)]
-    to_datetime: Option<i64>,
-    #[arg(long, group = "position", value_parser = duration_ms)]
-    by_duration: Option<i64>,
-    #[arg(long, group = "position")]
-    from_file: Option<PathBuf>,
-    #[arg(long)]
-    execute: bool,
-    #[arg(long, conflicts_with = "execute")]
-    dry_run: bool,
-    #[arg(long)]
-    export: bool,
+    #[command(flatten)]
+    reset: ResetOptions,
     #[arg(long)]
     timeout: Option<u64>,
 }
@@ -97,12 +84,24 @@ pub(super) struct Groups {
 }
 
 impl Script for ConsumerGroups {
-    const FAILURE: Option<&str> = Some("\nError: ");
-
-    fn run(mut self, cluster: &mut Cluster) -> Result<()> {
+    fn run(self, cluster: &mut Cluster) -> Result<()> {
         cluster.retry_timeout = self
             .timeout
             .map_or(cluster.retry_timeout, Duration::from_millis);
+        let result = self.run_action(cluster);
+        self.report_refusal(result)
+    }
+}
+
+impl ConsumerGroups {
+    fn run_action(&self, cluster: &mut Cluster) -> Result<()> {
+        if let Some(regex) = &self.validate_regex {
+            match Pattern::compile(regex) {
+                Ok(_) => outln!("The regular expression `{regex}` is valid."),
+                Err(error) => outln!("The regular expression `{regex}` is invalid: {error}"),
+            }
+            return Ok(());
+        }
         if self.list {
             return self.print_list(cluster);
         }
@@ -110,52 +109,40 @@ impl Script for ConsumerGroups {
             self.all_groups || !self.group.is_empty(),
             "name a --group, or --all-groups"
         );
-        if self.all_groups {
-            self.group = cluster
-                .groups()?
-                .into_iter()
-                .filter(is_consumer_group)
-                .map(|group| group.group_id)
-                .collect();
-        }
-        if self.reset_offsets {
-            return self.reset(cluster);
-        }
-        if self.describe {
-            return self
-                .group
-                .iter()
-                .try_for_each(|group| self.print_group(cluster, group));
-        }
-        if self.delete_offsets {
-            return self
-                .group
-                .iter()
-                .try_for_each(|group| self.delete_group_offsets(cluster, group));
-        }
-        let failure = |name: &String| {
-            cluster.delete_group(name).err().map(|error| {
-                format!(
-                    "* Group '{}' could not be deleted due to: {}",
-                    escaped(name),
-                    BrokerError::java_style(&error)
-                )
-            })
+        let groups = if self.all_groups {
+            let listed = cluster.groups()?.into_iter().filter(is_consumer_group);
+            listed.map(|group| group.group_id).collect()
+        } else {
+            self.group.clone()
         };
-        let failures = join(self.group.iter().filter_map(failure), "\n");
-        ensure!(
-            failures.is_empty(),
-            "Deletion of some consumer groups failed:\n{failures}"
-        );
-        outln!(
-            "Deletion of requested consumer groups ('{}') was successful.",
-            escaped(&self.group.join("', '"))
-        );
-        Ok(())
+        if self.reset_offsets {
+            return self.reset_groups(cluster, &groups);
+        }
+        if self.delete {
+            return delete_groups(cluster, &groups);
+        }
+        try_all(cluster, &groups, |cluster, group| {
+            self.report_refusal(if self.describe {
+                self.print_group(cluster, group)
+            } else {
+                self.delete_group_offsets(cluster, group)
+            })
+        })
     }
-}
 
-impl ConsumerGroups {
+    /// Kafka's script prints a broker's error on standard output, and exits with 0.
+    fn report_refusal(&self, result: Result<()>) -> Result<()> {
+        match result {
+            Err(error) if BrokerError::code_of(&error).is_some() => {
+                self.reset.print_notice(&format!(
+                    "Error: Executing consumer group command failed due to {}",
+                    BrokerError::java_style(&error)
+                ))
+            }
+            result => result,
+        }
+    }
+
     fn print_list(&self, cluster: &mut Cluster) -> Result<()> {
         let is_selected = |wanted: Option<&Vec<String>>, name: &str| {
             wanted.is_none_or(|all| {
@@ -197,9 +184,10 @@ impl ConsumerGroups {
     }
 
     fn print_group(&self, cluster: &mut Cluster, name: &str) -> Result<()> {
-        let group = cluster
-            .group(name)?
-            .with_context(|| format!("Consumer group '{}' does not exist.", escaped(name)))?;
+        let Some(group) = cluster.group(name)? else {
+            let message = format!("Group {name} not found.");
+            return check_with_message(ErrorCode::GroupIdNotFound.code(), Some(message));
+        };
         match group.state.as_str() {
             "Stable" => {}
             "Empty" => errln!(
@@ -219,90 +207,39 @@ impl ConsumerGroups {
         }
     }
 
-    fn reset(&self, cluster: &mut Cluster) -> Result<()> {
-        if !self.execute && !self.dry_run {
-            errln!("Nothing is changed without --execute.");
+    /// A group that is active or fails does not keep the others from being reset and printed.
+    fn reset_groups(&self, cluster: &mut Cluster, groups: &[String]) -> Result<()> {
+        if !self.reset.execute && !self.reset.dry_run {
+            errln!("WARN: No action will be performed as the --execute option is missing.");
         }
-        let mut rows = Vec::new();
-        for group in &self.group {
-            let plan = self.plan(cluster, group)?;
-            check_repetition([(plan.len(), group.len())])?;
-            if self.execute {
-                cluster.commit(group, None, &plan)?;
-            }
-            rows.extend(plan.into_iter().map(|((topic, index), offset)| {
-                vec![group.clone(), topic, index.to_string(), offset.to_string()]
-            }));
-        }
-        if self.export {
-            let first = usize::from(self.group.len() == 1);
-            let line = |row: &Vec<String>| {
-                join(
-                    row[first..].iter().map(|cell| offsets_csv::field(cell)),
-                    ",",
-                )
-            };
-            outln!("{}\n", join(rows.iter().map(line), "\n"));
-        } else {
-            outln!(
-                "\n{}",
-                columns(
-                    &[
-                        ("GROUP", 15),
-                        ("TOPIC", 15),
-                        ("PARTITION", 10),
-                        ("NEW-OFFSET", 0)
-                    ],
-                    &rows,
-                    " "
-                )
-            );
-        }
-        Ok(())
+        let mut plans = Plans::new();
+        let result = try_all(cluster, groups, |cluster, group| {
+            let plan = self.reset_group(cluster, group);
+            self.report_refusal(plan.map(|plan| drop(plans.insert(group.clone(), plan))))
+        });
+        self.reset.print(&plans, self.group.len() == 1)?;
+        result
     }
 
-    fn plan(&self, cluster: &mut Cluster, group: &str) -> Result<Offsets> {
-        let Some(file) = &self.from_file else {
-            ensure!(
-                self.all_topics || !self.topic.is_empty(),
-                "name a --topic, or --all-topics"
-            );
-            let given = [
-                self.to_earliest.then_some(Position::Offset(0)),
-                self.to_latest.then_some(Position::Offset(i64::MAX)),
-                self.to_current.then_some(Position::Shift(0)),
-                self.to_offset.map(Position::Offset),
-                self.shift_by.map(Position::Shift),
-                self.to_datetime.map(Position::Time),
-                self.by_duration
-                    .map(|duration_ms| Position::Time(clock::now_ms() - duration_ms)),
-            ];
-            return cluster.plan_reset(
-                group,
-                &self.topic,
-                given.into_iter().flatten().next().context("no position")?,
-            );
-        };
-        let mut plan = Offsets::new();
-        for line in fs::read_to_string(file)?
-            .trim_start_matches('\u{feff}')
-            .lines()
-            .filter(|line| !line.trim().is_empty())
-        {
-            let row = offsets_csv::Row::parse(line)?;
-            if row.applies_to(group) {
-                plan.extend(cluster.plan_reset(
-                    group,
-                    &[format!("{}:{}", row.topic, row.partition)],
-                    Position::Offset(row.offset),
-                )?);
-            }
+    fn reset_group(&self, cluster: &mut Cluster, name: &str) -> Result<Offsets> {
+        if let Some(group) = cluster.group(name)?.filter(|group| group.state != "Empty") {
+            self.reset.print_notice(&format!(
+                "Error: Assignments can only be reset if the group '{}' is inactive, but the current state is {}.",
+                escaped(name),
+                group.state
+            ))?;
+            return Ok(Offsets::new());
+        }
+        let committed = cluster.committed(name)?;
+        let plan = self.reset.plan(cluster, name, &committed)?;
+        if self.reset.execute && !plan.is_empty() {
+            cluster.commit(name, None, &plan)?;
         }
         Ok(plan)
     }
 
     fn delete_group_offsets(&self, cluster: &mut Cluster, group: &str) -> Result<()> {
-        let topic_partitions = cluster.expand_partitions(&self.topic)?;
+        let topic_partitions = cluster.expand_partitions(&self.reset.topic)?;
         let entries = topic_partitions.iter().map(|(topic, index)| {
             (
                 topic,
@@ -321,12 +258,16 @@ impl ConsumerGroups {
         let topics = cluster.call_coordinator(group, &request, |response| {
             check(response.error_code).map(|()| response.topics)
         })?;
-        let status = |code| match check(code) {
+        let status = |code| {
+            match check(code) {
             Ok(()) => "Successful".to_owned(),
             Err(_) if code == ErrorCode::GroupSubscribedToTopic.code() => {
-                "Error: the group is actively subscribed to the topic".into()
+                "Error: org.apache.kafka.common.errors.GroupSubscribedToTopicException: Deleting offsets of a topic \
+                 is forbidden while the consumer group is actively subscribed to it."
+                    .into()
             }
-            Err(error) => format!("Error: {error}"),
+            Err(error) => format!("Error: {}", BrokerError::java_style(&error)),
+        }
         };
         let all = || {
             topics
@@ -339,7 +280,7 @@ impl ConsumerGroups {
                 escaped(group)
             );
         } else {
-            outln!("\nError: some offsets stay.");
+            outln!("\nError: Encountered some partition-level error, see the follow-up details.");
         }
         let rows: Vec<_> = all()
             .map(|(name, partition)| {
@@ -360,6 +301,36 @@ impl ConsumerGroups {
         );
         Ok(())
     }
+}
+
+fn delete_groups(cluster: &mut Cluster, groups: &[String]) -> Result<()> {
+    let mut deleted = Vec::new();
+    let mut refusals = Vec::new();
+    let result = try_all(cluster, groups, |cluster, group| {
+        let name = format!("'{}'", escaped(group));
+        match cluster.delete_group(group) {
+            Ok(()) => deleted.push(name),
+            Err(error) if BrokerError::code_of(&error).is_some() => refusals.push(format!(
+                "* Group {name} could not be deleted due to: {}",
+                BrokerError::java_style(&error)
+            )),
+            Err(error) => return Err(error.context(format!("group {name}"))),
+        }
+        Ok(())
+    });
+    let names = join(&deleted, ", ");
+    if deleted.len() == groups.len() {
+        outln!("Deletion of requested consumer groups ({names}) was successful.");
+    } else {
+        outln!("\nError: Deletion of some consumer groups failed:");
+        for refusal in refusals {
+            outln!("{refusal}");
+        }
+        if !deleted.is_empty() {
+            outln!("\nThese consumer groups were deleted successfully: {names}");
+        }
+    }
+    result
 }
 
 impl Script for Groups {

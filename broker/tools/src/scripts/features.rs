@@ -2,17 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Result, ensure};
 use clap::{Args, Subcommand};
 use protocol::messages::api_versions_request::ApiVersionsRequest;
 use protocol::messages::api_versions_response::ApiVersionsResponse;
 use protocol::messages::update_features_request::{FeatureUpdateKey, UpdateFeaturesRequest};
 use protocol::releases::{level_of, name_of};
 
+use super::releases::{ReleaseCommand, feature_level, levels_of};
 use crate::cluster::error::{check, check_with_message};
 use crate::cluster::{ANY, Cluster, TIMEOUT_MS};
 use crate::scripts::Script;
-use crate::text::{join, number, pair};
 
 const METADATA_VERSION: &str = "metadata.version";
 /// The upgrade types of `UpdateFeatures`.
@@ -28,18 +28,25 @@ pub(super) struct Features {
 
 #[derive(Debug, Subcommand)]
 enum FeatureAction {
-    Describe,
+    Describe {
+        #[arg(long, value_parser = clap::value_parser!(i32).range(0..))]
+        node_id: Option<i32>,
+    },
     Upgrade(Update),
     Downgrade(Update),
     Disable(Update),
+    #[command(flatten)]
+    Release(ReleaseCommand),
 }
 
 #[derive(Args, Debug)]
 pub(super) struct Update {
-    #[arg(long, required_unless_present = "metadata")]
+    #[arg(long, required_unless_present_any = ["metadata", "release_version"])]
     feature: Vec<String>,
     #[arg(long, value_parser = level_of)]
     metadata: Option<i16>,
+    #[arg(long, conflicts_with_all = ["feature", "metadata"])]
+    release_version: Option<String>,
     #[arg(long)]
     r#unsafe: bool,
     #[arg(long)]
@@ -47,28 +54,49 @@ pub(super) struct Update {
 }
 
 impl Script for Features {
+    const ACCEPTS_CONTROLLERS: bool = true;
+
     fn run(self, cluster: &mut Cluster) -> Result<()> {
-        let (verb, update) = match self.action {
-            FeatureAction::Describe => return describe(cluster),
-            FeatureAction::Upgrade(update) => ("upgrade", update),
-            FeatureAction::Downgrade(update) => ("downgrade", update),
-            FeatureAction::Disable(update) => ("disable", update),
-        };
-        let level = |text: &String| {
-            if verb == "disable" {
-                Ok((text.clone(), 0))
-            } else {
-                pair(text).and_then(|(name, level)| Ok((name, number(&level)?)))
+        match self.action {
+            FeatureAction::Describe { node_id } => describe(cluster, node_id.unwrap_or(ANY)),
+            FeatureAction::Upgrade(update) => update.run(cluster, "upgrade"),
+            FeatureAction::Downgrade(update) => update.run(cluster, "downgrade"),
+            FeatureAction::Disable(update) => update.run(cluster, "disable"),
+            FeatureAction::Release(command) => {
+                outln!("{}", command.text()?.trim_end());
+                Ok(())
             }
-        };
-        let mut levels: BTreeMap<String, i16> =
-            update.feature.iter().map(level).collect::<Result<_>>()?;
-        levels.extend(
-            update
-                .metadata
-                .map(|level| (METADATA_VERSION.into(), level)),
-        );
-        let upgrade_type = match (verb, update.r#unsafe) {
+        }
+    }
+}
+
+impl Update {
+    fn levels(&self, verb: &str) -> Result<BTreeMap<String, i16>> {
+        let mut levels = BTreeMap::new();
+        if let Some(release) = &self.release_version {
+            ensure!(verb != "disable", "disable needs a --feature");
+            levels.extend(levels_of(release)?);
+            levels.retain(|_, level| verb != "upgrade" || *level > 0);
+        }
+        levels.extend(self.metadata.map(|level| (METADATA_VERSION.into(), level)));
+        for text in &self.feature {
+            let (name, level) = if verb == "disable" {
+                (text.clone(), 0)
+            } else {
+                feature_level(text)?
+            };
+            let earlier = levels.insert(name.clone(), level);
+            ensure!(
+                earlier.is_none(),
+                "Feature {name} was specified more than once."
+            );
+        }
+        Ok(levels)
+    }
+
+    fn run(&self, cluster: &mut Cluster, verb: &str) -> Result<()> {
+        let levels = self.levels(verb)?;
+        let upgrade_type = match (verb, self.r#unsafe) {
             ("upgrade", _) => UPGRADE,
             (_, false) => SAFE_DOWNGRADE,
             (_, true) => UNSAFE_DOWNGRADE,
@@ -84,27 +112,39 @@ impl Script for Features {
             &UpdateFeaturesRequest {
                 timeout_ms: TIMEOUT_MS,
                 feature_updates: updates.collect(),
-                validate_only: update.dry_run,
+                validate_only: self.dry_run,
             },
         )?;
-        let feature_results = response
-            .results
-            .into_iter()
-            .try_for_each(|result| check_with_message(result.error_code, result.error_message));
-        check_with_message(response.error_code, response.error_message)
-            .and(feature_results)
-            .with_context(|| format!("Could not {verb} {}", join(levels.keys(), ", ")))?;
-        for (name, level) in levels {
+        let mut failures = 0;
+        for (name, level) in &levels {
             let to = if verb == "disable" {
                 String::new()
             } else {
                 format!(" to {level}")
             };
-            outln!(
-                "{name} {} {verb}d{to}.",
-                if update.dry_run { "can be" } else { "was" }
-            );
+            let mut own = response
+                .results
+                .iter()
+                .filter(|result| result.feature == *name);
+            let result = check_with_message(response.error_code, response.error_message.clone())
+                .and_then(|()| {
+                    own.try_for_each(|result| {
+                        check_with_message(result.error_code, result.error_message.clone())
+                    })
+                });
+            failures += usize::from(result.is_err());
+            match (result, self.dry_run) {
+                (Ok(()), true) => outln!("{name} can be {verb}d{to}."),
+                (Ok(()), false) => outln!("{name} was {verb}d{to}."),
+                (Err(error), true) => outln!("Can not {verb} {name}{to}. {error}"),
+                (Err(error), false) => outln!("Could not {verb} {name}{to}. {error}"),
+            }
         }
+        ensure!(
+            failures == 0,
+            "{failures} out of {} operation(s) failed.",
+            levels.len()
+        );
         Ok(())
     }
 }
@@ -119,8 +159,8 @@ pub(super) fn api_versions(cluster: &mut Cluster, node: i32) -> Result<ApiVersio
     check(response.error_code).map(|()| response)
 }
 
-fn describe(cluster: &mut Cluster) -> Result<()> {
-    let mut response = api_versions(cluster, ANY)?;
+fn describe(cluster: &mut Cluster, node: i32) -> Result<()> {
+    let mut response = api_versions(cluster, node)?;
     response
         .supported_features
         .sort_by(|one, other| one.name.cmp(&other.name));

@@ -1,21 +1,20 @@
 //! `kafka-broker-api-versions`, `kafka-cluster` and `kafka-metadata-quorum`. Shell.
 
 use std::collections::BTreeSet;
-use std::fmt::Display;
 use std::iter;
 
-use anyhow::{Context as _, Result};
-use clap::{Args, Subcommand};
+use anyhow::{Context as _, Result, ensure};
+use clap::{Args, Command, Subcommand};
 use host::escape::escaped;
 use protocol::api_key::ApiKey;
-use protocol::messages::describe_cluster_request::DescribeClusterRequest;
 use protocol::messages::describe_quorum_request::{self, DescribeQuorumRequest};
 use protocol::messages::describe_quorum_response::{Node, PartitionData, ReplicaState};
 use protocol::messages::unregister_broker_request::UnregisterBrokerRequest;
+use runtime::clock;
 
 use super::features::api_versions;
 use super::voters::{AddController, RemoveController};
-use crate::cluster::error::check_with_message;
+use crate::cluster::error::{BrokerError, check_with_message};
 use crate::cluster::{ANY, Cluster};
 use crate::scripts::Script;
 use crate::text::{columns, join};
@@ -58,8 +57,10 @@ enum QuorumAction {
     Describe {
         #[arg(long, required_unless_present = "replication")]
         status: bool,
-        #[arg(long)]
+        #[arg(long, conflicts_with = "status")]
         replication: bool,
+        #[arg(long, conflicts_with = "status")]
+        human_readable: bool,
     },
     AddController(AddController),
     RemoveController(RemoveController),
@@ -68,7 +69,19 @@ enum QuorumAction {
 impl Script for ApiVersions {
     fn run(self, cluster: &mut Cluster) -> Result<()> {
         for (id, broker) in cluster.brokers()? {
-            let offered = api_versions(cluster, id)?.api_keys;
+            let rack = escaped(broker.rack.as_deref().unwrap_or("null"));
+            let host = escaped(&broker.host);
+            let node = format!(
+                "{host}:{} (id: {id} rack: {rack} isFenced: false)",
+                broker.port
+            );
+            let offered = match api_versions(cluster, id) {
+                Ok(response) => response.api_keys,
+                Err(error) => {
+                    outln!("{node} -> ERROR: {}", BrokerError::java_style(&error));
+                    continue;
+                }
+            };
             let line = |key: &ApiKey| {
                 let range = match offered.iter().find(|api| api.api_key == key.code()) {
                     Some(api) => format!(
@@ -81,19 +94,17 @@ impl Script for ApiVersions {
                 };
                 Some(format!("\t{}({}): {range}", key.name(), key.code()))
             };
-            let rack = escaped(broker.rack.as_deref().unwrap_or("null"));
             let lines = join(ApiKey::ALL.iter().filter_map(line), ",\n");
-            outln!(
-                "{}:{} (id: {id} rack: {rack} isFenced: false) -> (\n{lines}\n)",
-                escaped(&broker.host),
-                broker.port
-            );
+            outln!("{node} -> (\n{lines}\n)");
         }
         Ok(())
     }
 }
 
 fn cluster_id(cluster: &mut Cluster) -> Result<String> {
+    if cluster.uses_controllers {
+        return Ok(cluster.describe_endpoints(false)?.cluster_id);
+    }
     cluster
         .metadata(Some(&[]), false)?
         .cluster_id
@@ -101,6 +112,14 @@ fn cluster_id(cluster: &mut Cluster) -> Result<String> {
 }
 
 impl Script for ClusterTool {
+    const ACCEPTS_CONTROLLERS: bool = true;
+
+    fn adjust_grammar(grammar: Command) -> Command {
+        grammar.mut_arg("command_config", |option| {
+            option.short('c').visible_alias("config")
+        })
+    }
+
     fn run(self, cluster: &mut Cluster) -> Result<()> {
         match self.action {
             ClusterAction::ClusterId => outln!("Cluster ID: {}", cluster_id(cluster)?),
@@ -116,52 +135,62 @@ impl Script for ClusterTool {
             ClusterAction::ApiVersions => ApiVersions {}.run(cluster)?,
             ClusterAction::ListEndpoints {
                 include_fenced_brokers,
-            } => {
-                let response = cluster.call(
-                    ANY,
-                    &DescribeClusterRequest {
-                        include_fenced_brokers,
-                        ..Default::default()
-                    },
-                )?;
-                check_with_message(response.error_code, response.error_message)?;
-                let rows = response.brokers.into_iter().map(|broker| {
-                    vec![
-                        broker.broker_id.to_string(),
-                        broker.host,
-                        broker.port.to_string(),
-                        broker.rack.unwrap_or_else(|| "null".into()),
-                        if broker.is_fenced {
-                            "fenced"
-                        } else {
-                            "unfenced"
-                        }
-                        .into(),
-                        "broker".into(),
-                    ]
-                });
-                let head = [
-                    ("ID", 10),
-                    ("HOST", 0),
-                    ("PORT", 10),
-                    ("RACK", 10),
-                    ("STATE", 10),
-                    ("ENDPOINT_TYPE", 0),
-                ];
-                outln!("{}", columns(&head, &rows.collect::<Vec<_>>(), " "));
-            }
+            } => print_endpoints(cluster, include_fenced_brokers)?,
         }
         Ok(())
     }
 }
 
+fn print_endpoints(cluster: &mut Cluster, include_fenced_brokers: bool) -> Result<()> {
+    let are_controllers = cluster.uses_controllers;
+    ensure!(
+        !(are_controllers && include_fenced_brokers),
+        "The option --include-fenced-brokers is only supported with --bootstrap-server option"
+    );
+    let nodes = cluster.describe_endpoints(include_fenced_brokers)?.brokers;
+    let host_width = nodes.iter().map(|node| node.host.len()).max().unwrap_or(0);
+    let racks = nodes.iter().filter_map(|node| node.rack.as_ref());
+    let rack_width = racks.map(String::len).max().unwrap_or(10);
+    let line = |[id, host, port, rack, state, endpoint_type]: [&str; 6]| {
+        let state = if are_controllers {
+            String::new()
+        } else {
+            format!("{state:10} ")
+        };
+        format!("{id:10} {host:host_width$} {port:10} {rack:rack_width$} {state}{endpoint_type}")
+    };
+    outln!(
+        "{}",
+        line(["ID", "HOST", "PORT", "RACK", "STATE", "ENDPOINT_TYPE"])
+    );
+    for node in &nodes {
+        let row = line([
+            &node.broker_id.to_string(),
+            &escaped(&node.host),
+            &node.port.to_string(),
+            &escaped(node.rack.as_deref().unwrap_or("null")),
+            if node.is_fenced { "fenced" } else { "unfenced" },
+            if are_controllers {
+                "controller"
+            } else {
+                "broker"
+            },
+        ]);
+        outln!("{row}");
+    }
+    Ok(())
+}
+
 impl Script for MetadataQuorum {
+    const ACCEPTS_CONTROLLERS: bool = true;
+
     fn run(self, cluster: &mut Cluster) -> Result<()> {
-        let (status, replication) = match self.action {
+        let (status, human_readable) = match self.action {
             QuorumAction::Describe {
                 status,
-                replication,
-            } => (status, replication),
+                human_readable,
+                ..
+            } => (status, human_readable),
             QuorumAction::AddController(add) => return add.run(cluster),
             QuorumAction::RemoveController(remove) => return remove.run(cluster),
         };
@@ -184,12 +213,10 @@ impl Script for MetadataQuorum {
             .find(|voter| voter.replica_id == quorum.leader_id)
             .context("the quorum has no leader")?;
         if status {
-            print_status(cluster_id(cluster)?, &quorum, leader, &response.nodes)?;
+            print_status(cluster_id(cluster)?, &quorum, leader, &response.nodes)
+        } else {
+            print_replication(&quorum, leader, human_readable)
         }
-        if replication {
-            print_replication(&quorum, leader)?;
-        }
-        Ok(())
     }
 }
 
@@ -251,7 +278,19 @@ fn print_status(
     Ok(())
 }
 
-fn print_replication(quorum: &PartitionData, leader: &ReplicaState) -> Result<()> {
+fn print_replication(
+    quorum: &PartitionData,
+    leader: &ReplicaState,
+    is_relative: bool,
+) -> Result<()> {
+    let now_ms = clock::now_ms();
+    let time = |ms: i64| {
+        if is_relative && ms >= 0 {
+            format!("{} ms ago", (now_ms - ms).max(0))
+        } else {
+            ms.to_string()
+        }
+    };
     let followers = quorum
         .current_voters
         .iter()
@@ -261,16 +300,15 @@ fn print_replication(quorum: &PartitionData, leader: &ReplicaState) -> Result<()
         .chain(followers)
         .chain(quorum.observers.iter().map(|replica| (replica, "Observer")));
     let rows = all.map(|(replica, role)| {
-        let cells: [&dyn Display; 7] = [
-            &replica.replica_id,
-            &replica.replica_directory_id,
-            &replica.log_end_offset,
-            &(leader.log_end_offset - replica.log_end_offset),
-            &replica.last_fetch_timestamp,
-            &replica.last_caught_up_timestamp,
-            &role,
-        ];
-        cells.map(ToString::to_string).to_vec()
+        vec![
+            replica.replica_id.to_string(),
+            replica.replica_directory_id.to_string(),
+            replica.log_end_offset.to_string(),
+            (leader.log_end_offset - replica.log_end_offset).to_string(),
+            time(replica.last_fetch_timestamp),
+            time(replica.last_caught_up_timestamp),
+            role.to_owned(),
+        ]
     });
     let head = [
         "NodeId",

@@ -1,8 +1,11 @@
 //! `kafka-get-offsets`, `kafka-delete-records`, `kafka-leader-election` and `kafka-log-dirs`. Shell.
 
 use std::iter;
+use std::mem;
 use std::ops::Range;
 use std::path::PathBuf;
+use std::slice;
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use clap::{ArgGroup, Args};
@@ -14,15 +17,15 @@ use protocol::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResult,
 };
 use protocol::messages::elect_leaders_request::{self, ElectLeadersRequest};
-use regex::Regex;
-use serde::Deserialize;
-use serde_json::json;
+use serde::{Deserialize, Serialize};
 
 use crate::cluster::error::{BrokerError, check, check_with_message};
 use crate::cluster::offsets::Offsets;
-use crate::cluster::{ANY, Cluster, TIMEOUT_MS, by_topic};
+use crate::cluster::{ANY, Cluster, TIMEOUT_MS, TopicPartition, by_topic};
+use crate::scripts::runner::try_all;
 use crate::scripts::{Script, read_json};
-use crate::text::{join, number, pattern};
+use crate::text::{join, number};
+use crate::topic_pattern::TopicPattern;
 
 #[derive(Args, Debug)]
 pub(super) struct GetOffsets {
@@ -100,7 +103,7 @@ impl Script for GetOffsets {
             .iter()
             .map(|text| range(text))
             .collect::<Result<Vec<_>>>()?;
-        let wanted = pattern(self.topic.as_deref().unwrap_or(".*"))?;
+        let wanted = TopicPattern::new(self.topic.as_deref().unwrap_or(".*"))?;
         let topics = cluster.all_topics()?.into_iter().filter(|(name, topic)| {
             wanted.is_match(name) && !(topic.is_internal && self.exclude_internal_topics)
         });
@@ -114,16 +117,59 @@ impl Script for GetOffsets {
                     .iter()
                     .any(|(names, indexes)| names.is_match(topic) && indexes.contains(index))
         });
-        ensure!(!topic_partitions.is_empty(), "no partition matches");
-        for ((topic, index), offset) in cluster.offsets_at(&topic_partitions, time)? {
+        ensure!(
+            !topic_partitions.is_empty(),
+            "Could not match any topic-partitions with the specified filters"
+        );
+        let mut offsets = Vec::from_iter(available_offsets(cluster, &topic_partitions, time)?);
+        offsets.sort_by_cached_key(|((topic, index), _)| format!("{topic}-{index}")); // Kafka's order
+        for ((topic, index), offset) in offsets {
             outln!("{topic}:{index}:{offset}");
         }
         Ok(())
     }
 }
 
+/// Looks up offsets. A partition that is offline or fails is reported on standard error, and left out.
+fn available_offsets(
+    cluster: &mut Cluster,
+    topic_partitions: &[TopicPartition],
+    time: i64,
+) -> Result<Offsets> {
+    let without_retries = |cluster: &mut Cluster, partitions: &[TopicPartition]| {
+        let retry_timeout = mem::replace(&mut cluster.retry_timeout, Duration::ZERO);
+        let offsets = cluster.offsets_at(partitions, time);
+        cluster.retry_timeout = retry_timeout;
+        offsets
+    };
+    // A partition may go offline between two attempts.
+    let mut online = Vec::new();
+    let of_online = cluster.retrying(|cluster| {
+        online = cluster.with_leader(topic_partitions.to_vec())?;
+        without_retries(cluster, &online)
+    });
+    let (mut offsets, answered) = match of_online {
+        Ok(offsets) => (offsets, online),
+        Err(error) if BrokerError::code_of(&error).is_some() => Default::default(),
+        Err(error) => return Err(error),
+    };
+    for partition @ (topic, index) in topic_partitions {
+        if answered.binary_search(partition).is_ok() {
+            continue;
+        }
+        match without_retries(cluster, slice::from_ref(partition)) {
+            Ok(found) => offsets.extend(found),
+            Err(error) => errln!(
+                "Skip getting offsets for topic-partition {topic}-{index} due to error: {}",
+                BrokerError::java_style(&error)
+            ),
+        }
+    }
+    Ok(offsets)
+}
+
 /// Parses `topic`, `topic:1` or `topic:1-4`. An omitted part matches everything.
-fn range(text: &str) -> Result<(Regex, Range<i32>)> {
+fn range(text: &str) -> Result<(TopicPattern, Range<i32>)> {
     let (topic, indexes) = text.split_once(':').unwrap_or((text, "-"));
     let bound = |text: &str, open: i32| {
         if text.is_empty() {
@@ -137,7 +183,7 @@ fn range(text: &str) -> Result<(Regex, Range<i32>)> {
         None => bound(indexes, 0)?..bound(indexes, i32::MAX)?.saturating_add(1),
     };
     Ok((
-        pattern(if topic.is_empty() { ".*" } else { topic })?,
+        TopicPattern::new(if topic.is_empty() { ".*" } else { topic })?,
         indexes,
     ))
 }
@@ -230,7 +276,10 @@ impl Script for LeaderElection {
                     }
                     Err(error) => {
                         failed += 1;
-                        errln!("{name}: {}", BrokerError::java_style(&error));
+                        outln!(
+                            "Error completing leader election ({kind}) for partition: {name}: {}",
+                            BrokerError::java_style(&error)
+                        );
                     }
                 }
             }
@@ -252,42 +301,94 @@ impl Script for LeaderElection {
     }
 }
 
+/// The output of `kafka-log-dirs`. The fields of these types are in Kafka's order, on which text searches rely.
+#[derive(Serialize)]
+struct LogDirsReport {
+    brokers: Vec<BrokerLogDirs>,
+    version: i32,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct BrokerLogDirs {
+    broker: i32,
+    log_dirs: Vec<LogDir>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct LogDir {
+    partitions: Vec<Replica>,
+    error: Option<String>,
+    log_dir: String,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Replica {
+    partition: String,
+    size: i64,
+    offset_lag: i64,
+    is_future: bool,
+}
+
 impl Script for LogDirs {
     fn run(self, cluster: &mut Cluster) -> Result<()> {
-        let ids = if self.broker_list.is_empty() {
-            cluster.brokers()?.into_keys().collect()
-        } else {
-            self.broker_list
-        };
-        let directory = |dir: &DescribeLogDirsResult| {
-            let topics = dir.topics.iter().filter(|topic| {
-                self.topic_list.is_empty() || self.topic_list.contains(&topic.name)
-            });
-            let partition = |(topic, replica): (&String, &DescribeLogDirsPartition)| {
-                let name = format!("{topic}-{}", replica.partition_index);
-                json!({"partition": name, "size": replica.partition_size, "offsetLag": replica.offset_lag, "isFuture": replica.is_future_key})
-            };
-            let partitions: Vec<_> = topics
-                .flat_map(|topic| iter::repeat(&topic.name).zip(&topic.partitions))
-                .map(partition)
-                .collect();
-            let error = check(dir.error_code)
-                .err()
-                .as_ref()
-                .map(BrokerError::java_style);
-            json!({"logDir": dir.log_dir, "error": error, "partitions": partitions})
-        };
+        let live = cluster.brokers()?;
+        let mut ids = self.broker_list.clone();
+        if ids.is_empty() {
+            ids.extend(live.keys());
+        }
+        let unknown = join(ids.iter().filter(|id| !live.contains_key(id)), ",");
+        ensure!(
+            unknown.is_empty(),
+            "ERROR: The given brokers do not exist from --broker-list: {unknown}. Current existent brokers: {}",
+            join(live.keys(), ",")
+        );
         outln!("Querying brokers for log directories information");
         let mut brokers = Vec::new();
-        for id in &ids {
-            let directories: Vec<_> = cluster.log_dirs(*id)?.iter().map(directory).collect();
-            brokers.push(json!({"broker": id, "logDirs": directories}));
-        }
+        let result = try_all(cluster, ids, |cluster, broker| {
+            let results = cluster.log_dirs(broker);
+            let results = results.with_context(|| format!("broker {broker}"))?;
+            let log_dirs = results.into_iter().map(|dir| self.log_dir(dir)).collect();
+            brokers.push(BrokerLogDirs { broker, log_dirs });
+            Ok(())
+        });
         outln!(
-            "Received log directory information from brokers {}\n{}",
-            join(ids, ","),
-            json!({"version": 1, "brokers": brokers})
+            "Received log directory information from brokers {}",
+            join(brokers.iter().map(|found| found.broker), ",")
         );
-        Ok(())
+        let report = LogDirsReport {
+            brokers,
+            version: 1,
+        };
+        outln!("{}", serde_json::to_string(&report)?);
+        result
+    }
+}
+
+impl LogDirs {
+    fn log_dir(&self, dir: DescribeLogDirsResult) -> LogDir {
+        let topics = dir
+            .topics
+            .iter()
+            .filter(|topic| self.topic_list.is_empty() || self.topic_list.contains(&topic.name));
+        let replica = |(topic, replica): (&String, &DescribeLogDirsPartition)| Replica {
+            partition: format!("{topic}-{}", replica.partition_index),
+            size: replica.partition_size,
+            offset_lag: replica.offset_lag,
+            is_future: replica.is_future_key,
+        };
+        LogDir {
+            partitions: topics
+                .flat_map(|topic| iter::repeat(&topic.name).zip(&topic.partitions))
+                .map(replica)
+                .collect(),
+            error: check(dir.error_code)
+                .err()
+                .as_ref()
+                .map(BrokerError::java_style),
+            log_dir: dir.log_dir,
+        }
     }
 }

@@ -1,7 +1,8 @@
 //! `kafka-reassign-partitions`. Shell.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::{ArgGroup, Args};
@@ -53,9 +54,12 @@ pub(super) struct Reassign {
     #[arg(long)]
     reassignment_json_file: Option<PathBuf>,
     #[arg(long)]
-    throttle: Option<u64>,
+    throttle: Option<i64>,
     #[arg(long)]
-    replica_alter_log_dirs_throttle: Option<u64>,
+    replica_alter_log_dirs_throttle: Option<i64>,
+    /// How long to retry the start of a move between log directories
+    #[arg(long, value_name = "MS")]
+    timeout: Option<u64>,
     #[arg(long)]
     additional: bool,
     #[arg(long)]
@@ -141,14 +145,27 @@ impl PartitionPlan {
                 .iter()
                 .flat_map(|topic| &topic.partitions)
                 .try_for_each(|partition| check(partition.error_code))
-        })
+        })?;
+        outln!(
+            "Successfully started moving log directory to {path} for replica {} with broker {broker} ",
+            self.name()
+        );
+        Ok(())
     }
 }
 
 impl Script for Reassign {
     const FAILURE: Option<&str> = Some("Error: ");
+    const ACCEPTS_CONTROLLERS: bool = true;
 
     fn run(self, cluster: &mut Cluster) -> Result<()> {
+        ensure!(
+            self.list || !cluster.uses_controllers,
+            "only --list works with --bootstrap-controller"
+        );
+        cluster.retry_timeout = self
+            .timeout
+            .map_or(cluster.retry_timeout, Duration::from_millis);
         let moves = cluster.reassignments()?;
         if self.list {
             outln!(
@@ -190,13 +207,15 @@ impl Script for Reassign {
         if self.execute {
             ensure!(
                 self.additional || moves.is_empty(),
-                "another reassignment is under way: use --additional"
+                "Cannot execute because there is an existing partition assignment. Use --additional to add to it, or to \
+                 change its throttle."
             );
             return self.execute_plan(cluster, &plan);
         }
         let is_moving = |partition: &TopicPartition| moves.contains_key(partition);
         let is_complete = if self.cancel {
             self.cancel_moves(cluster, &plan, is_moving)?;
+            cancel_directory_moves(cluster, &plan)?;
             true
         } else {
             print_status(cluster, &plan, is_moving)? && moves.is_empty()
@@ -229,6 +248,11 @@ impl Reassign {
         };
         let ids = BTreeSet::from_iter(self.broker_list.iter().copied());
         let brokers: Vec<_> = ids.into_iter().map(broker).collect();
+        let with_rack = brokers.iter().filter(|broker| broker.rack.is_some());
+        ensure!(
+            [0, brokers.len()].contains(&with_rack.count()),
+            "Not all brokers have rack information. Add --disable-rack-aware to assign replicas without it."
+        );
         // Balance each topic separately, because topics differ in load.
         for partitions in plan
             .partitions
@@ -239,6 +263,7 @@ impl Reassign {
                 placement::assign(&brokers, &Vec::from_iter(factors), fastrand::u64(..));
             let assignment = assignment.context("there are fewer brokers than replicas")?;
             for (partition, replicas) in partitions.iter_mut().zip(assignment) {
+                partition.log_dirs = vec![ANY_DIRECTORY.into(); replicas.len()];
                 partition.replicas = replicas;
             }
         }
@@ -264,20 +289,30 @@ impl Reassign {
             "\n\n",
         )?;
         outln!("Save this to use as the --reassignment-json-file option during rollback");
-        let rates = RATES.iter().zip([
-            self.throttle,
-            self.throttle,
-            self.replica_alter_log_dirs_throttle,
-        ]);
+        // -1 means no throttle.
+        let throttle = self.throttle.filter(|rate| *rate >= 0);
+        let directory_throttle = self
+            .replica_alter_log_dirs_throttle
+            .filter(|rate| *rate >= 0);
+        if throttle.or(directory_throttle).is_some() {
+            outln!(
+                "Warning: You must run --verify periodically, until the reassignment completes, to ensure the throttle \
+                 is removed."
+            );
+        }
+        let rates = RATES.iter().zip([throttle, throttle, directory_throttle]);
         let rates: Vec<_> = rates
             .filter_map(|(name, rate)| Some(((*name).to_owned(), Some(rate?.to_string()))))
             .collect();
         for id in known.keys().filter(|_| !rates.is_empty()) {
             cluster.alter_configs(Kind::Broker, &id.to_string(), rates.clone())?;
         }
-        if let Some(rate) = self.throttle {
+        if let Some(rate) = throttle {
             mark_throttled(cluster, &current.partitions, plan)?;
             outln!("The inter-broker throttle limit was set to {rate} B/s");
+        }
+        if let Some(rate) = directory_throttle {
+            outln!("The replica-alter-dir throttle limit was set to {rate} B/s");
         }
         self.submit(cluster, plan.iter())?;
         outln!(
@@ -288,10 +323,6 @@ impl Reassign {
         for planned in plan {
             for (broker, path) in planned.directories() {
                 planned.move_to(cluster, broker, path)?;
-                outln!(
-                    "Successfully started moving log directory to {path} for replica {} with broker {broker} ",
-                    planned.name()
-                );
             }
         }
         Ok(())
@@ -303,13 +334,6 @@ impl Reassign {
         plan: &[PartitionPlan],
         is_moving: impl Fn(&TopicPartition) -> bool,
     ) -> Result<()> {
-        for planned in plan {
-            for (broker, _) in planned.directories() {
-                if let Some(current) = planned.directory_at(cluster, broker)? {
-                    planned.move_to(cluster, broker, &current)?;
-                }
-            }
-        }
         let moving: Vec<_> = plan
             .iter()
             .filter(|planned| is_moving(&planned.topic_partition()))
@@ -351,14 +375,44 @@ impl Reassign {
         };
         let response = cluster.call(ANY, &request)?;
         check_with_message(response.error_code, response.error_message)?;
-        response
-            .responses
-            .into_iter()
-            .flat_map(|topic| topic.partitions)
-            .try_for_each(|partition| {
-                check_with_message(partition.error_code, partition.error_message)
-            })
+        let mut failures = Vec::new();
+        for topic in response.responses {
+            for partition in topic.partitions {
+                if let Err(error) =
+                    check_with_message(partition.error_code, partition.error_message)
+                {
+                    failures.push(format!(
+                        "{}-{}: {error}",
+                        topic.name, partition.partition_index
+                    ));
+                }
+            }
+        }
+        ensure!(
+            failures.is_empty(),
+            "these partitions failed; the others were accepted:\n{}",
+            failures.join("\n")
+        );
+        Ok(())
     }
+}
+
+/// Moves the replicas back to the log directories in which they still are.
+fn cancel_directory_moves(cluster: &mut Cluster, plan: &[PartitionPlan]) -> Result<()> {
+    let mut is_any_active = false;
+    for planned in plan {
+        for (broker, target) in planned.directories() {
+            let current = planned.directory_at(cluster, broker)?;
+            if let Some(current) = current.filter(|current| current != target) {
+                planned.move_to(cluster, broker, &current)?;
+                is_any_active = true;
+            }
+        }
+    }
+    if !is_any_active {
+        outln!("None of the specified partition moves are active.");
+    }
+    Ok(())
 }
 
 /// Throttles the current replicas as leaders and the new ones as followers. Replicas of other reassignments stay
@@ -402,6 +456,26 @@ fn mark_throttled(
     Ok(())
 }
 
+/// The log directory of each replica, by broker and partition. A broker that does not respond is left out.
+fn current_directories(cluster: &mut Cluster) -> Result<BTreeMap<(i32, TopicPartition), String>> {
+    let mut directories = BTreeMap::new();
+    for broker in cluster.brokers()?.into_keys() {
+        for dir in cluster.log_dirs(broker).unwrap_or_default() {
+            for topic in dir.topics {
+                for replica in topic
+                    .partitions
+                    .iter()
+                    .filter(|replica| !replica.is_future_key)
+                {
+                    let partition = (topic.name.clone(), replica.partition_index);
+                    directories.insert((broker, partition), dir.log_dir.clone());
+                }
+            }
+        }
+    }
+    Ok(directories)
+}
+
 fn print_current(
     cluster: &mut Cluster,
     topic_partitions: Vec<TopicPartition>,
@@ -411,12 +485,18 @@ fn print_current(
         version: 1,
         partitions: Vec::new(),
     };
+    let directories = current_directories(cluster)?;
     for topic_partition in topic_partitions {
         let replicas = cluster.partition(&topic_partition)?.replica_nodes;
+        let directory = |broker: &i32| {
+            let found = directories.get(&(*broker, topic_partition.clone()));
+            found.map_or(ANY_DIRECTORY, String::as_str).to_owned()
+        };
+        let log_dirs = replicas.iter().map(directory).collect();
         plan.partitions.push(PartitionPlan {
             topic: topic_partition.0,
             partition: topic_partition.1,
-            log_dirs: vec![ANY_DIRECTORY.into(); replicas.len()],
+            log_dirs,
             replicas,
         });
     }
@@ -434,20 +514,27 @@ fn print_status(
     is_moving: impl Fn(&TopicPartition) -> bool,
 ) -> Result<bool> {
     let mut are_all_moved = true;
+    cluster.load_topics(plan.iter().map(|planned| planned.topic.as_str()))?;
     outln!("Status of partition reassignment:");
     for planned in plan {
         let name = planned.name();
-        let replicas = cluster.partition(&planned.topic_partition())?.replica_nodes;
+        let exists = cluster.cached_partition_count(&planned.topic) > 0; // the topic may have been deleted
+        let partition = exists.then(|| cluster.partition(&planned.topic_partition()));
+        let replicas = partition.transpose()?.unwrap_or_default().replica_nodes;
         if is_moving(&planned.topic_partition()) {
             outln!("Reassignment of partition {name} is still in progress.");
         } else if replicas == planned.replicas {
             outln!("Reassignment of partition {name} is completed.");
         } else {
             outln!(
-                "There is no active reassignment of partition {name}: its replicas are {}.",
-                join(replicas, ",")
+                "There is no active reassignment of partition {name}, but replica set is {} rather than {}.",
+                join(replicas, ","),
+                join(&planned.replicas, ",")
             );
         }
+    }
+    for planned in plan {
+        let name = planned.name();
         for (broker, path) in planned.directories() {
             let is_moved = planned.directory_at(cluster, broker)?.as_ref() == Some(path);
             outln!(
@@ -461,7 +548,12 @@ fn print_status(
             are_all_moved &= is_moved;
         }
     }
-    outln!("");
+    if plan
+        .iter()
+        .all(|planned| planned.directories().next().is_none())
+    {
+        outln!("");
+    }
     Ok(are_all_moved)
 }
 

@@ -16,7 +16,9 @@ use crate::cluster::configs::{DEFAULT_SOURCE, Kind};
 use crate::cluster::error::BrokerError;
 use crate::cluster::{ANY, Cluster, TopicPartition};
 use crate::scripts::Script;
-use crate::text::{join, number, numbers, pair, pattern};
+use crate::scripts::runner::try_all;
+use crate::text::{join, number, numbers, pair};
+use crate::topic_pattern::TopicPattern;
 
 #[derive(Args, Debug)]
 #[command(group(ArgGroup::new("action").required(true)))]
@@ -33,16 +35,19 @@ pub(super) struct Topics {
     delete: bool,
     #[arg(long)]
     topic: Option<String>,
-    #[arg(long, allow_hyphen_values = true)]
+    #[arg(long, allow_hyphen_values = true, conflicts_with_all = ["delete", "alter"])]
     topic_id: Option<Uuid>,
-    #[arg(long)]
+    #[arg(long, conflicts_with_all = ["list", "describe", "delete"])]
     partitions: Option<i32>,
-    #[arg(long)]
+    #[arg(long, conflicts_with_all = ["list", "describe", "delete", "alter"])]
     replication_factor: Option<i16>,
-    #[arg(long)]
+    #[arg(long, conflicts_with_all = ["list", "describe", "delete"])]
     replica_assignment: Option<String>,
-    #[arg(long, value_parser = pair, conflicts_with = "alter")]
+    #[arg(long, value_parser = pair, conflicts_with_all = ["list", "describe", "delete", "alter"])]
     config: Vec<(String, String)>,
+    /// Has no effect, as in Kafka; use kafka-configs
+    #[arg(long)]
+    delete_config: Vec<String>,
     #[arg(long)]
     if_exists: bool,
     #[arg(long)]
@@ -63,6 +68,9 @@ pub(super) struct Topics {
     partition_size_limit_per_response: i32,
 }
 
+const COLLISION_WARNING: &str = "WARNING: Due to limitations in metric names, topics with a period ('.') or underscore \
+                                 ('_') could collide. To avoid issues it is best to use either, but not both.";
+
 type Partition = DescribeTopicPartitionsResponsePartition;
 type Reassignments = BTreeMap<TopicPartition, OngoingPartitionReassignment>;
 
@@ -70,6 +78,11 @@ impl Script for Topics {
     const FAILURE: Option<&str> = Some("Error while executing topic command : ");
 
     fn run(self, cluster: &mut Cluster) -> Result<()> {
+        if !self.delete_config.is_empty() {
+            errln!(
+                "--delete-config is no longer supported and has no effect; use kafka-configs.sh."
+            );
+        }
         let name = self.topic.as_deref().unwrap_or(".*");
         let assignment = self
             .replica_assignment
@@ -78,6 +91,9 @@ impl Script for Topics {
             .map(|text| numbers(text, ':'));
         let assignment = assignment.collect::<Result<Vec<_>>>()?;
         if self.create {
+            if name.contains(['.', '_']) {
+                outln!("{COLLISION_WARNING}");
+            }
             match cluster.create_topic(
                 name,
                 (self.partitions, self.replication_factor),
@@ -92,12 +108,12 @@ impl Script for Topics {
             }
             return Ok(());
         }
-        let wanted = pattern(name)?;
+        let wanted = TopicPattern::new(name)?;
         let mut topics = cluster.all_topics()?;
         topics.retain(|name, topic| {
-            wanted.is_match(name)
+            let id = self.topic_id.filter(|id| self.describe && !id.is_zero());
+            id.map_or_else(|| wanted.is_match(name), |id| id == topic.topic_id)
                 && !(self.exclude_internal && topic.is_internal)
-                && self.topic_id.is_none_or(|id| id == topic.topic_id)
         });
         if self.list {
             outln!("{}", join(topics.keys(), "\n"));
@@ -117,16 +133,16 @@ impl Script for Topics {
             return cluster.delete_topics(topics.into_keys().collect());
         }
         let moves = cluster.reassignments().unwrap_or_default(); // the client may not be authorized to list them
-        topics.iter().try_for_each(
-            |(name, topic)| match self.partitions.filter(|_| self.alter) {
+        try_all(cluster, &topics, |cluster, (name, topic)| {
+            match self.partitions.filter(|_| self.alter) {
                 Some(count) => cluster.add_partitions(
                     name,
                     count,
                     assignment.get(topic.partitions.len()..).unwrap_or_default(),
                 ),
                 None => self.print(cluster, name, topic, &moves),
-            },
-        )
+            }
+        })
     }
 }
 

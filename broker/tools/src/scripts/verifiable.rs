@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::mem;
+use std::time::Duration;
 
 use anyhow::Result;
 use clap::Args;
 use runtime::clock;
 use serde_json::{Value, json};
 
+use super::console::reset_position;
 use super::performance::until_due;
 use crate::cluster::Cluster;
 use crate::cluster::offsets::{Offsets, Position};
@@ -30,6 +32,9 @@ pub(super) struct VerifiableProducer {
     value_prefix: Option<i32>,
     #[arg(long)]
     repeating_keys: Option<u64>,
+    /// The timestamp of the first record; -1 means the current time
+    #[arg(long, default_value_t = -1)]
+    message_create_time: i64,
 }
 
 #[derive(Args, Debug)]
@@ -44,7 +49,18 @@ pub(super) struct VerifiableConsumer {
     max_messages: i64,
     #[arg(long)]
     session_timeout: Option<String>,
-    #[arg(long, default_value = "earliest")]
+    #[arg(long)]
+    group_instance_id: Option<String>,
+    #[arg(long)]
+    group_remote_assignor: Option<String>,
+    #[arg(long, value_name = "CLASS")]
+    assignment_strategy: Option<String>,
+    /// Commit offsets without printing an event
+    #[arg(long)]
+    enable_autocommit: bool,
+    #[arg(long, default_value_t = 30_000, value_name = "MS")]
+    close_timeout: u64,
+    #[arg(long, default_value = "earliest", value_parser = reset_position)]
     reset_policy: Position,
     #[arg(long)]
     verbose: bool,
@@ -63,6 +79,10 @@ impl Script for VerifiableProducer {
         let mut producer = Producer::new(cluster, &self.topic)?;
         let is_interrupted = interruption()?;
         let started = clock::monotonic();
+        let timestamp_shift = match self.message_create_time {
+            ..0 => 0,
+            first => first - clock::now_ms(),
+        };
         print_event("startup_complete", json!({}))?;
         let mut sent = 0;
         while u64::try_from(self.max_messages) != Ok(sent) && !is_interrupted() {
@@ -73,7 +93,8 @@ impl Script for VerifiableProducer {
             let value = self
                 .value_prefix
                 .map_or_else(|| sent.to_string(), |prefix| format!("{prefix}.{sent}"));
-            producer.add(
+            producer.add_with_timestamp(
+                clock::now_ms().saturating_add(timestamp_shift),
                 key.as_ref().map(String::as_bytes),
                 Some(value.as_bytes()),
                 &[],
@@ -98,10 +119,18 @@ impl Script for VerifiableProducer {
 impl Script for VerifiableConsumer {
     fn run(self, cluster: &mut Cluster) -> Result<()> {
         cluster.set_property("group.id", Some(&self.group_id));
-        cluster.set_property("group.protocol", self.group_protocol.as_deref());
-        cluster.set_property("session.timeout.ms", self.session_timeout.as_deref());
+        for (name, value) in [
+            ("group.protocol", &self.group_protocol),
+            ("group.instance.id", &self.group_instance_id),
+            ("group.remote.assignor", &self.group_remote_assignor),
+            ("partition.assignment.strategy", &self.assignment_strategy),
+            ("session.timeout.ms", &self.session_timeout),
+        ] {
+            cluster.set_property(name, value.as_deref());
+        }
         let mut consumer = Consumer::new(Source::Topic(self.topic.clone()), self.reset_policy);
         consumer.count_max = self.max_messages.try_into().ok();
+        consumer.close_timeout = Some(Duration::from_millis(self.close_timeout));
         let listed = |all: &Offsets| {
             all.iter()
                 .map(|((topic, index), offset)| json!({"topic": topic, "partition": index, "offset": offset}))
@@ -121,6 +150,7 @@ impl Script for VerifiableConsumer {
             Event::Revoked(all) => {
                 print_event("partitions_revoked", json!({"partitions": listed(all)}))
             }
+            Event::Committed(_) if self.enable_autocommit => Ok(()),
             Event::Committed(all) => print_event(
                 "offsets_committed",
                 json!({"offsets": listed(all), "success": true}),

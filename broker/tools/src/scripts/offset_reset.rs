@@ -1,0 +1,214 @@
+//! The options of `--reset-offsets`, and the offsets that they select. Shell.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result, bail, ensure};
+use clap::Args;
+use host::escape::escaped;
+use protocol::error_code::ErrorCode;
+use runtime::clock;
+
+use super::offsets_csv;
+use crate::cluster::error::check_with_message;
+use crate::cluster::limits::check_repetition;
+use crate::cluster::offsets::{EARLIEST, LATEST, Offsets, Position};
+use crate::cluster::{Cluster, TopicPartition};
+use crate::text::{columns, duration_ms, join, time_ms};
+
+/// The new offsets of each group.
+pub(super) type Plans = BTreeMap<String, Offsets>;
+
+/// The options that choose the new offsets form the argument group `position`.
+#[derive(Args, Debug)]
+pub(super) struct ResetOptions {
+    /// A topic, or some of its partitions as TOPIC:0,1
+    #[arg(long)]
+    pub(super) topic: Vec<String>,
+    #[arg(long)]
+    all_topics: bool,
+    #[arg(long, group = "position")]
+    to_earliest: bool,
+    #[arg(long, group = "position")]
+    to_latest: bool,
+    #[arg(long, group = "position")]
+    to_current: bool,
+    #[arg(long, group = "position")]
+    to_offset: Option<i64>,
+    #[arg(long, group = "position")]
+    shift_by: Option<i64>,
+    #[arg(long, group = "position", value_parser = time_ms)]
+    to_datetime: Option<i64>,
+    #[arg(long, group = "position", value_parser = duration_ms)]
+    by_duration: Option<i64>,
+    #[arg(long, group = "position")]
+    from_file: Option<PathBuf>,
+    #[arg(long)]
+    pub(super) execute: bool,
+    #[arg(long, conflicts_with = "execute")]
+    pub(super) dry_run: bool,
+    #[arg(long)]
+    export: bool,
+}
+
+impl ResetOptions {
+    /// Computes the new offsets of a group whose offsets are `current`. It changes nothing.
+    pub(super) fn plan(
+        &self,
+        cluster: &mut Cluster,
+        group: &str,
+        current: &Offsets,
+    ) -> Result<Offsets> {
+        let plan = match &self.from_file {
+            Some(file) => self.plan_from_file(cluster, group, file)?,
+            None => self.plan_from_options(cluster, current)?,
+        };
+        check_repetition([(plan.len(), group.len())])?;
+        Ok(plan)
+    }
+
+    fn plan_from_options(&self, cluster: &mut Cluster, current: &Offsets) -> Result<Offsets> {
+        let partitions = if self.all_topics {
+            current.keys().cloned().collect()
+        } else {
+            ensure!(
+                !self.topic.is_empty(),
+                "One of the reset scopes should be defined: --all-topics, --topic."
+            );
+            cluster.expand_partitions(&self.topic)?
+        };
+        check_leaders(cluster, &partitions)?;
+        let duration_ago = self.by_duration.map(|ms| clock::now_ms() - ms);
+        if let Some(time) = self.to_datetime.or(duration_ago) {
+            return self.offsets_at_time(cluster, &partitions, time);
+        }
+        if let Some(offset) = self.to_offset {
+            return cluster.resolve_position(&partitions, Position::Offset(offset), current);
+        }
+        if let Some(count) = self.shift_by {
+            let mut uncommitted = partitions.iter().filter(|id| !current.contains_key(*id));
+            if let Some((topic, index)) = uncommitted.next() {
+                bail!(
+                    "Cannot shift offset for partition {topic}-{index} since there is no current committed offset"
+                );
+            }
+            return cluster.resolve_position(&partitions, Position::Shift(count), current);
+        }
+        if self.to_earliest {
+            return cluster.offsets_at(&partitions, EARLIEST);
+        }
+        ensure!(self.to_latest || self.to_current, "no position is given");
+        let mut plan = cluster.offsets_at(&partitions, LATEST)?;
+        if self.to_current {
+            for (partition, offset) in &mut plan {
+                *offset = *current.get(partition).unwrap_or(offset);
+            }
+        }
+        Ok(plan)
+    }
+
+    fn offsets_at_time(
+        &self,
+        cluster: &mut Cluster,
+        partitions: &[TopicPartition],
+        time: i64,
+    ) -> Result<Offsets> {
+        let mut plan = cluster.offsets_at(partitions, LATEST)?;
+        let found = cluster.offsets_at(partitions, time.max(0))?;
+        for (topic, index) in plan.keys().filter(|id| !found.contains_key(*id)) {
+            self.print_notice(&format!(
+                "Warn: Partition {index} from topic {topic} is empty. Falling back to latest known offset."
+            ))?;
+        }
+        plan.extend(found);
+        Ok(plan)
+    }
+
+    fn plan_from_file(&self, cluster: &mut Cluster, group: &str, file: &Path) -> Result<Offsets> {
+        let text = fs::read_to_string(file).with_context(|| file.display().to_string())?;
+        let lines = text.trim_start_matches('\u{feff}').lines();
+        let mut plan = Offsets::new();
+        for line in lines.filter(|line| !line.trim().is_empty()) {
+            let row = offsets_csv::Row::parse(line)?;
+            if row.applies_to(group) {
+                plan.insert((row.topic, row.partition), row.offset);
+            }
+        }
+        if plan.is_empty() {
+            self.print_notice(&format!(
+                "Error: No reset plan for group {} found.",
+                escaped(group)
+            ))?;
+        }
+        let partitions: Vec<_> = plan.keys().cloned().collect();
+        check_leaders(cluster, &partitions)?;
+        // A shift by nothing limits each offset to its log's range.
+        cluster.resolve_position(&partitions, Position::Shift(0), &plan)
+    }
+
+    /// Kafka prints these on standard output. They are kept out of an export, so that it can be read again.
+    pub(super) fn print_notice(&self, text: &str) -> Result<()> {
+        if self.export {
+            errln!("\n{text}");
+        } else {
+            outln!("\n{text}");
+        }
+        Ok(())
+    }
+
+    /// Prints a table, or with `--export` CSV, which has no group column if `is_single_group` is set.
+    pub(super) fn print(&self, plans: &Plans, is_single_group: bool) -> Result<()> {
+        let mut rows = Vec::new();
+        for (group, plan) in plans {
+            rows.extend(plan.iter().map(|((topic, index), offset)| {
+                vec![
+                    group.clone(),
+                    topic.clone(),
+                    index.to_string(),
+                    offset.to_string(),
+                ]
+            }));
+        }
+        if self.export {
+            for row in rows {
+                let cells = row.iter().skip(is_single_group.into());
+                outln!("{}", join(cells.map(|cell| offsets_csv::field(cell)), ","));
+            }
+            outln!("");
+        } else if !plans.is_empty() {
+            let head = [
+                ("GROUP", 15),
+                ("TOPIC", 15),
+                ("PARTITION", 10),
+                ("NEW-OFFSET", 0),
+            ];
+            outln!("\n{}", columns(&head, &rows, " "));
+        }
+        Ok(())
+    }
+}
+
+/// Fails at once, instead of after the retries of an offset lookup.
+fn check_leaders(cluster: &mut Cluster, partitions: &[TopicPartition]) -> Result<()> {
+    let mut unknown = Vec::new();
+    let mut offline = Vec::new();
+    for partition @ (topic, index) in partitions {
+        let count = cluster.topic(topic)?.partitions.len();
+        if !usize::try_from(*index).is_ok_and(|index| index < count) {
+            unknown.push(format!("{topic}-{index}"));
+        } else if cluster.is_offline(partition) {
+            offline.push(format!("{topic}-{index}"));
+        }
+    }
+    for (names, code, problem) in [
+        (unknown, ErrorCode::UnknownTopicOrPartition, "do not exist"),
+        (offline, ErrorCode::LeaderNotAvailable, "have no leader"),
+    ] {
+        if !names.is_empty() {
+            let message = format!("The partitions \"{}\" {problem}", names.join(","));
+            check_with_message(code.code(), Some(message))?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,212 @@
+"""Millrace's kafka-*.sh beside Apache Kafka's, on three nodes."""
+import json
+import pathlib
+import re
+import subprocess
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+
+from caller import soon
+from cluster import CLUSTER_ID, Cluster, Node
+from node_access import millrace
+from own_scripts import CLASSES, OwnScripts
+from script_comparison import KAFKAS_SUFFIX, OUR_SUFFIX, Comparison, unknown_options
+from script_lines import DOCUMENTED, FURTHER
+from servers import Servers, main, until
+
+DOCUMENTED_LINES_MIN = 100
+SETTINGS = {
+    "group.initial.rebalance.delay.ms": 0, "offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1,
+    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
+}
+KEYED = "".join(f"{number}:value {number}\n" for number in range(60))
+GROUPS = "ConsumerGroupCommand"
+
+
+def start_nodes(servers: Servers, cluster: Cluster, count: int, settings: dict[str, object]) -> list[Node]:
+    """Node 1 is the controller, and the coordinator of all groups."""
+    settings = SETTINGS | {"millrace.shards": servers.options.shards} | settings
+    first = cluster.controller("millrace", 1, **settings).start()
+    millrace(first.bootstrap, "topic create orders -p 3 -r 1")
+    millrace(first.bootstrap, "produce orders -k : -H h=v", data=KEYED)
+    millrace(first.bootstrap, "consume orders -g billing -n 60")
+    return [first, *(cluster.broker("millrace", node_id, **settings).start() for node_id in range(2, count + 1))]
+
+
+@contextmanager
+def active_group(scripts: OwnScripts, group: str) -> Iterator[None]:
+    member = subprocess.Popen([scripts.script("ConsoleConsumer"), "--bootstrap-server", scripts.bootstrap, "--topic", "orders", "--group", group],
+                              stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    try:
+        until("the group has committed", lambda: len(committed(scripts, group)) == 3, 60)
+        yield
+    finally:
+        member.terminate()
+        member.wait(60)
+
+
+def committed(scripts: OwnScripts, group: str) -> list[int]:
+    described = scripts.run(GROUPS, "--describe", "--group", group)
+    return [int(offset) for offset in re.findall(rf"(?m)^{group} +\S+ +\d+ +(\d+)", described)]
+
+
+def write_input_files(servers: Servers) -> pathlib.Path:
+    directory = servers.directory
+    servers.properties("client.properties", {"security.protocol": "PLAINTEXT"})
+    (directory / "offsets.csv").write_text("orders,0,2\norders,1,1000\n")
+    for suffix in OUR_SUFFIX, KAFKAS_SUFFIX:
+        files: dict[str, object] = {
+            "topics": {"topics": [{"topic": f"moved{suffix}"}]},
+            "delete": {"partitions": [{"topic": f"events{suffix}", "partition": 0, "offset": 1}]},
+        }
+        for name, replicas in {"expand": [2], "custom": [3], "replicate": [3, 1, 2]}.items():
+            files[name] = {"partitions": [{"topic": f"moved{suffix}", "partition": 0, "replicas": replicas}]}
+        for name, content in files.items():
+            assert isinstance(content, dict)
+            (directory / f"{name}{suffix}.json").write_text(json.dumps({"version": 1, **content}))
+        for name in "first", "second", "third", "fourth", "static":
+            quorum = {"controller.quorum.voters": "7@localhost:1"} if name == "static" else {"controller.quorum.bootstrap.servers": "localhost:1"}
+            servers.properties(f"{name}{suffix}.properties", {
+                "process.roles": "controller", "node.id": 7, "listeners": "CONTROLLER://localhost:1", "controller.listener.names": "CONTROLLER",
+                "log.dirs": directory / f"{name}{suffix}", **quorum})
+    return directory
+
+
+def create_topics_and_groups(scripts: OwnScripts) -> None:
+    millrace(scripts.bootstrap, "topic create counts -p 1 -r 1")
+    millrace(scripts.bootstrap, "produce counts -k :", data="a:" + "\0" * 7 + "\1\nb:@Y" + "\0" * 6 + "\n")
+    for suffix in OUR_SUFFIX, KAFKAS_SUFFIX:
+        scripts.run("TopicCommand", "--create", "--topic", f"moved{suffix}", "--replica-assignment", "1")
+        for group in "idle", "old", "older":
+            scripts.run(GROUPS, "--reset-offsets", "--group", group + suffix, "--topic", "orders", "--to-offset", "5", "--execute")
+
+
+def wait_until_settled(scripts: OwnScripts) -> None:
+    """Waits until no reassignment is in progress, and all brokers have fetched the metadata log."""
+    soon("no partition moves", lambda: "No partition reassignments" in scripts.run("ReassignPartitionsCommand", "--list"))
+
+    def log_ends() -> list[int]:
+        return [int(row.split()[2]) for row in scripts.run("MetadataQuorumCommand", "describe", "--replication").splitlines()[1:]]
+
+    end = max(log_ends())
+    soon("all brokers have the change", lambda: min(log_ends()) >= end)
+
+
+def lines(servers: Servers) -> str:
+    tier = {"remote.log.storage.system.enable": "true", "rsm.config.storage.root": servers.directory / "tier",
+            "rsm.config.storage.backend.class": "io.aiven.kafka.tieredstorage.storage.filesystem.FileSystemStorage",
+            "rlmm.config.remote.log.metadata.topic.num.partitions": 1, "rlmm.config.remote.log.metadata.topic.replication.factor": 1,
+            "rlmm.config.remote.log.metadata.topic.min.isr": 1}
+    (servers.directory / "tier").mkdir()
+    with Cluster(servers.directory) as cluster:
+        first = start_nodes(servers, cluster, 3, dict(tier))[0]
+        with closing(OwnScripts(first.bootstrap)) as ours, active_group(ours, "active"):
+            create_topics_and_groups(ours)
+            variables = {"C": f"--bootstrap-controller {first.host}:{first.port + 1}", "ADDRESS": first.bootstrap, "CLUSTER": CLUSTER_ID,
+                         "D": write_input_files(servers)}
+            comparison = Comparison(ours, servers.tools(first), variables, lambda: wait_until_settled(ours))
+            assert len({line.text for line in DOCUMENTED}) >= DOCUMENTED_LINES_MIN
+            return f"of Kafka's documentation, {comparison.check(DOCUMENTED)}; further, {comparison.check(FURTHER)}"
+
+
+def options(servers: Servers) -> str:
+    broker = servers.broker(settings=SETTINGS)
+    at = broker.bootstrap
+    with closing(OwnScripts(at)) as ours:
+        kafkas = servers.tools(broker)
+        linked = [script for script, tool in CLASSES.items() if pathlib.Path(ours.script(tool)).exists()]
+        counts, unknown = zip(*(unknown_options(ours, kafkas, script) for script in linked), strict=True)
+        assert not any(unknown), f"unknown to our scripts: {[name for names in unknown for name in names]}"
+        check_jvm_classes_are_refused(ours)
+        check_producer_options(ours)
+        check_consumer_options(ours)
+    return f"{len(linked)} scripts know the {sum(counts)} options in Kafka's help; JVM classes are refused; acks=0 and other options take effect"
+
+
+def check_jvm_classes_are_refused(scripts: OwnScripts) -> None:
+    for tool, *arguments in [
+        ("ConsoleConsumer", "--property", "value.deserializer=io.confluent.kafka.serializers.KafkaAvroDeserializer"),
+        ("ConsoleConsumer", "--key-deserializer", "com.example.Deserializer"),
+        ("ConsoleConsumer", "--formatter", "com.example.Formatter"),
+        ("ConsoleProducer", "--line-reader", "com.example.Reader"),
+        ("VerifiableConsumer", "--group-id", "g", "--assignment-strategy", "com.example.Assignor"),
+    ]:
+        _, error = scripts.outcome(tool, "--bootstrap-server", scripts.bootstrap, "--topic", "t", *arguments, status=1)
+        assert "needs a JVM class" in error, f"{arguments}: {error}"
+
+
+def events(scripts: OwnScripts, tool: str, *arguments: str) -> list[dict[str, object]]:
+    return [json.loads(line) for line in scripts.run(tool, *arguments).splitlines()]
+
+
+def check_producer_options(scripts: OwnScripts) -> None:
+    def values(topic: str, count: int, *more: str) -> list[str]:
+        return scripts.run("ConsoleConsumer", "--topic", topic, "--from-beginning", "--max-messages", str(count), "--timeout-ms", "60000", *more).split()
+
+    # Without a response the producer cannot know an offset.
+    sent = events(scripts, "VerifiableProducer", "--topic", "unacked", "--acks", "0", "--max-messages", "3", "--message-create-time", "1000000")
+    assert [event["offset"] for event in sent if event["name"] == "producer_send_success"] == [-1] * 3, sent
+    assert values("unacked", 3) == ["0", "1", "2"]
+    assert re.fullmatch(r"CreateTime:1\d{6}", values("unacked", 1, "--property", "print.timestamp=true")[0])
+    numbers = [str(number) for number in range(3000)]
+    for topic, *arguments in [
+        ("zero", "--request-required-acks", "0", "--batch-size", "100", "--metadata-expiry-ms", "0", "--socket-buffer-size", "8192"),
+        ("tuned", "--max-memory-bytes", "1000", "--timeout", "5", "--message-send-max-retries", "100", "--retry-backoff-ms", "10"),
+    ]:
+        scripts.run("ConsoleProducer", "--topic", topic, *arguments, data="\n".join(numbers))
+        assert values(topic, len(numbers)) == numbers, topic
+    printed = scripts.run("ProducerPerformance", "--topic", "committed", "--num-records", "50", "--payload-monotonic", "--throughput", "200",
+                          "--transaction-duration-ms", "20", "--warmup-records", "10", "--print-metrics")
+    assert "\n40 steady state records sent" in printed and re.search(r"record-send-total.* : 50\.000", printed), printed
+    assert values("committed", 50, "--isolation-level", "read_committed") == numbers[:50]
+    end = int(scripts.run("GetOffsetShell", "--topic", "committed").split(":")[2])
+    assert end >= 52, f"{end} offsets are too few for the markers of several transactions"
+    assert "Avg latency" in scripts.outcome("EndToEndLatency", scripts.bootstrap, "latency", "3", "all", "10")[0]
+
+
+def check_consumer_options(scripts: OwnScripts) -> None:
+    read = events(scripts, "VerifiableConsumer", "--topic", "unacked", "--group-id", "static", "--group-instance-id", "one", "--max-messages", "3",
+                  "--assignment-strategy", "org.apache.kafka.clients.consumer.RoundRobinAssignor", "--enable-autocommit")
+    assert "offsets_committed" not in [event["name"] for event in read] and committed(scripts, "static") == [3], read
+    # A static member stays in the group after it has closed.
+    assert re.search(r"roundrobin +Stable +1", scripts.run(GROUPS, "--describe", "--group", "static", "--state"))
+
+
+def partial(servers: Servers) -> str:
+    with Cluster(servers.directory) as cluster:
+        first, second = start_nodes(servers, cluster, 2, {})
+        with closing(OwnScripts(first.bootstrap)) as scripts:
+            check_reset_beside_active_group(scripts)
+            scripts.run("TopicCommand", "--create", "--topic", "split", "--replica-assignment", "1,2")
+            millrace(first.bootstrap, "produce split -k :", data=KEYED)
+            millrace(first.bootstrap, "consume split -g split -n 60")
+            ends = scripts.run("GetOffsetShell", "--topic", "split").split()
+            second.stop()
+            until("partition 1 is offline", lambda: scripts.run("TopicCommand", "--describe", "--unavailable-partitions"), 60, first)
+            check_tools_beside_offline_partition(scripts, int(ends[0].split(":")[2]))
+    return "an active group does not stop a reset of the others; an offline partition does not hide the online one"
+
+
+def check_reset_beside_active_group(scripts: OwnScripts) -> None:
+    millrace(scripts.bootstrap, "consume orders -g shipping -n 60")
+    with active_group(scripts, "member"):
+        printed = scripts.run(GROUPS, "--reset-offsets", "--all-groups", "--topic", "orders", "--to-earliest", "--execute")
+        assert "'member' is inactive" in printed and printed.count(" orders ") == 6, printed
+        assert committed(scripts, "billing") == committed(scripts, "shipping") == [0] * 3 and sum(committed(scripts, "member")) == 60
+    scripts.run(GROUPS, "--reset-offsets", "--group", "new", "--topic", "orders", "--shift-by", "1", "--execute", status=1)
+    assert not committed(scripts, "new")
+
+
+def check_tools_beside_offline_partition(scripts: OwnScripts, online_records: int) -> None:
+    printed, skipped = scripts.outcome("GetOffsetShell", "--bootstrap-server", scripts.bootstrap, "--topic", "split")
+    assert printed == f"split:0:{online_records}\n" and "split-1" in skipped, (printed, skipped)
+    assert len(committed(scripts, "split")) == 2
+    printed = scripts.run(GROUPS, "--reset-offsets", "--all-groups", "--all-topics", "--to-latest", "--execute")
+    assert '"split-1" have no leader' in printed and sum(committed(scripts, "shipping")) == 60, printed
+    scripts.run("ConsoleProducer", "--topic", "split", "--batch-size", "1", data="a\nb\nc\nd\n")
+    for group in [], ["--group", "reader"]:
+        read = scripts.run("ConsoleConsumer", "--topic", "split", "--from-beginning", "--max-messages", str(online_records + 4), *group)
+        assert read.endswith("a\nb\nc\nd\n"), read
+
+
+main(__doc__, {"lines": lines, "options": options, "partial": partial})
