@@ -20,4 +20,5 @@ mod scripts;
 pub mod sizes;
 mod target;
 mod text;
+mod topic_pattern;
 pub mod views;

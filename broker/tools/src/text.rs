@@ -9,7 +9,6 @@ use chrono::{DateTime, NaiveDateTime, SecondsFormat};
 use config::address::RawAddress;
 use config::duration;
 use host::escape::{escaped, needs_escape};
-use regex::Regex;
 
 /// A table that would be larger than this with every column aligned is aligned up to [`CAPPED_WIDTH`] only.
 const ALIGNED_BYTES_MAX: usize = 16 << 20;
@@ -61,14 +60,6 @@ pub(crate) fn number<T: FromStr>(text: &str) -> Result<T> {
 
 pub(crate) fn numbers(text: &str, separator: char) -> Result<Vec<i32>> {
     text.split(separator).map(number).collect()
-}
-
-/// Compiles a pattern that matches whole names. A comma means "or", as in Kafka's scripts.
-pub(crate) fn pattern(text: &str) -> Result<Regex> {
-    Ok(Regex::new(&format!(
-        "^(?:{})$",
-        text.replace(',', "|").replace(' ', "")
-    ))?)
 }
 
 /// ISO 8601, in UTC unless it has a zone.

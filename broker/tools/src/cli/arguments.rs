@@ -139,6 +139,8 @@ pub(crate) enum StorageCommand {
     },
     /// Print a random UUID for use as a cluster id
     RandomUuid,
+    #[command(flatten)]
+    Release(crate::scripts::releases::ReleaseCommand),
 }
 
 /// The options of `kafka-storage.sh format`.

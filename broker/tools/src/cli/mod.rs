@@ -68,6 +68,9 @@ pub fn run(start: impl FnOnce(Settings) -> anyhow::Result<()>) -> ExitCode {
             // clap also returns `--help` and `--version` as errors, with exit code 0. A failure to
             // print cannot be reported anywhere.
             drop(error.print());
+            if error.use_stderr() && is_invoked_as("kafka-storage") {
+                return ExitCode::from(FAILED); // Kafka's code for a usage error
+            }
             return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(INVALID_USAGE));
         }
     };

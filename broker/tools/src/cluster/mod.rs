@@ -4,6 +4,7 @@
 pub(crate) mod acls;
 pub(crate) mod assignment;
 pub mod configs;
+mod controller_endpoints;
 mod controllers;
 pub(crate) mod denial;
 mod diagnosis;
@@ -14,6 +15,7 @@ pub mod limits;
 pub mod offsets;
 pub(crate) mod probe;
 pub(crate) mod quotas;
+mod sockets;
 mod topics;
 pub(crate) mod transactions;
 mod users;
@@ -44,6 +46,8 @@ use crate::text::number;
 pub(crate) const ANY: i32 = -1;
 /// The timeout sent in requests. It is shorter than the connection's own wait for a response.
 pub(crate) const TIMEOUT_MS: i32 = 25_000;
+/// The last version that identifies topics by name.
+const PRODUCE_VERSION_MAX: i16 = 12;
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
 /// The error of every request after [`Cluster::deadline`].
@@ -74,6 +78,8 @@ pub struct Cluster {
     /// On the monotonic clock. Every request fails from then on.
     pub deadline: Option<Duration>,
     pub(crate) properties: Properties,
+    /// Whether the nodes are controllers: see [`Self::connect_to_controllers`].
+    pub(crate) uses_controllers: bool,
     connections: BTreeMap<i32, Connection>,
     brokers: BTreeMap<i32, MetadataResponseBroker>,
     topics: BTreeMap<String, Rc<MetadataResponseTopic>>,
@@ -97,6 +103,7 @@ impl Cluster {
             memory: MemoryLimit::COMMAND,
             deadline: None,
             properties: Properties::new(),
+            uses_controllers: false,
             connections: BTreeMap::new(),
             brokers: BTreeMap::new(),
             topics: BTreeMap::new(),
@@ -204,7 +211,9 @@ impl Cluster {
             }
             None => {
                 let address = self.address_of(node)?;
-                self.connect(&[address])?
+                let connection = self.connect(&[address])?;
+                self.set_buffer_sizes(&connection)?;
+                connection
             }
         };
         Ok(self.connections.entry(node).or_insert(connection))
@@ -267,9 +276,10 @@ async fn exchange<R: Request>(
     requests: &[(i32, R)],
     memory: MemoryLimit,
 ) -> Result<Vec<R::Response>> {
-    // the last versions that identify topics by name and carry a single group
-    const NEWEST: [(ApiKey, i16); 6] = [
-        (ApiKey::Produce, 12),
+    // the last versions that identify topics by name and carry a single group or transaction
+    const NEWEST: [(ApiKey, i16); 7] = [
+        (ApiKey::Produce, PRODUCE_VERSION_MAX),
+        (ApiKey::AddPartitionsToTxn, 3),
         (ApiKey::Fetch, 12),
         (ApiKey::OffsetFetch, 7),
         (ApiKey::OffsetCommit, 9),

@@ -74,7 +74,9 @@ impl Cluster {
     }
 
     pub(crate) fn brokers(&mut self) -> Result<BTreeMap<i32, MetadataResponseBroker>> {
-        self.metadata(Some(&[]), false)?;
+        if !self.uses_controllers {
+            self.metadata(Some(&[]), false)?;
+        }
         Ok(self.brokers.clone())
     }
 
@@ -169,6 +171,12 @@ impl Cluster {
                 })
         });
         Ok(topic_partitions)
+    }
+
+    /// Whether the partition exists and has no leader.
+    pub(crate) fn is_offline(&mut self, topic_partition: &TopicPartition) -> bool {
+        self.partition(topic_partition)
+            .is_ok_and(|partition| partition.leader_id < 0)
     }
 
     /// Builds one request for each leader from the entries of its partitions.

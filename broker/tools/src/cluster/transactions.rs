@@ -265,7 +265,7 @@ impl Cluster {
     }
 
     /// Returns the coordinator and its response.
-    fn call_transaction_coordinator<R: Request>(
+    pub(crate) fn call_transaction_coordinator<R: Request>(
         &mut self,
         id: &str,
         request: &R,

@@ -1,10 +1,10 @@
 //! A consumer that reads until it reaches a limit or is interrupted, standalone or in the group named by `group.id`.
 //! Shell.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::Result;
-use regex::Regex;
 use runtime::clock;
 
 use crate::cluster::offsets::{Offsets, Position};
@@ -12,6 +12,8 @@ use crate::cluster::{Cluster, TopicPartition};
 use crate::output::interruption;
 use crate::records::membership::{Membership, is_rebalance};
 use crate::records::reader::{Consumed, Reader};
+use crate::text::some_of;
+use crate::topic_pattern::TopicPattern;
 
 /// The interval of heartbeats, commits and checks for new partitions.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
@@ -20,7 +22,7 @@ const WAIT_MS: u16 = 200;
 #[derive(Debug)]
 pub(crate) enum Source {
     Topic(String),
-    Matching(Regex),
+    Matching(TopicPattern),
     Partition(TopicPartition),
 }
 
@@ -45,8 +47,12 @@ pub(crate) struct Consumer {
     pub(crate) until: Option<Position>,
     pub(crate) count_max: Option<u64>,
     pub(crate) idle_timeout: Option<Duration>,
+    /// The limit for the last commit and for leaving the group.
+    pub(crate) close_timeout: Option<Duration>,
     pub(crate) count: u64,
     reader: Reader,
+    /// Assigned partitions that have no position yet, because they have no leader.
+    offline: Vec<TopicPartition>,
     committed: Offsets,
     membership: Option<Membership>,
 }
@@ -59,24 +65,27 @@ impl Consumer {
             until: None,
             count_max: None,
             idle_timeout: None,
+            close_timeout: None,
             count: 0,
             reader: Reader::new(Offsets::new()),
+            offline: Vec::new(),
             committed: Offsets::new(),
             membership: None,
         }
     }
 
     pub(crate) fn run(&mut self, cluster: &mut Cluster, listener: Listener<'_>) -> Result<()> {
-        let is_classic = !cluster
-            .property("group.protocol")
-            .is_some_and(|protocol| protocol.eq_ignore_ascii_case("consumer"));
         let group = cluster
             .property("group.id")
             .filter(|_| !matches!(self.source, Source::Partition(_)));
-        self.membership = group.map(|group| Membership::new(group, is_classic));
-        let read = self
-            .read(cluster, listener)
-            .and_then(|()| self.commit(cluster, listener));
+        self.membership = group
+            .map(|group| Membership::new(group, cluster))
+            .transpose()?;
+        let read = self.read(cluster, listener);
+        if let Some(timeout) = self.close_timeout {
+            cluster.deadline = Some(clock::monotonic() + timeout);
+        }
+        let read = read.and_then(|()| self.commit(cluster, listener));
         read.and(
             self.membership
                 .as_ref()
@@ -96,6 +105,7 @@ impl Consumer {
             if !self.reader.ends.is_empty()
                 && self.reader.unfinished().next().is_none()
                 && !self.reader.positions.is_empty()
+                && self.offline.is_empty()
             {
                 break;
             }
@@ -122,13 +132,12 @@ impl Consumer {
         self.commit(cluster, listener)?;
         let all = cluster.retrying(|cluster| self.source.partitions(cluster))?;
         let positions = &mut self.reader.positions;
+        let owned: BTreeSet<_> = positions.keys().chain(&self.offline).cloned().collect();
         let assigned = match &mut self.membership {
-            Some(member) => member.poll_membership(cluster, &all, positions)?,
+            Some(member) => member.poll_membership(cluster, &all, &owned)?,
             None => Some(all),
         };
-        let Some(mut assigned) = assigned else {
-            return Ok(());
-        };
+        let mut assigned = assigned.unwrap_or_else(|| owned.into_iter().collect());
         assigned.sort_unstable();
         let revoked: Offsets = positions
             .extract_if(.., |partition, _| {
@@ -139,6 +148,15 @@ impl Consumer {
             listener(Event::Revoked(&revoked))?;
         }
         assigned.retain(|partition| !positions.contains_key(partition));
+        let offline = assigned.extract_if(.., |partition| cluster.is_offline(partition));
+        let offline: Vec<_> = offline.collect();
+        if !offline.is_empty() && offline != self.offline {
+            let names = offline
+                .iter()
+                .map(|(topic, index)| format!("{topic}-{index}"));
+            errln!("Waiting for a leader of {}", some_of(names));
+        }
+        self.offline = offline;
         if assigned.is_empty() {
             return Ok(());
         }
@@ -182,7 +200,10 @@ impl Consumer {
 impl Source {
     fn partitions(&self, cluster: &mut Cluster) -> Result<Vec<TopicPartition>> {
         match self {
-            Self::Partition(topic_partition) => Ok(vec![topic_partition.clone()]),
+            Self::Partition(topic_partition) => {
+                cluster.metadata(Some(&[&topic_partition.0]), false)?;
+                Ok(vec![topic_partition.clone()])
+            }
             Self::Topic(name) => {
                 cluster.metadata(Some(&[name]), false)?;
                 cluster.partitions_of(name)

@@ -134,13 +134,20 @@ impl Reader {
     ) -> Result<Vec<(TopicPartition, fetch_response::PartitionData)>> {
         let isolation_level =
             (cluster.property("isolation.level") == Some("read_committed")).into();
-        let entries = self.unfinished().map(|(topic_partition, offset)| {
+        let partition_max_bytes = cluster.number("max.partition.fetch.bytes", PARTITION_BYTES)?;
+        // An offline partition must not hold up the others.
+        let mut online = Vec::from_iter(self.unfinished());
+        online.retain(|(topic_partition, _)| !cluster.is_offline(topic_partition));
+        if online.is_empty() && self.unfinished().next().is_some() {
+            check(ErrorCode::LeaderNotAvailable.code())?;
+        }
+        let entries = online.into_iter().map(|(topic_partition, offset)| {
             (
                 topic_partition,
                 FetchPartition {
                     partition: topic_partition.1,
                     fetch_offset: *offset,
-                    partition_max_bytes: PARTITION_BYTES,
+                    partition_max_bytes,
                     ..Default::default()
                 },
             )

@@ -1,5 +1,5 @@
-//! Replacements for Kafka's scripts, such as `kafka-topics.sh`, with the same options and output. Unsupported options
-//! are rejected. Shell.
+//! Replacements for Kafka's scripts, such as `kafka-topics.sh`, with the same options and output. An option that
+//! needs a JVM class is refused. Shell.
 #![expect(clippy::struct_excessive_bools, reason = "the options are Kafka's")]
 
 mod acls;
@@ -7,15 +7,23 @@ mod client_metrics;
 mod configs;
 mod console;
 mod consumer_groups;
+mod consumer_performance;
+mod date_format;
 mod delegation_tokens;
 pub(crate) mod dump_log;
 mod features;
+mod formatter;
 mod group_tables;
 mod nodes;
+mod offset_reset;
 mod offsets_csv;
+mod one_dash;
 mod partitions;
 mod performance;
+mod producer_performance;
 mod reassignments;
+pub(crate) mod releases;
+mod runner;
 pub(crate) mod server;
 mod topics;
 mod transactions;
@@ -24,22 +32,15 @@ mod voters;
 
 use std::ffi::OsString;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::ExitCode;
-use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use clap::{ArgMatches, Args, FromArgMatches as _};
+use clap::{Args, Command};
 use serde::de::DeserializeOwned;
 
+use self::runner::{run, run_local};
 use crate::cluster::Cluster;
-use crate::cluster::error::BrokerError;
-use crate::output::exit_code;
-use crate::target::Target;
-use crate::text::pair;
-
-/// Init containers that create topics rely on this timeout while their broker starts.
-const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Runs a script with its command line.
 pub(crate) type Runner = fn(&'static str, &[OsString]) -> ExitCode;
@@ -58,7 +59,7 @@ pub(crate) const SCRIPTS: [(&str, Runner); 26] = [
     ),
     (
         "kafka-consumer-perf-test",
-        run::<performance::ConsumerPerformance>,
+        run::<consumer_performance::ConsumerPerformance>,
     ),
     (
         "kafka-delegation-tokens",
@@ -75,7 +76,7 @@ pub(crate) const SCRIPTS: [(&str, Runner); 26] = [
     ("kafka-metadata-quorum", run::<nodes::MetadataQuorum>),
     (
         "kafka-producer-perf-test",
-        run::<performance::ProducerPerformance>,
+        run::<producer_performance::ProducerPerformance>,
     ),
     ("kafka-reassign-partitions", run::<reassignments::Reassign>),
     ("kafka-server-stop", run_local::<server::ServerStop>),
@@ -91,23 +92,21 @@ pub(crate) const SCRIPTS: [(&str, Runner); 26] = [
     ),
 ];
 
-/// The connection options in Kafka's forms, in which one option may have several values.
-#[derive(Args, Debug)]
-struct ScriptTarget {
-    /// Brokers to connect to [default: 127.0.0.1:9092]
-    #[arg(short, long, global = true, value_name = "HOST:PORT,...")]
-    bootstrap_server: Option<String>,
-    /// Properties file of a Java client: security.protocol, ssl.*, sasl.*
-    #[arg(long, global = true, value_name = "FILE", aliases = ["producer.config", "consumer.config", "admin.config"])]
-    command_config: Option<PathBuf>,
-    /// A client property; may be repeated
-    #[arg(long, global = true, value_name = "NAME=VALUE", value_parser = pair, num_args = 1.., aliases = ["producer-property", "consumer-property", "producer-props"])]
-    command_property: Vec<(String, String)>,
-}
-
 pub(crate) trait Script: Args {
     /// Some scripts also print a failure on standard output, after this prefix.
     const FAILURE: Option<&str> = None;
+    /// Whether it has `--bootstrap-controller`.
+    const ACCEPTS_CONTROLLERS: bool = false;
+
+    /// Changes the grammar after the connection options have been added.
+    fn adjust_grammar(grammar: Command) -> Command {
+        grammar
+    }
+
+    /// Rewrites an older form of the command line.
+    fn adjust_line(line: &[OsString]) -> Vec<OsString> {
+        line.to_vec()
+    }
 
     fn run(self, cluster: &mut Cluster) -> Result<()>;
 }
@@ -115,67 +114,6 @@ pub(crate) trait Script: Args {
 /// A script that does not connect to a cluster.
 trait LocalScript: Args {
     fn run(self) -> Result<ExitCode>;
-}
-
-fn parse(grammar: clap::Command, line: &[OsString]) -> Result<ArgMatches, clap::Error> {
-    let grammar = grammar
-        .about("Millrace's stand-in for Kafka's script of this name; the options mean the same.")
-        .version(env!("CARGO_PKG_VERSION"))
-        .infer_long_args(true);
-    let grammar = grammar.mut_args(|argument| {
-        let takes_values = argument.get_action().takes_values();
-        argument.allow_negative_numbers(takes_values)
-    });
-    grammar.try_get_matches_from(line)
-}
-
-/// Prints a usage error, or the text for `--help` or `--version`.
-fn print_usage(error: &clap::Error) -> ExitCode {
-    drop(error.print());
-    ExitCode::from(u8::from(error.use_stderr()))
-}
-
-fn run_local<S: LocalScript>(name: &'static str, line: &[OsString]) -> ExitCode {
-    let matches = parse(S::augment_args(clap::Command::new(name)), line);
-    match matches.and_then(|matches| S::from_arg_matches(&matches)) {
-        Ok(script) => script.run().unwrap_or_else(|error| {
-            exit_code(Err(error), |error| {
-                errln!("{}", BrokerError::java_style(error));
-                Ok(())
-            })
-        }),
-        Err(error) => print_usage(&error),
-    }
-}
-
-fn run<S: Script>(name: &'static str, line: &[OsString]) -> ExitCode {
-    let grammar = ScriptTarget::augment_args(S::augment_args(clap::Command::new(name)));
-    let parsed = parse(grammar, line).and_then(|matches| {
-        Ok((
-            S::from_arg_matches(&matches)?,
-            ScriptTarget::from_arg_matches(&matches)?,
-        ))
-    });
-    let (script, target) = match parsed {
-        Ok(parsed) => parsed,
-        Err(error) => return print_usage(&error),
-    };
-    let target = Target::of_script(
-        target.bootstrap_server,
-        target.command_config,
-        target.command_property,
-    );
-    let cluster = target.open(name.trim_start_matches("kafka-"), RETRY_TIMEOUT);
-    exit_code(
-        cluster.and_then(|mut cluster| script.run(&mut cluster)),
-        |error| {
-            if let Some(words) = S::FAILURE {
-                outln!("{words}{error:#}");
-            }
-            errln!("{}", BrokerError::java_style(error));
-            Ok(())
-        },
-    )
 }
 
 fn read_json<T: DeserializeOwned>(path: &Path) -> Result<T> {

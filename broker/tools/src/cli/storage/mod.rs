@@ -31,6 +31,12 @@ pub(super) fn run(command: &StorageCommand) -> ExitCode {
         StorageCommand::RandomUuid => {
             return print(&format!("{}\n", random_id(&mut random_source())));
         }
+        StorageCommand::Release(command) => {
+            return match command.text() {
+                Ok(text) => print(&text),
+                Err(error) => fail(&error.to_string(), FAILED),
+            };
+        }
         StorageCommand::Info { config } => (config, &|settings| info(&directories(settings))),
         StorageCommand::Format(arguments) => (&arguments.config, &|settings| {
             let text = format(settings, arguments)?;
@@ -116,7 +122,12 @@ fn info(directories: &[PathBuf]) -> anyhow::Result<Report> {
     }
     let is_ok = problems.is_empty();
     if !is_ok {
-        write!(text, "Found problems:\n{problems}\n")?;
+        let plural = if problems.lines().count() > 1 {
+            "s"
+        } else {
+            ""
+        };
+        write!(text, "Found problem{plural}:\n{problems}\n")?;
     }
     Ok(Report { text, is_ok })
 }

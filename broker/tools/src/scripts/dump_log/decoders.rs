@@ -162,16 +162,53 @@ fn data_schema(name: &str) -> Result<&'static Message> {
     found.with_context(|| format!("no schema {name}"))
 }
 
+/// A record of a coordinator's topic.
+#[derive(Debug)]
+pub(crate) struct CoordinatorRecord {
+    pub(crate) key: Value,
+    /// With its version; `None` for a tombstone.
+    pub(crate) value: Option<(i16, Value)>,
+}
+
+impl CoordinatorRecord {
+    pub(crate) fn type_id(key: &[u8]) -> Result<i16> {
+        Ok(reader_of(key).i16()?)
+    }
+
+    /// Returns `None` if `schemas` does not have the record's type.
+    pub(crate) fn decode(
+        schemas: &'static Schemas,
+        key: &[u8],
+        value: Option<&[u8]>,
+    ) -> Result<Option<Self>> {
+        let mut key = reader_of(key);
+        let id = key.i16()?;
+        let key_schema = schema_of(schemas, Kind::Key, id);
+        let Some((key_schema, value_schema)) = key_schema.zip(schema_of(schemas, Kind::Value, id))
+        else {
+            return Ok(None);
+        };
+        let versioned = |mut reader: Reader| -> Result<(i16, Value)> {
+            let version = reader.i16()?;
+            let mut value = Value::decode(value_schema, version, &mut reader)?;
+            name_transaction_status(&mut value);
+            Ok((version, value))
+        };
+        Ok(Some(Self {
+            key: Value::decode(key_schema, 0, &mut key)?,
+            value: value.map(reader_of).map(versioned).transpose()?,
+        }))
+    }
+}
+
 fn coordinator_record(
     schemas: &'static Schemas,
     offset: i64,
     key: &[u8],
     value: Option<&[u8]>,
 ) -> Result<Contents> {
-    let mut key = reader_of(key);
-    let id = key.i16()?;
-    let key_schema = schema_of(schemas, Kind::Key, id);
-    let Some((key_schema, value_schema)) = key_schema.zip(schema_of(schemas, Kind::Value, id))
+    let id = CoordinatorRecord::type_id(key)?;
+    let Some(CoordinatorRecord { key, value }) = CoordinatorRecord::decode(schemas, key, value)?
     else {
         return Ok(Contents {
             key: Some(format!(
@@ -180,14 +217,10 @@ fn coordinator_record(
             payload: None,
         });
     };
-    let key = Value::decode(key_schema, 0, &mut key)?;
-    let payload = match value.map(reader_of) {
+    let payload = match value {
         None => "<DELETE>".to_owned(),
-        Some(mut reader) => {
-            let version = reader.i16()?;
-            let mut value = Value::decode(value_schema, version, &mut reader)?;
+        Some((version, mut value)) => {
             expand_consumer_protocol(&mut value);
-            name_transaction_status(&mut value);
             format!(r#"{{"version":"{version}","data":{value}}}"#)
         }
     };
@@ -283,7 +316,7 @@ fn hide_secrets(schema: &str, record: &mut Value) {
     }
 }
 
-fn remote_log_metadata(bytes: &[u8]) -> Result<String> {
+pub(crate) fn remote_log_metadata(bytes: &[u8]) -> Result<String> {
     let mut reader = reader_of(bytes);
     let (id, version) = frame(&mut reader)?;
     let (schema, describe): (_, fn(&Value) -> String) = match id {

@@ -7,9 +7,9 @@ mod report;
 #[expect(dead_code, reason = "the protocol's code generator uses the rest")]
 #[path = "../../../../../protocol/examples/generate/schema.rs"]
 mod schema;
-mod schemas;
+pub(super) mod schemas;
 mod segment;
-mod value;
+pub(super) mod value;
 
 use std::io;
 use std::path::{Path, PathBuf};
