@@ -8,7 +8,7 @@ from typing import Any
 import paths
 from caller import Caller
 from cluster import VOTERS, WAITS_FOR_QUORUM, Cluster, Node
-from node_access import HTTP_PORT, http, millrace, scrape, values
+from node_access import HTTP_PORT, http, output, scrape, values
 from servers import Servers, until
 
 TIMEOUT = 180  # seconds for what is sure to come
@@ -98,9 +98,9 @@ class HealthCluster:
     def wait_until_ready(self, nodes: list[Node]) -> None:
         until("the nodes are ready", lambda: all(probe(node, "/readyz")[0] == 200 for node in nodes), TIMEOUT, *nodes, pause=0.05)
 
-    def command(self, words: str, *more: str, data: str = "") -> list[Row]:
+    def produce(self, topic: str, lines: str) -> None:
         running = ",".join(broker.bootstrap for broker in self.brokers if broker.alive())
-        return millrace(running, words, *more, data=data)
+        output(paths.MILLRACE, "produce", topic, "-b", running, data=lines)
 
     def create_topic(self, name: str, replicas: list[list[int]], min_isr: int = 1) -> None:
         assignments = [{"partition_index": index, "broker_ids": ids} for index, ids in enumerate(replicas)]

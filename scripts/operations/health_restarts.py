@@ -184,5 +184,5 @@ def run_rounds(cluster: HealthCluster, rounds: int, seed: int) -> str:
     load.check()
     sizes = isr_sizes(cluster.voters[0])
     assert min(sizes) == MIN_ISR, f"the smallest of {len(sizes)} ISRs has {min(sizes)} replicas"
-    return (f"{rounds} rounds with {restarts.stops} stops: none of {len(sizes)} ISRs is under min.insync.replicas, a majority of the "
+    return (f"in {restarts.stops} stops, none of {len(sizes)} ISRs is under min.insync.replicas, a majority of the "
             f"voters always remained, and each of {load.sent} records is there once")

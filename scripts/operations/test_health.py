@@ -9,7 +9,7 @@ import paths
 import usual
 from caller import Caller, errors
 from certificates import Authority
-from cluster import Cluster, Node
+from cluster import VOTERS, Cluster, Node
 from health_cluster import FAILED, HEALTHY, TIMEOUT, UNHEALTHY, HealthCluster, http_address, metric, probe, run_status, status
 from health_restarts import run_rounds
 from logins import Login
@@ -19,6 +19,7 @@ from servers import Servers, main, until
 SEED = int(os.environ.get("TEST_SEED", random.randrange(1_000_000)))
 # Random, so that no compression makes it smaller than what a throttle needs minutes for.
 BACKLOG = "".join(f"{random.randbytes(25_000).hex()}\n" for _ in range(200))
+UNUSED_PORT = paths.FIRST_PORT + 30
 SLOW_RATE = 10_000
 DAY = 24 * 60 * 60
 TOPIC_ALREADY_EXISTS = 36
@@ -60,7 +61,7 @@ def while_catching_up(cluster: HealthCluster) -> None:
     """Node 3 returns behind a throttle."""
     one, _, three = cluster.nodes
     cluster.throttle("orders", SLOW_RATE)
-    cluster.command("produce orders", data=BACKLOG)
+    cluster.produce("orders", BACKLOG)
     three.start(TIMEOUT)
     until("node 3 waits for its replicas", lambda: "catching up" in probe(three, "/readyz")[1], TIMEOUT, three)
     with concurrent.futures.ThreadPoolExecutor() as pool:
@@ -76,7 +77,7 @@ def while_catching_up(cluster: HealthCluster) -> None:
 def while_moving(cluster: HealthCluster) -> None:
     one = cluster.nodes[0]
     cluster.create_topic("moved", [[1]])
-    cluster.command("produce moved", data=BACKLOG)
+    cluster.produce("moved", BACKLOG)
     cluster.throttle("moved", SLOW_RATE)
     move = {"name": "moved", "partitions": [{"partition_index": 0, "replicas": [1, 2]}]}
     Caller(one.port).must("AlterPartitionReassignments", 0, {"timeout_ms": 60_000, "topics": [move]})
@@ -165,6 +166,7 @@ def hung(servers: Servers) -> str:
         is_not_relied_on()
     cluster.wait_for()
     four.kill()
+    four.settings[VOTERS] = f"1@127.0.0.1:{UNUSED_PORT}"  # so that it stays in its startup
     four.spawn()
     until("the new process runs", lambda: probe(four, "/healthz")[0] == 200, TIMEOUT, four)
     is_not_relied_on()
