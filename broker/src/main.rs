@@ -2,6 +2,7 @@
 //! and runs it until shutdown.
 
 mod api;
+mod balancer;
 mod banner;
 mod coordinator_runtime;
 mod disks;

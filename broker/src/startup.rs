@@ -51,7 +51,7 @@ use crate::shard::mailbox::Lanes;
 use crate::shard::placement::{Placer, StartupLogs};
 use crate::shard::run::{self, Assembly, ShardStart, StartReport};
 use crate::shard::{ACCEPTOR, Shard};
-use crate::{disks, tiering};
+use crate::{balancer, disks, tiering};
 
 /// The memory that recovery may keep pooled. It is freed before the shards start.
 const RECOVERY_POOL_BYTES: usize = 16 << 20;
@@ -108,6 +108,7 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
     let background = Background::start(&settings, &locks[0], remote)?;
     let threads = shards.serve(&link, &security, &background, &recovered)?;
     drop(background); // the shards have it: its threads end with them
+    balancer::start(&settings, &security, &link, &lanes);
     if link.serve(should_stop)? {
         lanes.send(ACCEPTOR, move |shard| run::accept(shard, listeners));
         link.lifecycle.close_early_listeners();

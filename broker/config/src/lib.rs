@@ -8,6 +8,7 @@
 
 pub mod access;
 pub mod address;
+pub mod balancing;
 pub mod client_properties;
 pub mod cluster;
 pub mod consumer_groups;

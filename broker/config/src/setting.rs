@@ -260,7 +260,7 @@ impl Setting {
 }
 
 /// The elements of a list value: comma separated, trimmed, empty ones left out.
-pub(crate) fn list_elements(text: &str) -> impl Iterator<Item = &str> {
+pub fn list_elements(text: &str) -> impl Iterator<Item = &str> {
     text.split(',')
         .map(str::trim)
         .filter(|element| !element.is_empty())

@@ -36,15 +36,15 @@ impl Cluster {
     }
 
     /// Like [`Self::unregister_former_voter`], but does nothing if the node is not registered as a controller, or if
-    /// the cluster's release or `metadata.version` cannot unregister controllers.
-    pub(crate) fn unregister_controller_if_possible(&mut self, node_id: i32) -> Result<()> {
+    /// the cluster's release or `metadata.version` cannot unregister controllers. Returns whether it was unregistered.
+    pub(crate) fn unregister_controller_if_possible(&mut self, node_id: i32) -> Result<bool> {
         if !self.supports::<UnregisterControllerRequest>(ANY)? {
-            return Ok(());
+            return Ok(false);
         }
         let result = self.unregister_former_voter(node_id);
         match result.as_ref().err().and_then(BrokerError::code_of) {
-            Some(ErrorCode::UnsupportedVersion | ErrorCode::ControllerIdNotRegistered) => Ok(()),
-            _ => result,
+            Some(ErrorCode::UnsupportedVersion | ErrorCode::ControllerIdNotRegistered) => Ok(false),
+            _ => result.map(|()| true),
         }
     }
 }

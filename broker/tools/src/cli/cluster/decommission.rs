@@ -2,23 +2,27 @@
 //! partitions, removes it from the voters, and unregisters it. Progress is read from the cluster,
 //! so each step can be interrupted and repeated.
 
+use std::collections::BTreeSet;
 use std::io::{self, Write as _};
 use std::time::Duration;
 
-use anyhow::{anyhow, bail};
+use anyhow::{anyhow, bail, ensure};
 use client::ResponseError;
+use planner::{Goal, Obstacle};
 use protocol::error_code::ErrorCode;
 use protocol::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
 use protocol::messages::unregister_broker_request::UnregisterBrokerRequest;
 
-use super::arguments::DecommissionArguments;
 use super::describe::describe_cluster;
-use super::reassign::plan::Goal;
-use super::reassign::{Event, Executor, Outcome, STALL_TIMEOUT};
+use super::reassign::arguments::DecommissionArguments;
+use super::reassign::plan::Blocked;
+use super::reassign::printer::{INTERRUPTED, Printer};
+use super::reassign::task::Task;
+use super::reassign::{Event, Executor, Outcome, explain};
 use super::state::ClusterState;
 use crate::cli::print_error;
 use crate::cluster::Cluster;
-use crate::text::some_of;
+use crate::text::{join, some_of};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A controller with auto-join enabled rejoins the voters within this time.
@@ -35,7 +39,10 @@ pub(super) fn run(cluster: &mut Cluster, arguments: &DecommissionArguments) -> a
     check(&state, id)?;
     let broker = state.brokers.get(&id);
     let is_running = broker.is_some_and(|broker| !broker.is_fenced);
-    if !is_running {
+    let nodes = listed_nodes(&state);
+    // Stopped controllers that are no voters, and fenced brokers before Kafka 4.0, are registered without being listed.
+    let mut has_existed = nodes.contains(&id);
+    if has_existed && !is_running {
         print_error(&format!(
             "warning: node {id} is not a running broker, so only the topics that this principal may describe are checked for its replicas"
         ));
@@ -50,8 +57,11 @@ pub(super) fn run(cluster: &mut Cluster, arguments: &DecommissionArguments) -> a
     }
     for _ in 0..REMOVALS_MAX {
         let was_voter = remove_voter(cluster, id)?;
-        unregister(cluster, id)?;
-        cluster.unregister_controller_if_possible(id)?;
+        has_existed |= unregister(cluster, id)?;
+        has_existed |= cluster.unregister_controller_if_possible(id)?;
+        if !has_existed {
+            return report_unknown(arguments, &nodes);
+        }
         if !was_voter || !is_running {
             print_progress(&format!(
                 "node {id} is out of the cluster; a start would bring it back"
@@ -91,32 +101,69 @@ fn check(state: &ClusterState, id: i32) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// The nodes that are listed as brokers, as controllers or in a replica list.
+fn listed_nodes(state: &ClusterState) -> BTreeSet<i32> {
+    let mut nodes = state.unavailable_brokers();
+    nodes.extend(state.brokers.keys());
+    let controllers = state.quorum.iter().flat_map(|quorum| &quorum.controllers);
+    nodes.extend(controllers.map(|controller| controller.id));
+    nodes
+}
+
+/// A node that has been decommissioned and stopped leaves no trace, so it cannot be told from a mistyped id.
+fn report_unknown(arguments: &DecommissionArguments, nodes: &BTreeSet<i32>) -> anyhow::Result<()> {
+    let unknown = format!("No node {}; there are {}", arguments.id, join(nodes, ", "));
+    ensure!(
+        arguments.if_exists,
+        "{unknown}. If an earlier run has removed it, nothing is left to do; with --if-exists that is no error"
+    );
+    print_progress(&unknown);
+    Ok(())
+}
+
 fn move_partitions(cluster: &mut Cluster, arguments: &DecommissionArguments) -> anyhow::Result<()> {
     let id = arguments.id;
-    let goal = Goal::Drain {
-        broker: id,
-        may_shrink: arguments.allow_fewer_replicas,
+    let task = Task {
+        disk_limit: Some(arguments.disk_limit),
+        ..Task::new(Goal::Drain {
+            broker: id,
+            may_shrink: arguments.allow_fewer_replicas,
+        })
     };
+    let mut printer = Printer::new(false);
     let mut reported = 0;
-    let mut report = |event: Event| match event {
-        Event::Progress(progress) if progress.partitions_left != reported => {
-            reported = progress.partitions_left;
-            print_progress(&format!("node {id} has {reported} partitions"));
+    let mut report = |event: Event| {
+        if let Event::Progress(progress) = &event {
+            if progress.partitions_left != reported {
+                reported = progress.partitions_left;
+                print_progress(&format!("node {id} has {reported} partitions"));
+            }
+            if progress.partitions_moving == 0 {
+                return;
+            }
         }
-        Event::Progress(_) => {}
-        Event::Warning(text) => print_error(&text),
+        printer.event(event);
     };
-    let executor = Executor::new(goal, None, STALL_TIMEOUT);
-    match executor.run(cluster, &|| false, &mut report)? {
+    let executor = Executor::new(task, arguments.pace.pace());
+    match executor.run_until_signal(cluster, &mut report)? {
         Outcome::Complete => Ok(()),
-        Outcome::Interrupted => bail!("interrupted"),
-        Outcome::Blocked(blocked) => bail!(
-            "{} partitions have a replica on every unfenced broker ({}): add a broker, or run this command with \
-             --allow-fewer-replicas",
-            blocked.len(),
-            some_of(blocked.iter().map(|blocked| &blocked.partition))
-        ),
+        Outcome::Interrupted => bail!(INTERRUPTED),
+        Outcome::Blocked(blocked) => bail!(explain_blocked(blocked)),
     }
+}
+
+fn explain_blocked(blocked: Vec<Blocked>) -> String {
+    let (without_broker, others): (Vec<_>, Vec<_>) = blocked
+        .into_iter()
+        .partition(|blocked| matches!(blocked.obstacle, Obstacle::Brokers(_)));
+    explain::blocked(&others).unwrap_or_else(|| {
+        format!(
+            "{} partitions have a replica on every unfenced broker that is not cordoned ({}): add a broker, or run this \
+             command with --allow-fewer-replicas",
+            without_broker.len(),
+            some_of(without_broker.iter().map(|blocked| &blocked.partition))
+        )
+    })
 }
 
 /// Removes the node from the voters. Returns whether it was a voter.
@@ -146,20 +193,21 @@ fn remove_voter(cluster: &mut Cluster, id: i32) -> anyhow::Result<bool> {
     Err(last_error)
 }
 
-fn unregister(cluster: &mut Cluster, id: i32) -> anyhow::Result<()> {
+/// Returns whether the node was registered as a broker.
+fn unregister(cluster: &mut Cluster, id: i32) -> anyhow::Result<bool> {
     let mut last_error = None;
     for _ in 0..ATTEMPTS_MAX {
         let response = cluster.call_with_failover(&UnregisterBrokerRequest { broker_id: id })?;
         if response.error_code == ErrorCode::BrokerIdNotRegistered.code() {
-            return Ok(());
+            return Ok(false);
         }
         match check_response(response.error_code, response.error_message) {
-            Ok(()) => return Ok(()),
+            Ok(()) => return Ok(true),
             Err(error) => last_error = Some(error),
         }
         cluster.pause(POLL_INTERVAL);
     }
-    last_error.map_or(Ok(()), Err)
+    last_error.map_or(Ok(false), Err)
 }
 
 fn check_response(code: i16, message: Option<String>) -> anyhow::Result<()> {

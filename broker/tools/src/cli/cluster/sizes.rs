@@ -12,11 +12,28 @@ pub(crate) struct Sizes {
     replicas: BTreeMap<String, BTreeMap<(i32, i32), u64>>,
     /// The free bytes of each broker that reports them.
     usable: BTreeMap<i32, u64>,
+    /// For each broker that has responded, the directories that take new replicas. `None` if it has no such directory.
+    open: BTreeMap<i32, Option<Space>>,
+}
+
+/// The bytes of the volumes of some log directories. Both are 0 if the broker does not report them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Space {
+    pub(crate) total: u64,
+    pub(crate) used: u64,
 }
 
 impl Sizes {
     pub(crate) fn add(&mut self, broker: i32, directories: Vec<DescribeLogDirsResult>) {
+        let open = self.open.entry(broker).or_default();
         for directory in directories {
+            if directory.error_code == 0 && !directory.is_cordoned {
+                let total = u64::try_from(directory.total_bytes).unwrap_or(0);
+                let used = total.saturating_sub(u64::try_from(directory.usable_bytes).unwrap_or(0));
+                let space = open.get_or_insert_default();
+                space.total = space.total.saturating_add(total);
+                space.used = space.used.saturating_add(used);
+            }
             if let Ok(usable) = u64::try_from(directory.usable_bytes) {
                 let total = self.usable.entry(broker).or_default();
                 *total = total.saturating_add(usable);
@@ -54,6 +71,21 @@ impl Sizes {
         self.usable.get(&broker).copied()
     }
 
+    pub(crate) fn has_reported(&self, broker: i32) -> bool {
+        self.open.contains_key(&broker)
+    }
+
+    /// Whether each of the broker's directories is cordoned or offline.
+    pub(crate) fn is_cordoned(&self, broker: i32) -> bool {
+        self.open.get(&broker).is_some_and(Option::is_none)
+    }
+
+    /// The space of the directories that take new replicas, if it is known.
+    pub(crate) fn space(&self, broker: i32) -> Option<Space> {
+        let space = self.open.get(&broker).copied().flatten();
+        space.filter(|space| space.total > 0)
+    }
+
     /// The topics of which any broker has a replica.
     pub(crate) fn topics(&self) -> impl Iterator<Item = &str> {
         self.replicas.keys().map(String::as_str)
@@ -67,7 +99,11 @@ impl Sizes {
         let replicas = replicas
             .iter()
             .map(|&(index, broker, bytes)| ((index, broker), bytes));
+        let open = usable
+            .iter()
+            .map(|&(broker, total)| (broker, Some(Space { total, used: 0 })));
         Self {
+            open: open.collect(),
             replicas: BTreeMap::from([(String::from("t"), replicas.collect())]),
             usable: usable.iter().copied().collect(),
         }

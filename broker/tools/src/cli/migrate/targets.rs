@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Result, bail, ensure};
+use planner::Obstacle;
 
 use super::arguments::TargetArguments;
-use crate::cli::cluster::reassign::plan::{Blocked, Obstacle, Plan};
+use crate::cli::cluster::reassign::plan::{Blocked, Traffic};
 use crate::cli::cluster::sizes::Sizes;
 use crate::cli::cluster::state::ClusterState;
 use crate::text::{join, size, some_of};
@@ -75,41 +76,23 @@ pub(super) fn explain(blocked: &[Blocked], targets: &BTreeSet<i32>) -> Option<St
         Obstacle::Racks(racks) => format!(
             "the target brokers ({targets}) cannot keep the {racks} racks of {names}: set their broker.rack, or use --allow-fewer-racks"
         ),
-    })
-}
-
-/// What a broker has yet to receive.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Incoming {
-    pub(super) replicas: usize,
-    pub(super) bytes: u64,
-}
-
-pub(super) fn incoming(plan: &Plan<'_>, sizes: &Sizes) -> BTreeMap<i32, Incoming> {
-    let mut brokers: BTreeMap<i32, Incoming> = BTreeMap::new();
-    for planned in plan.running.iter().chain(&plan.pending) {
-        let whole = sizes.of_partition(planned.partition);
-        for broker in planned.destinations() {
-            let missing = whole.saturating_sub(sizes.of_replica(planned.partition, broker));
-            let incoming = brokers.entry(broker).or_default();
-            incoming.replicas += 1;
-            incoming.bytes = incoming.bytes.saturating_add(missing);
+        Obstacle::DiskLimit => {
+            format!("the target brokers ({targets}) have no room for {names}: add disk space")
         }
-    }
-    brokers
+    })
 }
 
 /// # Errors
 /// A broker has less free space than it would receive.
-pub(super) fn check_space(incoming: &BTreeMap<i32, Incoming>, sizes: &Sizes) -> Result<()> {
-    for (broker, incoming) in incoming {
+pub(super) fn check_space(traffic: &BTreeMap<i32, Traffic>, sizes: &Sizes) -> Result<()> {
+    for (broker, traffic) in traffic {
         if let Some(usable) = sizes
             .usable(*broker)
-            .filter(|usable| *usable < incoming.bytes)
+            .filter(|usable| *usable < traffic.received)
         {
             bail!(
                 "broker {broker} would receive {} and has {} free: add disk space or brokers",
-                size(incoming.bytes),
+                size(traffic.received),
                 size(usable)
             );
         }
@@ -119,8 +102,11 @@ pub(super) fn check_space(incoming: &BTreeMap<i32, Incoming>, sizes: &Sizes) -> 
 
 #[cfg(test)]
 mod tests {
+    use planner::Goal;
+
     use super::*;
-    use crate::cli::cluster::reassign::plan::{Goal, plan};
+    use crate::cli::cluster::reassign::plan::{plan, traffic};
+    use crate::cli::cluster::reassign::task::Task;
 
     #[test]
     fn targets_are_chosen_by_software_unless_a_broker_is_down() {
@@ -157,7 +143,8 @@ mod tests {
         };
         let fits = |usable| {
             let sizes = Sizes::example(&[(0, 1, 600), (1, 1, 400)], &[(2, usable)]);
-            check_space(&incoming(&plan(&state, &goal), &sizes), &sizes).is_ok()
+            let plan = plan(&state, &sizes, &Task::new(goal.clone()));
+            check_space(&traffic(&plan.pending, &sizes), &sizes).is_ok()
         };
         assert!(fits(1000) && !fits(999));
     }

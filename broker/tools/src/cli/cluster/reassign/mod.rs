@@ -1,32 +1,41 @@
-//! Executes the reassignments that reach a goal, for `cluster decommission` and `migrate run`. Shell.
+//! Executes the reassignments of a task, for every command that moves partitions and for automatic balancing. Shell.
 //!
 //! Every poll describes the cluster and plans anew, so topics that are created meanwhile are included, and a command can
 //! be killed and repeated. It uses only Kafka's admin requests.
 
+pub(crate) mod arguments;
+pub(crate) mod explain;
 pub(crate) mod plan;
+pub(crate) mod preview;
+pub(crate) mod printer;
 pub(crate) mod progress;
+mod requests;
 mod schedule;
-pub(crate) mod throttle;
+pub(crate) mod task;
+mod throttle;
 pub(crate) mod throttle_values;
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
+use planner::Goal;
 use protocol::error_code::ErrorCode;
-use protocol::messages::alter_partition_reassignments_request::{
-    AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
-};
 use runtime::clock;
 
-use self::plan::{Blocked, Goal, Move, plan};
+use self::plan::{Blocked, Move, Plan, plan, running_moves};
 use self::progress::{Progress, Tracker};
+use self::requests::{alter_reassignments, elect_preferred_leaders};
 use self::schedule::Schedule;
+use self::task::{Task, Topics};
 use self::throttle::Throttle;
 use super::describe::{check_topics_visible, describe_assignments, describe_sizes};
-use super::state::{ClusterState, Partition};
-use crate::cluster::error::{BrokerError, check_with_message, is_refusal};
-use crate::cluster::{Cluster, TIMEOUT_MS, by_topic};
-use crate::text::join;
+use super::sizes::Sizes;
+use super::state::ClusterState;
+use crate::cluster::error::{BrokerError, is_refusal};
+use crate::cluster::{Cluster, TopicPartition};
+use crate::output::interruption;
+use crate::text::{join, some_of, with_causes};
 
 /// The default time after which a reassignment that does not advance is reported.
 pub(crate) const STALL_TIMEOUT: Duration = Duration::from_secs(60);
@@ -38,74 +47,110 @@ const RETRY_TIMEOUT: Duration = Duration::from_secs(120);
 /// Polls to wait for a target broker, which may still be starting.
 const BLOCKED_POLLS_MAX: u32 = 3;
 
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Pace {
+    /// Bytes per second for each broker and direction; `None` for no limit.
+    pub(crate) rate: Option<u64>,
+    pub(crate) stall_timeout: Duration,
+}
+
+/// What the caller wants of the next poll.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Steering {
+    Continue,
+    /// Start nothing for now.
+    Pause,
+    /// Start nothing, and end when the running reassignments are complete.
+    Stop,
+    /// End at once, and leave the running reassignments and their throttles to a later run.
+    Abandon,
+}
+
 #[derive(Debug)]
 pub(crate) enum Event {
     /// The result of a poll.
     Progress(Progress),
-    /// Something that delays the reassignments, with its remedy.
+    /// Something that delays the reassignments or that they do not achieve, with its remedy.
     Warning(String),
+    /// The first poll after [`Steering::Stop`] begins.
+    Stopping,
 }
 
-/// How a run ended. In each case none of its reassignments is running, and its throttles are removed.
+/// How a run ended. Unless it was abandoned, none of its reassignments is running, and its throttles are removed.
 #[derive(Debug)]
 pub(crate) enum Outcome {
     Complete,
+    /// Stopped or abandoned.
     Interrupted,
     Blocked(Vec<Blocked>),
 }
 
 #[derive(Debug)]
 pub(crate) struct Executor {
-    goal: Goal,
-    /// Without one, no config is read or changed.
-    throttle: Option<Throttle>,
+    task: Task,
+    throttle: Throttle,
     stall_timeout: Duration,
     schedule: Schedule,
     tracker: Tracker,
+    steering: Steering,
+    /// The target replicas of the reassignments that this run has started, or has found throttled by another run.
+    own: BTreeMap<TopicPartition, Vec<i32>>,
     blocked_polls: u32,
-    /// When a missing target broker was last reported.
-    missing_reported_at: Option<Duration>,
-    is_stopping: bool,
+    /// When a reason to wait was last reported.
+    waiting_reported_at: Option<Duration>,
     /// Whether the controller is asked to refuse a change of the replication factor. Before Kafka 4.1 it cannot.
     guards_factor: bool,
 }
 
 impl Executor {
-    pub(crate) fn new(goal: Goal, throttle: Option<Throttle>, stall_timeout: Duration) -> Self {
+    pub(crate) fn new(task: Task, pace: Pace) -> Self {
         Self {
-            guards_factor: !matches!(
-                goal,
-                Goal::Drain {
-                    may_shrink: true,
-                    ..
-                }
-            ),
-            goal,
-            throttle,
-            stall_timeout,
+            guards_factor: !task.may_change_replication_factor(),
+            task,
+            throttle: Throttle::new(pace.rate),
+            stall_timeout: pace.stall_timeout,
             schedule: Schedule::default(),
             tracker: Tracker::default(),
+            steering: Steering::Continue,
+            own: BTreeMap::new(),
             blocked_polls: 0,
-            missing_reported_at: None,
-            is_stopping: false,
+            waiting_reported_at: None,
         }
     }
 
-    /// Once `is_interrupted` holds, it starts no more reassignments and waits for the running ones.
+    /// Runs for a command, which SIGINT or SIGTERM stops.
+    pub(crate) fn run_until_signal(
+        self,
+        cluster: &mut Cluster,
+        report: &mut dyn FnMut(Event),
+    ) -> Result<Outcome> {
+        let is_interrupted = interruption()?;
+        let mut steer = || {
+            if is_interrupted() {
+                Steering::Stop
+            } else {
+                Steering::Continue
+            }
+        };
+        self.run(cluster, &mut steer, report)
+    }
+
     pub(crate) fn run(
         mut self,
         cluster: &mut Cluster,
-        is_interrupted: &dyn Fn() -> bool,
+        steer: &mut dyn FnMut() -> Steering,
         report: &mut dyn FnMut(Event),
     ) -> Result<Outcome> {
         let mut failing_since = None;
         loop {
-            if is_interrupted() && !self.is_stopping {
-                self.is_stopping = true;
-                report(Event::Warning(String::from(
-                    "interrupted: waiting for the running reassignments; a second signal exits at once and leaves them running",
-                )));
+            let steering = steer();
+            if steering == Steering::Abandon {
+                return Ok(Outcome::Interrupted);
             }
+            if steering == Steering::Stop && self.steering != Steering::Stop {
+                report(Event::Stopping);
+            }
+            self.steering = steering;
             let began = clock::monotonic();
             match self.poll(cluster, report) {
                 Ok(Some(outcome)) => return self.check_rates_removed(report).map(|()| outcome),
@@ -122,7 +167,7 @@ impl Executor {
                     Some(_) => {}
                     None => {
                         failing_since = Some(began);
-                        report(Event::Warning(format!("{error:#}; retrying")));
+                        report(Event::Warning(format!("{}; retrying", with_causes(&error))));
                     }
                 },
             }
@@ -130,24 +175,34 @@ impl Executor {
         }
     }
 
-    /// Cancels the running reassignments that lead to the goal, and removes their throttles. Returns their number.
+    /// Cancels the own reassignments that lead to the goal, and removes their throttles. Returns their number.
     pub(crate) fn cancel(
         mut self,
         cluster: &mut Cluster,
         report: &mut dyn FnMut(Event),
     ) -> Result<usize> {
         let state = describe_assignments(cluster)?;
-        let mut running = plan(&state, &self.goal).running;
-        running.retain(|running| running.replicas.iter().all(|id| self.goal.allows(*id)));
+        self.recognize_own(cluster, &state)?;
+        let leads_to_goal = |running: &Move<'_>| {
+            self.is_own(running) && running.replicas.iter().all(|id| self.task.goal.allows(*id))
+        };
+        let (cancelled, others): (Vec<_>, Vec<_>) =
+            running_moves(&state).into_iter().partition(leads_to_goal);
         ensure!(
-            !running.is_empty() || !state.partitions.iter().any(Partition::is_reassigning),
+            !self.is_migration() || !cancelled.is_empty() || others.is_empty(),
             "the reassignments in progress lead to other brokers: name the same target as the command that started them"
         );
-        let cancellations = running.iter().map(|running| (running.partition, None));
+        let cancellations = cancelled.iter().map(|running| (running.partition, None));
         alter_reassignments(cluster, cancellations, true)?;
-        self.apply_throttle(cluster, &state, &[], report)?;
+        self.throttle.apply(cluster, &state, &[], report)?;
         self.check_rates_removed(report)?;
-        Ok(running.len())
+        if !others.is_empty() {
+            report(Event::Warning(format!(
+                "the reassignment of {} continues, since it is unthrottled or another tool's: see kafka-reassign-partitions --cancel",
+                some_of(others.iter().map(|other| other.partition.name()))
+            )));
+        }
+        Ok(cancelled.len())
     }
 
     fn poll(
@@ -157,19 +212,26 @@ impl Executor {
     ) -> Result<Option<Outcome>> {
         let state = describe_assignments(cluster)?;
         let sizes = describe_sizes(cluster, &state)?;
+        self.recognize_own(cluster, &state)?;
         let now = clock::monotonic();
-        let plan = plan(&state, &self.goal);
+        let mut plan = plan(&state, &sizes, &self.task);
+        let own = plan.unrelated.extract_if(.., |other| self.is_own(other));
+        plan.running.extend(own);
 
-        let has_targets = self.check_targets(now, &state, report);
-        let is_blocked = has_targets && !plan.blocked.is_empty();
+        let must_wait = self.must_wait(now, &state, &sizes, report);
+        let is_blocked = !must_wait && !plan.blocked.is_empty();
         self.blocked_polls = if is_blocked {
             self.blocked_polls + 1
         } else {
             0
         };
-        let may_start = has_targets && !is_blocked && !self.is_stopping;
-        let mut starting = self.schedule.next(&plan);
+        let may_start = !must_wait && !is_blocked && self.steering == Steering::Continue;
+        let mut starting = self.schedule.next(&state, &sizes, &plan);
         starting.retain(|_| may_start);
+        for planned in &starting {
+            self.own
+                .insert(planned.partition.id(), planned.replicas.clone());
+        }
 
         let active = [plan.running.as_slice(), &starting].concat();
         self.apply_throttle(cluster, &state, &active, report)?;
@@ -184,16 +246,76 @@ impl Executor {
         {
             report(Event::Warning(stall));
         }
-        Ok(if plan.partition_count() == 0 {
-            check_topics_visible(cluster, &state, &sizes)?;
-            Some(Outcome::Complete)
+        // Whether a cluster is balanced cannot be told while a part of it is missing.
+        let is_certain =
+            !self.schedule.is_stale() && (may_start || self.task.goal != Goal::Balance);
+        Ok(if plan.partition_count() == 0 && is_certain {
+            let is_complete = self.finish(cluster, &state, &sizes, &plan, report)?;
+            is_complete.then_some(Outcome::Complete)
         } else if !active.is_empty() {
             None
-        } else if self.is_stopping {
+        } else if self.steering == Steering::Stop {
             Some(Outcome::Interrupted)
         } else {
             (self.blocked_polls > BLOCKED_POLLS_MAX).then_some(Outcome::Blocked(plan.blocked))
         })
+    }
+
+    /// Elects the preferred leaders, some in each call, and then reports what was not achieved. Returns whether it is done.
+    fn finish(
+        &mut self,
+        cluster: &mut Cluster,
+        state: &ClusterState,
+        sizes: &Sizes,
+        plan: &Plan<'_>,
+        report: &mut dyn FnMut(Event),
+    ) -> Result<bool> {
+        let due = self.task.elections(state);
+        let elections = self.schedule.next_elections(&due);
+        if !elections.is_empty() {
+            return elect_preferred_leaders(cluster, &elections).map(|()| false);
+        }
+        if matches!(self.task.topics, Topics::Except(_)) {
+            check_topics_visible(cluster, state, sizes)?;
+        }
+        let mut warnings = explain::unmet(state, &plan.unmet);
+        if !due.is_empty() {
+            warnings.push(format!(
+                "the preferred leader of {} was not elected: see kafka-leader-election",
+                some_of(due.iter().map(|partition| partition.name()))
+            ));
+        }
+        if self.task.goal == Goal::Balance && !plan.unrelated.is_empty() {
+            warnings.push(format!(
+                "left the reassignment of {} alone, which another tool has started",
+                some_of(plan.unrelated.iter().map(|other| other.partition.name()))
+            ));
+        }
+        for warning in warnings {
+            report(Event::Warning(warning));
+        }
+        Ok(true)
+    }
+
+    /// The throttle of a reassignment is the only record that an earlier run has started it.
+    fn recognize_own(&mut self, cluster: &mut Cluster, state: &ClusterState) -> Result<()> {
+        self.throttle.read(cluster, state)?;
+        for running in running_moves(state) {
+            if self.throttle.covers(&running) {
+                self.own.insert(running.partition.id(), running.replicas);
+            }
+        }
+        Ok(())
+    }
+
+    /// A migration takes over every reassignment of a partition that it has to move.
+    fn is_own(&self, planned: &Move<'_>) -> bool {
+        self.own.get(&planned.partition.id()) == Some(&planned.replicas)
+            || (self.is_migration() && self.task.waits_for(planned.partition))
+    }
+
+    fn is_migration(&self) -> bool {
+        matches!(self.task.goal, Goal::MoveTo { .. })
     }
 
     fn start(&mut self, cluster: &mut Cluster, moves: &[Move<'_>]) -> Result<()> {
@@ -209,40 +331,39 @@ impl Executor {
         started
     }
 
-    /// Returns whether all target brokers are available, and reports those that are not.
-    fn check_targets(
+    /// Returns whether the task has a reason to wait, and reports it.
+    fn must_wait(
         &mut self,
         now: Duration,
         state: &ClusterState,
+        sizes: &Sizes,
         report: &mut dyn FnMut(Event),
     ) -> bool {
-        let missing = self.goal.missing_brokers(state);
-        if missing.is_empty() {
-            self.missing_reported_at = None;
-        } else if self
-            .missing_reported_at
-            .is_none_or(|time| now - time >= self.stall_timeout)
-        {
-            self.missing_reported_at = Some(now);
-            report(Event::Warning(format!(
-                "broker {} is not available; no reassignment starts until it is back",
-                join(&missing, ", ")
-            )));
+        let Some(reason) = self.task.reason_to_wait(state, sizes) else {
+            self.waiting_reported_at = None;
+            return false;
+        };
+        let is_due = self
+            .waiting_reported_at
+            .is_none_or(|time| now - time >= self.stall_timeout);
+        // A caller that pauses has its own reason.
+        if is_due && self.steering != Steering::Pause {
+            self.waiting_reported_at = Some(now);
+            report(Event::Warning(reason));
         }
-        missing.is_empty()
+        true
     }
 
     fn apply_throttle(
         &mut self,
         cluster: &mut Cluster,
         state: &ClusterState,
-        moves: &[Move<'_>],
+        active: &[Move<'_>],
         report: &mut dyn FnMut(Event),
     ) -> Result<()> {
-        let throttle = self.throttle.as_mut();
-        throttle.map_or(Ok(()), |throttle| {
-            throttle.apply(cluster, state, moves, report)
-        })
+        let mut throttled = active.to_vec();
+        throttled.retain(|planned| planned.copies() && self.is_own(planned));
+        self.throttle.apply(cluster, state, &throttled, report)
     }
 
     fn throttle_only_running(
@@ -251,21 +372,23 @@ impl Executor {
         report: &mut dyn FnMut(Event),
     ) -> Result<()> {
         let state = describe_assignments(cluster)?;
-        let running = plan(&state, &self.goal).running;
-        self.apply_throttle(cluster, &state, &running, report)
+        self.recognize_own(cluster, &state)?;
+        self.apply_throttle(cluster, &state, &running_moves(&state), report)
     }
 
     fn check_rates_removed(&self, report: &mut dyn FnMut(Event)) -> Result<()> {
-        for broker in self.throttle.iter().flat_map(Throttle::unexamined_brokers) {
+        let stays = |id: &i32| self.is_migration() || self.task.goal.allows(*id);
+        for broker in self.throttle.unexamined_brokers().filter(stays) {
+            let remedy = if self.is_migration() {
+                "repeat this command with --cancel"
+            } else {
+                "run millrace cluster balance --cancel"
+            };
             report(Event::Warning(format!(
-                "broker {broker} is not available and may have the throttle rate of an earlier run: if it returns, repeat this command with --cancel"
+                "broker {broker} is not available and may have the throttle rate of an earlier run: if it returns, {remedy}"
             )));
         }
-        let brokers = self
-            .throttle
-            .as_ref()
-            .map(Throttle::brokers_with_rate)
-            .unwrap_or_default();
+        let brokers = self.throttle.brokers_with_rate();
         ensure!(
             brokers.is_empty(),
             "broker {} is not available and still has the throttle rate: run this command again when it is back",
@@ -273,57 +396,4 @@ impl Executor {
         );
         Ok(())
     }
-}
-
-/// Starts a reassignment of each partition to its replicas, or cancels it if they are `None`.
-fn alter_reassignments<'a>(
-    cluster: &mut Cluster,
-    changes: impl Iterator<Item = (&'a Partition, Option<Vec<i32>>)>,
-    allow_replication_factor_change: bool,
-) -> Result<()> {
-    let entries = changes.map(|(partition, replicas)| {
-        (
-            &partition.topic,
-            ReassignablePartition {
-                partition_index: partition.index,
-                replicas,
-            },
-        )
-    });
-    let topics = by_topic(entries, |name, partitions| ReassignableTopic {
-        name,
-        partitions,
-    });
-    if topics.is_empty() {
-        return Ok(());
-    }
-    let request = AlterPartitionReassignmentsRequest {
-        timeout_ms: TIMEOUT_MS,
-        allow_replication_factor_change,
-        topics,
-    };
-    let response = cluster.call_with_failover(&request)?;
-    check_with_message(response.error_code, response.error_message)
-        .context("cannot reassign partitions")?;
-    // The topic was deleted, or the reassignment completed, since the cluster was described.
-    let outdated = [
-        ErrorCode::UnknownTopicOrPartition,
-        ErrorCode::NoReassignmentInProgress,
-    ]
-    .map(ErrorCode::code);
-    for topic in response.responses {
-        for partition in topic.partitions {
-            if !outdated.contains(&partition.error_code) {
-                check_with_message(partition.error_code, partition.error_message).with_context(
-                    || {
-                        format!(
-                            "cannot reassign {}-{}",
-                            topic.name, partition.partition_index
-                        )
-                    },
-                )?;
-            }
-        }
-    }
-    Ok(())
 }

@@ -1,49 +1,12 @@
-//! Plans the reassignments that reach a goal. Pure.
-//!
-//! A replica that must leave its broker goes to the rack with the fewest replicas of its partition, and there to the
-//! broker with the fewest replicas of its topic, and then of all topics. The other replicas keep their positions. If the
-//! preferred leader leaves, its successor is the new replica whose broker is the preferred leader least often.
+//! Describes a cluster to the planner, and names the partitions of its plan. Pure.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
+use planner::{Disk, Obstacle, Status, Unmet};
+
+use super::task::Task;
+use crate::cli::cluster::sizes::Sizes;
 use crate::cli::cluster::state::{ClusterState, Partition};
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Goal {
-    /// One broker has no replicas. With `may_shrink`, a replica that no other broker can take is dropped.
-    Drain { broker: i32, may_shrink: bool },
-    /// All replicas are on these brokers. Without `may_lose_racks`, each partition spans as many racks as before.
-    MoveTo {
-        brokers: BTreeSet<i32>,
-        may_lose_racks: bool,
-    },
-}
-
-impl Goal {
-    /// Whether a broker may have replicas once the goal is reached.
-    pub(crate) fn allows(&self, id: i32) -> bool {
-        match self {
-            Self::Drain { broker, .. } => id != *broker,
-            Self::MoveTo { brokers, .. } => brokers.contains(&id),
-        }
-    }
-
-    pub(crate) fn is_met_by(&self, partition: &Partition) -> bool {
-        partition.replicas.iter().all(|id| self.allows(*id))
-    }
-
-    /// The named targets that are not available. Planning without them would overload the others.
-    pub(crate) fn missing_brokers(&self, state: &ClusterState) -> Vec<i32> {
-        match self {
-            Self::Drain { .. } => Vec::new(),
-            Self::MoveTo { brokers, .. } => brokers
-                .iter()
-                .copied()
-                .filter(|id| !state.is_available(*id))
-                .collect(),
-        }
-    }
-}
 
 /// A reassignment, planned or in progress.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -65,6 +28,20 @@ impl Move<'_> {
         let replicas = self.replicas.iter().copied();
         replicas.filter(|id| self.sources().all(|source| source != *id))
     }
+
+    /// The brokers that delete the records at the end.
+    pub(crate) fn leavers(&self) -> impl Iterator<Item = i32> {
+        self.sources().filter(|id| !self.replicas.contains(id))
+    }
+
+    pub(crate) fn copies(&self) -> bool {
+        self.destinations().next().is_some()
+    }
+
+    /// Whether it only changes the preferred leader.
+    pub(crate) fn is_reordering(&self) -> bool {
+        !self.copies() && self.leavers().next().is_none()
+    }
 }
 
 /// A partition that cannot reach the goal.
@@ -74,222 +51,171 @@ pub(crate) struct Blocked {
     pub(crate) obstacle: Obstacle,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Obstacle {
-    /// There are fewer target brokers than this replication factor.
-    Brokers(usize),
-    /// The targets cannot provide this many racks.
-    Racks(usize),
-}
-
-/// Every partition that does not meet the goal, in one of three lists.
+/// Reassignments in progress are never replaced, and the plan assumes that they complete.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Plan<'a> {
-    /// Reassignments in progress, whoever started them. They are never replaced.
+    /// The reassignments in progress that the task waits for.
     pub(crate) running: Vec<Move<'a>>,
+    /// All others in progress.
+    pub(crate) unrelated: Vec<Move<'a>>,
     pub(crate) pending: Vec<Move<'a>>,
     pub(crate) blocked: Vec<Blocked>,
+    /// Its topics and partitions are indexes into the partitions of the state.
+    pub(crate) unmet: Vec<Unmet>,
 }
 
 impl Plan<'_> {
+    /// The partitions that have yet to reach the goal.
     pub(crate) fn partition_count(&self) -> usize {
         self.running.len() + self.pending.len() + self.blocked.len()
     }
 }
 
-pub(crate) fn plan<'a>(state: &'a ClusterState, goal: &Goal) -> Plan<'a> {
-    let targets = state.available_brokers().filter(|id| goal.allows(*id));
-    let mut planner = Planner {
-        state,
-        goal,
-        targets: targets.collect(),
-        of_cluster: Load::of(&state.partitions),
-        of_topic: Load::default(),
-    };
-    let mut plan = Plan::default();
-    for topic in state
-        .partitions
-        .chunk_by(|one, other| one.topic == other.topic)
-    {
-        planner.of_topic = Load::of(topic);
-        for partition in topic.iter().filter(|partition| !goal.is_met_by(partition)) {
-            if partition.is_reassigning() {
-                let replicas = partition.target_replicas().collect();
-                plan.running.push(Move {
-                    partition,
-                    replicas,
-                });
-                continue;
-            }
-            match planner.assign(partition) {
-                Ok(replicas) => plan.pending.push(Move {
-                    partition,
-                    replicas,
-                }),
-                Err(obstacle) => plan.blocked.push(Blocked {
-                    partition: partition.name(),
-                    obstacle,
-                }),
-            }
-        }
-    }
-    plan
-}
-
-/// The number of replicas and of preferred leaders on each broker, once the reassignments are complete.
-#[derive(Default)]
-struct Load {
-    replicas: BTreeMap<i32, usize>,
-    leaders: BTreeMap<i32, usize>,
-}
-
-impl Load {
-    fn of(partitions: &[Partition]) -> Self {
-        let mut load = Self::default();
-        for partition in partitions {
-            load.add(
-                partition.target_replicas(),
-                partition.target_replicas().next(),
-            );
-        }
-        load
-    }
-
-    fn add(&mut self, replicas: impl Iterator<Item = i32>, leader: Option<i32>) {
-        for id in replicas {
-            *self.replicas.entry(id).or_default() += 1;
-        }
-        if let Some(id) = leader {
-            *self.leaders.entry(id).or_default() += 1;
-        }
-    }
-
-    fn replicas_on(&self, id: i32) -> usize {
-        self.replicas.get(&id).copied().unwrap_or(0)
-    }
-
-    fn leaders_on(&self, id: i32) -> usize {
-        self.leaders.get(&id).copied().unwrap_or(0)
+pub(crate) fn plan<'a>(state: &'a ClusterState, sizes: &Sizes, task: &Task) -> Plan<'a> {
+    let in_progress = running_moves(state);
+    let brokers = brokers(state, sizes, task, &in_progress);
+    let planned = planner::plan(&brokers, &partitions(state, sizes, task), &task.goal);
+    let (running, unrelated) = in_progress
+        .into_iter()
+        .partition(|running| task.waits_for(running.partition));
+    let pending = planned.moves.into_iter().map(|planned| Move {
+        partition: &state.partitions[planned.partition],
+        replicas: planned.replicas,
+    });
+    let blocked = planned
+        .blocked
+        .into_iter()
+        .map(|(index, obstacle)| Blocked {
+            partition: state.partitions[index].name(),
+            obstacle,
+        });
+    Plan {
+        running,
+        unrelated,
+        pending: pending.collect(),
+        blocked: blocked.collect(),
+        unmet: planned.unmet,
     }
 }
 
-struct Planner<'a> {
-    state: &'a ClusterState,
-    goal: &'a Goal,
-    targets: Vec<i32>,
-    of_cluster: Load,
-    of_topic: Load,
-}
-
-impl Planner<'_> {
-    /// Chooses the new replica list of a partition, and counts it in the load.
-    fn assign(&mut self, partition: &Partition) -> Result<Vec<i32>, Obstacle> {
-        let before = &partition.replicas;
-        let mut chosen: Vec<i32> = before
-            .iter()
-            .copied()
-            .filter(|id| self.goal.allows(*id))
-            .collect();
-        let staying = chosen.len();
-        while chosen.len() < before.len()
-            && let Some(target) = self.best_target(&chosen)
-        {
-            chosen.push(target);
-        }
-        self.check(before, &chosen)?;
-
-        let mut added = chosen.split_off(staying);
-        let loses_leader = before.first().is_some_and(|id| !self.goal.allows(*id));
-        if loses_leader {
-            self.put_leader_first(&mut added, partition.index);
-        }
-        let mut successors = added.iter().copied();
-        let keep_or_replace = |id: &i32| {
-            if self.goal.allows(*id) {
-                Some(*id)
-            } else {
-                successors.next()
-            }
-        };
-        let replicas: Vec<i32> = before.iter().filter_map(keep_or_replace).collect();
-
-        let new_leader = replicas.first().copied().filter(|_| loses_leader);
-        self.of_cluster.add(added.iter().copied(), new_leader);
-        self.of_topic.add(added.iter().copied(), new_leader);
-        Ok(replicas)
-    }
-
-    fn best_target(&self, chosen: &[i32]) -> Option<i32> {
-        let candidates = self
-            .targets
-            .iter()
-            .copied()
-            .filter(|id| !chosen.contains(id));
-        candidates.min_by_key(|&id| {
-            let rack = self.state.rack_of(id);
-            let in_rack = chosen
-                .iter()
-                .filter(|other| self.state.rack_of(**other) == rack);
-            (
-                in_rack.count(),
-                self.of_topic.replicas_on(id),
-                self.of_cluster.replicas_on(id),
-                self.leader_load(id),
-                id,
-            )
+/// All reassignments in progress.
+pub(super) fn running_moves(state: &ClusterState) -> Vec<Move<'_>> {
+    let partitions = state.partitions.iter();
+    partitions
+        .filter(|partition| partition.is_reassigning())
+        .map(|partition| Move {
+            partition,
+            replicas: partition.target_replicas().collect(),
         })
-    }
+        .collect()
+}
 
-    fn leader_load(&self, id: i32) -> (usize, usize) {
-        (self.of_topic.leaders_on(id), self.of_cluster.leaders_on(id))
-    }
+/// What some reassignments do to one broker.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Traffic {
+    pub(crate) new_replicas: usize,
+    /// The bytes that it has yet to copy, and those that it has yet to send as a leader.
+    pub(crate) received: u64,
+    pub(crate) sent: u64,
+    pub(crate) freed: u64,
+}
 
-    /// The order of the followers varies, so that the partitions of a failed leader go to several brokers.
-    fn put_leader_first(&self, added: &mut [i32], index: i32) {
-        added.sort_by_key(|id| self.leader_load(*id));
-        if let [_, followers @ ..] = added
-            && !followers.is_empty()
-        {
-            followers.sort_unstable();
-            let turn = index.unsigned_abs() as usize / self.targets.len();
-            followers.rotate_left(turn % followers.len());
-        }
-    }
-
-    fn check(&self, before: &[i32], after: &[i32]) -> Result<(), Obstacle> {
-        let may_shrink = matches!(
-            self.goal,
-            Goal::Drain {
-                may_shrink: true,
-                ..
+pub(crate) fn traffic<'m, 'a: 'm>(
+    moves: impl IntoIterator<Item = &'m Move<'a>>,
+    sizes: &Sizes,
+) -> BTreeMap<i32, Traffic> {
+    let mut brokers: BTreeMap<i32, Traffic> = BTreeMap::new();
+    for planned in moves {
+        let partition = planned.partition;
+        let whole = sizes.of_partition(partition);
+        for id in planned.destinations() {
+            let missing = whole.saturating_sub(sizes.of_replica(partition, id));
+            let destination = brokers.entry(id).or_default();
+            destination.new_replicas += 1;
+            destination.received = destination.received.saturating_add(missing);
+            if let Some(id) = partition.leader {
+                let leader = brokers.entry(id).or_default();
+                leader.sent = leader.sent.saturating_add(missing);
             }
-        );
-        if after.is_empty() || (after.len() < before.len() && !may_shrink) {
-            return Err(Obstacle::Brokers(before.len()));
         }
-        let keeps_racks = matches!(
-            self.goal,
-            Goal::MoveTo {
-                may_lose_racks: false,
-                ..
-            }
-        );
-        if keeps_racks && self.rack_count(after) < self.rack_count(before) {
-            return Err(Obstacle::Racks(self.rack_count(before)));
+        for id in planned.leavers() {
+            let leaver = brokers.entry(id).or_default();
+            leaver.freed = leaver.freed.saturating_add(sizes.of_replica(partition, id));
         }
-        Ok(())
     }
+    brokers
+}
 
-    /// Brokers without a rack may be anywhere, so they add none.
-    fn rack_count(&self, replicas: &[i32]) -> usize {
-        let racks = replicas.iter().filter_map(|id| self.state.rack_of(*id));
-        racks.collect::<BTreeSet<_>>().len().max(1)
+fn brokers(
+    state: &ClusterState,
+    sizes: &Sizes,
+    task: &Task,
+    running: &[Move<'_>],
+) -> Vec<planner::Broker> {
+    let traffic = traffic(running, sizes);
+    let disk = |id: i32| {
+        let space = sizes.space(id)?;
+        let traffic = traffic.get(&id).copied().unwrap_or_default();
+        Some(Disk {
+            limit: space.total / 100 * u64::from(task.disk_limit?),
+            used: space.used.saturating_add(traffic.received),
+            leaving: traffic.freed,
+        })
+    };
+    let status = |id: i32| {
+        let may_receive = task.receivers.as_ref().is_none_or(|ids| ids.contains(&id));
+        if !state.is_available(id) {
+            Status::Unavailable
+        } else if sizes.is_cordoned(id) || !may_receive {
+            Status::Cordoned
+        } else {
+            Status::Open
+        }
+    };
+    let broker = |&id: &i32| planner::Broker {
+        id,
+        rack: state.rack_of(id).map(str::to_owned),
+        status: status(id),
+        disk: disk(id),
+    };
+    state.brokers.keys().map(broker).collect()
+}
+
+/// A topic is identified by the index of its first partition.
+fn partitions(state: &ClusterState, sizes: &Sizes, task: &Task) -> Vec<planner::Partition> {
+    let mut partitions = Vec::with_capacity(state.partitions.len());
+    let topics = state
+        .partitions
+        .chunk_by(|one, other| one.topic == other.topic);
+    for of_topic in topics {
+        let topic = partitions.len();
+        let is_excluded = !task.topics.includes(&of_topic[0].topic);
+        partitions.extend(of_topic.iter().map(|partition| {
+            let replicas = partition.target_replicas();
+            let lagging = replicas.filter(|id| !partition.isr.contains(id));
+            planner::Partition {
+                topic,
+                replicas: partition.target_replicas().collect(),
+                lagging: lagging.collect(),
+                bytes: sizes.of_partition(partition),
+                is_fixed: is_excluded || partition.is_reassigning(),
+            }
+        }));
     }
+    partitions
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
+    use planner::Goal;
+
     use super::*;
+
+    fn plan<'a>(state: &'a ClusterState, goal: &Goal) -> Plan<'a> {
+        super::plan(state, &Sizes::default(), &Task::new(goal.clone()))
+    }
 
     fn drain(broker: i32, may_shrink: bool) -> Goal {
         Goal::Drain { broker, may_shrink }
@@ -357,7 +283,25 @@ mod tests {
         let running = &plan(&state, &drain(1, false)).running[0];
         assert_eq!(Vec::from_iter(running.sources()), [1]);
         assert_eq!(Vec::from_iter(running.destinations()), [2]);
-        assert_eq!(move_to(&[2, 3, 4], false).missing_brokers(&state), [2, 4]);
+        let task = Task::new(move_to(&[2, 3, 4], false));
+        let reason = task.reason_to_wait(&state, &Sizes::default()).unwrap();
+        assert!(reason.starts_with("broker 2, 4 is not available"));
+    }
+
+    #[test]
+    fn what_a_running_reassignment_has_yet_to_copy_counts_against_the_disk_limit() {
+        let mut state = ClusterState::example(&[None; 2], &[&[2, 1], &[1]]);
+        state.partitions[0].adding = vec![2];
+        state.partitions[0].removing = vec![1];
+        let task = Task {
+            disk_limit: Some(100),
+            ..Task::new(drain(1, false))
+        };
+        let is_blocked = |usable| {
+            let sizes = Sizes::example(&[(0, 1, 700), (0, 2, 100), (1, 1, 400)], &[(2, usable)]);
+            !super::plan(&state, &sizes, &task).blocked.is_empty()
+        };
+        assert!(!is_blocked(1000) && is_blocked(900));
     }
 
     #[test]
@@ -388,10 +332,12 @@ mod tests {
                 partition.replicas = after;
             }
             assert_eq!(plan(&state, &goal), Plan::default());
-            let load = Load::of(&state.partitions);
             for id in ids {
-                assert_eq!(load.replicas_on(id), 36 * factor / targets);
-                assert_eq!(load.leaders_on(id), 36 / targets);
+                let all = state.partitions.iter();
+                let held = all.filter(|partition| partition.replicas.contains(&id));
+                assert_eq!(held.clone().count(), 36 * factor / targets);
+                let led = held.filter(|partition| partition.replicas[0] == id);
+                assert_eq!(led.count(), 36 / targets);
             }
         }
     }

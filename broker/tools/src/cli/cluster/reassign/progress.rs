@@ -176,7 +176,10 @@ fn cause(state: &ClusterState, running: &Move<'_>, has_copied: bool) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::plan::{Goal, plan};
+    use planner::Goal;
+
+    use super::super::plan::plan;
+    use super::super::task::Task;
     use super::*;
 
     const GOAL: Goal = Goal::Drain {
@@ -203,7 +206,7 @@ mod tests {
     ) -> (Progress, String) {
         let now = Duration::from_secs(second);
         let sizes = Sizes::example(&[(0, 1, whole), (0, 2, copied), (1, 1, 500)], &[]);
-        let plan = plan(state, &GOAL);
+        let plan = plan(state, &sizes, &Task::new(GOAL));
         let progress = tracker.update(now, &plan, &plan.running, &sizes);
         (
             progress,

@@ -1,108 +1,163 @@
-//! Selects the planned reassignments that start now. Pure.
+//! Selects the planned reassignments and the elections that start now. Pure.
 //!
 //! The controller lists the reassignments and a broker lists the replicas. A broker that lags still shows old and new
-//! replicas together after a reassignment has completed, and a move planned from that would raise the replication factor.
-//! So a partition moves only once its replica list has settled.
+//! replicas together after a reassignment has completed. A plan made from that would have wrong counts, and could raise
+//! the replication factor. So nothing starts from such metadata, and a partition moves only once two polls in a row have
+//! shown the same replicas.
 
 use std::collections::BTreeMap;
 
 use super::plan::{Move, Plan};
+use crate::cli::cluster::sizes::Sizes;
+use crate::cli::cluster::state::{ClusterState, Partition};
 use crate::cluster::TopicPartition;
 
-/// Maximum concurrent reassignments. Each one copies a whole partition.
+/// Maximum concurrent reassignments that add or remove a replica.
 const RUNNING_MAX: usize = 50;
-/// The part of them for internal topics, whose new leaders must load the groups and transactions.
+/// The part of them for internal topics, whose new leaders must load the groups and transactions. Also their elections
+/// in one poll.
 const INTERNAL_MAX: usize = 10;
+/// A broker copies at most this many large partitions at once, since its throttle must exceed their inflow together.
+const LARGE_PER_BROKER_MAX: usize = 5;
+const LARGE_BYTES: u64 = 64 << 20;
+/// Maximum reorderings, and maximum elections, in one poll.
+const LEADER_CHANGES_MAX: usize = 1000;
+const ELECTION_ATTEMPTS_MAX: u32 = 5;
 /// After this many polls, a replica list that is longer than expected is someone's deliberate change.
 const STALE_POLLS_MAX: u32 = 60;
 
 /// What earlier polls showed.
 #[derive(Debug, Default)]
 pub(super) struct Schedule {
-    /// The replicas of each pending partition, and how many polls in a row have shown them.
-    pending: BTreeMap<TopicPartition, (Vec<i32>, u32)>,
+    /// The replicas of each partition that was pending in the previous poll.
+    pending: BTreeMap<TopicPartition, Vec<i32>>,
     /// The replication factor of each partition that was seen in a reassignment.
     factors: BTreeMap<TopicPartition, usize>,
+    stale_polls: u32,
+    election_attempts: BTreeMap<TopicPartition, u32>,
 }
 
 impl Schedule {
-    /// Call this once for each poll. Partitions without a leader come last, since they cannot be copied.
-    pub(super) fn next<'a>(&mut self, plan: &Plan<'a>) -> Vec<Move<'a>> {
-        let mut settled: Vec<_> = plan
-            .pending
-            .iter()
-            .filter(|planned| self.is_settled(planned))
-            .collect();
-        settled.sort_by_key(|planned| planned.partition.leader.is_none());
-        let mut internal = plan
-            .running
-            .iter()
-            .filter(|running| is_internal(running))
-            .count();
-        let starting: Vec<_> = settled
-            .into_iter()
-            .filter(|planned| {
-                internal += usize::from(is_internal(planned));
-                !is_internal(planned) || internal <= INTERNAL_MAX
-            })
-            .take(RUNNING_MAX.saturating_sub(plan.running.len()))
-            .cloned()
-            .collect();
+    /// Call this once for each poll. Reorderings wait until all else is complete, because every plan until then may choose
+    /// other leaders.
+    pub(super) fn next<'a>(
+        &mut self,
+        state: &ClusterState,
+        sizes: &Sizes,
+        plan: &Plan<'a>,
+    ) -> Vec<Move<'a>> {
+        self.check_staleness(state);
+        let is_settled = |planned: &&Move<'a>| {
+            self.pending.get(&planned.partition.id()) == Some(&planned.partition.replicas)
+        };
+        let settled = plan.pending.iter().filter(is_settled);
+        let starting = if self.is_stale() {
+            Vec::new()
+        } else if plan.running.is_empty() && plan.pending.iter().all(Move::is_reordering) {
+            settled.take(LEADER_CHANGES_MAX).cloned().collect()
+        } else {
+            let moving = settled.filter(|planned| !planned.is_reordering());
+            within_limits(&plan.running, moving.collect(), sizes)
+        };
         self.remember(plan, &starting);
         starting
     }
 
-    fn is_settled(&self, planned: &Move<'_>) -> bool {
-        let id = planned.partition.id();
-        let replicas = &planned.partition.replicas;
-        let is_too_long = self
-            .factors
-            .get(&id)
-            .is_some_and(|factor| replicas.len() > *factor);
-        let polls_needed = if is_too_long { STALE_POLLS_MAX } else { 1 };
-        self.polls_with(&id, replicas) >= polls_needed
+    /// Whether the latest metadata lags behind a reassignment that has completed.
+    pub(super) fn is_stale(&self) -> bool {
+        self.stale_polls > 0
     }
 
-    fn polls_with(&self, id: &TopicPartition, replicas: &[i32]) -> u32 {
-        let same = self
-            .pending
-            .get(id)
-            .filter(|(before, _)| before == replicas);
-        same.map_or(0, |(_, polls)| *polls)
+    /// The elections to request now. Empty if each of `due` has been tried often enough.
+    pub(super) fn next_elections<'a>(&mut self, due: &[&'a Partition]) -> Vec<&'a Partition> {
+        let mut chosen = Vec::new();
+        let mut internal = 0;
+        for &partition in due {
+            let attempts = self.election_attempts.entry(partition.id()).or_default();
+            let has_room = chosen.len() < LEADER_CHANGES_MAX
+                && (!is_internal(partition) || internal < INTERNAL_MAX);
+            if has_room && *attempts < ELECTION_ATTEMPTS_MAX {
+                *attempts += 1;
+                internal += usize::from(is_internal(partition));
+                chosen.push(partition);
+            }
+        }
+        chosen
+    }
+
+    fn check_staleness(&mut self, state: &ClusterState) {
+        let is_too_long = |partition: &Partition| {
+            let factor = self.factors.get(&partition.id());
+            !partition.is_reassigning()
+                && factor.is_some_and(|factor| partition.replicas.len() > *factor)
+        };
+        if !state.partitions.iter().any(is_too_long) {
+            self.stale_polls = 0;
+        } else if self.stale_polls < STALE_POLLS_MAX {
+            self.stale_polls += 1;
+        } else {
+            self.stale_polls = 0;
+            self.factors.clear();
+        }
     }
 
     fn remember(&mut self, plan: &Plan<'_>, starting: &[Move<'_>]) {
-        let seen = |planned: &Move<'_>| {
-            let id = planned.partition.id();
-            let replicas = planned.partition.replicas.clone();
-            let polls = self.polls_with(&id, &replicas).saturating_add(1);
-            (id, (replicas, polls))
-        };
+        let seen =
+            |planned: &Move<'_>| (planned.partition.id(), planned.partition.replicas.clone());
         self.pending = plan.pending.iter().map(seen).collect();
-        let pending = &self.pending;
-        self.factors.retain(|id, _| pending.contains_key(id));
-        for running in &plan.running {
+        for running in plan.running.iter().chain(&plan.unrelated) {
             self.factors
                 .insert(running.partition.id(), running.replicas.len());
         }
         for started in starting {
             self.pending.remove(&started.partition.id());
             // The request may fail, which leaves the replicas as they are.
-            self.factors
-                .insert(started.partition.id(), started.partition.replicas.len());
+            let factor = started.replicas.len().max(started.partition.replicas.len());
+            self.factors.insert(started.partition.id(), factor);
         }
     }
 }
 
-fn is_internal(planned: &Move<'_>) -> bool {
-    planned.partition.topic.starts_with("__")
+/// Partitions without a leader come last, since they cannot be copied.
+fn within_limits<'a>(
+    running: &[Move<'a>],
+    mut candidates: Vec<&Move<'a>>,
+    sizes: &Sizes,
+) -> Vec<Move<'a>> {
+    candidates.sort_by_key(|planned| planned.partition.leader.is_none());
+    let is_large = |planned: &Move<'_>| sizes.of_partition(planned.partition) >= LARGE_BYTES;
+    let mut active = running.to_vec();
+    for planned in candidates {
+        if active.len() >= RUNNING_MAX {
+            break;
+        }
+        let internal = active.iter().filter(|other| is_internal(other.partition));
+        let is_busy = |broker: i32| {
+            let incoming = active
+                .iter()
+                .filter(|other| other.destinations().any(|id| id == broker));
+            incoming.filter(|other| is_large(other)).count() >= LARGE_PER_BROKER_MAX
+        };
+        let must_wait = (is_internal(planned.partition) && internal.count() >= INTERNAL_MAX)
+            || (is_large(planned) && planned.destinations().any(is_busy));
+        if !must_wait {
+            active.push(planned.clone());
+        }
+    }
+    active.split_off(running.len())
+}
+
+fn is_internal(partition: &Partition) -> bool {
+    partition.topic.starts_with("__")
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::plan::{Goal, plan};
+    use planner::Goal;
+
+    use super::super::plan::plan;
+    use super::super::task::Task;
     use super::*;
-    use crate::cli::cluster::state::ClusterState;
 
     const GOAL: Goal = Goal::Drain {
         broker: 1,
@@ -110,7 +165,9 @@ mod tests {
     };
 
     fn started(schedule: &mut Schedule, state: &ClusterState) -> usize {
-        schedule.next(&plan(state, &GOAL)).len()
+        let sizes = Sizes::default();
+        let plan = plan(state, &sizes, &Task::new(GOAL));
+        schedule.next(state, &sizes, &plan).len()
     }
 
     #[test]
@@ -128,6 +185,16 @@ mod tests {
     }
 
     #[test]
+    fn each_broker_copies_only_a_few_large_partitions_at_once() {
+        let state = ClusterState::example(&[None; 3], &[&[1][..]; 20]);
+        let large = Vec::from_iter((0..20).map(|index| (index, 1, LARGE_BYTES)));
+        let sizes = Sizes::example(&large, &[]);
+        let plan = plan(&state, &sizes, &Task::new(GOAL));
+        let starting = within_limits(&[], plan.pending.iter().collect(), &sizes);
+        assert_eq!(starting.len(), 2 * LARGE_PER_BROKER_MAX);
+    }
+
+    #[test]
     fn stale_metadata_does_not_raise_the_replication_factor() {
         let stale = ClusterState::example(&[None; 3], &[&[2, 1]]);
         let mut running = stale.clone();
@@ -140,5 +207,15 @@ mod tests {
         let cancelled = ClusterState::example(&[None; 3], &[&[1]]);
         assert_eq!(started(&mut schedule, &cancelled), 0);
         assert_eq!(started(&mut schedule, &cancelled), 1);
+    }
+
+    #[test]
+    fn an_election_that_does_not_take_effect_is_given_up() {
+        let state = ClusterState::example(&[None], &[&[1]]);
+        let mut schedule = Schedule::default();
+        for _ in 0..ELECTION_ATTEMPTS_MAX {
+            assert_eq!(schedule.next_elections(&[&state.partitions[0]]).len(), 1);
+        }
+        assert!(schedule.next_elections(&[&state.partitions[0]]).is_empty());
     }
 }

@@ -17,12 +17,17 @@ use crate::cluster::Cluster;
 use crate::cluster::configs::{Change, Kind};
 use crate::cluster::error::{BrokerError, is_refusal};
 
+/// The rates are read again after this many calls, because another command may have removed them as its own.
+const CALLS_PER_CHECK: u32 = 10;
+
 #[derive(Debug)]
-pub(crate) struct Throttle {
+pub(super) struct Throttle {
     /// Bytes per second for each broker and direction. With `None`, throttles are only removed.
     rate: Option<u64>,
-    /// The own entries that each topic has, or `None` before the topics were read.
-    topics: Option<BTreeMap<String, Entries>>,
+    /// The own entries that each topic has.
+    topics: BTreeMap<String, Entries>,
+    has_read_all_topics: bool,
+    calls: u32,
     /// The rate that was applied to each broker. A broker that is not listed may have one from an earlier run.
     brokers: BTreeMap<i32, Option<u64>>,
     /// The brokers whose own rates have been reported.
@@ -32,14 +37,41 @@ pub(crate) struct Throttle {
 }
 
 impl Throttle {
-    pub(crate) fn new(rate: Option<u64>) -> Self {
+    pub(super) fn new(rate: Option<u64>) -> Self {
         Self {
             rate,
-            topics: None,
+            topics: BTreeMap::new(),
+            has_read_all_topics: false,
+            calls: 0,
             brokers: BTreeMap::new(),
             reported: BTreeSet::new(),
             missed: BTreeSet::new(),
         }
+    }
+
+    /// Reads the own entries: at first of all topics, and then of those with running reassignments. Call it before
+    /// [`Self::covers`] and [`Self::apply`].
+    pub(super) fn read(&mut self, cluster: &mut Cluster, state: &ClusterState) -> Result<()> {
+        let partitions = state.partitions.iter();
+        let mut names: Vec<&str> = partitions
+            .filter(|partition| !self.has_read_all_topics || partition.is_reassigning())
+            .map(|partition| partition.topic.as_str())
+            .collect();
+        names.dedup();
+        for (topic, lists) in cluster.topic_overrides(&names, Some(&REPLICAS))? {
+            let own = REPLICAS.map(|name| own_entries(lists.get(name).map_or("", String::as_str)));
+            if own != Entries::default() || self.topics.contains_key(&topic) {
+                self.topics.insert(topic, own);
+            }
+        }
+        self.has_read_all_topics = true;
+        Ok(())
+    }
+
+    /// Whether this or another run has throttled a running reassignment.
+    pub(super) fn covers(&self, running: &Move<'_>) -> bool {
+        let own = self.topics.get(&running.partition.topic);
+        own.is_some_and(|own| throttle_values::throttles(own, running))
     }
 
     /// Throttles exactly these reassignments. Without any, it removes all that this or an earlier run has set.
@@ -57,9 +89,11 @@ impl Throttle {
         self.missed.extend(state.unavailable_brokers());
         self.missed
             .extend(state.brokers.keys().filter(|id| !state.is_available(**id)));
-        self.apply_to_topics(cluster, state, &wanted)?;
+        self.apply_to_topics(cluster, &wanted)?;
+        self.calls += 1;
+        let is_check_due = rate.is_some() && self.calls.is_multiple_of(CALLS_PER_CHECK);
         for broker in state.available_brokers() {
-            if self.brokers.get(&broker) != Some(&rate) {
+            if is_check_due || self.brokers.get(&broker) != Some(&rate) {
                 self.apply_to_broker(cluster, broker, rate, report)
                     .with_context(|| format!("cannot change the throttle of broker {broker}"))?;
             }
@@ -86,13 +120,9 @@ impl Throttle {
     fn apply_to_topics(
         &mut self,
         cluster: &mut Cluster,
-        state: &ClusterState,
         wanted: &BTreeMap<String, Entries>,
     ) -> Result<()> {
-        let applied = match &mut self.topics {
-            Some(applied) => applied,
-            unread => unread.insert(read_own_entries(cluster, state)?),
-        };
+        let applied = &mut self.topics;
         let mut changed: BTreeSet<String> = applied.keys().chain(wanted.keys()).cloned().collect();
         changed.retain(|topic| applied.get(topic) != wanted.get(topic));
         let names: Vec<&str> = changed.iter().map(String::as_str).collect();
@@ -130,6 +160,7 @@ impl Throttle {
         let resource = broker.to_string();
         let configs = cluster.configs(Kind::Broker, &resource)?;
         let had_rate = self.brokers.get(&broker).is_some_and(Option::is_some);
+        let was_applied = self.brokers.get(&broker) == Some(&rate);
         let mut changes: Vec<Change> = Vec::new();
         let mut kept = Vec::new();
         for name in RATES {
@@ -139,6 +170,7 @@ impl Throttle {
             let configured = synonyms.find(|synonym| synonym.source != Source::Default.wire_code());
             match configured.and_then(|synonym| synonym.value.as_deref()) {
                 Some(value) if !is_own(value) => kept.push(format!("{name}={}", escaped(value))),
+                Some(_) if was_applied => {}
                 None if rate.is_none() && !had_rate => {}
                 Some(_) | None => changes.push((name.to_owned(), rate.map(rate_value))),
             }
@@ -160,24 +192,4 @@ impl Throttle {
         self.brokers.insert(broker, rate);
         Ok(())
     }
-}
-
-fn read_own_entries(
-    cluster: &mut Cluster,
-    state: &ClusterState,
-) -> Result<BTreeMap<String, Entries>> {
-    let names: Vec<&str> = state.topics().collect();
-    let mut topics = BTreeMap::new();
-    for (topic, lists) in cluster.topic_overrides(&names, Some(&REPLICAS))? {
-        let own = REPLICAS.map(|name| {
-            lists
-                .get(name)
-                .map(|list| own_entries(list))
-                .unwrap_or_default()
-        });
-        if own != Entries::default() {
-            topics.insert(topic, own);
-        }
-    }
-    Ok(topics)
 }

@@ -35,12 +35,23 @@ pub(super) fn is_own(value: &str) -> bool {
 pub(super) fn entries(moves: &[Move<'_>]) -> BTreeMap<String, Entries> {
     let mut topics: BTreeMap<String, Entries> = BTreeMap::new();
     for planned in moves {
-        let entry = |broker: i32| format!("0{}:{broker}", planned.partition.index);
+        let entry = |broker: i32| entry(planned, broker);
         let [leaders, followers] = topics.entry(planned.partition.topic.clone()).or_default();
         leaders.extend(planned.sources().map(entry));
         followers.extend(planned.destinations().map(entry));
     }
     topics
+}
+
+/// Whether a topic's entries throttle every new replica of a running reassignment, which shows who started it.
+pub(super) fn throttles(own: &Entries, running: &Move<'_>) -> bool {
+    let [_, followers] = own;
+    let is_listed = |broker| followers.contains(&entry(running, broker));
+    running.copies() && running.destinations().all(is_listed)
+}
+
+fn entry(planned: &Move<'_>, broker: i32) -> String {
+    format!("0{}:{broker}", planned.partition.index)
 }
 
 pub(super) fn own_entries(list: &str) -> BTreeSet<String> {
@@ -79,6 +90,12 @@ mod tests {
             .map(|own| with_entries("", own).unwrap());
         assert_eq!(lists, ["00:1,00:2", "00:3"]);
         assert!(ThrottledReplicas::parse(&lists[1]).unwrap().contains(0, 3));
+        let elsewhere = Move {
+            replicas: vec![4, 2],
+            ..moves[0].clone()
+        };
+        let own = &entries(&moves)["t"];
+        assert!(throttles(own, &moves[0]) && !throttles(own, &elsewhere));
     }
 
     #[test]

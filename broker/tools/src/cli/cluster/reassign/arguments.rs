@@ -1,0 +1,135 @@
+//! Command-line arguments of the commands that reassign partitions. Pure.
+
+use std::time::Duration;
+
+use clap::builder::RangedI64ValueParser;
+use clap::{Args, value_parser};
+use config::setting::size_unit;
+
+use super::{Pace, STALL_TIMEOUT};
+use crate::target::Target;
+
+/// The default disk limit, in percent.
+const DISK_LIMIT: u8 = 85;
+
+#[derive(Args, Clone, Debug)]
+pub(crate) struct BalanceArguments {
+    /// Leave these topics as they are; NAME* matches a prefix
+    #[arg(long, value_name = "NAME,...", value_delimiter = ',')]
+    pub(crate) exclude_topics: Vec<String>,
+    /// Cancel the throttled reassignments that Millrace's commands have started, and remove their throttles
+    #[arg(long, conflicts_with = "execute")]
+    pub(crate) cancel: bool,
+    #[command(flatten)]
+    pub(crate) plan: PlanArguments,
+    #[command(flatten)]
+    pub(crate) cluster: Target,
+}
+
+#[derive(Args, Clone, Debug)]
+pub(crate) struct ReplicationFactorArguments {
+    /// The new number of replicas of each partition
+    #[arg(value_name = "FACTOR", value_parser = value_parser!(u16).range(1..))]
+    pub(crate) factor: u16,
+    /// The topics to change
+    #[arg(value_name = "TOPIC", required = true)]
+    pub(crate) topics: Vec<String>,
+    #[command(flatten)]
+    pub(crate) plan: PlanArguments,
+    #[command(flatten)]
+    pub(crate) cluster: Target,
+}
+
+#[derive(Args, Clone, Debug)]
+pub(crate) struct DecommissionArguments {
+    /// Id of the node to decommission
+    #[arg(value_name = "ID")]
+    pub(crate) id: i32,
+    /// Reduce the replication factor of partitions whose replica no other broker can take
+    #[arg(long)]
+    pub(crate) allow_fewer_replicas: bool,
+    /// Succeed if the cluster has no such node, as after an earlier run
+    #[arg(long)]
+    pub(crate) if_exists: bool,
+    /// Move no replica to a broker whose disk would then be fuller than this
+    #[arg(long, value_name = "PERCENT", default_value_t = 100, value_parser = percent())]
+    pub(crate) disk_limit: u8,
+    #[command(flatten)]
+    pub(crate) pace: PaceArguments,
+    #[command(flatten)]
+    pub(crate) cluster: Target,
+}
+
+#[derive(Args, Clone, Debug)]
+pub(crate) struct PlanArguments {
+    /// Carry out the plan; the default is a dry run
+    #[arg(long)]
+    pub(crate) execute: bool,
+    /// Move no replica to a broker whose disk would then be fuller than this
+    #[arg(long, value_name = "PERCENT", default_value_t = DISK_LIMIT, value_parser = percent())]
+    pub(crate) disk_limit: u8,
+    #[command(flatten)]
+    pub(crate) pace: PaceArguments,
+    /// Print one JSON object per line, including one for each reassignment of the plan
+    #[arg(long)]
+    pub(crate) json: bool,
+}
+
+#[derive(Args, Clone, Debug)]
+pub(crate) struct PaceArguments {
+    /// Bytes per second that each broker may send, and receive, for the new replicas; or `off`
+    #[arg(long, value_name = "RATE", default_value = "100MiB", value_parser = parse_rate)]
+    throttle: Rate,
+    /// Report a reassignment that has not advanced for this long
+    #[arg(long, value_name = "SECONDS", default_value_t = STALL_TIMEOUT.as_secs(), value_parser = clap::value_parser!(u64).range(1..))]
+    stall_timeout: u64,
+}
+
+impl PaceArguments {
+    pub(crate) fn pace(&self) -> Pace {
+        Pace {
+            rate: self.throttle.0,
+            stall_timeout: Duration::from_secs(self.stall_timeout),
+        }
+    }
+}
+
+fn percent() -> RangedI64ValueParser<u8> {
+    value_parser!(u8).range(1..=100)
+}
+
+/// Bytes per second, or `None` for no limit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Rate(Option<u64>);
+
+fn parse_rate(text: &str) -> Result<Rate, &'static str> {
+    if text == "off" {
+        return Ok(Rate(None));
+    }
+    let (number, unit) = text.split_at(text.bytes().take_while(u8::is_ascii_digit).count());
+    let unit = if unit.is_empty() {
+        Some(1)
+    } else {
+        size_unit(unit)
+    };
+    let bytes = unit.and_then(|unit| number.parse::<i64>().ok()?.checked_mul(unit));
+    match bytes {
+        Some(bytes @ 1..) => Ok(Rate(Some(bytes.unsigned_abs()))),
+        Some(_) | None => Err("expected bytes per second above 0, such as 50MiB, or off"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rate_is_positive_and_may_have_a_unit() {
+        assert_eq!(parse_rate("1000"), Ok(Rate(Some(1000))));
+        assert_eq!(parse_rate("2MiB"), Ok(Rate(Some(2 << 20))));
+        assert_eq!(parse_rate("off"), Ok(Rate(None)));
+        for wrong in ["", "0", "-1", "MiB", "1.5G", "fast", "9999999999TiB"] {
+            assert!(parse_rate(wrong).is_err(), "{wrong}");
+        }
+    }
+}
