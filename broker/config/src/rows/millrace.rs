@@ -66,6 +66,18 @@ Int "millrace.shutdown.timeout.ms" = "30000", ONE, ReadOnly, HONOURED,
     "Timeout of a graceful shutdown; unfinished work is left to recovery at the next startup.";
 Bool "millrace.fast.failure.detection.enable" = "true", ANY, ReadOnly, HONOURED,
     "Fast failover: move leadership off a broker as soon as its address refuses connections, without waiting for broker.session.timeout.ms. If false, a controller probes no broker, and a broker is not probed.";
+Bool "millrace.auto.balance.enable" = "false", ANY, ClusterWide, HONOURED,
+    "When an empty broker joins, the active controller moves its share of the replicas and preferred leaders to it.";
+Long "millrace.auto.balance.delay.ms" = "300000", ZERO, ClusterWide, HONOURED,
+    "Automatic balancing starts reassignments only when no broker has started or stopped for this long.";
+Long "millrace.auto.balance.throttle.bytes.per.second" = "104857600", ONE, ClusterWide, HONOURED,
+    "Rate at which each broker may send, and receive, the new replicas of automatic balancing.";
+Int "millrace.auto.balance.disk.limit.percent" = "85", Range::Between(1, 100), ClusterWide, HONOURED,
+    "Automatic balancing moves no replica to a broker whose disk would then be fuller than this.";
+List "millrace.auto.balance.exclude.topics" = "", ANY, ClusterWide, HONOURED,
+    "Topics that automatic balancing leaves as they are; NAME* matches a prefix.";
+List "millrace.auto.balance.brokers" = "", ANY, ClusterWide, HONOURED,
+    "The brokers that automatic balancing does not regard as new. The active controller maintains this value; a value in a file has no effect.";
 String "millrace.io" = "auto", Range::OneOf(&["auto", "io_uring", "epoll", "linux-5.19", "linux-5.10"]), ReadOnly, HONOURED,
     "I/O driver. auto uses io_uring and falls back to epoll where io_uring is forbidden; io_uring fails at startup instead. A kernel version restricts io_uring to the features of that version.";
 List "millrace.io.without" = "", Range::ListOf(IO_FEATURES), ReadOnly, HONOURED,

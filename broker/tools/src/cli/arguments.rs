@@ -50,7 +50,7 @@ pub(crate) enum Command {
     /// Validate a configuration and print its effective values; get and set the configs of a
     /// running cluster
     Config(ConfigArguments),
-    /// Run a local cluster, show cluster status, decommission a node, or recover the quorum
+    /// Run a local cluster, show cluster status, balance partitions, decommission a node, or recover the quorum
     #[command(subcommand)]
     Cluster(ClusterCommand),
     /// Check a running Apache Kafka cluster, and move its partitions to Millrace brokers or back

@@ -31,6 +31,7 @@ use config::problem::{ConfigError, Notice, Severity};
 use host::logging;
 use host::{cores, host_name, memory};
 
+pub use self::cluster::auto_balance::balance_automatically;
 use crate::scripts::{SCRIPTS, server};
 use crate::text::with_causes;
 

@@ -4,6 +4,9 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
+use super::reassign::arguments::{
+    BalanceArguments, DecommissionArguments, ReplicationFactorArguments,
+};
 use crate::cli::arguments::parse_override;
 use crate::target::Target;
 
@@ -17,6 +20,11 @@ pub(crate) enum ClusterCommand {
         after_help = "Exit codes: 0 healthy or may be stopped, 1 request failed or not authorized, 2 invalid usage, 3 unhealthy or must not be stopped."
     )]
     Status(StatusArguments),
+    /// Spread replicas and preferred leaders evenly over the brokers; a dry run by default, and safe
+    /// to interrupt and rerun
+    Balance(BalanceArguments),
+    /// Change the replication factor of topics; a dry run by default, and safe to interrupt and rerun
+    ReplicationFactor(ReplicationFactorArguments),
     /// Decommission a node: reassign its partitions, remove it from the voters and unregister it;
     /// safe to interrupt and rerun
     Decommission(DecommissionArguments),
@@ -62,18 +70,6 @@ pub(crate) struct StatusArguments {
     /// Begin no further check after this time [default: no limit]
     #[arg(long, value_name = "SECONDS", requires = "wait")]
     pub(crate) timeout: Option<u64>,
-}
-
-#[derive(Args, Clone, Debug)]
-pub(crate) struct DecommissionArguments {
-    /// Id of the node to decommission
-    #[arg(value_name = "ID")]
-    pub(crate) id: i32,
-    #[command(flatten)]
-    pub(crate) cluster: Target,
-    /// Reduce the replication factor of partitions whose replica no other broker can take
-    #[arg(long)]
-    pub(crate) allow_fewer_replicas: bool,
 }
 
 #[derive(Args, Clone, Debug)]

@@ -1,7 +1,9 @@
-//! `millrace cluster`: runs a local cluster, shows cluster status, decommissions nodes, and
-//! recovers a lost quorum. Shell.
+//! `millrace cluster`: runs a local cluster, shows cluster status, reassigns partitions,
+//! decommissions nodes, and recovers a lost quorum. Shell.
 
 pub(crate) mod arguments;
+pub(super) mod auto_balance;
+mod balance;
 mod decommission;
 pub(super) mod describe;
 mod local_node;
@@ -31,6 +33,12 @@ pub(super) fn run(command: &ClusterCommand) -> ExitCode {
         ClusterCommand::Status(arguments) => open(&arguments.cluster)
             .and_then(|mut cluster| status::run(&mut cluster, arguments))
             .map(|is_healthy| if is_healthy { 0 } else { UNHEALTHY }),
+        ClusterCommand::Balance(arguments) => open(&arguments.cluster)
+            .and_then(|mut cluster| balance::balance(&mut cluster, arguments))
+            .map(|()| 0),
+        ClusterCommand::ReplicationFactor(arguments) => open(&arguments.cluster)
+            .and_then(|mut cluster| balance::change_replication_factor(&mut cluster, arguments))
+            .map(|()| 0),
         ClusterCommand::Decommission(arguments) => open(&arguments.cluster)
             .and_then(|mut cluster| decommission::run(&mut cluster, arguments))
             .map(|()| 0),
