@@ -172,10 +172,11 @@ def rolling_restart(nodes: list[Node], wait_for_progress: Callable[[], None]) ->
         led, everything = led_by(node), set(described(node))
         wait_for_progress()
         stop_cleanly(node)
-        expect(others, "broker began a controlled shutdown", broker=node.node_id)
+        assert any(log.find("broker asks to shut down", broker=node.node_id) for log in whole), "no node logs the cause"
         expect(others, "broker fenced", broker=node.node_id)
         expect_partitions(others, everything, "ISR shrank", removed=node.node_id)
         if led:
+            expect(others, "broker began a controlled shutdown", broker=node.node_id)
             expect_partitions(others, led, "leader elected", previous_leader=node.node_id)
         node.start()
         wait_for_full_isrs(nodes)
@@ -276,7 +277,7 @@ def misconfigured(lab: Lab) -> str:
     first, other = lab.quorum({1: "millrace", 2: "millrace"})
     other.settings["cluster.id"] = OTHER_CLUSTER_ID
     for node in (first, other):
-        node.settings |= {"initial.broker.registration.timeout.ms": 15_000, "millrace.shards": 1}
+        node.settings |= {"initial.broker.registration.timeout.ms": 8000, "millrace.shards": 1}
         node.spawn()
     for node, own, foreign in ((first, CLUSTER_ID, OTHER_CLUSTER_ID), (other, OTHER_CLUSTER_ID, CLUSTER_ID)):
         assert node.status_at_end(TIMEOUT) == 1
@@ -284,7 +285,7 @@ def misconfigured(lab: Lab) -> str:
         rejections = log.find("rejected a node of another cluster", error="INCONSISTENT_CLUSTER_ID", peer="127.0.0.1",
                               node=3 - node.node_id, cluster_id=own, peer_cluster_id=foreign)
         assert rejections, f"node {node.node_id} does not name the other node"
-        assert node.said("has not joined its cluster within 15 s: the controller at"), f"node {node.node_id} gives no reason"
+        assert node.said("has not joined its cluster within 8 s: the controller at"), f"node {node.node_id} gives no reason"
         assert len(log.lines()) < 30, f"node {node.node_id} logs {len(log.lines())} lines"
     lonely = lab.broker("millrace", 3, initial_broker_registration_timeout_ms=1000)
     lonely.spawn()
@@ -293,10 +294,16 @@ def misconfigured(lab: Lab) -> str:
     return f"{len(NodeLog(first, whole=True).lines())} lines until the node gives up"
 
 
-def foreign_broker(lab: Lab) -> str:
-    """A node of another cluster fetches from a running controller without pause."""
+def standalone(lab: Lab) -> str:
+    """A single node restarts, and then a node of another cluster fetches from it without pause."""
     controller = lab.controller("millrace", 1).start()
+    lab.create_topic(controller, "t", "1,1")
+    stop_cleanly(controller)
     log = NodeLog(controller)
+    controller.start()
+    expect([log], "loaded cluster metadata", topics=1, local_replicas=2)
+    wait_for("the startup is logged", lambda: controller.said("Kafka Server started") == 2, controller)
+    assert sum("millrace::cluster" in line and "controller registered" not in line for line in log.lines()) == 1, log.lines()
     listener = Caller(controller.port + 1)
     for _ in range(200):
         assert errors(listener.call("Fetch", 12, {"cluster_id": OTHER_CLUSTER_ID, "replica_id": 7})), "the request is accepted"
@@ -337,7 +344,7 @@ def many_partitions(lab: Lab) -> str:
     return f"{len(everything)} partitions: the kill takes {killed} lines, the return {[len(log.lines()) for log in logs]}"
 
 
-DEFAULT_PARTS = {"operations": operations, "misconfigured": misconfigured, "foreign-broker": foreign_broker}
+DEFAULT_PARTS = {"operations": operations, "misconfigured": misconfigured, "standalone": standalone}
 PARTS = DEFAULT_PARTS | {"many-partitions": many_partitions}
 
 

@@ -6,6 +6,8 @@ use protocol::api_key::ApiKey;
 use security::audit::one_line;
 use security::principal::Requester;
 
+use crate::active::request::ControlRequest;
+
 /// The requests with which nodes do their routine work.
 const NODE_APIS: [ApiKey; 6] = [
     ApiKey::BrokerRegistration,
@@ -16,9 +18,25 @@ const NODE_APIS: [ApiKey; 6] = [
     ApiKey::AssignReplicasToDirs,
 ];
 
-/// Logs who sent an admin request, if it resulted in metadata records.
-pub(super) fn log_request(api: ApiKey, requester: &Requester, records: usize) {
-    if records > 0 && !NODE_APIS.contains(&api) {
+/// Logs a request that has resulted in metadata records, unless it is routine.
+pub(super) fn log_request(request: &ControlRequest, requester: Option<&Requester>, records: usize) {
+    if records == 0 {
+        return;
+    }
+    // A broker that leads nothing is fenced at once, which the metadata does not tell from a failure.
+    if let ControlRequest::BrokerHeartbeat(heartbeat, _) = request
+        && heartbeat.want_shut_down
+    {
+        let broker = heartbeat.broker_id;
+        // The controller's node sends this heartbeat for a process that was replaced, and gives no offset.
+        if heartbeat.current_metadata_offset < 0 {
+            tracing::info!(broker, "broker has restarted; fencing its previous process");
+        } else {
+            tracing::info!(broker, "broker asks to shut down");
+        }
+    }
+    let api = request.key();
+    if let Some(requester) = requester.filter(|_| !NODE_APIS.contains(&api)) {
         tracing::info!(
             %api,
             principal = one_line(&requester.caller.principal),

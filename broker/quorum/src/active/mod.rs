@@ -132,9 +132,7 @@ impl ActiveController {
                 }
             }
         };
-        if let Some(requester) = &requester {
-            decision_log::log_request(request.key(), requester, records.len());
-        }
+        decision_log::log_request(&request, requester.as_deref(), records.len());
         let batches = self.propose(&records)?;
         let end = if records.is_empty() {
             0

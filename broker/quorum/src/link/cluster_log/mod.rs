@@ -9,7 +9,7 @@ mod event;
 mod partition_events;
 mod summary;
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -25,6 +25,8 @@ use self::summary::{Content, Line, Subjects, Summarizer};
 #[derive(Debug)]
 pub(super) struct ClusterLog {
     node_id: i32,
+    /// This process has seen its broker become unfenced.
+    was_unfenced: Cell<bool>,
     summarizer: Rc<RefCell<Summarizer>>,
 }
 
@@ -32,6 +34,7 @@ impl ClusterLog {
     pub(super) fn new(node_id: i32) -> Self {
         Self {
             node_id,
+            was_unfenced: Cell::new(false),
             summarizer: Rc::default(),
         }
     }
@@ -59,6 +62,9 @@ impl ClusterLog {
         after: &ClusterImage,
         change: &ImageChange,
     ) {
+        if self.is_startup_of_only_broker(before, after) {
+            return;
+        }
         let events = cluster_events::events_between(before, after, change, self.node_id);
         let now = clock::monotonic();
         let mut summarizer = self.summarizer.borrow_mut();
@@ -67,6 +73,17 @@ impl ClusterLog {
         if let Some(due) = summarizer.next_due().filter(|due| Some(*due) != due_before) {
             tasks::spawn(log_when_due(Rc::clone(&self.summarizer), due)).detach();
         }
+    }
+
+    /// A broker is fenced while it starts. If it is the only one, that takes every partition offline and back, which
+    /// says no more than the startup itself.
+    fn is_startup_of_only_broker(&self, before: &ClusterImage, after: &ClusterImage) -> bool {
+        let is_active = after.is_active(self.node_id);
+        if self.was_unfenced.get() || before.is_active(self.node_id) == is_active {
+            return false;
+        }
+        self.was_unfenced.set(is_active);
+        after.brokers.len() == 1
     }
 
     /// Logs the events that wait for a summary.

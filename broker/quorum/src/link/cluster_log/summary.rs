@@ -1,6 +1,6 @@
 //! Decides when events are logged, and which of them share a line. Pure.
 //!
-//! Events are logged at once until a period has had `LINES_MAX` lines. Further ones wait for its end, and the next
+//! Events are logged at once until a period has had `EVENTS_MAX` of them. Further ones wait for its end, and the next
 //! period is twice as long. So a stream of small metadata changes costs as few lines as one large change.
 
 use std::collections::{BTreeSet, HashMap};
@@ -11,8 +11,8 @@ use host::logging::lists::{List, PartitionSet, name_lists};
 
 use super::event::{Common, Event, Kind, Subject};
 
-/// The lines of a period before events wait, and the events that are logged together without a summary.
-const LINES_MAX: usize = 20;
+/// The events of a period before further ones wait, and the most that are logged together without a summary.
+const EVENTS_MAX: usize = 20;
 /// Events of one kind with more different fields than this share one summary, without those fields.
 const SUMMARIES_OF_A_KIND_MAX: usize = 8;
 const PERIOD_MIN: Duration = Duration::from_secs(1);
@@ -46,7 +46,7 @@ pub(super) struct Summarizer {
     waiting: Vec<Timed>,
     period: Duration,
     period_end: Duration,
-    lines_in_period: usize,
+    events_in_period: usize,
 }
 
 impl Summarizer {
@@ -63,7 +63,7 @@ impl Summarizer {
         }
         self.waiting
             .extend(events.into_iter().map(|event| (event, now)));
-        if is_urgent || self.lines_in_period < LINES_MAX {
+        if is_urgent || self.events_in_period < EVENTS_MAX {
             lines.extend(self.take_all());
         }
         lines
@@ -79,15 +79,13 @@ impl Summarizer {
             return Vec::new();
         }
         self.begin_period((self.period * 2).min(PERIOD_MAX), now);
-        self.lines_in_period = LINES_MAX;
         self.take_all()
     }
 
     pub(super) fn take_all(&mut self) -> Vec<Line> {
         let events = std::mem::take(&mut self.waiting);
-        // Many events are a sign of more to come, however few lines they need.
-        self.lines_in_period += events.len();
-        if events.len() <= LINES_MAX {
+        self.events_in_period += events.len();
+        if events.len() <= EVENTS_MAX {
             return events.into_iter().map(single_line).collect();
         }
         groups(events).into_iter().flat_map(group_lines).collect()
@@ -96,7 +94,7 @@ impl Summarizer {
     fn begin_period(&mut self, period: Duration, now: Duration) {
         self.period = period;
         self.period_end = now + period;
-        self.lines_in_period = 0;
+        self.events_in_period = 0;
     }
 }
 
