@@ -75,13 +75,13 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     Ok(call.respond(&response))
 }
 
-/// Reads the producer state. Runs on the owning shard.
+/// Reads the producer state, also of a follower, as in Kafka. Runs on the owning shard.
 async fn read_producers(
     shard: Rc<Shard>,
     id: PartitionId,
     (): (),
 ) -> Result<Vec<log::ProducerState>, ErrorCode> {
-    let partition = shard.partition(id).await?;
+    let partition = shard.replica(id).await?;
     Ok(partition.log().producers())
 }
 

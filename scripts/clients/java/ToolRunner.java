@@ -109,9 +109,9 @@ public final class ToolRunner {
         }
     }
 
-    /** The console consumer counts its records in a static field. */
+    /** The console consumers count their records in a static field. */
     private static void forgetEarlierRuns(Class<?> tool) throws Exception {
-        if (tool.getSimpleName().equals("ConsoleConsumer")) {
+        if (List.of("ConsoleConsumer", "ConsoleShareConsumer").contains(tool.getSimpleName())) {
             var count = tool.getDeclaredField("messageCount");
             count.setAccessible(true);
             count.setInt(null, 0);

@@ -10,8 +10,10 @@ use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
-use super::journal::Patch;
+use super::journal::{Journals, Patch};
+use super::partition_files::PartitionFiles;
 use crate::journal::format::PAGE_BYTES;
+use crate::log::partition_dir::DirectoryTopic;
 use crate::units::to_usize;
 
 /// A segment file with the journals' data overlaid.
@@ -31,6 +33,23 @@ impl<'a> SegmentBytes<'a> {
     /// It cannot be opened.
     pub fn open(path: &Path) -> io::Result<Self> {
         Self::with_patches(path, Vec::new())
+    }
+
+    /// Opens a segment of `partition` with what the journals have of it. Its file need not exist yet.
+    ///
+    /// # Errors
+    /// It cannot be opened.
+    pub fn with_journals(
+        path: &Path,
+        base_offset: i64,
+        partition: &PartitionFiles,
+        journals: &'a Journals,
+    ) -> io::Result<Self> {
+        let DirectoryTopic::Is(topic_id) = partition.topic_id else {
+            return Self::open(path);
+        };
+        let mut patches = journals.patches(topic_id, partition.partition);
+        Self::with_patches(path, patches.remove(&base_offset).unwrap_or_default())
     }
 
     pub(super) fn with_patches(path: &Path, patches: Vec<Patch<'a>>) -> io::Result<Self> {

@@ -12,7 +12,7 @@ use storage::log::index::Index;
 use storage::log::snapshot;
 
 use super::report::{Problem, Report};
-use super::segment::{Segment, last_offset, optional_long};
+use super::segment::{Segment, base_offset, last_offset, optional_long};
 
 const KAFKA_INDEX_ENTRY_BYTES: usize = 8;
 const KAFKA_TIME_INDEX_ENTRY_BYTES: usize = 12;
@@ -84,15 +84,12 @@ impl OffsetIndex {
     }
 }
 
-/// The offset in the name of a segment's file.
-pub(super) fn base_offset(path: &Path) -> Result<i64> {
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
-    let digits = name.split('.').next().unwrap_or_default();
-    digits.parse().context("the file's name is not an offset")
-}
-
-pub(super) fn dump_offset_index(path: &Path, mode: IndexMode, report: &mut Report) -> Result<()> {
-    let segment = Segment::open(&path.with_extension("log"))?;
+pub(super) fn dump_offset_index(
+    path: &Path,
+    mut segment: Segment<'_>,
+    mode: IndexMode,
+    report: &mut Report,
+) -> Result<()> {
     let index = OffsetIndex::read(path, segment.bytes)?;
     if index.entries.is_empty() && !index.is_corrupt {
         return Ok(report.line(&format!("{} is empty.", path.display()))?);
@@ -117,7 +114,12 @@ pub(super) fn dump_offset_index(path: &Path, mode: IndexMode, report: &mut Repor
     Ok(())
 }
 
-pub(super) fn dump_time_index(path: &Path, mode: IndexMode, report: &mut Report) -> Result<()> {
+pub(super) fn dump_time_index(
+    path: &Path,
+    mut segment: Segment<'_>,
+    mode: IndexMode,
+    report: &mut Report,
+) -> Result<()> {
     let base = base_offset(path)?;
     let stored = fs::read(path).context(
         "cannot read the time index; Millrace writes none, and keeps timestamps in the .index file",
@@ -139,11 +141,10 @@ pub(super) fn dump_time_index(path: &Path, mode: IndexMode, report: &mut Report)
         ensure!(is_whole && is_ordered, "Corrupt time index found");
         return Ok(report.line(&format!("{} passed sanity check.", path.display()))?);
     }
-    let segment = Segment::open(&path.with_extension("log"))?;
     let index = OffsetIndex::read(&path.with_extension("index"), segment.bytes)?;
     let mut previous = NO_TIMESTAMP;
     for (timestamp, offset) in entries {
-        let batch = batch_with(&segment, index.position_before(offset), offset)?;
+        let batch = batch_with(&mut segment, index.position_before(offset), offset)?;
         if let Some(batch) = batch.filter(|batch| last_offset(batch) == offset) {
             if batch.max_timestamp != timestamp {
                 let in_log = batch.max_timestamp;
@@ -170,7 +171,11 @@ pub(super) fn dump_time_index(path: &Path, mode: IndexMode, report: &mut Report)
 }
 
 /// The first batch from `position` on that ends at or after `offset`.
-fn batch_with(segment: &Segment, mut position: u64, offset: i64) -> Result<Option<BatchHeader>> {
+fn batch_with(
+    segment: &mut Segment<'_>,
+    mut position: u64,
+    offset: i64,
+) -> Result<Option<BatchHeader>> {
     while let Some(header) = segment.header_at(position)? {
         if last_offset(&header) >= offset {
             return Ok(Some(header));

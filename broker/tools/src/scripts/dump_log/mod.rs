@@ -21,7 +21,7 @@ use clap::Args;
 use decoders::{Class, Decoder};
 use indexes::IndexMode;
 use report::Report;
-use segment::SegmentOptions;
+use segment::{LogDirectories, SegmentOptions};
 
 use crate::scripts::LocalScript;
 
@@ -80,10 +80,11 @@ impl LocalScript for DumpLog {
             decoder,
         };
         let mut report = Report::new();
+        let mut directories = LogDirectories::default();
         let mut failed = 0;
         for path in &self.files {
             report.line(&format!("Dumping {}", path.display()))?;
-            match self.dump(path, options, &mut report) {
+            match self.dump(path, &mut directories, options, &mut report) {
                 Ok(()) => {}
                 Err(error) if is_broken_pipe(&error) => return Err(error),
                 Err(error) => {
@@ -122,7 +123,13 @@ impl DumpLog {
         }))
     }
 
-    fn dump(&self, path: &Path, options: SegmentOptions, report: &mut Report) -> Result<()> {
+    fn dump(
+        &self,
+        path: &Path,
+        directories: &mut LogDirectories,
+        options: SegmentOptions,
+        report: &mut Report,
+    ) -> Result<()> {
         let mode = if self.index_sanity_check {
             IndexMode::SanityCheckOnly
         } else if self.verify_index_only {
@@ -130,18 +137,23 @@ impl DumpLog {
         } else {
             IndexMode::Print
         };
+        let log = path.with_extension("log");
         match path.extension().and_then(|extension| extension.to_str()) {
             Some("log") => {
-                let base = indexes::base_offset(path)?;
+                let base = segment::base_offset(path)?;
                 report.line(&format!("Log starting offset: {base}"))?;
-                segment::dump(path, options, report)
+                segment::dump(path, directories.open(path)?, options, report)
             }
             Some("checkpoint") => {
                 report.line(&snapshot_heading(path).context("the name is not OFFSET-EPOCH")?)?;
-                segment::dump(path, options, report)
+                segment::dump(path, directories.open(path)?, options, report)
             }
-            Some("index") => indexes::dump_offset_index(path, mode, report),
-            Some("timeindex") => indexes::dump_time_index(path, mode, report),
+            Some("index") => {
+                indexes::dump_offset_index(path, directories.open(&log)?, mode, report)
+            }
+            Some("timeindex") => {
+                indexes::dump_time_index(path, directories.open(&log)?, mode, report)
+            }
             Some("txnindex") => indexes::dump_transaction_index(path, report),
             Some("snapshot") => indexes::dump_producer_snapshot(path, report),
             Some(_) | None => {

@@ -1,15 +1,16 @@
 //! Dumps the batches and records of a log segment or a metadata snapshot. Shell; read-only.
 
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::fmt::Write as _;
-use std::fs::File;
-use std::os::unix::fs::FileExt as _;
-use std::path::Path;
+use std::path::{self, Path, PathBuf};
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, bail};
 use protocol::records::{
-    BATCH_HEADER_BYTES, BatchHeader, LOG_OVERHEAD_BYTES, NO_SEQUENCE, Record, RecordIter,
-    TimestampType, check_crc, records_of,
+    BATCH_HEADER_BYTES, BatchHeader, Compression, LOG_OVERHEAD_BYTES, NO_SEQUENCE, Record,
+    RecordIter, TimestampType, check_crc, records_of,
 };
+use storage::offline::{Journals, PartitionFiles, SegmentBytes};
 
 use super::decoders::{Decoder, control_record};
 use super::report::{Problem, Report};
@@ -20,30 +21,72 @@ const DECOMPRESSED_BYTES_MAX: usize = 1 << 30;
 const CLOSING_HEADER: [u8; LOG_OVERHEAD_BYTES] = [0, 0, 0, 0, 0, 0, 0, 0, 0x7f, 0xff, 0xff, 0xff];
 const SCAN_BYTES: usize = 1 << 20;
 
-/// A file of batches. Unlike recovery, it accepts a batch with a wrong checksum or offset.
+/// The journals of the log directories seen so far. They hold a segment's newest batches until a checkpoint.
+#[derive(Debug, Default)]
+pub(super) struct LogDirectories(BTreeMap<PathBuf, Journals>);
+
+impl LogDirectories {
+    /// A file outside of a partition's directory, such as a copy, is read as it is.
+    pub(super) fn open(&mut self, path: &Path) -> Result<Segment<'_>> {
+        let absolute = path::absolute(path)?;
+        let directory = absolute.parent().and_then(|dir| dir.canonicalize().ok());
+        let partition = directory.and_then(|dir| PartitionFiles::read(&dir, None).ok());
+        let partition = partition.filter(|files| files.dir.join("partition.metadata").exists());
+        let opened = match (partition, base_offset(path)) {
+            (Some(partition), Ok(base)) => {
+                let log_directory = partition.dir.parent().unwrap_or(&partition.dir);
+                let journals = self.journals(log_directory)?;
+                SegmentBytes::with_journals(path, base, &partition, journals)
+            }
+            (None, _) | (_, Err(_)) => SegmentBytes::open(path),
+        };
+        let content = opened.with_context(|| path.display().to_string())?;
+        let bytes = content.bytes();
+        Ok(Segment { content, bytes })
+    }
+
+    fn journals(&mut self, directory: &Path) -> Result<&Journals> {
+        Ok(match self.0.entry(directory.to_owned()) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(unknown) => {
+                let journals = Journals::read(directory);
+                let journals = journals.with_context(|| directory.display().to_string())?;
+                for (path, reason) in &journals.unreadable {
+                    let path = path.display();
+                    errln!("The newest batches may be missing: cannot read {path}: {reason}");
+                }
+                unknown.insert(journals)
+            }
+        })
+    }
+}
+
+/// The offset in the name of a segment's file.
+pub(super) fn base_offset(path: &Path) -> Result<i64> {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let digits = name.split('.').next().unwrap_or_default();
+    digits.parse().context("the file's name is not an offset")
+}
+
+/// A sequence of batches. Unlike recovery, it accepts a batch with a wrong checksum or offset.
 #[derive(Debug)]
-pub(super) struct Segment {
-    file: File,
+pub(super) struct Segment<'a> {
+    content: SegmentBytes<'a>,
     pub(super) bytes: u64,
 }
 
-impl Segment {
-    pub(super) fn open(path: &Path) -> Result<Self> {
-        let file = File::open(path).with_context(|| path.display().to_string())?;
-        let bytes = file.metadata()?.len();
-        Ok(Self { file, bytes })
-    }
-
-    /// Reads fewer bytes at the end of the file.
-    fn read(&self, position: u64, bytes: usize) -> Result<Vec<u8>> {
-        let left = usize::try_from(self.bytes.saturating_sub(position))?;
-        let mut read = vec![0; bytes.min(left)];
-        self.file.read_exact_at(&mut read, position)?;
-        Ok(read)
+impl Segment<'_> {
+    /// Reads fewer bytes at the end.
+    fn read(&mut self, position: u64, bytes: usize) -> Result<Vec<u8>> {
+        let read = self.content.read(position, bytes)?;
+        match self.content.unreadable().first() {
+            Some(page) => bail!("cannot read the page at position {page}"),
+            None => Ok(read),
+        }
     }
 
     /// `None` if no complete batch starts there.
-    pub(super) fn header_at(&self, position: u64) -> Result<Option<BatchHeader>> {
+    pub(super) fn header_at(&mut self, position: u64) -> Result<Option<BatchHeader>> {
         let front = self.read(position, BATCH_HEADER_BYTES)?;
         let length = front.get(8..).and_then(<[u8]>::first_chunk);
         let Some(length) = length.map(|bytes| i64::from(i32::from_be_bytes(*bytes))) else {
@@ -59,7 +102,7 @@ impl Segment {
     }
 
     /// Whether the rest of the file is preallocated space.
-    fn is_unused_from(&self, mut position: u64) -> Result<bool> {
+    fn is_unused_from(&mut self, mut position: u64) -> Result<bool> {
         if self.read(position, LOG_OVERHEAD_BYTES)? == CLOSING_HEADER {
             position += CLOSING_HEADER.len() as u64;
         }
@@ -87,8 +130,12 @@ pub(super) struct SegmentOptions {
     pub(super) decoder: Option<Decoder>,
 }
 
-pub(super) fn dump(path: &Path, options: SegmentOptions, report: &mut Report) -> Result<()> {
-    let mut segment = Segment::open(path)?;
+pub(super) fn dump(
+    path: &Path,
+    mut segment: Segment<'_>,
+    options: SegmentOptions,
+    report: &mut Report,
+) -> Result<()> {
     segment.bytes = segment.bytes.min(options.bytes_max.unwrap_or(u64::MAX));
     let mut position = 0;
     let mut previous_offset: Option<i64> = None;
@@ -137,6 +184,11 @@ pub(super) fn last_offset(header: &BatchHeader) -> i64 {
 }
 
 fn batch_line(position: u64, header: &BatchHeader, batch: &[u8]) -> String {
+    let codec = match header.compression() {
+        Ok(Compression::None) => "none",
+        Ok(codec) => codec.name(),
+        Err(_) => "unknown",
+    };
     format!(
         "baseOffset: {} lastOffset: {} count: {} baseSequence: {} lastSequence: {} producerId: {} \
          producerEpoch: {} partitionLeaderEpoch: {} isTransactional: {} isControl: {} deleteHorizonMs: {} \
@@ -156,7 +208,7 @@ fn batch_line(position: u64, header: &BatchHeader, batch: &[u8]) -> String {
         header.max_timestamp,
         batch.len(),
         header.magic,
-        header.compression().map_or("unknown", |codec| codec.name()),
+        codec,
         header.crc,
         check_crc(batch, header).is_ok(),
     )

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use protocol::codec::{DecodeError, Reader};
 
 use super::schema::{Field, Message, Primitive, Struct, Type};
+use crate::scripts::formatter::java_float;
 
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Value {
@@ -79,7 +80,8 @@ impl Display for Value {
             Self::Null => out.write_str("null"),
             Self::Bool(value) => value.fmt(out),
             Self::Integer(number) => number.fmt(out),
-            Self::Float(number) => out.write_str(&json_double(*number)),
+            Self::Float(number) if number.is_finite() => out.write_str(&java_float(*number)),
+            Self::Float(number) => write!(out, "\"{}\"", java_float(*number)),
             Self::Text(text) => serde_json::Value::from(text.as_str()).fmt(out),
             Self::Bytes(bytes) => write!(out, "\"{}\"", STANDARD.encode(bytes)),
             Self::Array(elements) => {
@@ -113,24 +115,6 @@ fn json_name(snake_case: &str) -> String {
         name.push_str(rest);
     }
     name
-}
-
-fn json_double(number: f64) -> String {
-    if number.is_nan() {
-        return "\"NaN\"".to_owned();
-    }
-    if number.is_infinite() {
-        return format!("\"{}Infinity\"", if number < 0.0 { "-" } else { "" });
-    }
-    if number == 0.0 || (1e-3..1e7).contains(&number.abs()) {
-        return format!("{number:?}");
-    }
-    let scientific = format!("{number:E}");
-    if scientific.contains('.') {
-        scientific
-    } else {
-        scientific.replace('E', ".0E")
-    }
 }
 
 struct Decoder {
@@ -215,12 +199,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_and_doubles_are_spelled_as_in_java() {
+    fn names_are_spelled_as_in_java() {
         assert_eq!(json_name("last_known_elr"), "lastKnownElr");
         assert_eq!(json_name("kraft_version"), "kRaftVersion");
-        assert_eq!(
-            [0.0, 1024.0, 1e7, 10_485_760.0, 0.0001].map(json_double),
-            ["0.0", "1024.0", "1.0E7", "1.048576E7", "1.0E-4"]
-        );
     }
 }
