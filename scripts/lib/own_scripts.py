@@ -15,6 +15,7 @@ CLASSES = {
     "leader-election": "LeaderElectionCommand", "log-dirs": "LogDirsCommand", "metadata-quorum": "MetadataQuorumCommand",
     "producer-perf-test": "ProducerPerformance", "reassign-partitions": "reassign.ReassignPartitionsCommand",
     "share-groups": "consumer.group.ShareGroupCommand", "storage": "kafka.tools.StorageTool",
+    "streams-application-reset": "StreamsResetter",
     "streams-groups": "streams.StreamsGroupCommand", "topics": "TopicCommand", "transactions": "TransactionsCommand",
     "verifiable-consumer": "VerifiableConsumer", "verifiable-producer": "VerifiableProducer",
 }

@@ -44,6 +44,7 @@ DIFFERENCES = [
                replacing(r"(could not be deleted due to: \S+Exception): .*", r"\1")),
     Difference("line break", ("reassign-partitions",), "A line break follows `None of the specified partition moves are active.`",
                replacing(r"(partition moves are active\.)\n", r"\1")),
-    Difference("order", ("acls", "client-metrics", "configs", "consumer-groups", "groups", "leader-election", "log-dirs", "topics"),
+    Difference("order", ("acls", "client-metrics", "configs", "consumer-groups", "groups", "leader-election", "log-dirs", "topics",
+                         "share-groups", "streams-application-reset", "streams-groups", "transactions"),
                "Rows and list items that Kafka prints in the order of a hash table are sorted, or in the broker's order.", sorted_lines),
 ]

@@ -6,12 +6,14 @@ import subprocess
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 
+import script_state
 from caller import soon
 from cluster import CLUSTER_ID, Cluster, Node
 from node_access import millrace
 from own_scripts import CLASSES, OwnScripts
 from script_comparison import KAFKAS_SUFFIX, OUR_SUFFIX, Comparison, unknown_options
 from script_lines import DOCUMENTED, FURTHER
+from script_lines_with_state import LINES, LINES_FOR_KAFKAS_FILES
 from servers import Servers, main, until
 
 DOCUMENTED_LINES_MIN = 100
@@ -107,6 +109,15 @@ def lines(servers: Servers) -> str:
             comparison = Comparison(ours, servers.tools(first), variables, lambda: wait_until_settled(ours))
             assert len({line.text for line in DOCUMENTED}) >= DOCUMENTED_LINES_MIN
             return f"of Kafka's documentation, {comparison.check(DOCUMENTED)}; further, {comparison.check(FURTHER)}"
+
+
+def state(servers: Servers) -> str:
+    """On one broker, which may also be Apache Kafka's."""
+    broker = servers.broker(settings=script_state.SETTINGS)
+    variables = script_state.prepare(broker, servers.directory)
+    with closing(OwnScripts(broker.bootstrap)) as ours:
+        of_files = LINES_FOR_KAFKAS_FILES if broker.kind == "kafka" else []
+        return Comparison(ours, servers.tools(broker), variables).check(LINES + of_files)
 
 
 def options(servers: Servers) -> str:
@@ -209,4 +220,4 @@ def check_tools_beside_offline_partition(scripts: OwnScripts, online_records: in
         assert read.endswith("a\nb\nc\nd\n"), read
 
 
-main(__doc__, {"lines": lines, "options": options, "partial": partial})
+main(__doc__, {"lines": lines, "state": state, "options": options, "partial": partial})

@@ -6,6 +6,7 @@ mod acls;
 mod client_metrics;
 mod configs;
 mod console;
+mod console_share_consumer;
 mod consumer_groups;
 mod consumer_performance;
 mod date_format;
@@ -13,6 +14,7 @@ mod delegation_tokens;
 pub(crate) mod dump_log;
 mod features;
 mod formatter;
+mod group_actions;
 mod group_tables;
 mod nodes;
 mod offset_reset;
@@ -25,6 +27,12 @@ mod reassignments;
 pub(crate) mod releases;
 mod runner;
 pub(crate) mod server;
+mod share_groups;
+mod share_tables;
+mod streams_application_reset;
+mod streams_groups;
+mod streams_tables;
+mod streams_topology;
 mod topics;
 mod transactions;
 mod verifiable;
@@ -45,7 +53,7 @@ use crate::cluster::Cluster;
 /// Runs a script with its command line.
 pub(crate) type Runner = fn(&'static str, &[OsString]) -> ExitCode;
 
-pub(crate) const SCRIPTS: [(&str, Runner); 26] = [
+pub(crate) const SCRIPTS: [(&str, Runner); 30] = [
     ("kafka-acls", run::<acls::Acls>),
     ("kafka-broker-api-versions", run::<nodes::ApiVersions>),
     ("kafka-client-metrics", run::<client_metrics::ClientMetrics>),
@@ -53,6 +61,10 @@ pub(crate) const SCRIPTS: [(&str, Runner); 26] = [
     ("kafka-configs", run::<configs::Configs>),
     ("kafka-console-consumer", run::<console::ConsoleConsumer>),
     ("kafka-console-producer", run::<console::ConsoleProducer>),
+    (
+        "kafka-console-share-consumer",
+        run::<console_share_consumer::ConsoleShareConsumer>,
+    ),
     (
         "kafka-consumer-groups",
         run::<consumer_groups::ConsumerGroups>,
@@ -80,6 +92,12 @@ pub(crate) const SCRIPTS: [(&str, Runner); 26] = [
     ),
     ("kafka-reassign-partitions", run::<reassignments::Reassign>),
     ("kafka-server-stop", run_local::<server::ServerStop>),
+    ("kafka-share-groups", run::<share_groups::ShareGroups>),
+    (
+        "kafka-streams-application-reset",
+        run::<streams_application_reset::StreamsApplicationReset>,
+    ),
+    ("kafka-streams-groups", run::<streams_groups::StreamsGroups>),
     ("kafka-topics", run::<topics::Topics>),
     ("kafka-transactions", run::<transactions::Transactions>),
     (

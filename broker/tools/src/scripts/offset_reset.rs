@@ -27,7 +27,7 @@ pub(super) struct ResetOptions {
     #[arg(long)]
     pub(super) topic: Vec<String>,
     #[arg(long)]
-    all_topics: bool,
+    pub(super) all_topics: bool,
     #[arg(long, group = "position")]
     to_earliest: bool,
     #[arg(long, group = "position")]
@@ -49,7 +49,7 @@ pub(super) struct ResetOptions {
     #[arg(long, conflicts_with = "execute")]
     pub(super) dry_run: bool,
     #[arg(long)]
-    export: bool,
+    pub(super) export: bool,
 }
 
 impl ResetOptions {
