@@ -8,6 +8,7 @@ use security::outbound;
 
 use crate::cluster::Cluster;
 use crate::cluster::error::BrokerError;
+use crate::text::with_causes;
 
 /// An operation on a resource that a command needs.
 #[derive(Debug, Clone)]
@@ -67,7 +68,8 @@ impl Access {
 }
 
 impl Cluster {
-    /// Replaces an authorization error by one that names what is missing among `needed`. Other errors are unchanged.
+    /// Replaces an authorization error by one that names what is missing among `needed`, or at least the user. Other
+    /// errors are unchanged.
     pub(crate) fn explain_denial(&self, error: anyhow::Error, needed: &[Access]) -> anyhow::Error {
         let code = BrokerError::code_of(&error);
         let denied = needed
@@ -77,7 +79,12 @@ impl Cluster {
             .map(|access| format!("{} on {}", access.operation, access.resource))
             .collect();
         if denied.is_empty() {
-            return error;
+            let is_denial = code.is_some_and(|code| code.name().ends_with("AUTHORIZATION_FAILED"));
+            return if is_denial {
+                anyhow!("{}: {}", self.client_principal(), with_causes(&error))
+            } else {
+                error
+            };
         }
         anyhow!(
             "{} is not authorized for {}",

@@ -18,6 +18,9 @@ use crate::text::point_in_time;
 pub const LATEST: i64 = -1;
 pub const EARLIEST: i64 = -2;
 
+const READ_UNCOMMITTED: i8 = 0;
+const READ_COMMITTED: i8 = 1;
+
 /// What callers keep for a partition whose offsets they look up, beside the copies of its topic's name.
 const PARTITION_BYTES: usize = 512;
 const TOPIC_NAME_COPIES: usize = 4;
@@ -59,6 +62,33 @@ impl Cluster {
         topic_partitions: &[TopicPartition],
         timestamp: i64,
     ) -> Result<Offsets> {
+        self.list_offsets(topic_partitions, timestamp, READ_UNCOMMITTED)
+    }
+
+    /// Resolves the position at which a consumer stops. It does not wait for open transactions that it may not read.
+    pub(crate) fn resolve_end(
+        &mut self,
+        topic_partitions: &[TopicPartition],
+        position: Position,
+    ) -> Result<Offsets> {
+        let mut ends = self.resolve_position(topic_partitions, position, &Offsets::new())?;
+        if self.property("isolation.level") == Some("read_committed") {
+            for (topic_partition, stable) in
+                self.list_offsets(topic_partitions, LATEST, READ_COMMITTED)?
+            {
+                ends.entry(topic_partition)
+                    .and_modify(|end| *end = stable.min(*end));
+            }
+        }
+        Ok(ends)
+    }
+
+    fn list_offsets(
+        &mut self,
+        topic_partitions: &[TopicPartition],
+        timestamp: i64,
+        isolation_level: i8,
+    ) -> Result<Offsets> {
         let bytes = topic_partitions
             .iter()
             .map(|(topic, _)| PARTITION_BYTES + TOPIC_NAME_COPIES * topic.len());
@@ -78,7 +108,7 @@ impl Cluster {
             });
             let requests = cluster.for_leaders(entries, |entries| ListOffsetsRequest {
                 replica_id: -1,
-                isolation_level: 0,
+                isolation_level,
                 topics: by_topic(entries, |name, partitions| ListOffsetsTopic {
                     name,
                     partitions,

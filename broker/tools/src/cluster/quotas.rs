@@ -13,6 +13,7 @@ use crate::cluster::{ANY, Cluster};
 /// The match types of `DescribeClientQuotas`.
 pub(crate) const MATCH_EXACT: i8 = 0;
 pub(crate) const MATCH_DEFAULT: i8 = 1;
+pub(crate) const MATCH_ANY_NAME: i8 = 2;
 
 impl Cluster {
     /// A part of the entity without a name is the default of its type.

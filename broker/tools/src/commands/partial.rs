@@ -1,6 +1,7 @@
 //! Shows what the other brokers know when one cannot be reached. Shell.
 
 use std::collections::BTreeMap;
+use std::mem;
 
 use anyhow::{Result, anyhow};
 
@@ -25,22 +26,20 @@ pub(super) fn skip_unreachable_brokers(cluster: &mut Cluster) -> Result<Failures
     Ok(failures)
 }
 
-/// Runs `read`. If that fails while brokers are unreachable, runs it again without them, and adds them to `failures`.
+/// Runs `read` once. If that fails, retries it without the unreachable brokers, and adds those to `failures`.
 pub(super) fn despite_unreachable_brokers<T>(
     cluster: &mut Cluster,
     failures: &mut Failures,
     read: impl Fn(&mut Cluster) -> Result<T>,
 ) -> Result<T> {
-    let error = match read(cluster) {
-        Err(error) if !is_refusal(&error) => error,
-        done => return done,
-    };
-    match skip_unreachable_brokers(cluster) {
-        Ok(unreachable) if !unreachable.is_empty() => {
-            let result = read(cluster)?;
-            failures.extend(unreachable);
-            Ok(result)
-        }
-        Ok(_) | Err(_) => Err(error),
+    let retry_timeout = mem::take(&mut cluster.retry_timeout);
+    let first = read(cluster);
+    cluster.retry_timeout = retry_timeout;
+    if first.as_ref().err().is_none_or(is_refusal) {
+        return first;
     }
+    let unreachable = skip_unreachable_brokers(cluster)?;
+    let result = read(cluster)?;
+    failures.extend(unreachable);
+    Ok(result)
 }

@@ -21,6 +21,8 @@ const WAIT_MS: u16 = 200;
 
 #[derive(Debug)]
 pub(crate) enum Source {
+    /// Some partitions of one topic, without a group.
+    Partitions(Vec<TopicPartition>),
     Topic(String),
     Matching(TopicPattern),
     Partition(TopicPartition),
@@ -170,7 +172,7 @@ impl Consumer {
             );
         }
         if let Some(until) = self.until {
-            let ends = cluster.resolve_position(&assigned, until, &Offsets::new())?;
+            let ends = cluster.resolve_end(&assigned, until)?;
             for (partition, end) in ends {
                 self.reader.ends.entry(partition).or_insert(end);
             }
@@ -207,6 +209,11 @@ impl Source {
             Self::Topic(name) => {
                 cluster.metadata(Some(&[name]), false)?;
                 cluster.partitions_of(name)
+            }
+            Self::Partitions(topic_partitions) => {
+                let topic = topic_partitions.first().map(|(name, _)| name.as_str());
+                cluster.metadata(Some(topic.as_slice()), false)?;
+                Ok(topic_partitions.clone())
             }
             Self::Matching(pattern) => {
                 let topics = cluster

@@ -13,14 +13,24 @@ mod survey;
 mod targets;
 
 use self::arguments::MigrateCommand;
-use super::cluster::open;
+use super::cluster::{reassigning, with_cluster};
+use crate::cluster::denial::Access;
 
 /// Runs a `migrate` subcommand, and returns the exit code.
 pub(super) fn run(command: &MigrateCommand) -> anyhow::Result<u8> {
     match command {
-        MigrateCommand::Check(arguments) => check::run(&mut open(&arguments.cluster)?, arguments),
+        MigrateCommand::Check(arguments) => {
+            let needed = [
+                Access::cluster("Describe"),
+                Access::cluster("DescribeConfigs"),
+                Access::every_topic("DescribeConfigs"),
+            ];
+            with_cluster(&arguments.cluster, &needed, |cluster| {
+                check::run(cluster, arguments)
+            })
+        }
         MigrateCommand::Run(arguments) => {
-            run::run(&mut open(&arguments.cluster)?, arguments).map(|()| 0)
+            reassigning(&arguments.cluster, |cluster| run::run(cluster, arguments))
         }
     }
 }

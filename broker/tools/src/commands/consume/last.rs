@@ -35,7 +35,7 @@ pub(super) fn read(
     line: impl Fn(&Consumed<'_>) -> Result<Vec<u8>>,
 ) -> Result<Vec<Vec<u8>>> {
     let starts = cluster.resolve_position(partitions, from, &Offsets::new())?;
-    let ends = cluster.resolve_position(partitions, until, &Offsets::new())?;
+    let ends = cluster.resolve_end(partitions, until)?;
     let selected = newest(candidates(cluster, &starts, ends.clone(), count)?, count);
     // Going backwards, the lowest offset of each partition comes last, and stays.
     let first_offsets: BTreeMap<i32, i64> = selected.iter().rev().copied().collect();

@@ -15,10 +15,11 @@ use schemas::{Decoder, Decoding, Registry};
 
 use self::printer::{Layout, Printer};
 use self::template::Template;
-use crate::cluster::Cluster;
 use crate::cluster::denial::Access;
-use crate::cluster::offsets::Position;
+use crate::cluster::offsets::{LATEST, Position};
+use crate::cluster::{Cluster, TopicPartition};
 use crate::commands::Action;
+use crate::commands::partial::despite_unreachable_brokers;
 use crate::commands::report::Output;
 use crate::records::consumer::{Consumer, Event, Source};
 use crate::records::reader::Consumed;
@@ -100,8 +101,14 @@ impl Action for ConsumeArguments {
         } else {
             let source = match self.partition {
                 Some(index) => Source::Partition((self.topic, index)),
+                None if self.until.is_some() && cluster.property("group.id").is_none() => {
+                    Source::Partitions(self.readable_partitions(cluster, output)?)
+                }
                 None => Source::Topic(self.topic),
             };
+            if matches!(&source, Source::Partitions(partitions) if partitions.is_empty()) {
+                return Ok(());
+            }
             let mut consumer = Consumer::new(source, self.from);
             consumer.until = self.until;
             consumer.count_max = self.count;
@@ -155,6 +162,36 @@ impl ConsumeArguments {
         ))
     }
 
+    /// The partitions that can be read now. The others are reported as failures.
+    fn readable_partitions(
+        &self,
+        cluster: &mut Cluster,
+        output: &mut Output,
+    ) -> Result<Vec<TopicPartition>> {
+        let all = match self.partition {
+            Some(index) => {
+                let partition = (self.topic.clone(), index);
+                cluster.partition(&partition)?;
+                vec![partition]
+            }
+            None => cluster.partitions_of(&self.topic)?,
+        };
+        let readable = despite_unreachable_brokers(cluster, &mut output.failures, |cluster| {
+            let online = cluster.with_leader(all.clone())?;
+            cluster.offsets_at(&online, LATEST)
+        })?;
+        if readable.len() < all.len() {
+            let missing = all
+                .iter()
+                .filter(|partition| !readable.contains_key(partition));
+            let indexes = some_of(missing.map(|(_, index)| index));
+            output.failures.push(anyhow!(
+                "partitions without a reachable leader were not read: {indexes}"
+            ));
+        }
+        Ok(readable.into_keys().collect())
+    }
+
     fn print_last(
         &self,
         cluster: &mut Cluster,
@@ -162,24 +199,7 @@ impl ConsumeArguments {
         line: impl Fn(&Consumed<'_>) -> Result<Vec<u8>>,
         output: &mut Output,
     ) -> Result<()> {
-        let all = match self.partition {
-            Some(index) => vec![(self.topic.clone(), index)],
-            None => cluster.partitions_of(&self.topic)?,
-        };
-        let (mut online, mut offline) = (Vec::new(), Vec::new());
-        for partition in all {
-            if cluster.partition(&partition)?.leader_id < 0 {
-                offline.push(partition.1);
-            } else {
-                online.push(partition);
-            }
-        }
-        if !offline.is_empty() {
-            output.failures.push(anyhow!(
-                "partitions without a leader were not read: {}",
-                some_of(offline)
-            ));
-        }
+        let online = self.readable_partitions(cluster, output)?;
         let until = self.until.unwrap_or(Position::Offset(i64::MAX));
         let mut writer = RecordWriter::new();
         for line in last::read(cluster, &online, (self.from, until), count, line)? {
