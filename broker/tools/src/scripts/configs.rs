@@ -3,36 +3,21 @@
 use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use bytes::Bytes;
 use clap::{ArgGroup, Args};
 use config::client_properties::read_properties;
 use host::escape::escaped;
-use protocol::messages::alter_client_quotas_request::{
-    self, AlterClientQuotasRequest, EntityData, OpData,
-};
-use protocol::messages::alter_user_scram_credentials_request::{
-    AlterUserScramCredentialsRequest, ScramCredentialDeletion, ScramCredentialUpsertion,
-};
+use protocol::messages::alter_client_quotas_request::{EntityData, OpData};
 use protocol::messages::describe_client_quotas_request::ComponentData;
-use protocol::messages::describe_user_scram_credentials_request::{
-    DescribeUserScramCredentialsRequest, UserName,
-};
-use protocol::messages::describe_user_scram_credentials_response::CredentialInfo;
 use sasl::Mechanism;
-use sasl::scram::{self, Scram};
+use sasl::scram;
 
+use crate::cluster::Cluster;
 use crate::cluster::configs::{Change, Kind, source_name};
-use crate::cluster::error::check_with_message;
-use crate::cluster::{ANY, Cluster};
+use crate::cluster::quotas::{MATCH_ANY_NAME, MATCH_DEFAULT, MATCH_EXACT};
 use crate::scripts::Script;
 use crate::scripts::formatter::java_float;
 use crate::scripts::runner::try_all;
 use crate::text::{join, number, pairs};
-
-/// The match types of `DescribeClientQuotas`.
-const MATCH_EXACT: i8 = 0;
-const MATCH_DEFAULT: i8 = 1;
-const MATCH_ANY_NAME: i8 = 2;
 
 #[derive(Args, Debug)]
 #[command(group(ArgGroup::new("action").required(true)))]
@@ -288,21 +273,8 @@ fn alter_quotas(
             value: value.as_deref().map_or(Ok(0.0), number)?,
         })
     });
-    let entry = alter_client_quotas_request::EntryData {
-        entity: entities.iter().map(quota_entity).collect::<Result<_>>()?,
-        ops: ops.collect::<Result<_>>()?,
-    };
-    let response = cluster.call(
-        ANY,
-        &AlterClientQuotasRequest {
-            entries: vec![entry],
-            validate_only: false,
-        },
-    )?;
-    response
-        .entries
-        .into_iter()
-        .try_for_each(|result| check_with_message(result.error_code, result.error_message))
+    let entity = entities.iter().map(quota_entity).collect::<Result<_>>()?;
+    cluster.alter_quotas(entity, ops.collect::<Result<_>>()?)
 }
 
 fn print_quotas(cluster: &mut Cluster, entities: &[Entity<'_>]) -> Result<()> {
@@ -349,47 +321,24 @@ fn print_quotas(cluster: &mut Cluster, entities: &[Entity<'_>]) -> Result<()> {
 }
 
 fn print_credentials(cluster: &mut Cluster, user: Option<&str>) -> Result<()> {
-    let response = cluster.call(
-        ANY,
-        &DescribeUserScramCredentialsRequest {
-            users: user.map(|user| {
-                vec![UserName {
-                    name: user.to_owned(),
-                }]
-            }),
-        },
-    )?;
-    check_with_message(response.error_code, response.error_message)?;
-    for result in response
-        .results
-        .iter()
-        .filter(|result| result.error_code == 0)
-    {
-        let shown = |info: &CredentialInfo| {
-            Some(format!(
-                "{}=iterations={}",
-                Mechanism::Scram(Scram::from_code(info.mechanism)?).name(),
-                info.iterations
-            ))
+    for (user, credentials) in cluster.scram_users(user)? {
+        let shown = |(scram, iterations)| {
+            format!("{}=iterations={iterations}", Mechanism::Scram(scram).name())
         };
         outln!(
             "SCRAM credential configs for user-principal '{}' are {}",
-            escaped(&result.user),
-            join(result.credential_infos.iter().filter_map(shown), ", ")
+            escaped(&user),
+            join(credentials.into_iter().map(shown), ", ")
         );
     }
     Ok(())
 }
 
-/// Sends one request per change, because a request may name a user only once.
 fn alter_credentials(cluster: &mut Cluster, user: &str, changes: Vec<Change>) -> Result<()> {
     for (name, value) in changes {
         let Some(Mechanism::Scram(scram)) = Mechanism::named(&name) else {
             bail!("{name} is not a SCRAM mechanism")
         };
-        let mut request = AlterUserScramCredentialsRequest::default();
-        let name = user.to_owned();
-        let mechanism = scram.code();
         if let Some(value) = value {
             let (before, password) = value
                 .split_once("password=")
@@ -403,30 +352,10 @@ fn alter_credentials(cluster: &mut Cluster, user: &str, changes: Vec<Change>) ->
                         .trim_end_matches(','),
                 )?
             };
-            ensure!(
-                scram::ITERATIONS.contains(&iterations),
-                "the iteration count must be in {:?}",
-                scram::ITERATIONS
-            );
-            let salt = Bytes::from(scram::nonce());
-            let salted_password = scram.salted_password(password, &salt, iterations);
-            request.upsertions.push(ScramCredentialUpsertion {
-                name,
-                mechanism,
-                iterations,
-                salt,
-                salted_password,
-            });
+            cluster.set_scram_credential(user, scram, password, iterations)?;
         } else {
-            request
-                .deletions
-                .push(ScramCredentialDeletion { name, mechanism });
+            cluster.delete_scram_credential(user, scram)?;
         }
-        cluster
-            .call(ANY, &request)?
-            .results
-            .into_iter()
-            .try_for_each(|result| check_with_message(result.error_code, result.error_message))?;
     }
     Ok(())
 }

@@ -7,7 +7,6 @@ use std::io::{self, Write as _};
 use std::time::Duration;
 
 use anyhow::{anyhow, bail, ensure};
-use client::ResponseError;
 use planner::{Goal, Obstacle};
 use protocol::error_code::ErrorCode;
 use protocol::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
@@ -22,6 +21,7 @@ use super::reassign::{Event, Executor, Outcome, explain};
 use super::state::ClusterState;
 use crate::cli::print_error;
 use crate::cluster::Cluster;
+use crate::cluster::error::check_with_message;
 use crate::text::{join, some_of};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -180,7 +180,7 @@ fn remove_voter(cluster: &mut Cluster, id: i32) -> anyhow::Result<bool> {
                 cluster_id: None,
             };
             let response = cluster.call_with_failover(&request)?;
-            match check_response(response.error_code, response.error_message) {
+            match check_with_message(response.error_code, response.error_message) {
                 Ok(()) => {
                     print_progress(&format!("node {id} is no voter any more"));
                     return Ok(true);
@@ -201,20 +201,13 @@ fn unregister(cluster: &mut Cluster, id: i32) -> anyhow::Result<bool> {
         if response.error_code == ErrorCode::BrokerIdNotRegistered.code() {
             return Ok(false);
         }
-        match check_response(response.error_code, response.error_message) {
+        match check_with_message(response.error_code, response.error_message) {
             Ok(()) => return Ok(true),
             Err(error) => last_error = Some(error),
         }
         cluster.pause(POLL_INTERVAL);
     }
     last_error.map_or(Ok(false), Err)
-}
-
-fn check_response(code: i16, message: Option<String>) -> anyhow::Result<()> {
-    ResponseError::check(code).map_err(|refusal| match message {
-        Some(message) => anyhow!("{message}"),
-        None => refusal.into(),
-    })
 }
 
 /// Prints a line. A write error does not stop the decommissioning.

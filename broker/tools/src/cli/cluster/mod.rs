@@ -21,6 +21,7 @@ use std::time::Duration;
 
 use self::arguments::ClusterCommand;
 use crate::cluster::Cluster;
+use crate::cluster::denial::Access;
 use crate::target::Target;
 
 /// Exit code of `status` for an unhealthy cluster, or a node that must not be stopped.
@@ -30,24 +31,49 @@ const UNHEALTHY: u8 = 3;
 pub(super) fn run(command: &ClusterCommand) -> ExitCode {
     let done = match command {
         ClusterCommand::Up(arguments) => up::run(arguments).map(|()| 0),
-        ClusterCommand::Status(arguments) => open(&arguments.cluster)
-            .and_then(|mut cluster| status::run(&mut cluster, arguments))
-            .map(|is_healthy| if is_healthy { 0 } else { UNHEALTHY }),
-        ClusterCommand::Balance(arguments) => open(&arguments.cluster)
-            .and_then(|mut cluster| balance::balance(&mut cluster, arguments))
-            .map(|()| 0),
-        ClusterCommand::ReplicationFactor(arguments) => open(&arguments.cluster)
-            .and_then(|mut cluster| balance::change_replication_factor(&mut cluster, arguments))
-            .map(|()| 0),
-        ClusterCommand::Decommission(arguments) => open(&arguments.cluster)
-            .and_then(|mut cluster| decommission::run(&mut cluster, arguments))
-            .map(|()| 0),
+        ClusterCommand::Status(arguments) => {
+            let needed = [Access::cluster("Describe")];
+            with_cluster(&arguments.cluster, &needed, |cluster| {
+                status::run(cluster, arguments)
+            })
+            .map(|is_healthy| if is_healthy { 0 } else { UNHEALTHY })
+        }
+        ClusterCommand::Balance(arguments) => reassigning(&arguments.cluster, |cluster| {
+            balance::balance(cluster, arguments)
+        }),
+        ClusterCommand::ReplicationFactor(arguments) => {
+            reassigning(&arguments.cluster, |cluster| {
+                balance::change_replication_factor(cluster, arguments)
+            })
+        }
+        ClusterCommand::Decommission(arguments) => reassigning(&arguments.cluster, |cluster| {
+            decommission::run(cluster, arguments)
+        }),
         ClusterCommand::RecoverQuorum(arguments) => recover_quorum::run(arguments).map(|()| 0),
     };
     super::exit_code(done)
 }
 
-/// Creates a client without connecting. The commands do their own retries.
-pub(super) fn open(target: &Target) -> anyhow::Result<Cluster> {
-    target.open("millrace-cluster", Duration::ZERO)
+/// Runs a command with a client that is not connected yet, and names what is missing among `needed` if it is denied. The
+/// commands do their own retries.
+pub(super) fn with_cluster<T>(
+    target: &Target,
+    needed: &[Access],
+    command: impl FnOnce(&mut Cluster) -> anyhow::Result<T>,
+) -> anyhow::Result<T> {
+    let mut cluster = target.open("millrace-cluster", Duration::ZERO)?;
+    command(&mut cluster).map_err(|error| cluster.explain_denial(error, needed))
+}
+
+/// Runs a command that reassigns partitions and sets throttles, and returns its exit code.
+pub(super) fn reassigning(
+    target: &Target,
+    command: impl FnOnce(&mut Cluster) -> anyhow::Result<()>,
+) -> anyhow::Result<u8> {
+    let needed = [
+        Access::cluster("Alter"),
+        Access::cluster("AlterConfigs"),
+        Access::every_topic("AlterConfigs"),
+    ];
+    with_cluster(target, &needed, command).map(|()| 0)
 }
