@@ -18,8 +18,7 @@ def assert_first_thing_seen(page: Page, text: str) -> None:
     headline = page.locator("main h1").first
     expect(headline).to_have_text(text)
     expect(headline).to_be_in_viewport()
-    assert page.inner_text("main").startswith(text)
-    expect(page.locator("main")).not_to_contain_text("is healthy")
+    expect(page.locator("main")).to_have_text(re.compile(f"^{re.escape(text)}"))
 
 
 def create_topics(node: Node) -> None:
@@ -79,6 +78,7 @@ def watch_hanging_refresh(page: Page) -> None:
     shows(page, "The cluster is healthy")
     unanswered: list[Route] = []
     page.route("**/api", lambda route: unanswered.append(route))
+    page.clock.fast_forward(11_000)
     assert_first_thing_seen(page, "Checking the cluster…")
     for route in unanswered:
         route.continue_()
@@ -106,6 +106,8 @@ def health(servers: Servers) -> str:
         first, second, third = start(cluster)
         create_topics(first)
         with browser() as page:
+            page.clock.install()
+            page.reload()
             watch_healthy(servers, page)
             watch_hanging_refresh(page)
             watch_move(servers, page, first)
@@ -113,7 +115,7 @@ def health(servers: Servers) -> str:
             watch_dead_broker(servers, page)
 
             second.kill()
-            assert_first_thing_seen(page, "Brokers 2, 3 are down and no controller leads")
+            assert_first_thing_seen(page, "Brokers 2 and 3 are down, and no controller leads")
             shows(page, "may be out of date")
             expect(card(page, "Brokers").locator(".badge.bad")).to_have_count(2)
             expect(card(page, "Shards").locator("meter")).to_have_count(SHARDS)

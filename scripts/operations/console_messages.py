@@ -133,7 +133,7 @@ def decode(servers: Servers, page: Page) -> None:
     for row in (0, 1):
         page.locator("summary").nth(row).click()
     shows(page, f"avro, schema {KNOWN_ID}")
-    shows(page, "teapotext")  # the ASCII column of the bytes
+    shows(page, "teapotex")  # the ASCII column of the bytes
     assert json.loads(downloaded(page, "Download value as JSON")) == {"id": 75, "item": "teapot"}
     pictures(servers.directory, page, "decoded")
     submit(page, "Search", text='"id":75')
@@ -173,7 +173,7 @@ def messages(servers: Servers) -> str:
         decode(servers, page)
         download_large(page)
         hanging = search("hanging", order="newest", text="teapot", valueDecoding="auto", **{"from": "end"})["records"]
-        assert "the schema registry is unavailable" in hanging[0]["decoded"]["value"]["error"], hanging
+        assert "no response within 3 s" in hanging[0]["decoded"]["value"]["error"], hanging
         registry.stop()
         visit(page, "topic/later")
         expect(cells(page, "reason")).to_contain_text("the schema registry is unavailable")

@@ -61,7 +61,7 @@ def daily(servers: Servers) -> str:
         for summary in page.locator("summary").all():
             summary.click()
         expect(page.locator("dt, dd")).to_have_text([MARKUP] * 2 * len(HOSTILE))
-        shows(page, "ff00fe")
+        shows(page, "0xff00fe")
         expect(page.locator("main img, main script")).to_have_count(0)
         submit(page, "Search", text="TAGS")
         shows(page, "1 found among 7")
@@ -84,7 +84,7 @@ def daily(servers: Servers) -> str:
         expect(page.locator("tbody td")).to_have_text([MARKUP, "Empty", "0", "1", "5"])
         go(page, "Topics")
         page.get_by_label("Filter").fill("orders")
-        expect(page.locator("tbody tr")).to_contain_text(re.compile(rf"^orders.*\d KiB{re.escape(MARKUP)}$"))
+        expect(page.locator("tbody tr")).to_contain_text(re.compile(rf"^orders\d+ KiB.*{re.escape(MARKUP)}$"))
         expect(page.locator("main img, main script")).to_have_count(0)
         page.get_by_label("Filter").fill("r")
         pictures(servers.directory, page, "topics")

@@ -10,7 +10,7 @@ export const session = {
 
 export const mayWrite = () => session.about?.mayWrite ?? false;
 
-/** The node has refused the call because of who makes it. */
+/** The user's credentials or ACLs do not allow a call, so repeating it would only fill the broker's log. */
 export class NotAuthorized extends Error {}
 
 /** @param {unknown} call @param {AbortSignal} [signal] */
@@ -24,7 +24,7 @@ async function send(call, signal) {
   const response = await fetch("api", request).catch(() => {
     throw new Error(`The node at ${location.host} does not respond.`);
   });
-  if ([401, 403].includes(response.status)) throw new NotAuthorized(await response.text());
+  if (response.status === 401) throw new NotAuthorized(await response.text());
   if (!response.ok) throw new Error(await response.text());
   return response;
 }
@@ -46,12 +46,17 @@ export async function download(call, fileName) {
 }
 
 /**
- * Runs `refresh` now, and again after each pause while the tab is visible, until the user leaves the page.
- * @param {AbortSignal} left @param {number} pauseMs @param {() => Promise<void>} refresh
+ * Runs `refresh` now, and again after each pause while the tab is visible, until the user leaves the page or is not authorized.
+ * @param {AbortSignal} left @param {number} pauseMs @param {() => Promise<void>} refresh @param {(error: unknown) => void} showFailure
  */
-export async function poll(left, pauseMs, refresh) {
+export async function poll(left, pauseMs, refresh, showFailure) {
   while (!left.aborted) {
-    if (!document.hidden) await refresh();
+    try {
+      if (!document.hidden) await refresh();
+    } catch (error) {
+      showFailure(error);
+      if (error instanceof NotAuthorized) return;
+    }
     await new Promise((resume) => setTimeout(resume, pauseMs));
   }
 }

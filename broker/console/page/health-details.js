@@ -30,6 +30,8 @@ const stateBadge = (state) => badge(STATE_TONES[state] ?? "bad", state);
 const isWell = ({ state }) => STATE_TONES[state] === "good";
 /** @param {Report} report */
 const votersOf = (report) => report.controllers.filter((controller) => controller.state !== "observer");
+/** @param {{address: string | null, rack: string | null}} broker */
+const addressOf = ({ address, rack }) => (rack ? `${address}, rack ${rack}` : address);
 /** @param {number} shown @param {number} total */
 const remainder = (shown, total) => (total > shown ? note(`And ${count(total - shown)} more.`) : "");
 
@@ -55,8 +57,8 @@ function tiles(report) {
 /** @param {Report} report */
 function brokersCard({ brokers }) {
   const worstFirst = [...brokers].sort((one, other) => Number(isWell(one)) - Number(isWell(other)));
-  const rows = worstFirst.map((broker) => [broker.id, stateBadge(broker.state), broker.address, broker.rack, broker.leads, broker.replicas]);
-  return card("Brokers", plainTable({ columns: ["broker", "state", "address", "rack", "leaders", "replicas"], rows }));
+  const rows = worstFirst.map((broker) => [broker.id, stateBadge(broker.state), broker.leads, broker.replicas, addressOf(broker)]);
+  return card("Brokers", plainTable({ columns: ["broker", "state", "leaders", "replicas", "address"], rows }));
 }
 
 /** @param {Report} report */
@@ -77,7 +79,7 @@ function partitionsCard({ topics, totals }) {
     const worst = partitions.map((partition) => partition.index).join(", ") + (hasMore ? ", …" : "");
     return [link(address(["topic", name, "Partitions"]), name), counts.offline, counts.under_min_isr, counts.under_replicated, faint(worst)];
   });
-  const columns = ["topic", "offline", "under_min_isr", "under_replicated", "partitions"];
+  const columns = ["topic", "offline", "under_min_isr", "under_replicated", "partition_ids"];
   return card("Unhealthy partitions", plainTable({ columns, rows }), remainder(rows.length, totals.topics));
 }
 

@@ -13,6 +13,7 @@ const REFRESH_PAUSE_MS = 3000;
 const HEALTHY_FOR_MS = 10_000;
 /** A little more than the node allows itself for the wait in its queue and for the check. */
 const RESPONSE_TIMEOUT_MS = 45_000;
+const NAMED_BROKERS_MAX = 4;
 /** @type {Record<string, Tone>} */
 const SEVERITY_TONES = { critical: "bad", warning: "warning", notice: "neutral" };
 
@@ -30,9 +31,10 @@ function headline({ is_healthy, problems, brokers }) {
   const down = brokers.filter((broker) => !["serving", "stale"].includes(broker.state)).map((broker) => broker.id);
   const causes = [];
   if (down.length === 1) causes.push(`broker ${down[0]} is down`);
-  if (down.length > 1) causes.push(`brokers ${down.join(", ")} are down`);
+  else if (down.length > NAMED_BROKERS_MAX) causes.push(`${down.length} brokers are down`);
+  else if (down.length > 1) causes.push(`brokers ${new Intl.ListFormat("en").format(down.map(String))} are down`);
   if (problems.some((problem) => problem.kind === "no_quorum")) causes.push("no controller leads");
-  return capitalized(causes.join(" and ") || "the cluster is not healthy");
+  return capitalized(causes.join(", and ") || "the cluster is not healthy");
 }
 
 /** @param {Report} report */
@@ -42,16 +44,16 @@ function reportVerdict(report) {
   const problems = report.problems.map(({ severity, message }) =>
     element("li", {}, badge(SEVERITY_TONES[severity], severity), element("span", {}, capitalized(message))),
   );
-  const remark = `Cluster ${report.cluster_id} · checked at ${timeOfDay(Date.now())}`;
+  const remark = `Checked at ${timeOfDay(Date.now())} · cluster\u00a0${report.cluster_id}`;
   return verdict(report.is_healthy ? "good" : unhealthyTone, headline(report), remark, element("ul", {}, ...problems));
 }
 
 /** @param {unknown} error */
 function failureVerdict(error) {
-  const remark = `Tried at ${timeOfDay(Date.now())}; retrying`;
-  const reason = paragraph(capitalized(reasonOf(error)));
-  if (!(error instanceof NotAuthorized)) return verdict("warning", "The cluster's health is unknown", remark, reason);
-  return verdict("neutral", "Not authorized to see the cluster's health", remark, reason, paragraph("This does not mean that the cluster is down."));
+  const remark = `Tried at ${timeOfDay(Date.now())}`;
+  const reason = paragraph(capitalized(reasonOf(error).replace(/^not authorized: /, "")));
+  if (error instanceof NotAuthorized) return verdict("neutral", "Not authorized to see the cluster's health", remark, reason);
+  return verdict("warning", "The cluster's health is unknown", `${remark}; retrying`, reason);
 }
 
 const pendingVerdict = () => verdict("neutral", "Checking the cluster…", "This takes several seconds if a node does not respond");
@@ -59,22 +61,30 @@ const pendingVerdict = () => verdict("neutral", "Checking the cluster…", "This
 /** @type {import("./route.js").Page} */
 export function healthPage({ left }) {
   const health = box("", pendingVerdict());
-  const withdraw = () => health.replaceChildren(pendingVerdict());
+  let showsHealthy = false;
   let expiry = 0;
 
-  poll(left, REFRESH_PAUSE_MS, async () => {
-    try {
-      /** @type {Report} */
-      const report = await callApi("health", AbortSignal.any([left, AbortSignal.timeout(RESPONSE_TIMEOUT_MS)]));
-      clearTimeout(expiry);
-      health.replaceChildren(reportVerdict(report), ...details(report));
-      if (report.is_healthy) expiry = setTimeout(withdraw, HEALTHY_FOR_MS);
-    } catch (error) {
-      clearTimeout(expiry);
-      health.replaceChildren(failureVerdict(error));
-    }
-  });
+  /** @param {(Node | string)[]} children */
+  function show(children, isHealthy = false) {
+    health.replaceChildren(...children);
+    showsHealthy = isHealthy;
+    clearTimeout(expiry);
+    expiry = setTimeout(withdrawHealthy, HEALTHY_FOR_MS);
+  }
+
+  function withdrawHealthy() {
+    if (showsHealthy) show([pendingVerdict()]);
+  }
+
+  async function refresh() {
+    /** @type {Report | {not_authorized: string}} */
+    const report = await callApi("health", AbortSignal.any([left, AbortSignal.timeout(RESPONSE_TIMEOUT_MS)]));
+    if ("not_authorized" in report) throw new NotAuthorized(report.not_authorized);
+    show([reportVerdict(report), ...details(report)], report.is_healthy);
+  }
+
+  poll(left, REFRESH_PAUSE_MS, refresh, (error) => show([failureVerdict(error)]));
   // A hidden tab does not refresh, and its timers may stop.
-  document.addEventListener("visibilitychange", withdraw, { signal: left });
+  document.addEventListener("visibilitychange", withdrawHealthy, { signal: left });
   return [health, nodeLoad(left)];
 }

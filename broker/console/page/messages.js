@@ -45,7 +45,7 @@ function searchOf({ path: [topic], filters }) {
 function searchForm({ path: [topic], filters }) {
   const decodings = Object.fromEntries((session.about?.decodings ?? []).map((name) => [name === "auto" ? "" : name, name]));
   const fields = [
-    field("Contains", "text", { type: "search", value: filters.text ?? "", placeholder: "text in key, value or headers" }),
+    field("Contains", "text", { type: "search", value: filters.text ?? "", placeholder: "key, value or header" }),
     field("Partition", "partition", { type: "number", min: "0", value: filters.partition ?? "", placeholder: "all" }),
     field("From", "from", { value: filters.from ?? "", placeholder: "offset or UTC time", title: POSITIONS }),
     choice("Order", "order", { "": "newest first", oldest: "oldest first" }, filters.order),
@@ -147,6 +147,7 @@ function liveResults(route) {
   }
 
   async function loadNewRecords() {
+    if (isPaused) return;
     /** @type {ResultPage} */
     const page = await callApi({ messages: next ? { ...search, order: "oldest", live: true, next } : search }, route.left);
     if (next) {
@@ -160,12 +161,9 @@ function liveResults(route) {
     showStatus();
   }
 
-  poll(route.left, LIVE_PAUSE_MS, async () => {
-    if (isPaused) return;
-    await loadNewRecords().catch((error) => {
-      status.replaceChildren(badge("bad", "Retrying"));
-      notices.replaceChildren(failure(error));
-    });
+  poll(route.left, LIVE_PAUSE_MS, loadNewRecords, (error) => {
+    status.replaceChildren(badge("bad", "Interrupted"));
+    notices.replaceChildren(failure(error));
   });
   return [notices, box("live", status, pause), recordHeader(), list];
 }

@@ -37,15 +37,12 @@ function charts(samples) {
 export function nodeLoad(left) {
   const title = element("h2");
   const content = box("");
-  poll(left, REFRESH_PAUSE_MS, async () => {
-    try {
-      const { node, shards } = await callApi("shards", left);
-      const samples = await callApi("history", left);
-      title.replaceChildren(`Load of node ${node} `, faint("which serves this console"));
-      content.replaceChildren(shardsCard(shards), charts(samples));
-    } catch (error) {
-      content.replaceChildren(failure(error));
-    }
-  });
+  const refresh = async () => {
+    const { node, shards } = await callApi("shards", left);
+    const samples = await callApi("history", left);
+    title.replaceChildren(`Load of node ${node} `, faint("which serves this console"));
+    content.replaceChildren(shardsCard(shards), charts(samples));
+  };
+  poll(left, REFRESH_PAUSE_MS, refresh, (error) => content.replaceChildren(failure(error)));
   return box("node-load", title, content);
 }

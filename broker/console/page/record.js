@@ -41,6 +41,7 @@ function preview(message, part) {
   const cell = element("bdi", { className: part });
   if (decoded === null) cell.append(faint("null"));
   else if (decoded.text === undefined) cell.append(hex(toBytes(message[part] ?? "").subarray(0, PREVIEW_BYTES)));
+  else if (decoded.format === "hex") cell.append(faint("0x"), decoded.text.slice(0, PREVIEW_CHARACTERS));
   else cell.append(decoded.text.slice(0, PREVIEW_CHARACTERS) || faint("empty"));
   return cell;
 }

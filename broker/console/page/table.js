@@ -79,7 +79,7 @@ function selectRows({ columns, rows }, filter, sort) {
 }
 
 /**
- * Filters and sorts all rows, and draws the first ones. A page can have one such table.
+ * Filters and sorts all rows, and draws the first ones. A page can have one such table. The event `cellschange` makes it draw again.
  * @param {Table} table @param {Record<string, string>} filters @param {string} whenEmpty
  */
 export function filteredTable(table, filters, whenEmpty) {
@@ -123,7 +123,9 @@ export function filteredTable(table, filters, whenEmpty) {
     draw();
   };
   draw();
-  return box("filtered", filter, frame(headers, body), noMatch, more);
+  const created = box("filtered", filter, frame(headers, body), noMatch, more);
+  created.addEventListener("cellschange", draw);
+  return created;
 }
 
 /** A card with the table that a call returns. @param {unknown} call @param {Record<string, string>} filters */

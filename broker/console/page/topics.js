@@ -7,6 +7,7 @@ import { withSizes } from "./sizes.js";
 import { filteredTable } from "./table.js";
 import { unreadGroups } from "./topic.js";
 
+const COLUMNS = ["topic", "size_bytes", "replicated_bytes", "partitions", "replicas", "under_replicated", "offline"];
 const GROUPS_SHOWN_MAX = 2;
 
 function creationForm() {
@@ -40,13 +41,17 @@ async function fillConsumers(cells) {
 /** @param {Record<string, string>} filters */
 async function topicsTable(filters) {
   const { table: topics, remarks } = await withSizes(await callApi("topics"), null);
-  const { columns, rows } = topics;
-  const cells = new Map(rows.map(([topic]) => [topic, box("", faint("…"))]));
-  const table = { columns: [...columns, "consumers"], rows: rows.map((row) => [...row, cells.get(row[0])]) };
-  const shown = box("", filteredTable(table, filters, "There is no topic that you may describe."), ...remarks);
+  const cells = new Map(topics.rows.map(([topic]) => [topic, box("", faint("…"))]));
+  const columns = COLUMNS.filter((column) => topics.columns.includes(column));
+  const rows = topics.rows.map((row) => [...columns.map((column) => row[topics.columns.indexOf(column)]), cells.get(row[0])]);
+  const table = filteredTable({ columns: [...columns, "consumers"], rows }, filters, "There is no topic that you may describe.");
+  const shown = box("", table, ...remarks);
   fillConsumers(cells)
     .catch((error) => warning(`The consumers are unknown: ${reasonOf(error)}`))
-    .then((remark) => shown.append(remark));
+    .then((remark) => {
+      shown.append(remark);
+      table.dispatchEvent(new Event("cellschange"));
+    });
   return [shown];
 }
 

@@ -15,7 +15,6 @@ use serde_json::{Value, json};
 use tools::cluster::Cluster;
 use tools::cluster::configs::Kind;
 use tools::cluster::limits::MemoryLimit;
-use tools::health::is_not_authorized;
 use tools::records::producer::Producer;
 use tools::{consumers, sizes, views};
 
@@ -164,7 +163,6 @@ fn authorize_and_execute(
         .collect();
     let about =
         json!({"mechanisms": mechanism_names, "mayWrite": may_write, "decodings": Decoding::ALL});
-    let is_health = matches!(call, Call::Health);
     let needs_user = !matches!(call, Call::About);
     let credentials = login.and_then(|login| login.credentials(&mechanisms));
     let user = match &credentials {
@@ -181,13 +179,12 @@ fn authorize_and_execute(
             node.log_failed_authentication(peer, reason);
             (StatusCode::UNAUTHORIZED, anyhow!("{reason}"))
         }
-        Some(_) | None if is_health && is_not_authorized(&error) => forbidden(error),
         Some(_) | None => (StatusCode::UNPROCESSABLE_ENTITY, error),
     };
     let mut cluster = Cluster::new(route, RETRY_TIMEOUT).map_err(failed)?;
     let timeout = if is_change {
         CHANGE_TIMEOUT
-    } else if is_health {
+    } else if matches!(call, Call::Health) {
         HEALTH_TIMEOUT
     } else {
         READ_TIMEOUT

@@ -4,13 +4,20 @@ use anyhow::{Result, ensure};
 use runtime::clock;
 use serde_json::{Value, json};
 use tools::cluster::Cluster;
+use tools::health;
 
 /// For the topics, the moves and the throttles.
 const ROWS_MAX: usize = 100;
 const PARTITIONS_OF_TOPIC_MAX: usize = 10;
 
+/// For a user who may not describe the cluster, the result has only the field `not_authorized`, with the reason.
 pub(crate) fn report(cluster: &mut Cluster) -> Result<Value> {
-    let mut report = tools::health::report(cluster)?;
+    let mut report = match health::report(cluster) {
+        Err(error) if health::is_not_authorized(&error) => {
+            return Ok(json!({"not_authorized": error.to_string()}));
+        }
+        checked => checked?,
+    };
     // A check that ran out of time cannot tell a node that is down from one that it did not wait for.
     ensure!(
         cluster.deadline.is_none_or(|end| clock::monotonic() < end),
