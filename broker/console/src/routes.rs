@@ -97,7 +97,7 @@ impl Routes {
     ) -> anyhow::Result<Response<Full<Bytes>>> {
         let rejection = self.rejection(&request, client);
         let reply = match (rejection, request.method(), request.uri().path()) {
-            (Some(reason), _, _) => Reply::new(StatusCode::FORBIDDEN, TEXT, reason.to_owned()),
+            (Some(reason), _, _) => Reply::new(StatusCode::FORBIDDEN, TEXT, reason),
             (None, &Method::POST, "/api") => self.call(request, client.peer).await?,
             (None, &Method::GET | &Method::HEAD, "/safe-to-stop") => {
                 let query = request.uri().query();
@@ -222,11 +222,7 @@ impl Routes {
     ) -> anyhow::Result<Reply> {
         let Ok(permit) = timeout(QUEUE_TIMEOUT, threads.acquire(address)).await else {
             let reason = "too many requests are in progress; retry\n";
-            return Ok(Reply::new(
-                StatusCode::SERVICE_UNAVAILABLE,
-                TEXT,
-                reason.to_owned(),
-            ));
+            return Ok(Reply::new(StatusCode::SERVICE_UNAVAILABLE, TEXT, reason));
         };
         let node = Arc::clone(&self.node);
         let permit = permit?;

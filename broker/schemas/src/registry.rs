@@ -237,7 +237,12 @@ impl Server {
         if let Some(authorization) = &self.authorization {
             request = request.header("Authorization", authorization.expose());
         }
-        let response = request.call()?;
+        let response = match request.call() {
+            Err(ureq::Error::Timeout(_)) => {
+                bail!("no response within {} s", REQUEST_TIMEOUT.as_secs())
+            }
+            response => response?,
+        };
         let status = response.status();
         let affects_all_schemas = status.is_server_error()
             || status.is_redirection()

@@ -1,17 +1,17 @@
 //! `millrace topic`. Shell.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use anyhow::{Result, anyhow};
+use anyhow::Result;
 use clap::Subcommand;
 use serde_json::json;
 
 use crate::cluster::Cluster;
 use crate::cluster::denial::Access;
-use crate::cluster::error::is_refusal;
 use crate::commands::Action;
 use crate::commands::partial::despite_unreachable_brokers;
 use crate::commands::report::Output;
+use crate::sizes::{self, Size, Sizes};
 use crate::text::{pair, size};
 use crate::views::{self, Table};
 
@@ -108,18 +108,7 @@ fn delete(cluster: &mut Cluster, topic: &str, output: &mut Output) -> Result<()>
     }
 }
 
-#[derive(Clone, Copy, Debug, Default)]
-struct Size {
-    /// Of the largest replica.
-    bytes: u64,
-    /// Of all replicas.
-    replicated_bytes: u64,
-}
-
-/// By topic and partition index.
-type Sizes = BTreeMap<String, BTreeMap<i32, Size>>;
-
-/// Asks every broker that has a replica of the topics; no names mean all topics.
+/// No names mean all topics.
 fn partition_sizes(cluster: &mut Cluster, names: &[String], output: &mut Output) -> Result<Sizes> {
     let mut topics = if names.is_empty() {
         cluster.all_topics()?
@@ -134,53 +123,7 @@ fn partition_sizes(cluster: &mut Cluster, names: &[String], output: &mut Output)
                 .push(cluster.explain_denial(error, &[Access::topic("Describe", name)])),
         }
     }
-    let mut sizes = Sizes::new();
-    let mut brokers = BTreeSet::new();
-    for (name, topic) in topics {
-        let partitions = sizes.entry(name).or_default();
-        for partition in &topic.partitions {
-            partitions.insert(partition.partition_index, Size::default());
-            brokers.extend(partition.replica_nodes.iter().copied());
-        }
-    }
-    for broker in brokers {
-        let directories = match cluster.log_dirs(broker) {
-            Ok(directories) => directories,
-            Err(error) if is_refusal(&error) => return Err(error),
-            Err(error) => {
-                output.failures.push(
-                    error.context(format!("the replicas on broker {broker} are not counted")),
-                );
-                continue;
-            }
-        };
-        for directory in directories {
-            if directory.error_code != 0 {
-                let path = &directory.log_dir;
-                output.failures.push(anyhow!(
-                    "the replicas in {path} on broker {broker} are not counted: it is offline"
-                ));
-            }
-            for topic in &directory.topics {
-                // A future replica is a second copy that moves between two directories.
-                for replica in topic
-                    .partitions
-                    .iter()
-                    .filter(|replica| !replica.is_future_key)
-                {
-                    let partitions = sizes.get_mut(&topic.name);
-                    if let Some(size) =
-                        partitions.and_then(|all| all.get_mut(&replica.partition_index))
-                    {
-                        let bytes = u64::try_from(replica.partition_size).unwrap_or(0);
-                        size.bytes = size.bytes.max(bytes);
-                        size.replicated_bytes = size.replicated_bytes.saturating_add(bytes);
-                    }
-                }
-            }
-        }
-    }
-    Ok(sizes)
+    sizes::of_partitions(cluster, topics, &mut output.failures)
 }
 
 /// Sizes are bytes in JSON, and have units otherwise.
@@ -207,14 +150,12 @@ fn size_table(sizes: &Sizes, by_partition: bool, is_json: bool) -> Table {
         return Table::new(&["topic", "partition", "size", "replicated_size"], rows);
     }
     let rows = sizes.iter().map(|(topic, partitions)| {
-        let total = |part: fn(&Size) -> u64| {
-            shown(partitions.values().map(part).fold(0, u64::saturating_add))
-        };
+        let total = Size::total(partitions);
         json!([
             topic,
             partitions.len(),
-            total(|size| size.bytes),
-            total(|size| size.replicated_bytes)
+            shown(total.bytes),
+            shown(total.replicated_bytes)
         ])
     });
     Table::new(&["topic", "partitions", "size", "replicated_size"], rows)

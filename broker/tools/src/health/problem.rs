@@ -200,7 +200,9 @@ fn idle_throttles(report: &Report) -> Option<Problem> {
     let resources: BTreeSet<String> = throttles
         .map(|throttle| format!("{} {}", throttle.resource_type, throttle.resource))
         .collect();
-    (report.moves.is_empty() && !resources.is_empty()).then(|| {
+    // only the active controller knows the moves
+    let is_idle = !report.is_stale && report.moves.is_empty();
+    (is_idle && !resources.is_empty()).then(|| {
         ProblemKind::IdleThrottle.with(format!(
             "replication throttles are set while no partition moves, on {}: they can slow down a replica that catches up",
             some_of(resources)
