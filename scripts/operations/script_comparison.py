@@ -2,12 +2,14 @@
 import difflib
 import re
 import shlex
+import subprocess
 import time
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
+import paths
 from own_scripts import CLASSES, OwnScripts
 from script_differences import DIFFERENCES, Difference
 
@@ -28,6 +30,8 @@ class Line:
     varies: str = ""
     # The exit code of Kafka's script. It is stated so that a line cannot pass by failing in both.
     status: int = 0
+    # Text that the output must have, where both tools could print nothing.
+    contains: str = ""
 
 
 @dataclass(frozen=True)
@@ -65,8 +69,6 @@ class Comparison:
         while True:
             ours, kafkas = self.run(self.ours, line, OUR_SUFFIX), self.run(self.kafkas, line, KAFKAS_SUFFIX)
             differences, failure = compare(line, ours, kafkas)
-            if line.changes:
-                self.after_change()
             if not failure or line.changes or time.monotonic() > deadline:
                 return differences, failure
             time.sleep(0.5)
@@ -76,6 +78,8 @@ class Comparison:
         text = re.sub(r"\$([A-Z]+)", lambda match: str(variables[match[1]]), line.text)
         script, *arguments = shlex.split(text)
         status, out, err = runner.finished(CLASSES[script], *arguments, data=line.stdin)
+        if line.changes:
+            self.after_change()
         out = re.sub(f"{OUR_SUFFIX}|{KAFKAS_SUFFIX}", "$X", out)
         return Outcome(status, re.sub(line.varies, "#", out) if line.varies else out, err)
 
@@ -84,6 +88,8 @@ def compare(line: Line, ours: Outcome, kafkas: Outcome) -> tuple[list[Difference
     """Returns the listed differences that the outputs have, and a description of any other."""
     if not ours.status == kafkas.status == line.status:
         return [], f"exit code {ours.status}, Kafka's {kafkas.status}, expected {line.status}\nours: {ours}\nKafka's: {kafkas}"[:2500]
+    if line.contains not in kafkas.out:
+        return [], f"the output of Kafka's script lacks {line.contains!r}: {kafkas}"[:2500]
 
     def without(differences: list[Difference]) -> list[str]:
         texts = [ours.out, kafkas.out]
@@ -105,7 +111,11 @@ def compare(line: Line, ours: Outcome, kafkas: Outcome) -> tuple[list[Difference
 def unknown_options(ours: OwnScripts, kafkas: Any, script: str) -> tuple[int, list[str]]:  # noqa: ANN401
     """Returns the number of options in the help of Kafka's script and its subcommands, and those that our help lacks."""
     def help_text(runner: Any, *subcommand: str) -> str:  # noqa: ANN401
-        return "".join(runner.finished(CLASSES[script], *subcommand, "--help")[1:])
+        if runner is kafkas and script in ("cluster", "verifiable-consumer", "verifiable-producer"):  # their help ends the JVM
+            java = ["java", "-XX:TieredStopAtLevel=1", "-cp", paths.JARS, f"org.apache.kafka.tools.{CLASSES[script]}"]
+            return subprocess.run([*java, *subcommand, "--help"], capture_output=True, text=True, timeout=90).stdout
+        named = ["--topic", "t"] if script == "e2e-latency" else []  # or it takes --help for a positional argument
+        return "".join(runner.finished(CLASSES[script], *subcommand, *named, "--help")[1:])
 
     listed = re.search(r"(?m)^  \{([a-z,-]+)\}", top := help_text(kafkas))
     subcommands = listed[1].split(",") if listed else re.findall(r"(?m)^    ([a-z][\w-]+)(?:  |$)", top.partition("COMMANDS")[2])

@@ -1,4 +1,6 @@
-"""How the output of Millrace's kafka-*.sh differs from Apache Kafka's. The compatibility page lists these, and the comparison accepts no other."""
+"""How the output of Millrace's kafka-*.sh differs from Apache Kafka's.
+
+The compatibility page lists these, and the comparison accepts no other."""
 import re
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -40,10 +42,13 @@ DIFFERENCES = [
                replacing(r"^(Option --|Warning: --| `metadata` flag).* deprecated.*\n")),
     Difference("stack trace", ("acls", "reassign-partitions"), "An error has no Java stack trace.",
                replacing(r"^(\tat |\t\.\.\. |Caused by: |org\.apache\.\S+: |java\.\S+: ).*\n\n?")),
-    Difference("error text", ("consumer-groups",), "Where the broker sends only an error code, the text after the exception's name is our own.",
+    Difference("error text", ("consumer-groups",),
+               "Where the broker sends only an error code, the text after the exception's name is our own.",
                replacing(r"(could not be deleted due to: \S+Exception): .*", r"\1")),
     Difference("line break", ("reassign-partitions",), "A line break follows `None of the specified partition moves are active.`",
                replacing(r"(partition moves are active\.)\n", r"\1")),
+    Difference("bootstrap metadata", ("storage",), "`format` does not print the line `Bootstrap metadata:` with the Java objects.",
+               replacing(r"^Bootstrap metadata: .*\n")),
     Difference("order", ("acls", "client-metrics", "configs", "consumer-groups", "groups", "leader-election", "log-dirs", "topics",
                          "share-groups", "streams-application-reset", "streams-groups", "transactions"),
                "Rows and list items that Kafka prints in the order of a hash table are sorted, or in the broker's order.", sorted_lines),

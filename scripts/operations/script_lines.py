@@ -1,6 +1,7 @@
 """Command lines for the comparison with Apache Kafka's scripts. They run in order, on the cluster that test_scripts.py prepares.
 
-`$B` is the bootstrap option, `$C` that for the controller, `$D` a directory of input files, and `$X` a suffix that gives each tool its own names."""
+`$B` is the bootstrap option, `$C` that for the controller, `$D` a directory of input files, and `$X` a suffix that
+gives each tool its own names."""
 from script_comparison import Line
 
 NUMBERS = r"\d+(\.\d+)?"
@@ -42,7 +43,8 @@ CONFIGURATION = [
     change("configs $B --entity-type brokers --entity-name 1 --alter --delete-config log.cleaner.threads"),
     change("configs $B --entity-type brokers --entity-default --alter --add-config log.cleaner.threads=2"),
     Line("configs $B --entity-type brokers --entity-default --describe"),
-    change("topics $B --create --topic small$X --partitions 1 --replication-factor 1 --config max.message.bytes=64000 --config flush.messages=1"),
+    change("topics $B --create --topic small$X --partitions 1 --replication-factor 1 --config max.message.bytes=64000 "
+           "--config flush.messages=1"),
     change("configs $B --entity-type topics --entity-name small$X --alter --add-config max.message.bytes=128000"),
     Line("configs $B --entity-type topics --entity-name small$X --describe"),
     change("configs $B --entity-type topics --entity-name small$X --alter --delete-config max.message.bytes"),
@@ -116,7 +118,8 @@ QUOTA_LINES = [
 
 KRAFT = [
     change("storage format --cluster-id $CLUSTER --standalone --config $D/second$X.properties"),
-    change("storage format --cluster-id $CLUSTER --initial-controllers 7@localhost:1:3Db5QLSqSZieL3rJBUUegA --config $D/third$X.properties"),
+    change("storage format --cluster-id $CLUSTER --initial-controllers 7@localhost:1:3Db5QLSqSZieL3rJBUUegA "
+           "--config $D/third$X.properties"),
     change("storage format --cluster-id $CLUSTER --config $D/fourth$X.properties --no-initial-controllers"),
     change("storage format --cluster-id $CLUSTER --config $D/fourth$X.properties --no-initial-controllers --ignore-formatted"),
     change("storage format -t $CLUSTER --feature kraft.version=1 -c $D/static$X.properties", status=1),
@@ -134,21 +137,25 @@ KRAFT = [
 TIERED_STORAGE = [
     change("topics --create --topic tiered$X $B --config remote.storage.enable=true --config local.retention.ms=1000 "
            "--config retention.ms=3600000 --config segment.bytes=1048576 --config file.delete.delay.ms=1000"),
-    change("producer-perf-test --topic tiered$X --num-records 100 --record-size 1024 --throughput -1 --producer-props bootstrap.servers=$ADDRESS",
+    change("producer-perf-test --topic tiered$X --num-records 100 --record-size 1024 --throughput -1 "
+           "--producer-props bootstrap.servers=$ADDRESS",
            varies=rf"(?m)^.* max latency\.\n|(?<![\d.])(?!100 records sent){NUMBERS}"),
     Line("console-consumer --topic tiered$X --from-beginning --max-messages 1 $B --property print.offset=true", varies="[A-Z]{1024}"),
     change("configs $B --alter --entity-type topics --entity-name tiered$X "
            "--add-config remote.storage.enable=true,remote.log.copy.disable=true,local.retention.ms=-2,local.retention.bytes=-2"),
-    change("configs $B --alter --entity-type topics --entity-name tiered$X --add-config remote.storage.enable=false,remote.log.delete.on.disable=true"),
+    change("configs $B --alter --entity-type topics --entity-name tiered$X "
+           "--add-config remote.storage.enable=false,remote.log.delete.on.disable=true"),
     change("topics --delete --topic tiered$X $B"),
 ]
 
 SECURITY = [
-    change("configs $B --entity-type brokers --entity-name 1 --alter --add-config listener.name.internal.ssl.endpoint.identification.algorithm="),
+    change("configs $B --entity-type brokers --entity-name 1 --alter "
+           "--add-config listener.name.plaintext.ssl.endpoint.identification.algorithm="),
     change("console-producer $B --topic events$X --producer.config $D/client.properties", stdin="third\n"),
     Line("console-consumer $B --topic events$X --consumer.config $D/client.properties --from-beginning --max-messages 3"),
     change(f"acls $B --add {TWO_USERS} --operation Read --operation Write --topic guarded$X"),
-    change("acls $B --add --allow-principal User:* --allow-host * --deny-principal User:eve --deny-host 192.0.2.3 --operation Read --topic guarded$X"),
+    change("acls $B --add --allow-principal User:* --allow-host * --deny-principal User:eve --deny-host 192.0.2.3 "
+           "--operation Read --topic guarded$X"),
     change("acls $B --add --allow-principal User:pat$X --allow-host 192.0.2.4 --producer --topic *"),
     change("acls $B --add --allow-principal User:jo$X --producer --topic guard --resource-pattern-type prefixed"),
     Line("acls $B --list --topic guarded$X"),
@@ -162,7 +169,8 @@ SECURITY = [
     change("acls $B --command-config $D/client.properties --add --allow-principal User:cy --producer --topic guarded$X"),
     change("acls $B --command-config $D/client.properties --add --allow-principal User:cy --consumer --topic guarded$X --group readers$X"),
     Line("acls $B --command-config $D/client.properties --list --topic guarded$X"),
-    change("acls $B --command-config $D/client.properties --add --allow-principal User:requester --operation CreateTokens --user-principal owner$X"),
+    change("acls $B --command-config $D/client.properties --add --allow-principal User:requester --operation CreateTokens "
+           "--user-principal owner$X"),
 ]
 
 # The examples of Kafka's documentation, and the options that its text adds to them, with our names and addresses. A consumer has
@@ -192,6 +200,8 @@ FURTHER = [
     Line("consumer-groups $B --list --state --type"),
     Line("consumer-groups $B --list --state sleepy", status=1),
     Line("consumer-groups $B --describe --group idle$X --state --verbose"),
+    change("consumer-groups $B --delete-offsets --group spent$X --topic orders"),
+    Line("consumer-groups $B --describe --group spent$X"),
     Line("consumer-groups $B --describe --group nobody"),
     Line("consumer-groups $B --delete --group nobody"),
     Line("consumer-groups $B --delete --group active"),
@@ -201,24 +211,36 @@ FURTHER = [
     Line("consumer-groups $B --reset-offsets --group nobody --topic orders --shift-by 1 --execute", status=1),
     Line(f"{RESET} --to-datetime 2200-01-01T00:00:00.000 --dry-run"),
     Line(f"console-consumer $B --topic orders --partition 0 --offset 1 --max-messages 2 {PRINTED}"),
-    Line("console-consumer $B --topic counts --partition 0 --from-beginning --max-messages -1 --timeout-ms 2000 --formatter-property print.key=true "
+    Line("console-consumer $B --topic counts --partition 0 --from-beginning --max-messages -1 --timeout-ms 2000 "
+         "--formatter-property print.key=true "
          "--formatter-property print.value=false --enable-systest-events"),
     *(Line(f"{COUNTS} --value-deserializer {SERIALIZATION}.{name}Deserializer") for name in ("Double", "Bytes")),
     Line(f"{COUNTS} --value-deserializer {SERIALIZATION}.IntegerDeserializer", status=1),
     Line(f"{COUNTS} --value-deserializer {SERIALIZATION}.IntegerDeserializer --skip-message-on-error"),
     Line(f"{COUNTS} --formatter {FORMATTERS}.NoOpMessageFormatter"),
-    Line(f"{INTERNAL} --topic __consumer_offsets --max-messages 20 --formatter {FORMATTERS}.OffsetsMessageFormatter"),
-    Line(f"{INTERNAL} --topic __consumer_offsets --max-messages 20 --formatter {FORMATTERS}.GroupMetadataMessageFormatter"),
+    Line(f"{INTERNAL} --topic __consumer_offsets --max-messages 20 --formatter {FORMATTERS}.OffsetsMessageFormatter",
+         contains="commitTimestamp"),
+    Line(f"{INTERNAL} --topic __consumer_offsets --max-messages 20 --formatter {FORMATTERS}.GroupMetadataMessageFormatter",
+         contains="subscription"),
     change("producer-perf-test $B --topic input$X --num-records 5 --payload-monotonic --throughput -1 --transactional-id perf$X "
            "--key-distribution range --record-key-range 2", varies=rf"(?m)^.* max latency\.\n|(?<= |\(){NUMBERS}"),
-    Line("console-consumer $B --topic input$X --from-beginning --max-messages 6 --isolation-level read_committed --formatter-property print.key=true"),
-    Line(f"{INTERNAL} --topic __transaction_state --max-messages 4 --formatter {FORMATTERS}.TransactionLogMessageFormatter"),
-    Line("consumer-perf-test $B --include 'ord.*' --num-records 60 --date-format yyyy --fetch-size 100000", varies=r"-?\d+\.\d+|Infinity|, \d+, \d+(?=, \d+\.)"),
+    Line("console-consumer $B --topic input$X --from-beginning --max-messages 6 --isolation-level read_committed "
+         "--formatter-property print.key=true"),
+    Line(f"{INTERNAL} --topic __transaction_state --max-messages 4 --formatter {FORMATTERS}.TransactionLogMessageFormatter",
+         contains="CompleteCommit"),
+    Line("console-share-consumer $B --topic counts --group shared --timeout-ms 500"),
+    Line(f"{INTERNAL} --topic __consumer_offsets --timeout-ms 1000 --formatter {FORMATTERS}.ShareGroupMessageFormatter",
+         contains="initializedTopics"),
+    Line(f"{INTERNAL} --topic __share_group_state --max-messages 1 --formatter {FORMATTERS}.group.share.ShareGroupStateMessageFormatter",
+         contains="snapshotEpoch"),
+    Line("consumer-perf-test $B --include 'ord.*' --num-records 60 --date-format yyyy --fetch-size 100000",
+         varies=r"-?\d+\.\d+|Infinity|, \d+, \d+(?=, \d+\.)"),
     Line("features $B describe --node-id 2"),
     Line("features $B upgrade --feature group.version=9 --dry-run", status=1),
     Line("features $B upgrade --release-version 4.4 --dry-run"),
     Line("features version-mapping --release-version 4.0"),
-    Line("features feature-dependencies --feature eligible.leader.replicas.version=1 --feature metadata.version=25 --feature group.version=1"),
+    Line("features feature-dependencies --feature eligible.leader.replicas.version=1 --feature metadata.version=25 "
+         "--feature group.version=1"),
     Line("storage version-mapping"),
     Line("storage feature-dependencies -f kraft.version=1"),
     Line("storage info -c $D/firstzq1.properties"),

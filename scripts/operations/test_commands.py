@@ -1,28 +1,16 @@
-"""`millrace topic` and its siblings, and what our kafka-*.sh print beside Apache Kafka's."""
+"""`millrace topic` and its siblings."""
 import json
-import statistics
 import subprocess
-import time
 
 import confluent_kafka
 import paths
 from caller import soon
 from node_access import millrace, output
-from own_scripts import OwnScripts
 from servers import Servers, main
 from skips import mount_namespace
 
 SETTINGS = {"group.initial.rebalance.delay.ms": 0, "super.users": "User:ANONYMOUS", "offsets.topic.num.partitions": 2,
             "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
-GROUPS, CONFIGS = "consumer.group.ConsumerGroupCommand", "ConfigCommand"
-PRINTED = " ".join(f"--formatter-property print.{part}=true" for part in ("timestamp", "partition", "offset", "headers", "key"))
-ALIKE = [
-    "TopicCommand --list", "TopicCommand --describe --topic t", "GetOffsetShell --topic-partitions t:1-", "GroupsCommand --list",
-    f"{GROUPS} --list --state --type", f"{GROUPS} --describe --group g", f"{GROUPS} --describe --group g --state --verbose",
-    f"{GROUPS} --reset-offsets --group g --all-topics --shift-by -1 --dry-run", f"{CONFIGS} --describe --topic t --all",
-    f"{CONFIGS} --describe --broker-defaults", f"{CONFIGS} --describe --entity-type users", "FeatureCommand describe", "AclCommand --list",
-    f"consumer.ConsoleConsumer --topic t --partition 0 --offset 1 --max-messages 2 {PRINTED}",
-]
 KEYED = "".join(f"{number}:value {number}\n" for number in range(60))
 
 
@@ -58,26 +46,6 @@ def own(servers: Servers) -> str:
     return "topics, records, groups, settings and ACLs"
 
 
-def scripts(servers: Servers) -> str:
-    broker = servers.broker(settings=SETTINGS)
-    ours, theirs = OwnScripts(broker.bootstrap), servers.tools(broker)
-    ours.run("AclCommand", "--add", "--allow-principal", "User:a", "--consumer", "--topic", "t", "--group", "g")
-    ours.run(CONFIGS, "--alter", "--user", "a", "--add-config", "producer_byte_rate=1000")
-    ours.run(CONFIGS, "--alter", "--entity-type", "users", "--entity-name", "", "--add-config", "producer_byte_rate=1", status=1)
-    millrace(broker.bootstrap, "topic create t -p 3")
-    millrace(broker.bootstrap, "produce t -k : -H h=v", data=KEYED)
-    millrace(broker.bootstrap, "consume t -g g -n 60")
-    for command in ALIKE:
-        one, other = (sorted(line.rstrip() for line in it.run(*command.split()).splitlines()) for it in (ours, theirs))
-        assert one == other and any(one), f"{command}: {sorted(set(one) ^ set(other)) or (one, other)}"
-    times = []
-    for _ in range(21):
-        began = time.monotonic()
-        ours.run("TopicCommand", "--list")
-        times.append(time.monotonic() - began)
-    return f"{len(ALIKE)} commands print the same lines as Kafka's; kafka-topics --list takes {statistics.median(times) * 1000:.0f} ms"
-
-
 def host(servers: Servers) -> str:
     blocked = [paths.SCRIPTS / "without-io-uring", paths.MILLRACE]
     checked = subprocess.run([*blocked, "check", "--json"], capture_output=True, text=True)
@@ -91,4 +59,4 @@ def host(servers: Servers) -> str:
     return "check names what forbids io_uring; tune sets only with --apply"
 
 
-main(__doc__, {"own": own, "scripts": scripts, "host": host})
+main(__doc__, {"own": own, "host": host})

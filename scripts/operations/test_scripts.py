@@ -2,14 +2,17 @@
 import json
 import pathlib
 import re
+import statistics
 import subprocess
+import timeit
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 
+import paths
 import script_state
 from caller import soon
 from cluster import CLUSTER_ID, Cluster, Node
-from node_access import millrace
+from node_access import millrace, output
 from own_scripts import CLASSES, OwnScripts
 from script_comparison import KAFKAS_SUFFIX, OUR_SUFFIX, Comparison, unknown_options
 from script_lines import DOCUMENTED, FURTHER
@@ -19,10 +22,15 @@ from servers import Servers, main, until
 DOCUMENTED_LINES_MIN = 100
 SETTINGS = {
     "group.initial.rebalance.delay.ms": 0, "offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1,
+    "share.coordinator.state.topic.num.partitions": 1,
     "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
 }
 KEYED = "".join(f"{number}:value {number}\n" for number in range(60))
 GROUPS = "ConsumerGroupCommand"
+
+
+def produce(bootstrap: str, topic: str, keyed_lines: str) -> None:
+    output(paths.MILLRACE, "produce", topic, "-b", bootstrap, "-k", ":", "-H", "h=v", data=keyed_lines)
 
 
 def start_nodes(servers: Servers, cluster: Cluster, count: int, settings: dict[str, object]) -> list[Node]:
@@ -30,15 +38,15 @@ def start_nodes(servers: Servers, cluster: Cluster, count: int, settings: dict[s
     settings = SETTINGS | {"millrace.shards": servers.options.shards} | settings
     first = cluster.controller("millrace", 1, **settings).start()
     millrace(first.bootstrap, "topic create orders -p 3 -r 1")
-    millrace(first.bootstrap, "produce orders -k : -H h=v", data=KEYED)
+    produce(first.bootstrap, "orders", KEYED)
     millrace(first.bootstrap, "consume orders -g billing -n 60")
     return [first, *(cluster.broker("millrace", node_id, **settings).start() for node_id in range(2, count + 1))]
 
 
 @contextmanager
 def active_group(scripts: OwnScripts, group: str) -> Iterator[None]:
-    member = subprocess.Popen([scripts.script("ConsoleConsumer"), "--bootstrap-server", scripts.bootstrap, "--topic", "orders", "--group", group],
-                              stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    command = [scripts.script("ConsoleConsumer"), "--bootstrap-server", scripts.bootstrap, "--topic", "orders", "--group", group]
+    member = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     try:
         until("the group has committed", lambda: len(committed(scripts, group)) == 3, 60)
         yield
@@ -67,19 +75,21 @@ def write_input_files(servers: Servers) -> pathlib.Path:
             assert isinstance(content, dict)
             (directory / f"{name}{suffix}.json").write_text(json.dumps({"version": 1, **content}))
         for name in "first", "second", "third", "fourth", "static":
-            quorum = {"controller.quorum.voters": "7@localhost:1"} if name == "static" else {"controller.quorum.bootstrap.servers": "localhost:1"}
+            quorum = {"controller.quorum.bootstrap.servers": "localhost:1"}
+            if name == "static":
+                quorum = {"controller.quorum.voters": "7@localhost:1"}
             servers.properties(f"{name}{suffix}.properties", {
-                "process.roles": "controller", "node.id": 7, "listeners": "CONTROLLER://localhost:1", "controller.listener.names": "CONTROLLER",
-                "log.dirs": directory / f"{name}{suffix}", **quorum})
+                "process.roles": "controller", "node.id": 7, "listeners": "CONTROLLER://localhost:1",
+                "controller.listener.names": "CONTROLLER", "log.dirs": directory / f"{name}{suffix}", **quorum})
     return directory
 
 
 def create_topics_and_groups(scripts: OwnScripts) -> None:
     millrace(scripts.bootstrap, "topic create counts -p 1 -r 1")
-    millrace(scripts.bootstrap, "produce counts -k :", data="a:" + "\0" * 7 + "\1\nb:@Y" + "\0" * 6 + "\n")
+    produce(scripts.bootstrap, "counts", "a:" + "\0" * 6 + "09\nb:@Y" + "\0" * 6 + "\n")
     for suffix in OUR_SUFFIX, KAFKAS_SUFFIX:
         scripts.run("TopicCommand", "--create", "--topic", f"moved{suffix}", "--replica-assignment", "1")
-        for group in "idle", "old", "older":
+        for group in "idle", "old", "older", "spent":
             scripts.run(GROUPS, "--reset-offsets", "--group", group + suffix, "--topic", "orders", "--to-offset", "5", "--execute")
 
 
@@ -108,7 +118,7 @@ def lines(servers: Servers) -> str:
                          "D": write_input_files(servers)}
             comparison = Comparison(ours, servers.tools(first), variables, lambda: wait_until_settled(ours))
             assert len({line.text for line in DOCUMENTED}) >= DOCUMENTED_LINES_MIN
-            return f"of Kafka's documentation, {comparison.check(DOCUMENTED)}; further, {comparison.check(FURTHER)}"
+            return f"from Kafka's documentation, {comparison.check(DOCUMENTED)}; further, {comparison.check(FURTHER)}"
 
 
 def state(servers: Servers) -> str:
@@ -129,9 +139,14 @@ def options(servers: Servers) -> str:
         counts, unknown = zip(*(unknown_options(ours, kafkas, script) for script in linked), strict=True)
         assert not any(unknown), f"unknown to our scripts: {[name for names in unknown for name in names]}"
         check_jvm_classes_are_refused(ours)
+        # An unset shell variable must not name the default entity.
+        ours.run("ConfigCommand", "--alter", "--entity-type", "users", "--entity-name", "", "--add-config", "request_percentage=1",
+                 status=1)
         check_producer_options(ours)
         check_consumer_options(ours)
-    return f"{len(linked)} scripts know the {sum(counts)} options in Kafka's help; JVM classes are refused; acks=0 and other options take effect"
+        seconds = statistics.median(timeit.repeat(lambda: ours.run("TopicCommand", "--list"), number=1, repeat=21))
+    return (f"{len(linked)} scripts know the {sum(counts)} options in Kafka's help; JVM classes are refused; acks=0 and other options "
+            f"take effect; kafka-topics --list takes {seconds * 1000:.0f} ms")
 
 
 def check_jvm_classes_are_refused(scripts: OwnScripts) -> None:
@@ -152,10 +167,12 @@ def events(scripts: OwnScripts, tool: str, *arguments: str) -> list[dict[str, ob
 
 def check_producer_options(scripts: OwnScripts) -> None:
     def values(topic: str, count: int, *more: str) -> list[str]:
-        return scripts.run("ConsoleConsumer", "--topic", topic, "--from-beginning", "--max-messages", str(count), "--timeout-ms", "60000", *more).split()
+        limits = "--max-messages", str(count), "--timeout-ms", "60000"
+        return scripts.run("ConsoleConsumer", "--topic", topic, "--from-beginning", *limits, *more).split()
 
     # Without a response the producer cannot know an offset.
-    sent = events(scripts, "VerifiableProducer", "--topic", "unacked", "--acks", "0", "--max-messages", "3", "--message-create-time", "1000000")
+    sent = events(scripts, "VerifiableProducer", "--topic", "unacked", "--acks", "0", "--max-messages", "3",
+                  "--message-create-time", "1000000")
     assert [event["offset"] for event in sent if event["name"] == "producer_send_success"] == [-1] * 3, sent
     assert values("unacked", 3) == ["0", "1", "2"]
     assert re.fullmatch(r"CreateTime:1\d{6}", values("unacked", 1, "--property", "print.timestamp=true")[0])
@@ -166,8 +183,8 @@ def check_producer_options(scripts: OwnScripts) -> None:
     ]:
         scripts.run("ConsoleProducer", "--topic", topic, *arguments, data="\n".join(numbers))
         assert values(topic, len(numbers)) == numbers, topic
-    printed = scripts.run("ProducerPerformance", "--topic", "committed", "--num-records", "50", "--payload-monotonic", "--throughput", "200",
-                          "--transaction-duration-ms", "20", "--warmup-records", "10", "--print-metrics")
+    printed = scripts.run("ProducerPerformance", "--topic", "committed", "--num-records", "50", "--payload-monotonic",
+                          "--throughput", "200", "--transaction-duration-ms", "20", "--warmup-records", "10", "--print-metrics")
     assert "\n40 steady state records sent" in printed and re.search(r"record-send-total.* : 50\.000", printed), printed
     assert values("committed", 50, "--isolation-level", "read_committed") == numbers[:50]
     end = int(scripts.run("GetOffsetShell", "--topic", "committed").split(":")[2])
@@ -176,8 +193,9 @@ def check_producer_options(scripts: OwnScripts) -> None:
 
 
 def check_consumer_options(scripts: OwnScripts) -> None:
-    read = events(scripts, "VerifiableConsumer", "--topic", "unacked", "--group-id", "static", "--group-instance-id", "one", "--max-messages", "3",
-                  "--assignment-strategy", "org.apache.kafka.clients.consumer.RoundRobinAssignor", "--enable-autocommit")
+    read = events(scripts, "VerifiableConsumer", "--topic", "unacked", "--group-id", "static", "--group-instance-id", "one",
+                  "--max-messages", "3", "--enable-autocommit",
+                  "--assignment-strategy", "org.apache.kafka.clients.consumer.RoundRobinAssignor")
     assert "offsets_committed" not in [event["name"] for event in read] and committed(scripts, "static") == [3], read
     # A static member stays in the group after it has closed.
     assert re.search(r"roundrobin +Stable +1", scripts.run(GROUPS, "--describe", "--group", "static", "--state"))
@@ -189,7 +207,7 @@ def partial(servers: Servers) -> str:
         with closing(OwnScripts(first.bootstrap)) as scripts:
             check_reset_beside_active_group(scripts)
             scripts.run("TopicCommand", "--create", "--topic", "split", "--replica-assignment", "1,2")
-            millrace(first.bootstrap, "produce split -k :", data=KEYED)
+            produce(first.bootstrap, "split", KEYED)
             millrace(first.bootstrap, "consume split -g split -n 60")
             ends = scripts.run("GetOffsetShell", "--topic", "split").split()
             second.stop()

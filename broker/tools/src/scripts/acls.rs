@@ -12,6 +12,7 @@ use protocol::messages::describe_acls_response::AclDescription;
 use crate::cluster::Cluster;
 use crate::cluster::acls::{OPERATIONS, PATTERNS, PERMISSIONS, RESOURCES, ResourcePattern};
 use crate::scripts::Script;
+use crate::scripts::runner::UsageError;
 use crate::text::join;
 
 #[derive(Args, Debug)]
@@ -68,20 +69,25 @@ impl Script for Acls {
     fn run(self, cluster: &mut Cluster) -> Result<()> {
         let patterns = self.patterns()?;
         if patterns.is_empty() {
-            ensure!(self.list, "name a resource, such as a --topic");
+            ensure!(
+                self.list,
+                UsageError("name a resource, such as a --topic".into())
+            );
             return self.print(cluster, None);
         }
         let is_specific =
             ["literal", "prefixed"].contains(&&*self.resource_pattern_type.to_lowercase());
         ensure!(
             is_specific || !self.add,
-            "A '--resource-pattern-type' value of '{}' is not valid when adding acls.",
-            self.resource_pattern_type
+            UsageError(format!(
+                "A '--resource-pattern-type' value of '{}' is not valid when adding acls.",
+                self.resource_pattern_type
+            ))
         );
         let has_principals = !self.allow_principal.is_empty() || !self.deny_principal.is_empty();
         ensure!(
             has_principals || !self.add,
-            "--add needs --allow-principal or --deny-principal"
+            UsageError("--add needs --allow-principal or --deny-principal".into())
         );
         for pattern in &patterns {
             let entries = self.entries(RESOURCES.name(pattern.resource_type))?;
@@ -233,7 +239,9 @@ fn add(
         let operation = OPERATIONS.name(entry.operation);
         ensure!(
             operation == "ALL" || supported.split(' ').any(|name| name == operation),
-            "ResourceType {resource} only supports operations ALL {supported}"
+            UsageError(format!(
+                "ResourceType {resource} only supports operations ALL {supported}"
+            ))
         );
     }
     // A user may be allowed to alter ACLs without being allowed to describe them.

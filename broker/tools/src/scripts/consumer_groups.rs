@@ -199,7 +199,6 @@ impl ConsumerGroups {
                 escaped(name)
             ),
         }
-        outln!("");
         match (self.offsets, self.members, &self.state) {
             (false, true, _) => group_tables::members(name, &group, self.verbose),
             (false, _, Some(_)) => group_tables::state(cluster, name, &group, self.verbose),

@@ -51,28 +51,29 @@ pub(super) fn offsets(
         ("HOST", 15),
         ("CLIENT-ID", 0),
     ];
-    let rows =
-        cluster
-            .progress(name, &group.members)?
-            .into_iter()
-            .map(|((topic, index), progress)| {
-                let mut row = vec![
-                    name.into(),
-                    topic,
-                    index.to_string(),
-                    or_dash(progress.leader_epoch),
-                ];
-                row.extend([progress.committed, progress.end, progress.lag()].map(or_dash));
-                row.extend(
-                    progress
-                        .member
-                        .map_or([None; 3], |member| {
-                            [&member.id, &member.host, &member.client_id].map(Some)
-                        })
-                        .map(or_dash),
-                );
-                row
-            });
+    let progress = cluster.progress(name, &group.members)?;
+    if progress.is_empty() {
+        return Ok(());
+    }
+    let rows = progress.into_iter().map(|((topic, index), progress)| {
+        let mut row = vec![
+            name.into(),
+            topic,
+            index.to_string(),
+            or_dash(progress.leader_epoch),
+        ];
+        row.extend([progress.committed, progress.end, progress.lag()].map(or_dash));
+        row.extend(
+            progress
+                .member
+                .map_or([None; 3], |member| {
+                    [&member.id, &member.host, &member.client_id].map(Some)
+                })
+                .map(or_dash),
+        );
+        row
+    });
+    outln!("");
     print(&head, rows, |column| {
         !is_verbose && column == "LEADER-EPOCH"
     })
@@ -116,6 +117,7 @@ pub(super) fn members(name: &str, group: &Group, is_verbose: bool) -> Result<()>
         .members
         .iter()
         .any(|member| member.instance_id.is_some());
+    outln!("");
     print(&head, rows, |column| {
         (!has_static && column == "GROUP-INSTANCE-ID")
             || (!is_verbose && (column.starts_with("CURRENT") || column.starts_with("TARGET")))
@@ -148,6 +150,7 @@ pub(super) fn state(
         or_dash(epochs.1),
         group.members.len().to_string(),
     ];
+    outln!("");
     print(&head, iter::once(row), |column| {
         !is_verbose && column.ends_with("EPOCH")
     })

@@ -23,6 +23,11 @@ const RETRY_TIMEOUT_AFTER_FAILURE: Duration = Duration::from_secs(1);
 /// What `--version` prints: the release whose scripts these are.
 const KAFKA_VERSION: &str = "4.4.0";
 
+/// Options that do not go together. As in Kafka, it is printed on standard error only.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(super) struct UsageError(pub(super) String);
+
 /// The connection options in Kafka's forms, in which one option may have several values.
 #[derive(Args, Debug)]
 struct ScriptTarget {
@@ -64,7 +69,7 @@ pub(super) fn run<S: Script>(name: &'static str, line: &[OsString]) -> ExitCode 
         script.run(&mut connect::<S>(name, &matches)?)
     };
     exit_code(run(), |error| {
-        if let Some(words) = S::FAILURE {
+        if let Some(words) = S::FAILURE.filter(|_| !error.is::<UsageError>()) {
             outln!("{words}{}", with_causes(error));
         }
         errln!("{}", BrokerError::java_style(error));
