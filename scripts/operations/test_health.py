@@ -228,7 +228,7 @@ def secured(servers: Servers) -> str:
         admin.must("CreateAcls", 3, {"creations": [acl]})
 
     denied = run_status(node.bootstrap)
-    assert denied.returncode == FAILED and not denied.stdout and "not authorized" in denied.stderr.lower(), denied
+    assert denied.returncode == FAILED and not denied.stdout and "not authorized" in denied.stderr, denied
     expect_denial("Describe", CLUSTER, "kafka-cluster", DESCRIBE)
     expect_denial("orders", TOPIC, "orders", DESCRIBE)
     expect_denial("DescribeConfigs", TOPIC, "orders", DESCRIBE_CONFIGS)

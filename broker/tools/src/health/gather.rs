@@ -197,8 +197,11 @@ pub(crate) fn describe_quorum(cluster: &mut Cluster, broker: i32) -> Result<Opti
         return Ok(None);
     };
     if response.error_code == ErrorCode::ClusterAuthorizationFailed.code() {
-        let message = "not authorized: this principal needs the Describe operation on the cluster";
-        check_with_message(response.error_code, Some(message.to_owned()))?;
+        let message = format!(
+            "{} is not authorized for Describe on the cluster",
+            cluster.client_principal()
+        );
+        check_with_message(response.error_code, Some(message))?;
     }
     Ok(QuorumCheck::description(response))
 }

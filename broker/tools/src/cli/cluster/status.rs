@@ -69,7 +69,7 @@ pub(super) fn run(cluster: &mut Cluster, arguments: &StatusArguments) -> Result<
 fn check(cluster: &mut Cluster, arguments: &StatusArguments) -> Result<Answer> {
     let evidence = gather(cluster)?;
     let answer = match arguments.can_stop {
-        Some(id) => may_stop(&evidence, id, arguments)?,
+        Some(id) => may_stop(cluster, &evidence, id, arguments)?,
         None => is_healthy(&evidence, arguments.json),
     };
     // A restart depends on these answers, so they must not overlook the topics that ACLs hide.
@@ -91,7 +91,12 @@ fn is_healthy(evidence: &Evidence, json: bool) -> Answer {
     }
 }
 
-fn may_stop(evidence: &Evidence, id: i32, arguments: &StatusArguments) -> Result<Answer> {
+fn may_stop(
+    cluster: &Cluster,
+    evidence: &Evidence,
+    id: i32,
+    arguments: &StatusArguments,
+) -> Result<Answer> {
     let known = evidence.node_ids();
     if evidence.is_current && !known.contains(&id) {
         let known = join(known, ", ");
@@ -106,7 +111,8 @@ fn may_stop(evidence: &Evidence, id: i32, arguments: &StatusArguments) -> Result
     if !denied.is_empty() {
         let names = some_of(denied.iter().map(|topic| &topic.image.name));
         let message = format!(
-            "not authorized to read min.insync.replicas: this principal needs the DescribeConfigs operation on topic {names}"
+            "{} is not authorized for DescribeConfigs on topic {names}, so min.insync.replicas is unknown",
+            cluster.client_principal()
         );
         check_with_message(ErrorCode::TopicAuthorizationFailed.code(), Some(message))?;
     }
