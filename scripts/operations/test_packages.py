@@ -100,11 +100,6 @@ def scenes() -> Iterator[list[Service]]:
     for file in sorted((paths.SCRIPTS / "configurations").glob("*.env")):
         if file.name.startswith(("apache", "testcontainers")):
             yield [Service(["broker", "c0ffee"], dict(re.findall(r"(?m)^(\w+)=(.*)$", file.read_text())))]
-    stateful_set = list(yaml.safe_load_all((DEPLOY / "kubernetes.yaml").read_text()))[-1]["spec"]
-    (spec,) = stateful_set["template"]["spec"]["containers"]
-    yield [Service([pod, f"{pod}.millrace", f"{pod}.millrace.test.svc"],
-                   {it["name"]: it.get("value", f"$({it['name']})").replace("$(POD)", pod).replace("$(NAMESPACE)", "test")
-                    for it in spec["env"]}, spec["command"]) for pod in (f"millrace-{index}" for index in range(stateful_set["replicas"]))]
     for file in sorted(pathlib.Path(os.environ["TEST_COMPOSE"]).rglob("docker-compose.yml")) if "TEST_COMPOSE" in os.environ else []:
         yield [Service([it.get("hostname", name), name], it["environment"],
                        volumes={volume.split(":")[1]: file.parent / volume.split(":")[0] for volume in it.get("volumes", [])})

@@ -1,0 +1,185 @@
+"""A stand-in for Kubernetes' control plane: StatefulSets, DNS, Services and disruption budgets. Pods are placed without a scheduler."""
+import concurrent.futures
+import functools
+import itertools
+import signal
+
+import containers
+import kubernetes_api
+import network
+from caller import PATIENCE
+from helm_chart import NAMESPACE, Object, of_kind, selects
+from kubelet import Environment, Files, Node, Pod
+from node_access import output
+from servers import Servers, until
+from service_proxy import Address, ServiceProxy
+
+ZONE = "topology.kubernetes.io/zone"
+# A machine that reaches the nodes and the load balancers, but no pod.
+OUTSIDE = 1
+POD_MACHINES = range(2, 11)
+POD_ADDRESSES = map(network.address_of, itertools.count(20))  # none is used twice
+CLUSTER_IP = network.address_of(250)
+NODES = [Node(f"node-{index}", f"10.78.0.{10 + index}", {ZONE: f"zone-{'abc'[index % 3]}"}) for index in range(6)]
+IMMUTABLE_FIELDS = ("selector", "serviceName", "podManagementPolicy", "volumeClaimTemplates")
+
+
+def create_network() -> None:
+    network.Network([OUTSIDE, *POD_MACHINES])
+    output("ip", "address", "add", f"{CLUSTER_IP}/24", "dev", "bridge")
+    for index, node in enumerate(NODES):
+        output("ip", "address", "add", f"{node.address}/24", "dev", "bridge")
+        output("ip", "address", "add", f"{_load_balancer(index)}/24", "dev", "bridge")
+    _set_address(OUTSIDE, "10.78.0.200")
+
+
+def _load_balancer(index: int) -> str:
+    return f"10.78.0.{100 + index}"
+
+
+def _set_address(machine: int, address: str) -> None:
+    output("ip", "-n", machine, "-batch", "-", data=f"address flush dev wire\naddress add {address}/24 dev wire\n")
+
+
+def ordinal_of(name: str) -> int:
+    return int(name.rpartition("-")[2])
+
+
+class Cluster:
+    def __init__(self, servers: Servers) -> None:
+        image, dns = containers.image(servers), servers.directory / "dns"
+        dns.mkdir()
+        (image / "etc/hosts").unlink(missing_ok=True)
+        (image / "etc/hosts").symlink_to("/dns/hosts")
+        (image / "etc/nsswitch.conf").write_text("hosts: files\n")
+        variables = {"KUBERNETES_SERVICE_HOST": kubernetes_api.ADDRESS, "KUBERNETES_SERVICE_PORT": str(kubernetes_api.PORT)}
+        self.shared = Environment(servers, image, dns, variables)
+        self.api = kubernetes_api.Api(servers.directory / "api")
+        self.api.resources |= {f"/api/v1/nodes/{node.name}": {"metadata": {"labels": node.labels}} for node in NODES}
+        self.shared.sources["configMap", "kube-root-ca.crt"] = {"ca.crt": self.api.certificate.read_text()}
+        self.outside_hosts = servers.directory / "outside-hosts"
+        self.outside_hosts.write_text("".join(f"{_load_balancer(index)} lb-{index}.example.test\n" for index in range(len(NODES))))
+        self.objects: list[Object] = []
+        self.pods: dict[str, Pod] = {}
+        self.proxies: dict[Address, ServiceProxy] = {}
+
+    def __enter__(self) -> "Cluster":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.api.__exit__()
+        for proxy in self.proxies.values():
+            proxy.close()
+
+    def set_secret(self, name: str, files: Files) -> None:
+        self.shared.sources["secret", name] = files
+        for pod in self.pods.values():
+            pod.refresh_volumes()
+
+    def templates(self) -> dict[str, Object]:
+        """Of the pods that should exist, by their names."""
+        return {f"{name}-{ordinal}": found["spec"]["template"] for name, found in of_kind(self.objects, "StatefulSet").items()
+                for ordinal in range(found["spec"]["replicas"])}
+
+    def store(self, objects: list[Object]) -> None:
+        """Replaces the objects without acting on the StatefulSets."""
+        before = of_kind(self.objects, "StatefulSet")
+        for name, found in of_kind(objects, "StatefulSet").items():
+            for field in IMMUTABLE_FIELDS if name in before else ():
+                assert found["spec"][field] == before[name]["spec"][field], f"{field} of StatefulSet {name} is immutable"
+        self.objects = self.api.objects = objects
+        self.shared.sources |= {("configMap", name): found["data"] for name, found in of_kind(objects, "ConfigMap").items()}
+        for name, service in of_kind(objects, "Service").items():
+            self._expose(name, service["spec"])
+        for pod in self.pods.values():
+            pod.refresh_volumes()
+
+    def apply(self, objects: list[Object]) -> list[str]:
+        """Creates, removes and updates pods until all are ready. Returns the names of those that it restarted."""
+        self.store(objects)
+        templates = self.templates()
+        for name in sorted(self.pods.keys() - templates.keys(), reverse=True):
+            self.delete(name)
+        self.create(*(name for name in templates if name not in self.pods))
+        self.wait_until_ready()
+        outdated = [name for name in reversed(templates) if self.pods[name].template != templates[name]]
+        for name in outdated:
+            self.delete(name)
+            self.create(name)
+            self.wait_until_ready()
+        return outdated
+
+    def schedule(self, name: str) -> Pod:
+        """A pod that has its address, and is not started."""
+        machine = min(set(POD_MACHINES) - {pod.machine for pod in self.pods.values()})
+        pod = Pod(self.shared, name, self.templates()[name], NODES[ordinal_of(name)], machine, next(POD_ADDRESSES))
+        _set_address(machine, pod.address)
+        self.pods[name] = pod
+        self._publish_names()
+        return pod
+
+    def create(self, *names: str) -> None:
+        with concurrent.futures.ThreadPoolExecutor(len(POD_MACHINES)) as pool:
+            list(pool.map(Pod.start, [self.schedule(name) for name in names]))
+
+    def wait_until_ready(self) -> None:
+        for pod in self.pods.values():
+            until(f"{pod.name} is ready", pod.is_ready, 3 * PATIENCE, *(other.container for other in self.pods.values()))
+            assert pod.passes("livenessProbe")
+
+    def delete(self, name: str) -> None:
+        pod = self.pods[name]
+        assert pod.run_pre_stop_hook(), f"the preStop hook of {name} failed"
+        status = pod.container.signal(signal.SIGTERM)
+        assert status == 0, f"{name} exited with {status}"
+        self.remove(name)
+
+    def remove(self, name: str) -> None:
+        """Without notice, as when its node fails. Its volume stays."""
+        self.pods.pop(name).container.kill()
+        self._publish_names()
+
+    def may_evict(self, name: str) -> bool:
+        budgets = [budget["spec"] for budget in of_kind(self.objects, "PodDisruptionBudget").values()]
+        (budget,) = [budget for budget in budgets if selects(budget["selector"]["matchLabels"], self.pods[name].labels)]
+        covered = [other for other, template in self.templates().items()
+                   if selects(budget["selector"]["matchLabels"], template["metadata"]["labels"])]
+        unavailable = [other for other in covered if not ((pod := self.pods.get(other)) and pod.is_ready())]
+        return len(unavailable) < budget["maxUnavailable"]
+
+    def _endpoints(self, service: Object) -> list[Pod]:
+        selected = [pod for pod in list(self.pods.values()) if selects(service["selector"], pod.labels)]
+        return [pod for pod in selected if service.get("publishNotReadyAddresses") or pod.is_ready()]
+
+    def _first_endpoint(self, service: Object) -> Address | None:
+        (port,) = service["ports"]
+        return next(((pod.address, pod.port(port.get("targetPort", port["port"]))) for pod in self._endpoints(service)), None)
+
+    def _expose(self, name: str, service: Object) -> None:
+        if service.get("clusterIP") == "None":
+            return
+        (port,) = service["ports"]
+        addresses = [(CLUSTER_IP, port["port"])]
+        if service.get("type") == "NodePort":
+            addresses = [(node.address, port["nodePort"]) for node in NODES]
+        elif service.get("type") == "LoadBalancer":
+            index = ordinal_of(name.removesuffix("-external"))
+            addresses = [(_load_balancer(index), port["port"])]
+            status = {"loadBalancer": {"ingress": [{"hostname": f"lb-{index}.example.test"}]}}
+            self.api.resources[f"/api/v1/namespaces/{NAMESPACE}/services/{name}"] = {"status": status}
+        for address in set(addresses) - self.proxies.keys():
+            self.proxies[address] = ServiceProxy(address, functools.partial(self._first_endpoint, service))
+
+    def _publish_names(self) -> None:
+        records = []
+        governing = {name: found["spec"]["serviceName"] for name, found in of_kind(self.objects, "StatefulSet").items()}
+        for name, service in of_kind(self.objects, "Service").items():
+            if service["spec"].get("clusterIP") == "None":
+                endpoints = [pod for pod in self._endpoints(service["spec"]) if governing[pod.name.rpartition("-")[0]] == name]
+                records += [(pod.address, f"{pod.name}.{name}") for pod in endpoints]
+            elif "type" not in service["spec"]:
+                records.append((CLUSTER_IP, name))
+        suffixes = (f".{NAMESPACE}.svc.cluster.local", f".{NAMESPACE}.svc", "")
+        lines = [f"{address} {' '.join(name + suffix for suffix in suffixes)}\n" for address, name in records]
+        (self.shared.dns / "next").write_text("127.0.0.1 localhost\n" + "".join(lines))
+        (self.shared.dns / "next").rename(self.shared.dns / "hosts")
