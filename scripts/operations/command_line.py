@@ -30,7 +30,7 @@ class CommandLine:
 
     def attempt(self, line: str, data: str | bytes = b"") -> subprocess.CompletedProcess[bytes]:
         given = data.encode() if isinstance(data, str) else data
-        return subprocess.run(self.command(line), input=given, capture_output=True, env=self.environment, cwd=self.home, timeout=180)
+        return subprocess.run(self.command(line), input=given, capture_output=True, env=self.environment, cwd=self.home, timeout=90)
 
     def run(self, line: str, data: str | bytes = b"") -> str:
         done = self.attempt(line, data)

@@ -140,6 +140,8 @@ def check_profiles(shell: CommandLine, directory: pathlib.Path) -> None:
     assert topics(f"-b {PLAINTEXT}") == topics(f"--command-property bootstrap.servers={PLAINTEXT}", MILLRACE_PROFILE="alice") == ["orders"]
     shell.fails(f"topic list --profile alice -b {SASL_PLAINTEXT}", f"which are not sent to {SASL_PLAINTEXT}")
     shell.fails("topic list --profile absent", "there are admin, alice")
+    shell.fails("profile set typo -b localhost", 'the bootstrap server "localhost" is not HOST:PORT')
+    shell.fails(f"profile set typo -b {SSL} --command-property security.protocol=TLS", "expected PLAINTEXT, SSL")
     shell.fails(f"profile set ../outside -b {PLAINTEXT}", "is not a profile name")
     shell.with_options("", MILLRACE_PROFILE="admin").run("config")  # the variable is no setting of a broker
 

@@ -88,6 +88,7 @@ def partial_results(servers: Servers) -> str:
         assert shell.column("topic describe orders", "end") == [1, None]
         for options in ("--last 5", "--until end"):
             assert shell.fails(f"consume orders {options}", "were not read: 1") == b"kept\n"
+        assert shell.fails("consume orders -p 1 --until end", "were not read: 1") == b""
         assert shell.run("consume orders -n 1") == "kept\n"
     return "with a broker unreachable or a partition offline, commands print the rest and name what is missing"
 

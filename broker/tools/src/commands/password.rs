@@ -9,6 +9,8 @@ use clap::Args;
 use config::properties::decode;
 use host::escape::escaped;
 
+use crate::commands::report::warn;
+
 const INPUT_BYTES_MAX: usize = 8192;
 
 #[derive(Args, Debug)]
@@ -38,11 +40,14 @@ impl PasswordSource {
             !password.is_empty(),
             "the password is empty; give it on standard input or with --password-file"
         );
+        if password.trim() != password {
+            warn("the password begins or ends with a space, which is part of it");
+        }
         Ok(password)
     }
 }
 
-/// Spaces belong to the password; a byte-order mark and line ends do not.
+/// Spaces belong to the password; a byte-order mark, line ends and blank lines do not.
 fn only_line(input: impl Read) -> Result<String> {
     let mut bytes = Vec::new();
     input
@@ -53,9 +58,12 @@ fn only_line(input: impl Read) -> Result<String> {
         "the password is longer than {INPUT_BYTES_MAX} bytes"
     );
     let text = decode(&bytes);
-    let password = text.trim_matches(['\r', '\n']);
+    let mut lines = text
+        .split(['\r', '\n'])
+        .filter(|line| !line.trim().is_empty());
+    let password = lines.next().unwrap_or_default();
     ensure!(
-        !password.contains(['\r', '\n', '\0']),
+        lines.next().is_none() && !password.contains('\0'),
         "the password must be one line of text"
     );
     Ok(password.to_owned())
@@ -69,7 +77,7 @@ mod tests {
     fn a_password_is_one_line_however_it_was_saved() {
         let saved: [&[u8]; 4] = [
             b"a b ",
-            b"a b \r\n\r\n",
+            b"a b \r\n \r\n",
             b"\xEF\xBB\xBFa b \n",
             b"\xFF\xFEa\0 \0b\0 \0\n\0",
         ];

@@ -6,6 +6,7 @@ use anyhow::{Context as _, Result, ensure};
 use clap::{Args, Subcommand};
 use config::client_properties::Properties;
 use config::environment::PROFILE_VARIABLE;
+use config::listeners::SecurityProtocol;
 use sasl::Mechanism;
 use serde_json::json;
 
@@ -192,6 +193,10 @@ impl Changes {
         let protocol = properties
             .get(PROTOCOL)
             .map_or_else(String::new, |name| name.trim().to_ascii_uppercase());
+        ensure!(
+            !properties.contains_key(PROTOCOL) || SecurityProtocol::parse(&protocol).is_some(),
+            "{PROTOCOL} is {protocol:?}; expected PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL"
+        );
         let mechanism = self
             .mechanism
             .as_ref()

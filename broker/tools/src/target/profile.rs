@@ -82,7 +82,12 @@ fn has_prefix(name: &str, prefixes: &[&str]) -> bool {
 
 pub(crate) fn parse_servers(list: &str) -> Result<Vec<(String, u16)>> {
     let servers = list.split(',').filter(|server| !server.trim().is_empty());
-    let servers = servers.map(address).collect::<Result<Vec<_>>>()?;
+    let parse = |server| {
+        address(server)
+            .ok()
+            .with_context(|| format!("the bootstrap server {server:?} is not HOST:PORT"))
+    };
+    let servers = servers.map(parse).collect::<Result<Vec<_>>>()?;
     ensure!(
         !servers.is_empty(),
         "the list of bootstrap servers is empty"

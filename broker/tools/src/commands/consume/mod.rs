@@ -100,10 +100,10 @@ impl Action for ConsumeArguments {
             self.print_last(cluster, count, line, output)?;
         } else {
             let source = match self.partition {
-                Some(index) => Source::Partition((self.topic, index)),
-                None if self.until.is_some() && cluster.property("group.id").is_none() => {
+                _ if self.until.is_some() && cluster.property("group.id").is_none() => {
                     Source::Partitions(self.readable_partitions(cluster, output)?)
                 }
+                Some(index) => Source::Partition((self.topic, index)),
                 None => Source::Topic(self.topic),
             };
             if matches!(&source, Source::Partitions(partitions) if partitions.is_empty()) {
