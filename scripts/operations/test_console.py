@@ -3,6 +3,7 @@ import re
 import time
 
 import confluent_kafka
+import paths
 import usual
 from caller import Caller, soon
 from console_health import health
@@ -10,7 +11,7 @@ from console_messages import messages
 from console_page import go, pictures, shows, submit
 from guarded import ADMIN, ALICE, alone
 from logins import Login
-from node_access import HTTP, browser, http, millrace
+from node_access import HTTP, browser, http, millrace, output
 from playwright.sync_api import Page, expect
 from servers import Servers, main
 from skips import skip_script_without
@@ -107,6 +108,9 @@ def guards(servers: Servers) -> str:
     assert http("/api", {"call": {"messages": {"topic": "t", "text": "", "from": "end", "live": False, "keyDecoding": "xml"}}})[0] == 400
     assert http("/../Cargo.toml")[0] == 404
     assert millrace(broker.bootstrap, "topic list") == []
+    with_password = servers.properties("registry.properties", {"millrace.console.schema.registry.url": "http://user:hidden@127.0.0.1"})
+    refusal = output(paths.MILLRACE, "config", with_password, status=2)
+    assert "must not have credentials" in refusal and "hidden" not in refusal, refusal
     return "by default nothing is changed; other sites and large calls are refused"
 
 

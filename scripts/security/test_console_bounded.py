@@ -129,9 +129,11 @@ class Run:
             time.sleep(1)  # a killed process closes its sockets before it ends
             raise AssertionError(f"{request}: {error!r}; the broker {'runs' if self.broker.alive() else 'has ended'}") from None
         seconds = time.monotonic() - began
-        self.calls.append((seconds, response.status, request))
-        is_refused = response.status in (REFUSED, BUSY) and request.refusal.search(body.decode()) and request.path not in PROBES
-        assert response.status == OK or is_refused, f"{request}: {response.status} {body[:300]!r}"
+        # that a single node may never be stopped is a result, not a refusal
+        status = OK if request.path == "/safe-to-stop" and b"would lose its majority" in body else response.status
+        self.calls.append((seconds, status, request))
+        is_refused = status in (REFUSED, BUSY) and request.refusal.search(body.decode()) and request.path not in PROBES
+        assert status == OK or is_refused, f"{request}: {status} {body[:300]!r}"
         assert seconds < CALL_SECONDS_MAX, f"{request} took {seconds:.0f} s"
 
     def singly(self, requests: list[Request]) -> None:

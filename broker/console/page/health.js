@@ -4,6 +4,7 @@ import { capitalized, timeOfDay } from "./format.js";
 import { details } from "./health-details.js";
 import { nodeLoad } from "./node-load.js";
 import { badge, box, element, faint, heading, reasonOf } from "./parts.js";
+import { redraw } from "./table.js";
 
 /** @typedef {import("./health-details.js").Report} Report */
 /** @typedef {import("./parts.js").Tone} Tone */
@@ -66,7 +67,7 @@ export function healthPage({ left }) {
 
   /** @param {(Node | string)[]} children */
   function show(children, isHealthy = false) {
-    health.replaceChildren(...children);
+    redraw(health, children);
     showsHealthy = isHealthy;
     clearTimeout(expiry);
     expiry = setTimeout(withdrawHealthy, HEALTHY_FOR_MS);

@@ -3,7 +3,7 @@ import { callApi, poll } from "./api.js";
 import { chart } from "./charts.js";
 import { bytes, count, percent } from "./format.js";
 import { box, card, element, failure, faint, note } from "./parts.js";
-import { plainTable } from "./table.js";
+import { plainTable, redraw } from "./table.js";
 
 /** @typedef {{busy: number | null, leaders: number, replicas: number, connections: number}} Shard */
 
@@ -41,7 +41,7 @@ export function nodeLoad(left) {
     const { node, shards } = await callApi("shards", left);
     const samples = await callApi("history", left);
     title.replaceChildren(`Load of node ${node} `, faint("which serves this console"));
-    content.replaceChildren(shardsCard(shards), charts(samples));
+    redraw(content, [shardsCard(shards), charts(samples)]);
   };
   poll(left, REFRESH_PAUSE_MS, refresh, (error) => content.replaceChildren(failure(error)));
   return box("node-load", title, content);

@@ -59,6 +59,13 @@ export function plainTable(table) {
   return frame(headers, element("tbody", {}, ...bodyRows(table, classes)));
 }
 
+/** Replaces the content of a part that refreshes itself, and keeps its tables scrolled. @param {Element} part @param {(Node | string)[]} children */
+export function redraw(part, children) {
+  const positions = [...part.querySelectorAll(".scrolls")].map((table) => table.scrollLeft);
+  part.replaceChildren(...children);
+  part.querySelectorAll(".scrolls").forEach((table, index) => table.scrollTo({ left: positions[index] ?? 0 }));
+}
+
 /** What a cell is filtered and sorted by. @param {any} value */
 const plainValue = (value) => (value instanceof Node ? value.textContent : value);
 
