@@ -178,6 +178,7 @@ def secured(servers: Servers) -> str:
         cluster.apply(render(values))
         first = cluster.pods[FIRST]
         check_members(cluster.pods[controller], 5, [9000, 9001, 9002])
+        assert not [name for name, pod in cluster.pods.items() if "WARN millrace::config" in pod.container.log.read_text()]
         admin(first, "topic create orders -p 10")
         escaped = PASSWORDS["shop"].replace("\\", "\\\\").replace('"', '\\"')
         jaas = f'sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="shop" password="{escaped}";'

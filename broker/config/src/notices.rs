@@ -8,7 +8,7 @@ use super::layers::{Given, Layer, Layers};
 use super::listener_config::{LISTENER_PREFIX, ListenerConfig};
 use super::listeners::SecurityProtocol;
 use super::problem::{Notice, Origin, Problem, Severity};
-use super::replication::SELECTORS;
+use super::replication::{self, SELECTORS};
 use super::setting::{Kind, Setting, Treatment, parse_integer};
 use super::table;
 
@@ -180,18 +180,17 @@ fn unused_by_listener(
 ) -> Option<&'static str> {
     let prefixed = name.strip_prefix(LISTENER_PREFIX)?.to_ascii_uppercase();
     let is_named = |listener: &str| prefixed.starts_with(&format!("{listener}."));
-    // A node connects to the controllers with their listener's settings, also if it does not open that listener.
-    let to_controllers = cluster::listener(layers);
+    // A node connects to controllers and brokers with their listeners' settings, also if it does not open those.
+    let to_nodes = [cluster::listener(layers), replication::listener(layers)];
+    let outbound = to_nodes.iter().find(|listener| is_named(listener));
     let open = listeners
         .iter()
         .filter(|listener| is_named(&listener.endpoint.name))
         .max_by_key(|listener| listener.endpoint.name.len());
-    let protocol = match open {
-        Some(listener) => listener.protocol,
-        None if is_named(&to_controllers) => {
-            ListenerConfig::new(layers, &to_controllers).protocol()
-        }
-        None => return Some("no effect: this listener is not in listeners"),
+    let protocol = match (open, outbound) {
+        (Some(listener), _) => listener.protocol,
+        (None, Some(listener)) => ListenerConfig::new(layers, listener).protocol(),
+        (None, None) => return Some("no effect: this listener is not in listeners"),
     };
     if row.name.starts_with("ssl.") && !protocol.has_tls() {
         Some("no effect: this listener does not use TLS; see listener.security.protocol.map")
