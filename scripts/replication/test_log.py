@@ -71,13 +71,14 @@ def led_by(node: Node) -> set[str]:
 def wait_for_full_isrs(nodes: list[Node], seconds: int = TIMEOUT) -> None:
     def is_full(node: Node) -> bool:
         return {len(partition["isr_nodes"]) for partition in described(node).values()} == {3}
-    until("every ISR is complete", lambda: all(map(is_full, nodes)), seconds, *nodes, pause=0.5)
+    until("every ISR is complete", lambda: all(map(is_full, nodes)), seconds, *nodes, pause=seconds / 200)
 
 
-def start_quorum(lab: Lab) -> list[Node]:
+def start_quorum(lab: Lab, **settings: object) -> list[Node]:
     """Three combined nodes, of which the last two add themselves to the voters."""
     common: dict[str, object] = {"offsets.topic.replication.factor": 3, "offsets.topic.num.partitions": 6,
                                  "share.coordinator.state.topic.replication.factor": 3, "share.coordinator.state.topic.num.partitions": 1}
+    common |= settings
     first = lab.controller("millrace", 1, **common).start()
     joining = {"controller.quorum.bootstrap.servers": f"{first.host}:{first.port + 1}", "controller.quorum.auto.join.enable": "true"}
     nodes = [first, *(lab.controller("millrace", node_id, **common, **joining) for node_id in (2, 3))]
@@ -318,7 +319,9 @@ def standalone(lab: Lab) -> str:
 
 def many_partitions(lab: Lab) -> str:
     """Every node has a replica of each of 10,000 partitions. The active controller is killed under load."""
-    nodes = start_quorum(lab)
+    # On a busy machine a debug build needs longer than the default timeouts to apply a change of all partitions.
+    nodes = start_quorum(lab, controller_quorum_fetch_timeout_ms=60_000, broker_session_timeout_ms=60_000,
+                         controller_quorum_request_timeout_ms=30_000)
     topics = [f"many{number}" for number in range(10)]
     for topic in topics:
         create(nodes[0], topic, MANY // len(topics))
@@ -335,10 +338,11 @@ def many_partitions(lab: Lab) -> str:
         wait_for_progress()
         killed = [len(log.lines()) for log in logs]
         assert max(killed) < KILL_LINES_MAX, f"the kill takes {killed} lines"
-        logs = [NodeLog(node) for node in nodes]
-        victim.start(MANY_TIMEOUT)
-        wait_for_full_isrs(nodes, MANY_TIMEOUT)
-        expect_partitions(logs, everything, "ISR expanded", added=1)
+        print(f"the kill takes {killed} lines", flush=True)
+    logs = [NodeLog(node) for node in nodes]
+    victim.start(MANY_TIMEOUT)
+    wait_for_full_isrs(nodes, MANY_TIMEOUT)
+    expect_partitions(logs, everything, "ISR expanded", added=1)
     for node in nodes:
         assert not NodeLog(node, whole=True).errors(), f"node {node.node_id} logs errors"
     return f"{len(everything)} partitions: the kill takes {killed} lines, the return {[len(log.lines()) for log in logs]}"
