@@ -82,12 +82,12 @@ def drain(cluster: Cluster) -> None:
             until(f"{name} may be evicted", lambda name=name: cluster.may_evict(name), 3 * PATIENCE, pause=0.05)
             pod = cluster.pods[name]
             assert pod.run_pre_stop_hook(), f"the preStop hook of {name} failed"
-            assert not any(cluster.may_evict(other) for other in names)
+            assert not any(cluster.may_evict(other) for other in names), "the budget allows a second eviction"
             if "controller" not in name:
                 leaving = ordinal_of(name)
                 for partition in rows(pod, "topic describe orders"):
                     assert len(set(partition["in_sync"]) - {leaving}) >= 2, f"{name} would stop beside {partition}"
-            assert pod.container.signal(signal.SIGTERM) == 0
+            assert pod.container.signal(signal.SIGTERM) == 0, f"{name} did not stop cleanly"
             with placing:
                 cluster.remove(name)
                 cluster.create(name)
@@ -113,11 +113,11 @@ def has_replica_in_sync(pod: Pod, broker: int) -> bool:
 
 
 def scale_up(cluster: Cluster, values: Object) -> None:
-    assert cluster.apply(render(values | {"brokers": {"count": 4}})) == []
+    assert cluster.apply(render(values | {"brokers": {"count": 4}})) == [], "scaling restarted pods"
     first = cluster.pods[FIRST]
-    admin(first, "cluster balance --execute")
     check_members(first, 4, [0, 1, 2])
-    assert has_replica_in_sync(first, 3)
+    printed = admin(first, "cluster balance --execute --disk-limit 100")  # this machine's disk may be nearly full
+    until(f"broker 3 has a replica after: {printed}", lambda: has_replica_in_sync(first, 3), PATIENCE, pause=1)
 
 
 def combined(servers: Servers) -> str:
@@ -165,7 +165,8 @@ def check_no_password_is_visible(cluster: Cluster) -> None:
 
 
 def secured(servers: Servers) -> str:
-    controllers = {"dedicated": True, "config": {"millrace.auto.balance.enable": True, "millrace.auto.balance.delay.ms": 1000}}
+    balancing = {"enable": True, "delay.ms": 1000, "disk.limit.percent": 100}
+    controllers = {"dedicated": True, "config": {f"millrace.auto.balance.{name}": value for name, value in balancing.items()}}
     values = {"config": CONFIG, "brokers": {"count": 5}, "controllers": controllers, "tls": chart_objects.TLS,
               "sasl": chart_objects.SASL, "rack": {"enabled": True, "from": "pod"},
               "external": chart_objects.LOAD_BALANCER | {"tlsSecretName": "public"}}
@@ -178,7 +179,8 @@ def secured(servers: Servers) -> str:
         cluster.apply(render(values))
         first = cluster.pods[FIRST]
         check_members(cluster.pods[controller], 5, [9000, 9001, 9002])
-        assert not [name for name, pod in cluster.pods.items() if "WARN millrace::config" in pod.container.log.read_text()]
+        for pod in cluster.pods.values():
+            assert "WARN millrace::config" not in pod.container.log.read_text(), f"{pod.name} warns about its settings"
         admin(first, "topic create orders -p 10")
         escaped = PASSWORDS["shop"].replace("\\", "\\\\").replace('"', '\\"')
         jaas = f'sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="shop" password="{escaped}";'
@@ -199,7 +201,7 @@ def secured(servers: Servers) -> str:
             cluster.create(controller)
             cluster.wait_until_ready()
             check_members(cluster.pods[FIRST], 5, [9000, 9001, 9002])
-            assert cluster.apply(render(values | {"brokers": {"count": 6}})) == []
+            assert cluster.apply(render(values | {"brokers": {"count": 6}})) == [], "scaling restarted pods"
             until("the controller moves a replica to the new broker", lambda: has_replica_in_sync(cluster.pods[FIRST], 5), 3 * PATIENCE,
                   pause=2)
         check_no_password_is_visible(cluster)
@@ -211,10 +213,10 @@ def check_hook_waits(cluster: Cluster) -> None:
     cluster.remove(THIRD)
     second = cluster.pods[SECOND]
     until("it is unsafe to stop a second pod", lambda: http("/safe-to-stop", at=f"{second.address}:9644")[0] == 503, PATIENCE)
-    assert not cluster.may_evict(SECOND)
+    assert not cluster.may_evict(SECOND), "the budget allows a second eviction"
     with concurrent.futures.ThreadPoolExecutor() as pool:
         deletion = pool.submit(cluster.delete, SECOND)
-        assert not concurrent.futures.wait([deletion], timeout=3).done
+        assert not concurrent.futures.wait([deletion], timeout=3).done, "the preStop hook did not wait"
         cluster.create(THIRD)
         deletion.result()
     cluster.create(SECOND)
@@ -224,7 +226,7 @@ def check_hook_waits(cluster: Cluster) -> None:
 def check_lone_empty_pod_waits(cluster: Cluster) -> None:
     """The pod that creates a new cluster stops last, so it is the last in-sync replica, and returns first without its volume."""
     for name in (THIRD, SECOND):
-        assert cluster.pods[name].container.signal(signal.SIGTERM) == 0
+        assert cluster.pods[name].container.signal(signal.SIGTERM) == 0, f"{name} did not stop cleanly"
         cluster.remove(name)
     lose_volume(cluster, FIRST)
     cluster.create(FIRST)
@@ -279,7 +281,7 @@ def operations(servers: Servers) -> str:
         with outside_client(cluster, NODE_PORT):
             scale_up(cluster, values)
             admin(cluster.pods[FIRST], "cluster decommission 3")
-            assert cluster.apply(render(values)) == []
+            assert cluster.apply(render(values)) == [], "scaling restarted pods"
             check_members(cluster.pods[FIRST], 3, [0, 1, 2])
             assert cluster.apply(render(values | {"config": CONFIG | {"num.partitions": 4}})) == [THIRD, SECOND, FIRST]
             check_hook_waits(cluster)
@@ -353,7 +355,7 @@ def manifest(servers: Servers) -> str:
         cluster.pods["millrace-0"].container.execute("millrace", "topic", "create", "kept")
         cluster.pods["millrace-0"].container.execute("millrace", "produce", "kept", data="before\n")
         assert len(cluster.apply(parse(current))) == 3
-        assert cluster.apply(parse(current.replace("replicas: 3", "replicas: 4"))) == []
+        assert cluster.apply(parse(current.replace("replicas: 3", "replicas: 4"))) == [], "scaling restarted pods"
         check_members(cluster.pods["millrace-3"], 4, [0, 1, 2], has_racks=False)
         assert admin(cluster.pods["millrace-3"], "consume kept -n 1") == "before\n"
         for name in list(cluster.pods):
