@@ -40,7 +40,7 @@ DIFFERENCES = [
     Difference("padding", (), "Rows of tables have no trailing spaces or tabs.", replacing(r"[ \t]+$")),
     Difference("deprecation", (), "No notice is printed for a deprecated option such as `--property` or `--producer.config`.",
                replacing(r"^(Option --|Warning: --| `metadata` flag).* deprecated.*\n")),
-    Difference("stack trace", ("acls", "reassign-partitions"), "An error has no Java stack trace.",
+    Difference("stack trace", ("reassign-partitions",), "An error has no Java stack trace.",
                replacing(r"^(\tat |\t\.\.\. |Caused by: |org\.apache\.\S+: |java\.\S+: ).*\n\n?")),
     Difference("error text", ("consumer-groups",),
                "Where the broker sends only an error code, the text after the exception's name is our own.",

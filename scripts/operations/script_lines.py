@@ -256,6 +256,7 @@ FURTHER = [
     Line("acls $C --list"),
     Line("acls $B --add --allow-principal User:ben --operation Write --group readers", status=1),
     Line("reassign-partitions $C --list"),
+    Line(f"{REASSIGN} $D/unknown$X.json --execute", status=1),
     Line(f"{REASSIGN} $D/custom$X.json --cancel --timeout 30000"),
     change("client-metrics $B --alter --name probe$X --interval 5000 --metrics org.apache.kafka.producer."),
     Line("client-metrics $B --describe --name probe$X"),

@@ -69,7 +69,7 @@ def write_input_files(servers: Servers) -> pathlib.Path:
             "topics": {"topics": [{"topic": f"moved{suffix}"}]},
             "delete": {"partitions": [{"topic": f"events{suffix}", "partition": 0, "offset": 1}]},
         }
-        for name, replicas in {"expand": [2], "custom": [3], "replicate": [3, 1, 2]}.items():
+        for name, replicas in {"expand": [2], "custom": [3], "replicate": [3, 1, 2], "unknown": [9]}.items():
             files[name] = {"partitions": [{"topic": f"moved{suffix}", "partition": 0, "replicas": replicas}]}
         for name, content in files.items():
             assert isinstance(content, dict)
