@@ -131,7 +131,7 @@ def grow(servers: Servers) -> str:
             check_replication_factor(scene, pairs)
         scene.expect_throttles(own_throttles)
         records = sum(ledger.check() for ledger in (orders, pairs, single))
-        return f"balanced with {ratio:.2f} times the minimum of bytes; all {records} acknowledged records are there, and no throttle is left"
+        return f"balanced with {ratio:.2f} times the minimum of bytes; all {records} records are there, and no throttle is left"
 
 
 def automatic(servers: Servers) -> str:

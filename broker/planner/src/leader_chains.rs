@@ -93,8 +93,10 @@ impl<'a> Search<'a> {
             return None;
         }
         self.steps.insert(start, None);
-        let mut queue = VecDeque::from([start]);
-        while let Some(node) = queue.pop_front() {
+        // A broker may have thousands of topics to choose from, so the next one chooses only when these lead nowhere.
+        let mut within_topics = VecDeque::new();
+        let mut choosing = VecDeque::from([start]);
+        while let Some(node) = within_topics.pop_front().or_else(|| choosing.pop_front()) {
             for (next, step) in self.successors(node) {
                 if self.steps.contains_key(&next) {
                     continue;
@@ -103,7 +105,10 @@ impl<'a> Search<'a> {
                 if next.topic == topic && self.counts[next.broker] + 2 <= self.counts[source] {
                     return Some(next);
                 }
-                queue.push_back(next);
+                match next.topic {
+                    Some(_) => within_topics.push_back(next),
+                    None => choosing.push_back(next),
+                }
             }
         }
         None

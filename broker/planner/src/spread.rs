@@ -33,14 +33,15 @@ pub(crate) fn even_out(layout: &mut Layout, role: Role, scope: Scope, copies: Co
         copies,
         counts,
         holdings: holdings(layout, role, scope),
+        shortlists: vec![Vec::new(); layout.brokers.len() + 1],
         cursors: vec![Vec::new(); layout.brokers.len()],
     };
-    let sources: Vec<usize> = layout.sources().collect();
+    let mut sources: Vec<usize> = layout.sources().collect();
     let mut targets: Vec<usize> = layout.targets(role).collect();
     let mut has_moved = false;
     while let Some(target) = pass.neediest(layout, &targets) {
-        let has_surplus = |source: &usize| pass.counts[*source] >= pass.counts[target] + 2;
-        if !sources.iter().any(has_surplus) {
+        sources.sort_by_key(|source| Reverse(pass.counts[*source]));
+        if pass.counts[sources[0]] < pass.counts[target] + 2 {
             break;
         }
         let Some(offer) = pass.best_offer(layout, &sources, target) else {
@@ -88,13 +89,23 @@ fn cost(layout: &Layout, role: Role, partition: usize, source: usize) -> u64 {
     }
 }
 
+/// The holdings of a source that the rack rule lets go to one rack, as far as they have been examined. All targets of that
+/// rack share it, because most partitions can only move within their racks.
+#[derive(Clone, Debug, Default)]
+struct Shortlist {
+    examined: usize,
+    partitions: Vec<usize>,
+}
+
 struct Pass {
     role: Role,
     scope: Scope,
     copies: Copies,
     counts: Vec<usize>,
     holdings: Vec<Vec<usize>>,
-    /// By target and source: how many of the source's holdings were found unsuitable. None is examined twice.
+    /// By the target's rack and the source. The last rack stands for none.
+    shortlists: Vec<Vec<Shortlist>>,
+    /// By target and source: how many partitions of the shortlist were found unsuitable. None is examined twice.
     cursors: Vec<Vec<usize>>,
 }
 
@@ -109,20 +120,24 @@ impl Pass {
     }
 
     /// The cheapest offer of the sources that have the most. Among offers of about that cost, the source with the
-    /// highest total wins, which saves the moves that would even out the totals afterwards.
+    /// highest total wins, which saves the moves that would even out the totals afterwards. `sources` are
+    /// sorted by their counts, the highest first.
     fn best_offer(&mut self, layout: &Layout, sources: &[usize], target: usize) -> Option<Offer> {
         let mut offers = Vec::new();
-        let mut most = self.counts[target] + 2;
+        let mut count_min = self.counts[target] + 2;
         for &source in sources {
-            if self.counts[source] >= most
-                && let Some(offer) = self.offer(layout, source, target)
-            {
-                if self.counts[source] > most {
-                    most = self.counts[source];
-                    offers.clear();
-                }
-                offers.push(offer);
+            if self.counts[source] < count_min {
+                break;
             }
+            let Some(offer) = self.offer(layout, source, target) else {
+                continue;
+            };
+            count_min = self.counts[source];
+            if count_min > self.counts[target] + sources.len() {
+                // The target needs one from each of these sources, so their order does not matter.
+                return Some(offer);
+            }
+            offers.push(offer);
         }
         let cheapest = offers.iter().map(|offer| offer.cost).min()?;
         let cost_max = cheapest.saturating_add(cheapest / 4);
@@ -133,7 +148,7 @@ impl Pass {
     fn offer(&mut self, layout: &Layout, source: usize, target: usize) -> Option<Offer> {
         self.cursors[target].resize(layout.brokers.len(), 0);
         loop {
-            let partition = *self.holdings[source].get(self.cursors[target][source])?;
+            let partition = self.next_candidate(layout, source, target)?;
             if self.may_move(layout, partition, source, target) {
                 return Some(Offer {
                     source,
@@ -143,6 +158,27 @@ impl Pass {
             }
             self.cursors[target][source] += 1;
         }
+    }
+
+    /// The partition at the cursor. Extends the shortlist if the cursor is at its end.
+    fn next_candidate(&mut self, layout: &Layout, source: usize, target: usize) -> Option<usize> {
+        let position = self.cursors[target][source];
+        let holdings = &self.holdings[source];
+        if self.role == Role::Leader {
+            return holdings.get(position).copied();
+        }
+        let broker_count = layout.brokers.len();
+        let of_rack = &mut self.shortlists[layout.brokers[target].rack.unwrap_or(broker_count)];
+        of_rack.resize_with(broker_count, Shortlist::default);
+        let shortlist = &mut of_rack[source];
+        while shortlist.partitions.len() <= position {
+            let partition = *holdings.get(shortlist.examined)?;
+            shortlist.examined += 1;
+            if layout.keeps_racks(partition, source, target) {
+                shortlist.partitions.push(partition);
+            }
+        }
+        Some(shortlist.partitions[position])
     }
 
     fn may_move(&self, layout: &Layout, partition: usize, source: usize, target: usize) -> bool {

@@ -16,7 +16,7 @@ pub enum Unmet {
     Leaders { topic: Option<usize> },
 }
 
-/// Why no replica moves from the broker with the most to the one with the fewest.
+/// Why no replica moves to the broker with the fewest. If several apply, the last of these is named.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Cause {
     /// The partitions that could move are fixed.
@@ -60,19 +60,22 @@ pub(crate) fn find(layout: &Layout) -> Vec<Unmet> {
 
 fn why_uneven(layout: &Layout, scope: Scope) -> Option<Cause> {
     let counts = layout.uneven_counts(Role::Replica, scope)?;
-    let from = layout.sources().max_by_key(|broker| counts[*broker])?;
     let targets = layout.targets(Role::Replica);
     let to = targets.min_by_key(|broker| counts[*broker])?;
     let cause = |partition: usize| {
         let planned = &layout.partitions[partition];
-        let is_candidate = planned.replicas.contains(&from) && !planned.replicas.contains(&to);
-        if planned.is_fixed || !is_candidate {
-            None
-        } else if !layout.keeps_racks(partition, from, to) {
-            Some(Cause::Racks)
-        } else {
+        if planned.is_fixed || planned.replicas.contains(&to) {
+            return None;
+        }
+        let has_surplus =
+            |from: &usize| layout.is_available(*from) && counts[*from] >= counts[to] + 2;
+        let sources = planned.replicas.iter().copied().filter(has_surplus);
+        let keeps_racks = sources.map(|from| layout.keeps_racks(partition, from, to));
+        if keeps_racks.max()? {
             let broker = layout.brokers[to].id;
             (!layout.has_room(to, partition)).then_some(Cause::DiskLimit { broker })
+        } else {
+            Some(Cause::Racks)
         }
     };
     let causes = layout.partitions_in(scope).filter_map(cause);

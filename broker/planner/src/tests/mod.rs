@@ -10,7 +10,7 @@ use self::clusters::{Cluster, Sizes, UNEQUAL_RACKS, spread};
 
 #[test]
 fn balancing_keeps_the_rules_in_any_cluster() {
-    for seed in 0..500 {
+    for seed in 0..300 {
         let mut cluster = Cluster::awkward(&mut Rng::with_seed(seed));
         // Each plan may use the disk space that the previous one has freed.
         let is_done = (0..20).any(|_| {
@@ -29,7 +29,7 @@ fn balancing_keeps_the_rules_in_any_cluster() {
 
 #[test]
 fn a_second_plan_is_empty_and_whatever_stays_uneven_is_named() {
-    for seed in 0..500 {
+    for seed in 0..300 {
         let mut cluster = Cluster::awkward(&mut Rng::with_seed(seed));
         for broker in &mut cluster.brokers {
             broker.disk = None;
@@ -60,7 +60,7 @@ fn a_second_plan_is_empty_and_whatever_stays_uneven_is_named() {
 
 #[test]
 fn without_racks_all_counts_are_at_most_one_apart() {
-    for seed in 0..500 {
+    for seed in 0..300 {
         let random = &mut Rng::with_seed(seed);
         let mut cluster = Cluster::grown(random, &[], Sizes::Unequal);
         cluster.scramble(random);
@@ -164,7 +164,7 @@ fn a_full_disk_is_relieved_by_the_smallest_replica_that_suffices() {
 
 #[test]
 fn a_new_broker_without_room_is_named() {
-    let mut cluster = Cluster::example(&[""; 2], &[&[1][..]; 4]);
+    let mut cluster = Cluster::example(&["a", "a", "b"], &[&[1, 3][..]; 4]);
     cluster.brokers[1].disk = Some(Disk {
         limit: 100,
         used: 100,

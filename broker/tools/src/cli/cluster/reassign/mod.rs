@@ -29,7 +29,7 @@ use self::requests::{alter_reassignments, elect_preferred_leaders};
 use self::schedule::Schedule;
 use self::task::{Task, Topics};
 use self::throttle::Throttle;
-use super::describe::{check_topics_visible, describe_assignments, describe_sizes};
+use super::describe::{HiddenTopics, check_topics_visible, describe_assignments, describe_sizes};
 use super::sizes::Sizes;
 use super::state::ClusterState;
 use crate::cluster::error::{BrokerError, is_refusal};
@@ -155,7 +155,7 @@ impl Executor {
             match self.poll(cluster, report) {
                 Ok(Some(outcome)) => return self.check_rates_removed(report).map(|()| outcome),
                 Ok(None) => failing_since = None,
-                Err(error) if is_refusal(&error) => {
+                Err(error) if is_refusal(&error) || error.is::<HiddenTopics>() => {
                     // The refusal is the error to report, also if it prevents this.
                     drop(self.throttle_only_running(cluster, report));
                     return Err(error);
