@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use client::ResponseError;
+use host::escape::escaped;
 use protocol::error_code::ErrorCode;
 use protocol::messages::describe_cluster_request::DescribeClusterRequest;
 use protocol::messages::describe_cluster_response::DescribeClusterResponse;
@@ -14,7 +15,7 @@ use protocol::messages::metadata_request::MetadataRequest;
 
 use super::sizes::Sizes;
 use super::state::{ClusterState, Quorum};
-use crate::cluster::error::{check, check_with_message, is_refusal};
+use crate::cluster::error::{check, is_refusal};
 use crate::cluster::{ANY, Cluster, TIMEOUT_MS};
 use crate::health::describe_quorum;
 use crate::text::some_of;
@@ -106,6 +107,10 @@ pub(crate) fn describe_sizes(cluster: &mut Cluster, state: &ClusterState) -> any
     Ok(sizes)
 }
 
+#[derive(Debug, thiserror::Error)]
+#[error("not authorized to describe topic {0}: use a principal that may describe all topics")]
+pub(super) struct HiddenTopics(String);
+
 /// # Errors
 /// ACLs hide a topic in the log directories from the metadata, so that it would stay on its brokers unnoticed.
 pub(crate) fn check_topics_visible(
@@ -125,8 +130,5 @@ pub(crate) fn check_topics_visible(
         return Ok(());
     }
     let names = some_of(hidden.iter().flat_map(|topic| &topic.name));
-    let message = format!(
-        "not authorized to describe topic {names}: use a principal that may describe all topics"
-    );
-    check_with_message(denied, Some(message))
+    Err(HiddenTopics(escaped(&names)).into())
 }
