@@ -2,6 +2,7 @@
 
 pub(crate) mod decoders;
 mod indexes;
+mod log_directories;
 mod remote_metadata;
 mod report;
 #[expect(dead_code, reason = "the protocol's code generator uses the rest")]
@@ -20,8 +21,9 @@ use clap::Args;
 
 use decoders::{Class, Decoder};
 use indexes::IndexMode;
+use log_directories::LogDirectories;
 use report::Report;
-use segment::{LogDirectories, SegmentOptions};
+use segment::SegmentOptions;
 
 use crate::scripts::LocalScript;
 

@@ -1,16 +1,14 @@
 //! Dumps the batches and records of a log segment or a metadata snapshot. Shell; read-only.
 
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 use std::fmt::Write as _;
-use std::path::{self, Path, PathBuf};
+use std::path::Path;
 
 use anyhow::{Context as _, Result, bail};
 use protocol::records::{
     BATCH_HEADER_BYTES, BatchHeader, Compression, LOG_OVERHEAD_BYTES, NO_SEQUENCE, Record,
     RecordIter, TimestampType, check_crc, records_of,
 };
-use storage::offline::{Journals, PartitionFiles, SegmentBytes};
+use storage::offline::SegmentBytes;
 
 use super::decoders::{Decoder, control_record};
 use super::report::{Problem, Report};
@@ -20,46 +18,6 @@ const DECOMPRESSED_BYTES_MAX: usize = 1 << 30;
 /// What may follow the last batch of an active segment: base offset 0 and the largest length.
 const CLOSING_HEADER: [u8; LOG_OVERHEAD_BYTES] = [0, 0, 0, 0, 0, 0, 0, 0, 0x7f, 0xff, 0xff, 0xff];
 const SCAN_BYTES: usize = 1 << 20;
-
-/// The journals of the log directories seen so far. They hold a segment's newest batches until a checkpoint.
-#[derive(Debug, Default)]
-pub(super) struct LogDirectories(BTreeMap<PathBuf, Journals>);
-
-impl LogDirectories {
-    /// A file outside of a partition's directory, such as a copy, is read as it is.
-    pub(super) fn open(&mut self, path: &Path) -> Result<Segment<'_>> {
-        let absolute = path::absolute(path)?;
-        let directory = absolute.parent().and_then(|dir| dir.canonicalize().ok());
-        let partition = directory.and_then(|dir| PartitionFiles::read(&dir, None).ok());
-        let partition = partition.filter(|files| files.dir.join("partition.metadata").exists());
-        let opened = match (partition, base_offset(path)) {
-            (Some(partition), Ok(base)) => {
-                let log_directory = partition.dir.parent().unwrap_or(&partition.dir);
-                let journals = self.journals(log_directory)?;
-                SegmentBytes::with_journals(path, base, &partition, journals)
-            }
-            (None, _) | (_, Err(_)) => SegmentBytes::open(path),
-        };
-        let content = opened.with_context(|| path.display().to_string())?;
-        let bytes = content.bytes();
-        Ok(Segment { content, bytes })
-    }
-
-    fn journals(&mut self, directory: &Path) -> Result<&Journals> {
-        Ok(match self.0.entry(directory.to_owned()) {
-            Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(unknown) => {
-                let journals = Journals::read(directory);
-                let journals = journals.with_context(|| directory.display().to_string())?;
-                for (path, reason) in &journals.unreadable {
-                    let path = path.display();
-                    errln!("The newest batches may be missing: cannot read {path}: {reason}");
-                }
-                unknown.insert(journals)
-            }
-        })
-    }
-}
 
 /// The offset in the name of a segment's file.
 pub(super) fn base_offset(path: &Path) -> Result<i64> {
@@ -75,9 +33,14 @@ pub(super) struct Segment<'a> {
     pub(super) bytes: u64,
 }
 
-impl Segment<'_> {
+impl<'a> Segment<'a> {
+    pub(super) fn new(content: SegmentBytes<'a>) -> Self {
+        let bytes = content.bytes();
+        Self { content, bytes }
+    }
+
     /// Reads fewer bytes at the end.
-    fn read(&mut self, position: u64, bytes: usize) -> Result<Vec<u8>> {
+    pub(super) fn read(&mut self, position: u64, bytes: usize) -> Result<Vec<u8>> {
         let read = self.content.read(position, bytes)?;
         match self.content.unreadable().first() {
             Some(page) => bail!("cannot read the page at position {page}"),
