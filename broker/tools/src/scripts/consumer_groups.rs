@@ -1,6 +1,5 @@
 //! `kafka-consumer-groups` and `kafka-groups`. Shell.
 
-use std::iter;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
@@ -9,16 +8,13 @@ use config::pattern::Pattern;
 use host::escape::escaped;
 use protocol::error_code::ErrorCode;
 use protocol::messages::list_groups_response::ListedGroup;
-use protocol::messages::offset_delete_request::{
-    OffsetDeleteRequest, OffsetDeleteRequestPartition, OffsetDeleteRequestTopic,
-};
 
 use super::group_tables;
 use super::offset_reset::{Plans, ResetOptions};
 use super::runner::try_all;
+use crate::cluster::Cluster;
 use crate::cluster::error::{BrokerError, check, check_with_message};
 use crate::cluster::offsets::Offsets;
-use crate::cluster::{Cluster, by_topic};
 use crate::scripts::Script;
 use crate::text::{columns, join};
 
@@ -239,24 +235,7 @@ impl ConsumerGroups {
 
     fn delete_group_offsets(&self, cluster: &mut Cluster, group: &str) -> Result<()> {
         let topic_partitions = cluster.expand_partitions(&self.reset.topic)?;
-        let entries = topic_partitions.iter().map(|(topic, index)| {
-            (
-                topic,
-                OffsetDeleteRequestPartition {
-                    partition_index: *index,
-                },
-            )
-        });
-        let request = OffsetDeleteRequest {
-            group_id: group.to_owned(),
-            topics: by_topic(entries, |name, partitions| OffsetDeleteRequestTopic {
-                name,
-                partitions,
-            }),
-        };
-        let topics = cluster.call_coordinator(group, &request, |response| {
-            check(response.error_code).map(|()| response.topics)
-        })?;
+        let codes = cluster.delete_committed_offsets(group, &topic_partitions)?;
         let status = |code| {
             match check(code) {
             Ok(()) => "Successful".to_owned(),
@@ -268,12 +247,7 @@ impl ConsumerGroups {
             Err(error) => format!("Error: {}", BrokerError::java_style(&error)),
         }
         };
-        let all = || {
-            topics
-                .iter()
-                .flat_map(|topic| iter::repeat(&topic.name).zip(&topic.partitions))
-        };
-        if all().all(|(_, partition)| partition.error_code == 0) {
+        if codes.values().all(|code| *code == 0) {
             outln!(
                 "Request succeeded for deleting offsets from group {}.",
                 escaped(group)
@@ -281,14 +255,9 @@ impl ConsumerGroups {
         } else {
             outln!("\nError: Encountered some partition-level error, see the follow-up details.");
         }
-        let rows: Vec<_> = all()
-            .map(|(name, partition)| {
-                vec![
-                    name.clone(),
-                    partition.partition_index.to_string(),
-                    status(partition.error_code),
-                ]
-            })
+        let rows: Vec<_> = codes
+            .into_iter()
+            .map(|((topic, index), code)| vec![topic, index.to_string(), status(code)])
             .collect();
         outln!(
             "\n{}",
