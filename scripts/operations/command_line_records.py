@@ -61,7 +61,7 @@ def check_round_trip(shell: CommandLine, producer: confluent_kafka.Producer) -> 
 def check_lines(shell: CommandLine) -> None:
     shell.create("lines")
     shell.run("produce lines -k :", "\ufeffa:1\r\n\r\n  \nb:\n\n")
-    shell.fails("produce lines -k :", "line 2 (the lines before it were produced)", data="c:3\nd\ne:5\n")
+    shell.fails("produce lines -k : --json", "line 2 (the lines before it were produced)", data="c:3\nd\ne:5\n")
     shell.fails("produce lines -k :", "UTF-16", data="f:6\n".encode("utf-16"))
     shell.run("produce lines -H h=v", "\n")
     printed = shell.run(r"consume lines --until end -f '%t/%p@%o %k=%v %K,%S [%h]\n'")

@@ -23,7 +23,7 @@ const UTF_16_MARKS: [&[u8]; 2] = [b"\xFF\xFE", b"\xFE\xFF"];
 
 #[derive(Args, Debug)]
 #[command(
-    after_help = "With --json, each line is an object as `consume --json` prints it. Its key, value and headers are produced."
+    after_help = "With --json and without -k, each line is an object as `consume --json` prints it. Its key, value and headers are produced."
 )]
 pub(crate) struct ProduceArguments {
     topic: String,
@@ -49,11 +49,7 @@ impl Action for ProduceArguments {
     }
 
     fn run(self, cluster: &mut Cluster, output: &mut Output) -> Result<()> {
-        let is_json = output.is_json;
-        ensure!(
-            !is_json || self.key_separator.is_none(),
-            "--json and --key-separator exclude each other"
-        );
+        let is_json = output.is_json && self.key_separator.is_none();
         cluster.set_property("compression.type", self.compression.as_deref());
         let is_parsed = is_json || self.key_separator.is_some();
         let format = LineFormat {
