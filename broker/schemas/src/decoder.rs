@@ -1,9 +1,15 @@
 //! Chooses the decoding of a key or value, and caches the registry's schemas and failures. Shell.
+#![expect(
+    clippy::disallowed_types,
+    reason = "the console's threads share the cache; no shard uses it"
+)]
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use std::{fmt, thread};
+
+use runtime::clock;
 
 use crate::decoding::{DecodeError, Decoded, Decoding};
 use crate::registry::{FetchError, Registry};
@@ -33,7 +39,7 @@ struct Cache {
 
 struct Failure {
     error: DecodeError,
-    retry_at: Instant,
+    retry_at: Duration,
 }
 
 impl Decoder {
@@ -130,7 +136,7 @@ impl Cache {
             None => None,
         };
         let mut failures = schema_failure.into_iter().chain(&self.registry_failure);
-        let recent = failures.find(|failure| Instant::now() < failure.retry_at)?;
+        let recent = failures.find(|failure| clock::monotonic() < failure.retry_at)?;
         Some(Err(recent.error.clone()))
     }
 
@@ -150,7 +156,7 @@ impl Failure {
     fn new(error: DecodeError) -> Self {
         Self {
             error,
-            retry_at: Instant::now() + RETRY_BACKOFF,
+            retry_at: clock::monotonic() + RETRY_BACKOFF,
         }
     }
 }

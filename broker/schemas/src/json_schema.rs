@@ -25,10 +25,11 @@ impl JsonSchema {
         compiler.set_default_draft(Draft::V7); // as in Confluent's registry
         compiler.use_loader(Box::new(RegisteredDocuments(source.references.clone())));
         let mut schemas = Schemas::new();
-        let root = compiler
+        let invalid = |error| anyhow!("{error:#}");
+        compiler
             .add_resource(ROOT_URL, serde_json::from_str(&source.text)?)
-            .and_then(|()| compiler.compile(ROOT_URL, &mut schemas))
-            .map_err(|error| anyhow!("{error:#}"))?;
+            .map_err(invalid)?;
+        let root = compiler.compile(ROOT_URL, &mut schemas).map_err(invalid)?;
         Ok(Self { schemas, root })
     }
 

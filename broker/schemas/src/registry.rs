@@ -1,7 +1,7 @@
 //! Fetches schemas and their references over Confluent's REST API. Shell.
 
 use std::io::Read as _;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use base64::Engine as _;
@@ -9,6 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 use config::client_properties::Properties;
 use config::layers::Layers;
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use runtime::clock;
 use sasl::Secret;
 use security::http_client;
 use serde::Deserialize;
@@ -105,7 +106,7 @@ impl Registry {
         let mut fetch = Fetch {
             registry: self,
             id,
-            deadline: Instant::now() + SCHEMA_TIMEOUT,
+            deadline: clock::monotonic() + SCHEMA_TIMEOUT,
             bytes: 0,
             seen: Vec::new(),
             references: Vec::new(),
@@ -135,7 +136,7 @@ impl Registry {
 struct Fetch<'a> {
     registry: &'a Registry,
     id: i32,
-    deadline: Instant,
+    deadline: Duration,
     bytes: usize,
     seen: Vec<ReferenceResponse>,
     references: Vec<Reference>,
@@ -179,7 +180,7 @@ impl Fetch<'_> {
     }
 
     fn one(&mut self, path: &str, what: &str) -> Result<SchemaResponse, FetchError> {
-        if Instant::now() > self.deadline {
+        if clock::monotonic() > self.deadline {
             return Err(unavailable(&format!("timeout while fetching {what}")));
         }
         let (status, body) = self.registry.get(path)?;

@@ -1,4 +1,5 @@
 //! Decodes records through a registry that the test runs.
+#![expect(clippy::disallowed_types, reason = "the registry is a thread")]
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
@@ -22,9 +23,8 @@ fn serve(responses: Value) -> (String, Arc<Mutex<Vec<String>>>) {
             let head: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
             let response = &responses[head[0].split([' ', '?']).nth(1).unwrap()];
             recorded.lock().unwrap().push(head.join("\n"));
-            let status = response
-                .as_u64()
-                .unwrap_or(if response.is_null() { 404 } else { 200 });
+            let default_status = if response.is_null() { 404 } else { 200 };
+            let status = response.as_u64().unwrap_or(default_status);
             drop(write!(
                 stream,
                 "HTTP/1.1 {status} X\r\nConnection: close\r\n\r\n{response}"

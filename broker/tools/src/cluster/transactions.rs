@@ -194,8 +194,9 @@ impl Cluster {
             return Ok(findings);
         }
         let producer_ids = findings.found.iter().map(|open| open.producer.producer_id);
+        let producer_ids = BTreeSet::from_iter(producer_ids);
         let listed = self.list_transactions(&ListTransactionsRequest {
-            producer_id_filters: Vec::from_iter(producer_ids.collect::<BTreeSet<_>>()),
+            producer_id_filters: Vec::from_iter(producer_ids),
             ..Default::default()
         })?;
         // Without all coordinators, a live transaction would be reported as hanging.

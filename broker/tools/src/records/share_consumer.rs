@@ -312,7 +312,8 @@ impl ShareConsumer {
         let close = self.acknowledge_request(FINAL_EPOCH, Vec::new());
         let mut closed = Ok(());
         for node in self.sessions.keys() {
-            closed = closed.and(cluster.call(*node, &close).map(drop));
+            let response = cluster.call(*node, &close).map(drop);
+            closed = closed.and(response);
         }
         if self.member_epoch > 0 {
             let request = ShareGroupHeartbeatRequest {

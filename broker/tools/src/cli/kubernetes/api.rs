@@ -68,7 +68,9 @@ impl Api {
         loop {
             let object = self.get(&format!("namespaces/{namespace}/services/{service}"))?;
             let ingress = &object["status"]["loadBalancer"]["ingress"][0];
-            if let Some(host) = non_empty(&ingress["hostname"]).or(non_empty(&ingress["ip"])) {
+            if let Some(host) =
+                non_empty(&ingress["hostname"]).or_else(|| non_empty(&ingress["ip"]))
+            {
                 return Ok(host);
             }
             print_error(&format!(

@@ -102,18 +102,24 @@ fn candidates(
 /// Merges the partitions from their ends by timestamp, so each keeps the order of its offsets. Returns partition indexes and
 /// offsets, oldest first.
 fn newest(mut candidates: Candidates, count: usize) -> Vec<(i32, i64)> {
-    let indexes: Vec<i32> = candidates.keys().copied().collect();
-    let mut take_last = |index: i32| {
-        let record = candidates.get_mut(&index)?.pop()?;
+    let take_last = |index: i32, records: &mut Vec<Candidate>| {
+        let record = records.pop()?;
         Some((record.timestamp, index, record.offset))
     };
-    let mut heads: BinaryHeap<_> = indexes.into_iter().filter_map(&mut take_last).collect();
+    let mut heads: BinaryHeap<_> = candidates
+        .iter_mut()
+        .filter_map(|(index, records)| take_last(*index, records))
+        .collect();
     let mut selected = Vec::new();
     while selected.len() < count
         && let Some((_, index, offset)) = heads.pop()
     {
         selected.push((index, offset));
-        heads.extend(take_last(index));
+        heads.extend(
+            candidates
+                .get_mut(&index)
+                .and_then(|records| take_last(index, records)),
+        );
     }
     selected.reverse();
     selected
