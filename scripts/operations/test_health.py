@@ -143,6 +143,9 @@ def controllers(servers: Servers) -> str:
     assert probe(cluster.voters[0], "/safe-to-stop?wait=55")[0] == 200
     other = notices_stopped_controller(cluster)
     assert probe(other, "/safe-to-stop")[0] == 503
+    other.kill()
+    found = cluster.status()
+    assert found.problems()[:1] == ["no_quorum"], f"a leader without followers counts as a quorum: {found}"
     return "a dedicated controller that stopped a moment ago makes the cluster unhealthy and protects the other voters"
 
 

@@ -365,7 +365,9 @@ impl RaftDriver {
             return Ok(None);
         };
         if let ControlRequest::DescribeQuorum(request, _) = &controller_call.request {
-            let status = self.node.status();
+            let mut status = self.node.status();
+            // An idle node's time is that of its last input, which would make old fetches seem recent.
+            status.now = clock::monotonic();
             let image = self.loader.image();
             let response = describe_quorum(request, image, &status, &self.local, clock::now_ms());
             (controller_call.reply)(ControlResponse::DescribeQuorum(response));
