@@ -175,7 +175,8 @@ fn a_new_broker_without_room_is_named() {
         topic: Some(0),
         cause: Cause::DiskLimit { broker: 2 },
     };
-    assert!(plan.moves.is_empty() && plan.unmet.contains(&unmet));
+    assert_eq!(cluster.apply_checked(&plan.moves, 0), 0);
+    assert!(plan.unmet.contains(&unmet));
     let drain = Goal::Drain {
         broker: 1,
         may_shrink: true,
