@@ -228,6 +228,18 @@ def rebalance_groups(nodes: list[Node]) -> None:
             expect_rebalance(group_type, group_type=group_type, reason=reason, member=MEMBER)
 
 
+def miss_rebalance(nodes: list[Node]) -> None:
+    """The first member of a classic group does not rejoin when a second one joins."""
+    coordinator = nodes[must(nodes[0], "FindCoordinator", 2, {"key": "slow", "key_type": 0})["node_id"] - 1]
+    log = NodeLog(coordinator)
+    join = {"group_id": "slow", "session_timeout_ms": 60_000, "rebalance_timeout_ms": 1000, "protocol_type": "test",
+            "protocols": [{"name": "test", "metadata": b""}]}
+    first = must(coordinator, "JoinGroup", 3, join)
+    must(coordinator, "SyncGroup", 2, {"group_id": "slow", "generation_id": first["generation_id"], "member_id": first["member_id"]})
+    must(coordinator, "JoinGroup", 3, join)
+    expect([log], "removed group member", group="slow", member=first["member_id"])
+
+
 def retire(lab: Lab, nodes: list[Node]) -> None:
     """The last node stops for good, with the only replica of a partition."""
     first, logs = nodes[0], [NodeLog(node) for node in nodes[:2]]
@@ -266,6 +278,7 @@ def operations(lab: Lab) -> str:
         administer(nodes)
         wait_for_progress()
     rebalance_groups(nodes)
+    miss_rebalance(nodes)
     retire(lab, nodes)
     stop_cleanly(*nodes[:2])
     for log in logs:
@@ -305,6 +318,9 @@ def standalone(lab: Lab) -> str:
     expect([log], "loaded cluster metadata", topics=1, local_replicas=2)
     wait_for("the startup is logged", lambda: controller.said("Kafka Server started") == 2, controller)
     assert sum("millrace::cluster" in line and "controller registered" not in line for line in log.lines()) == 1, log.lines()
+    for number in range(25):  # more than the usual limit of a message, with five identical lines each
+        must(controller, "CreateTopics", 4, {"topics": [{"name": f"t{number}", "num_partitions": 1 + number % 5, "replication_factor": 1}]})
+    wait_for("every admin request is logged", lambda: len(log.find("accepted admin request", api="CreateTopics")) == 25, controller)
     listener = Caller(controller.port + 1)
     for _ in range(200):
         assert errors(listener.call("Fetch", 12, {"cluster_id": OTHER_CLUSTER_ID, "replica_id": 7})), "the request is accepted"
@@ -312,7 +328,7 @@ def standalone(lab: Lab) -> str:
     expect([log], "connection closed: ListOffsets v1 is not served here", client_id="differential")
     stop_cleanly(controller)
     logged = len(log.find("rejected a node of another cluster", node=7, peer="127.0.0.1", peer_cluster_id=OTHER_CLUSTER_ID))
-    (report,) = log.find("suppressed repeated log lines")
+    (report,) = (event for event in log.find("suppressed repeated log lines") if event.level == "WARN")
     assert 0 < logged <= 5 and logged + int(report.fields["count"]) == 200, f"{logged} lines and {report}"
     return f"200 rejected requests are {logged} lines and a count"
 

@@ -69,7 +69,7 @@ async fn choose_directory(shard: &Shard, id: &LogId) -> Result<usize, OpenFailur
         .map_err(|_| OpenFailure::Retriable)?;
     let found: Vec<_> = directories_with_log(disks, id).collect();
     let stay_offline = |reason: &str| {
-        tracing::error!("{id} stays out of service: {reason}");
+        tracing::error!(partition = %id, "partition stays out of service: {reason}");
         Err(OpenFailure::Offline)
     };
     let unusable = |reason: &str| {

@@ -66,10 +66,10 @@ async fn run(shard: Rc<Shard>, log: Rc<Log>, moving: Rc<MoveState>) {
         let target = moving.target.get();
         let path = disks.all[target].dir.path.display();
         match Box::pin(attempt(&shard, &log, &moving, target)).await {
-            Ok(()) => tracing::info!("{id} has moved to {path}"),
+            Ok(()) => tracing::info!(partition = %id, "replica has moved to {path}"),
             Err(_) if moving.target.get() != target => {}
             Err(error) => {
-                tracing::warn!("failed to move {id} to {path}: {error}");
+                tracing::warn!(partition = %id, "failed to move the replica to {path}: {error}");
                 break;
             }
         }

@@ -134,12 +134,11 @@ impl Shard {
             healing::report(self, &id, Fault::Corrupt);
         }
         opened.map_err(|error| {
-            let topic = &topic.name;
             if error.is_shortage() {
-                tracing::debug!(%topic, partition, "partition cannot be opened now: {error}");
+                tracing::debug!(partition = %id, "partition cannot be opened now: {error}");
                 return OpenFailure::Retriable;
             }
-            tracing::error!(%topic, partition, "partition stays out of service: {error}");
+            tracing::error!(partition = %id, "partition stays out of service: {error}");
             let fault = if error.is_data_loss() {
                 Fault::Unusable
             } else {

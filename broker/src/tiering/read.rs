@@ -25,7 +25,7 @@ pub(crate) type RemoteBatches = (Bytes, Vec<AbortedTransaction>);
 
 fn report_read_error(log: &Log, error: &anyhow::Error) -> ErrorCode {
     ProcessMetric::RemoteFetchErrors.add(1);
-    tracing::error!("{}: the remote tier cannot be read: {error:#}", log.id());
+    tracing::error!(partition = %log.id(), "the remote tier cannot be read: {error:#}");
     ErrorCode::KafkaStorageError
 }
 

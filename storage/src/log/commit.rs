@@ -258,8 +258,8 @@ impl Log {
         if !failed && !self.deleted.get() {
             self.store.has_offline_log.set(true);
             tracing::error!(
-                "{}: partition fenced and offline after a storage error, a restart is needed: {why}",
-                self.id
+                partition = %self.id,
+                "partition fenced and offline after a storage error, a restart is needed: {why}"
             );
         }
         self.appended.fail();

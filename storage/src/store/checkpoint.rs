@@ -180,8 +180,8 @@ impl Store {
         self.salvaged.set(self.salvaged.get() + 1);
         for (log, _) in offline {
             tracing::error!(
-                "{}: partition offline; the next startup replays its journal entries from {}",
-                log.id(),
+                partition = %log.id(),
+                "partition offline; the next startup replays its journal entries from {}",
                 to.display()
             );
         }
@@ -234,7 +234,7 @@ impl Store {
     fn list_again(&self, unfinished: Vec<(Rc<Log>, io::Error)>) -> Option<io::Error> {
         let mut first = None;
         for (log, error) in unfinished {
-            tracing::error!("{}: failed to flush the log: {error}", log.id());
+            tracing::error!(partition = %log.id(), "failed to flush the log: {error}");
             if is_full(&error) {
                 self.set_disk_full();
             }

@@ -15,8 +15,12 @@ use super::loggers::{AUDIT, CLUSTER};
 pub(super) const REPORTS: &str = "millrace::logging";
 /// Loggers whose lines are bounded in another way.
 const UNLIMITED_LOGGERS: [&str; 4] = [AUDIT, CLUSTER, REPORTS, "millrace::config"];
-/// A large cluster has many groups, which often rebalance together.
-const GROUP_LOGGER: &str = "millrace_coordinator::group";
+/// Loggers with a larger quota. Many groups often rebalance together, and one client's admin requests must not hide
+/// who sent another.
+const BUSY_LOGGERS: [&str; 2] = [
+    "millrace_coordinator::group",
+    "millrace_quorum::active::decision_log",
+];
 
 /// How often the same line is logged in a period.
 const IDENTICAL_LINES_MAX: usize = 5;
@@ -39,9 +43,10 @@ impl Quota {
             return None;
         }
         let level = *statement.level();
+        let is_below = |logger: &&str| statement.target().starts_with(logger);
         let (lines_max, seconds) = match level {
             Level::ERROR | Level::WARN => (30, 60),
-            Level::INFO if statement.target().starts_with(GROUP_LOGGER) => (500, 10),
+            Level::INFO if BUSY_LOGGERS.iter().any(is_below) => (500, 10),
             Level::INFO => (20, 10),
             _ => return None,
         };

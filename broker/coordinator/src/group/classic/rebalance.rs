@@ -9,7 +9,7 @@ use protocol::error_code::ErrorCode;
 
 use super::member::millis;
 use super::{ClassicGroup, Context, State};
-use crate::group::common::rebalance_log::{Cause, Reason};
+use crate::group::common::rebalance_log::{Cause, Reason, log_timed_out};
 use crate::group::timer_queue::TimerKind;
 
 /// The rebalance phase that a group waits in, with its deadline.
@@ -119,6 +119,7 @@ impl ClassicGroup {
             let is_gone = member
                 .is_some_and(|member| member.awaits_join.is_none() && member.instance_id.is_none());
             if is_gone {
+                log_timed_out(context.group_id, &member_id);
                 self.remove_member(&member_id, ErrorCode::UnknownMemberId, context);
             }
         }

@@ -7,7 +7,7 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::leave_group_response::MemberResponse;
 
 use super::{ClassicGroup, Context, MemberId, State};
-use crate::group::common::rebalance_log::{Cause, Reason};
+use crate::group::common::rebalance_log::{Cause, Reason, log_timed_out};
 use crate::group::timer_queue::TimerKind;
 
 /// A member to remove. An administrator may identify it by its instance id alone.
@@ -132,6 +132,9 @@ impl ClassicGroup {
             };
             member.session.extend(left, kind, context);
             return;
+        }
+        if self.state == State::PreparingRebalance {
+            log_timed_out(context.group_id, member_id);
         }
         self.remove_member(member_id, ErrorCode::UnknownMemberId, context);
         self.rebalance_without(Cause::of_member(Reason::MemberTimedOut, member_id), context);

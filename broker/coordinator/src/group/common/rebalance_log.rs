@@ -86,6 +86,15 @@ impl<'a> Cause<'a> {
     }
 }
 
+/// Logs the removal of a member that the line of the rebalance does not name.
+pub(crate) fn log_timed_out(group_id: &str, member_id: &str) {
+    tracing::info!(
+        group = truncated(group_id),
+        member = truncated(member_id),
+        "removed group member after a session or rebalance timeout"
+    );
+}
+
 /// Logs that the leader of a classic group has sent the assignment.
 pub(crate) fn log_stable(group_id: &str, generation: i32, members: usize) {
     tracing::info!(

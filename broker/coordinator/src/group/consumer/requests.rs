@@ -20,6 +20,7 @@ use crate::group::classic::{
     ClassicGroup, JoinRequest, LeavingMember, SyncRequest, join_error_response, sync_error_response,
 };
 use crate::group::common::client::ClientInfo;
+use crate::group::common::rebalance_log::log_timed_out;
 use crate::group::consumer::group::ConsumerGroup;
 use crate::group::consumer::heartbeat::{heartbeat, validate};
 use crate::group::consumer::records::ConsumerRecord;
@@ -338,6 +339,9 @@ impl Groups {
             return GroupDecision::only(());
         };
         let due = group.timers.take_expired(now.monotonic);
+        for member in due.iter().skip(1) {
+            log_timed_out(group_id, member);
+        }
         let removed = due.iter().map(String::as_str).collect();
         let fenced = self.run_consumer_step(
             group_id,

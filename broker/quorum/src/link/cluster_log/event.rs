@@ -66,7 +66,7 @@ impl Kind {
 }
 
 /// What an event happened to.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Subject {
     Broker(i32),
     Controller(i32),

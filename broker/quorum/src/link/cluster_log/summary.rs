@@ -15,6 +15,8 @@ use super::event::{Common, Event, Kind, Subject};
 const EVENTS_MAX: usize = 20;
 /// Events of one kind with more different fields than this share one summary, without those fields.
 const SUMMARIES_OF_A_KIND_MAX: usize = 8;
+/// Among summaries that are logged together, this many of a subject's last changes are in order.
+const ROUNDS: usize = 4;
 const PERIOD_MIN: Duration = Duration::from_secs(1);
 const PERIOD_MAX: Duration = Duration::from_secs(8);
 
@@ -88,7 +90,8 @@ impl Summarizer {
         if events.len() <= EVENTS_MAX {
             return events.into_iter().map(single_line).collect();
         }
-        groups(events).into_iter().flat_map(group_lines).collect()
+        let groups = rounds(events).into_iter().flat_map(groups);
+        groups.flat_map(group_lines).collect()
     }
 
     fn begin_period(&mut self, period: Duration, now: Duration) {
@@ -101,6 +104,25 @@ impl Summarizer {
 fn single_line((event, since): Timed) -> Line {
     let content = Content::Event(Box::new(event));
     Line { content, since }
+}
+
+/// Separates the successive changes of each subject, with its last change in the last round. Otherwise a summary
+/// could take a later event ahead of an earlier one, and the log would end with a state that is no longer true.
+fn rounds(events: Vec<Timed>) -> [Vec<Timed>; ROUNDS] {
+    let mut rounds: [Vec<Timed>; ROUNDS] = Default::default();
+    let mut next_changes: HashMap<Subject, (Duration, usize)> = HashMap::new();
+    for (event, at) in events.into_iter().rev() {
+        let next_change = next_changes.entry(event.subject.clone());
+        let (next_at, round) = next_change.or_insert((at, ROUNDS - 1));
+        if at < *next_at {
+            (*next_at, *round) = (at, round.saturating_sub(1));
+        }
+        rounds[*round].push((event, at));
+    }
+    for round in &mut rounds {
+        round.reverse();
+    }
+    rounds
 }
 
 /// Events that share a summary, with the fields that they have in common.
@@ -226,6 +248,24 @@ mod tests {
         let lines = summarizer.add(vec![fenced.clone()], Duration::ZERO);
         assert_eq!(partition_count(&lines[0]), 100);
         assert_eq!(lines[1].content, Content::Event(Box::new(fenced)));
+    }
+
+    #[test]
+    fn the_last_line_about_a_partition_has_its_last_change() {
+        let mut summarizer = Summarizer::default();
+        let many = || (1..100).map(|index| elected(index, 1)).collect();
+        summarizer.add(many(), Duration::ZERO);
+        summarizer.add(many(), Duration::ZERO);
+        for (millis, leader) in (1..=100).zip([2, 1].into_iter().cycle()) {
+            summarizer.add(vec![elected(0, leader)], Duration::from_millis(millis));
+        }
+        let lines = summarizer.take_all();
+        assert!(lines.len() <= 2 * ROUNDS, "{lines:?}");
+        let last = &lines.last().unwrap().content;
+        let Content::Summary(_, common, Subjects::Partitions(list)) = last else {
+            panic!("{last:?}");
+        };
+        assert_eq!((common.leader, list.text.as_str()), (Some(1), "t[0-99]"));
     }
 
     #[test]
