@@ -41,6 +41,7 @@ data:
   broker-controller.properties: |
     controller.listener.names=CONTROLLER
     default.replication.factor=3
+    initial.broker.registration.timeout.ms=900000
     inter.broker.listener.name=PLAINTEXT
     listener.security.protocol.map=PLAINTEXT:PLAINTEXT,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT
     log.dirs=/var/lib/kafka/data/logs
@@ -51,6 +52,7 @@ data:
   broker.properties: |
     controller.listener.names=CONTROLLER
     default.replication.factor=3
+    initial.broker.registration.timeout.ms=900000
     inter.broker.listener.name=PLAINTEXT
     listener.security.protocol.map=PLAINTEXT:PLAINTEXT,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT
     log.dirs=/var/lib/kafka/data/logs
@@ -241,7 +243,7 @@ spec:
         app.kubernetes.io/instance: millrace
         app.kubernetes.io/name: millrace
       annotations:
-        checksum/config: b9352defa882244d35a3d78c0285007f1a06fb4ff9136a9ee8075b10d5bdd386
+        checksum/config: 14727e4780b39cc5fe890f12c77185089faaf7f2f8a259eab7141574285cf5a4
         prometheus.io/port: "9644"
         prometheus.io/scrape: "true"
     spec:
@@ -251,7 +253,12 @@ spec:
       terminationGracePeriodSeconds: 360
       securityContext: {"fsGroup":1000,"fsGroupChangePolicy":"OnRootMismatch","runAsNonRoot":true,"seccompProfile":{"type":"RuntimeDefault"}}
       topologySpreadConstraints:
-        - {maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: DoNotSchedule, labelSelector: {"matchLabels":{"app":"millrace"}}}
+      - labelSelector:
+          matchLabels:
+            app: millrace
+        maxSkew: 1
+        topologyKey: kubernetes.io/hostname
+        whenUnsatisfiable: DoNotSchedule
       initContainers:
         - name: configure
           image: "millrace:latest"
@@ -297,7 +304,7 @@ spec:
             - {name: controller, containerPort: 9093}
             - {name: http, containerPort: 9644}
           startupProbe: {httpGet: {path: /healthz, port: http}, periodSeconds: 2, timeoutSeconds: 6, failureThreshold: 1800}
-          livenessProbe: {httpGet: {path: /healthz, port: http}, timeoutSeconds: 6, failureThreshold: 12}
+          livenessProbe: {httpGet: {path: /healthz, port: http}, timeoutSeconds: 6, failureThreshold: 12, terminationGracePeriodSeconds: 30}
           readinessProbe: {httpGet: {path: /readyz, port: http}, periodSeconds: 5, timeoutSeconds: 6}
           lifecycle:
             preStop: {httpGet: {path: "/safe-to-stop?wait=300", port: http}}

@@ -97,6 +97,24 @@ def check_upgrades(objects: list[Object]) -> None:
         assert cluster_ids(changed) == {cluster_id}
 
 
+def check_placement() -> None:
+    """`kubectl apply` merges constraints that have the same key. The user's affinity is added to the chart's."""
+    affinity = {"nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 1, "preference": {}}]}}
+    (pod,) = pod_templates(render({"rack": {"enabled": True, "label": "row"}, "brokers": {"affinity": affinity}})).values()
+    constraints = [(found["topologyKey"], found["whenUnsatisfiable"]) for found in pod["spec"]["topologySpreadConstraints"]]
+    assert constraints == [("kubernetes.io/hostname", "DoNotSchedule"), ("row", "DoNotSchedule")], constraints
+    assert pod["spec"]["affinity"].keys() == {"nodeAffinity", "podAntiAffinity"}
+
+
+def check_restarts(objects: list[Object]) -> None:
+    """The kubelet delays the restart of a container that ran for less than ten minutes, and of one whose preStop hook waits."""
+    settings = of_kind(objects, "ConfigMap")["shop-millrace"]["data"]["broker.properties"]
+    (timeout_ms,) = re.findall(r"(?m)^initial\.broker\.registration\.timeout\.ms=(\d+)$", settings)
+    assert int(timeout_ms) > 600_000
+    for pod in pod_templates(objects).values():
+        assert pod["spec"]["containers"][0]["livenessProbe"]["terminationGracePeriodSeconds"] <= 60
+
+
 def check_fixed_values(servers: Servers) -> None:
     """With access to the API, as in `helm upgrade`."""
     with kubernetes_api.Api(servers.directory) as api:
@@ -131,6 +149,8 @@ def objects(servers: Servers) -> str:
     check_validation_is_strict(everything)
     check_monitoring(everything)
     check_upgrades(everything)
+    check_placement()
+    check_restarts(everything)
     check_fixed_values(servers)
     check_settings_text()
     for values, expected in INVALID:

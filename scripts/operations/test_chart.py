@@ -241,15 +241,17 @@ def check_lone_empty_pod_waits(cluster: Cluster) -> None:
 
 
 def check_quorum_recovery(cluster: Cluster) -> None:
-    """The procedure of the manual, after two of three volumes are lost."""
-    cluster.pods[THIRD].container.execute("touch", "/var/lib/kafka/data/maintenance")
-    cluster.remove(THIRD)
+    """The procedure of the manual, after two of three volumes are lost. Their pods are back before the operator acts."""
     for name in (FIRST, SECOND):
         lose_volume(cluster, name)
-    cluster.create(FIRST, SECOND, THIRD)
+    cluster.create(FIRST, SECOND)
+    for name in (FIRST, SECOND):
+        wait_for_log(cluster.pods[name], "Joining the cluster")
+    cluster.pods[THIRD].container.execute("touch", "/var/lib/kafka/data/maintenance")
+    cluster.remove(THIRD)
+    cluster.create(THIRD)
     third = cluster.pods[THIRD]
     wait_for_log(third, "Not starting the node")
-    wait_for_log(cluster.pods[FIRST], f"waiting for {THIRD}")
     third.container.execute("millrace", "cluster", "recover-quorum", "--config", "/mnt/shared/config/server.properties", "--execute")
     third.container.execute("rm", "/var/lib/kafka/data/maintenance")
     cluster.wait_until_ready()

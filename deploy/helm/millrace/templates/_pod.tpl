@@ -1,21 +1,28 @@
 {{/* Parts of the pod template. Each takes a map: root is $, key is brokers or controllers, and name is the StatefulSet. */}}
 
+{{/* The default placement, as YAML. No key has two constraints, because `kubectl apply` and Helm 3 would merge them into one. */}}
 {{- define "millrace.spread" -}}
 {{- $values := .root.Values -}}
 {{- $all := dict "matchLabels" (dict "app" .name) -}}
-- {maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: DoNotSchedule, labelSelector: {{ toJson $all }}}
+topologySpreadConstraints:
+  - {maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: DoNotSchedule, labelSelector: {{ toJson $all }}}
 {{- if and $values.rack.enabled (ne $values.rack.label "kubernetes.io/hostname") }}
-{{- $strict := $all }}
-{{- if not $values.controllers.dedicated }}
-{{- /* A key may have only one strict constraint, and the quorum needs it more. */}}
+{{- $rack := quote $values.rack.label }}
+{{- if $values.controllers.dedicated }}
+  - {maxSkew: 1, topologyKey: {{ $rack }}, whenUnsatisfiable: DoNotSchedule, labelSelector: {{ toJson $all }}}
+{{- else }}
+{{- /* The quorum needs the constraint more than the other brokers do. */}}
 {{- $voters := list }}
 {{- range $ordinal := until (int $values.controllers.count) }}
 {{- $voters = append $voters (printf "%s-%d" $.name $ordinal) }}
 {{- end }}
-{{- $strict = dict "matchExpressions" (list (dict "key" "statefulset.kubernetes.io/pod-name" "operator" "In" "values" $voters)) }}
-- {maxSkew: 1, topologyKey: {{ quote $values.rack.label }}, whenUnsatisfiable: ScheduleAnyway, labelSelector: {{ toJson $all }}}
+{{- $isVoter := dict "key" "statefulset.kubernetes.io/pod-name" "operator" "In" "values" $voters }}
+  - {maxSkew: 1, topologyKey: {{ $rack }}, whenUnsatisfiable: DoNotSchedule, labelSelector: {matchExpressions: [{{ toJson $isVoter }}]}}
+affinity:
+  podAntiAffinity:
+    preferredDuringSchedulingIgnoredDuringExecution:
+      - {weight: 100, podAffinityTerm: {topologyKey: {{ $rack }}, labelSelector: {{ toJson $all }}}}
 {{- end }}
-- {maxSkew: 1, topologyKey: {{ quote $values.rack.label }}, whenUnsatisfiable: DoNotSchedule, labelSelector: {{ toJson $strict }}}
 {{- end }}
 {{- end -}}
 

@@ -47,6 +47,10 @@ log.dirs: /var/lib/kafka/data/logs
 controller.listener.names: CONTROLLER
 listener.security.protocol.map: {{ join (printf ":%s," $protocol) $known }}:{{ $protocol }}
 inter.broker.listener.name: INTERNAL
+{{- if $isBroker }}
+{{- /* A broker without a quorum exits after this time. Below ten minutes, Kubernetes would delay its restarts, and the voters might never run together. */}}
+initial.broker.registration.timeout.ms: 900000
+{{- end }}
 {{- if and (has "controller" (last .)) (not $values.controllers.staticQuorum) }}
 controller.quorum.auto.join.enable: true
 {{- end }}

@@ -35,17 +35,15 @@ spec:
         - name: {{ quote . }}
         {{- end }}
       {{- end }}
-      {{- range $field := list "nodeSelector" "tolerations" "affinity" }}
-      {{- with get $group $field }}
-      {{ $field }}: {{ toJson . }}
+      {{- $placement := pick $group "nodeSelector" "tolerations" "affinity" "topologySpreadConstraints" | deepCopy }}
+      {{- if not $group.topologySpreadConstraints }}
+      {{- $placement = merge $placement (include "millrace.spread" $pod | fromYaml) }}
+      {{- end }}
+      {{- range $field, $value := $placement }}
+      {{- if $value }}
+      {{- dict $field $value | toYaml | nindent 6 }}
       {{- end }}
       {{- end }}
-      topologySpreadConstraints:
-        {{- if $group.topologySpreadConstraints }}
-        {{- toYaml $group.topologySpreadConstraints | nindent 8 }}
-        {{- else }}
-        {{- include "millrace.spread" $pod | nindent 8 }}
-        {{- end }}
       initContainers:
         - name: configure
           {{- include "millrace.container" $pod | nindent 10 }}
@@ -83,7 +81,8 @@ spec:
             {{- end }}
             - {name: http, containerPort: 9644}
           startupProbe: {httpGet: {path: /healthz, port: http}, periodSeconds: 2, timeoutSeconds: 6, failureThreshold: 1800}
-          livenessProbe: {httpGet: {path: /healthz, port: http}, timeoutSeconds: 6, failureThreshold: 12}
+          {{- /* The kubelet runs the preStop hook after a failed probe too, and a node that hangs never becomes safe to stop. */}}
+          livenessProbe: {httpGet: {path: /healthz, port: http}, timeoutSeconds: 6, failureThreshold: 12, terminationGracePeriodSeconds: 30}
           readinessProbe: {httpGet: {path: /readyz, port: http}, periodSeconds: 5, timeoutSeconds: 6}
           lifecycle:
             preStop: {httpGet: {path: "/safe-to-stop?wait={{ int $values.drain.waitSeconds }}", port: http}}
