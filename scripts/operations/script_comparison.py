@@ -32,6 +32,8 @@ class Line:
     status: int = 0
     # Text that the output must have, where both tools could print nothing.
     contains: str = ""
+    # Whether it stands between the examples of Kafka's documentation without being one.
+    is_variant: bool = False
 
 
 @dataclass(frozen=True)
@@ -50,8 +52,8 @@ class Comparison:
         self.variables = {"B": f"--bootstrap-server {ours.bootstrap}", **variables}
         self.after_change = after_change
 
-    def check(self, lines: Iterable[Line]) -> str:
-        """Fails on a difference that script_differences.py does not list. Returns the counts, in words."""
+    def check(self, lines: Iterable[Line]) -> dict[str, set[Difference]]:
+        """Fails on a difference that script_differences.py does not list. Returns the listed differences of each line."""
         needed: dict[str, set[Difference]] = {}
         failures = []
         for line in lines:
@@ -59,10 +61,7 @@ class Comparison:
             needed.setdefault(line.text, set()).update(differences)
             failures += [f"\n--- kafka-{line.text}\n{failure}"] if failure else []
         assert not failures, f"{len(failures)} of {len(needed)} command lines differ:{''.join(failures)}"
-        counts = Counter(difference.name for differences in needed.values() for difference in differences)
-        identical = sum(not differences for differences in needed.values())
-        listed = ", ".join(f"{name} {count}" for name, count in counts.most_common())
-        return f"{len(needed)} command lines: {identical} identical, {len(needed) - identical} with listed differences ({listed})"
+        return needed
 
     def settle(self, line: Line) -> tuple[list[Difference], str]:
         deadline = time.monotonic() + SETTLE_SECONDS
@@ -82,6 +81,13 @@ class Comparison:
             self.after_change()
         out = re.sub(f"{OUR_SUFFIX}|{KAFKAS_SUFFIX}", "$X", out)
         return Outcome(status, re.sub(line.varies, "#", out) if line.varies else out, err)
+
+
+def summary(needed: Mapping[str, set[Difference]]) -> str:
+    counts = Counter(difference.name for differences in needed.values() for difference in differences)
+    identical = sum(not differences for differences in needed.values())
+    listed = ", ".join(f"{name} {count}" for name, count in counts.most_common())
+    return f"{len(needed)} command lines: {identical} identical, {len(needed) - identical} with listed differences ({listed})"
 
 
 def compare(line: Line, ours: Outcome, kafkas: Outcome) -> tuple[list[Difference], str]:

@@ -2,6 +2,8 @@
 
 `$B` is the bootstrap option, `$C` that for the controller, `$D` a directory of input files, and `$X` a suffix that
 gives each tool its own names."""
+from dataclasses import replace
+
 from script_comparison import Line
 
 NUMBERS = r"\d+(\.\d+)?"
@@ -13,11 +15,19 @@ FORMATTERS = "org.apache.kafka.tools.consumer"
 TWO_USERS = "--allow-principal User:ann --allow-principal User:ben --allow-host 192.0.2.1 --allow-host 192.0.2.2"
 RESET = "consumer-groups $B --reset-offsets --group idle$X --topic orders"
 REASSIGN = "reassign-partitions $B --reassignment-json-file"
+PERFORMANCE = "producer-perf-test --topic tiered$X --num-records 100 --record-size 1024 --throughput -1"
+PERFORMANCE_FIGURES = rf"(?m)^.* max latency\.\n|(?<![\d.])(?!100 records sent){NUMBERS}"
+SCRAM_USER = "--entity-type users --entity-name al$X --command-config $D/client.properties"
+DEAD_LETTERS = "configs $B --alter --add-config errors.deadletterqueue"
 QUORUM_FIGURES = r"(?<=HighWatermark:).*|(?<=MaxFollowerLag).*|(?<=\t)\d+( ms ago)? *(?=\t)"
 
 
 def change(text: str, stdin: str = "", varies: str = "", status: int = 0) -> Line:
     return Line(text, changes=True, stdin=stdin, varies=varies, status=status)
+
+
+def variants(*lines: Line) -> list[Line]:
+    return [replace(line, is_variant=True) for line in lines]
 
 
 QUICK_STARTS = [
@@ -29,12 +39,13 @@ QUICK_STARTS = [
     Line("console-consumer --topic events$X --from-beginning $B --max-messages 2"),
     change("topics --create $B --replication-factor 1 --partitions 1 --topic input$X"),
     change("topics --create $B --replication-factor 1 --partitions 1 --topic output$X --config cleanup.policy=compact"),
-    Line("topics $B --describe"),
+    *variants(Line("topics $B --describe")),
     Line("topics $B --describe --exclude-internal"),
     change("console-producer $B --topic input$X", stdin="some words\n"),
     Line("console-consumer $B --topic input$X --from-beginning --max-messages 1"),
-    Line("console-consumer $B --topic counts --from-beginning --max-messages 2 --property print.key=true --property print.value=true "
-         f"--property key.deserializer={SERIALIZATION}.StringDeserializer --property value.deserializer={SERIALIZATION}.LongDeserializer"),
+    Line("console-consumer $B --topic counts --from-beginning --max-messages 2 --formatter-property print.key=true "
+         f"--formatter-property print.value=true --formatter-property key.deserializer={SERIALIZATION}.StringDeserializer "
+         f"--formatter-property value.deserializer={SERIALIZATION}.LongDeserializer"),
 ]
 
 CONFIGURATION = [
@@ -49,6 +60,16 @@ CONFIGURATION = [
     Line("configs $B --entity-type topics --entity-name small$X --describe"),
     change("configs $B --entity-type topics --entity-name small$X --alter --delete-config max.message.bytes"),
     Line("configs $B --entity-type topics --entity-name small$X --describe"),
+    change("configs $B --entity-type brokers --entity-name 1 --alter --add-config num.io.threads=5"),
+    change("configs $B --entity-type brokers --entity-default --alter --add-config max.connections=10000"),
+    change("configs $B --alter --add-config cordoned.log.dirs=* --entity-type brokers --entity-name 1"),
+    change("configs $C --alter --delete-config cordoned.log.dirs --entity-type brokers --entity-name 1"),
+    change("configs $B --alter --entity-type groups --entity-name app$X --add-config streams.num.standby.replicas=1"),
+    change(f"{DEAD_LETTERS}.topic.name=dlq.failed --entity-type groups --entity-name workers$X"),
+    change(f"{DEAD_LETTERS}.copy.record.enable=true --entity-type groups --entity-name workers$X"),
+    change(f"{DEAD_LETTERS}.group.enable=true --entity-type topics --entity-name small$X"),
+    change(f"{DEAD_LETTERS}.auto.create.topics.enable=true --entity-type brokers --entity-default"),
+    change(f"{DEAD_LETTERS}.topic.name.prefix=failed. --entity-type brokers --entity-default"),
 ]
 
 TOPICS = [
@@ -56,9 +77,9 @@ TOPICS = [
     change("topics $B --alter --topic wide_$X --partitions 6"),
     change("configs $B --entity-type topics --entity-name wide_$X --alter --add-config segment.ms=7200000"),
     change("configs $B --entity-type topics --entity-name wide_$X --alter --delete-config retention.ms"),
-    Line("topics $B --topic wide_$X --describe", varies=PLACEMENT),
+    *variants(Line("topics $B --topic wide_$X --describe", varies=PLACEMENT)),
     change("topics $B --delete --topic wide_$X"),
-    Line("topics $B --list"),
+    *variants(Line("topics $B --list")),
     Line("leader-election $B --election-type preferred --all-topic-partitions"),
 ]
 
@@ -67,21 +88,25 @@ GROUPS = [
     Line("consumer-groups $B --describe --group active"),
     Line("consumer-groups $B --describe --group active --members"),
     Line("consumer-groups $B --describe --group active --members --verbose"),
-    Line("consumer-groups $B --describe --group active --offsets"),
+    *variants(Line("consumer-groups $B --describe --group active --offsets")),
     Line("consumer-groups $B --describe --group active --state"),
     change("consumer-groups $B --delete --group old$X --group older$X"),
     Line(f"{RESET} --to-latest"),
-    Line(f"{RESET} --to-earliest"),
-    Line(f"{RESET} --to-current"),
-    Line(f"{RESET} --to-datetime 2001-01-01T00:00:00.000"),
-    Line(f"{RESET} --by-duration P1DT0H0M0S"),
-    Line(f"{RESET} --shift-by 1000"),
-    Line(f"{RESET} --to-latest --export"),
-    change(f"{RESET} --to-offset 3 --execute"),
-    change("consumer-groups $B --reset-offsets --group idle$X --all-topics --shift-by -2 --execute"),
-    Line("consumer-groups $B --describe --group idle$X"),
-    change("consumer-groups $B --reset-offsets --group idle$X --from-file $D/offsets.csv --execute"),
-    Line("consumer-groups $B --describe --group idle$X"),
+    *variants(
+        Line(f"{RESET} --to-earliest"),
+        Line(f"{RESET} --to-current"),
+        Line(f"{RESET} --to-datetime 2001-01-01T00:00:00.000"),
+        Line(f"{RESET} --by-duration P1DT0H0M0S"),
+        Line(f"{RESET} --shift-by 1000"),
+        Line(f"{RESET} --to-latest --export"),
+        change(f"{RESET} --to-offset 3 --execute"),
+        change("consumer-groups $B --reset-offsets --group idle$X --all-topics --shift-by -2 --execute"),
+        Line("consumer-groups $B --describe --group idle$X"),
+        change("consumer-groups $B --reset-offsets --group idle$X --from-file $D/offsets.csv --execute"),
+        Line("consumer-groups $B --describe --group idle$X"),
+    ),
+    Line("consumer-groups $B --reset-offsets --group idle$X --all-topics --to-current --dry-run --export"),
+    Line("groups $B --list"),
 ]
 
 REASSIGNMENTS = [
@@ -112,6 +137,8 @@ QUOTA_LINES = [
     Line("configs $B --describe --entity-type users --entity-name ann$X --entity-type clients --entity-name app$X"),
     Line("configs $B --describe --entity-type users --entity-name ann$X"),
     Line("configs $B --describe --entity-type clients --entity-name app$X"),
+    Line("configs $B --describe --entity-type users --entity-default"),
+    Line("configs $B --describe --entity-type clients --entity-default"),
     Line("configs $B --describe --entity-type users"),
     Line("configs $B --describe --entity-type users --entity-type clients"),
 ]
@@ -121,8 +148,12 @@ KRAFT = [
     change("storage format --cluster-id $CLUSTER --initial-controllers 7@localhost:1:3Db5QLSqSZieL3rJBUUegA "
            "--config $D/third$X.properties"),
     change("storage format --cluster-id $CLUSTER --config $D/fourth$X.properties --no-initial-controllers"),
-    change("storage format --cluster-id $CLUSTER --config $D/fourth$X.properties --no-initial-controllers --ignore-formatted"),
-    change("storage format -t $CLUSTER --feature kraft.version=1 -c $D/static$X.properties", status=1),
+    *variants(
+        change("storage format --cluster-id $CLUSTER --config $D/fourth$X.properties --no-initial-controllers --ignore-formatted"),
+        change("storage format -t $CLUSTER --feature kraft.version=1 -c $D/static$X.properties", status=1),
+    ),
+    change("storage format --cluster-id $CLUSTER --config $D/fifth$X.properties"),
+    change("storage format -t $CLUSTER -c $D/sixth$X.properties --add-scram 'SCRAM-SHA-256=[name=\"admin\",password=\"secret\"]'"),
     Line("features $C describe"),
     Line("metadata-quorum $B describe --status", varies=QUORUM_FIGURES),
     Line("metadata-quorum $B describe --replication", varies=QUORUM_FIGURES),
@@ -130,17 +161,22 @@ KRAFT = [
     Line("metadata-quorum --command-config $D/firstzq1.properties $C add-controller --dry-run"),
     Line("metadata-quorum $B remove-controller --controller-id 7 --controller-directory-id 3Db5QLSqSZieL3rJBUUegA", status=1),
     Line("metadata-quorum $C remove-controller --controller-id 7 --controller-directory-id 3Db5QLSqSZieL3rJBUUegA", status=1),
-    Line("features $B upgrade --metadata 4.4"),
-    Line("features $B upgrade --metadata 3.9", status=1),
+    Line("metadata-quorum $B remove-controller --controller-id 7 --controller-directory-id 3Db5QLSqSZieL3rJBUUegA --unregister", status=1),
+    Line("features $B describe"),
+    Line("features $B upgrade --release-version 4.4"),
+    Line("features $B upgrade --feature kraft.version=1"),
+    change("features $B downgrade --feature streams.version=0"),
+    change("features $B upgrade --feature streams.version=1"),
+    *variants(Line("features $B upgrade --metadata 4.4"), Line("features $B upgrade --metadata 3.9", status=1)),
 ]
 
 TIERED_STORAGE = [
     change("topics --create --topic tiered$X $B --config remote.storage.enable=true --config local.retention.ms=1000 "
            "--config retention.ms=3600000 --config segment.bytes=1048576 --config file.delete.delay.ms=1000"),
-    change("producer-perf-test --topic tiered$X --num-records 100 --record-size 1024 --throughput -1 "
-           "--producer-props bootstrap.servers=$ADDRESS",
-           varies=rf"(?m)^.* max latency\.\n|(?<![\d.])(?!100 records sent){NUMBERS}"),
-    Line("console-consumer --topic tiered$X --from-beginning --max-messages 1 $B --property print.offset=true", varies="[A-Z]{1024}"),
+    change(f"{PERFORMANCE} $B", varies=PERFORMANCE_FIGURES),
+    Line("console-consumer --topic tiered$X --from-beginning --max-messages 1 $B --formatter-property print.offset=true",
+         varies="[A-Z]{1024}"),
+    *variants(change(f"{PERFORMANCE} --producer-props bootstrap.servers=$ADDRESS", varies=PERFORMANCE_FIGURES)),
     change("configs $B --alter --entity-type topics --entity-name tiered$X "
            "--add-config remote.storage.enable=true,remote.log.copy.disable=true,local.retention.ms=-2,local.retention.bytes=-2"),
     change("configs $B --alter --entity-type topics --entity-name tiered$X "
@@ -151,8 +187,17 @@ TIERED_STORAGE = [
 SECURITY = [
     change("configs $B --entity-type brokers --entity-name 1 --alter "
            "--add-config listener.name.plaintext.ssl.endpoint.identification.algorithm="),
-    change("console-producer $B --topic events$X --producer.config $D/client.properties", stdin="third\n"),
-    Line("console-consumer $B --topic events$X --consumer.config $D/client.properties --from-beginning --max-messages 3"),
+    change("console-producer $B --topic events$X --command-config $D/client.properties", stdin="third\n"),
+    Line("console-consumer $B --topic events$X --command-config $D/client.properties --from-beginning --max-messages 3"),
+    *variants(
+        change("console-producer $B --topic events$X --producer.config $D/client.properties", stdin="fourth\n"),
+        Line("console-consumer $B --topic events$X --consumer.config $D/client.properties --from-beginning --max-messages 4 "
+             "--property print.offset=true"),
+    ),
+    change(f"configs $B --alter --add-config SCRAM-SHA-256=[iterations=8192,password=secret] {SCRAM_USER}"),
+    Line(f"configs $B --describe {SCRAM_USER}"),
+    change(f"configs $B --alter --delete-config SCRAM-SHA-256 {SCRAM_USER}"),
+    change("acls $B --add --allow-principal User:al$X --producer --resource-pattern-type prefixed --topic tenant.team."),
     change(f"acls $B --add {TWO_USERS} --operation Read --operation Write --topic guarded$X"),
     change("acls $B --add --allow-principal User:* --allow-host * --deny-principal User:eve --deny-host 192.0.2.3 "
            "--operation Read --topic guarded$X"),
@@ -166,16 +211,20 @@ SECURITY = [
     Line("acls $B --list --topic guarded$X --resource-pattern-type match"),
     change("acls $B --add --allow-principal User:ben --producer --topic guarded$X"),
     change("acls $B --add --allow-principal User:ben --consumer --topic guarded$X --group readers$X"),
-    change("acls $B --command-config $D/client.properties --add --allow-principal User:cy --producer --topic guarded$X"),
-    change("acls $B --command-config $D/client.properties --add --allow-principal User:cy --consumer --topic guarded$X --group readers$X"),
-    Line("acls $B --command-config $D/client.properties --list --topic guarded$X"),
-    change("acls $B --command-config $D/client.properties --add --allow-principal User:requester --operation CreateTokens "
-           "--user-principal owner$X"),
+    *variants(
+        change("acls $B --command-config $D/client.properties --add --allow-principal User:cy --producer --topic guarded$X"),
+        change("acls $B --command-config $D/client.properties --add --allow-principal User:cy --consumer --topic guarded$X "
+               "--group readers$X"),
+        Line("acls $B --command-config $D/client.properties --list --topic guarded$X"),
+        change("acls $B --command-config $D/client.properties --add --allow-principal User:requester --operation CreateTokens "
+               "--user-principal owner$X"),
+    ),
 ]
 
-# The examples of Kafka's documentation, and the options that its text adds to them, with our names and addresses. A consumer has
-# `--max-messages`, a removal `--force`, and `add-controller` `--dry-run`.
-DOCUMENTED = [*QUICK_STARTS, *CONFIGURATION, *TOPICS, *GROUPS, *REASSIGNMENTS, *QUOTA_LINES, *KRAFT, *TIERED_STORAGE, *SECURITY]
+# The examples of the documentation of Kafka 4.4, with our names, values and addresses. A consumer has `--max-messages`, a removal
+# `--force`, and `add-controller` `--dry-run`; `remove-controller` names an unknown controller.
+PROCEDURES = [*QUICK_STARTS, *CONFIGURATION, *TOPICS, *GROUPS, *REASSIGNMENTS, *QUOTA_LINES, *KRAFT, *TIERED_STORAGE, *SECURITY]
+DOCUMENTED = {line.text for line in PROCEDURES if not line.is_variant}
 
 INTERNAL = "console-consumer $B --partition 0 --from-beginning"
 COUNTS = "console-consumer $B --topic counts --partition 0 --from-beginning --max-messages 2"
@@ -196,7 +245,6 @@ FURTHER = [
     Line("log-dirs $B --describe --topic-list orders,counts"),
     Line("log-dirs $B --describe --broker-list 9", status=1),
     Line("leader-election $B --election-type preferred --topic orders --partition 0"),
-    Line("groups $B --list"),
     Line("consumer-groups $B --list --state --type"),
     Line("consumer-groups $B --list --state sleepy", status=1),
     Line("consumer-groups $B --describe --group idle$X --state --verbose"),

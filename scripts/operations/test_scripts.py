@@ -8,14 +8,15 @@ import timeit
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 
+import confluent_kafka
 import paths
 import script_state
 from caller import soon
 from cluster import CLUSTER_ID, Cluster, Node
 from node_access import millrace, output
 from own_scripts import CLASSES, OwnScripts
-from script_comparison import KAFKAS_SUFFIX, OUR_SUFFIX, Comparison, unknown_options
-from script_lines import DOCUMENTED, FURTHER
+from script_comparison import KAFKAS_SUFFIX, OUR_SUFFIX, Comparison, summary, unknown_options
+from script_lines import DOCUMENTED, FURTHER, PROCEDURES
 from script_lines_with_state import LINES, LINES_FOR_KAFKAS_FILES
 from servers import Servers, main, until
 
@@ -74,9 +75,9 @@ def write_input_files(servers: Servers) -> pathlib.Path:
         for name, content in files.items():
             assert isinstance(content, dict)
             (directory / f"{name}{suffix}.json").write_text(json.dumps({"version": 1, **content}))
-        for name in "first", "second", "third", "fourth", "static":
+        for name in "first", "second", "third", "fourth", "fifth", "sixth", "static":
             quorum = {"controller.quorum.bootstrap.servers": "localhost:1"}
-            if name == "static":
+            if name in ("fifth", "sixth", "static"):
                 quorum = {"controller.quorum.voters": "7@localhost:1"}
             servers.properties(f"{name}{suffix}.properties", {
                 "process.roles": "controller", "node.id": 7, "listeners": "CONTROLLER://localhost:1",
@@ -117,8 +118,10 @@ def lines(servers: Servers) -> str:
             variables = {"C": f"--bootstrap-controller {first.host}:{first.port + 1}", "ADDRESS": first.bootstrap, "CLUSTER": CLUSTER_ID,
                          "D": write_input_files(servers)}
             comparison = Comparison(ours, servers.tools(first), variables, lambda: wait_until_settled(ours))
-            assert len({line.text for line in DOCUMENTED}) >= DOCUMENTED_LINES_MIN
-            return f"from Kafka's documentation, {comparison.check(DOCUMENTED)}; further, {comparison.check(FURTHER)}"
+            differences = comparison.check(PROCEDURES + FURTHER)
+    documented = {text: differences.pop(text) for text in DOCUMENTED}
+    assert len(documented) >= DOCUMENTED_LINES_MIN, summary(documented)
+    return f"from Kafka's documentation, {summary(documented)}; further, {summary(differences)}"
 
 
 def state(servers: Servers) -> str:
@@ -127,7 +130,7 @@ def state(servers: Servers) -> str:
     variables = script_state.prepare(broker, servers.directory)
     with closing(OwnScripts(broker.bootstrap)) as ours:
         of_files = LINES_FOR_KAFKAS_FILES if broker.kind == "kafka" else []
-        return Comparison(ours, servers.tools(broker), variables).check(LINES + of_files)
+        return summary(Comparison(ours, servers.tools(broker), variables).check(LINES + of_files))
 
 
 def options(servers: Servers) -> str:
@@ -203,17 +206,112 @@ def check_consumer_options(scripts: OwnScripts) -> None:
 
 def partial(servers: Servers) -> str:
     with Cluster(servers.directory) as cluster:
-        first, second = start_nodes(servers, cluster, 2, {})
+        # A killed broker stays in the metadata.
+        first, second = start_nodes(servers, cluster, 2, {"broker.session.timeout.ms": 600_000})
         with closing(OwnScripts(first.bootstrap)) as scripts:
             check_reset_beside_active_group(scripts)
+            check_mistaken_changes_are_refused(scripts, servers.directory)
+            check_retry_repeats_only_failed_batch(scripts, servers.directory)
+            check_failure_to_format_commits(scripts)
+            check_latest_includes_open_transaction(scripts, servers.directory)
             scripts.run("TopicCommand", "--create", "--topic", "split", "--replica-assignment", "1,2")
             produce(first.bootstrap, "split", KEYED)
             millrace(first.bootstrap, "consume split -g split -n 60")
             ends = scripts.run("GetOffsetShell", "--topic", "split").split()
-            second.stop()
-            until("partition 1 is offline", lambda: scripts.run("TopicCommand", "--describe", "--unavailable-partitions"), 60, first)
-            check_tools_beside_offline_partition(scripts, int(ends[0].split(":")[2]))
-    return "an active group does not stop a reset of the others; an offline partition does not hide the online one"
+            with follower(scripts, servers.directory, "--topic", "split", "--partition", "1", "--from-beginning") as (out, err):
+                until("the consumer reads", out.read_text, 60)
+                second.stop()
+                until("partition 1 is offline", lambda: scripts.run("TopicCommand", "--describe", "--unavailable-partitions"), 60, first)
+                check_tools_beside_offline_partition(scripts, int(ends[0].split(":")[2]))
+                until("the consumer names the partition", lambda: "Waiting for a leader of split-1" in err.read_text(), 60)
+                second.start()
+                produce(first.bootstrap, "split", KEYED)
+                until("the consumer goes on", lambda: len(out.read_text().splitlines()) == 2 * int(ends[1].split(":")[2]), 60)
+            second.kill()
+            check_tools_beside_dead_broker(scripts)
+    return ("an active group, an offline partition, a dead broker or a failing topic does not hide the others; the console producer and "
+            "consumer repeat and skip no record")
+
+
+@contextmanager
+def follower(scripts: OwnScripts, directory: pathlib.Path, *arguments: str) -> Iterator[tuple[pathlib.Path, pathlib.Path]]:
+    """Runs a console consumer. Yields the files with its standard output and standard error."""
+    out, err = directory / "consumer.out", directory / "consumer.err"
+    command = [scripts.script("ConsoleConsumer"), "--bootstrap-server", scripts.bootstrap, *arguments]
+    with out.open("w") as stdout, err.open("w") as stderr, subprocess.Popen(command, stdout=stdout, stderr=stderr) as consumer:
+        try:
+            yield out, err
+        finally:
+            consumer.kill()
+
+
+def write_plan(directory: pathlib.Path, *partitions: dict[str, object]) -> list[str]:
+    (directory / "plan.json").write_text(json.dumps({"version": 1, "partitions": partitions}))
+    return ["--reassignment-json-file", str(directory / "plan.json")]
+
+
+def check_mistaken_changes_are_refused(scripts: OwnScripts, directory: pathlib.Path) -> None:
+    (directory / "one-group.csv").write_text("orders,0,2\n")
+    scripts.run(GROUPS, "--reset-offsets", "--all-groups", "--from-file", str(directory / "one-group.csv"), "--execute", status=1)
+    scripts.run(GROUPS, "--delete", "--group", "billing", "--dry-run", status=1)
+    scripts.run(GROUPS, "--delete-offsets", "--group", "billing", "--topic", "orders", "--dry-run", status=1)
+    assert committed(scripts, "billing") == [0] * 3
+    move: dict[str, object] = {"topic": "orders", "partition": 0, "replicas": [2]}
+    for plan in [move, move | {"replicas": [1]}], [move | {"log_dirs": ["any", "any"]}]:
+        scripts.run("ReassignPartitionsCommand", "--execute", *write_plan(directory, *plan), status=1)
+
+
+def check_retry_repeats_only_failed_batch(scripts: OwnScripts, directory: pathlib.Path) -> None:
+    """With acks=1 a broker cannot detect a duplicate. Partition 0 moves while the producer has its old leader."""
+    def record_count() -> int:
+        return sum(int(line.split(":")[2]) for line in scripts.run("GetOffsetShell", "--topic", "retried").split())
+
+    scripts.run("TopicCommand", "--create", "--topic", "retried", "--replica-assignment", "1,2")
+    command = [scripts.script("ConsoleProducer"), "--bootstrap-server", scripts.bootstrap, "--topic", "retried",
+               "--request-required-acks", "1", "--reader-property", "parse.key=true", "--reader-property", "key.separator=:"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, text=True) as producer:
+        print("first:record", file=producer.stdin, flush=True)
+        until("the first record is written", record_count, 60)
+        scripts.run("ReassignPartitionsCommand", "--execute", *write_plan(directory, {"topic": "retried", "partition": 0, "replicas": [2]}))
+        wait_until_settled(scripts)
+        producer.communicate(KEYED * 50, 90)
+    assert (producer.returncode, record_count()) == (0, 1 + 60 * 50), (producer.returncode, record_count())
+
+
+def check_failure_to_format_commits(scripts: OwnScripts) -> None:
+    produce(scripts.bootstrap, "numbers", "a:1234\nb:5678\nc:no integer\n")
+    printed = scripts.run("ConsoleConsumer", "--topic", "numbers", "--group", "strict", "--from-beginning",
+                          "--value-deserializer", "org.apache.kafka.common.serialization.IntegerDeserializer", status=1)
+    assert len(printed.split()) == 2 and committed(scripts, "strict") == [2], printed
+    internal = "--include", "__consumer_offsets", "--command-property", "exclude.internal.topics=false"
+    assert scripts.run("ConsoleConsumer", *internal, "--from-beginning", "--max-messages", "1", "--timeout-ms", "60000",
+                       "--formatter-property", "print.offset=true", "--formatter-property", "print.value=false") == "Offset:0\n"
+
+
+def check_latest_includes_open_transaction(scripts: OwnScripts, directory: pathlib.Path) -> None:
+    scripts.run("TopicCommand", "--create", "--topic", "pending", "--replica-assignment", "1")
+    producer = confluent_kafka.Producer({"bootstrap.servers": scripts.bootstrap, "transactional.id": "pending", "log_level": 0})
+    producer.init_transactions(60)
+    producer.begin_transaction()
+    producer.produce("pending", "open")
+    assert producer.flush(60) == 0
+    with follower(scripts, directory, "--topic", "pending", "--group", "late", "--isolation-level", "read_committed") as (out, _):
+        assert until("the consumer has a position", lambda: committed(scripts, "late"), 60) == [0]
+        producer.commit_transaction(60)
+        until("the committed record is printed", lambda: out.read_text() == "open\n", 60)
+
+
+def check_tools_beside_dead_broker(scripts: OwnScripts) -> None:
+    def failing(tool: str, *arguments: str) -> tuple[str, str]:
+        return scripts.outcome(tool, "--bootstrap-server", scripts.bootstrap, *arguments, status=1)
+
+    printed, error = failing("LogDirsCommand", "--describe", "--broker-list", "2,1")
+    assert [found["broker"] for found in json.loads(printed.splitlines()[-1])["brokers"]] == [1] and "broker 2" in error, (printed, error)
+    printed, _ = failing("ConfigCommand", "--describe", "--entity-type", "brokers")
+    assert "for broker 1 are" in printed and "Default configs for brokers" in printed, printed
+    # The first of the two topics already has more partitions.
+    failing("TopicCommand", "--alter", "--topic", "orders|pending", "--partitions", "2", "--replica-assignment", "1,1")
+    soon("the other topic has grown", lambda: "PartitionCount: 2" in scripts.run("TopicCommand", "--describe", "--topic", "pending"))
 
 
 def check_reset_beside_active_group(scripts: OwnScripts) -> None:

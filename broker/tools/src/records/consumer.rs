@@ -38,6 +38,11 @@ pub(crate) enum Event<'a> {
     Committed(&'a Offsets),
 }
 
+/// A listener's error for a record, after it has finished with the earlier ones. Those are committed.
+#[derive(Debug, thiserror::Error)]
+#[error(transparent)]
+pub(crate) struct RefusedRecord(pub(crate) anyhow::Error);
+
 type Listener<'a> = &'a mut dyn FnMut(Event<'_>) -> Result<()>;
 
 #[derive(Debug)]
@@ -53,7 +58,7 @@ pub(crate) struct Consumer {
     pub(crate) close_timeout: Option<Duration>,
     pub(crate) count: u64,
     reader: Reader,
-    /// Assigned partitions that have no position yet, because they have no leader.
+    /// Assigned partitions without a leader. One that was offline when it was assigned has no position yet.
     offline: Vec<TopicPartition>,
     committed: Offsets,
     membership: Option<Membership>,
@@ -83,11 +88,18 @@ impl Consumer {
         self.membership = group
             .map(|group| Membership::new(group, cluster))
             .transpose()?;
+        self.reader.waits_for_leaders = self.until.is_none();
         let read = self.read(cluster, listener);
         if let Some(timeout) = self.close_timeout {
             cluster.deadline = Some(clock::monotonic() + timeout);
         }
-        let read = read.and_then(|()| self.commit(cluster, listener));
+        let read = match read {
+            Err(error) if !error.is::<RefusedRecord>() => Err(error),
+            read => {
+                let committed = self.commit(cluster, listener);
+                read.and(committed)
+            }
+        };
         read.and(
             self.membership
                 .as_ref()
@@ -107,7 +119,7 @@ impl Consumer {
             if !self.reader.ends.is_empty()
                 && self.reader.unfinished().next().is_none()
                 && !self.reader.positions.is_empty()
-                && self.offline.is_empty()
+                && (self.offline.iter()).all(|offline| self.reader.positions.contains_key(offline))
             {
                 break;
             }
@@ -149,9 +161,9 @@ impl Consumer {
         if !revoked.is_empty() {
             listener(Event::Revoked(&revoked))?;
         }
-        assigned.retain(|partition| !positions.contains_key(partition));
         let offline = assigned.extract_if(.., |partition| cluster.is_offline(partition));
         let offline: Vec<_> = offline.collect();
+        assigned.retain(|partition| !positions.contains_key(partition));
         if !offline.is_empty() && offline != self.offline {
             let names = offline
                 .iter()
@@ -162,7 +174,12 @@ impl Consumer {
         if assigned.is_empty() {
             return Ok(());
         }
-        let mut added = cluster.resolve_position(&assigned, self.from, &Offsets::new())?;
+        let mut added = if self.from == Position::Offset(i64::MAX) {
+            // With `read_committed`, the records of open transactions are still to come.
+            cluster.resolve_end(&assigned, self.from)?
+        } else {
+            cluster.resolve_position(&assigned, self.from, &Offsets::new())?
+        };
         if let Some(member) = &self.membership {
             added.extend(
                 cluster
@@ -216,10 +233,10 @@ impl Source {
                 Ok(topic_partitions.clone())
             }
             Self::Matching(pattern) => {
-                let topics = cluster
-                    .all_topics()?
-                    .into_iter()
-                    .filter(|(name, topic)| !topic.is_internal && pattern.is_match(name));
+                let reads_internal = cluster.property("exclude.internal.topics") == Some("false");
+                let topics = cluster.all_topics()?.into_iter().filter(|(name, topic)| {
+                    (reads_internal || !topic.is_internal) && pattern.is_match(name)
+                });
                 cluster.expand_partitions(&topics.map(|(name, _)| name).collect::<Vec<_>>())
             }
         }

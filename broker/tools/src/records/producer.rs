@@ -8,6 +8,7 @@ use anyhow::{Context as _, Result, anyhow, ensure};
 use bytes::Bytes;
 use protocol::messages::init_producer_id_request::InitProducerIdRequest;
 use protocol::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use protocol::messages::produce_response::ProduceResponse;
 use protocol::partitioner::partition_of;
 use protocol::records::{BatchBuilder, BatchHeader, BatchOptions, Header};
 use runtime::clock;
@@ -257,7 +258,6 @@ impl Producer {
 
     fn send(&mut self, cluster: &mut Cluster) -> Result<Option<(i32, i64)>> {
         let mut requests = Vec::new();
-        let mut last = None;
         for depth in 0..IN_FLIGHT_MAX {
             let batches = (0..).zip(&self.queues).filter_map(|(index, queue)| {
                 Some(((self.topic.clone(), index), queue.closed.get(depth)?))
@@ -296,20 +296,35 @@ impl Producer {
         if self.config.acks == ACKS_NONE {
             return self.send_without_acks(cluster, &requests);
         }
-        for partition in cluster
-            .call_all(&requests)?
+        let responses = cluster.call_all(&requests)?;
+        self.remove_acknowledged(responses)
+    }
+
+    /// Returns the first failure, after it has gone through all responses: without idempotence, a batch that is sent
+    /// again is written again.
+    fn remove_acknowledged(
+        &mut self,
+        responses: Vec<ProduceResponse>,
+    ) -> Result<Option<(i32, i64)>> {
+        let mut result = Ok(None);
+        let mut failed_batches = vec![0; self.queues.len()];
+        let topics = responses
             .into_iter()
-            .flat_map(|response| response.responses)
-            .flat_map(|topic| topic.partition_responses)
-        {
-            check_with_message(partition.error_code, partition.error_message)?;
-            self.queues
-                .get_mut(usize::try_from(partition.index)?)
-                .context("the response names an unknown partition")?
-                .closed
-                .pop_front();
-            last = Some((partition.index, partition.base_offset));
+            .flat_map(|response| response.responses);
+        for partition in topics.flat_map(|topic| topic.partition_responses) {
+            let index = usize::try_from(partition.index)?;
+            let failed = failed_batches
+                .get_mut(index)
+                .context("the response names an unknown partition")?;
+            if let Err(error) = check_with_message(partition.error_code, partition.error_message) {
+                *failed += 1;
+                result = result.and(Err(error));
+            } else if *failed == 0 || self.options.producer_id < 0 {
+                // An idempotent producer keeps what follows a failed batch, so that the broker still remembers that.
+                self.queues[index].closed.remove(*failed);
+                result = result.and(Ok(Some((partition.index, partition.base_offset))));
+            }
         }
-        Ok(last)
+        result
     }
 }

@@ -70,6 +70,8 @@ pub struct Reader {
     pub batch_bytes_max: usize,
     /// How many leaders one poll fetches from, chosen at random.
     pub leaders_max: usize,
+    /// If set, a poll finds nothing while all partitions are offline, instead of failing after the retries.
+    pub(crate) waits_for_leaders: bool,
     /// The last poll found records, so the next does not wait: an idle leader must not delay a busy one.
     had_records: bool,
 }
@@ -81,6 +83,7 @@ impl Reader {
             ends: Offsets::new(),
             batch_bytes_max: DECOMPRESSED_BYTES_MAX,
             leaders_max: usize::MAX,
+            waits_for_leaders: false,
             had_records: true,
         }
     }
@@ -139,7 +142,10 @@ impl Reader {
         let mut online = Vec::from_iter(self.unfinished());
         online.retain(|(topic_partition, _)| !cluster.is_offline(topic_partition));
         if online.is_empty() && self.unfinished().next().is_some() {
-            check(ErrorCode::LeaderNotAvailable.code())?;
+            if !self.waits_for_leaders {
+                check(ErrorCode::LeaderNotAvailable.code())?;
+            }
+            cluster.pause(Duration::from_millis(wait_ms.into()));
         }
         let entries = online.into_iter().map(|(topic_partition, offset)| {
             (

@@ -35,9 +35,9 @@ pub(super) struct ConsumerGroups {
     list: bool,
     #[arg(long, group = "action")]
     describe: bool,
-    #[arg(long, group = "action", conflicts_with = "topic")]
+    #[arg(long, group = "action", conflicts_with_all = ["topic", "dry_run"])]
     delete: bool,
-    #[arg(long, group = "action", requires = "topic")]
+    #[arg(long, group = "action", requires = "topic", conflicts_with = "dry_run")]
     delete_offsets: bool,
     #[arg(long, group = "action", requires = "position")]
     reset_offsets: bool,
@@ -207,12 +207,16 @@ impl ConsumerGroups {
         if !self.reset.execute && !self.reset.dry_run {
             errln!("WARN: No action will be performed as the --execute option is missing.");
         }
+        let is_single_group = self.group.len() == 1;
+        if !is_single_group {
+            self.reset.check_file_names_groups()?;
+        }
         let mut plans = Plans::new();
         let result = try_all(cluster, groups, |cluster, group| {
             let plan = self.reset_group(cluster, group);
             self.report_refusal(plan.map(|plan| drop(plans.insert(group.clone(), plan))))
         });
-        self.reset.print(&plans, self.group.len() == 1)?;
+        self.reset.print(&plans, is_single_group)?;
         result
     }
 
@@ -280,7 +284,7 @@ fn delete_groups(cluster: &mut Cluster, groups: &[String]) -> Result<()> {
             Ok(()) => deleted.push(name),
             Err(error) if BrokerError::code_of(&error).is_some() => refusals.push(format!(
                 "* Group {name} could not be deleted due to: {}",
-                BrokerError::java_style(&error)
+                deletion_refusal(&error)
             )),
             Err(error) => return Err(error.context(format!("group {name}"))),
         }
@@ -299,6 +303,18 @@ fn delete_groups(cluster: &mut Cluster, groups: &[String]) -> Result<()> {
         }
     }
     result
+}
+
+/// The response has only an error code. Users' scripts search for the text that Kafka's client gives these two.
+fn deletion_refusal(error: &anyhow::Error) -> String {
+    let text = match BrokerError::code_of(error) {
+        Some(ErrorCode::GroupIdNotFound) => {
+            "GroupIdNotFoundException: The group id does not exist."
+        }
+        Some(ErrorCode::NonEmptyGroup) => "GroupNotEmptyException: The group is not empty.",
+        _ => return BrokerError::java_style(error),
+    };
+    format!("org.apache.kafka.common.errors.{text}")
 }
 
 impl Script for Groups {

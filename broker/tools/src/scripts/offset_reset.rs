@@ -68,6 +68,20 @@ impl ResetOptions {
         Ok(plan)
     }
 
+    /// Refuses a file that has the offsets of one unnamed group, which would move every group to them.
+    pub(super) fn check_file_names_groups(&self) -> Result<()> {
+        let Some(file) = &self.from_file else {
+            return Ok(());
+        };
+        let text = fs::read_to_string(file).with_context(|| file.display().to_string())?;
+        ensure!(
+            parse_rows(&text)?.iter().all(offsets_csv::Row::has_group),
+            "{} is for a single --group; for several, each line must be group,topic,partition,offset",
+            file.display()
+        );
+        Ok(())
+    }
+
     fn plan_from_options(&self, cluster: &mut Cluster, current: &Offsets) -> Result<Offsets> {
         let partitions = if self.all_topics {
             current.keys().cloned().collect()
@@ -127,10 +141,8 @@ impl ResetOptions {
 
     fn plan_from_file(&self, cluster: &mut Cluster, group: &str, file: &Path) -> Result<Offsets> {
         let text = fs::read_to_string(file).with_context(|| file.display().to_string())?;
-        let lines = text.trim_start_matches('\u{feff}').lines();
         let mut plan = Offsets::new();
-        for line in lines.filter(|line| !line.trim().is_empty()) {
-            let row = offsets_csv::Row::parse(line)?;
+        for row in parse_rows(&text)? {
             if row.applies_to(group) {
                 plan.insert((row.topic, row.partition), row.offset);
             }
@@ -187,6 +199,12 @@ impl ResetOptions {
         }
         Ok(())
     }
+}
+
+fn parse_rows(text: &str) -> Result<Vec<offsets_csv::Row<'_>>> {
+    let lines = text.trim_start_matches('\u{feff}').lines();
+    let filled = lines.filter(|line| !line.trim().is_empty());
+    filled.map(offsets_csv::Row::parse).collect()
 }
 
 /// Fails at once, instead of after the retries of an offset lookup.

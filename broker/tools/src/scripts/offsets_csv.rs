@@ -35,6 +35,10 @@ impl<'a> Row<'a> {
         })
     }
 
+    pub(super) fn has_group(&self) -> bool {
+        self.group.is_some()
+    }
+
     pub(super) fn applies_to(&self, group: &str) -> bool {
         self.group.is_none_or(|written| {
             if written.starts_with("e\"") {

@@ -275,6 +275,7 @@ impl Reassign {
     }
 
     fn execute_plan(&self, cluster: &mut Cluster, plan: &[PartitionPlan]) -> Result<()> {
+        check_plan(plan)?;
         let known = cluster.brokers()?;
         if let Some(id) = plan
             .iter()
@@ -395,6 +396,26 @@ impl Reassign {
         );
         Ok(())
     }
+}
+
+/// `plan` is sorted by partition.
+fn check_plan(plan: &[PartitionPlan]) -> Result<()> {
+    let same_partition = |one: &PartitionPlan, other: &PartitionPlan| {
+        one.topic_partition() == other.topic_partition()
+    };
+    for entries in plan.chunk_by(same_partition) {
+        let planned = &entries[0];
+        let name = planned.name();
+        ensure!(
+            entries.len() == 1,
+            "Partition reassignment contains duplicate topic partitions: {name}"
+        );
+        ensure!(
+            [0, planned.replicas.len()].contains(&planned.log_dirs.len()),
+            "{name} must have as many log_dirs as replicas, or none"
+        );
+    }
+    Ok(())
 }
 
 /// Moves the replicas back to the log directories in which they still are.

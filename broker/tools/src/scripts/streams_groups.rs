@@ -103,6 +103,9 @@ impl StreamsGroups {
                 self.print_group(cluster, name)
             })
         } else if self.reset_offsets {
+            if self.group.len() != 1 {
+                self.reset.check_file_names_groups()?;
+            }
             self.reset_groups(cluster, &groups)
         } else if let [group] = &groups[..] {
             self.delete_group_offsets(cluster, group)

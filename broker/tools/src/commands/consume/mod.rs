@@ -21,7 +21,7 @@ use crate::cluster::{Cluster, TopicPartition};
 use crate::commands::Action;
 use crate::commands::partial::despite_unreachable_brokers;
 use crate::commands::report::Output;
-use crate::records::consumer::{Consumer, Event, Source};
+use crate::records::consumer::{Consumer, Event, RefusedRecord, Source};
 use crate::records::reader::Consumed;
 use crate::target::PROFILE_PROPERTY;
 use crate::text::some_of;
@@ -245,6 +245,12 @@ pub(crate) fn print_records(
         let Event::Record(record) = event else {
             return Ok(writer.out.flush()?);
         };
-        Ok(writer.write(&line(record)?)?)
+        match line(record) {
+            Ok(line) => Ok(writer.write(&line)?),
+            Err(error) => {
+                writer.out.flush()?;
+                Err(RefusedRecord(error).into())
+            }
+        }
     })
 }
