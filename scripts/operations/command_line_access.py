@@ -81,6 +81,7 @@ def check_confirmations(admin: CommandLine) -> None:
     warned = admin.attempt("acl add user:alice read topic orders")
     assert warned.returncode == 0 and b"did you mean User:alice?" in warned.stderr, warned
     assert admin.column("topic describe --command-property client.id=mine orders", "partition") == [0]
+    admin.run("config set topic orders retention.ms=9000000 --command-property client.id=mine request.timeout.ms=30000")
     admin.fails("topic delete absent quiet", 'topic "absent"')
     soon("the other topic is deleted", lambda: admin.column("topic list", "topic") == ["orders"])
 
@@ -142,6 +143,8 @@ def check_profiles(shell: CommandLine, directory: pathlib.Path) -> None:
     shell.fails("topic list --profile absent", "there are admin, alice")
     shell.fails("profile set typo -b localhost", 'the bootstrap server "localhost" is not HOST:PORT')
     shell.fails(f"profile set typo -b {SSL} --command-property security.protocol=TLS", "expected PLAINTEXT, SSL")
+    assert b'joins group "billing"' in shell.attempt(f"profile set app -b {PLAINTEXT} --command-property group.id=billing").stderr
+    shell.run("profile delete app")
     shell.fails(f"profile set ../outside -b {PLAINTEXT}", "is not a profile name")
     shell.with_options("", MILLRACE_PROFILE="admin").run("config")  # the variable is no setting of a broker
 

@@ -50,7 +50,13 @@ def check_round_trip(shell: CommandLine, producer: confluent_kafka.Producer) -> 
     copied = [(record.key(), record.value(), record.headers() or []) for record in consumer.consume(len(written), 60)]
     consumer.close()
     assert copied == written, copied
-    shell.fails("produce copy --json", "line 1", 'there is no "value"', data='{"id": 1}\n')
+    printed = shell.run("consume original --json -n 1")
+    shell.fails("produce copy --json", "line 2", "not a record of `consume --json`", data=printed + printed[:-5])
+    shell.create("documents")
+    inputs = ["text\n\n", '\ufeff{"id": 1}\n', '{"key": "k", "value": "v"}\n' + printed]
+    for lines in inputs:
+        shell.run("produce documents --json", lines)
+    assert shell.run("consume documents --until end") == "".join(inputs)
 
     (row,) = shell.rows("topic size original")
     stored = sum(len(key or b"") + len(value or b"") for key, value, _ in written)
@@ -66,6 +72,8 @@ def check_lines(shell: CommandLine) -> None:
     shell.run("produce lines -H h=v", "\n")
     printed = shell.run(r"consume lines --until end -f '%t/%p@%o %k=%v %K,%S [%h]\n'")
     assert printed == "lines/0@0 a=1 1,1 []\nlines/0@1 b= 1,0 []\nlines/0@2 c=3 1,1 []\nlines/0@3 = -1,0 [h=v]\n", printed
+    shell.run("produce lines -k :", b"\xff\xfe:binary key\n")
+    assert shell.attempt("consume lines --last 1 -f %k").stdout == b"\xff\xfe"
 
 
 def check_positions(shell: CommandLine, producer: confluent_kafka.Producer) -> None:

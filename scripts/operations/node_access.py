@@ -25,8 +25,7 @@ def output(*command: object, data: str = "", status: int = 0, seconds: float = 1
 
 
 def millrace(bootstrap: str, words: str, *more: str, data: str = "") -> list[dict[str, Any]]:
-    as_json = [] if words.startswith("produce") else ["--json"]  # `produce --json` would read JSON
-    printed = output(paths.MILLRACE, *words.split(), *more, "-b", bootstrap, *as_json, data=data)
+    printed = output(paths.MILLRACE, *words.split(), *more, "-b", bootstrap, "--json", data=data)
     return [json.loads(line) for line in printed.split("\n") if line]
 
 

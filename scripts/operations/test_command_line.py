@@ -51,6 +51,10 @@ def check_controllers(shell: CommandLine, nodes: pathlib.Path) -> None:
         soon("it is an observer", lambda: with_state("observer") == [follower])
         shell.run(f"controller add {arguments}")
         soon("it is a voter again", lambda: with_state("leader", "follower") == [1, 2, 3])
+    (leader,) = with_state("leader")
+    removed = shell.attempt(f"controller remove {leader} --unregister")
+    assert (removed.returncode, removed.stderr) == (0, b""), removed  # a warning would say that it is still registered
+    soon("the former leader is an observer", lambda: with_state("observer") == [leader])
 
 
 def partial_results(servers: Servers) -> str:

@@ -19,7 +19,7 @@ def own(servers: Servers) -> str:
     millrace(at, "topic create t -p 2 -c retention.ms=7000000")
     millrace(at, "topic grow t 3")
     soon("it has grown", lambda: [it["partitions"] for it in millrace(at, "topic list")] == [3])
-    output(paths.MILLRACE, *"produce t -k : -H h=v -z zstd -b".split(), at, data=KEYED)
+    millrace(at, "produce t -k : -H h=v -z zstd", data=KEYED)
     read = millrace(at, "consume t -g g -n 45") + millrace(at, "consume t -g g -n 15")
     assert sorted(f"{it['key']}:{it['value']}" for it in read) == sorted(KEYED.splitlines()) and read[0]["headers"] == [["h", "v"]]
     millrace(at, "group reset g --to start")

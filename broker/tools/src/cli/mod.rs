@@ -12,6 +12,7 @@ mod kubernetes;
 mod log;
 mod migrate;
 mod preflight;
+mod property_lists;
 mod row;
 mod show;
 mod storage;
@@ -59,6 +60,7 @@ pub fn run(start: impl FnOnce(Settings) -> anyhow::Result<()>) -> ExitCode {
     {
         line.insert(1, command.into());
     }
+    let line = property_lists::expand(line);
     let is_file = |word: &str| Path::new(word).exists();
     if let Some(message) = suggestion::unknown_command(&CommandLine::command(), &line, is_file) {
         return fail(&message, INVALID_USAGE);

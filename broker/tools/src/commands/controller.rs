@@ -13,7 +13,7 @@ use crate::cluster::denial::Access;
 use crate::cluster::voters::{NewVoter, parse_directory_id};
 use crate::cluster::{ANY, Cluster};
 use crate::commands::Action;
-use crate::commands::report::Output;
+use crate::commands::report::{Output, warn};
 use crate::health::{Controller, ControllerState, Quorum, check_quorum};
 use crate::text::{address, join};
 use crate::views::Table;
@@ -88,9 +88,14 @@ impl Action for ControllerAction {
                 let voter = removable(&quorum, id)?;
                 cluster.remove_voter(id, parse_directory_id(&voter.directory_id)?)?;
                 if unregister {
-                    cluster.unregister_controller_if_possible(id).with_context(|| {
+                    let was_unregistered = cluster.unregister_controller_if_possible(id).with_context(|| {
                         format!("the voter was removed, but is still registered; retry with kafka-cluster.sh unregister-controller --id {id}")
                     })?;
+                    if !was_unregistered {
+                        warn(
+                            "nothing was unregistered: the controller has no registration, or this cluster's version cannot delete one",
+                        );
+                    }
                 }
                 output.confirm(&format!("Removed controller {id} from the voters."))
             }

@@ -1,16 +1,26 @@
 //! Parses a line of `consume --json`, for `produce --json`. Pure.
 
+use std::collections::BTreeMap;
+
 use anyhow::{Context as _, Result, bail, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use serde_json::{Map, Value};
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+use serde_json::Value;
 
-/// What `consume --json` prints beside the contents of a record.
-const IGNORED_FIELDS: [&str; 10] = [
+/// The fields that `consume --json` always prints.
+const FIELDS: [&str; 7] = [
     "topic",
     "partition",
     "offset",
     "time",
+    "key",
+    "value",
+    "headers",
+];
+/// The fields that it adds when it decodes.
+const DECODING_FIELDS: [&str; 6] = [
     "key_decoded",
     "key_schema_id",
     "key_error",
@@ -21,6 +31,14 @@ const IGNORED_FIELDS: [&str; 10] = [
 
 type Header = (Vec<u8>, Option<Vec<u8>>);
 
+/// The other fields are skipped, because a decoded value may be nested deeper than the parser allows.
+#[derive(Deserialize)]
+struct Contents {
+    key: Value,
+    value: Value,
+    headers: Vec<(Value, Value)>,
+}
+
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct JsonRecord {
     pub(super) key: Option<Vec<u8>>,
@@ -29,34 +47,37 @@ pub(super) struct JsonRecord {
 }
 
 impl JsonRecord {
+    /// Fails unless the line has exactly the fields that `consume --json` prints.
     pub(super) fn parse(line: &[u8]) -> Result<Self> {
-        const EXPECTED: &str = r#"expected an object such as {"key": "k", "value": "v", "headers": [["name", "value"]]}"#;
-        let mut fields: Map<String, Value> = serde_json::from_slice(line).context(EXPECTED)?;
-        // A missing value must not become a tombstone, which deletes its key.
-        let value = fields
-            .remove("value")
-            .context(r#"there is no "value"; to produce the line itself, omit --json"#)?;
-        let key = fields.remove("key").unwrap_or_default();
-        let headers = fields.remove("headers").unwrap_or_default();
-        if let Some(unknown) = fields
-            .keys()
-            .find(|name| !IGNORED_FIELDS.contains(&name.as_str()))
-        {
-            bail!("unknown field {unknown:?}; {EXPECTED}");
-        }
+        check_fields(line)?;
+        let contents: Contents = serde_json::from_slice(line)?;
+        let header = |(name, value)| Ok((bytes(name)?.context("a name is null")?, bytes(value)?));
+        let headers: Result<_> = contents.headers.into_iter().map(header).collect();
         Ok(Self {
-            key: bytes(key).context("key")?,
-            value: bytes(value).context("value")?,
-            headers: parse_headers(headers).context("headers")?,
+            key: bytes(contents.key).context("key")?,
+            value: bytes(contents.value).context("value")?,
+            headers: headers.context("headers")?,
         })
     }
 }
 
-fn parse_headers(headers: Value) -> Result<Vec<Header>> {
-    let pairs: Option<Vec<(Value, Value)>> =
-        serde_json::from_value(headers).context(r#"expected [["name", "value"], ...]"#)?;
-    let header = |(name, value)| Ok((bytes(name)?.context("a name is null")?, bytes(value)?));
-    pairs.unwrap_or_default().into_iter().map(header).collect()
+/// Checks that the line is an object with the field names of `consume --json`.
+pub(super) fn check_fields(line: &[u8]) -> Result<()> {
+    #[expect(
+        clippy::zero_sized_map_values,
+        reason = "a set cannot be parsed from an object"
+    )]
+    let fields: BTreeMap<String, IgnoredAny> = serde_json::from_slice(line)?;
+    for name in FIELDS {
+        ensure!(fields.contains_key(name), "there is no {name:?}");
+    }
+    for name in fields.keys().map(String::as_str) {
+        ensure!(
+            FIELDS.contains(&name) || DECODING_FIELDS.contains(&name),
+            "unknown field {name:?}"
+        );
+    }
+    Ok(())
 }
 
 fn bytes(value: Value) -> Result<Option<Vec<u8>>> {
@@ -80,28 +101,40 @@ fn bytes(value: Value) -> Result<Option<Vec<u8>>> {
 mod tests {
     use super::*;
 
+    fn parse(contents: &str) -> Result<JsonRecord> {
+        let line = format!(r#"{{"topic":"t","partition":0,"offset":1,"time":"",{contents}}}"#);
+        JsonRecord::parse(line.as_bytes())
+    }
+
     #[test]
     fn binary_null_and_empty_stay_distinct() {
-        let line =
-            br#"{"offset":1,"key":{"base64":"/wA="},"value":null,"headers":[["a",""],["a",null]]}"#;
+        let contents = r#""key":{"base64":"/wA="},"value":null,"headers":[["a",""],["a",null]]"#;
         let expected = JsonRecord {
             key: Some(vec![0xff, 0]),
             value: None,
             headers: vec![(b"a".to_vec(), Some(Vec::new())), (b"a".to_vec(), None)],
         };
-        assert_eq!(JsonRecord::parse(line).unwrap(), expected);
+        assert_eq!(parse(contents).unwrap(), expected);
+    }
+
+    #[test]
+    fn a_decoded_value_is_skipped_however_deep_it_is() {
+        let decoded = "[".repeat(500) + &"]".repeat(500);
+        let contents = format!(r#""key":null,"value":"v","headers":[],"value_decoded":{decoded}"#);
+        assert_eq!(parse(&contents).unwrap().value.unwrap(), b"v");
     }
 
     #[test]
     fn other_json_is_refused() {
-        for line in [
-            r#"{"key":"k"}"#,
-            r#"{"value":1}"#,
-            r#"{"value":{"a":1}}"#,
-            r#"{"value":"v","Key":"k"}"#,
-            "[]",
-            "text",
+        for contents in [
+            r#""key":"k","headers":[]"#,
+            r#""key":"k","value":1,"headers":[]"#,
+            r#""key":"k","value":{"a":1},"headers":[]"#,
+            r#""key":"k","value":"v","headers":[],"id":1"#,
         ] {
+            assert!(parse(contents).is_err(), "{contents}");
+        }
+        for line in [r#"{"key":"k","value":"v"}"#, "[]", "text", ""] {
             assert!(JsonRecord::parse(line.as_bytes()).is_err(), "{line}");
         }
     }

@@ -2,7 +2,7 @@
 
 use std::mem;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use protocol::error_code::ErrorCode;
@@ -12,7 +12,7 @@ use crate::cluster::Cluster;
 use crate::cluster::denial::Access;
 use crate::cluster::error::BrokerError;
 use crate::commands::Action;
-use crate::commands::json_record::JsonRecord;
+use crate::commands::json_record::{JsonRecord, check_fields};
 use crate::commands::report::Output;
 use crate::records::lines::{LineFormat, produce_lines};
 use crate::records::producer::Producer;
@@ -23,7 +23,8 @@ const UTF_16_MARKS: [&[u8]; 2] = [b"\xFF\xFE", b"\xFE\xFF"];
 
 #[derive(Args, Debug)]
 #[command(
-    after_help = "With --json and without -k, each line is an object as `consume --json` prints it. Its key, value and headers are produced."
+    after_help = "With --json and without -k, the output of `consume --json` is recognized by its first line, and its keys, values and \
+    headers are produced. Of any other input, each line is a value."
 )]
 pub(crate) struct ProduceArguments {
     topic: String,
@@ -49,27 +50,28 @@ impl Action for ProduceArguments {
     }
 
     fn run(self, cluster: &mut Cluster, output: &mut Output) -> Result<()> {
-        let is_json = output.is_json && self.key_separator.is_none();
+        let may_be_records = output.is_json && self.key_separator.is_none();
         cluster.set_property("compression.type", self.compression.as_deref());
-        let is_parsed = is_json || self.key_separator.is_some();
         let format = LineFormat {
             key_separator: self.key_separator,
             headers: self.header,
             ..Default::default()
         };
+        let has_keys = format.key_separator.is_some();
+        let mut has_records = false;
         let mut is_first = true;
-        let produced = produce_lines(cluster, &self.topic, |producer, line| {
-            if !is_parsed {
-                return format.add(producer, line);
+        let produced = produce_lines(cluster, &self.topic, |producer, mut line| {
+            if mem::take(&mut is_first) && (has_keys || may_be_records) {
+                let text = without_byte_order_mark(line)?;
+                // Decided once, so that a truncated record is an error and does not become a value.
+                has_records = may_be_records && check_fields(text).is_ok();
+                if has_keys || has_records {
+                    line = text;
+                }
             }
-            let line = if mem::take(&mut is_first) {
-                without_byte_order_mark(line)?
-            } else {
-                line
-            };
-            if is_blank(line, format.key_separator.as_deref()) {
+            if (has_keys || has_records) && is_blank(line, format.key_separator.as_deref()) {
                 Ok(())
-            } else if is_json {
+            } else if has_records {
                 add_json(producer, line, &format.headers)
             } else {
                 format.add(producer, line)
@@ -80,7 +82,8 @@ impl Action for ProduceArguments {
 }
 
 fn without_byte_order_mark(line: &[u8]) -> Result<&[u8]> {
-    let is_utf_16 = UTF_16_MARKS.iter().any(|mark| line.starts_with(mark));
+    // A binary key may begin with the same two bytes.
+    let is_utf_16 = UTF_16_MARKS.iter().any(|mark| line.starts_with(mark)) && line.contains(&0);
     ensure!(
         !is_utf_16,
         "the input is UTF-16; convert it with `iconv -f utf-16 -t utf-8`"
@@ -95,7 +98,7 @@ fn is_blank(line: &[u8], separator: Option<&str>) -> bool {
 }
 
 fn add_json(producer: &mut Producer, line: &[u8], added: &[(String, String)]) -> Result<()> {
-    let record = JsonRecord::parse(line)?;
+    let record = JsonRecord::parse(line).context("not a record of `consume --json`")?;
     let own = record.headers.iter().map(|(key, value)| Header {
         key,
         value: value.as_deref(),

@@ -235,10 +235,6 @@ fn abort_hanging(
     output: &Output,
 ) -> Result<()> {
     let (topic, index) = partition;
-    let open = cluster.open_transaction_at(partition, start_offset)?;
-    let open = open.with_context(|| {
-        format!("no open transaction starts at offset {start_offset} of {topic}-{index}")
-    })?;
     let findings = cluster.find_hanging_transactions(&HangingSearch {
         broker: None,
         topic: Some(topic.clone()),
@@ -246,6 +242,11 @@ fn abort_hanging(
         max_timeout_ms: i64::MIN, // whatever the timestamps of its records are
     })?;
     findings.failures.into_iter().next().map_or(Ok(()), Err)?;
+    // After the search: a transaction that its coordinator completes during the search appears to hang.
+    let open = cluster.open_transaction_at(partition, start_offset)?;
+    let open = open.with_context(|| {
+        format!("no open transaction starts at offset {start_offset} of {topic}-{index}")
+    })?;
     // A marker in one partition would break the atomicity of a transaction that its producer can still commit.
     ensure!(
         findings

@@ -41,7 +41,7 @@ pub(crate) struct ClientOptions {
     /// Properties file of a Java client: security.protocol, ssl.*, sasl.*
     #[arg(long, global = true, value_name = "FILE", aliases = ["producer.config", "consumer.config", "admin.config"])]
     command_config: Option<PathBuf>,
-    /// A client property; may be repeated
+    /// A client property; more may follow it, and the option may be repeated
     #[arg(long, global = true, value_name = "NAME=VALUE", value_parser = pair, aliases = ["producer-property", "consumer-property", "producer-props"])]
     command_property: Vec<(String, String)>,
 }

@@ -2,7 +2,6 @@
 
 use std::fmt::Write as _;
 
-use config::monitoring::HTTP_LISTENER;
 use protocol::types::Uuid;
 
 const HOST: &str = "127.0.0.1";
@@ -10,7 +9,6 @@ const HOST: &str = "127.0.0.1";
 const CONTROLLERS: u16 = 3;
 /// Replication factor, unless there are fewer nodes.
 const REPLICAS: usize = 3;
-pub(super) const PORTS_PER_NODE: usize = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct LocalNode {
@@ -19,8 +17,6 @@ pub(super) struct LocalNode {
     pub(super) port: u16,
     /// Port of the controller listener.
     pub(super) controller_port: u16,
-    /// Port of the console, the metrics and the probes.
-    pub(super) http_port: u16,
 }
 
 impl LocalNode {
@@ -74,7 +70,6 @@ impl LocalNode {
                 replicas.to_string(),
             ),
             ("share.coordinator.state.topic.min.isr", min_isr.to_string()),
-            (HTTP_LISTENER, format!("{HOST}:{}", self.http_port)),
             ("millrace.shards", shards.to_string()),
             ("millrace.pin.cores", (all.len() == 1).to_string()),
         ] {
@@ -87,15 +82,16 @@ impl LocalNode {
 /// Assigns ports to new nodes. Client ports come first, so that they are consecutive where
 /// possible.
 pub(super) fn new_nodes(ids: &[u16], free_ports: &[u16]) -> Vec<LocalNode> {
-    assert_eq!(free_ports.len(), PORTS_PER_NODE * ids.len());
-    let count = ids.len();
-    let node = |(index, id): (usize, &u16)| LocalNode {
-        id: *id,
-        port: free_ports[index],
-        controller_port: free_ports[count + index],
-        http_port: free_ports[2 * count + index],
-    };
-    ids.iter().enumerate().map(node).collect()
+    let (ports, controller_ports) = free_ports.split_at(ids.len().min(free_ports.len()));
+    let ports = ports.iter().zip(controller_ports);
+    let nodes = ids.iter().zip(ports);
+    nodes
+        .map(|(id, (port, controller_port))| LocalNode {
+            id: *id,
+            port: *port,
+            controller_port: *controller_port,
+        })
+        .collect()
 }
 
 #[cfg(test)]
@@ -104,10 +100,7 @@ mod tests {
 
     #[test]
     fn each_node_gets_the_controllers_and_feasible_replication_factors() {
-        let nodes = new_nodes(
-            &[1, 2, 3],
-            &[9092, 9094, 9095, 9096, 9097, 9098, 9099, 9100, 9101],
-        );
+        let nodes = new_nodes(&[1, 2, 3], &[9092, 9094, 9095, 9096, 9097, 9098]);
         let text = nodes[1].properties(&nodes, 2);
         let has = |line: &str| text.lines().any(|actual| actual == line);
         assert!(
@@ -118,13 +111,13 @@ mod tests {
             "controller.quorum.bootstrap.servers=127.0.0.1:9096,127.0.0.1:9097,127.0.0.1:9098"
         ));
         assert!(has("default.replication.factor=3") && has("min.insync.replicas=2"));
-        assert!(has("millrace.shards=1") && has("millrace.http.listener=127.0.0.1:9100"));
-        let more = new_nodes(&[3, 4], &[9092, 9093, 9094, 9095, 9096, 9097]);
+        assert!(has("millrace.shards=1"));
+        let more = new_nodes(&[3, 4], &[9092, 9093, 9094, 9095]);
         let text = more[1].properties(&more, 2);
         assert!(
             text.contains("process.roles=broker\n") && text.contains("servers=127.0.0.1:9094\n")
         );
-        let alone = new_nodes(&[1], &[9092, 9093, 9094]);
+        let alone = new_nodes(&[1], &[9092, 9093]);
         let text = alone[0].properties(&alone, 2);
         assert!(text.contains("min.insync.replicas=1\n") && text.contains("millrace.shards=2\n"));
     }

@@ -16,8 +16,8 @@ use quorum::driver::startup::random_id;
 use quorum::format::meta_properties::MetaProperties;
 use storage::durable_file;
 
-use super::arguments::UpArguments;
-use super::local_node::{LocalNode, PORTS_PER_NODE, new_nodes};
+use super::arguments::{DEFAULT_PORT, UpArguments};
+use super::local_node::{LocalNode, new_nodes};
 use crate::cli::arguments::{FormatArguments, StartArguments};
 use crate::cli::storage::format;
 use crate::cli::{Environment, configure};
@@ -86,11 +86,6 @@ impl NodeDirectory {
             id: self.id,
             port: port(false),
             controller_port: port(true),
-            http_port: settings
-                .monitoring
-                .http
-                .as_ref()
-                .map_or(0, |endpoint| endpoint.port),
         })
     }
 
@@ -126,11 +121,18 @@ pub(super) fn nodes(arguments: &UpArguments) -> anyhow::Result<Vec<NodeDirectory
     Ok(nodes)
 }
 
-/// The nodes that an earlier version created have no HTTP port of their own, and would compete for the default one.
+/// Gives each node an HTTP port of its own. The node with the default client port gets the default HTTP port, if that is free.
 fn add_missing_http_ports(nodes: &[NodeDirectory], first_port: u16) -> anyhow::Result<()> {
+    let mut taken = taken_ports(nodes)?;
     for node in nodes {
-        if !node.settings()?.layers().is_given(HTTP_LISTENER) {
-            let port = free_ports(first_port, &taken_ports(nodes)?, 1)?[0];
+        let settings = node.settings()?;
+        if !settings.layers().is_given(HTTP_LISTENER) {
+            let first = match &settings.monitoring.http {
+                Some(default) if node.node()?.port == DEFAULT_PORT => default.port,
+                Some(_) | None => first_port,
+            };
+            let port = free_ports(first, &taken, 1)?[0];
+            taken.push(port);
             let properties = fs::read_to_string(node.settings_file())?;
             node.write(&format!(
                 "{}\n{HTTP_LISTENER}=127.0.0.1:{port}\n",
@@ -145,7 +147,11 @@ fn taken_ports(nodes: &[NodeDirectory]) -> anyhow::Result<Vec<u16>> {
     let mut ports = Vec::new();
     for directory in nodes {
         let node = directory.node()?;
-        ports.extend([node.port, node.controller_port, node.http_port]);
+        ports.extend([node.port, node.controller_port]);
+        let settings = directory.settings()?;
+        if settings.layers().is_given(HTTP_LISTENER) {
+            ports.extend(settings.monitoring.http.as_ref().map(|http| http.port));
+        }
     }
     Ok(ports)
 }
@@ -180,10 +186,7 @@ fn add(arguments: &UpArguments, existing: &[NodeDirectory], ids: &[u16]) -> anyh
         .map(NodeDirectory::node)
         .collect::<anyhow::Result<Vec<_>>>()?;
     let taken = taken_ports(existing)?;
-    let new = new_nodes(
-        ids,
-        &free_ports(arguments.port, &taken, PORTS_PER_NODE * ids.len())?,
-    );
+    let new = new_nodes(ids, &free_ports(arguments.port, &taken, 2 * ids.len())?);
     all.extend(&new);
     let mut random = random_source();
     let cluster_id = match existing.first() {

@@ -1,0 +1,72 @@
+//! `--command-property a=b c=d`. The parser can give an option either one value or all that follow, and the second would
+//! swallow the topic in `--command-property a=b orders`. Pure.
+
+use std::ffi::OsString;
+
+const OPTIONS: [&str; 4] = [
+    "--command-property",
+    "--producer-property",
+    "--consumer-property",
+    "--producer-props",
+];
+
+/// Repeats the option before each further client property that follows its value.
+pub(super) fn expand(line: Vec<OsString>) -> Vec<OsString> {
+    let mut words = line.into_iter().peekable();
+    let mut expanded = Vec::new();
+    while let Some(word) = words.next() {
+        expanded.push(word.clone());
+        if word == "--" {
+            expanded.extend(words.by_ref());
+        } else if OPTIONS.iter().any(|option| word == *option) {
+            expanded.extend(words.next());
+            while let Some(property) = words.next_if(|next| next.to_str().is_some_and(is_property))
+            {
+                expanded.extend([word.clone(), property]);
+            }
+        }
+    }
+    expanded
+}
+
+/// A client property has a name such as `acks` or `ssl.protocol`, unlike a quota or the principal `User:CN=alice`.
+fn is_property(word: &str) -> bool {
+    let Some((name, _)) = word.split_once('=') else {
+        return false;
+    };
+    let is_dotted = name.contains('.') && !name.starts_with('-');
+    is_dotted || name.bytes().all(|byte| byte.is_ascii_lowercase())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn words(line: &str) -> Vec<OsString> {
+        line.split(' ').map(OsString::from).collect()
+    }
+
+    #[test]
+    fn the_option_takes_the_properties_that_follow_it() {
+        assert_eq!(
+            expand(words("--command-property a=b acks=1 c.d=e=f orders g=h")),
+            words(
+                "--command-property a=b --command-property acks=1 --command-property c.d=e=f orders g=h"
+            )
+        );
+    }
+
+    #[test]
+    fn other_words_stay_arguments() {
+        for line in [
+            "--command-property a=b User:CN=alice",
+            "--command-property a=b producer_byte_rate=1",
+            "--command-property a=b --admin.config=file",
+            "--command-property=a=b retention.ms=1",
+            "-- --command-property a=b c=d",
+            "--command-property",
+        ] {
+            assert_eq!(expand(words(line)), words(line));
+        }
+    }
+}
