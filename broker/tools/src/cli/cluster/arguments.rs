@@ -10,6 +10,8 @@ use super::reassign::arguments::{
 use crate::cli::arguments::parse_override;
 use crate::target::Target;
 
+pub(super) const DEFAULT_PORT: u16 = 9092;
+
 #[derive(Debug, Subcommand)]
 pub(crate) enum ClusterCommand {
     /// Run a local cluster for development and tests; Ctrl-C stops it, and its data is kept across
@@ -82,7 +84,7 @@ pub(crate) struct UpArguments {
     #[arg(long, value_name = "DIR", default_value = "millrace-cluster")]
     pub(crate) data: PathBuf,
     /// First port to try; new nodes use free ports on 127.0.0.1 from here upwards
-    #[arg(long, value_name = "PORT", default_value_t = 9092)]
+    #[arg(long, value_name = "PORT", default_value_t = DEFAULT_PORT)]
     pub(crate) port: u16,
     /// Override a setting on all nodes; may be repeated
     #[arg(long = "override", value_name = "NAME=VALUE", value_parser = parse_override)]
