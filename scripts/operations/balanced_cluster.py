@@ -3,6 +3,7 @@ import collections
 import contextlib
 import json
 import re
+import subprocess
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -22,6 +23,18 @@ Row = dict[str, Any]
 PartitionName = tuple[str, int]
 Throttles = dict[tuple[str, str], str]
 TIMEOUT = 240
+LOGIN = "org.apache.kafka.common.security.plain.PlainLoginModule required"
+# Brokers reach each other over SASL. The test and the controller listener are ANONYMOUS; `operator` has only its ACLs.
+SECURED: dict[str, object] = {
+    "inter.broker.listener.name": "SASL_PLAINTEXT", "sasl.enabled.mechanisms": "PLAIN", "sasl.mechanism.inter.broker.protocol": "PLAIN",
+    "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT",
+    "listener.name.sasl_plaintext.plain.sasl.jaas.config": f'{LOGIN} username="node" password="a" user_node="a" user_operator="b";',
+    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS;User:node",
+}
+
+
+def sasl_address(node: Node) -> str:
+    return f"{node.host}:{node.port + 50}"
 
 
 class Scene:
@@ -44,6 +57,8 @@ class Scene:
     def _start(self, nodes: list[Node]) -> None:
         for node in nodes:
             node.settings |= self.settings
+            if self.settings.items() >= SECURED.items():
+                node.settings["listeners"] = f"{node.settings['listeners']},SASL_PLAINTEXT://{sasl_address(node)}"
             node.spawn()
         for node in nodes:
             node.wait_until_ready(TIMEOUT)
@@ -63,6 +78,14 @@ class Scene:
 
     def text(self, words: str, status: int = 0) -> str:
         return output(paths.MILLRACE, *words.split(), "-b", self.bootstrap, status=status, seconds=TIMEOUT)
+
+    def as_operator(self, words: str) -> subprocess.CompletedProcess[str]:
+        """Needs `SECURED`."""
+        login = f'{LOGIN} username="operator" password="b";'
+        properties = ("security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN", f"sasl.jaas.config={login}")
+        options = [f"--command-property={one}" for one in properties]
+        command = [str(paths.MILLRACE), *words.split(), "-b", sasl_address(self.nodes[1]), *options]
+        return subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT)
 
     def rows(self, words: str, kind: str) -> list[Row]:
         return [row for row in millrace(self.bootstrap, words) if row["kind"] == kind]

@@ -1,10 +1,11 @@
 """`millrace cluster balance`, `replication-factor` and `decommission`, and automatic balancing, by deploy/balancing.md.
 
 grow       3 brokers grow to 5 under load; a stalled run is cancelled; the controller, a target and the command are killed
-automatic  the controller fills a new broker, after a restart of another and across a failover, and undoes no decommissioning"""
+automatic  over SASL, the controller fills a new broker, after a restart of another and across a failover, and undoes no decommissioning;
+           a user who may not change throttles decommissions a broker"""
 import json
 
-from balanced_cluster import TIMEOUT, BackgroundCommand, PartitionName, Scene, Throttles, three_nodes
+from balanced_cluster import SECURED, TIMEOUT, BackgroundCommand, PartitionName, Scene, Throttles, three_nodes
 from ledger import VALUE_BYTES, Ledger
 from node_access import millrace
 from servers import Servers, main, until
@@ -36,11 +37,12 @@ def check_dry_runs(scene: Scene) -> None:
 def check_stall_and_cancel(scene: Scene, servers: Servers, own_throttles: Throttles) -> None:
     """Another tool's reassignment, which its own throttle keeps from completing, is neither touched nor cancelled."""
     scene.topic("foreign", 1, 1, 800, f"-c {FOLLOWER_REPLICAS}=*")
-    scene.text(f"config set broker 5 {FOLLOWER_RATE}=1")
-    foreign_throttles = {("foreign", FOLLOWER_REPLICAS): "*", ("5", FOLLOWER_RATE): "1"}
+    target = 4 if scene.assignments()["foreign", 0] == [5] else 5
+    scene.text(f"config set broker {target} {FOLLOWER_RATE}=1")
+    foreign_throttles = {("foreign", FOLLOWER_REPLICAS): "*", (str(target), FOLLOWER_RATE): "1"}
     scene.expect_throttles(own_throttles | foreign_throttles)
     file = servers.directory / "foreign.json"
-    file.write_text(json.dumps({"version": 1, "partitions": [{"topic": "foreign", "partition": 0, "replicas": [5]}]}))
+    file.write_text(json.dumps({"version": 1, "partitions": [{"topic": "foreign", "partition": 0, "replicas": [target]}]}))
     scene.scripts.run("ReassignPartitionsCommand", "--execute", "--reassignment-json-file", str(file))
 
     with BackgroundCommand(scene, f"{BALANCE} --execute --throttle 1KiB --stall-timeout 2") as run:
@@ -52,7 +54,7 @@ def check_stall_and_cancel(scene: Scene, servers: Servers, own_throttles: Thrott
     assert scene.moving() == {"foreign-0"}
     scene.expect_throttles(own_throttles | foreign_throttles)
     scene.text("topic delete foreign")
-    scene.text(f"config set broker 5 --unset {FOLLOWER_RATE}")
+    scene.text(f"config set broker {target} --unset {FOLLOWER_RATE}")
     until("the topic is gone", lambda: ("foreign", 0) not in scene.partitions(), TIMEOUT)
     until("the cancelled replicas are gone", lambda: all(len(ids) <= 3 for ids in scene.assignments().values()), TIMEOUT)
 
@@ -123,6 +125,8 @@ def grow(servers: Servers) -> str:
             with scene.watching_replicas() as seen:
                 balance_with_kills(scene)
                 scene.expect_balanced({1, 2, 3, 4, 5})
+            if scene.rows(BALANCE, "broker")[0]["disk_percent"] >= 1:
+                assert "raise --disk-limit" in scene.text("cluster balance --disk-limit 1 --execute", status=1)
             assert scene.text(BALANCE).splitlines()[-1].startswith("nothing to do") and not scene.rows(BALANCE, "move")
             assert {name: len(ids) for name, ids in scene.assignments().items()} == {name: len(ids) for name, ids in before.items()}
             ratio = sum(sizes[name] for name, broker in seen if broker not in before[name]) / least_bytes(before, sizes)
@@ -132,6 +136,37 @@ def grow(servers: Servers) -> str:
         scene.expect_throttles(own_throttles)
         records = sum(ledger.check() for ledger in (orders, pairs, single))
         return f"balanced with {ratio:.2f} times the minimum of bytes; all {records} records are there, and no throttle is left"
+
+
+def decommission_without_throttle(scene: Scene, broker: int) -> None:
+    command = f"cluster decommission {broker}"
+    assert "User:operator is not authorized for Describe on the cluster" in scene.as_operator(command).stderr
+    for acl in ("describe topic *", "alter cluster kafka-cluster"):
+        scene.text(f"acl add User:operator {acl}")
+    until("the ACLs apply", lambda: scene.as_operator(BALANCE).returncode == 0, TIMEOUT)
+    assert scene.as_operator("cluster decommission 7 --if-exists").returncode == 0
+    # Now it may throttle the topics but not the brokers, so the command has to take back what it has set.
+    for acl in ("all topic *", "describe-configs cluster kafka-cluster"):
+        scene.text(f"acl add User:operator {acl}")
+    for node_id in scene.nodes:
+        until("the ACLs apply", lambda node_id=node_id: scene.as_operator(f"config get broker {node_id}").returncode == 0, TIMEOUT)
+    refused = scene.as_operator(f"{command} --throttle 8MiB")
+    assert refused.returncode == 1 and "AlterConfigs on the cluster" in refused.stderr and not scene.moving(), refused
+    done = scene.as_operator(command)
+    assert done.returncode == 0 and done.stderr.count("are not throttled") == 1, done
+    assert "left in" in done.stdout and "out of the cluster" in done.stdout, done
+
+
+def lose_new_broker(scene: Scene, broker: int) -> None:
+    """The controller removes its throttles although no broker is left to fill. Deleting the topics ends the reassignments."""
+    scene.add_brokers(broker)
+    until("partitions move", scene.moving, TIMEOUT)
+    scene.nodes[broker].kill()
+    scene.scripts.outcome("ClusterTool", "unregister", "--bootstrap-server", scene.bootstrap, "--id", str(broker))
+    until("it notices", lambda: any(node.said("its new brokers have left") for node in scene.nodes.values()), TIMEOUT)
+    scene.text("topic delete orders pairs")
+    until("the topics are gone", lambda: {topic for topic, _ in scene.partitions()}.isdisjoint({"orders", "pairs"}), TIMEOUT)
+    scene.expect_throttles({})
 
 
 def automatic(servers: Servers) -> str:
@@ -148,7 +183,7 @@ def automatic(servers: Servers) -> str:
         millrace(scene.bootstrap, "config set broker", "", *(f"{prefix}.{setting}" for setting in settings))
 
     prefix = "millrace.auto.balance"
-    with three_nodes(servers, {f"{prefix}.delay.ms": "1s", f"{prefix}.disk.limit.percent": 100}) as scene:
+    with three_nodes(servers, {**SECURED, f"{prefix}.delay.ms": "1s", f"{prefix}.disk.limit.percent": 100}) as scene:
         orders = scene.topic("orders", 8, 3, 2000, "-c min.insync.replicas=2")
         pairs = scene.topic("pairs", 6, 2, 60)
         scene.topic("pinned", 3, 1, 3)
@@ -180,13 +215,15 @@ def automatic(servers: Servers) -> str:
 
             assert "No node 7; there are 1, 2, 3, 4" in scene.text("cluster decommission 7", status=1)
             assert "No node 7" in scene.text("cluster decommission 7 --if-exists")
-            said = scene.text("cluster decommission 4 --throttle 8MiB")
-            assert "left in" in said and "out of the cluster" in said, said
+            decommission_without_throttle(scene, 4)
             until("the broker is forgotten", lambda: balanced_brokers() == ["1,2,3"], TIMEOUT)
             scene.nodes[4].kill()
             assert not any(4 in ids for ids in scene.assignments().values())
         scene.expect_throttles({})
-        return f"a new broker was filled across a failover, and decommissioned; all {orders.check() + pairs.check()} records are there"
+        records = orders.check() + pairs.check()
+        configure("throttle.bytes.per.second=1KiB")
+        lose_new_broker(scene, 5)
+        return f"a new broker was filled across a failover, and decommissioned; all {records} records are there"
 
 
 main(__doc__, {"grow": grow, "automatic": automatic})

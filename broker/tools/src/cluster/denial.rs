@@ -7,7 +7,7 @@ use sasl::jaas;
 use security::outbound;
 
 use crate::cluster::Cluster;
-use crate::cluster::error::BrokerError;
+use crate::cluster::error::{BrokerError, is_denial};
 use crate::text::with_causes;
 
 /// An operation on a resource that a command needs.
@@ -79,8 +79,7 @@ impl Cluster {
             .map(|access| format!("{} on {}", access.operation, access.resource))
             .collect();
         if denied.is_empty() {
-            let is_denial = code.is_some_and(|code| code.name().ends_with("AUTHORIZATION_FAILED"));
-            return if is_denial {
+            return if is_denial(&error) {
                 anyhow!("{}: {}", self.client_principal(), with_causes(&error))
             } else {
                 error

@@ -33,6 +33,11 @@ pub(crate) fn is_refusal(error: &anyhow::Error) -> bool {
     BrokerError::code_of(error).is_some_and(|code| !code.is_retriable())
 }
 
+/// Whether a broker responded that the principal is not authorized.
+pub(crate) fn is_denial(error: &anyhow::Error) -> bool {
+    BrokerError::code_of(error).is_some_and(|code| code.name().ends_with("AUTHORIZATION_FAILED"))
+}
+
 impl BrokerError {
     pub(crate) fn code_of(error: &anyhow::Error) -> Option<ErrorCode> {
         error.downcast_ref::<Self>().map(|refused| refused.code)

@@ -130,7 +130,11 @@ fn execute(
     cluster.prefer_other_brokers(ANY)?;
     let executor = Executor::new(task, arguments.pace.pace());
     match executor.run_until_signal(cluster, &mut |event| printer.event(event))? {
-        Outcome::Complete => {
+        Outcome::Complete { lacks_space } => {
+            ensure!(
+                !lacks_space,
+                "the disk limit keeps the cluster from being balanced: add disk space, or raise --disk-limit"
+            );
             let text = "the plan is complete, and its throttles are removed";
             printer.line(&Row::new("complete"), text);
             Ok(())

@@ -144,9 +144,10 @@ fn move_partitions(cluster: &mut Cluster, arguments: &DecommissionArguments) -> 
         }
         printer.event(event);
     };
-    let executor = Executor::new(task, arguments.pace.pace());
+    let mut executor = Executor::new(task, arguments.pace.pace());
+    executor.needs_throttle = arguments.pace.has_chosen_rate();
     match executor.run_until_signal(cluster, &mut report)? {
-        Outcome::Complete => Ok(()),
+        Outcome::Complete { .. } => Ok(()),
         Outcome::Interrupted => bail!(INTERRUPTED),
         Outcome::Blocked(blocked) => bail!(explain_blocked(blocked)),
     }

@@ -53,7 +53,7 @@ pub(super) fn run(cluster: &mut Cluster, arguments: &RunArguments) -> Result<()>
 
     let executor = executor(arguments, &brokers);
     match executor.run_until_signal(cluster, &mut |event| printer.event(event))? {
-        Outcome::Complete => {
+        Outcome::Complete { .. } => {
             let brokers = join(&brokers, ",");
             let text = format!("all partitions are on brokers {brokers}");
             printer.line(&Row::new("complete").with("brokers", brokers), &text);

@@ -69,7 +69,7 @@ struct Balancer<'a> {
     active_image: &'a dyn Fn() -> Option<Arc<ClusterImage>>,
 }
 
-/// What is to be done. A run ends when this changes, and the next one takes over its reassignments.
+/// What is to be done. A run ends when this changes, and the next one, if any, takes over its reassignments.
 #[derive(Debug, PartialEq, Eq)]
 struct Duty {
     step: Step,
@@ -79,12 +79,16 @@ struct Duty {
 impl Balancer<'_> {
     fn duty(&self) -> Option<(Duty, Arc<ClusterImage>)> {
         let image = (self.active_image)()?;
+        Some((self.duty_in(&image)?, image))
+    }
+
+    fn duty_in(&self, image: &ClusterImage) -> Option<Duty> {
         let none = ConfigMap::new();
         let dynamic = image.default_broker_configs().unwrap_or(&none);
         let layers = self.settings.layers().with_dynamic(dynamic, &none);
         let settings = BalancingSettings::read(&layers);
-        let step = next_step(&image, settings.is_enabled)?;
-        Some((Duty { step, settings }, image))
+        let step = next_step(image, settings.is_enabled)?;
+        Some(Duty { step, settings })
     }
 
     fn check(&self) -> Result<()> {
@@ -105,7 +109,7 @@ impl Balancer<'_> {
                     throttle = duty.settings.throttle,
                     "automatic balancing found new brokers; it moves replicas to them once no broker has started or stopped for the delay"
                 );
-                if !matches!(self.execute(cluster, &duty, new)?, Outcome::Complete) {
+                if !matches!(self.execute(cluster, &duty, new)?, Outcome::Complete { .. }) {
                     tracing::info!(%brokers, "automatic balancing interrupted by a change of the brokers, its settings or the active controller");
                     return Ok(());
                 }
@@ -157,10 +161,16 @@ impl Balancer<'_> {
     }
 
     fn steering(&self, duty: &Duty, stability: &mut Stability) -> Steering {
-        let Some((_, image)) = self.duty().filter(|(current, _)| current == duty) else {
+        let Some(image) = (self.active_image)() else {
             return Steering::Abandon;
         };
-        if duty.step == Step::Stop {
+        // Without a next run, as when the new broker was unregistered, this one has to remove its throttles.
+        let next_run = self
+            .duty_in(&image)
+            .filter(|next| !matches!(next.step, Step::Record(_)));
+        if next_run.as_ref().is_some_and(|next| next != duty) {
+            Steering::Abandon
+        } else if next_run.is_none() || duty.step == Step::Stop {
             Steering::Stop
         } else if stability.update(&image, clock::monotonic()) < duty.settings.delay {
             Steering::Pause
@@ -214,7 +224,9 @@ fn log(event: Event, progress_logged_at: &mut Option<Duration>) {
         }
         Event::Warning(text) => tracing::warn!("automatic balancing: {text}"),
         Event::Stopping => {
-            tracing::info!("automatic balancing was disabled; waiting for its reassignments");
+            tracing::info!(
+                "automatic balancing was disabled, or its new brokers have left; waiting for its reassignments"
+            );
         }
     }
 }

@@ -11,6 +11,7 @@ use crate::target::Target;
 
 /// The default disk limit, in percent.
 const DISK_LIMIT: u8 = 85;
+const THROTTLE: &str = "100MiB";
 
 #[derive(Args, Clone, Debug)]
 pub(crate) struct BalanceArguments {
@@ -78,7 +79,7 @@ pub(crate) struct PlanArguments {
 #[derive(Args, Clone, Debug)]
 pub(crate) struct PaceArguments {
     /// Bytes per second that each broker may send, and receive, for the new replicas; or `off`
-    #[arg(long, value_name = "RATE", default_value = "100MiB", value_parser = parse_rate)]
+    #[arg(long, value_name = "RATE", default_value = THROTTLE, value_parser = parse_rate)]
     throttle: Rate,
     /// Report a reassignment that has not advanced for this long
     #[arg(long, value_name = "SECONDS", default_value_t = STALL_TIMEOUT.as_secs(), value_parser = clap::value_parser!(u64).range(1..))]
@@ -91,6 +92,11 @@ impl PaceArguments {
             rate: self.throttle.0,
             stall_timeout: Duration::from_secs(self.stall_timeout),
         }
+    }
+
+    /// Whether the user has asked for a rate other than the default.
+    pub(crate) fn has_chosen_rate(&self) -> bool {
+        self.throttle.0.is_some() && parse_rate(THROTTLE) != Ok(self.throttle)
     }
 }
 

@@ -59,6 +59,15 @@ pub(crate) fn unmet(state: &ClusterState, unmet: &[Unmet]) -> Vec<String> {
     lines
 }
 
+/// Whether more disk space, or a higher limit, would reach this aim.
+pub(super) fn lacks_space(aim: &Unmet) -> bool {
+    match aim {
+        Unmet::SharedRack { .. } | Unmet::DiskLimit { .. } => true,
+        Unmet::Replicas { cause, .. } => matches!(cause, Cause::DiskLimit { .. }),
+        Unmet::Leaders { .. } => false,
+    }
+}
+
 fn reason(cause: Cause) -> String {
     match cause {
         Cause::Fixed => {

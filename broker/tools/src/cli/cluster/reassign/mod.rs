@@ -32,7 +32,7 @@ use self::throttle::Throttle;
 use super::describe::{HiddenTopics, check_topics_visible, describe_assignments, describe_sizes};
 use super::sizes::Sizes;
 use super::state::ClusterState;
-use crate::cluster::error::{BrokerError, is_refusal};
+use crate::cluster::error::{BrokerError, is_denial, is_refusal};
 use crate::cluster::{Cluster, TopicPartition};
 use crate::output::interruption;
 use crate::text::{join, some_of, with_causes};
@@ -79,7 +79,10 @@ pub(crate) enum Event {
 /// How a run ended. Unless it was abandoned, none of its reassignments is running, and its throttles are removed.
 #[derive(Debug)]
 pub(crate) enum Outcome {
-    Complete,
+    Complete {
+        /// Whether the disk limit has kept a cluster from being balanced.
+        lacks_space: bool,
+    },
     /// Stopped or abandoned.
     Interrupted,
     Blocked(Vec<Blocked>),
@@ -89,6 +92,8 @@ pub(crate) enum Outcome {
 pub(crate) struct Executor {
     task: Task,
     throttle: Throttle,
+    /// If not, a principal that may not change throttles moves partitions without them.
+    pub(super) needs_throttle: bool,
     stall_timeout: Duration,
     schedule: Schedule,
     tracker: Tracker,
@@ -108,6 +113,7 @@ impl Executor {
             guards_factor: !task.may_change_replication_factor(),
             task,
             throttle: Throttle::new(pace.rate),
+            needs_throttle: true,
             stall_timeout: pace.stall_timeout,
             schedule: Schedule::default(),
             tracker: Tracker::default(),
@@ -182,7 +188,7 @@ impl Executor {
         report: &mut dyn FnMut(Event),
     ) -> Result<usize> {
         let state = describe_assignments(cluster)?;
-        self.recognize_own(cluster, &state)?;
+        self.recognize_own(cluster, &state, report)?;
         let leads_to_goal = |running: &Move<'_>| {
             self.is_own(running) && running.replicas.iter().all(|id| self.task.goal.allows(*id))
         };
@@ -192,9 +198,17 @@ impl Executor {
             !self.is_migration() || !cancelled.is_empty() || others.is_empty(),
             "the reassignments in progress lead to other brokers: name the same target as the command that started them"
         );
+        let (kept, cancelled): (Vec<_>, Vec<_>) =
+            cancelled.into_iter().partition(Move::is_unsafe_to_cancel);
         let cancellations = cancelled.iter().map(|running| (running.partition, None));
         alter_reassignments(cluster, cancellations, true)?;
-        self.throttle.apply(cluster, &state, &[], report)?;
+        self.apply_throttle(cluster, &state, &kept, report)?;
+        ensure!(
+            kept.is_empty(),
+            "cancelled {} reassignments, but not that of {}, whose old replicas are out of sync: start their brokers, and repeat this command",
+            cancelled.len(),
+            some_of(kept.iter().map(|running| running.partition.name()))
+        );
         self.check_rates_removed(report)?;
         if !others.is_empty() {
             report(Event::Warning(format!(
@@ -212,7 +226,7 @@ impl Executor {
     ) -> Result<Option<Outcome>> {
         let state = describe_assignments(cluster)?;
         let sizes = describe_sizes(cluster, &state)?;
-        self.recognize_own(cluster, &state)?;
+        self.recognize_own(cluster, &state, report)?;
         let now = clock::monotonic();
         let mut plan = plan(&state, &sizes, &self.task);
         let own = plan.unrelated.extract_if(.., |other| self.is_own(other));
@@ -251,7 +265,8 @@ impl Executor {
             !self.schedule.is_stale() && (may_start || self.task.goal != Goal::Balance);
         Ok(if plan.partition_count() == 0 && is_certain {
             let is_complete = self.finish(cluster, &state, &sizes, &plan, report)?;
-            is_complete.then_some(Outcome::Complete)
+            let lacks_space = plan.unmet.iter().any(explain::lacks_space);
+            is_complete.then_some(Outcome::Complete { lacks_space })
         } else if !active.is_empty() {
             None
         } else if self.steering == Steering::Stop {
@@ -298,8 +313,14 @@ impl Executor {
     }
 
     /// The throttle of a reassignment is the only record that an earlier run has started it.
-    fn recognize_own(&mut self, cluster: &mut Cluster, state: &ClusterState) -> Result<()> {
-        self.throttle.read(cluster, state)?;
+    fn recognize_own(
+        &mut self,
+        cluster: &mut Cluster,
+        state: &ClusterState,
+        report: &mut dyn FnMut(Event),
+    ) -> Result<()> {
+        let read = self.throttle.read(cluster, state);
+        self.tolerate_denial(cluster, read, report)?;
         for running in running_moves(state) {
             if self.throttle.covers(&running) {
                 self.own.insert(running.partition.id(), running.replicas);
@@ -363,7 +384,25 @@ impl Executor {
     ) -> Result<()> {
         let mut throttled = active.to_vec();
         throttled.retain(|planned| planned.copies() && self.is_own(planned));
-        self.throttle.apply(cluster, state, &throttled, report)
+        let applied = self.throttle.apply(cluster, state, &throttled, report);
+        self.tolerate_denial(cluster, applied, report)
+    }
+
+    fn tolerate_denial(
+        &mut self,
+        cluster: &mut Cluster,
+        throttled: Result<()>,
+        report: &mut dyn FnMut(Event),
+    ) -> Result<()> {
+        if self.needs_throttle || !throttled.as_ref().is_err_and(is_denial) {
+            return throttled;
+        }
+        self.throttle.give_up(cluster, report);
+        report(Event::Warning(format!(
+            "the reassignments are not throttled, because {} lacks DescribeConfigs or AlterConfigs on the cluster or on a topic",
+            cluster.client_principal()
+        )));
+        Ok(())
     }
 
     fn throttle_only_running(
@@ -372,7 +411,7 @@ impl Executor {
         report: &mut dyn FnMut(Event),
     ) -> Result<()> {
         let state = describe_assignments(cluster)?;
-        self.recognize_own(cluster, &state)?;
+        self.recognize_own(cluster, &state, report)?;
         self.apply_throttle(cluster, &state, &running_moves(&state), report)
     }
 

@@ -38,6 +38,14 @@ impl Move<'_> {
         self.destinations().next().is_some()
     }
 
+    /// Whether the partition depends on the new replicas, which a cancellation deletes: no source is in sync, or a new
+    /// replica stands in for one that is not.
+    pub(super) fn is_unsafe_to_cancel(&self) -> bool {
+        let is_in_sync = |id: i32| self.partition.isr.contains(&id);
+        !self.sources().any(is_in_sync)
+            || (self.partition.is_under_replicated() && self.destinations().any(is_in_sync))
+    }
+
     /// Whether it only changes the preferred leader.
     pub(crate) fn is_reordering(&self) -> bool {
         !self.copies() && self.leavers().next().is_none()
@@ -286,6 +294,19 @@ mod tests {
         let task = Task::new(move_to(&[2, 3, 4], false));
         let reason = task.reason_to_wait(&state, &Sizes::default()).unwrap();
         assert!(reason.starts_with("broker 2, 4 is not available"));
+    }
+
+    #[test]
+    fn a_new_replica_that_stands_in_for_a_source_is_not_cancelled() {
+        let is_unsafe = |isr: &[i32]| {
+            let mut state = ClusterState::example(&[None; 4], &[&[3, 4, 1, 2]]);
+            state.partitions[0].adding = vec![3, 4];
+            state.partitions[0].removing = vec![1, 2];
+            state.partitions[0].isr = isr.to_vec();
+            running_moves(&state)[0].is_unsafe_to_cancel()
+        };
+        assert!(!is_unsafe(&[1, 2]) && !is_unsafe(&[1, 2, 3]) && !is_unsafe(&[1]));
+        assert!(is_unsafe(&[3]) && is_unsafe(&[1, 3]) && is_unsafe(&[]));
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Keeps the replication throttles in step with the running reassignments. Shell.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
 
 use anyhow::{Context as _, Result};
 use config::layers::Source;
@@ -34,6 +35,8 @@ pub(super) struct Throttle {
     reported: BTreeSet<i32>,
     /// The brokers that were not available at some time.
     missed: BTreeSet<i32>,
+    /// After [`Self::give_up`], no config is read or changed.
+    has_given_up: bool,
 }
 
 impl Throttle {
@@ -46,12 +49,16 @@ impl Throttle {
             brokers: BTreeMap::new(),
             reported: BTreeSet::new(),
             missed: BTreeSet::new(),
+            has_given_up: false,
         }
     }
 
     /// Reads the own entries: at first of all topics, and then of those with running reassignments. Call it before
     /// [`Self::covers`] and [`Self::apply`].
     pub(super) fn read(&mut self, cluster: &mut Cluster, state: &ClusterState) -> Result<()> {
+        if self.has_given_up {
+            return Ok(());
+        }
         let partitions = state.partitions.iter();
         let mut names: Vec<&str> = partitions
             .filter(|partition| !self.has_read_all_topics || partition.is_reassigning())
@@ -82,6 +89,9 @@ impl Throttle {
         moves: &[Move<'_>],
         report: &mut dyn FnMut(Event),
     ) -> Result<()> {
+        if self.has_given_up {
+            return Ok(());
+        }
         let rate = self.rate.filter(|_| !moves.is_empty());
         let wanted = rate
             .map(|_| throttle_values::entries(moves))
@@ -99,6 +109,21 @@ impl Throttle {
             }
         }
         Ok(())
+    }
+
+    /// For a principal that may not describe or alter some of the configs: removes what it can, and throttles no more.
+    pub(super) fn give_up(&mut self, cluster: &mut Cluster, report: &mut dyn FnMut(Event)) {
+        // One at a time, so that a denied topic does not keep the others throttled.
+        for topic in mem::take(&mut self.topics) {
+            self.topics = BTreeMap::from([topic]);
+            drop(self.apply_to_topics(cluster, &BTreeMap::new()));
+        }
+        for broker in self.brokers_with_rate() {
+            drop(self.apply_to_broker(cluster, broker, None, report));
+        }
+        self.topics.clear();
+        self.missed.clear();
+        self.has_given_up = true;
     }
 
     /// The brokers that still have a rate, because they were not available when it was to be removed.
@@ -128,13 +153,17 @@ impl Throttle {
         let names: Vec<&str> = changed.iter().map(String::as_str).collect();
         for (topic, lists) in cluster.topic_overrides(&names, Some(&REPLICAS))? {
             // A request that times out may still take effect. Empty entries differ from all that can be wanted.
-            applied.insert(topic.clone(), Entries::default());
+            let before = applied.insert(topic.clone(), Entries::default());
             let own = wanted.get(&topic).cloned().unwrap_or_default();
             let changes = REPLICAS.iter().zip(&own).map(|(name, own)| {
                 let list = lists.get(*name).map_or("", String::as_str);
                 ((*name).to_owned(), with_entries(list, own))
             });
             let altered = cluster.alter_configs(Kind::Topic, &topic, changes);
+            if before.is_none() && altered.as_ref().is_err_and(is_refusal) {
+                // It has nothing to remove, and another refusal would stop the removal from the other topics.
+                applied.remove(&topic);
+            }
             match altered {
                 Err(error)
                     if BrokerError::code_of(&error) == Some(ErrorCode::UnknownTopicOrPartition) => {
