@@ -176,7 +176,7 @@ def check_denials(alice: CommandLine, admin: CommandLine, authority: Authority) 
             ("user delete alice", "Alter on the cluster"),
             ("quota list", "DescribeConfigs on the cluster"),
             ("cluster status", "Describe on the cluster"),
-            ("cluster decommission 1", "Alter on the cluster"),
+            ("cluster balance", "Describe on the cluster"),
             ("migrate check", "Describe on the cluster"),
             ("controller list", "Describe on the cluster")):
         alice.fails(command, f"User:alice is not authorized for {denied}")

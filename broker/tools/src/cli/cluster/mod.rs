@@ -20,8 +20,10 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use self::arguments::ClusterCommand;
+use self::describe::describe_assignments;
 use crate::cluster::Cluster;
 use crate::cluster::denial::Access;
+use crate::cluster::error::is_denial;
 use crate::target::Target;
 
 /// Exit code of `status` for an unhealthy cluster, or a node that must not be stopped.
@@ -72,8 +74,19 @@ pub(super) fn reassigning(
 ) -> anyhow::Result<u8> {
     let needed = [
         Access::cluster("Alter"),
+        Access::cluster("DescribeConfigs"),
         Access::cluster("AlterConfigs"),
+        Access::every_topic("DescribeConfigs"),
         Access::every_topic("AlterConfigs"),
     ];
-    with_cluster(target, &needed, command).map(|()| 0)
+    with_cluster(target, &needed, |cluster| {
+        let done = command(cluster);
+        // All operations on the cluster are denied with one error code, so this finds out whether it was Describe.
+        if done.as_ref().is_err_and(is_denial)
+            && let Some(denial) = describe_assignments(cluster).err().filter(is_denial)
+        {
+            return Err(cluster.explain_denial(denial, &[Access::cluster("Describe")]));
+        }
+        done.map(|()| 0)
+    })
 }
