@@ -107,6 +107,25 @@ def hanging_transaction(scripts: Scripts) -> None:
     soon("the transaction is aborted", lambda: scripts.rows("transactions describe-producers --topic ledger --partition 0")[0][5] == "None")
 
 
+def streams_resets(scripts: Scripts) -> None:
+    """A reset deletes no topic of another application."""
+    for topic in ("app-counts-changelog", "app-v2-counts-changelog"):
+        scripts.create(topic, "1")
+    scripts.run("consumer-groups --reset-offsets --group app-v2 --topic ledger --to-earliest --execute")
+    reset = "streams-application-reset --application-id app"
+    assert "internal topics [app-counts-changelog]" in scripts.run(f"{reset} --dry-run")
+    done = scripts.attempt(reset)
+    assert done.returncode == 0 and "app-v2-counts-changelog is kept" in done.stderr, done
+    plan = scripts.directory / "plan.csv"
+    plan.write_text("ledger,1,0\n")
+    mistyped = f"streams-groups --reset-offsets --group typo --from-file {plan} --execute"
+    done = scripts.attempt(f"{mistyped} --delete-internal-topic app-v2-counts-changelog")
+    assert done.returncode == 0 and "no topic is deleted" in done.stderr, done
+    soon("only the other application's topic is left", lambda: scripts.run("topics --list --topic app.*") == "app-v2-counts-changelog\n")
+    scripts.run(f"{reset} --internal-topics app-v2-counts-changelog")
+    soon("the named topic is deleted", lambda: not scripts.attempt("topics --list --topic app.*").stdout.strip())
+
+
 @contextmanager
 def running(command: list[str], file: pathlib.Path) -> Iterator[None]:
     """The command must exit with 0 on SIGTERM."""
@@ -134,8 +153,12 @@ def share_consumers(scripts: Scripts) -> None:
         assert producer.flush(60) == 0
         end(60)
     consume = "console-share-consumer --topic jobs --group workers"
-    read = scripts.run(f"{consume} --max-messages 7").split()
-    assert len(read) == 7
+    scripts.run("share-groups --delete --group workers --dry-run", status=1)
+    # More runs than a record has delivery attempts: none may use up those of a record that it does not print.
+    limited = f"{consume} --formatter-property print.delivery=true --max-messages"
+    lines = [line.split() for count in (1, 1, 1, 1, 1, 1, 7) for line in scripts.run(f"{limited} {count}").splitlines()]
+    assert [delivery for delivery, _ in lines] == ["Delivery:1"] * 13, lines
+    read = [value for _, value in lines]
     files = [scripts.directory / f"worker-{number}" for number in (1, 2)]
 
     def all_read() -> list[int]:
@@ -188,9 +211,10 @@ def controller_disk(scripts: Scripts) -> None:
 def cluster(servers: Servers) -> str:
     with Cluster(servers.directory) as nodes:
         scripts = Scripts(nodes)
-        for procedure in (hanging_transaction, share_consumers, offline_partition, controller_disk):
+        for procedure in (hanging_transaction, streams_resets, share_consumers, offline_partition, controller_disk):
             procedure(scripts)
-    return "a hanging transaction is aborted; share consumers outlast a broker; a controller's disk is replaced"
+    return ("a hanging transaction is aborted; a reset keeps other applications' topics; share consumers outlast a broker; "
+            "a controller's disk is replaced")
 
 
 def daemon(servers: Servers) -> str:

@@ -103,13 +103,7 @@ impl ShareConsumer {
                 next_heartbeat_at = clock::monotonic() + self.heartbeat(cluster)?;
             }
             let count_before = self.count;
-            let responses = cluster.retrying(|cluster| self.fetch(cluster, wait))?;
-            if responses.is_empty() {
-                cluster.pause(WAIT);
-            }
-            for (node, response) in responses {
-                self.deliver(cluster, node, response, sink)?;
-            }
+            self.poll(cluster, wait, sink)?;
             let now = clock::monotonic();
             if self.count > count_before {
                 // An idle leader must not delay a busy one.
@@ -122,6 +116,37 @@ impl ShareConsumer {
             }
         }
         Ok(())
+    }
+
+    /// Fetches from each leader once. Near `count_max` the leaders take turns, so that no more records are acquired than
+    /// are delivered: an acquisition counts as a delivery attempt, and a record is discarded after the last attempt.
+    fn poll(&mut self, cluster: &mut Cluster, wait: Duration, sink: &mut dyn Sink) -> Result<()> {
+        let leaders = self.partitions_by_leader(cluster);
+        if leaders.is_empty() {
+            cluster.pause(WAIT);
+            return Ok(());
+        }
+        let per_fetch = u64::try_from(records_per_fetch(cluster)?)?;
+        let turns = if self.count_left() < per_fetch.saturating_mul(leaders.len() as u64) {
+            leaders.into_keys().map(Some).collect()
+        } else {
+            vec![None]
+        };
+        let wait = wait / u32::try_from(turns.len())?;
+        for only_leader in turns {
+            if self.count_left() == 0 {
+                break;
+            }
+            let responses = cluster.retrying(|cluster| self.fetch(cluster, wait, only_leader))?;
+            for (node, response) in responses {
+                self.deliver(cluster, node, response, sink)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn count_left(&self) -> u64 {
+        self.count_max.map_or(u64::MAX, |max| max - self.count)
     }
 
     /// Returns the time until the next one.
@@ -167,11 +192,7 @@ impl ShareConsumer {
         cluster.retrying(refresh).map(drop)
     }
 
-    fn fetch(
-        &mut self,
-        cluster: &mut Cluster,
-        wait: Duration,
-    ) -> Result<Vec<(i32, ShareFetchResponse)>> {
+    fn partitions_by_leader(&self, cluster: &mut Cluster) -> BTreeMap<i32, BTreeSet<PartitionId>> {
         let mut wanted: BTreeMap<i32, BTreeSet<PartitionId>> = BTreeMap::new();
         for &(topic_id, index) in &self.assigned {
             // A partition that is offline or deleted must not hold up the others.
@@ -181,10 +202,23 @@ impl ShareConsumer {
                 wanted.entry(leader).or_default().insert((topic_id, index));
             }
         }
-        let left = self.count_max.map_or(u64::MAX, |max| max - self.count);
-        let per_fetch = cluster.number("max.poll.records", RECORDS_PER_FETCH)?;
-        let max_records = i32::try_from(left).unwrap_or(i32::MAX).min(per_fetch);
-        let acquire_mode = cluster.property("share.acquire.mode");
+        wanted
+    }
+
+    fn fetch(
+        &mut self,
+        cluster: &mut Cluster,
+        wait: Duration,
+        only_leader: Option<i32>,
+    ) -> Result<Vec<(i32, ShareFetchResponse)>> {
+        let mut wanted = self.partitions_by_leader(cluster);
+        wanted.retain(|leader, _| only_leader.is_none_or(|only| only == *leader));
+        let left = i32::try_from(self.count_left()).unwrap_or(i32::MAX);
+        let max_records = left.min(records_per_fetch(cluster)?);
+        // Otherwise the broker rounds `max_records` up to whole batches.
+        let is_record_limit = cluster
+            .property("share.acquire.mode")
+            .map_or(self.count_max.is_some(), |mode| mode == "record_limit");
         let template = ShareFetchRequest {
             group_id: Some(self.group.clone()),
             member_id: Some(self.member_id.clone()),
@@ -193,7 +227,7 @@ impl ShareConsumer {
             max_bytes: cluster.number("fetch.max.bytes", FETCH_BYTES)?,
             max_records,
             batch_size: max_records,
-            share_acquire_mode: (acquire_mode == Some("record_limit")).into(),
+            share_acquire_mode: is_record_limit.into(),
             ..Default::default()
         };
         let requests: Vec<_> = wanted
@@ -327,6 +361,10 @@ impl ShareConsumer {
         }
         closed
     }
+}
+
+fn records_per_fetch(cluster: &Cluster) -> Result<i32> {
+    cluster.number("max.poll.records", RECORDS_PER_FETCH)
 }
 
 /// Completes a request with the difference between the session's partitions and those that are wanted.

@@ -29,7 +29,7 @@ pub(super) struct ShareGroups {
     list: bool,
     #[arg(long, group = "action", requires = "groups", conflicts_with = "topic")]
     describe: bool,
-    #[arg(long, group = "action", requires = "groups", conflicts_with_all = ["topic", "all_topics", "view"])]
+    #[arg(long, group = "action", requires = "groups", conflicts_with_all = ["topic", "all_topics", "view", "dry_run"])]
     delete: bool,
     #[arg(long, group = "action", requires_all = ["group", "topic"])]
     #[arg(conflicts_with_all = ["view", "all_groups", "all_topics", "from_file", "dry_run"])]

@@ -12,7 +12,7 @@ use runtime::clock;
 
 use super::offsets_csv::Row;
 use super::streams_groups::delete_topics;
-use super::streams_topology::is_internal_topic_name;
+use super::streams_topology::{fits_longer_id, is_internal_topic_name};
 use crate::cluster::error::BrokerError;
 use crate::cluster::offsets::{EARLIEST, LATEST, Offsets};
 use crate::cluster::{ANY, Cluster, TopicPartition};
@@ -64,7 +64,7 @@ impl Script for StreamsApplicationReset {
         self.ensure_stopped(cluster)?;
         let all_topics = Vec::from_iter(cluster.all_topics()?.into_keys());
         // Checked first, so that an invalid list changes nothing.
-        let internal_topics = self.topics_to_delete(&all_topics)?;
+        let internal_topics = self.topics_to_delete(cluster, &all_topics)?;
         if self.dry_run {
             outln!(
                 "----Dry run displays the actions which will be performed when running Streams Reset Tool----"
@@ -139,7 +139,11 @@ impl StreamsApplicationReset {
         Ok(())
     }
 
-    fn topics_to_delete(&self, all_topics: &[String]) -> Result<Vec<String>> {
+    fn topics_to_delete(
+        &self,
+        cluster: &mut Cluster,
+        all_topics: &[String],
+    ) -> Result<Vec<String>> {
         let is_internal = |topic: &&String| {
             is_internal_topic_name(topic, &self.application_id)
                 && !self.input_topics.contains(topic)
@@ -147,13 +151,36 @@ impl StreamsApplicationReset {
         };
         let inferred = Vec::from_iter(all_topics.iter().filter(is_internal).cloned());
         if self.internal_topics.is_empty() {
-            return Ok(inferred);
+            return self.without_topics_of_others(cluster, inferred);
         }
         ensure!(
             (self.internal_topics.iter()).all(|topic| inferred.contains(topic)),
             "Invalid topic specified in the --internal-topics option. A dry run without it lists the internal topics."
         );
         Ok(self.internal_topics.clone())
+    }
+
+    /// Kafka's tool also deletes the topics of `app-v2` when it resets `app`.
+    fn without_topics_of_others(
+        &self,
+        cluster: &mut Cluster,
+        mut topics: Vec<String>,
+    ) -> Result<Vec<String>> {
+        if topics.is_empty() {
+            return Ok(topics);
+        }
+        for group in cluster.groups()? {
+            let fits =
+                |topic: &mut String| fits_longer_id(topic, &self.application_id, &group.group_id);
+            for topic in topics.extract_if(.., fits) {
+                errln!(
+                    "WARN: topic {} is kept, because it may belong to the application '{}'. To delete it, name it in --internal-topics.",
+                    escaped(&topic),
+                    escaped(&group.group_id)
+                );
+            }
+        }
+        Ok(topics)
     }
 
     /// Returns whether all topics exist.

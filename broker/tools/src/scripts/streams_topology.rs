@@ -70,6 +70,14 @@ pub(super) fn is_internal_topic_name(topic: &str, application_id: &str) -> bool 
         && (is_numbered || SUFFIXES.iter().any(|suffix| topic.ends_with(suffix)))
 }
 
+/// Whether an internal topic's name also fits `group`, whose id extends the application's: `app-v2-counts-changelog`
+/// is the store `v2-counts` of `app`, or the store `counts` of `app-v2`.
+pub(super) fn fits_longer_id(topic: &str, application_id: &str, group: &str) -> bool {
+    let store_and_suffix = topic.strip_prefix(&format!("{group}-"));
+    group.starts_with(&format!("{application_id}-"))
+        && store_and_suffix.is_some_and(|rest| rest.contains('-'))
+}
+
 /// In the form of `Topology.describe()`.
 pub(super) fn format(topology: &TopologyDescription) -> String {
     let section = |title: String, nodes: &[&TopologyDescriptionNode]| {
@@ -136,6 +144,15 @@ mod tests {
         }
         for topic in ["app-output", "app2-counts-changelog", "app-x-14-topic"] {
             assert!(!is_internal_topic_name(topic, "app"), "{topic}");
+        }
+    }
+
+    #[test]
+    fn a_longer_id_fits_if_a_store_name_follows_it() {
+        let fits = |group| fits_longer_id("app-v2-counts-changelog", "app", group);
+        assert!(fits("app-v2"));
+        for group in ["app", "app-v", "app-v2-counts", "other"] {
+            assert!(!fits(group), "{group}");
         }
     }
 
