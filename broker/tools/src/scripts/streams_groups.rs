@@ -160,7 +160,7 @@ impl StreamsGroups {
         Ok(())
     }
 
-    /// Internal topics are deleted only if offsets were reset.
+    /// Internal topics are deleted only if the streams group exists and its offsets were reset.
     fn reset_group(&self, cluster: &mut Cluster, name: &str) -> Result<Offsets> {
         let shown = escaped(name);
         let group = match cluster.streams_group(name, false) {
@@ -203,7 +203,15 @@ impl StreamsGroups {
         cluster.commit(name, None, &plan)?;
         let topics = match &group {
             Some(group) if self.delete_all_internal_topics => deletable_topics(group)?,
-            Some(_) | None => self.delete_internal_topic.clone(),
+            Some(_) => self.delete_internal_topic.clone(),
+            None => {
+                if self.delete_all_internal_topics || !self.delete_internal_topic.is_empty() {
+                    errln!(
+                        "WARN: no topic is deleted, because there is no streams group '{shown}'"
+                    );
+                }
+                Vec::new()
+            }
         };
         for (topic, error) in delete_topics(cluster, topics) {
             self.reset.print_notice(&format!(
