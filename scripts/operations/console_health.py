@@ -101,6 +101,15 @@ def watch_dead_broker(servers: Servers, page: Page) -> None:
     go(page, "Health")
 
 
+def watch_unreachable_leader(page: Page) -> None:
+    """Without a quorum, dead broker 2 stays the leader of its partitions."""
+    for address in ("topic/orders", "topic/orders/Partitions", "topic/orders/Consumers", "groups"):
+        visit(page, address)
+        shows(page, "The result lacks what broker 2 knows")
+        expect(page.get_by_role("alert")).to_have_count(0)
+    go(page, "Health")
+
+
 def health(servers: Servers) -> str:
     with Cluster(servers.directory) as cluster:
         first, second, third = start(cluster)
@@ -120,6 +129,7 @@ def health(servers: Servers) -> str:
             expect(card(page, "Brokers").locator(".badge.bad")).to_have_count(2)
             expect(card(page, "Shards").locator("meter")).to_have_count(SHARDS)
             pictures(servers.directory, page, "quorum-lost")
+            watch_unreachable_leader(page)
 
             first.kill()
             assert_first_thing_seen(page, "The cluster's health is unknown")

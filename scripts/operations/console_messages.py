@@ -1,7 +1,9 @@
-"""The console's list of messages: its order, its pages, its decodings and its downloads. The schema registry is a mock."""
+"""The console's list of messages: its order, its pages, its decodings and its downloads. The schema registry is a mock with TLS."""
 import base64
 import json
+import pathlib
 import random
+import ssl
 import struct
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -11,6 +13,7 @@ import confluent_kafka
 import paths
 import usual
 from caller import Caller
+from certificates import Authority
 from console_page import cells, downloaded, go, pictures, shows, submit, visit
 from node_access import HTTP, browser, http
 from playwright.sync_api import Page, expect
@@ -20,7 +23,8 @@ REGISTRY_ADDRESS = ("127.0.0.1", paths.FIRST_PORT + 40)
 REGISTRY_USER_INFO = "console:registry-secret"
 SETTINGS = {
     "millrace.http.listener": HTTP, "log.retention.ms": -1,
-    "millrace.console.schema.registry.url": "http://{}:{}".format(*REGISTRY_ADDRESS),
+    "millrace.console.schema.registry.url": "https://{}:{}".format(*REGISTRY_ADDRESS),
+    "millrace.console.schema.registry.ssl.truststore.type": "PEM",
     "millrace.console.schema.registry.basic.auth.user.info": REGISTRY_USER_INFO}
 ORDER_SCHEMA = {"type": "record", "name": "Order", "fields": [{"name": "id", "type": "long"}, {"name": "item", "type": "string"}]}
 KNOWN_ID, UNKNOWN_ID, HANGING_ID = 1, 2, 3
@@ -31,8 +35,11 @@ LARGE = random.Random(1).randbytes(900_000)
 
 
 class Registry(ThreadingHTTPServer):
-    def __init__(self) -> None:
+    def __init__(self, key_and_chain: pathlib.Path) -> None:
         super().__init__(REGISTRY_ADDRESS, RegistryHandler)
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        tls.load_cert_chain(key_and_chain)
+        self.socket = tls.wrap_socket(self.socket, server_side=True)
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
     def stop(self) -> None:
@@ -45,9 +52,11 @@ class RegistryHandler(BaseHTTPRequestHandler):
         if self.headers["Authorization"] != f"Basic {base64.b64encode(REGISTRY_USER_INFO.encode()).decode()}":
             self.send_error(401)
         elif self.path == f"/schemas/ids/{KNOWN_ID}":
+            body = json.dumps({"schema": json.dumps(ORDER_SCHEMA)}).encode()
             self.send_response(200)
+            self.send_header("Content-Length", str(len(body)))
             self.end_headers()
-            self.wfile.write(json.dumps({"schema": json.dumps(ORDER_SCHEMA)}).encode())
+            self.wfile.write(body)
         elif self.path == f"/schemas/ids/{HANGING_ID}":
             self.rfile.read()  # until the client gives up
         else:
@@ -157,16 +166,22 @@ def check_calls() -> None:
     assert [record["offset"] for record in oldest[:3]] == [0, 1, 2] and "decoded" not in oldest[0], oldest[0]
     extreme = search("events", order="newest", next={"0": 2**63 - 1, "1": -2**63, "99": 5})
     assert extreme["records"] and all(record["partition"] != 1 for record in extreme["records"])
+    # a partition that was offline during the earlier pages
+    returned = search("events", partition=1, next={"0": 5})["records"]
+    assert returned[0]["offset"] == 0, returned
+    returned = search("events", partition=1, next={"0": 5}, order="newest", **{"from": "2"})["records"]
+    assert returned[0]["offset"] == 2, returned
     status, settings = http("/api", {"call": {"configs": ["broker", "1"]}})
     assert status == 200 and "basic.auth.user.info" in settings and "registry-secret" not in settings
 
 
 def messages(servers: Servers) -> str:
-    broker = servers.broker(settings=SETTINGS)
+    authority = Authority(servers.directory / "certificates")
+    broker = servers.broker(settings=SETTINGS | {"millrace.console.schema.registry.ssl.truststore.location": authority.certificate})
     Caller(broker.port).must("CreateTopics", 7, usual.new_topics("events", "orders", "later", "hanging", "large", partitions=PARTITIONS))
     write_records(broker.bootstrap)
     check_calls()
-    registry = Registry()
+    registry = Registry(authority.sign("registry", "/CN=registry"))
     with browser() as page:
         page_through(servers, page)
         filter_by_address(page)

@@ -33,6 +33,16 @@ def filter_table(page: Page) -> None:
     expect(page.locator("tbody td:first-child")).to_have_text([*(f"many-{number}" for number in range(499, 489, -1)), "many-49"])
 
 
+def list_share_group(page: Page, port: int) -> None:
+    join = {"group_id": "workers", "member_id": "worker-1", "member_epoch": 0, "subscribed_topic_names": ["orders"]}
+    Caller(port).must("ShareGroupHeartbeat", 1, join)
+    soon("the share group has offsets", lambda: http("/api", {"call": {"group": "workers"}})[0] == 200)
+    go(page, "Topics")
+    page.get_by_label("Filter").fill("orders")
+    go(page, "workers")
+    expect(page.locator("thead th")).to_have_text(["Topic", "Partition", "Start", "Lag"])
+
+
 def daily(servers: Servers) -> str:
     broker = servers.broker(settings=SEEN | {"millrace.console": "write"})
     for half in (range(250), range(250, 500)):
@@ -89,6 +99,7 @@ def daily(servers: Servers) -> str:
         expect(page.locator("main img, main script")).to_have_count(0)
         page.get_by_label("Filter").fill("r")
         pictures(servers.directory, page, "topics")
+        list_share_group(page, broker.port)
         go(page, "Directories")
         shows(page, str(broker.directory))
         go(page, "Health")

@@ -2,7 +2,7 @@
 import { callApi, poll, session } from "./api.js";
 import { count, plural } from "./format.js";
 import { choice, field, form, numberOrNull } from "./forms.js";
-import { badge, box, card, element, failure, faint, warning } from "./parts.js";
+import { badge, box, card, element, failure, faint, unreachableBrokers, warning } from "./parts.js";
 import { recordHeader, recordRow } from "./record.js";
 import { address, navigate } from "./route.js";
 
@@ -15,6 +15,7 @@ import { address, navigate } from "./route.js";
  * @property {Record<string, number>} next
  * @property {Record<string, number>} [ends]
  * @property {number[]} offline
+ * @property {string[]} unreachable
  * @property {boolean} [unordered]
  * @property {boolean} undecoded
  */
@@ -66,9 +67,10 @@ function searchForm({ path: [topic], filters }) {
 }
 
 /** @param {ResultPage} page */
-function warningsOf({ offline, unordered, undecoded }) {
+function warningsOf({ offline, unreachable, unordered, undecoded }) {
   return [
     offline.length ? warning(`The records of ${plural(offline.length, "offline partition")} are missing: ${offline.slice(0, 20).join(", ")}.`) : "",
+    ...unreachableBrokers({ unreachable }),
     unordered ? warning("Not every partition could be read in time, so the order across partitions is not exact.") : "",
     undecoded ? warning("Some records could not be decoded, so only their bytes were searched.") : "",
   ];

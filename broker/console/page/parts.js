@@ -1,4 +1,5 @@
 // The elements that all pages are made of. Text enters a page only as text nodes.
+import { capitalized } from "./format.js";
 
 /** @typedef {Node | string} Child An empty string stands for nothing. */
 /** @typedef {"good" | "warning" | "bad" | "neutral"} Tone */
@@ -42,6 +43,9 @@ export const failure = (error) => element("p", { role: "alert", className: "noti
 
 /** @param {string} text */
 export const warning = (text) => element("p", { className: "notice warning" }, text);
+
+/** A warning for each broker that a call had to leave out. @param {{unreachable?: string[]}} result */
+export const unreachableBrokers = ({ unreachable = [] }) => unreachable.map((reason) => warning(capitalized(reason)));
 
 /** A figure with its label. @param {string} label @param {string} value @param {Tone} tone */
 export const tile = (label, value, tone = "neutral") => box(`tile ${tone}`, element("strong", {}, value), faint(label));

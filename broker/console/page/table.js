@@ -1,7 +1,7 @@
 // Tables. Those that can be filtered and sorted keep that state in the address.
 import { callApi } from "./api.js";
 import { bytes, capitalized, count } from "./format.js";
-import { badge, box, card, element, faint, link, loading, note } from "./parts.js";
+import { badge, box, card, element, faint, link, loading, note, unreachableBrokers } from "./parts.js";
 import { address, rememberFilters } from "./route.js";
 
 /** @typedef {{columns: string[], rows: any[][]}} Table A cell is a JSON value, or a node that is shown as it is. */
@@ -137,5 +137,9 @@ export function filteredTable(table, filters, whenEmpty) {
 
 /** A card with the table that a call returns. @param {unknown} call @param {Record<string, string>} filters */
 export function tableCard(call, filters, whenEmpty = "None.") {
-  return card("", loading(async () => [filteredTable(await callApi(call), filters, whenEmpty)]));
+  const load = async () => {
+    const table = await callApi(call);
+    return [...unreachableBrokers(table), filteredTable(table, filters, whenEmpty)];
+  };
+  return card("", loading(load));
 }

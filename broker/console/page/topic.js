@@ -2,7 +2,7 @@
 import { callApi, mayWrite } from "./api.js";
 import { bytes, plural } from "./format.js";
 import { messagesTab } from "./messages.js";
-import { box, card, element, failure, faint, heading, loading, warning } from "./parts.js";
+import { box, card, element, failure, faint, heading, loading, unreachableBrokers, warning } from "./parts.js";
 import { address } from "./route.js";
 import { withSizes } from "./sizes.js";
 import { filteredTable } from "./table.js";
@@ -11,16 +11,19 @@ import { writeTab } from "./topic-write.js";
 
 /** @typedef {import("./route.js").Page} Page */
 
-/** @param {number} groups */
-export function unreadGroups(groups) {
-  return groups ? warning(`Consumers may be missing: ${plural(groups, "group")} could not be read in time, or with your ACLs.`) : "";
+/** @param {{unread_groups: number, unreachable: string[]}} consumers */
+export function missingConsumers(consumers) {
+  const groups = consumers.unread_groups;
+  const unread = groups ? [warning(`Consumers may be missing: ${plural(groups, "group")} could not be read in time, or with your ACLs.`)] : [];
+  return [...unreachableBrokers(consumers), ...unread];
 }
 
 /** @type {Page} */
 function partitionsTab({ path: [topic], filters }) {
   const load = async () => {
-    const { table, remarks } = await withSizes(await callApi({ partitions: topic }), topic);
-    return [filteredTable(table, filters, "None."), ...remarks];
+    const partitions = await callApi({ partitions: topic });
+    const { table, remarks } = await withSizes(partitions, topic);
+    return [...unreachableBrokers(partitions), filteredTable(table, filters, "None."), ...remarks];
   };
   return [card("", loading(load))];
 }
@@ -28,10 +31,11 @@ function partitionsTab({ path: [topic], filters }) {
 /** @type {Page} */
 function consumersTab({ path: [topic], filters }) {
   const load = async () => {
-    /** @type {import("./table.js").Table & {unread_groups: number}} */
-    const { columns, rows, unread_groups } = await callApi({ consumers: topic });
+    /** @type {import("./table.js").Table & {unread_groups: number, unreachable: string[]}} */
+    const consumers = await callApi({ consumers: topic });
+    const { columns, rows } = consumers;
     const withoutTopic = { columns: columns.slice(1), rows: rows.map((row) => row.slice(1)) };
-    return [filteredTable(withoutTopic, filters, "No group has offsets or assigned partitions in this topic."), unreadGroups(unread_groups)];
+    return [filteredTable(withoutTopic, filters, "No group has offsets or assigned partitions in this topic."), ...missingConsumers(consumers)];
   };
   return [card("", loading(load))];
 }

@@ -5,7 +5,7 @@ import { box, card, element, faint, heading, link, loading, reasonOf, warning } 
 import { address, navigate } from "./route.js";
 import { withSizes } from "./sizes.js";
 import { filteredTable } from "./table.js";
-import { unreadGroups } from "./topic.js";
+import { missingConsumers } from "./topic.js";
 
 const COLUMNS = ["topic", "size_bytes", "replicated_bytes", "partitions", "replicas", "under_replicated", "offline"];
 const GROUPS_SHOWN_MAX = 2;
@@ -35,7 +35,7 @@ async function fillConsumers(cells) {
   const consumers = await callApi({ consumers: null });
   for (const [topic, group] of consumers.rows) groupsByTopic.get(topic)?.push(group);
   for (const [topic, groups] of groupsByTopic) cells.get(topic)?.replaceChildren(consumersCell(topic, groups));
-  return unreadGroups(consumers.unread_groups);
+  return missingConsumers(consumers);
 }
 
 /** @param {Record<string, string>} filters */
@@ -47,9 +47,9 @@ async function topicsTable(filters) {
   const table = filteredTable({ columns: [...columns, "consumers"], rows }, filters, "There is no topic that you may describe.");
   const shown = box("", table, ...remarks);
   fillConsumers(cells)
-    .catch((error) => warning(`The consumers are unknown: ${reasonOf(error)}`))
-    .then((remark) => {
-      shown.append(remark);
+    .catch((error) => [warning(`The consumers are unknown: ${reasonOf(error)}`)])
+    .then((warnings) => {
+      shown.append(...warnings);
       table.dispatchEvent(new Event("cellschange"));
     });
   return [shown];

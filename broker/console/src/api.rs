@@ -15,6 +15,7 @@ use serde_json::{Value, json};
 use tools::cluster::Cluster;
 use tools::cluster::configs::Kind;
 use tools::cluster::limits::MemoryLimit;
+use tools::partial::from_reachable_brokers;
 use tools::records::producer::Producer;
 use tools::{consumers, sizes, views};
 
@@ -234,18 +235,26 @@ fn execute(
         Call::History => node.history(),
         Call::Shards => node.shard_load().context("a shard does not respond")?,
         Call::Health => health::report(cluster)?,
-        Call::Messages(search) => search.run(cluster, decoder)?,
+        Call::Messages(search) => {
+            from_reachable_brokers(cluster, |cluster| search.run(cluster, decoder))?
+        }
         Call::Change(change) => change.apply(cluster).map(|()| Value::Null)?,
         Call::Brokers => views::brokers(cluster)?.into(),
         Call::Topics => views::topics(cluster)?.into(),
-        Call::Groups => views::groups(cluster)?.into(),
+        Call::Groups => from_reachable_brokers(cluster, views::groups)?,
         Call::Acls => views::acls(cluster)?.into(),
         Call::Quotas => views::quotas(cluster)?.into(),
         Call::LogDirs => views::log_dirs(cluster)?.into(),
-        Call::Partitions(topic) => views::partitions(cluster, &topic.0)?.into(),
-        Call::Consumers(topic) => consumers::table(cluster, topic.as_ref().map(Name::as_str))?,
+        Call::Partitions(topic) => {
+            from_reachable_brokers(cluster, |cluster| views::partitions(cluster, &topic.0))?
+        }
+        Call::Consumers(topic) => from_reachable_brokers(cluster, |cluster| {
+            consumers::table(cluster, topic.as_ref().map(Name::as_str))
+        })?,
         Call::Sizes(topic) => sizes::table(cluster, topic.as_ref().map(Name::as_str))?,
-        Call::Group(group) => views::group(cluster, &group.0)?.into(),
+        Call::Group(group) => {
+            from_reachable_brokers(cluster, |cluster| views::group(cluster, &group.0))?
+        }
         Call::Configs(kind, name) => views::configs(cluster, kind, &name.0, true)?.into(),
         Call::PlanReset(reset) => views::offsets(&reset.plan(cluster)?).into(),
     };

@@ -6,7 +6,10 @@ use anyhow::{anyhow, ensure};
 use apache_avro::reader::datum::GenericDatumReader;
 use apache_avro::schema::{NamesRef, ResolvedSchema};
 use apache_avro::types::Value;
-use apache_avro::{BigDecimal, Schema, util};
+use apache_avro::validator::{
+    self, RecordFieldNameValidator, SchemaNameValidator, SchemaNamespaceValidator,
+};
+use apache_avro::{AvroResult, BigDecimal, Schema, util};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::ser::{Error as _, Serialize, Serializer};
@@ -29,8 +32,25 @@ impl AvroSchema {
     pub(crate) fn compile(source: &Source) -> anyhow::Result<Self> {
         util::max_allocation_bytes(ALLOCATION_BYTES_MAX);
         util::max_decode_recursion_depth(DEPTH_MAX);
-        let references = source.references.iter().map(|reference| &reference.text);
-        let (root, references) = Schema::parse_str_with_list(&source.text, references)?;
+        // Only the first call of each has an effect.
+        drop(validator::set_schema_name_validator(Box::new(AnyName)));
+        drop(validator::set_schema_namespace_validator(Box::new(AnyName)));
+        drop(validator::set_record_field_name_validator(Box::new(
+            AnyName,
+        )));
+        let mut references = Vec::new();
+        for reference in &source.references {
+            let schema = without_defaults(&reference.text)?;
+            // The library panics if the named type is nested in another object.
+            ensure!(
+                schema["type"].is_string(),
+                "{} is not a named type",
+                reference.name
+            );
+            references.push(schema.to_string());
+        }
+        let root = without_defaults(&source.text)?.to_string();
+        let (root, references) = Schema::parse_str_with_list(&root, references)?;
         Ok(Self { root, references })
     }
 
@@ -61,6 +81,44 @@ impl AvroSchema {
             names: &names,
         };
         json_text(|serializer| json.serialize(serializer))
+    }
+}
+
+/// Data is read with its writer's schema, which needs no defaults. Registries accept defaults of the wrong type, which the
+/// library rejects, in some cases by a panic.
+fn without_defaults(text: &str) -> serde_json::Result<serde_json::Value> {
+    fn remove_defaults(schema: &mut serde_json::Value) {
+        if let Some(attributes) = schema.as_object_mut() {
+            attributes.remove("default");
+            attributes.values_mut().for_each(remove_defaults);
+        } else if let Some(items) = schema.as_array_mut() {
+            items.iter_mut().for_each(remove_defaults);
+        }
+    }
+    let mut schema = serde_json::from_str(text)?;
+    remove_defaults(&mut schema);
+    Ok(schema)
+}
+
+/// Serializers accept names that the specification does not, such as a namespace with a hyphen.
+struct AnyName;
+
+impl SchemaNameValidator for AnyName {
+    /// Returns where the name begins, after its namespace.
+    fn validate(&self, full_name: &str) -> AvroResult<usize> {
+        Ok(full_name.rfind('.').map_or(0, |dot| dot + 1))
+    }
+}
+
+impl SchemaNamespaceValidator for AnyName {
+    fn validate(&self, _: &str) -> AvroResult<()> {
+        Ok(())
+    }
+}
+
+impl RecordFieldNameValidator for AnyName {
+    fn validate(&self, _: &str) -> AvroResult<()> {
+        Ok(())
     }
 }
 

@@ -3,82 +3,93 @@
 
 use std::error::Error;
 
-use anyhow::{anyhow, ensure};
-use boon::{Compiler, Draft, SchemaIndex, Schemas, UrlLoader, ValidationError};
+use anyhow::anyhow;
+use boon::{Compiler, Draft, Format, SchemaIndex, Schemas, UrlLoader, ValidationError};
 use serde_json::Value;
 
-use crate::schema::{Reference, Source};
+use crate::schema::Source;
+use crate::validation_cost::is_affordable;
 
 /// The base of relative references in a schema that has no `$id`.
 const ROOT_URL: &str = "registry:///registered-schema";
-/// Validation can recurse through every subschema at each level of the data.
-const RECURSION_MAX: usize = 20_000;
+/// Not all serializers check the keyword `format`, so a record that they accepted may violate it.
+const UNCHECKED_FORMATS: &str = "date date-time duration email hostname idn-email idn-hostname ipv4 ipv6 iri \
+    iri-reference json-pointer period relative-json-pointer time uri uri-reference uri-template uuid";
 
 pub(crate) struct JsonSchema {
     schemas: Schemas,
     root: SchemaIndex,
+    document: Value,
+    references: RegisteredDocuments,
 }
 
 impl JsonSchema {
     pub(crate) fn compile(source: &Source) -> anyhow::Result<Self> {
         let mut compiler = Compiler::new();
         compiler.set_default_draft(Draft::V7); // as in Confluent's registry
-        compiler.use_loader(Box::new(RegisteredDocuments(source.references.clone())));
+        for name in UNCHECKED_FORMATS.split(' ') {
+            let func = |_: &Value| Ok(());
+            compiler.register_format(Format { name, func });
+        }
+        let document: Value = serde_json::from_str(&source.text)?;
+        let mut references = RegisteredDocuments(Vec::new());
+        for reference in &source.references {
+            let parsed = serde_json::from_str(&reference.text)?;
+            references.0.push((reference.name.clone(), parsed));
+        }
+        compiler.use_loader(Box::new(references.clone()));
         let mut schemas = Schemas::new();
         let invalid = |error| anyhow!("{error:#}");
         compiler
-            .add_resource(ROOT_URL, serde_json::from_str(&source.text)?)
+            .add_resource(ROOT_URL, document.clone())
             .map_err(invalid)?;
         let root = compiler.compile(ROOT_URL, &mut schemas).map_err(invalid)?;
-        Ok(Self { schemas, root })
+        Ok(Self {
+            schemas,
+            root,
+            document,
+            references,
+        })
     }
 
-    /// Returns the producer's own text, so the order of fields and the digits of numbers are kept.
+    /// Returns the producer's own text, so the order of fields and the digits of numbers are kept. Data whose
+    /// validation could take too much time or memory only has to be JSON.
     pub(crate) fn decode(&self, data: &[u8]) -> anyhow::Result<String> {
         let text = str::from_utf8(data)?;
         let value: Value = serde_json::from_str(text)?;
-        ensure!(
-            depth(&value) * self.schemas.size() <= RECURSION_MAX,
-            "it is nested too deeply for so large a schema"
-        );
-        self.schemas
-            .validate(&value, self.root)
-            .map_err(|error| anyhow!("{}", first_cause(&error)))?;
+        if is_affordable(&self.document, &|url| self.references.find(url), &value) {
+            self.schemas
+                .validate(&value, self.root)
+                .map_err(|error| anyhow!("{}", first_cause(&error)))?;
+        }
         // Valid JSON has line breaks only between tokens.
         Ok(text.replace(['\n', '\r'], " "))
     }
-}
-
-fn depth(value: &Value) -> usize {
-    let items = value.as_array().into_iter().flatten();
-    let fields = value
-        .as_object()
-        .into_iter()
-        .flat_map(|fields| fields.values());
-    1 + items.chain(fields).map(depth).max().unwrap_or(0)
 }
 
 fn first_cause<'e, 's, 'v>(error: &'e ValidationError<'s, 'v>) -> &'e ValidationError<'s, 'v> {
     error.causes.first().map_or(error, first_cause)
 }
 
-struct RegisteredDocuments(Vec<Reference>);
+/// With their names.
+#[derive(Clone)]
+struct RegisteredDocuments(Vec<(String, Value)>);
+
+impl RegisteredDocuments {
+    /// `url` may be absolute while a reference's name is relative. The longest name that matches is the right one.
+    fn find(&self, url: &str) -> Option<&Value> {
+        let matching = self.0.iter().filter(|(name, _)| {
+            url.strip_suffix(name.trim_start_matches(['.', '/']))
+                .is_some_and(|base| base.is_empty() || base.ends_with('/'))
+        });
+        let (_, document) = matching.max_by_key(|(name, _)| name.len())?;
+        Some(document)
+    }
+}
 
 impl UrlLoader for RegisteredDocuments {
-    /// `url` is absolute, while a reference's name may be relative. The longest name that matches is the right one.
     fn load(&self, url: &str) -> Result<Value, Box<dyn Error>> {
-        let is_match = |reference: &&Reference| {
-            let path = reference.name.trim_start_matches(['.', '/']);
-            url.strip_suffix(path)
-                .is_some_and(|base| base.is_empty() || base.ends_with('/'))
-        };
-        let reference = self
-            .0
-            .iter()
-            .filter(is_match)
-            .max_by_key(|reference| reference.name.len());
-        Ok(serde_json::from_str(
-            &reference.ok_or("it is not a registered reference")?.text,
-        )?)
+        let document = self.find(url).ok_or("it is not a registered reference")?;
+        Ok(document.clone())
     }
 }

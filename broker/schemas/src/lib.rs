@@ -12,6 +12,7 @@ mod registry;
 mod schema;
 #[cfg(test)]
 mod tests;
+mod validation_cost;
 
 pub use self::decoder::Decoder;
 pub use self::decoding::{DecodeError, Decoded, Decoding};

@@ -1,12 +1,16 @@
 //! Protobuf data in Protobuf's JSON mapping, with the field names of the schema. Pure.
 
-use anyhow::{Context as _, anyhow};
+use std::collections::HashMap;
+
+use anyhow::{Context as _, bail, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use prost::Message as _;
 use prost::encoding::decode_varint;
-use prost_reflect::prost_types::FileDescriptorProto;
-use prost_reflect::{DynamicMessage, FileDescriptor, MessageDescriptor, SerializeOptions};
+use prost_reflect::prost_types::{Any, FileDescriptorProto};
+use prost_reflect::{
+    DynamicMessage, FileDescriptor, MessageDescriptor, ReflectMessage as _, SerializeOptions, Value,
+};
 use protox::file::{ChainFileResolver, File, FileResolver, GoogleFileResolver};
 use protox::{Compiler, Error};
 
@@ -18,11 +22,17 @@ use crate::schema::{Reference, Source};
 const ROOT_FILE: &str = "registered-schema.proto";
 /// The compiler limits the nesting of message types, but not that of option values.
 const BRACKETS_MAX: usize = 10_000;
+/// Each `Any` holds a copy of all that is nested in it, and begins the library's count of the depth anew.
+const ANY_DEPTH_MAX: usize = 8;
 const JSON_OPTIONS: SerializeOptions = SerializeOptions::new()
     .use_proto_field_name(true)
     .skip_default_fields(false);
 
-pub(crate) struct ProtobufSchema(FileDescriptor);
+pub(crate) struct ProtobufSchema {
+    file: FileDescriptor,
+    /// Whether it was registered with the nested types that a compiler generates for maps.
+    declares_map_entries: bool,
+}
 
 impl ProtobufSchema {
     pub(crate) fn compile(source: &Source) -> anyhow::Result<Self> {
@@ -37,16 +47,17 @@ impl ProtobufSchema {
         let mut compiler = Compiler::with_file_resolver(resolver);
         compiler.open_file(ROOT_FILE)?;
         let file = compiler.descriptor_pool().get_file_by_name(ROOT_FILE);
-        file.map(Self)
-            .context("the compiler returned no descriptor")
+        Ok(Self {
+            file: file.context("the compiler returned no descriptor")?,
+            declares_map_entries: source.text.contains("map_entry")
+                || STANDARD.decode(&source.text).is_ok(),
+        })
     }
 
     pub(crate) fn decode(&self, mut data: &[u8]) -> anyhow::Result<String> {
         let descriptor = self.read_message_type(&mut data)?;
         let message = DynamicMessage::decode(descriptor, data)?;
-        if let Some(unknown) = message.unknown_fields().next() {
-            return Err(anyhow!("the schema has no field {}", unknown.number()));
-        }
+        check_message(&message, 0)?;
         json_text(|serializer| message.serialize_with_options(serializer, &JSON_OPTIONS))
     }
 
@@ -56,22 +67,72 @@ impl ProtobufSchema {
         let count = read_index(data)?;
         let first = if count == 0 { 0 } else { read_index(data)? };
         let mut message = self
-            .0
+            .file
             .messages()
             .nth(first)
             .with_context(|| format!("the schema has no message type {first}"))?;
         for _ in 1..count {
             let index = read_index(data)?;
-            let nested = message
-                .child_messages()
-                .filter(|child| !child.is_map_entry())
-                .nth(index);
+            let nested = self.nested_type(&message, index);
             message = nested.with_context(|| {
                 format!("{} has no nested message type {index}", message.full_name())
             })?;
         }
         Ok(message)
     }
+
+    /// Java's serializer counts the types of the registered text, and Python's those of the compiled descriptor.
+    fn nested_type(&self, parent: &MessageDescriptor, index: usize) -> Option<MessageDescriptor> {
+        let is_written = |child: &MessageDescriptor| !child.is_map_entry();
+        let among_all = parent.child_messages().nth(index).filter(is_written);
+        let among_written = parent.child_messages().filter(is_written).nth(index);
+        if self.declares_map_entries {
+            among_all.or(among_written)
+        } else {
+            among_written.or(among_all)
+        }
+    }
+}
+
+/// Rejects unknown fields, which the JSON would omit, and a deep nesting of `Any`.
+fn check_message(message: &DynamicMessage, any_depth: usize) -> anyhow::Result<()> {
+    let descriptor = message.descriptor();
+    if let Some(unknown) = message.unknown_fields().next() {
+        bail!(
+            "{} has no field {}",
+            descriptor.full_name(),
+            unknown.number()
+        );
+    }
+    if descriptor.full_name() == "google.protobuf.Any" {
+        ensure!(
+            any_depth < ANY_DEPTH_MAX,
+            "Any is nested more than {ANY_DEPTH_MAX} times"
+        );
+        let any: Any = message.transcode_to()?;
+        let name = any.type_url.rsplit('/').next().unwrap_or_default();
+        let content = descriptor.parent_pool().get_message_by_name(name);
+        let content = content
+            .with_context(|| format!("an Any holds {name:?}, which the schema does not import"))?;
+        return check_message(
+            &DynamicMessage::decode(content, any.value.as_slice())?,
+            any_depth + 1,
+        );
+    }
+    let fields = message.fields().map(|(_, value)| value);
+    let extensions = message.extensions().map(|(_, value)| value);
+    fields
+        .chain(extensions)
+        .try_for_each(|value| check_value(value, any_depth))
+}
+
+fn check_value(value: &Value, any_depth: usize) -> anyhow::Result<()> {
+    let items = value.as_list().into_iter().flatten();
+    let entries = value.as_map().into_iter().flat_map(HashMap::values);
+    let values = items.chain(entries).chain([value]);
+    values
+        .filter_map(Value::as_message)
+        .try_for_each(|message| check_message(message, any_depth))
 }
 
 /// Reads a zigzag varint that must not be negative.

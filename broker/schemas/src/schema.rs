@@ -37,7 +37,7 @@ impl Source {
 pub(crate) enum Schema {
     Avro(Box<AvroSchema>),
     Protobuf(ProtobufSchema),
-    Json(JsonSchema),
+    Json(Box<JsonSchema>),
 }
 
 impl Schema {
@@ -45,7 +45,7 @@ impl Schema {
         let compiled = match source.format.as_str() {
             "AVRO" => AvroSchema::compile(source).map(Box::new).map(Self::Avro),
             "PROTOBUF" => ProtobufSchema::compile(source).map(Self::Protobuf),
-            "JSON" => JsonSchema::compile(source).map(Self::Json),
+            "JSON" => JsonSchema::compile(source).map(Box::new).map(Self::Json),
             other => Err(anyhow!("the schema type {other:?} is not supported")),
         };
         compiled.map_err(|error| DecodeError::new(format!("schema {id} cannot be used: {error:#}")))

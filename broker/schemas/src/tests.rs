@@ -70,7 +70,10 @@ fn schemas() -> Value {
         {"name":"note","type":["null","string"]},{"name":"items","type":{"type":"array","items":"Item"}},{"name":"blob","type":"bytes"}]}"#;
     let event = r#"syntax = "proto3"; import "a/user.proto"; import "google/protobuf/timestamp.proto"; import "confluent/meta.proto";
         import "google/type/date.proto"; import "google/type/timeofday.proto"; import "google/type/money.proto";
-        import "google/type/latlng.proto"; import "confluent/type/decimal.proto";
+        import "google/type/latlng.proto"; import "confluent/types/decimal.proto"; import "confluent/type/variant.proto";
+        import "google/type/calendar_period.proto"; import "google/type/color.proto"; import "google/type/datetime.proto";
+        import "google/type/dayofweek.proto"; import "google/type/expr.proto"; import "google/type/fraction.proto";
+        import "google/type/month.proto"; import "google/type/postal_address.proto"; import "google/type/quaternion.proto";
         message First { int32 the_number = 1 [(confluent.field_meta) = {doc: "x"}]; }
         message Second { map<string, string> tags = 1; message Inner { User user = 1; google.protobuf.Timestamp at = 2; } }"#;
     let person = r#"{"type":"object","properties":{"age":{"$ref":"age.json"}},"required":["age"]}"#;
@@ -158,6 +161,90 @@ fn decodes_the_protobuf_message_type_that_the_indexes_name() {
     );
     assert_fails(decode(&decoder, 2, b"\x02\x04"), "no message type 2");
     assert_fails(decode(&decoder, 2, b"\0\x48\x01"), "no field 9");
+    let nested_unknown = b"\x04\x02\x00\x0a\x02\x48\x01";
+    assert_fails(decode(&decoder, 2, nested_unknown), "User has no field 9");
+}
+
+#[test]
+fn message_indexes_may_count_the_entries_of_maps() {
+    let types = "message A { int32 a = 1; } message B { int32 b = 1; }";
+    let entry = "repeated TagsEntry tags = 1; message TagsEntry { option map_entry = true; string key = 1; string value = 2; }";
+    let schema = |map| json!({"schemaType": "PROTOBUF", "schema": format!("syntax = 'proto3'; message Outer {{ {map} {types} }}")});
+    let decoder = decoder_of(
+        json!({"/schemas/ids/1": schema(entry), "/schemas/ids/2": schema("map<string, string> tags = 1;")}),
+    );
+    for (id, index, expected) in [
+        (1, 1, "a"),
+        (1, 2, "b"),
+        (2, 0, "a"),
+        (2, 1, "b"),
+        (2, 2, "b"),
+    ] {
+        let text = decode(&decoder, id, &[4, 0, 2 * index]).unwrap();
+        assert_eq!(text, json!({expected: 0}).to_string());
+    }
+}
+
+#[test]
+fn the_nesting_of_any_is_limited() {
+    let schema = "syntax = 'proto3'; import 'google/protobuf/any.proto'; message E { repeated google.protobuf.Any all = 1; }";
+    let decoder =
+        decoder_of(json!({"/schemas/ids/1": {"schemaType": "PROTOBUF", "schema": schema}}));
+    let nested = |depth| {
+        let mut message = Vec::new();
+        for _ in 0..depth {
+            let mut any = b"\x0a\x02/E".to_vec();
+            prost::encoding::bytes::encode(2, &message, &mut any);
+            message.clear();
+            prost::encoding::bytes::encode(1, &any, &mut message);
+        }
+        [&[0], message.as_slice()].concat()
+    };
+    assert_eq!(
+        decode(&decoder, 1, &nested(1)).unwrap(),
+        r#"{"all":[{"@type":"/E","all":[]}]}"#
+    );
+    decode(&decoder, 1, &nested(8)).unwrap();
+    assert_fails(decode(&decoder, 1, &nested(9)), "nested more than 8");
+}
+
+#[test]
+fn avro_needs_neither_valid_defaults_nor_valid_names() {
+    let list = json!({"type": "array", "items": "string", "size": "large"});
+    let fields = json!([{"name": "a-b", "type": list, "default": null}, {"name": "next", "type": ["null", "my-db.Row"]}]);
+    let schema = json!({"type": "record", "name": "Row", "namespace": "my-db", "fields": fields});
+    let wrapped = r#"{"name":"A","type":{"type":"fixed","name":"B","size":1}}"#;
+    let decoder = decoder_of(json!({
+        "/schemas/ids/1": {"schema": schema.to_string()},
+        "/schemas/ids/2": {"schema": "\"int\"", "references": [reference("A", "a")]},
+        "/subjects/a/versions/1": {"schema": wrapped},
+    }));
+    assert_eq!(
+        decode(&decoder, 1, b"\0\x02\0\0").unwrap(),
+        r#"{"a-b":[],"next":{"a-b":[],"next":null}}"#
+    );
+    assert_fails(decode(&decoder, 2, b"\0"), "A is not a named type");
+}
+
+#[test]
+fn json_is_not_validated_at_an_exponential_cost_or_for_formats() {
+    let node = |op| json!({"properties": {"op": {"const": op}, "at": {"format": "date-time"}, "args": {"items": {"$ref": "#"}}}});
+    let schema = json!({"oneOf": [node("and"), node("or"), node("not")]});
+    let decoder =
+        decoder_of(json!({"/schemas/ids/1": {"schemaType": "JSON", "schema": schema.to_string()}}));
+    let tree = |op, depth| {
+        let leaf = json!({"op": op, "at": "2026-01-31T12:00:00"});
+        (0..depth)
+            .fold(leaf, |child, _| json!({"op": "and", "args": [child]}))
+            .to_string()
+    };
+    for text in [tree("or", 4), tree("or", 50)] {
+        assert_eq!(decode(&decoder, 1, text.as_bytes()).unwrap(), text);
+    }
+    assert_fails(
+        decode(&decoder, 1, tree("xor", 4).as_bytes()),
+        "does not match",
+    );
 }
 
 #[test]
@@ -217,8 +304,8 @@ fn deep_data_is_an_error_and_no_stack_overflow() {
     let arrays = |depth| ["[".repeat(depth), "]".repeat(depth)].concat().into_bytes();
     assert_fails(decode(&decoder, 6, b"\0"), "cannot be used");
     assert_fails(decode(&decoder, 5, b"\0"), "too many definitions");
-    decode(&decoder, 4, &arrays(18)).unwrap();
-    assert_fails(decode(&decoder, 4, &arrays(30)), "nested too deeply");
+    decode(&decoder, 4, &arrays(4)).unwrap();
+    decode(&decoder, 4, &arrays(127)).unwrap();
     assert_fails(decode(&decoder, 1, &vec![2; 100_000]), "does not match");
     assert_fails(decode(&decoder, 2, &nested(1000)), "does not match");
     assert_fails(decode(&decoder, 3, &arrays(1000)), "does not match");

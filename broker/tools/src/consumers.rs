@@ -9,24 +9,34 @@ use runtime::clock;
 use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
-use crate::cluster::limits::row_bytes;
+use crate::cluster::limits::{check_repetition, row_bytes};
 use crate::views::Table;
 
 /// The groups that have not been read by then are left out.
 const READ_TIME: Duration = Duration::from_secs(3);
 
 #[derive(Default)]
-struct Consumption<'a> {
-    members: BTreeSet<&'a str>,
+struct Consumption {
+    members: BTreeSet<String>,
     partitions: usize,
     lag: Option<i64>,
 }
 
-/// A table of the groups that have committed offsets or assigned partitions in `topic`, or else in any topic. Share groups
-/// are not included. Its field `unread_groups` counts those that could not be read, for lack of time, memory or ACLs.
+impl Consumption {
+    fn add_partition(&mut self, lag: Option<i64>) {
+        self.partitions += 1;
+        if let Some(lag) = lag {
+            self.lag = Some(lag.saturating_add(self.lag.unwrap_or(0)));
+        }
+    }
+}
+
+type ByTopic = BTreeMap<String, Consumption>;
+
+/// A table of the groups that have offsets or assigned partitions in `topic`, or else in any topic.
+/// Its field `unread_groups` counts those that could not be read, for lack of time, memory or ACLs.
 pub fn table(cluster: &mut Cluster, topic: Option<&str>) -> Result<Value> {
     let mut groups = cluster.groups()?;
-    groups.retain(|group| !group.group_type.eq_ignore_ascii_case("share"));
     // if time runs out, the active groups matter more
     groups.sort_by_key(|group| group.group_state == "Empty");
     let mut rows = Vec::new();
@@ -51,7 +61,7 @@ pub fn table(cluster: &mut Cluster, topic: Option<&str>) -> Result<Value> {
     Ok(value)
 }
 
-fn rows_of(cluster: &mut Cluster, group: &ListedGroup, wanted: Option<&str>) -> Result<Vec<Value>> {
+fn of_consumer_group(cluster: &mut Cluster, group: &ListedGroup) -> Result<ByTopic> {
     let described = if group.group_state == "Empty" {
         None
     } else {
@@ -61,20 +71,47 @@ fn rows_of(cluster: &mut Cluster, group: &ListedGroup, wanted: Option<&str>) -> 
         .map(|described| described.members)
         .unwrap_or_default();
     let progress = cluster.progress(&group.group_id, &members)?;
-    let mut topics = BTreeMap::<&str, Consumption<'_>>::new();
-    for ((topic, _), partition) in &progress {
-        if wanted.is_some_and(|wanted| wanted != topic) {
-            continue;
-        }
+    let mut topics = ByTopic::new();
+    for ((topic, _), partition) in progress {
         let consumption = topics.entry(topic).or_default();
-        consumption.partitions += 1;
+        consumption.add_partition(partition.lag());
         consumption
             .members
-            .extend(partition.member.map(|member| member.id.as_str()));
-        if let Some(lag) = partition.lag() {
-            consumption.lag = Some(lag.saturating_add(consumption.lag.unwrap_or(0)));
+            .extend(partition.member.map(|member| member.id.clone()));
+    }
+    Ok(topics)
+}
+
+fn of_share_group(cluster: &mut Cluster, group: &str) -> Result<ByTopic> {
+    let mut topics = ByTopic::new();
+    for ((topic, _), partition) in cluster.share_offsets(group)? {
+        let lag = Some(partition.lag).filter(|lag| *lag >= 0 && partition.error_code == 0);
+        topics.entry(topic).or_default().add_partition(lag);
+    }
+    let members = cluster.share_group(group)?.members;
+    let ids = members.iter().map(|member| {
+        (
+            member.assignment.topic_partitions.len(),
+            member.member_id.len(),
+        )
+    });
+    check_repetition(ids)?;
+    for member in members {
+        for assigned in member.assignment.topic_partitions {
+            let consumption = topics.entry(assigned.topic_name).or_default();
+            consumption.members.insert(member.member_id.clone());
         }
     }
+    Ok(topics)
+}
+
+fn rows_of(cluster: &mut Cluster, group: &ListedGroup, wanted: Option<&str>) -> Result<Vec<Value>> {
+    let mut topics = if group.group_type.eq_ignore_ascii_case("share") {
+        of_share_group(cluster, &group.group_id)?
+    } else {
+        of_consumer_group(cluster, group)?
+    };
+    topics.retain(|topic, _| wanted.is_none_or(|wanted| wanted == topic));
     let rows = topics.into_iter().map(|(topic, consumption)| {
         let Consumption {
             members,

@@ -223,10 +223,9 @@ pub fn groups(cluster: &mut Cluster) -> Result<Table> {
 pub fn group(cluster: &mut Cluster, name: &str) -> Result<Table> {
     let group = cluster.group(name)?;
     let progress = cluster.progress(name, group.as_ref().map_or(&[], |group| &group.members))?;
-    ensure!(
-        group.is_some() || !progress.is_empty(),
-        "there is no consumer group {name:?}"
-    );
+    if group.is_none() && progress.is_empty() {
+        return share_group(cluster, name);
+    }
     let rows = progress.iter().map(|((topic, index), row)| {
         let (client, host) = row
             .member
@@ -254,6 +253,26 @@ pub fn group(cluster: &mut Cluster, name: &str) -> Result<Table> {
         ],
         rows,
     ))
+}
+
+fn share_group(cluster: &mut Cluster, name: &str) -> Result<Table> {
+    // the request fails for other kinds of groups, and on brokers without share groups
+    let offsets = cluster.share_offsets(name).unwrap_or_default();
+    ensure!(!offsets.is_empty(), "there is no consumer group {name:?}");
+    let rows = offsets.iter().map(|((topic, index), partition)| {
+        let known = |number: i64| (partition.error_code == 0 && number >= 0).then_some(number);
+        json!([
+            topic,
+            index,
+            known(partition.start_offset),
+            known(partition.lag)
+        ])
+    });
+    Table::within(
+        cluster.memory,
+        &["topic", "partition", "start", "lag"],
+        rows,
+    )
 }
 
 pub fn offsets(offsets: &Offsets) -> Table {

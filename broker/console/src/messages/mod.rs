@@ -15,8 +15,8 @@ use anyhow::{Result, ensure};
 use schemas::{Decoder, Decoding};
 use serde::Deserialize;
 use serde_json::Value;
-use tools::cluster::Cluster;
-use tools::cluster::offsets::Offsets;
+use tools::cluster::offsets::{Offsets, Position};
+use tools::cluster::{Cluster, TopicPartition};
 
 pub(crate) use self::download::Download;
 use self::rendering::Renderer;
@@ -86,6 +86,22 @@ impl Search {
         page["offline"] = offline.into_iter().collect();
         page["undecoded"] = renderer.has_searched_undecoded.into();
         Ok(page)
+    }
+
+    /// Where this page continues. A partition that no earlier page has read, for example because it was offline, begins
+    /// at the position of the search.
+    fn next_offsets(
+        &self,
+        partitions: &[TopicPartition],
+        resolve: impl FnOnce(&[TopicPartition], Position) -> Result<BTreeMap<i32, i64>>,
+    ) -> Result<BTreeMap<i32, i64>> {
+        let mut next = self.next.clone().unwrap_or_default();
+        let mut unread = partitions.to_vec();
+        unread.retain(|(_, index)| !next.contains_key(index));
+        if !unread.is_empty() {
+            next.extend(resolve(&unread, self.from.parse()?)?);
+        }
+        Ok(next)
     }
 }
 

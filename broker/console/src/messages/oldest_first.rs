@@ -18,12 +18,9 @@ pub(super) fn page(
     partitions: &[TopicPartition],
     renderer: &mut Renderer<'_>,
 ) -> Result<Value> {
-    let mut next = match &search.next {
-        Some(next) => next.clone(),
-        None => {
-            indexed(cluster.resolve_position(partitions, search.from.parse()?, &Offsets::new())?)
-        }
-    };
+    let mut next = search.next_offsets(partitions, |new, from| {
+        cluster.resolve_position(new, from, &Offsets::new()).map(indexed)
+    })?;
     let ends = indexed(cluster.offsets_at(partitions, LATEST)?);
     let deadline = renderer.now() + SEARCH_TIME;
     let ranges = ends

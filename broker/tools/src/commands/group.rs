@@ -7,8 +7,8 @@ use crate::cluster::Cluster;
 use crate::cluster::denial::Access;
 use crate::cluster::offsets::Position;
 use crate::commands::Action;
-use crate::commands::partial::{despite_unreachable_brokers, skip_unreachable_brokers};
 use crate::commands::report::Output;
+use crate::partial::{despite_unreachable_brokers, skip_unreachable_brokers};
 use crate::views;
 
 #[derive(Debug, Subcommand)]

@@ -7,7 +7,6 @@ mod consume;
 mod controller;
 mod group;
 mod json_record;
-mod partial;
 mod password;
 mod produce;
 mod profile;

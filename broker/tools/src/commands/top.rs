@@ -15,8 +15,8 @@ use crate::cluster::configs::Kind;
 use crate::cluster::denial::Access;
 use crate::cluster::offsets::{LATEST, Offsets};
 use crate::commands::Action;
-use crate::commands::partial::{despite_unreachable_brokers, skip_unreachable_brokers};
 use crate::commands::report::{Output, warn};
+use crate::partial::{despite_unreachable_brokers, skip_unreachable_brokers};
 use crate::views::{self, Table};
 
 const BUSIEST: usize = 20;

@@ -3,20 +3,20 @@
 use std::collections::BTreeMap;
 use std::mem;
 
-use anyhow::{Result, anyhow};
+use anyhow::{Error, Result, anyhow};
+use serde_json::Value;
 
 use crate::cluster::Cluster;
 use crate::cluster::error::is_refusal;
-use crate::commands::report::Failures;
 
 /// Tries every broker, and has later requests leave out those that are unreachable. Returns an error for each of them.
-pub(super) fn skip_unreachable_brokers(cluster: &mut Cluster) -> Result<Failures> {
+pub(crate) fn skip_unreachable_brokers(cluster: &mut Cluster) -> Result<Vec<Error>> {
     let mut addresses = BTreeMap::new();
     for id in cluster.brokers()?.into_keys() {
         addresses.insert(id, cluster.address_of(id)?);
     }
     cluster.skipped_brokers.clear();
-    let mut failures = Failures::new();
+    let mut failures = Vec::new();
     for (id, outcome) in cluster.probe(addresses)? {
         if let Err(reason) = outcome {
             cluster.skipped_brokers.insert(id);
@@ -26,10 +26,31 @@ pub(super) fn skip_unreachable_brokers(cluster: &mut Cluster) -> Result<Failures
     Ok(failures)
 }
 
-/// Runs `read` once. If that fails, retries it without the unreachable brokers, and adds those to `failures`.
-pub(super) fn despite_unreachable_brokers<T>(
+/// Runs `read` without the unreachable brokers, and names those in the field `unreachable` of the object that it returns.
+/// The brokers are tried first, because one that hangs would use up the client's deadline.
+pub fn from_reachable_brokers<T: Into<Value>>(
     cluster: &mut Cluster,
-    failures: &mut Failures,
+    read: impl FnOnce(&mut Cluster) -> Result<T>,
+) -> Result<Value> {
+    let failures = if cluster.brokers()?.len() > 1 {
+        skip_unreachable_brokers(cluster)?
+    } else {
+        Vec::new()
+    };
+    let reasons: Vec<_> = failures.iter().map(Error::to_string).collect();
+    let mut value = match read(cluster) {
+        Ok(result) => result.into(),
+        Err(error) if reasons.is_empty() || is_refusal(&error) => return Err(error),
+        Err(error) => return Err(anyhow!("{error:#}; {}", reasons.join("; "))),
+    };
+    value["unreachable"] = reasons.into();
+    Ok(value)
+}
+
+/// Runs `read` once. If that fails, retries it without the unreachable brokers, and adds those to `failures`.
+pub(crate) fn despite_unreachable_brokers<T>(
+    cluster: &mut Cluster,
+    failures: &mut Vec<Error>,
     read: impl Fn(&mut Cluster) -> Result<T>,
 ) -> Result<T> {
     let retry_timeout = mem::take(&mut cluster.retry_timeout);
