@@ -10,7 +10,7 @@ import usual
 from caller import Caller, errors
 from certificates import Authority
 from cluster import VOTERS, Cluster, Node
-from health_cluster import FAILED, HEALTHY, TIMEOUT, UNHEALTHY, HealthCluster, http_address, metric, probe, run_status, status
+from health_cluster import FAILED, HEALTHY, TIMEOUT, UNHEALTHY, HealthCluster, Row, http_address, metric, probe, run_status, status
 from health_restarts import run_rounds
 from logins import Login
 from node_access import output
@@ -22,7 +22,7 @@ BACKLOG = "".join(f"{random.randbytes(25_000).hex()}\n" for _ in range(200))
 UNUSED_PORT = paths.FIRST_PORT + 30
 SLOW_RATE = 10_000
 DAY = 24 * 60 * 60
-TOPIC_ALREADY_EXISTS = 36
+REQUEST_TIMED_OUT, TOPIC_ALREADY_EXISTS = 7, 36
 TOPIC, CLUSTER = 2, 4
 DESCRIBE, DESCRIBE_CONFIGS = 8, 10
 LITERAL = ALLOW = 3
@@ -176,6 +176,46 @@ def hung(servers: Servers) -> str:
     return "a broker that hangs, or has restarted and cannot register yet, does not count although the ISR lists it"
 
 
+def empty_disk(servers: Servers) -> str:
+    """With many partitions, the broker is unfenced before it has assigned them to its new directory."""
+    cluster = HealthCluster(servers, separate_brokers=2)
+    cluster.start()
+    cluster.create_topic("orders", [[4, 5]] * 3)
+    cluster.create_topic("many", [[4, 5]] * 600)
+    cluster.produce("orders", BACKLOG)
+    cluster.throttle("orders", SLOW_RATE)
+    five = cluster.brokers[1]
+
+    def is_catching_up() -> bool:
+        code, reason = probe(five, "/readyz")
+        assert code != 200, "a broker without its records is ready"
+        return "catching up" in reason
+
+    for _ in range(3):
+        five.stop(TIMEOUT)
+        shutil.rmtree(five.data)
+        five.spawn()
+        until("broker 5 waits for its replicas", is_catching_up, TIMEOUT, five, pause=0.005)
+    cluster.throttle("orders", None)
+    cluster.wait_until_ready([five])
+    return "a broker with an empty disk is not ready before it has copied its replicas"
+
+
+def while_removing(leader: Node) -> None:
+    """Another voter is lost, so the removal of the leader cannot be committed."""
+    def describe() -> Row:
+        request = {"topics": [{"topic_name": "__cluster_metadata", "partitions": [{"partition_index": 0}]}]}
+        described: Row = Caller(leader.port).must("DescribeQuorum", 2, request)["topics"][0]["partitions"][0]
+        return described
+
+    [own] = [voter for voter in describe()["current_voters"] if voter["replica_id"] == leader.node_id]
+    removal = {"cluster_id": None, "voter_id": leader.node_id, "voter_directory_id": own["replica_directory_id"]}
+    assert errors(Caller(leader.port).call("RemoveRaftVoter", 0, removal)) == {REQUEST_TIMED_OUT}
+    assert leader.node_id in [observer["replica_id"] for observer in describe()["observers"]], describe()
+    found = status(leader.bootstrap)
+    assert found.problems()[:1] == ["no_quorum"], found
+
+
 def replaced_disk(servers: Servers) -> str:
     cluster = Cluster(servers.directory)
     first = cluster.controller("millrace", 1)
@@ -184,6 +224,7 @@ def replaced_disk(servers: Servers) -> str:
     for node in cluster.nodes:
         node.settings |= {"controller.quorum.bootstrap.servers": f"{first.host}:{first.port + 1}", "millrace.pin.cores": "false",
                           "millrace.http.listener": http_address(node), "millrace.shards": servers.options.shards}
+    first.settings["controller.quorum.fetch.timeout.ms"] = 60_000  # so that it keeps leading without a majority
     first.format_options = ["--ignore-formatted"]
     first.start(TIMEOUT)
     for node in others:
@@ -201,7 +242,8 @@ def replaced_disk(servers: Servers) -> str:
     until("the lost voter is explained", lambda: "new metadata directory" in run_status(first.bootstrap).stdout, TIMEOUT)
     until("the voter is missed", lambda: sum(metric(node, "millrace_quorum_missing_voters") for node in cluster.nodes) == 1, TIMEOUT)
     assert status(first.bootstrap, "--can-stop", 2).exit_code == UNHEALTHY
-    return "a controller that runs on a new disk counts as a lost voter"
+    while_removing(first)
+    return "a controller that runs on a new disk counts as a lost voter, also while the leader is being removed"
 
 
 def secured(servers: Servers) -> str:
@@ -275,6 +317,7 @@ main(__doc__, {
     "secured": secured,
     "round": lambda servers: run_rounds(HealthCluster(servers), 1, SEED),
     "hung": hung,
+    "empty-disk": empty_disk,
     "replaced-disk": replaced_disk,
     "apache-kafka": apache_kafka,
     "rounds": lambda servers: run_rounds(HealthCluster(servers), 20, SEED),

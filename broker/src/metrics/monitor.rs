@@ -242,7 +242,8 @@ impl Node for Monitor {
             return Some("it is fenced".to_owned());
         }
         let mut catch_up = self.catch_up.lock().unwrap_or_else(PoisonError::into_inner);
-        let behind = catch_up.update(&image, settings.node_id);
+        let has_failed_directory = self.dirs.iter().any(|dir| dir.has_failed());
+        let behind = catch_up.update(&image, settings.node_id, has_failed_directory);
         (behind > 0)
             .then(|| format!("it is catching up: {behind} of its replicas are not in sync yet"))
     }

@@ -72,18 +72,19 @@ fn partition_data(status: &Status, leader: &Voter, now_ms: i64) -> PartitionData
             last_caught_up_timestamp: caught_up_at.map_or(-1, time),
         }
     };
+    let leader_state = || ReplicaState {
+        replica_id: leader.key.id,
+        replica_directory_id: match status.quorum.kraft_version {
+            0 => Uuid::ZERO,
+            _ => uuid_of(leader.key),
+        },
+        log_end_offset: status.log_end.offset,
+        last_fetch_timestamp: now_ms,
+        last_caught_up_timestamp: now_ms,
+    };
     let voter_state = |voter: &Voter| {
         if voter.is(leader.key) {
-            return ReplicaState {
-                replica_id: leader.key.id,
-                replica_directory_id: match status.quorum.kraft_version {
-                    0 => Uuid::ZERO,
-                    _ => uuid_of(leader.key),
-                },
-                log_end_offset: status.log_end.offset,
-                last_fetch_timestamp: now_ms,
-                last_caught_up_timestamp: now_ms,
-            };
+            return leader_state();
         }
         let voter_progress = status.followers.iter().filter(|(key, _)| voter.is(*key));
         let latest = voter_progress.max_by_key(|(_, progress)| progress.fetched_at);
@@ -91,14 +92,16 @@ fn partition_data(status: &Status, leader: &Voter, now_ms: i64) -> PartitionData
     };
     let observers = status.followers.iter();
     let observers = observers.filter(|(key, _)| !voters.has(*key));
+    let observers = observers.map(|(key, progress)| state(*key, Some(progress)));
+    // As in Kafka, a leader is an observer while its removal from the voters is not committed.
+    let removed_leader = (!voters.has(leader.key)).then(leader_state);
     PartitionData {
         leader_id: leader.key.id,
         leader_epoch: status.epoch_state.epoch,
         high_watermark: status.high_watermark.unwrap_or(-1),
         current_voters: voters.iter().map(voter_state).collect(),
-        observers: observers
+        observers: (removed_leader.into_iter().chain(observers))
             .take(OBSERVERS_MAX)
-            .map(|(key, progress)| state(*key, Some(progress)))
             .collect(),
         ..Default::default()
     }

@@ -15,10 +15,17 @@ pub(in crate::metrics) struct CatchUp {
 impl CatchUp {
     /// Returns how many replicas are still catching up. One that cannot, because its partition has no leader or its log
     /// directory has failed, does not count for as long as that lasts.
-    pub(in crate::metrics) fn update(&mut self, image: &ClusterImage, node_id: i32) -> usize {
+    pub(in crate::metrics) fn update(
+        &mut self,
+        image: &ClusterImage,
+        node_id: i32,
+        has_failed_directory: bool,
+    ) -> usize {
         let lookup = |id: &PartitionId| image.topic_by_id(id.topic_id)?.partition(id.index);
         let can_catch_up = |partition: &&PartitionImage| {
-            partition.leader != NO_LEADER && image.is_replica_online(partition, node_id)
+            // The replicas of a replaced disk are offline too, until they are assigned to the new one.
+            let has_failed = has_failed_directory && !image.is_replica_online(partition, node_id);
+            partition.leader != NO_LEADER && !has_failed
         };
         let pending = self
             .pending
@@ -46,4 +53,37 @@ fn is_out_of_sync(partition: &PartitionImage, node_id: i32) -> bool {
     partition.replicas.contains(&node_id)
         && !partition.adding_replicas.contains(&node_id)
         && !partition.isr.contains(&node_id)
+}
+
+#[cfg(test)]
+mod tests {
+    use metadata::delta;
+    use metadata::image::directories::LOST;
+    use metadata::records::MetadataRecord;
+    use protocol::messages::metadata::partition_record::PartitionRecord;
+    use protocol::messages::metadata::topic_record::TopicRecord;
+    use protocol::types::Uuid;
+
+    use super::*;
+
+    #[test]
+    fn an_offline_replica_is_waited_for_unless_a_directory_has_failed() {
+        let topic_id = Uuid::from_u128(1_000);
+        let name = "t".to_owned();
+        let records = [
+            MetadataRecord::Topic(TopicRecord { name, topic_id }),
+            MetadataRecord::Partition(PartitionRecord {
+                topic_id,
+                replicas: vec![1, 2],
+                directories: vec![Uuid::from_u128(1_001), LOST],
+                isr: vec![1],
+                leader: 1,
+                ..PartitionRecord::default()
+            }),
+        ];
+        let image = delta::after(&ClusterImage::empty("".into()), &records).unwrap();
+        let mut catch_up = CatchUp::default();
+        assert_eq!(catch_up.update(&image, 2, false), 1);
+        assert_eq!(catch_up.update(&image, 2, true), 0);
+    }
 }

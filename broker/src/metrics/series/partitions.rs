@@ -6,7 +6,7 @@ use config::listeners::HostPort;
 use host::process_metrics::ProcessMetric;
 use metadata::image::{PartitionImage, TopicImage};
 use protocol::partition_id::PartitionId;
-use tools::health::{Condition, is_under_replicated};
+use tools::health::{Condition, effective_min_isr, is_under_replicated};
 
 use super::partition_label;
 use crate::metrics::exposition::Exposition;
@@ -108,13 +108,17 @@ const LEADER_METRICS: [ReplicaMetric; 8] = [
     (
         "kafka_cluster_partition_atminisr",
         "1 if the ISR size equals min.insync.replicas, otherwise 0.",
-        |replica| Some((replica.partition.isr.len() == replica.min_isr).into()),
+        |replica| Some(replica.is_at_min_isr().into()),
     ),
 ];
 
 impl Replica<'_> {
     fn is_under_replicated(&self) -> bool {
         is_under_replicated(self.partition, |_| true)
+    }
+
+    fn is_at_min_isr(&self) -> bool {
+        self.partition.isr.len() == effective_min_isr(self.partition, self.min_isr)
     }
 
     fn is_under_min_isr(&self) -> bool {

@@ -129,7 +129,7 @@ impl Condition {
 }
 
 /// As in Kafka, a partition never needs more in-sync replicas than it has replicas.
-pub(super) fn effective_min_isr(partition: &PartitionImage, min_isr: usize) -> usize {
+pub fn effective_min_isr(partition: &PartitionImage, min_isr: usize) -> usize {
     min_isr.min(partition.replicas.len()).max(1)
 }
 

@@ -12,7 +12,8 @@ mod stop;
 mod tests;
 
 pub use self::evidence::{
-    Broker, BrokerState, Condition, Evidence, Throttle, Topic, is_under_replicated,
+    Broker, BrokerState, Condition, Evidence, Throttle, Topic, effective_min_isr,
+    is_under_replicated,
 };
 pub(crate) use self::gather::{check_quorum, describe_quorum};
 pub use self::gather::{gather, is_not_authorized, report};

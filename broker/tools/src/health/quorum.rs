@@ -114,8 +114,10 @@ impl QuorumCheck {
     }
 
     pub fn begin(described: PartitionData) -> Self {
+        // Without the leader's time, no fetch is known to be recent.
+        let began_ms = leader_of(&described).map_or(i64::MAX, |leader| leader.last_fetch_timestamp);
         Self {
-            began_ms: leader_of(&described).map_or(0, |leader| leader.last_fetch_timestamp),
+            began_ms,
             committed: described.high_watermark,
             latest: described,
         }

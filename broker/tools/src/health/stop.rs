@@ -51,6 +51,7 @@ fn quorum_obstacle(evidence: &Evidence, quorum: &Quorum, node: i32) -> Option<Ob
     let may_be_stopping = |id: i32| {
         let broker = evidence.brokers.get(&id);
         broker.is_some_and(|broker| broker.state != BrokerState::Serving)
+            || has_left_every_isr(evidence, id)
     };
     let voters = quorum.voters().count();
     let majority = quorum.majority();
@@ -64,6 +65,19 @@ fn quorum_obstacle(evidence: &Evidence, quorum: &Quorum, node: i32) -> Option<Ob
         ),
         is_unavoidable: voters == majority && remaining + 1 == voters,
     })
+}
+
+/// This is all that a client sees of a controlled shutdown until the broker is fenced.
+fn has_left_every_isr(evidence: &Evidence, broker: i32) -> bool {
+    let is_expected_in_isr = |partition: &&PartitionImage| {
+        partition.leader != NO_LEADER
+            && partition.replicas.contains(&broker)
+            && !partition.adding_replicas.contains(&broker)
+    };
+    let topics = evidence.topics.iter();
+    let partitions = topics.flat_map(|topic| &topic.image.partitions);
+    let mut own = partitions.filter(is_expected_in_isr).peekable();
+    own.peek().is_some() && own.all(|partition| !partition.isr.contains(&broker))
 }
 
 fn partition_obstacles(evidence: &Evidence, node: i32) -> Vec<Obstacle> {

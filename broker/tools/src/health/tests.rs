@@ -128,6 +128,16 @@ fn a_leader_without_a_majority_is_no_quorum() {
 }
 
 #[test]
+fn old_fetches_do_not_count_if_the_leader_does_not_list_itself() {
+    let check = QuorumCheck::begin(PartitionData {
+        leader_id: 9,
+        ..described(&[STOPPED_JUST_BEFORE; 2])
+    });
+    assert!(!check.is_complete(&BTreeSet::new()));
+    assert_eq!(check.finish(), None);
+}
+
+#[test]
 fn a_new_leader_begins_the_check_again() {
     let mut check = check_after(&[CAUGHT_UP; 3]);
     check.update(PartitionData {
@@ -220,7 +230,11 @@ fn too_few_replicas_are_an_unavoidable_obstacle() {
     assert_eq!(obstacles(&with(2, partition(&[1], &[1])), 1), [true]);
     assert!(obstacles(&with(2, partition(&[1], &[1])), 2).is_empty());
     assert_eq!(obstacles(&with(2, partition(&[1, 2], &[1, 2])), 1), [true]);
-    assert_eq!(obstacles(&with(2, partition(&[1, 2], &[1])), 1), [false]);
+    assert_eq!(
+        obstacles(&with(2, partition(&[1, 2], &[1])), 1),
+        [false, false],
+        "the quorum and the partition"
+    );
     assert!(obstacles(&with(1, partition(&[1, 2], &[1, 2])), 1).is_empty());
     assert!(
         obstacles(&with(1, partition(&[1, 2], &[])), 1).is_empty(),
@@ -233,8 +247,29 @@ fn too_few_replicas_are_an_unavoidable_obstacle() {
 
 #[test]
 fn a_replica_that_a_partition_waits_for_must_stay() {
-    let evidence = cluster(vec![topic("t", 2, vec![partition(&[1, 2, 3], &[1])])]);
-    assert_eq!(obstacles(&evidence, 2), [false]);
+    let partitions = vec![
+        partition(&[1, 2, 3], &[1]),
+        partition(&[1, 2, 3], &[1, 2, 3]),
+    ];
+    assert_eq!(
+        obstacles(&cluster(vec![topic("t", 2, partitions)]), 2),
+        [false]
+    );
+}
+
+#[test]
+fn a_voter_whose_broker_has_left_every_isr_may_be_shutting_down() {
+    let with = |partitions| cluster(vec![topic("t", 1, partitions)]);
+    let left = || partition(&[1, 2, 3], &[1, 2]);
+    assert_eq!(obstacles(&with(vec![left()]), 1), [false]);
+    assert!(obstacles(&with(vec![left()]), 3).is_empty());
+    let in_sync = partition(&[2, 3], &[2, 3]);
+    assert!(obstacles(&with(vec![left(), in_sync]), 1).is_empty());
+    let adding = PartitionImage {
+        adding_replicas: vec![3],
+        ..left()
+    };
+    assert!(obstacles(&with(vec![adding]), 1).is_empty());
 }
 
 #[test]
