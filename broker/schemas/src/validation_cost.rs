@@ -38,7 +38,7 @@ impl<'a> Estimate<'a> {
         if self.bytes > MEMORY_BYTES_MAX || self.recursion == RECURSION_MAX || is_dynamic {
             return false;
         }
-        let id = schema["$id"].as_str().or(schema["id"].as_str());
+        let id = schema["$id"].as_str().or_else(|| schema["id"].as_str());
         let is_resource = id.is_some_and(|id| !id.starts_with('#'));
         let base = if is_resource { schema } else { base };
         self.recursion += 1;
@@ -105,7 +105,7 @@ fn for_item(schema: &Value, index: usize) -> impl Iterator<Item = &Value> {
 
 fn for_property<'a>(schema: &'a Value, name: &str) -> impl Iterator<Item = &'a Value> + use<'a> {
     let declared = schema["properties"].get(name);
-    let own = declared.unwrap_or(&schema["additionalProperties"]);
+    let own = declared.unwrap_or_else(|| &schema["additionalProperties"]);
     [
         own,
         &schema["propertyNames"],

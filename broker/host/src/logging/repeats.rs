@@ -1,5 +1,5 @@
-//! The rate limit of all log lines: it suppresses what one statement logs too often, and counts it. Pure; the writer
-//! thread applies it, so a statement needs no code of its own.
+//! The rate limit of all log lines: it suppresses what one statement logs too often, and counts it. The writer thread
+//! applies it, so a statement needs no code of its own. Pure but for the types of the log library.
 
 use std::collections::HashMap;
 use std::hash::Hash;

@@ -218,7 +218,7 @@ impl ShareConsumer {
         // Otherwise the broker rounds `max_records` up to whole batches.
         let is_record_limit = cluster
             .property("share.acquire.mode")
-            .map_or(self.count_max.is_some(), |mode| mode == "record_limit");
+            .map_or_else(|| self.count_max.is_some(), |mode| mode == "record_limit");
         let template = ShareFetchRequest {
             group_id: Some(self.group.clone()),
             member_id: Some(self.member_id.clone()),
