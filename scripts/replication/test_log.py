@@ -209,7 +209,6 @@ def rebalance_groups(nodes: list[Node]) -> None:
         wait_for(f"a rebalance with {fields}", lambda: any(log.find("group is rebalancing", group=group, **fields) for log in logs), *nodes)
 
     expect_rebalance("load", group_type="classic", reason="member joined")
-    expect_rebalance("load", group_type="classic", reason="member left")
     assert any(log.find("group is stable", group="load", members=1) for log in logs)
     subscription: Fields = {"subscribed_topic_names": ["orders"]}
     topology = {"epoch": 0, "subtopologies": [{"subtopology_id": "0", "source_topics": ["orders"]}]}
@@ -229,15 +228,18 @@ def rebalance_groups(nodes: list[Node]) -> None:
 
 
 def miss_rebalance(nodes: list[Node]) -> None:
-    """The first member of a classic group does not rejoin when a second one joins."""
+    """The first member of a classic group does not rejoin when a second one joins, which then leaves."""
     coordinator = nodes[must(nodes[0], "FindCoordinator", 2, {"key": "slow", "key_type": 0})["node_id"] - 1]
     log = NodeLog(coordinator)
-    join = {"group_id": "slow", "session_timeout_ms": 60_000, "rebalance_timeout_ms": 1000, "protocol_type": "test",
+    join = {"group_id": "slow", "session_timeout_ms": 60_000, "rebalance_timeout_ms": 5000, "protocol_type": "test",
             "protocols": [{"name": "test", "metadata": b""}]}
     first = must(coordinator, "JoinGroup", 3, join)
     must(coordinator, "SyncGroup", 2, {"group_id": "slow", "generation_id": first["generation_id"], "member_id": first["member_id"]})
-    must(coordinator, "JoinGroup", 3, join)
+    second = must(coordinator, "JoinGroup", 3, join)
     expect([log], "removed group member", group="slow", member=first["member_id"])
+    must(coordinator, "SyncGroup", 2, {"group_id": "slow", "generation_id": second["generation_id"], "member_id": second["member_id"]})
+    must(coordinator, "LeaveGroup", 2, {"group_id": "slow", "member_id": second["member_id"]})
+    expect([log], "group is rebalancing", group="slow", group_type="classic", reason="member left")
 
 
 def retire(lab: Lab, nodes: list[Node]) -> None:
