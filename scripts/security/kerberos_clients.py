@@ -147,7 +147,7 @@ def reauthentication(servers: Servers) -> str:
     other.connected(PATIENCE)
 
     usual.create_topic(cluster.caller(ADMIN), "lasting")
-    count = 20 * SESSION_SECONDS
+    count = 40 * SESSION_SECONDS  # a slow JVM needs seconds for its first record
     load = f"ProducerPerformance --topic lasting --num-records {count} --record-size 10 --throughput 10 --print-metrics"
     printed = Java(cluster).run(ADMIN, "BRIEF", load)
     renewals = metric(printed, "successful-reauthentication-total")
