@@ -158,14 +158,17 @@ def decommission_without_throttle(scene: Scene, broker: int) -> None:
 
 
 def lose_new_broker(scene: Scene, broker: int) -> None:
-    """The controller removes its throttles although no broker is left to fill. Deleting the topics ends the reassignments."""
+    """The controller removes its throttles although no broker is left to fill."""
     scene.add_brokers(broker)
     until("partitions move", scene.moving, TIMEOUT)
     scene.nodes[broker].kill()
     scene.scripts.outcome("ClusterTool", "unregister", "--bootstrap-server", scene.bootstrap, "--id", str(broker))
     until("it notices", lambda: any(node.said("its new brokers have left") for node in scene.nodes.values()), TIMEOUT)
-    scene.text("topic delete orders pairs")
-    until("the topics are gone", lambda: {topic for topic, _ in scene.partitions()}.isdisjoint({"orders", "pairs"}), TIMEOUT)
+    names = [name.rpartition("-") for name in scene.moving()]
+    partitions = [{"topic": topic, "partition": int(index), "replicas": [broker]} for topic, _, index in names]
+    file = scene.cluster.directory / "stuck.json"
+    file.write_text(json.dumps({"version": 1, "partitions": partitions}))
+    scene.scripts.run("ReassignPartitionsCommand", "--cancel", "--preserve-throttles", "--reassignment-json-file", str(file))
     scene.expect_throttles({})
 
 
