@@ -22,6 +22,8 @@ const ALLOCATION_BYTES_MAX: usize = 64 << 20;
 const DEPTH_MAX: usize = 64;
 /// Converting a number to decimal digits takes quadratic time.
 const DECIMAL_BITS_MAX: u64 = 4096;
+/// The library copies a namespace into every name that inherits it.
+const NAME_BYTES_MAX: usize = 512;
 
 pub(crate) struct AvroSchema {
     root: Schema,
@@ -40,7 +42,7 @@ impl AvroSchema {
         )));
         let mut references = Vec::new();
         for reference in &source.references {
-            let schema = without_defaults(&reference.text)?;
+            let schema = writer_schema(&reference.text)?;
             // The library panics if the named type is nested in another object.
             ensure!(
                 schema["type"].is_string(),
@@ -49,7 +51,7 @@ impl AvroSchema {
             );
             references.push(schema.to_string());
         }
-        let root = without_defaults(&source.text)?.to_string();
+        let root = writer_schema(&source.text)?.to_string();
         let (root, references) = Schema::parse_str_with_list(&root, references)?;
         Ok(Self { root, references })
     }
@@ -84,19 +86,29 @@ impl AvroSchema {
     }
 }
 
-/// Data is read with its writer's schema, which needs no defaults. Registries accept defaults of the wrong type, which the
-/// library rejects, in some cases by a panic.
-fn without_defaults(text: &str) -> serde_json::Result<serde_json::Value> {
-    fn remove_defaults(schema: &mut serde_json::Value) {
+/// Data is read with its writer's schema, which needs neither defaults nor aliases. Registries accept defaults of the wrong
+/// type, which the library rejects, in some cases by a panic. It also copies a type for each of its aliases.
+fn writer_schema(text: &str) -> anyhow::Result<serde_json::Value> {
+    fn simplify(schema: &mut serde_json::Value) -> anyhow::Result<()> {
         if let Some(attributes) = schema.as_object_mut() {
             attributes.remove("default");
-            attributes.values_mut().for_each(remove_defaults);
+            attributes.remove("aliases");
+            let is_too_long = |key: &str| {
+                let name = attributes.get(key).and_then(serde_json::Value::as_str);
+                name.is_some_and(|name| name.len() > NAME_BYTES_MAX)
+            };
+            ensure!(
+                !is_too_long("name") && !is_too_long("namespace"),
+                "a name or namespace is longer than {NAME_BYTES_MAX} bytes"
+            );
+            attributes.values_mut().try_for_each(simplify)?;
         } else if let Some(items) = schema.as_array_mut() {
-            items.iter_mut().for_each(remove_defaults);
+            items.iter_mut().try_for_each(simplify)?;
         }
+        Ok(())
     }
     let mut schema = serde_json::from_str(text)?;
-    remove_defaults(&mut schema);
+    simplify(&mut schema)?;
     Ok(schema)
 }
 

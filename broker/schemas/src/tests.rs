@@ -227,6 +227,20 @@ fn avro_needs_neither_valid_defaults_nor_valid_names() {
 }
 
 #[test]
+fn avro_aliases_and_namespaces_do_not_multiply_a_schema() {
+    let names = || (0..20_000).map(|number| format!("n{number}"));
+    let (aliases, symbols): (Vec<_>, Vec<_>) = (names().collect(), names().collect());
+    let aliased = json!({"type": "enum", "name": "E", "aliases": aliases, "symbols": symbols});
+    let long = json!({"type": "fixed", "name": "F", "namespace": "n".repeat(513), "size": 0});
+    let decoder = decoder_of(json!({
+        "/schemas/ids/1": {"schema": aliased.to_string()},
+        "/schemas/ids/2": {"schema": long.to_string()},
+    }));
+    assert_eq!(decode(&decoder, 1, b"\x02").unwrap(), r#""n1""#);
+    assert_fails(decode(&decoder, 2, b""), "longer than 512 bytes");
+}
+
+#[test]
 fn json_is_not_validated_at_an_exponential_cost_or_for_formats() {
     let node = |op| json!({"properties": {"op": {"const": op}, "at": {"format": "date-time"}, "args": {"items": {"$ref": "#"}}}});
     let schema = json!({"oneOf": [node("and"), node("or"), node("not")]});
