@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
+use crate::dynamic::ConfigMap;
 use crate::effective::Reader;
 use crate::layers::Layers;
 use crate::setting::list_elements;
+use crate::table::find_broker;
 
 /// The cluster-wide config in which the active controller keeps the state of automatic balancing.
 pub const BALANCED_BROKERS: &str = "millrace.auto.balance.brokers";
@@ -22,7 +24,10 @@ pub struct BalancingSettings {
 }
 
 impl BalancingSettings {
-    pub fn read(layers: &Layers) -> Self {
+    /// Ignores invalid values in `dynamic`, the cluster-wide configs, which an Apache Kafka node accepts unchecked.
+    pub fn read(layers: &Layers, mut dynamic: ConfigMap) -> Self {
+        dynamic.retain(|name, text| find_broker(name).is_some_and(|row| row.check(text).is_ok()));
+        let layers = &layers.with_dynamic(&dynamic, &ConfigMap::new());
         let read = Reader { layers };
         let disk_limit = read.long("millrace.auto.balance.disk.limit.percent");
         let excluded = list_elements(read.text("millrace.auto.balance.exclude.topics"));
@@ -33,5 +38,24 @@ impl BalancingSettings {
             disk_limit: u8::try_from(disk_limit).unwrap_or(0),
             excluded_topics: excluded.map(str::to_owned).collect(),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_invalid_dynamic_value_leaves_the_default() {
+        let given = [
+            ("enable", "true"),
+            ("delay.ms", "5 minutes"),
+            ("disk.limit.percent", "0"),
+        ];
+        let dynamic =
+            given.map(|(name, text)| (format!("millrace.auto.balance.{name}"), text.to_owned()));
+        let settings = BalancingSettings::read(&Layers::default(), dynamic.into());
+        assert!(settings.is_enabled);
+        assert_eq!((settings.delay.as_secs(), settings.disk_limit), (300, 85));
     }
 }

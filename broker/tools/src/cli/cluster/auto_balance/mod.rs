@@ -12,7 +12,7 @@ use std::time::Duration;
 use anyhow::{Result, anyhow, ensure};
 use config::Settings;
 use config::balancing::{BALANCED_BROKERS, BalancingSettings};
-use config::dynamic::{ConfigMap, DynamicConfigs as _};
+use config::dynamic::DynamicConfigs as _;
 use metadata::image::ClusterImage;
 use planner::Goal;
 use runtime::clock;
@@ -83,10 +83,8 @@ impl Balancer<'_> {
     }
 
     fn duty_in(&self, image: &ClusterImage) -> Option<Duty> {
-        let none = ConfigMap::new();
-        let dynamic = image.default_broker_configs().unwrap_or(&none);
-        let layers = self.settings.layers().with_dynamic(dynamic, &none);
-        let settings = BalancingSettings::read(&layers);
+        let dynamic = image.default_broker_configs().cloned().unwrap_or_default();
+        let settings = BalancingSettings::read(self.settings.layers(), dynamic);
         let step = next_step(image, settings.is_enabled)?;
         Some(Duty { step, settings })
     }
