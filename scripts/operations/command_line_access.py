@@ -2,6 +2,7 @@
 import pathlib
 import stat
 
+import confluent_kafka
 import paths
 from caller import soon
 from certificates import Authority
@@ -24,6 +25,7 @@ def start_broker(servers: Servers) -> Authority:
         "listeners": ",".join(f"{name}://{address}" for name, address in listeners.items()),
         "listener.security.protocol.map": ",".join(f"{name}:{name.replace('CONTROLLER', 'PLAINTEXT')}" for name in listeners),
         "millrace.http.listener": HTTP, "offsets.topic.num.partitions": 2, "offsets.topic.replication.factor": 1,
+        "transaction.state.log.num.partitions": 2, "transaction.state.log.replication.factor": 1, "transaction.state.log.min.isr": 1,
         "ssl.keystore.type": "PEM", "ssl.keystore.location": authority.sign("server", "/CN=broker"),
         "ssl.truststore.type": "PEM", "ssl.truststore.location": authority.certificate, "listener.name.ssl.ssl.client.auth": "requested",
         "sasl.enabled.mechanisms": "SCRAM-SHA-512",
@@ -43,6 +45,7 @@ def access(servers: Servers) -> str:
     check_quotas(admin)
     check_profiles(shell, servers.directory)
     check_denials(shell.with_options("--profile alice"), admin, authority)
+    check_hidden_transaction(shell.with_options("--profile alice"), admin)
     return "mistyped commands, wrong ports, confirmations, users, quotas, profiles and denials"
 
 
@@ -189,3 +192,17 @@ def check_denials(alice: CommandLine, admin: CommandLine, authority: Authority) 
     keys = f"--command-property ssl.keystore.type=PEM --command-property ssl.keystore.location={store}"
     alice.with_options("").run(f"profile set carol -b {SSL} --ca {authority.certificate} {keys}")
     alice.with_options("--profile carol").fails("acl list", "User:CN=carol is not authorized for Describe on the cluster")
+
+
+def check_hidden_transaction(alice: CommandLine, admin: CommandLine) -> None:
+    """A transaction whose id the user may not describe does not count as hanging."""
+    producer = confluent_kafka.Producer({"bootstrap.servers": PLAINTEXT, "transactional.id": "hidden", "log_level": 0})
+    producer.init_transactions(60)
+    producer.begin_transaction()
+    producer.produce("orders", "open", partition=0)
+    assert producer.flush(60) == 0
+    admin.run("acl add User:alice alter cluster")
+    for command in ("transaction find-hanging --older-than 0s", "transaction abort -t orders -p 0 --start-offset 0"):
+        alice.fails(command, 'User:alice is not authorized for Describe on transactional id "*"')
+    producer.commit_transaction(60)
+    assert admin.run("consume orders -n 1 --idle 30 --command-property isolation.level=read_committed") == "open\n"

@@ -10,12 +10,14 @@ use serde_json::json;
 use crate::cluster::Cluster;
 use crate::cluster::TopicPartition;
 use crate::cluster::denial::Access;
-use crate::cluster::transactions::{HangingSearch, Transaction};
+use crate::cluster::transactions::{Findings, HangingSearch, PartitionProducer, Transaction};
 use crate::commands::Action;
 use crate::commands::report::Output;
 use crate::text::time;
 use crate::views::Table;
 
+/// The resource name of an ACL for all transactional ids.
+const ALL_IDS: &str = "*";
 const ONGOING: &str = "Ongoing";
 const STATES: [&str; 8] = [
     "Empty",
@@ -87,15 +89,20 @@ impl Action for TransactionAction {
                 |name| Access::topic("Read", name),
             )
         };
+        let describe_all = Access::transactional_id("Describe", ALL_IDS);
         match self {
             Self::List { .. } => Vec::new(),
             Self::Describe { transactional_id } => {
                 vec![Access::transactional_id("Describe", transactional_id)]
             }
-            Self::FindHanging(search) => vec![read(search.topic.as_deref())],
+            Self::FindHanging(search) => vec![read(search.topic.as_deref()), describe_all],
             Self::Abort(abort) => match &abort.transactional_id {
                 Some(id) => vec![Access::transactional_id("Write", id)],
-                None => vec![read(abort.topic.as_deref()), Access::cluster("Alter")],
+                None => vec![
+                    read(abort.topic.as_deref()),
+                    describe_all,
+                    Access::cluster("Alter"),
+                ],
             },
         }
     }
@@ -185,6 +192,18 @@ fn describe(cluster: &mut Cluster, id: &str, output: &Output) -> Result<()> {
     output.table(&Table::new(COLUMNS, [row]))
 }
 
+/// Coordinators do not list the ids that the user may not describe, so their transactions would appear to hang.
+fn hanging_transactions(
+    cluster: &mut Cluster,
+    search: &HangingSearch,
+) -> Result<Findings<PartitionProducer>> {
+    let findings = cluster.find_hanging_transactions(search)?;
+    if !findings.found.is_empty() {
+        cluster.describe_transaction(ALL_IDS)?;
+    }
+    Ok(findings)
+}
+
 fn find_hanging(cluster: &mut Cluster, search: FindHanging, output: &mut Output) -> Result<()> {
     const COLUMNS: &[&str] = &[
         "topic",
@@ -194,12 +213,15 @@ fn find_hanging(cluster: &mut Cluster, search: FindHanging, output: &mut Output)
         "producer_epoch",
         "last_write",
     ];
-    let findings = cluster.find_hanging_transactions(&HangingSearch {
-        broker: search.broker,
-        topic: search.topic,
-        partition: search.partition,
-        max_timeout_ms: milliseconds(search.older_than),
-    })?;
+    let findings = hanging_transactions(
+        cluster,
+        &HangingSearch {
+            broker: search.broker,
+            topic: search.topic,
+            partition: search.partition,
+            max_timeout_ms: milliseconds(search.older_than),
+        },
+    )?;
     output.failures.extend(findings.failures);
     let rows = findings.found.iter().map(|hanging| {
         let (topic, index) = &hanging.partition;
@@ -235,12 +257,15 @@ fn abort_hanging(
     output: &Output,
 ) -> Result<()> {
     let (topic, index) = partition;
-    let findings = cluster.find_hanging_transactions(&HangingSearch {
-        broker: None,
-        topic: Some(topic.clone()),
-        partition: Some(*index),
-        max_timeout_ms: i64::MIN, // whatever the timestamps of its records are
-    })?;
+    let findings = hanging_transactions(
+        cluster,
+        &HangingSearch {
+            broker: None,
+            topic: Some(topic.clone()),
+            partition: Some(*index),
+            max_timeout_ms: i64::MIN, // whatever the timestamps of its records are
+        },
+    )?;
     findings.failures.into_iter().next().map_or(Ok(()), Err)?;
     // After the search: a transaction that its coordinator completes during the search appears to hang.
     let open = cluster.open_transaction_at(partition, start_offset)?;
