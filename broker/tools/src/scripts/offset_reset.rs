@@ -10,7 +10,7 @@ use host::escape::escaped;
 use protocol::error_code::ErrorCode;
 use runtime::clock;
 
-use super::offsets_csv;
+use super::offsets_csv::{self, parse_rows};
 use crate::cluster::error::check_with_message;
 use crate::cluster::limits::check_repetition;
 use crate::cluster::offsets::{EARLIEST, LATEST, Offsets, Position};
@@ -199,12 +199,6 @@ impl ResetOptions {
         }
         Ok(())
     }
-}
-
-fn parse_rows(text: &str) -> Result<Vec<offsets_csv::Row<'_>>> {
-    let lines = text.trim_start_matches('\u{feff}').lines();
-    let filled = lines.filter(|line| !line.trim().is_empty());
-    filled.map(offsets_csv::Row::parse).collect()
 }
 
 /// Fails at once, instead of after the retries of an offset lookup.

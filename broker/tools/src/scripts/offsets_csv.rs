@@ -17,8 +17,15 @@ pub(super) struct Row<'a> {
     pub(super) offset: i64,
 }
 
+/// Skips a byte order mark and blank lines.
+pub(super) fn parse_rows(text: &str) -> Result<Vec<Row<'_>>> {
+    let lines = text.trim_start_matches('\u{feff}').lines();
+    let filled = lines.filter(|line| !line.trim().is_empty());
+    filled.map(Row::parse).collect()
+}
+
 impl<'a> Row<'a> {
-    pub(super) fn parse(line: &'a str) -> Result<Self> {
+    fn parse(line: &'a str) -> Result<Self> {
         ensure!(
             line.matches('"').count().is_multiple_of(2),
             "{line:?} has a quote that is not closed"
@@ -107,6 +114,13 @@ mod tests {
                 .collect();
             assert_eq!(matching, [name]);
         }
+    }
+
+    #[test]
+    fn a_file_from_a_spreadsheet_is_read() {
+        let rows = parse_rows("\u{feff}orders,0,5\r\n\r\n").unwrap();
+        let read = Vec::from_iter(rows.iter().map(|row| (row.topic.as_str(), row.offset)));
+        assert_eq!(read, [("orders", 5)]);
     }
 
     #[test]

@@ -10,7 +10,7 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::streams_group_describe_request::StreamsGroupDescribeRequest;
 use runtime::clock;
 
-use super::offsets_csv::Row;
+use super::offsets_csv::parse_rows;
 use super::streams_groups::delete_topics;
 use super::streams_topology::{fits_longer_id, is_internal_topic_name};
 use crate::cluster::error::BrokerError;
@@ -287,8 +287,7 @@ impl StreamsApplicationReset {
         } else if let Some(file) = &self.from_file {
             let text = fs::read_to_string(file).with_context(|| file.display().to_string())?;
             wanted.clear();
-            for line in text.lines().filter(|line| !line.trim().is_empty()) {
-                let row = Row::parse(line)?;
+            for row in parse_rows(&text)? {
                 if row.applies_to(&self.application_id) {
                     wanted.insert((row.topic, row.partition), row.offset);
                 }
