@@ -30,6 +30,7 @@ brokers:
     className: ""
   nodeSelector: {}
   tolerations: []
+  # A preferred podAntiAffinity here replaces the chart's preference for different zones.
   affinity: {}
   # Replaces the default, which spreads the pods over nodes and, with rack.enabled, over zones.
   topologySpreadConstraints: []

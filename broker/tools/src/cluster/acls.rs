@@ -141,7 +141,11 @@ impl Cluster {
             .filter_results
             .pop()
             .context("the response has no result")?;
-        check_with_message(result.error_code, result.error_message)
-            .map(|()| result.matching_acls.len())
+        check_with_message(result.error_code, result.error_message)?;
+        let count = result.matching_acls.len();
+        for acl in result.matching_acls {
+            check_with_message(acl.error_code, acl.error_message)?;
+        }
+        Ok(count)
     }
 }

@@ -17,6 +17,8 @@ use crate::topic_pattern::TopicPattern;
 
 /// The interval of heartbeats, commits and checks for new partitions.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
+/// A consumer that is to stop at a position says why it waits, if it still has no partition after this long.
+const ASSIGNMENT_NOTICE_DELAY: Duration = Duration::from_secs(10);
 const WAIT_MS: u16 = 200;
 
 #[derive(Debug)]
@@ -111,10 +113,16 @@ impl Consumer {
         let is_interrupted = interruption()?;
         let mut next_heartbeat_at = Duration::ZERO;
         let mut last_record_at = clock::monotonic();
+        let mut notice_at = self.until.map(|_| last_record_at + ASSIGNMENT_NOTICE_DELAY);
         while self.count_max != Some(self.count) && !is_interrupted() {
             if clock::monotonic() >= next_heartbeat_at || self.reader.positions.is_empty() {
                 self.poll_membership(cluster, listener)?;
                 next_heartbeat_at = clock::monotonic() + HEARTBEAT_INTERVAL;
+            }
+            let is_unassigned = self.reader.positions.is_empty() && self.offline.is_empty();
+            let is_due = |time: &mut Duration| is_unassigned && clock::monotonic() >= *time;
+            if notice_at.take_if(is_due).is_some() {
+                errln!("Waiting for partitions: the group has assigned none to this member");
             }
             if !self.reader.ends.is_empty()
                 && self.reader.unfinished().next().is_none()
