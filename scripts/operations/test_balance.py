@@ -104,6 +104,23 @@ def check_replication_factor(scene: Scene, pairs: Ledger) -> None:
         pairs.write(10)
 
 
+def check_move_without_source(scene: Scene) -> None:
+    """A topic with one replica gains a second one, and loses the first meanwhile."""
+    scene.topic("lone", 1, 1, 400, "-c min.insync.replicas=2")
+    source = scene.nodes[scene.assignments()["lone", 0][0]]
+    command = "cluster replication-factor --disk-limit 100 2 lone"
+    assert "acks=all to lone-0 fail" in scene.rows(command, "warning")[0]["text"]
+    with BackgroundCommand(scene, f"{command} --execute --throttle 1KiB") as run:
+        run.wait_for("it warns", "warning", lambda row: "acks=all to lone-0 fail" in row["text"])
+        until("the partition moves", scene.moving, TIMEOUT)
+    source.stop()
+    until("the partition is offline", lambda: scene.partitions()["lone", 0].leader < 0, TIMEOUT)
+    until("it is not cancelled", lambda: "but not that of lone-0" in scene.text("cluster balance --cancel", status=1), TIMEOUT)
+    assert {value for (_, name), value in scene.throttles().items() if name == FOLLOWER_RATE} == {"01024"}
+    source.start(TIMEOUT)
+    scene.text(f"{command} --execute")
+
+
 def grow(servers: Servers) -> str:
     with three_nodes(servers, {}) as scene:
         orders = scene.topic("orders", 20, 3, 2400, f"-c min.insync.replicas=2 -c {LEADER_REPLICAS}=0:7")
@@ -133,6 +150,7 @@ def grow(servers: Servers) -> str:
             assert 1 <= ratio <= 1.2, f"{ratio} times the minimum was moved"
             scene.expect_throttles(own_throttles)
             check_replication_factor(scene, pairs)
+        check_move_without_source(scene)
         scene.expect_throttles(own_throttles)
         records = sum(ledger.check() for ledger in (orders, pairs, single))
         return f"balanced with {ratio:.2f} times the minimum of bytes; all {records} records are there, and no throttle is left"

@@ -104,15 +104,15 @@ impl Cluster {
         Ok(result.configs)
     }
 
-    /// The configs that each topic overrides, among `keys` if given. A topic that no longer exists is left out.
-    pub(crate) fn topic_overrides(
+    /// The configs of each topic, among `keys` if given. A topic that no longer exists is left out.
+    pub(crate) fn topic_configs(
         &mut self,
         topics: &[&str],
         keys: Option<&[&str]>,
-    ) -> Result<BTreeMap<String, BTreeMap<String, String>>> {
+    ) -> Result<BTreeMap<String, Vec<DescribeConfigsResourceResult>>> {
         let keys: Option<Vec<String>> =
             keys.map(|keys| keys.iter().map(|key| (*key).to_owned()).collect());
-        let mut overrides = BTreeMap::new();
+        let mut described = BTreeMap::new();
         for topics in topics.chunks(TOPICS_PER_REQUEST) {
             let resources = topics.iter().map(|topic| DescribeConfigsResource {
                 resource_type: Kind::Topic as i8,
@@ -131,12 +131,27 @@ impl Cluster {
                 check_with_message(result.error_code, result.error_message).with_context(|| {
                     format!("cannot describe the configs of topic {}", escaped(&topic))
                 })?;
+                described.insert(topic, result.configs);
+            }
+        }
+        Ok(described)
+    }
+
+    /// Like [`Self::topic_configs`], but only the values that each topic overrides.
+    pub(crate) fn topic_overrides(
+        &mut self,
+        topics: &[&str],
+        keys: Option<&[&str]>,
+    ) -> Result<BTreeMap<String, BTreeMap<String, String>>> {
+        let mut overrides = BTreeMap::new();
+        // In parts, so that the defaults of all topics are never in memory together.
+        for topics in topics.chunks(TOPICS_PER_REQUEST) {
+            for (topic, mut configs) in self.topic_configs(topics, keys)? {
                 let own_source = Kind::Topic.own_source(&topic);
-                let own = result
-                    .configs
+                configs.retain(|config| config.config_source == own_source);
+                let values = configs
                     .into_iter()
-                    .filter(|config| config.config_source == own_source);
-                let values = own.filter_map(|config| Some((config.name, config.value?)));
+                    .filter_map(|config| Some((config.name, config.value?)));
                 overrides.insert(topic, values.collect());
             }
         }

@@ -7,6 +7,7 @@ use planner::Goal;
 
 use super::describe::{check_topics_visible, describe_assignments, describe_sizes};
 use super::reassign::arguments::{BalanceArguments, PlanArguments, ReplicationFactorArguments};
+use super::reassign::min_isr::{min_isrs, refused_writes};
 use super::reassign::plan::plan;
 use super::reassign::preview::Preview;
 use super::reassign::printer::{INTERRUPTED, Printer};
@@ -15,7 +16,6 @@ use super::reassign::{Executor, Outcome, explain};
 use super::sizes::Sizes;
 use super::state::ClusterState;
 use crate::cli::row::Row;
-use crate::cluster::configs::Kind;
 use crate::cluster::{ANY, Cluster};
 
 pub(super) fn balance(cluster: &mut Cluster, arguments: &BalanceArguments) -> Result<()> {
@@ -42,8 +42,7 @@ pub(super) fn balance(cluster: &mut Cluster, arguments: &BalanceArguments) -> Re
             ));
         }
     }
-    let reached = "the replicas and preferred leaders of each topic, and of all together, are at most one apart";
-    show(&printer, &state, &sizes, &task, &arguments.plan, reached)?;
+    show(cluster, &printer, &state, &sizes, &task, &arguments.plan)?;
     execute(cluster, &mut printer, task, &arguments.plan)
 }
 
@@ -65,32 +64,26 @@ pub(super) fn change_replication_factor(
             state.topics().any(|known| known == topic),
             "topic {name} does not exist, or this user may not describe it"
         );
-        if let Some(min_isr) = min_isr(cluster, topic)?.filter(|min_isr| *min_isr > factor) {
+        let min_isr = min_isrs(cluster, &[topic])?.remove(topic);
+        if let Some(min_isr) = min_isr.filter(|min_isr| *min_isr > factor) {
             printer.warning(&format!(
                 "topic {name} has {MIN_ISR}={min_isr}, which a replication factor of {factor} cannot provide"
             ));
         }
     }
     let sizes = describe_sizes(cluster, &state)?;
-    let reached = format!("every partition has {factor} replicas");
-    show(&printer, &state, &sizes, &task, &arguments.plan, &reached)?;
+    show(cluster, &printer, &state, &sizes, &task, &arguments.plan)?;
     execute(cluster, &mut printer, task, &arguments.plan)
 }
 
-fn min_isr(cluster: &mut Cluster, topic: &str) -> Result<Option<usize>> {
-    let configs = cluster.configs(Kind::Topic, topic)?;
-    let config = configs.into_iter().find(|config| config.name == MIN_ISR);
-    Ok(config.and_then(|config| config.value?.parse().ok()))
-}
-
-/// Prints the plan. A dry run also says what the plan does not achieve, or else that nothing is to do, because `reached`.
+/// Prints the plan. A dry run also says what the plan does not achieve, or else that nothing is to do.
 fn show(
+    cluster: &mut Cluster,
     printer: &Printer,
     state: &ClusterState,
     sizes: &Sizes,
     task: &Task,
     arguments: &PlanArguments,
-    reached: &str,
 ) -> Result<()> {
     let plan = plan(state, sizes, task);
     if let Some(obstacle) = explain::blocked(&plan.blocked) {
@@ -101,6 +94,9 @@ fn show(
     if arguments.execute {
         return Ok(());
     }
+    if let Some(warning) = refused_writes(cluster, &plan.pending)? {
+        printer.warning(&warning);
+    }
     let mut notes = Vec::from_iter(task.reason_to_wait(state, sizes));
     notes.extend(explain::unmet(state, &plan.unmet));
     if plan.partition_count() + plan.unrelated.len() + elections > 0 {
@@ -108,7 +104,11 @@ fn show(
             "this was a dry run: add --execute to carry out the plan",
         ));
     } else if notes.is_empty() {
-        notes.push(format!("nothing to do: {reached}"));
+        notes.push(if let Goal::ReplicationFactor(factor) = task.goal {
+            format!("nothing to do: every partition has {factor} replicas")
+        } else {
+            String::from("nothing to do: the replicas and preferred leaders of each topic, and of all together, are at most one apart")
+        });
     }
     for note in notes {
         printer.line(&Row::new("note").with("text", note.as_str()), &note);

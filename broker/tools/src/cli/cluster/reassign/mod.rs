@@ -5,6 +5,7 @@
 
 pub(crate) mod arguments;
 pub(crate) mod explain;
+pub(crate) mod min_isr;
 pub(crate) mod plan;
 pub(crate) mod preview;
 pub(crate) mod printer;
@@ -18,18 +19,19 @@ pub(crate) mod throttle_values;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Result, bail, ensure};
 use planner::Goal;
 use protocol::error_code::ErrorCode;
 use runtime::clock;
 
+use self::min_isr::refused_writes;
 use self::plan::{Blocked, Move, Plan, plan, running_moves};
 use self::progress::{Progress, Tracker};
 use self::requests::{alter_reassignments, elect_preferred_leaders};
 use self::schedule::Schedule;
 use self::task::{Task, Topics};
 use self::throttle::Throttle;
-use super::describe::{HiddenTopics, check_topics_visible, describe_assignments, describe_sizes};
+use super::describe::{check_topics_visible, describe_assignments, describe_sizes};
 use super::sizes::Sizes;
 use super::state::ClusterState;
 use crate::cluster::error::{BrokerError, is_denial, is_refusal};
@@ -101,6 +103,7 @@ pub(crate) struct Executor {
     /// The target replicas of the reassignments that this run has started, or has found throttled by another run.
     own: BTreeMap<TopicPartition, Vec<i32>>,
     blocked_polls: u32,
+    has_checked_min_isr: bool,
     /// When a reason to wait was last reported.
     waiting_reported_at: Option<Duration>,
     /// Whether the controller is asked to refuse a change of the replication factor. Before Kafka 4.1 it cannot.
@@ -120,6 +123,7 @@ impl Executor {
             steering: Steering::Continue,
             own: BTreeMap::new(),
             blocked_polls: 0,
+            has_checked_min_isr: false,
             waiting_reported_at: None,
         }
     }
@@ -161,7 +165,7 @@ impl Executor {
             match self.poll(cluster, report) {
                 Ok(Some(outcome)) => return self.check_rates_removed(report).map(|()| outcome),
                 Ok(None) => failing_since = None,
-                Err(error) if is_refusal(&error) || error.is::<HiddenTopics>() => {
+                Err(error) if is_refusal(&error) => {
                     // The refusal is the error to report, also if it prevents this.
                     drop(self.throttle_only_running(cluster, report));
                     return Err(error);
@@ -202,13 +206,15 @@ impl Executor {
             cancelled.into_iter().partition(Move::is_unsafe_to_cancel);
         let cancellations = cancelled.iter().map(|running| (running.partition, None));
         alter_reassignments(cluster, cancellations, true)?;
-        self.apply_throttle(cluster, &state, &kept, report)?;
-        ensure!(
-            kept.is_empty(),
-            "cancelled {} reassignments, but not that of {}, whose old replicas are out of sync: start their brokers, and repeat this command",
-            cancelled.len(),
-            some_of(kept.iter().map(|running| running.partition.name()))
-        );
+        if !kept.is_empty() {
+            self.throttle.retain(cluster, &kept)?;
+            bail!(
+                "cancelled {} reassignments, but not that of {}, which depends on its new replicas: repeat this command when its old replicas are in sync, or when it is complete",
+                cancelled.len(),
+                some_of(kept.iter().map(|running| running.partition.name()))
+            );
+        }
+        self.apply_throttle(cluster, &state, &[], report)?;
         self.check_rates_removed(report)?;
         if !others.is_empty() {
             report(Event::Warning(format!(
@@ -231,6 +237,12 @@ impl Executor {
         let mut plan = plan(&state, &sizes, &self.task);
         let own = plan.unrelated.extract_if(.., |other| self.is_own(other));
         plan.running.extend(own);
+        if !self.has_checked_min_isr && !plan.pending.is_empty() {
+            if let Some(warning) = refused_writes(cluster, &plan.pending)? {
+                report(Event::Warning(warning));
+            }
+            self.has_checked_min_isr = true;
+        }
 
         let must_wait = self.must_wait(now, &state, &sizes, report);
         let is_blocked = !must_wait && !plan.blocked.is_empty();

@@ -111,6 +111,13 @@ impl Throttle {
         Ok(())
     }
 
+    /// Removes the throttles of all other reassignments, and leaves the brokers' rates as they are.
+    pub(super) fn retain(&mut self, cluster: &mut Cluster, moves: &[Move<'_>]) -> Result<()> {
+        let mut throttled = moves.to_vec();
+        throttled.retain(|running| self.covers(running));
+        self.apply_to_topics(cluster, &throttle_values::entries(&throttled))
+    }
+
     /// For a principal that may not describe or alter some of the configs: removes what it can, and throttles no more.
     pub(super) fn give_up(&mut self, cluster: &mut Cluster, report: &mut dyn FnMut(Event)) {
         // One at a time, so that a denied topic does not keep the others throttled.
