@@ -72,7 +72,10 @@ def check_wrong_ports(shell: CommandLine, authority: Authority) -> None:
                 (f"-b {UNUSED}", "Connection refused")):
             done = shell.attempt(f"{command} {options}")
             assert done.returncode != 0 and (done.stdout + done.stderr).decode().count(message) == 1, (message, done)
-    shell.fails(f"topic list -b {CONTROLLER}", "this port is a controller listener")
+    for command in ("topic list", "cluster status --wait"):
+        shell.fails(f"{command} -b {CONTROLLER}", "this port is a controller listener")
+    shell.fails(f"cluster status --wait -b {SASL_PLAINTEXT}", "this port requires SASL")
+    shell.fails(f"cluster status --wait -b {PLAINTEXT} {tls}", "this port does not speak TLS")
     soon("-b works for cluster status", lambda: shell.attempt(f"cluster status -b {PLAINTEXT}").returncode == 0)
 
 
@@ -201,7 +204,7 @@ def check_hidden_transaction(alice: CommandLine, admin: CommandLine) -> None:
     producer.begin_transaction()
     producer.produce("orders", "open", partition=0)
     assert producer.flush(60) == 0
-    admin.run("acl add User:alice alter cluster")
+    admin.run("acl add User:alice alter cluster kafka-cluster")
     for command in ("transaction find-hanging --older-than 0s", "transaction abort -t orders -p 0 --start-offset 0"):
         alice.fails(command, 'User:alice is not authorized for Describe on transactional id "*"')
     producer.commit_transaction(60)

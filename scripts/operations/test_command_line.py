@@ -93,6 +93,7 @@ def partial_results(servers: Servers) -> str:
         for options in ("--last 5", "--until end"):
             assert shell.fails(f"consume orders {options}", "were not read: 1") == b"kept\n"
         assert shell.fails("consume orders -p 1 --until end", "were not read: 1") == b""
+        shell.fails("group reset billing --to start", '"orders-1" have no leader')
         assert shell.run("consume orders -n 1") == "kept\n"
     return "with a broker unreachable or a partition offline, commands print the rest and name what is missing"
 

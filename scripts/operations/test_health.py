@@ -74,6 +74,20 @@ def while_catching_up(cluster: HealthCluster) -> None:
     cluster.wait_until_ready([three])
 
 
+def while_stopping(cluster: HealthCluster) -> None:
+    """Of nodes with the same metadata, a check asks the last."""
+    three = cluster.nodes[2]
+    cluster.wait_for()
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+        checks = [pool.submit(cluster.status) for _ in range(8)]
+        checks[0].result()
+        three.kill()
+        found = [check.result() for check in checks]
+    assert {one.exit_code for one in found} <= {HEALTHY, UNHEALTHY}, found
+    three.start(TIMEOUT)
+    cluster.wait_for()
+
+
 def while_moving(cluster: HealthCluster) -> None:
     one = cluster.nodes[0]
     cluster.create_topic("moved", [[1]])
@@ -119,7 +133,7 @@ def combined(servers: Servers) -> str:
     cluster.create_topic("orders", [[1, 2, 3], [2, 3, 1], [3, 1, 2]], min_isr=2)
     Caller(cluster.nodes[0].port).call("FindCoordinator", 3, {"key": "group"})
     until("the offsets topic exists", lambda: cluster.wait_for().of("cluster")[0]["partitions"] > 3, TIMEOUT)
-    for step in (with_one_replica, with_one_killed, while_catching_up, while_moving, with_two_killed, after_cold_start):
+    for step in (with_one_replica, with_one_killed, while_catching_up, while_stopping, while_moving, with_two_killed, after_cold_start):
         step(cluster)
     return "status and probes are right with one replica, one and two nodes killed, a catch-up, a move and a cold start"
 

@@ -74,6 +74,7 @@ mod tests {
             MetadataRecord::Topic(TopicRecord { name, topic_id }),
             MetadataRecord::Partition(PartitionRecord {
                 topic_id,
+                partition_id: 0,
                 replicas: vec![1, 2],
                 directories: vec![Uuid::from_u128(1_001), LOST],
                 isr: vec![1],

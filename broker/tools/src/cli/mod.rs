@@ -60,6 +60,9 @@ pub fn run(start: impl FnOnce(Settings) -> anyhow::Result<()>) -> ExitCode {
     {
         line.insert(1, command.into());
     }
+    if let Some(warning) = property_lists::ambiguity(&line) {
+        print_error(&warning);
+    }
     let line = property_lists::expand(line);
     let is_file = |word: &str| Path::new(word).exists();
     if let Some(message) = suggestion::unknown_command(&CommandLine::command(), &line, is_file) {

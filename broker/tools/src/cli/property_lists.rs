@@ -29,6 +29,20 @@ pub(super) fn expand(line: Vec<OsString>) -> Vec<OsString> {
     expanded
 }
 
+/// A warning if `config set` takes a word as a client property that may have been meant as a config.
+pub(super) fn ambiguity(line: &[OsString]) -> Option<String> {
+    let is_config_set = line.windows(2).any(|words| words == ["config", "set"]);
+    let list = line
+        .windows(3)
+        .find(|words| words[0] == OPTIONS[0] && words[2].to_str().is_some_and(is_property));
+    let (name, _) = list.filter(|_| is_config_set)?[2]
+        .to_str()?
+        .split_once('=')?;
+    Some(format!(
+        "{name:?} follows --command-property, so it is a client property: put the configs to set before that option"
+    ))
+}
+
 /// A client property has a name such as `acks` or `ssl.protocol`, unlike a quota or the principal `User:CN=alice`.
 fn is_property(word: &str) -> bool {
     let Some((name, _)) = word.split_once('=') else {
@@ -53,6 +67,24 @@ mod tests {
             words(
                 "--command-property a=b --command-property acks=1 --command-property c.d=e=f orders g=h"
             )
+        );
+    }
+
+    #[test]
+    fn a_config_after_the_option_is_named() {
+        let warning = ambiguity(&words(
+            "config set topic t --command-property a=b retention.ms=1",
+        ));
+        assert!(warning.unwrap().starts_with("\"retention.ms\" follows"));
+        assert_eq!(
+            ambiguity(&words(
+                "config set topic t retention.ms=1 --command-property a=b"
+            )),
+            None
+        );
+        assert_eq!(
+            ambiguity(&words("produce t --command-property a=b acks=1")),
+            None
         );
     }
 

@@ -12,6 +12,7 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::sasl_handshake_request::SaslHandshakeRequest;
 use runtime::clock;
 
+use crate::cluster::error::WrongListener;
 use crate::cluster::{Cluster, run_until};
 
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -31,9 +32,9 @@ impl Cluster {
             address,
             &self.route.client_id,
         )) {
-            Some(Ok(_)) => bail!(
+            Some(Ok(_)) => bail!(WrongListener(format!(
                 "{address}: this port does not speak TLS, but security.protocol is SSL or SASL_SSL"
-            ),
+            ))),
             Some(Err(error @ ConnectionError::WrongProtocol { protocol, .. }))
                 if protocol != ForeignProtocol::Tls =>
             {
@@ -51,15 +52,15 @@ impl Cluster {
         }
         match error.downcast_ref() {
             Some(ConnectionError::NoVersion(ApiKey::Metadata)) => {
-                anyhow!("this port is a controller listener; the bootstrap server must be a broker")
+                WrongListener::controller().into()
             }
             Some(ConnectionError::Closed { address, .. } | ConnectionError::Io { address, .. }) => {
                 let address = *address;
                 self.required_mechanisms(address).map_or(error, |mechanisms| {
-                    anyhow!(
+                    anyhow!(WrongListener(format!(
                         "{address}: this port requires SASL ({}), but security.protocol is neither SASL_PLAINTEXT nor SASL_SSL",
                         escaped(&mechanisms.join(", "))
-                    )
+                    )))
                 })
             }
             Some(_) | None => error,

@@ -13,6 +13,24 @@ pub(crate) struct BrokerError {
     message: String,
 }
 
+/// ACLs hide these topics from a command that must see all.
+#[derive(Debug, thiserror::Error)]
+#[error("not authorized to describe topic {0}: use a principal that may describe all topics")]
+pub(crate) struct HiddenTopics(pub(crate) String);
+
+/// The address belongs to a controller, or to a listener with another security protocol.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(crate) struct WrongListener(pub(crate) String);
+
+impl WrongListener {
+    pub(crate) fn controller() -> Self {
+        Self(String::from(
+            "this port is a controller listener; the bootstrap server must be a broker",
+        ))
+    }
+}
+
 pub(crate) fn check(code: i16) -> Result<()> {
     check_with_message(code, None)
 }
@@ -30,7 +48,9 @@ pub(crate) fn check_with_message(code: i16, message: Option<String>) -> Result<(
 
 /// Whether a broker responded with an error that a retry will not change.
 pub(crate) fn is_refusal(error: &anyhow::Error) -> bool {
-    BrokerError::code_of(error).is_some_and(|code| !code.is_retriable())
+    error.is::<HiddenTopics>()
+        || error.is::<WrongListener>()
+        || BrokerError::code_of(error).is_some_and(|code| !code.is_retriable())
 }
 
 /// Whether a broker responded that the principal is not authorized.

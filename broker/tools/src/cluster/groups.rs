@@ -384,6 +384,7 @@ impl Cluster {
         } else {
             self.expand_partitions(topics)?
         };
+        self.check_leaders(&topic_partitions)?;
         self.resolve_position(&topic_partitions, position, &committed)
     }
 

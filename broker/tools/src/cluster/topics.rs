@@ -179,6 +179,30 @@ impl Cluster {
             .is_ok_and(|partition| partition.leader_id < 0)
     }
 
+    /// Fails at once, instead of after the retries of an offset lookup.
+    pub(crate) fn check_leaders(&mut self, partitions: &[TopicPartition]) -> Result<()> {
+        let mut unknown = Vec::new();
+        let mut offline = Vec::new();
+        for partition @ (topic, index) in partitions {
+            let count = self.topic(topic)?.partitions.len();
+            if !usize::try_from(*index).is_ok_and(|index| index < count) {
+                unknown.push(format!("{topic}-{index}"));
+            } else if self.is_offline(partition) {
+                offline.push(format!("{topic}-{index}"));
+            }
+        }
+        for (names, code, problem) in [
+            (unknown, ErrorCode::UnknownTopicOrPartition, "do not exist"),
+            (offline, ErrorCode::LeaderNotAvailable, "have no leader"),
+        ] {
+            if !names.is_empty() {
+                let message = format!("The partitions \"{}\" {problem}", names.join(","));
+                check_with_message(code.code(), Some(message))?;
+            }
+        }
+        Ok(())
+    }
+
     /// Builds one request for each leader from the entries of its partitions.
     pub(crate) fn for_leaders<'a, P, R>(
         &mut self,

@@ -8,7 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
+use client::ConnectionError;
 use config::listeners::HostPort;
 use controller::configs::MIN_ISR;
 use metadata::image::{PartitionImage, TopicImage};
@@ -30,7 +31,7 @@ use super::evidence::{Broker, BrokerState, Evidence, Throttle, Topic};
 use super::quorum::{Quorum, QuorumCheck};
 use super::report::Report;
 use crate::cluster::configs::Kind;
-use crate::cluster::error::{BrokerError, check, check_with_message};
+use crate::cluster::error::{BrokerError, WrongListener, check, check_with_message};
 use crate::cluster::probe::PROBE_TIMEOUT;
 use crate::cluster::{ANY, Cluster, TIMEOUT_MS};
 
@@ -64,6 +65,21 @@ pub fn report(cluster: &mut Cluster) -> Result<Report> {
 /// # Errors
 /// No broker responds, or the principal may not describe the cluster: see [`is_not_authorized`].
 pub fn gather(cluster: &mut Cluster) -> Result<Evidence> {
+    match gather_once(cluster) {
+        // The broker that was asked has stopped meanwhile. The next attempt reports that, and asks another.
+        Err(error)
+            if error
+                .downcast_ref()
+                .is_some_and(ConnectionError::is_retriable) =>
+        {
+            cluster.disconnect();
+            gather_once(cluster)
+        }
+        gathered => gathered,
+    }
+}
+
+fn gather_once(cluster: &mut Cluster) -> Result<Evidence> {
     let mut evidence = Evidence::default();
     let source = probe_brokers(cluster, &mut evidence)?;
     evidence.quorum = check_quorum(cluster, source, &serving_brokers(&evidence))?;
@@ -126,6 +142,8 @@ fn probe_listed(
     listed: DescribeClusterResponse,
     evidence: &mut Evidence,
 ) -> Result<Option<i32>> {
+    let is_controller = listed.error_code == ErrorCode::MismatchedEndpointType.code();
+    ensure!(!is_controller, WrongListener::controller());
     check(listed.error_code)?;
     let mut brokers = BTreeMap::new();
     let mut unprobed = BTreeMap::new();

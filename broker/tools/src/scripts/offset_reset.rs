@@ -7,11 +7,9 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 use host::escape::escaped;
-use protocol::error_code::ErrorCode;
 use runtime::clock;
 
 use super::offsets_csv::{self, parse_rows};
-use crate::cluster::error::check_with_message;
 use crate::cluster::limits::check_repetition;
 use crate::cluster::offsets::{EARLIEST, LATEST, Offsets, Position};
 use crate::cluster::{Cluster, TopicPartition};
@@ -92,7 +90,7 @@ impl ResetOptions {
             );
             cluster.expand_partitions(&self.topic)?
         };
-        check_leaders(cluster, &partitions)?;
+        cluster.check_leaders(&partitions)?;
         let duration_ago = self.by_duration.map(|ms| clock::now_ms() - ms);
         if let Some(time) = self.to_datetime.or(duration_ago) {
             return self.offsets_at_time(cluster, &partitions, time);
@@ -154,7 +152,7 @@ impl ResetOptions {
             ))?;
         }
         let partitions: Vec<_> = plan.keys().cloned().collect();
-        check_leaders(cluster, &partitions)?;
+        cluster.check_leaders(&partitions)?;
         // A shift by nothing limits each offset to its log's range.
         cluster.resolve_position(&partitions, Position::Shift(0), &plan)
     }
@@ -199,28 +197,4 @@ impl ResetOptions {
         }
         Ok(())
     }
-}
-
-/// Fails at once, instead of after the retries of an offset lookup.
-fn check_leaders(cluster: &mut Cluster, partitions: &[TopicPartition]) -> Result<()> {
-    let mut unknown = Vec::new();
-    let mut offline = Vec::new();
-    for partition @ (topic, index) in partitions {
-        let count = cluster.topic(topic)?.partitions.len();
-        if !usize::try_from(*index).is_ok_and(|index| index < count) {
-            unknown.push(format!("{topic}-{index}"));
-        } else if cluster.is_offline(partition) {
-            offline.push(format!("{topic}-{index}"));
-        }
-    }
-    for (names, code, problem) in [
-        (unknown, ErrorCode::UnknownTopicOrPartition, "do not exist"),
-        (offline, ErrorCode::LeaderNotAvailable, "have no leader"),
-    ] {
-        if !names.is_empty() {
-            let message = format!("The partitions \"{}\" {problem}", names.join(","));
-            check_with_message(code.code(), Some(message))?;
-        }
-    }
-    Ok(())
 }

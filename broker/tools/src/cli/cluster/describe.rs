@@ -15,7 +15,7 @@ use protocol::messages::metadata_request::MetadataRequest;
 
 use super::sizes::Sizes;
 use super::state::{ClusterState, Quorum};
-use crate::cluster::error::{check, is_refusal};
+use crate::cluster::error::{HiddenTopics, check, is_refusal};
 use crate::cluster::{ANY, Cluster, TIMEOUT_MS};
 use crate::health::describe_quorum;
 use crate::text::some_of;
@@ -106,10 +106,6 @@ pub(crate) fn describe_sizes(cluster: &mut Cluster, state: &ClusterState) -> any
     }
     Ok(sizes)
 }
-
-#[derive(Debug, thiserror::Error)]
-#[error("not authorized to describe topic {0}: use a principal that may describe all topics")]
-pub(super) struct HiddenTopics(String);
 
 /// # Errors
 /// ACLs hide a topic in the log directories from the metadata, so that it would stay on its brokers unnoticed.

@@ -130,9 +130,9 @@ fn may_stop(
 fn is_temporary(cluster: &mut Cluster, error: &anyhow::Error) -> bool {
     let is_rejection = |error: &anyhow::Error| {
         let cause = error.downcast_ref::<ConnectionError>();
-        cause.is_some_and(|cause| !cause.is_retriable())
+        is_refusal(error) || cause.is_some_and(|cause| !cause.is_retriable())
     };
-    if is_refusal(error) || is_rejection(error) || error.is::<UnknownNode>() {
+    if is_rejection(error) || error.is::<UnknownNode>() {
         return false;
     }
     // The error of a bootstrap list has only the text of its causes.
