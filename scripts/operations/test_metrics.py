@@ -84,6 +84,35 @@ def in_cluster(servers: Servers) -> str:
     return "promtool is content; all selectors find series: " + ", ".join(f"{count} of {name}" for name, (count, _) in found.items())
 
 
+def alerts(servers: Servers) -> str:
+    """Each series has a value that is a fault and one that is not, as a start and a step for each minute."""
+    errors = 'kafka_network_requestmetrics_errors_total{error="KAFKA_STORAGE_ERROR"}'
+    expiry = 'millrace_tls_certificate_expiry_timestamp_seconds{store="keystore"}'
+    cases = {
+        "VoterMissing": {"millrace_quorum_missing_voters": ("1+0", "0+0")},
+        "BrokerFenced": {"kafka_controller_kafkacontroller_fencedbrokercount": ("1+0", "1+0"),
+                         "kafka_controller_kafkacontroller_activecontrollercount": ("1+0", "0+0")},
+        "ReassignmentStuck": {"millrace_reassignment_remaining_bytes": ("9000+1", "9000-1")},
+        "ThrottleLeftBehind": {"millrace_replication_throttle_bytes_per_second": ("1024+0", "1024+0"),
+                               "kafka_server_replicamanager_reassigningpartitions": ("0+0", "1+0")},
+        "CertificateExpiring": {expiry: (f"{5 * 86400}+0", f"{30 * 86400}+0")},
+        "CertificateExpired": {expiry: ("60+0", "86400+0")},
+        "AuthenticationsFail": {"kafka_server_socket_server_metrics_failed_authentication_total": ("0+60", "0+1")},
+        "ClientsThrottled": {"millrace_throttle_time_seconds_total": ("0+60", "0+1")},
+        "ServerErrors": {errors: ("0+1", "7+0")}}
+    tests = []
+    for name, series in cases.items():
+        for column, expected in enumerate(([{"labels": "{}", "value": 1}], [])):
+            firing = f'count(ALERTS{{alertname="{name}", alertstate="firing"}})'
+            inputs = [{"series": one, "values": f"{both[column]}x90"} for one, both in series.items()]
+            tests.append({"interval": "1m", "input_series": inputs,
+                          "promql_expr_test": [{"expr": firing, "eval_time": "90m", "exp_samples": expected}]})
+    file = servers.directory / "alerts-test.json"
+    file.write_text(json.dumps({"rule_files": [str(DEPLOY / "alerts.yaml")], "tests": tests}))
+    output(PROMTOOL, "test", "rules", file)
+    return f"{len(cases)} alerts fire on their fault, and not without it"
+
+
 def bounded(servers: Servers) -> str:
     broker = servers.broker(settings=SEEN | {"millrace.metrics.series.max": 100})
     for half in (range(100), range(100, 200)):
@@ -116,4 +145,4 @@ def slow(servers: Servers) -> str:
     return "a line has the phases, and the client's id as text"
 
 
-main(__doc__, {"cluster": in_cluster, "bounded": bounded, "clients": of_clients, "slow": slow})
+main(__doc__, {"cluster": in_cluster, "alerts": alerts, "bounded": bounded, "clients": of_clients, "slow": slow})
