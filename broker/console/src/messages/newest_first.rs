@@ -56,7 +56,9 @@ pub(super) fn page(
     let topic = &search.topic.0;
     let starts = indexed(cluster.offsets_at(partitions, EARLIEST)?);
     let ends = indexed(cluster.offsets_at(partitions, LATEST)?);
-    let mut next = search.next_offsets(partitions, |new, from| first_offsets_to_omit(cluster, new, from))?;
+    let mut next = search.next_offsets(partitions, |new, from| {
+        first_offsets_to_omit(cluster, new, from)
+    })?;
     let mut merge = Merge::new(ends.iter().map(|(index, end)| {
         let start = starts.get(index).copied().unwrap_or(0);
         let end = next.get(index).map_or(*end, |next| *next.min(end));

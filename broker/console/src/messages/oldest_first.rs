@@ -19,7 +19,9 @@ pub(super) fn page(
     renderer: &mut Renderer<'_>,
 ) -> Result<Value> {
     let mut next = search.next_offsets(partitions, |new, from| {
-        cluster.resolve_position(new, from, &Offsets::new()).map(indexed)
+        cluster
+            .resolve_position(new, from, &Offsets::new())
+            .map(indexed)
     })?;
     let ends = indexed(cluster.offsets_at(partitions, LATEST)?);
     let deadline = renderer.now() + SEARCH_TIME;
