@@ -2,7 +2,7 @@
 //!
 //! A row is always one line, and distinct names are never written as the same field.
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Result, anyhow, bail, ensure};
 use host::escape::needs_escape;
 
 use crate::text::number;
@@ -17,11 +17,17 @@ pub(super) struct Row<'a> {
     pub(super) offset: i64,
 }
 
-/// Skips a byte order mark and blank lines.
+/// Skips a byte order mark and blank lines. An error names its line.
 pub(super) fn parse_rows(text: &str) -> Result<Vec<Row<'_>>> {
     let lines = text.trim_start_matches('\u{feff}').lines();
-    let filled = lines.filter(|line| !line.trim().is_empty());
-    filled.map(Row::parse).collect()
+    let filled = (1_usize..)
+        .zip(lines)
+        .filter(|(_, line)| !line.trim().is_empty());
+    filled
+        .map(|(line_number, line)| {
+            Row::parse(line).map_err(|error| anyhow!("line {line_number}: {error}"))
+        })
+        .collect()
 }
 
 impl<'a> Row<'a> {
@@ -121,6 +127,15 @@ mod tests {
         let rows = parse_rows("\u{feff}orders,0,5\r\n\r\n").unwrap();
         let read = Vec::from_iter(rows.iter().map(|row| (row.topic.as_str(), row.offset)));
         assert_eq!(read, [("orders", 5)]);
+    }
+
+    #[test]
+    fn an_error_names_its_line() {
+        for wrong in ["orders,x,5", "orders,1,", "orders,1", "\"orders,1,5"] {
+            let text = format!("orders,0,5\r\n\r\n{wrong}\r\n");
+            let error = parse_rows(&text).unwrap_err().to_string();
+            assert!(error.starts_with("line 3: "), "{error}");
+        }
     }
 
     #[test]
