@@ -168,7 +168,7 @@ def decommission_without_throttle(scene: Scene, broker: int) -> None:
         scene.text(f"acl add User:operator {acl}")
     for node_id in scene.nodes:
         until("the ACLs apply", lambda node_id=node_id: scene.as_operator(f"config get broker {node_id}").returncode == 0, TIMEOUT)
-    refused = scene.as_operator(f"{command} --throttle 8MiB")
+    refused = scene.as_operator(f"{command} --throttle 100MiB")
     assert refused.returncode == 1 and "AlterConfigs on the cluster" in refused.stderr and not scene.moving(), refused
     done = scene.as_operator(command)
     assert done.returncode == 0 and done.stderr.count("are not throttled") == 1, done

@@ -11,7 +11,7 @@ use crate::target::Target;
 
 /// The default disk limit, in percent.
 const DISK_LIMIT: u8 = 85;
-const THROTTLE: &str = "100MiB";
+const DEFAULT_RATE: Rate = Rate(Some(100 << 20));
 
 #[derive(Args, Clone, Debug)]
 pub(crate) struct BalanceArguments {
@@ -78,9 +78,9 @@ pub(crate) struct PlanArguments {
 
 #[derive(Args, Clone, Debug)]
 pub(crate) struct PaceArguments {
-    /// Bytes per second that each broker may send, and receive, for the new replicas; or `off`
-    #[arg(long, value_name = "RATE", default_value = THROTTLE, value_parser = parse_rate)]
-    throttle: Rate,
+    /// Bytes per second that each broker may send, and receive, for the new replicas, or `off`; 100MiB by default
+    #[arg(long, value_name = "RATE", value_parser = parse_rate)]
+    throttle: Option<Rate>,
     /// Report a reassignment that has not advanced for this long
     #[arg(long, value_name = "SECONDS", default_value_t = STALL_TIMEOUT.as_secs(), value_parser = clap::value_parser!(u64).range(1..))]
     stall_timeout: u64,
@@ -89,14 +89,14 @@ pub(crate) struct PaceArguments {
 impl PaceArguments {
     pub(crate) fn pace(&self) -> Pace {
         Pace {
-            rate: self.throttle.0,
+            rate: self.throttle.unwrap_or(DEFAULT_RATE).0,
             stall_timeout: Duration::from_secs(self.stall_timeout),
         }
     }
 
-    /// Whether the user has asked for a rate other than the default.
+    /// Whether the user has asked for a limit.
     pub(crate) fn has_chosen_rate(&self) -> bool {
-        self.throttle.0.is_some() && parse_rate(THROTTLE) != Ok(self.throttle)
+        matches!(self.throttle, Some(Rate(Some(_))))
     }
 }
 
@@ -127,7 +127,22 @@ fn parse_rate(text: &str) -> Result<Rate, &'static str> {
 
 #[cfg(test)]
 mod tests {
+    use clap::{Command, FromArgMatches as _};
+
     use super::*;
+
+    #[test]
+    fn a_rate_on_the_command_line_is_chosen_even_if_it_equals_the_default() {
+        let read = |line: &str| {
+            let command = PaceArguments::augment_args(Command::new("move"));
+            let matches = command.try_get_matches_from(line.split(' ')).unwrap();
+            let arguments = PaceArguments::from_arg_matches(&matches).unwrap();
+            (arguments.pace().rate, arguments.has_chosen_rate())
+        };
+        assert_eq!(read("move"), (Some(100 << 20), false));
+        assert_eq!(read("move --throttle 100MiB"), (Some(100 << 20), true));
+        assert_eq!(read("move --throttle off"), (None, false));
+    }
 
     #[test]
     fn a_rate_is_positive_and_may_have_a_unit() {
