@@ -1,0 +1,37 @@
+"""What system tests are written with. "Adding a test" in scripts/README.md is the introduction."""
+
+from harness.admin import Admin
+from harness.cluster import Cluster
+from harness.connection import Connection, Fields, error_codes, fetch_request, produce_request
+from harness.disk import Disk
+from harness.load import VerifiedLoad
+from harness.node import BROKER, COMBINED, CONTROLLER, Limits, Node
+from harness.records import Batch, batches, record_batch
+from harness.units import GIB, KIB, MIB
+from harness.waiting import TIMEOUT, Background, wait_until
+
+__all__ = [
+    "BROKER",
+    "COMBINED",
+    "CONTROLLER",
+    "GIB",
+    "KIB",
+    "MIB",
+    "TIMEOUT",
+    "Admin",
+    "Background",
+    "Batch",
+    "Cluster",
+    "Connection",
+    "Disk",
+    "Fields",
+    "Limits",
+    "Node",
+    "VerifiedLoad",
+    "batches",
+    "error_codes",
+    "fetch_request",
+    "produce_request",
+    "record_batch",
+    "wait_until",
+]

@@ -1,0 +1,123 @@
+"""The admin client of a cluster."""
+
+from collections.abc import Mapping
+
+from harness.connection import EARLIEST, LATEST, Fields, error_codes
+from harness.node import BROKER, Node, config_text
+from harness.waiting import TIMEOUT, wait_until
+
+TOPIC_RESOURCE, BROKER_RESOURCE = 2, 4
+GROUP, TRANSACTION = 0, 1
+MAX_DEFAULT_REPLICAS = 3
+TIMEOUT_MS = int(TIMEOUT * 1000)
+
+
+class Admin:
+    """Sends its requests to the first running broker, and keeps no connection open."""
+
+    def __init__(self, nodes: list[Node]) -> None:
+        self._nodes = nodes
+
+    def call(self, api: str, version: int, request: Fields) -> Fields:
+        with self._running_brokers()[0].connect() as connection:
+            return connection.call(api, version, request)
+
+    def checked_call(self, api: str, version: int, request: Fields) -> Fields:
+        response = self.call(api, version, request)
+        assert not error_codes(response), f"{api} failed: {response}"
+        return response
+
+    def create_topic(
+        self,
+        topic: str,
+        partitions: int = 1,
+        replicas: int | None = None,
+        configs: Mapping[str, object] | None = None,
+        assignment: list[list[int]] | None = None,
+    ) -> None:
+        """By default on up to three brokers. Returns when every partition is served."""
+        replicas = replicas or min(MAX_DEFAULT_REPLICAS, len(self._running_brokers()))
+        described = {
+            "name": topic,
+            "num_partitions": -1 if assignment else partitions,
+            "replication_factor": -1 if assignment else replicas,
+            "assignments": [
+                {"partition_index": index, "broker_ids": ids} for index, ids in enumerate(assignment or [])
+            ],
+            "configs": _config_entries(configs or {}),
+        }
+        self.checked_call("CreateTopics", 7, {"topics": [described], "timeout_ms": TIMEOUT_MS})
+        self.end_offsets(topic)
+
+    def delete_topic(self, topic: str) -> None:
+        self.checked_call("DeleteTopics", 5, {"topic_names": [topic], "timeout_ms": TIMEOUT_MS})
+
+    def alter_topic(self, topic: str, configs: Mapping[str, object]) -> None:
+        self._alter_configs(TOPIC_RESOURCE, topic, configs)
+
+    def alter_brokers(self, configs: Mapping[str, object]) -> None:
+        self._alter_configs(BROKER_RESOURCE, "", configs)
+
+    def partitions(self, topic: str) -> dict[int, Fields]:
+        """As in a Metadata response, by index. Empty for an unknown topic."""
+        response = self.call("Metadata", 12, {"topics": [{"name": topic}], "allow_auto_topic_creation": False})
+        return {partition["partition_index"]: partition for partition in response["topics"][0]["partitions"]}
+
+    def leaders(self, topic: str) -> dict[Node, list[int]]:
+        """The partitions by their leader, once each has a running one."""
+
+        def find() -> dict[Node, list[int]] | None:
+            running = {node.id: node for node in self._running_brokers()}
+            led: dict[Node, list[int]] = {}
+            for index, partition in sorted(self.partitions(topic).items()):
+                if partition["leader_id"] not in running:
+                    return None
+                led.setdefault(running[partition["leader_id"]], []).append(index)
+            return led
+
+        return wait_until(find, f"every partition of {topic} has a leader")
+
+    def leader(self, topic: str, partition: int = 0) -> Node:
+        return next(node for node, led in self.leaders(topic).items() if partition in led)
+
+    def isr(self, topic: str, partition: int = 0) -> set[int]:
+        return set(self.partitions(topic)[partition]["isr_nodes"])
+
+    def coordinator(self, key: str, key_type: int = GROUP) -> Node:
+        def find() -> Node | None:
+            node_id = self.call("FindCoordinator", 3, {"key": key, "key_type": key_type})["node_id"]
+            return next((node for node in self._running_brokers() if node.id == node_id), None)
+
+        return wait_until(find, f"{key} has a coordinator")
+
+    def start_offsets(self, topic: str) -> dict[int, int]:
+        return self._offsets(topic, EARLIEST)
+
+    def end_offsets(self, topic: str) -> dict[int, int]:
+        return self._offsets(topic, LATEST)
+
+    def _offsets(self, topic: str, timestamp: int) -> dict[int, int]:
+        def find() -> dict[int, int] | None:
+            offsets: dict[int, int] = {}
+            for node, led in self.leaders(topic).items():
+                with node.connect() as connection:
+                    offsets |= connection.list_offsets(topic, led, timestamp)
+                if not offsets.keys() >= set(led):
+                    return None
+            return offsets
+
+        return wait_until(find, f"every partition of {topic} is served", retry_on=(ConnectionError,))
+
+    def _alter_configs(self, resource_type: int, name: str, configs: Mapping[str, object]) -> None:
+        resource = {"resource_type": resource_type, "resource_name": name, "configs": _config_entries(configs)}
+        self.checked_call("IncrementalAlterConfigs", 1, {"resources": [resource]})
+
+    def _running_brokers(self) -> list[Node]:
+        running = [node for node in self._nodes if BROKER in node.roles and node.alive()]
+        if not running:
+            raise ConnectionError("no broker is running")
+        return running
+
+
+def _config_entries(configs: Mapping[str, object]) -> list[Fields]:
+    return [{"name": name, "value": config_text(value)} for name, value in configs.items()]

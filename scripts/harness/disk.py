@@ -1,0 +1,60 @@
+"""A disk of a node's own: ext4 on a loop device."""
+
+import contextlib
+import dataclasses
+import os
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from harness.units import GIB
+
+BLOCK_BYTES = 512  # the unit of st_blocks
+
+
+@dataclasses.dataclass(frozen=True)
+class Disk:
+    """The limits apply to reads and to writes separately. Under cgroup version 1 background writeback is exempt."""
+
+    bytes_per_second: int | None = None
+    iops: int | None = None
+    size: int = 8 * GIB
+
+
+@contextlib.contextmanager
+def mounted(directory: Path, size: int) -> Iterator[str]:
+    """Mounts a new file system in a sparse file, and yields its device as MAJOR:MINOR."""
+    image = directory.with_suffix(".img")
+    image.touch()
+    os.truncate(image, size)
+    with contextlib.ExitStack() as cleanup:
+        try:
+            loop = _run("losetup", "--find", "--show", "--direct-io=on", image)
+            cleanup.callback(_run, "losetup", "--detach", loop)
+            _run("mkfs.ext4", "-q", "-E", "lazy_journal_init=1", loop)
+            _run("mount", "-o", "noinit_itable", loop, directory)
+        except OSError as error:
+            pytest.skip(f"cannot mount a loop device: {error}")
+        # An io_uring closes its files some time after its process has exited.
+        cleanup.callback(_run, "umount", "--lazy", directory)
+        device = directory.stat().st_dev
+        yield f"{os.major(device)}:{os.minor(device)}"
+
+
+def allocated_bytes(directory: Path) -> int:
+    """The blocks of all files below the directory, including preallocated ones."""
+    total = 0
+    for parent, _, names in os.walk(directory):
+        for name in names:
+            with contextlib.suppress(FileNotFoundError):
+                total += os.stat(os.path.join(parent, name)).st_blocks * BLOCK_BYTES
+    return total
+
+
+def _run(*command: str | Path) -> str:
+    result = subprocess.run(command, capture_output=True, text=True)
+    if result.returncode != 0:
+        raise OSError(f"{command[0]}: {result.stderr.strip()}")
+    return result.stdout.strip()

@@ -1,0 +1,176 @@
+"""One Millrace node: its process, its limits, and what it uses."""
+
+import contextlib
+import dataclasses
+import os
+import re
+import signal
+import ssl
+import urllib.error
+import urllib.request
+from collections.abc import Iterator
+from pathlib import Path
+
+import paths
+from harness.cgroup import Cgroup
+from harness.connection import HOST, Connection
+from harness.disk import Disk, allocated_bytes, mounted
+from harness.metrics import Metrics
+from harness.units import KIB
+from harness.waiting import TIMEOUT, Background, wait_until
+from node_check import CheckedProcess, Expectations
+
+BROKER, CONTROLLER, COMBINED = "broker", "controller", "broker,controller"
+PORTS_PER_NODE = 3
+RSS_SAMPLE_SECONDS = 0.05
+
+
+@dataclasses.dataclass(frozen=True)
+class Limits:
+    """`memory` is the cgroup's limit in bytes, which includes the page cache."""
+
+    memory: int | None = None
+    descriptors: int | None = None
+    disk: Disk | None = None
+
+
+class Node(CheckedProcess):
+    """A restart keeps the data, the log and the limits, and applies changes of `settings`."""
+
+    def __init__(self, node_id: int, roles: str, directory: Path, limits: Limits) -> None:
+        super().__init__(f"node-{node_id}", directory / f"node-{node_id}.log")
+        self.id = node_id
+        self.roles = roles
+        self.limits = limits
+        first_port = paths.FIRST_PORT + PORTS_PER_NODE * (node_id - 1)
+        self.port, self.controller_port, self.http_port = range(first_port, first_port + PORTS_PER_NODE)
+        self.address = f"{HOST}:{self.port}"
+        self.data = directory / self.name / "data"
+        self.settings: dict[str, object] = {}
+        self.tls: ssl.SSLContext | None = None
+        self.cgroup = Cgroup(self.name)
+        self._peak_rss = 0
+
+    def set_up(self, cleanup: contextlib.ExitStack) -> None:
+        self.data.parent.mkdir()
+        cleanup.callback(self.cgroup.remove)
+        if self.limits.memory:
+            self.cgroup.limit_memory(self.limits.memory)
+        if disk := self.limits.disk:
+            self._device = cleanup.enter_context(mounted(self.data.parent, disk.size))
+            self.throttle_disk(disk.bytes_per_second, disk.iops)
+        cleanup.enter_context(Background(self._sample_rss, RSS_SAMPLE_SECONDS))
+        cleanup.callback(self.kill)
+
+    def launcher(self) -> list[str]:
+        """A prefix that runs a command under the node's limits."""
+        descriptors = ["prlimit", f"--nofile={self.limits.descriptors}"] if self.limits.descriptors else []
+        return self.cgroup.launcher() + descriptors
+
+    def command(self) -> list[str]:
+        file = self.log.with_suffix(".properties")
+        file.write_text("".join(f"{name}={config_text(value)}\n" for name, value in self.settings.items()))
+        return [*self.launcher(), str(paths.MILLRACE), "start", str(file)]
+
+    def start(self) -> None:
+        self.spawn()
+        self.wait_until_ready()
+
+    def wait_until_ready(self, timeout: float = TIMEOUT) -> None:
+        """Returns when the node serves clients and its replicas have caught up."""
+        wait_until(lambda: self.http("/readyz"), f"{self.name} is ready", timeout, retry_on=(OSError,))
+
+    def stop(self, seconds: float = TIMEOUT) -> tuple[int, float]:
+        return super().stop(seconds)
+
+    def restart(self, clean: bool = True) -> None:
+        if clean:
+            self.stop()
+        else:
+            self.kill()
+        self.start()
+
+    @contextlib.contextmanager
+    def paused(self) -> Iterator[None]:
+        os.kill(self.pid, signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            os.kill(self.pid, signal.SIGCONT)
+
+    def throttle_disk(self, bytes_per_second: int | None = None, iops: int | None = None) -> None:
+        """Replaces the limits of a node that has a `Disk`."""
+        self.cgroup.limit_io(self._device, bytes_per_second, iops)
+
+    def connect(
+        self, *, client_id: str = "test", timeout: float = TIMEOUT, receive_buffer: int | None = None
+    ) -> Connection:
+        return Connection(self.port, self.tls, client_id=client_id, timeout=timeout, receive_buffer=receive_buffer)
+
+    def http(self, path: str) -> str:
+        """The body of a GET. An error status raises OSError with the body."""
+        try:
+            with urllib.request.urlopen(f"http://{HOST}:{self.http_port}{path}", timeout=TIMEOUT) as response:
+                return response.read().decode()
+        except urllib.error.HTTPError as error:
+            raise OSError(f"{path}: {error.code} {error.read().decode()}") from None
+
+    def metrics(self) -> Metrics:
+        return Metrics(self.http("/metrics"))
+
+    def metric(self, name: str, /, **labels: object) -> float:
+        """The sum of the series with these labels. Raises LookupError if there is none."""
+        return sum(self.metrics().values(name, **labels))
+
+    def log_lines(self, pattern: str) -> list[str]:
+        return [line for line in self.log.read_text(errors="replace").splitlines() if re.search(pattern, line)]
+
+    def anonymous_rss(self) -> int:
+        return self._proc_field("status", "RssAnon") * KIB
+
+    def peak_anonymous_rss(self) -> int:
+        """Sampled, over all restarts since `reset_peak`."""
+        self._sample_rss()
+        return self._peak_rss
+
+    def reset_peak(self) -> None:
+        self._peak_rss = 0
+
+    def oom_kills(self) -> int:
+        return self.cgroup.oom_kills()
+
+    def disk_bytes_read(self) -> int:
+        """From the device since the last start, by direct reads and by misses of the page cache."""
+        return self._proc_field("io", "read_bytes")
+
+    def descriptors(self) -> int:
+        return len(os.listdir(f"/proc/{self.pid}/fd"))
+
+    def disk_use(self, pattern: str | None = None) -> int:
+        """Allocated bytes of the log directory, or of the replicas that match, such as `orders-*`. One must match."""
+        directories = list(self.data.glob(pattern)) if pattern else [self.data]
+        if not directories:
+            raise LookupError(f"{self.name} has no replica {pattern}")
+        return sum(map(allocated_bytes, directories))
+
+    def problems(self, shared: Expectations) -> list[str]:
+        found = super().problems(shared)
+        if found and self.limits.memory and self.oom_kills():
+            found.append(f"{self.name}: killed by the kernel at its memory cap of {self.limits.memory} bytes")
+        return found
+
+    def _sample_rss(self) -> None:
+        if self.process and self.process.returncode is None:
+            with contextlib.suppress(OSError):  # it has just exited
+                rss = self.anonymous_rss()
+                self._peak_rss = max(self._peak_rss, rss)
+
+    def _proc_field(self, file: str, name: str) -> int:
+        found = re.search(rf"^{name}:\s+(\d+)", Path(f"/proc/{self.pid}/{file}").read_text(), re.MULTILINE)
+        if not found:
+            raise ProcessLookupError(f"{self.name} has exited")
+        return int(found[1])
+
+
+def config_text(value: object) -> str:
+    return str(value).lower() if isinstance(value, bool) else str(value)

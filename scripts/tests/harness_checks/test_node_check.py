@@ -1,0 +1,80 @@
+"""A test fails when one of its nodes does, and a skip is not a pass."""
+
+import json
+import os
+import signal
+import subprocess
+import textwrap
+
+import pytest
+
+import paths
+from harness import TIMEOUT, wait_until
+from node_check import log_problems
+
+ERROR = "2026-01-01T00:00:00.000Z ERROR storage: write failed"
+PANIC = "thread 'shard-0' (12) panicked at src/main.rs:1:1:\nindex out of bounds"
+
+
+def run_test(directory, body):
+    file = directory / "test_inner.py"
+    file.write_text("import os, signal, pytest\ndef test_inner(cluster):\n" + textwrap.indent(body, "    "))
+    environment = os.environ | {"TEST_DIR": str(directory)}
+    return subprocess.run(
+        [paths.SCRIPTS / "tests/run", file], capture_output=True, text=True, env=environment, timeout=2 * TIMEOUT
+    )
+
+
+def test_a_crash_fails_a_test_that_asserts_nothing(cluster):
+    result = run_test(
+        cluster.directory, "[node] = cluster.start()\nos.kill(node.pid, signal.SIGABRT)\nnode.process.wait()"
+    )
+    assert result.returncode == 1
+    assert "node-1: unexpected exit with status -6" in result.stdout
+
+
+def test_a_skip_has_its_own_status(cluster):
+    result = run_test(cluster.directory, "pytest.skip('no such device')")
+    assert result.returncode == 77
+    assert "\nSKIP" in result.stdout
+
+
+def test_a_restart_does_not_hide_an_exit(cluster):
+    [node] = cluster.start()
+    node.restart()
+    node.restart(clean=False)
+    cluster.check()
+    os.kill(node.pid, signal.SIGKILL)
+    node.process.wait()
+    node.kill()
+    node.spawn()
+    with pytest.raises(AssertionError, match="unexpected exit with status -9"):
+        wait_until(lambda: False, "the watchdog ends the wait")
+    node.expect_exit(-signal.SIGKILL)
+
+
+@pytest.mark.parametrize("log_format", ["text", "json"])
+def test_an_error_line_must_be_listed(cluster, log_format):
+    [node] = cluster.start(settings={"millrace.log.format": log_format, "millrace.disk.reserve.bytes": 1 << 60})
+    wait_until(lambda: node.log_lines("ERROR"), "the node reports a full disk")
+    node.log.unlink()
+    with pytest.raises(AssertionError, match=r"unlisted .*ERROR.*bytes are free"):
+        cluster.check()
+    cluster.expect_errors("bytes are free")
+
+
+def test_a_panic_cannot_be_listed():
+    [problem] = log_problems(PANIC, [".*"])
+    assert "index out of bounds" in problem
+
+
+def test_every_unlisted_line_is_reported():
+    log = "\n".join([ERROR, ERROR, ERROR.replace("write", "read"), ERROR.replace("write", "sync")])
+    assert log_problems(log, ["read failed"]) == [
+        "unlisted ERROR storage: write failed (2 times)",
+        "unlisted ERROR storage: sync failed",
+    ]
+
+
+def test_text_from_a_client_is_no_error():
+    assert log_problems(f"2026-01-01T00:00:00.000Z  WARN net: closed client_id={json.dumps(ERROR + PANIC)}", []) == []
