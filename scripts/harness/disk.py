@@ -3,6 +3,7 @@
 import contextlib
 import dataclasses
 import os
+import stat
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -43,14 +44,15 @@ def mounted(directory: Path, size: int) -> Iterator[str]:
         yield f"{os.major(device)}:{os.minor(device)}"
 
 
-def allocated_bytes(directory: Path) -> int:
-    """The blocks of all files below the directory, including preallocated ones."""
-    total = 0
-    for parent, _, names in os.walk(directory):
-        for name in names:
-            with contextlib.suppress(FileNotFoundError):
-                total += os.stat(os.path.join(parent, name)).st_blocks * BLOCK_BYTES
-    return total
+def allocated_bytes(path: Path | str) -> int:
+    """The blocks of a file or of all files below a directory, including preallocated ones."""
+    try:
+        status = os.stat(path)
+        if stat.S_ISDIR(status.st_mode):
+            return sum(allocated_bytes(f"{path}/{name}") for name in os.listdir(path))
+    except FileNotFoundError:  # the node has just deleted it
+        return 0
+    return status.st_blocks * BLOCK_BYTES
 
 
 def _run(*command: str | Path) -> str:

@@ -46,7 +46,8 @@ class VerifiedLoad:
     def __exit__(self, kind: object, failure: object, trace: object) -> None:
         with contextlib.ExitStack() as cleanup:
             cleanup.callback(self._consumer.close)
-            cleanup.callback(self._producer.purge)  # or it would retry against the next test's cluster
+            cleanup.callback(self._producer.close)
+            cleanup.callback(self._producer.purge)  # or closing would wait for a dead node
             self._background.__exit__(kind, failure, trace)
             if failure is None:
                 assert self.sent, "the load sent no record"
