@@ -13,13 +13,13 @@ import time
 import paths
 import releases
 import wire
-from process import Process
+from node_check import CheckedProcess
 
 # How Apache Kafka's own scripts start a broker.
 JAVA_AS_SHIPPED = ["java", "-Xmx1G", "-Xms1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35"]
 
 
-class Broker(Process):
+class Broker(CheckedProcess):
     """`start` after `stop` or `kill` continues with the same directory."""
 
     def __init__(self, kind, port, directory, shards=None, settings=None, release=releases.REFERENCE):
@@ -30,7 +30,7 @@ class Broker(Process):
         self.shards = shards
         self.settings = dict(settings or {})
         self.has_files = False  # the floor: one for each partition
-        super().__init__(kind, self.directory.parent / f"{self.directory.name}.log")
+        super().__init__(kind, self.directory.parent / f"{self.directory.name}.log", is_millrace=kind == "millrace")
 
     @property
     def bootstrap(self):
@@ -134,7 +134,7 @@ def main():
     print(f"{options.kind} pid {broker.pid} answers on {broker.bootstrap}, data in {directory}", flush=True)
     for number in (signal.SIGINT, signal.SIGTERM):
         signal.signal(number, lambda *_: broker.process.terminate())
-    sys.exit(broker.process.wait())
+    sys.exit(broker.status_at_end())
 
 
 if __name__ == "__main__":

@@ -16,7 +16,7 @@ from collections.abc import Callable, Iterator
 import paths
 import releases
 import wire
-from process import Process
+from node_check import CheckedProcess, Expectations, check_after_block
 from servers import until
 
 CLUSTER_ID = "MkU3OEVBNTcwNTJENDM2Qg"
@@ -36,11 +36,11 @@ ONE_REPLICA = {
 }
 
 
-class Node(Process):
+class Node(CheckedProcess):
     """`start` after `stop` or `kill` continues with the same directory."""
 
     def __init__(self, cluster: Cluster, kind: str, node_id: int, settings: dict[str, object]) -> None:
-        super().__init__(f"{kind}-{node_id}", cluster.directory / f"{kind}-{node_id}.log")
+        super().__init__(f"{kind}-{node_id}", cluster.directory / f"{kind}-{node_id}.log", is_millrace=kind == "millrace")
         self.kind = kind
         self.java = cluster.java
         self.release = cluster.release
@@ -84,11 +84,6 @@ class Node(Process):
         self._format([*java, "kafka.tools.StorageTool"])
         return [*self.launcher, *java, "kafka.Kafka", str(self.file)]
 
-    def status_at_end(self, seconds: float) -> int:
-        """Waits for a node that ends by itself."""
-        assert self.process is not None
-        return self.process.wait(seconds)
-
     @contextlib.contextmanager
     def frozen(self) -> Iterator[None]:
         """The process does nothing inside of the block, and has not noticed."""
@@ -115,11 +110,12 @@ class Node(Process):
         return self.log.read_text(errors="replace").count(text) if self.log.exists() else 0
 
 
-class Cluster:
+class Cluster(Expectations):
     """The nodes end with the block that the cluster is opened in, and a failure shows how their logs end."""
 
     def __init__(self, directory: pathlib.Path, first_port: int = paths.FIRST_PORT, java: list[str] | None = None,
                  release: str = releases.REFERENCE) -> None:
+        super().__init__()
         self.directory = directory
         self.java = java or QUICK_JAVA
         self.release = release
@@ -182,6 +178,7 @@ class Cluster:
             if failure is not None:
                 print(node.log_tail(), flush=True)
             node.kill()
+        check_after_block(self.nodes, self, failure)
 
 
 def within(what: str, seconds: float, check: Callable[[], object], *nodes: Node) -> float:

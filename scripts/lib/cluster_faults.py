@@ -8,6 +8,7 @@ import random
 import signal
 import time
 
+import error_lines
 from cluster import Node
 from history_setup import Setup
 from machines import BROKERS, Machines
@@ -32,12 +33,17 @@ class Fault:
     separate_controller: bool | None = None
     # Apache Kafka does not recover from it, or has no such tool.
     millrace_only = False
+    # The ERROR lines and exit statuses that it may cause on its node.
+    errors: tuple[str, ...] = ()
+    exits: tuple[int, ...] = ()
 
     @classmethod
     def is_possible(cls, setup: Setup) -> bool:
         return cls.separate_controller in (None, setup.separate_controller) and (setup.kind == "millrace" or not cls.millrace_only)
 
     def __init__(self, cluster: Machines, victim: Node, chance: random.Random) -> None:
+        victim.expect_errors(*self.errors)
+        victim.expect_exit(*self.exits)
         self.cluster = cluster
         self.victim = victim
         self.chance = chance
@@ -153,6 +159,7 @@ class Clock(Fault):
     """The wall clock of a node jumps, and back in the end."""
     area = "clock"
     fails_over = True
+    errors = error_lines.CLOCK_JUMP
 
     def __init__(self, cluster: Machines, victim: Node, chance: random.Random) -> None:
         super().__init__(cluster, victim, chance)
@@ -178,6 +185,7 @@ class Full(Fault):
     """Others take all the space on the disk of a node."""
     area = "process"  # it could not be started again
     fails_over = True
+    errors = error_lines.FULL_DISK
 
     def begin(self) -> None:
         self.victim.wait_until_ready()
@@ -204,6 +212,8 @@ class Power(Fault):
     """A node loses its power, and with it whatever it has not synced."""
     area = "process"
     fails_over = True
+    errors = error_lines.FAILED_DISK
+    exits = (error_lines.FATAL_EXIT,)
 
     def begin(self) -> None:
         self.disk = self.cluster.disks[self.victim.node_id]

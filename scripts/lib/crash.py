@@ -14,6 +14,7 @@ import time
 import paths
 import traffic
 from broker import Broker, fresh_directory
+from node_check import check_remaining_nodes
 from traffic import Failure, Traffic
 
 SHARDS = [1, 2, 4, 8]
@@ -71,7 +72,8 @@ class Rounds:
                 if last or (number + 1) % self.options.check_every == 0:
                     self.check()
             self.check_that_records_went()
-        except (Failure, OSError, RuntimeError, subprocess.SubprocessError) as failure:
+            check_remaining_nodes()
+        except (AssertionError, Failure, OSError, RuntimeError, subprocess.SubprocessError) as failure:
             print(f"FAIL in round {number}, seed {self.options.seed}: {failure}\n{self.broker.log_tail()}\n"
                   f"data and histories: {self.work}\n0 passed, 1 failed", flush=True)
             self.broker.kill()

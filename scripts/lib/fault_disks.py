@@ -3,6 +3,7 @@ import os
 import time
 
 import disks
+import error_lines
 from faulty_device import FaultyDevice
 from fault_files import lost_by_partition, refuses_to_start
 from faults import CLIENT_FINDS, SCRUB, UNANSWERED, Case, Failure, Row, eventually, group_commit, need, span
@@ -54,6 +55,7 @@ def full(work):
         for partition in range(4):
             case.accept("full", partition, 40)
         group_commit(case, "full")
+        case.broker.expect_errors(*error_lines.FULL_DISK)
         on.fill(leave=16 * MIB)
         seen = refused(case, "full")
         for partition in range(4):
@@ -88,6 +90,7 @@ def exhausted(work):
     with OnDisk(work, 256 * MIB, {"millrace.disk.reserve.bytes": 0}) as on:
         case = on.case.start()
         case.create("full", 4)
+        case.broker.expect_errors(*error_lines.FULL_DISK)
         case.create("spare", 1)
         for partition in range(4):
             case.accept("full", partition, 40)
@@ -124,6 +127,7 @@ def quota(work):
         disks.command("btrfs", "quota", "enable", on.disk.mount_point)
         disks.command("btrfs", "subvolume", "create", on.disk.directory)
         case = on.case.start()
+        case.broker.expect_errors(*error_lines.FULL_DISK)
         case.create("quota", 2)
         for partition in range(2):
             case.accept("quota", partition, 40)
@@ -149,6 +153,7 @@ def inodes(work):
         case = on.case.start()
         case.create("old", 1)
         case.accept("old", 0, 10)
+        case.broker.expect_errors(*error_lines.FULL_DISK)
         taken = take_inodes(on.disk.mount_point / "many")
         case.create("new", 1)
         seen = case.produce("new", 0, 1, 200)
@@ -190,6 +195,7 @@ def broken(work, on_what, fault):
         for partition in range(4):
             case.accept("broken", partition, 10)
             case.accept("broken", partition, 10, 500)
+        case.broker.expect_errors(*error_lines.FAILED_DISK)
         on.device.set({"on": on_what, "do": "error"})
         seen = {code for partition in range(4) for size in (500, 100_000) for code in case.produce("broken", partition, 1, size)}
         met = on.device.set()
@@ -213,6 +219,7 @@ def read_errors(work):
     """A place of the disk that cannot be read costs what lies there, for as long as it lasts."""
     with OnDisk(work, 256 * MIB, {"millrace.tail.bytes": MIB, **SCRUB}, faulty=True) as on:
         case = on.case.start()
+        case.broker.expect_errors(*error_lines.CORRUPT_REPLICA)
         case.create("unreadable", 2)
         for partition in range(2):
             case.accept("unreadable", partition, 100)
@@ -242,6 +249,7 @@ def recovery_errors(work):
     """What cannot be read while the journals are replayed keeps that partition closed, and its entries; the journal itself is needed by all."""
     with OnDisk(work, 256 * MIB, {}, faulty=True) as on:
         case = on.case.start()
+        case.broker.expect_errors(*error_lines.OFFLINE_REPLICA)
         case.create("unread", 2)
         for partition in range(2):
             case.accept("unread", partition, 20)
@@ -299,6 +307,7 @@ def untrue(work, fault):
     work.mkdir()
     with OnDisk(work, 256 * MIB, {"millrace.tail.bytes": MIB, **SCRUB}, faulty=True) as on:
         case = on.case.start()
+        case.broker.expect_errors(*error_lines.CORRUPT_REPLICA)
         case.create("untrue", 2)
         case.accept("untrue", 0, 10)
         segment = first_segment(case, "untrue")

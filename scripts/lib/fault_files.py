@@ -2,6 +2,7 @@
 import json
 import os
 
+import error_lines
 from faults import CLIENT_FINDS, SCRUB, Case, Failure, Row, flip, need, segments, span
 
 BATCHES = 80  # in three segments
@@ -60,6 +61,7 @@ def files(work):
 
 
 def damaged(case):
+    case.broker.expect_errors(*error_lines.CORRUPT_REPLICA)
     case.start()
     count = len(damages(""))
     case.create("damaged", count)
@@ -138,6 +140,7 @@ def journal(work):
             case.accept("journal", 1, 1, 500)
         case.end()
         damaged_journal, position = commit_in(case, case.acked["journal", 0][5])
+        case.broker.expect_errors(*error_lines.CORRUPT_REPLICA)
         flip(damaged_journal, position)
         text = refuses_to_start(case, damaged_journal.name)
         status, found = case.tool("verify", case.directory)
@@ -171,7 +174,7 @@ def commit_in(case, content):
 def refuses_to_start(case, *texts):
     """The broker must end by itself and say why; returns what it says."""
     case.broker.spawn()
-    status = case.broker.process.wait(30)
+    status = case.broker.status_at_end(30)
     need(status != 0, "the broker goes on with damaged files")
     return case.logged(*texts).strip()
 

@@ -7,6 +7,7 @@ import subprocess
 import time
 
 import clock
+import error_lines
 from faults import Case, Row, eventually, group_commit, need
 from plain_wire import name_of
 
@@ -25,6 +26,7 @@ def removed(work):
         need(case.stop() == 0, "a clean stop")  # what the journal has would come back
         case.start()
         case.accept("removed", 0, 1)
+        case.broker.expect_errors(*error_lines.DELETED_REPLICA)
         shutil.rmtree(case.partition_dir("removed", 0))
         seen = eventually(lambda: set(case.produce("removed", 0, 20)), lambda seen: "KAFKA_STORAGE_ERROR" in seen)
         need("KAFKA_STORAGE_ERROR" in seen, f"produce goes on without a directory: {seen}")
@@ -74,6 +76,7 @@ def lost(work):
         case.accept("lost", 0, 40)
         case.accept("other", 0, 10)
         need(case.stop() == 0, "a clean stop")
+        case.broker.expect_errors(*error_lines.OFFLINE_REPLICA)
         directory, away = case.partition_dir("lost", 0), work / "away"
         for while_it_runs in (False, True):
             if while_it_runs:
@@ -107,6 +110,7 @@ def read_only(work):
         case.create("other", 1)
         case.accept("fixed", 0, 10)
         case.accept("other", 0, 10)
+        case.broker.expect_errors(*error_lines.FAILED_WRITES)
         subprocess.run(["chattr", "+i", case.partition_dir("fixed", 0)], check=True)
         try:
             seen = eventually(lambda: set(case.produce("fixed", 0, 20)), lambda seen: "KAFKA_STORAGE_ERROR" in seen)
@@ -135,7 +139,7 @@ def second(work):
         case.create("held", 1)
         case.accept("held", 0, 10)
         other.broker.spawn()
-        status = other.broker.process.wait(30)
+        status = other.broker.status_at_end(30)
         text = other.broker.log.read_text()
         need(status != 0 and "in use by process" in text, f"the second broker ended with {status}: {text}")
         case.works([("held", 0)])
@@ -222,6 +226,7 @@ def clocks(work):
         case.accept("timed", 0, 80)
         group_commit(case, "timed")
         time.sleep(1)  # the broker has to have seen the right time
+        case.broker.expect_errors(*error_lines.CLOCK_JUMP)
         ahead.write_text(str(7 * 24 * HOUR))
         line = case.logged("the wall clock jumped ahead")
         case.all_there("timed")
@@ -254,6 +259,7 @@ def monotonic(work):
         case.broker.command = lambda: ["unshare", "--time", f"--monotonic={years}", f"--boottime={years}", "--fork", "--kill-child", *plain()]
         case.start()
         case.works([("up", 0)])
+        case.broker.expect_exit(0)
         stop_child(case.broker.process)
         case.broker.command = plain
         case.start()

@@ -11,6 +11,7 @@ import signal
 import subprocess
 import time
 
+import error_lines
 import paths
 import replica_files
 from cluster import Node
@@ -35,6 +36,7 @@ class ReplicaFault(OperatorFault):
     """Damages one replica, which the broker has to replicate again."""
     millrace_only = True
     maximum_seconds = 0.0
+    errors: tuple[str, ...] = error_lines.CORRUPT_REPLICA
 
     def __init__(self, cluster: Machines, victim: Node, chance: random.Random) -> None:
         super().__init__(cluster, victim, chance)
@@ -72,6 +74,7 @@ class UnattendedFault(ReplicaFault):
 
 class Deletion(UnattendedFault):
     """The directory of a partition is deleted; of a stopped broker, that of a coordinator's partition too."""
+    errors = error_lines.DELETED_REPLICA
 
     def damage(self) -> bool:
         removed = self.cluster.disks[self.victim.node_id].mount_point / "removed"
@@ -167,6 +170,7 @@ class Failure(Power, OperatorFault):
 class Hang(OperatorFault):
     """Every write to the only disk of a broker blocks. When it responds again, the operator restarts the broker."""
     fails_over = until_failover = millrace_only = True
+    errors = error_lines.HUNG_DISK
 
     def begin(self) -> None:
         self.disk = self.cluster.disks[self.victim.node_id]
@@ -232,6 +236,8 @@ class Replacement(OperatorFault):
     another broker dies: records that only the former process has replicated would be lost."""
     separate_controller = True
     maximum_seconds = 0.0
+    errors = error_lines.REPLACED_PROCESS
+    exits = (error_lines.FATAL_EXIT, -signal.SIGKILL)
 
     def begin(self) -> None:
         assert self.victim.process

@@ -1,6 +1,7 @@
 """Shared by the replication tests: the cluster, its topics as Apache Kafka's tools describe them, and the comparison of logs."""
 from __future__ import annotations
 
+import functools
 import json
 import pathlib
 import re
@@ -10,7 +11,7 @@ import typing
 
 import paths
 from cluster import Cluster, Node, within
-from servers import ToolRunner
+from servers import ToolRunner, until
 
 from broker import JAVA_AS_SHIPPED, fresh_directory
 
@@ -89,15 +90,25 @@ class Replicas:
     def batches(self, node: int, topic: str, partition: int = 0) -> dict[int, bytes]:
         return log_of(self.brokers[node].data / f"{topic}-{partition}")
 
+    def end_offsets(self, topic: str) -> list[int]:
+        def query(partition: int) -> list[str]:
+            command = ["kcat", "-Q", "-b", self.bootstrap, "-t", f"{topic}:{partition}:-1"]
+            return re.findall(r"offset (\d+)", subprocess.run(command, text=True, capture_output=True, timeout=60).stdout)
+        partitions = range(len(self.all_placed(topic)))
+        return [int(until(f"{topic}-{index} is served", functools.partial(query, index), 90)[0]) for index in partitions]
+
     def stop_and_compare(self) -> None:
         """The segments of all replicas have the same batches, byte for byte. What a running broker has written last may be in its journal
         alone."""
+        ends = {topic: self.end_offsets(topic) for topic in self.topics}
+        assert any(map(any, ends.values())), "no partition has a record"
         for node in self.brokers.values():
             status, _ = node.stop()
             assert status == 0, f"broker {node.node_id} stopped with status {status}"
         for topic in self.topics:
             for partition, placed in enumerate(self.all_placed(topic)):
-                compare(f"{topic}-{partition}", {number: self.brokers[number].data for number in placed.replicas})
+                data = {number: self.brokers[number].data for number in placed.replicas}
+                compare(f"{topic}-{partition}", data, may_be_empty=ends[topic][partition] == 0)
 
 
 def all_placed(bootstrap: str, topic: str) -> list[Placed]:
@@ -110,9 +121,10 @@ def all_placed(bootstrap: str, topic: str) -> list[Placed]:
             for one in sorted(partitions, key=lambda one: one["partition"])]
 
 
-def compare(partition: str, data: dict[int, pathlib.Path]) -> None:
+def compare(partition: str, data: dict[int, pathlib.Path], may_be_empty: bool = False) -> None:
     """The replicas of a partition, in the data directories of stopped brokers, have the same batches."""
     first, *others = ((number, log_of(directory / partition)) for number, directory in data.items())
+    assert first[1] or may_be_empty, f"{partition}: broker {first[0]} has no batch"
     for number, batches in others:
         offsets = sorted(offset for offset in batches.keys() | first[1].keys() if batches.get(offset) != first[1].get(offset))
         counts = f"{len(first[1])} and {len(batches)} batches"

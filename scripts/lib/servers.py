@@ -10,6 +10,7 @@ import urllib.request
 
 import paths
 from broker import Broker, fresh_directory
+from node_check import Expectations, check_after_block
 from process import Process
 from skips import Skipped, exit_with_counts
 
@@ -64,10 +65,11 @@ def ask(method, address, body=None):
     return json.loads(text) if text else None
 
 
-class Servers:
+class Servers(Expectations):
     """Every process of one part of a test; they end with it, and a failure shows how their logs end."""
 
     def __init__(self, name, options):
+        super().__init__()
         self.options = options
         self.directory = fresh_directory(name)
         self.processes = []
@@ -108,6 +110,7 @@ class Servers:
             process.kill()
         for runner in self.runners:
             runner.close()
+        check_after_block(self.processes, self, failure)
 
 
 def until(what, check, seconds, *processes, pause=0.2):

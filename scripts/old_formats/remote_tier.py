@@ -1,4 +1,5 @@
 """A remote segment with an old message format is not converted: the fetch fails, and the log names the cause."""
+import error_lines
 from broker_client import TIMEOUT, BrokerClient, now_ms
 from caller import errors
 from cluster import Cluster
@@ -37,6 +38,7 @@ def remote_tier() -> str:
         broker.append(TOPIC, old)
         until("the record is only in the remote tier", lambda: earliest_local_offset(broker) == 1, TIMEOUT, node)
         segment, = store.rglob("*.log")
+        node.expect_errors(*error_lines.FAILED_REMOTE_READ)
         segment.write_bytes(old.ljust(segment.stat().st_size, b"\0"))
         topics = [{"topic": TOPIC, "partitions": [{"partition": 0, "fetch_offset": 0, "partition_max_bytes": 1 << 20}]}]
         request = {"replica_id": -1, "max_wait_ms": 10_000, "min_bytes": 1, "max_bytes": 1 << 20, "topics": topics}

@@ -7,7 +7,7 @@ import re
 import network
 import paths
 from node_access import output
-from process import Process
+from node_check import CheckedProcess
 from servers import Servers
 
 IMAGE = paths.ROOT / "deploy/image"
@@ -41,7 +41,7 @@ class Service:
     volumes: dict[str, pathlib.Path] = dataclasses.field(default_factory=dict)
 
 
-class Container(Process):
+class Container(CheckedProcess):
     def __init__(self, root: pathlib.Path, machine: int, service: Service, hosts: str) -> None:
         super().__init__(root.name, root.with_name(f"{root.name}.log"))
         self.root, self.machine, self.service = root, machine, service

@@ -16,7 +16,7 @@ import paths
 from caller import PATIENCE
 from helm_chart import NAMESPACE, Object
 from node_access import output
-from process import Process
+from node_check import CheckedProcess
 from servers import Servers
 
 Files = dict[str, str]
@@ -39,7 +39,7 @@ class Environment:
     sources: dict[tuple[str, str], Files] = dataclasses.field(default_factory=dict)  # by ("secret" or "configMap", name)
 
 
-class Container(Process):
+class Container(CheckedProcess):
     def __init__(self, pod: "Pod", spec: Object) -> None:
         super().__init__(f"{pod.name}/{spec['name']}", pod.directory / f"{spec['name']}.log")
         self.pod, self.spec = pod, spec
@@ -90,8 +90,7 @@ class Container(Process):
         return self.wait()
 
     def wait(self) -> int:
-        assert self.process is not None
-        return self.process.wait(PATIENCE)
+        return self.status_at_end(PATIENCE)
 
     def kill(self) -> None:
         if self.alive():

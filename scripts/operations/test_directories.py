@@ -9,6 +9,7 @@ import tarfile
 import time
 
 import disks
+import error_lines
 import paths
 import usual
 from caller import Caller, errors, soon
@@ -137,6 +138,7 @@ def failure(servers: Servers) -> str:
             time.sleep(1)
             left = [1 if it == disk.directory else 2 for _, it in sorted(places(node.port, "t").items())]
             assert set(left) == {1, 2}
+            node.expect_errors(*error_lines.FAILED_DISK)
             disk.cut_power()
             soon("its leaders move, and no others", lambda: [it.leader for it in all_placed(first.bootstrap, "t")] == in_sync() == left)
         assert ledger.check() and (node.kind == "kafka" or node.said("Repair the disk and restart") == 1)
@@ -165,6 +167,7 @@ def failure(servers: Servers) -> str:
 
 
 def hang(servers: Servers) -> str:
+    servers.expect_errors(*error_lines.HUNG_DISK)
     disk, cluster = loop_disk(servers), Cluster(servers.directory)
     first, node = cluster.controller("millrace", 1), cluster.broker("millrace", 2, log_dir_failure_timeout_ms=3000)
     node.settings["log.dirs"] = f"{node.data},{disk.directory}"
@@ -193,6 +196,7 @@ def hang(servers: Servers) -> str:
 
 
 def stall(servers: Servers) -> str:
+    servers.expect_errors("log directory hangs")
     disk = loop_disk(servers)
     settings = {"log.dirs": f"{servers.directory / 'data'},{disk.directory}", "log.dir.failure.timeout.ms": 1000}
     broker = servers.broker(settings=settings)

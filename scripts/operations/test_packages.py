@@ -16,14 +16,14 @@ import yaml
 from caller import PATIENCE
 from containers import Container, Service
 from node_access import http, output
-from process import Process
+from node_check import CheckedProcess
 from servers import Servers, main, until
 
 DEPLOY = paths.ROOT / "deploy"
 INSTALL = "dpkg --ignore-depends=ca-certificates -i"  # the root file system is minimal and has no network
 
 
-class Unit(Process):
+class Unit(CheckedProcess):
     """Starts what the installed unit says, as its user; systemd's sandbox is left out."""
 
     def __init__(self, root: pathlib.Path) -> None:

@@ -8,6 +8,7 @@ import signal
 import subprocess
 import time
 
+import error_lines
 from caller import Caller, soon
 from cluster import Cluster, Node
 from ledger import VALUE_BYTES, Ledger
@@ -37,6 +38,7 @@ def states(bootstrap: str) -> dict[str, list[int]]:
 
 
 def rounds(servers: Servers) -> str:
+    servers.expect_errors(*error_lines.FAILED_REMOTE_READ)
     store, cluster, chance = Store(servers).start(), Cluster(servers.directory), random.Random(1)
     controller = cluster.controller(servers.options.kind, 1, **store.settings | SETTINGS)
     brokers = {it: cluster.broker(servers.options.kind, it, **store.settings | SETTINGS) for it in (2, 3, 4)}

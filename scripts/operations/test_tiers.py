@@ -5,6 +5,7 @@ import signal
 import time
 import zlib
 
+import error_lines
 import paths
 import usual
 from caller import Caller, errors, soon
@@ -154,6 +155,7 @@ def queue(servers: Servers) -> str:
 
 
 def hanging_store(servers: Servers) -> str:
+    servers.expect_errors(*error_lines.FAILED_REMOTE_READ)
     store = Store(servers).start()
     broker = servers.broker(settings=store.settings)
     admin, ledger = Caller(broker.port), Ledger(broker.bootstrap, "t")
@@ -172,6 +174,7 @@ def hanging_store(servers: Servers) -> str:
 
 
 def bad_store(servers: Servers) -> str:
+    servers.expect_errors(*error_lines.FAILED_REMOTE_READ, "the store has lost the copy")
     root = servers.directory / "store"
     root.mkdir()
     (root / "tests").touch()  # in the way of every object
@@ -202,7 +205,7 @@ def bad_store(servers: Servers) -> str:
     output(paths.MILLRACE, "log", "verify", broker.directory)
     broker.settings = {}
     broker.spawn()
-    assert broker.process.wait(60) != 0 and "has remote storage" in broker.log_tail()
+    assert broker.status_at_end(60) != 0 and "has remote storage" in broker.log_tail()
     return "a lost copy is made again; a corrupt, short or missing object is an error, not a gap; Kafka's tool reads the metadata"
 
 

@@ -10,6 +10,7 @@ import socket
 import threading
 from collections.abc import Iterator
 
+import error_lines
 from cluster import CLUSTER_ID, VOTERS, Node
 from harness import (
     CONTROLLER,
@@ -60,6 +61,7 @@ def replaced_process_exits(lab: Lab) -> None:
     produce(leader, "t", range(10))
     successor = lab.broker("millrace", 3, **SHORT_SESSION)
     successor.settings["node.id"] = 2
+    former.expect_errors(*error_lines.REPLACED_PROCESS)
     with former.frozen():
         wait_for_isr(leader, "t", {1})
         successor.start()
@@ -162,6 +164,7 @@ def crashed_survivor_leads(lab: Lab) -> None:
     with lost[0].frozen(), lost[1].frozen():
         survivor.kill()
         for node in lost:
+            node.expect_exit(-signal.SIGKILL)
             os.kill(node.pid, signal.SIGKILL)
     run_millrace("cluster", "recover-quorum", "--config", survivor.file, "--execute")
     lab.start(survivor)
@@ -199,6 +202,7 @@ def failed_metadata_log_exits(lab: Lab) -> None:
     """A combined node that cannot store a metadata snapshot exits, and others lead its partitions."""
     first, _, failing = start_quorum(lab, **{"metadata.log.max.record.bytes.between.snapshots": 16384})
     lab.create_topic(first, "t", "3:1:2")
+    failing.expect_errors(*error_lines.FAILED_METADATA_LOG)
     (failing.data / METADATA).rename(failing.data / "unmounted")
     lab.tool("TopicCommand", first, "--create", "--topic", "large", "--partitions", "300", "--replication-factor", "1", status=None)
     assert_exits(failing, "the metadata log of this node has failed")

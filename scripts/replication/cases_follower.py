@@ -8,6 +8,7 @@ import socket
 import struct
 import time
 
+import error_lines
 from caller import KEYS, Caller, errors
 from cluster import Node
 from disks import Disk, command, missing
@@ -410,6 +411,7 @@ def failed_follower_without_backoff(lab: Lab) -> None:
     lab.start(one, two)
     lab.create_topic(one, "t", "1:2")
     produce(one, "t", ["before"])
+    two.expect_errors(*error_lines.FAILED_DISK)
     resource.prlimit(two.pid, resource.RLIMIT_FSIZE, (0, 0))
     produce(one, "t", ["after"], "-X", "acks=1")
     wait_for("the write fails", lambda: two.said("storage fenced"), two)
@@ -441,6 +443,7 @@ def replicate_beside_frozen(lab: Lab, disk: Disk, healthy: pathlib.Path) -> None
     partition_in = dict(replica_sizes(two, "t").keys())
     assert set(partition_in) == {healthy, disk.directory}, partition_in
     on_healthy = partition_in[healthy]
+    two.expect_errors(*error_lines.HUNG_DISK)
     command("fsfreeze", "--freeze", disk.mount_point)
     try:
         produce(one, "t", ["during"], "-X", "acks=1", partition=1 - on_healthy)

@@ -8,6 +8,7 @@ import threading
 import time
 from collections.abc import Iterator
 
+import error_lines
 from cluster import Node
 from harness import (
     IDEMPOTENT,
@@ -71,6 +72,7 @@ def start_with_records(lab: Lab, brokers: int, values: list[str], **settings: ob
 
 def corrupt_first_segment(node: Node, position: int = SEGMENT_BYTES // 2) -> None:
     """Changes a byte of a record, so that only the checksum shows it."""
+    node.expect_errors(*error_lines.CORRUPT_REPLICA)
     segment = node.data / "t-0" / f"{0:020}.log"
     wait_for("the first segment is sealed", lambda: len(list(segment.parent.glob("*.log"))) > 2)
     position = segment.read_bytes().index(b"0" * 500, position) + 250
@@ -100,6 +102,7 @@ def lead(node: Node, election_type: int = 0) -> None:
 @case
 def lost_directory(lab: Lab) -> None:
     """The journal of a killed broker still has entries of the lost log; they must not come back at a later restart."""
+    lab.expect_errors(*error_lines.OFFLINE_REPLICA)
     one, two = brokers = start_with_records(lab, 2, LARGE)
     one.kill()
     shutil.rmtree(one.data / "t-0")
@@ -116,6 +119,7 @@ def lost_directory(lab: Lab) -> None:
 @case
 def leader_without_its_log(lab: Lab) -> None:
     """The broker that has lost the log starts first and is elected. The complete replica takes over when it is back."""
+    lab.expect_errors(*error_lines.OFFLINE_REPLICA)
     one, two = brokers = start_with_records(lab, 2, SMALL)
     two.stop()
     one.stop()
@@ -299,6 +303,7 @@ def repaired_replicas_are_replicated_again(lab: Lab) -> None:
 
 @case
 def failed_only_disk(lab: Lab) -> None:
+    lab.expect_errors(*error_lines.FAILED_DISK)
     lab.separate_controller().spawn()
     one, two, _ = brokers = [lab.broker("millrace", node_id) for node_id in (1, 2, 3)]
     one.launcher = SURVIVES_FILE_LIMIT
@@ -323,6 +328,7 @@ def failed_only_disk(lab: Lab) -> None:
 @case
 def full_disk(lab: Lab) -> None:
     """The broker hands over leadership, and stays in the ISR."""
+    lab.expect_errors(*error_lines.FULL_DISK)
     lab.separate_controller().spawn()
     full, other = lab.broker("millrace", 1, millrace_disk_reserve_bytes=1 << 60), lab.broker("millrace", 2)
     lab.start(full, other)

@@ -8,6 +8,7 @@ import shutil
 import threading
 from collections.abc import Iterator
 
+import error_lines
 from cluster import Node
 from confluent_kafka import Consumer, KafkaError, Message, Producer, TopicPartition
 from harness import SURVIVES_FILE_LIMIT, TIMEOUT, Lab, case, consume, numbers, partition_state, stop_and_compare, wait_for, wait_for_isr
@@ -125,6 +126,7 @@ def deleted_directory_under_load(lab: Lab) -> None:
         follower = lab.node(2)
         batch = batch_of_sealed_segment(follower, 0)
         assert partition_state(follower, TOPIC).leader != follower.node_id
+        follower.expect_errors(*error_lines.DELETED_REPLICA)
         shutil.rmtree(batch.segment.parent.rename(lab.directory / "deleted"))  # in one step, as the broker adds files
         wait_for("the follower has replicated the partition again", batch.is_intact, follower)
 
@@ -138,6 +140,7 @@ def corrupt_segment_under_load(lab: Lab) -> None:
         # A consumer would receive the corrupt bytes until the scrubber has found them, as it does from Kafka.
         wait_for("the consumer is past the batch", lambda: len(load.consumed[0]) > batch.offset)
         assert partition_state(leader, TOPIC).leader == leader.node_id
+        leader.expect_errors(*error_lines.CORRUPT_REPLICA)
         batch.corrupt()
         wait_for("the former leader has replicated the batch again", batch.is_intact, leader)
 
@@ -148,6 +151,7 @@ def failed_disk_under_load(lab: Lab) -> None:
     with under_load(lab) as load:
         leader = lab.node(1)
         assert partition_state(leader, TOPIC).leader == leader.node_id
+        leader.expect_errors(*error_lines.FAILED_DISK)
         resource.prlimit(leader.pid, resource.RLIMIT_FSIZE, (0, 0))
         for partition in PARTITIONS:
             wait_for_isr(lab.node(2), TOPIC, {2, 3}, partition=partition)

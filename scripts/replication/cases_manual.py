@@ -6,6 +6,7 @@ import re
 import shutil
 import subprocess
 
+import error_lines
 import paths
 from cluster import CLUSTER_ID, Node
 from harness import (
@@ -177,6 +178,7 @@ def manual_restore_standalone_node(lab: Lab) -> None:
 @case
 def manual_repair_without_healthy_replica(lab: Lab) -> None:
     """Two partitions have one replica. Of the third, one replica is corrupt and the other one lost."""
+    lab.expect_errors(*error_lines.CORRUPT_REPLICA)
     first, second = lab.start_cluster(2)
     for topic, assignment in (("corrupt", "1"), ("lost", "1"), ("both", "1:2")):
         lab.create_topic(first, topic, assignment)

@@ -54,8 +54,8 @@ class Lab(Cluster):
         self.scripts = OwnScripts("")
 
     def __exit__(self, kind: object, failure: object, trace: object) -> None:
-        super().__exit__(kind, failure, trace)
         self.scripts.close()
+        super().__exit__(kind, failure, trace)
 
     def _add(self, kind: str, node_id: int, settings: dict[str, object], quorum: str) -> Node:
         small = {
@@ -128,7 +128,9 @@ class Lab(Cluster):
     def metric(self, node: Node, prefix: str) -> float:
         """The sum of the series that begin so, such as `name{label="value"`."""
         lines = self.http(node, "/metrics")[1].splitlines()
-        return sum(float(line.rpartition(" ")[2]) for line in lines if line.startswith(prefix))
+        values = [float(line.rpartition(" ")[2]) for line in lines if line.startswith(prefix)]
+        assert values, f"node {node.node_id} has no metric {prefix}"
+        return sum(values)
 
 
 def wait_for(what: str, check: Callable[[], object], *alive: Node) -> None:
@@ -216,5 +218,4 @@ def stop_and_compare(brokers: list[Node], *partitions: str) -> None:
     """Stops the brokers. Their replicas of each partition, such as `t-0`, must have the same batches."""
     stop_cleanly(*brokers)
     for partition in partitions:
-        assert log_of(brokers[0].data / partition), f"broker {brokers[0].node_id} has no batch of {partition}"
         compare(partition, {node.node_id: node.data for node in brokers})

@@ -7,6 +7,7 @@ import threading
 import time
 from collections.abc import Iterator
 
+import error_lines
 import web_tokens
 from caller import errors
 from certificates import Authority
@@ -127,6 +128,7 @@ def by_https(servers: Servers) -> str:
     scene.node.stop()
     with key_server(scene, Authority(scene.directory / "foreign", "Foreign CA")) as asked:
         scene.node.spawn()
+        scene.node.expect_exit(*error_lines.REFUSED_START)
         until("an end or a start", lambda: not scene.node.alive() or scene.caller(listener="PLAINTEXT").is_served(1), 120)
         assert not (scene.node.alive() and takes(scene, scene.issuer.token("alice"))) and not asked, "keys of a server that is not trusted"
     return "keys come from a server that is trusted, and from no other"

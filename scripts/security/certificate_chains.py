@@ -13,6 +13,7 @@ from collections.abc import Callable
 from unittest import mock
 
 import chain_cases
+import error_lines
 import paths
 from caller import PATIENCE, Caller
 from chain_builder import Issued, in_pem, issue
@@ -194,6 +195,7 @@ def malformed_trust_store(servers: Servers) -> str:
     broker = Broker(kind, paths.FIRST_PORT, servers.directory / "data", servers.options.shards, listener_settings(servers, trust_store))
     servers.processes.append(broker)
     broker.spawn()
+    broker.expect_exit(*error_lines.REFUSED_START)
     until("the broker exits", lambda: not broker.alive(), 2 * PATIENCE)
     reason = "is damaged: an entry is not an X.509 certificate" if kind == "millrace" else "Invalid PEM"
     assert reason in broker.log.read_text(), f"the log lacks {reason!r}"

@@ -17,6 +17,7 @@ import subprocess
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from unittest import mock
 
+import error_lines
 import jaas_cases
 import paths
 import store_cases
@@ -135,6 +136,7 @@ def on_own_node(directory: pathlib.Path, port: int, shards: int, listener: Liste
         node.start(PATIENCE)
         return Result(principals(port + FIRST_TESTED, listener), node.log.read_text())
     except RuntimeError:
+        node.expect_exit(*error_lines.REFUSED_START)
         log = node.log.read_text()
         is_refused = node.process is not None and (node.process.poll() or 0) > 0 and "panicked" not in log
         assert is_refused and any(name in log for name in ("ssl.", "sasl.", "jaas")), f"{listener.name}: the error names no setting: {log}"

@@ -5,6 +5,7 @@ import time
 
 import acls
 import clock
+import error_lines
 import usual
 from acls import Acl, Kind, Operation
 from caller import KEYS, PATIENCE, Caller, errors, soon
@@ -104,6 +105,7 @@ def clock_jumps(servers: Servers) -> str:
               Login(OAUTHBEARER, "olga", scene.issuer.token("olga"))]
     for token in tokens:
         scene.wait_for_login(token)
+    scene.node.expect_errors(*error_lines.CLOCK_JUMP)
     ahead.write_text(str(2 * HOUR))
     soon("tokens for an hour have expired", lambda: not any(scene.caller(token).is_served() for token in tokens))
     assert lasting.is_served(), "a SASL session has ended with a jump of the clock"

@@ -4,6 +4,7 @@ import ssl
 import subprocess
 from collections.abc import Callable
 
+import error_lines
 import usual
 from caller import PATIENCE, Caller, Fields, errors, soon
 from certificates import PASSWORD
@@ -96,6 +97,7 @@ def mounted_secret(servers: Servers) -> str:
     assert serves(versions[0])
     switch_to(versions[1])
     soon("the renewed certificate is served", lambda: serves(versions[1]))
+    scene.node.expect_errors(*error_lines.FAILED_TLS_RELOAD)
     mount.unlink()
     soon("the missing secret is logged", lambda: "ssl.keystore.key: has 0 private keys" in scene.node.log.read_text())
     assert serves(versions[1]), "a missing secret brings back the first certificate"

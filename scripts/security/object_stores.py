@@ -11,6 +11,7 @@ import threading
 import urllib.parse
 from collections.abc import Callable, Iterator
 
+import error_lines
 import paths
 import usual
 from caller import PATIENCE, Caller, errors, soon
@@ -228,6 +229,7 @@ def plugin_settings(servers: Servers) -> str:
     for plugin, name, value in refused:
         node = Node(servers, plugin | {name: value}, VARIABLES)
         node.spawn()
+        node.expect_exit(*error_lines.REFUSED_START)
         until("an exit or a start", lambda node=node: not node.alive() or "Server started" in node.log.read_text(), PATIENCE, pause=0.02)
         assert not node.alive() and f"rsm.config.{name} " in node.log.read_text(), f"{name} was not refused"
     return f"{len(ignored)} settings are logged as ignored, and {len(refused)} stop the start"
@@ -256,6 +258,7 @@ def proxy_is_named(servers: Servers) -> str:
                       "sasl.oauthbearer.jwks.endpoint.url": f"https://127.0.0.1:{STORE_PORT}/keys",
                       "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms": "100"}
     node.spawn()
+    node.expect_exit(*error_lines.REFUSED_START)
     soon("the start fails", lambda: not node.alive())
     assert f"proxy 127.0.0.1:{OTHER_PORT}" in node.log.read_text(), "the error does not name the proxy"
     return "a failed request for the JWKS names the proxy of the environment"

@@ -11,6 +11,7 @@ from collections.abc import Callable
 
 import acls
 import anonymous_reads
+import error_lines
 import paths
 from anonymous_reads import Planted
 from caller import PATIENCE, Caller, errors
@@ -94,6 +95,7 @@ def new_authority(servers: Servers) -> Authority:
 
 def starts(node: Node) -> bool:
     """False if the node exits instead."""
+    node.expect_exit(*error_lines.REFUSED_START)
     node.log.unlink(missing_ok=True)
     node.spawn()
     until(f"{node.name} starts or exits", lambda: node.said(READY) or not node.alive(), PATIENCE, pause=0.01)
@@ -243,6 +245,7 @@ def authorizer_by_restarts(servers: Servers) -> str:
     assert restart(broker, {}) and not broker.said(NOT_ENFORCED)
     acl = acls.Acl("User:alice", acls.Operation.READ, acls.Kind.TOPIC, "salaries")
     Caller(controller.port + 1).must("CreateAcls", 3, acls.creation(acl))
+    broker.expect_errors(NOT_ENFORCED)
     until("the running broker logs that it does not enforce the new ACL", lambda: broker.said(NOT_ENFORCED), PATIENCE)
     assert not controller.said(NOT_ENFORCED)
     for node in (broker, controller):

@@ -8,7 +8,7 @@ import secrets
 import subprocess
 
 import paths
-from process import Process
+from node_check import CheckedProcess
 from servers import Servers, until
 
 PAGE = paths.ROOT / "deploy" / "securing.md"
@@ -93,12 +93,12 @@ class Machine:
         return done.stdout
 
 
-class Node(Machine, Process):
+class Node(Machine, CheckedProcess):
     """A machine with the service."""
 
     def __init__(self, site: Site, node_id: int) -> None:
         Machine.__init__(self, site, node_id)
-        Process.__init__(self, f"node-{node_id}", site.directory / f"node-{node_id}.log")
+        CheckedProcess.__init__(self, f"node-{node_id}", site.directory / f"node-{node_id}.log")
         self.file = self.etc / "server.properties"
         self.configured: dict[str, str] = {}
 

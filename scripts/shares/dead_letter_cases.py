@@ -2,6 +2,7 @@
 import time
 from collections.abc import Mapping
 
+import error_lines
 from caller import Caller, errors, soon
 from dead_letters import (
     ACCEPT,
@@ -99,6 +100,7 @@ def batches_respect_the_size_limit_and_a_larger_original_is_left_out(broker: Bro
 
 
 def an_unusable_topic_does_not_block_the_group(broker: Broker) -> None:
+    broker.expect_errors(*error_lines.DROPPED_DEAD_LETTERS)
     disabled, misnamed = DeadLetterQueue(broker.port, {}), DeadLetterQueue(broker.port, prefix="other.")
     missing = DeadLetterQueue(broker.port, None)
     for queue in (disabled, misnamed, missing):
@@ -184,6 +186,7 @@ def an_original_that_fits_only_without_the_headers_is_left_out(broker: Broker) -
 
 
 def a_refused_record_does_not_take_its_batch_along(broker: Broker) -> None:
+    broker.expect_errors(*error_lines.DROPPED_DEAD_LETTERS)
     queue, records = DeadLetterQueue(broker.port, ENABLED | {"cleanup.policy": "compact"}), numbered(20)
     records[7] = (None, b"a compacted topic needs a key")
     queue.produce(records)

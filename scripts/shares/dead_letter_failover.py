@@ -3,6 +3,7 @@ import concurrent.futures
 import threading
 from collections.abc import Callable
 
+import error_lines
 from caller import Caller, soon
 from cluster import Cluster, Node
 from dead_letters import ACCEPT, ENABLED, REJECT, DeadLetterQueue, Member, batch_of, describe, numbered, read
@@ -96,6 +97,7 @@ def expect_repeated(queue: DeadLetterQueue) -> None:
 
 
 def denied_by_acl(one: Node, two: Node) -> None:
+    one.expect_errors(*error_lines.DROPPED_DEAD_LETTERS)
     queue = DeadLetterQueue(one.port)
     denial = {"resource_type": TOPIC, "resource_name": queue.dead_letters, "resource_pattern_type": LITERAL, "principal": "User:broker",
               "host": "*", "operation": WRITE, "permission_type": DENY}
