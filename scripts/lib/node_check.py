@@ -51,6 +51,7 @@ class CheckedProcess(Process, Expectations):
         self._close_log()
         self._open_log = self.log.open("a+b")
         super().spawn()
+        assert self.process
         self._started.append(self.process)
         _unchecked.add(self)
 
@@ -67,6 +68,7 @@ class CheckedProcess(Process, Expectations):
 
     def status_at_end(self, seconds: float | None = None) -> int:
         """Waits for an exit that the test has provoked. The caller checks the status."""
+        assert self.process
         status = self.process.wait(seconds)
         self._requested_exits.add((self.process, status))
         return status

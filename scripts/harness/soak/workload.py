@@ -36,11 +36,12 @@ EVENTS_RETENTION_BYTES = 8 * MIB
 BURST_BATCHES, BURST_BATCH_BYTES = 8, 512 * KIB
 # After it, the coordinators remove an abandoned member and abort an abandoned transaction.
 CLIENT_TIMEOUT_MS = 6000
-PRODUCERS_PER_STEP = 6
+PRODUCERS_PER_STEP = 8
 # Values, offset metadata and transactional ids are large, so that records outweigh the other files of a replica.
 PAYLOAD_BYTES = 4 * KIB
 STALLED_CONSUMERS_PER_NODE = 16
-ACCOUNT_KEYS = 23
+# The other accounts keep their first value through every compaction.
+ACCOUNT_KEYS, UPDATED_ACCOUNT_KEYS = 150, 23
 COMMIT, ABORT, ABANDON = "commit", "abort", "abandon"
 OUTCOMES = [COMMIT, COMMIT, ABORT, COMMIT, COMMIT, ABORT, ABANDON]
 # Version 0 of a classic consumer's subscription to one topic, and of an empty assignment.
@@ -61,7 +62,7 @@ class Workload:
         self._accounts: dict[bytes, set[bytes | None]] = collections.defaultdict(lambda: {None})
 
     def create_topics(self) -> None:
-        """The topic that is retained by size starts full."""
+        """The compacted topic and the one that is retained by size start full."""
         configs: dict[str, Fields] = {
             EVENTS: {"retention.ms": -1, "retention.bytes": EVENTS_RETENTION_BYTES},
             ACCOUNTS: {"cleanup.policy": "compact"},
@@ -70,11 +71,14 @@ class Workload:
         for topic, partitions in PARTITIONS.items():
             self._admin.create_topic(topic, partitions, configs=configs.get(topic))
         self._cluster.fill(EVENTS, EVENTS_RETENTION_BYTES)
+        accounts = {b"account-%d" % number: os.urandom(PAYLOAD_BYTES) for number in range(ACCOUNT_KEYS)}
+        self._produce(ACCOUNTS, [record_batch(list(accounts.values()), list(accounts))])
+        self._accounts.update({key: {value} for key, value in accounts.items()})
 
     def activities(self, burst_period: float) -> list[Activity]:
         return [
-            Activity(self.short_lived_producers, 2),
-            Activity(self.transaction, 2.5),
+            Activity(self.short_lived_producers, 3),
+            Activity(self.transaction, 3),
             Activity(self.classic_group, 2),
             Activity(self.consumer_group, 2),
             Activity(self.short_lived_topic, 5),
@@ -84,17 +88,21 @@ class Workload:
         ]
 
     def short_lived_producers(self, _: int) -> None:
-        ids = [
-            request(self._first_node, "InitProducerId", 4, {"transactional_id": None})["producer_id"]
-            for _ in range(PRODUCERS_PER_STEP)
-        ]
+        def allocate_ids() -> list[int]:
+            with self._first_node().connect() as connection:
+                for _ in range(PRODUCERS_PER_STEP):
+                    connection.send("InitProducerId", 4, {"transactional_id": None})
+                responses = [connection.receive() for _ in range(PRODUCERS_PER_STEP)]
+            return [response["producer_id"] for response in responses if has_succeeded("InitProducerId", response)]
+
+        ids = wait_until(allocate_ids, "producer ids are allocated", backoff=RETRY_BACKOFF_SECONDS)
         self.producer_ids += ids
         self._produce(
             SESSIONS, [record_batch([os.urandom(PAYLOAD_BYTES)], producer_id=producer_id) for producer_id in ids]
         )
 
     def transaction(self, number: int) -> None:
-        """Sets an account, and creates and deletes another key. The first accounts are never set again."""
+        """Sets an account, and creates and deletes another key."""
         name, outcome = f"transaction-{number}".rjust(PAYLOAD_BYTES, "_"), OUTCOMES[number % len(OUTCOMES)]
         coordinator = functools.partial(self._admin.coordinator, name, TRANSACTION)
         fields: Fields = {"transactional_id": name}
@@ -102,7 +110,7 @@ class Workload:
         producer = request(coordinator, "InitProducerId", 5, fields | {"transaction_timeout_ms": timeout})
         self.transactional_ids.append(name)
         producer_id, epoch = producer["producer_id"], producer["producer_epoch"]
-        key, value = b"account-%d" % min(number, ACCOUNT_KEYS + number % ACCOUNT_KEYS), name.encode()
+        key, value = b"account-%d" % (number % UPDATED_ACCOUNT_KEYS), name.encode()
         batch = record_batch(
             [value, b"temporary", None],
             [key, b"%d" % number, b"%d" % number],
@@ -187,7 +195,6 @@ class Workload:
         """Compaction has kept the last committed value of every key, and nothing that was aborted or deleted."""
         for partition, end in self._admin.end_offsets(ACCOUNTS).items():
             found = self._read_accounts(partition, end)
-            assert any(found.values()), f"{ACCOUNTS}-{partition} is empty"
             for key in found.keys() | self._accounts.keys():
                 value, allowed = found.get(key), self._accounts[key]
                 assert value in allowed, f"{ACCOUNTS}-{partition}: {key!r} is {value!r} instead of {allowed}"

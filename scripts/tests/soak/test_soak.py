@@ -51,7 +51,7 @@ class Profile:
 
 
 MINUTES = Profile(160, 30, 0.25, {MEMORY: 48 * MIB, DESCRIPTORS: 40, DISK: 7 * MIB, TOTAL: 64 * MIB})
-HOUR = Profile(3600, 60, 0.9)
+HOUR = Profile(3600, 180, 0.9)
 
 
 def aging_settings(expiry_seconds):
@@ -74,7 +74,7 @@ def aging_settings(expiry_seconds):
     return {
         **dict.fromkeys(expiries, expiry_seconds * 1000),
         **dict.fromkeys(intervals, CHECK_INTERVAL_MS),
-        "offsets.retention.minutes": 1,
+        "offsets.retention.minutes": max(1, expiry_seconds // 60),
         "group.consumer.session.timeout.ms": CLIENT_TIMEOUT_MS,
         "group.consumer.min.session.timeout.ms": CLIENT_TIMEOUT_MS,
         "log.segment.bytes": MIB,
@@ -181,7 +181,10 @@ def test_resources_level_off(cluster, pytestconfig, profile):
     workload.delete_scratch_topics()
     try:
         wait_until(
-            lambda: not any(leftovers(node, workload) for node in nodes), "all that has expired is freed", backoff=1
+            lambda: not any(leftovers(node, workload) for node in nodes),
+            "all that has expired is freed",
+            TIMEOUT + profile.expiry_seconds,
+            backoff=1,
         )
     except WaitTimeoutError:
         failures += [leftover for node in nodes for leftover in leftovers(node, workload)]
