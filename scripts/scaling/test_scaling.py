@@ -17,6 +17,7 @@ from figures import shards_text
 from plain_wire import Batches, split
 from production import call
 from servers import FAILURES, until
+from page_cache import evict  # noqa: E402
 from sharded import CALLS, DISK_READ_BYTES, DISK_WRITES, LEADERS, RECORDS, REPLICAS, Sharded
 from skips import exit_with_counts
 
@@ -143,6 +144,7 @@ def backlog(options: argparse.Namespace) -> Iterator[Count]:
                 produce(producer, [(index, batch) for index in range(PARTITIONS)])
         for shards in options.shards or SHARDS:
             cluster.stop()
+            evict(cluster.nodes[0].data)
             cluster.shards = shards
             cluster.nodes[0].settings |= SMALL_JOURNALS
             cluster.start().wait_until_served(TOPIC)

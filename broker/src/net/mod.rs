@@ -20,5 +20,6 @@ pub(crate) mod response;
 pub(crate) mod response_queue;
 mod sasl_authenticator;
 mod send_buffer;
+mod sender;
 mod tls_read_half;
 pub(crate) mod write_half;

@@ -7,13 +7,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use runtime::ring::{Ring, SendPart, Socket};
 use runtime::tasks;
-use smallvec::SmallVec;
 use tls::{RecordError, Sealer};
 
 use crate::shard::Shard;
 
 /// The number of bytes encrypted and sent at once. A slow reader holds this much of the broker's memory.
-const ENCRYPTED_BYTES_MAX: usize = 128 * 1024;
+pub(super) const ENCRYPTED_BYTES_MAX: usize = 128 * 1024;
 /// The number of buffers kept for reuse by any connection.
 const POOLED_BUFFERS_MAX: usize = 8;
 
@@ -56,7 +55,8 @@ impl WriteHalf {
         }
     }
 
-    /// Sends all the parts; with `more` the kernel may wait for the next ones to fill a packet.
+    /// Sends all the parts, which TLS encrypts at once. With `more` the kernel may wait for the next ones to fill a
+    /// packet.
     pub(crate) async fn send(
         &mut self,
         shard: &Shard,
@@ -95,32 +95,15 @@ impl TlsWriteHalf {
         parts: Vec<SendPart>,
         more: bool,
     ) -> io::Result<()> {
-        let mut left = parts.iter().map(|part| &**part).peekable();
-        let mut rest: &[u8] = &[];
-        while !rest.is_empty() || left.peek().is_some() {
-            let (mut step, mut room): (SmallVec<[&[u8]; 8]>, _) =
-                (SmallVec::new(), ENCRYPTED_BYTES_MAX);
-            while room > 0 {
-                if rest.is_empty() {
-                    let Some(next) = left.next() else { break };
-                    rest = next;
-                }
-                let (taken, behind) = rest.split_at(room.min(rest.len()));
-                step.push(taken);
-                room -= taken.len();
-                rest = behind;
-            }
-            let mut sealed = buffers.take();
-            self.sealer
-                .seal(step, &mut sealed)
-                .map_err(io::Error::other)?;
-            let sealed = Bytes::from(sealed);
-            let more = more || !rest.is_empty() || left.peek().is_some();
-            let sent = ring.send(&self.socket, [sealed.clone().into()], more).await;
-            buffers.release(sealed);
-            sent?;
-        }
-        Ok(())
+        let mut sealed = buffers.take();
+        self.sealer
+            .seal(parts.iter().map(|part| &**part), &mut sealed)
+            .map_err(io::Error::other)?;
+        drop(parts); // blocks of the tail must not wait for the peer
+        let sealed = Bytes::from(sealed);
+        let sent = ring.send(&self.socket, [sealed.clone().into()], more).await;
+        buffers.release(sealed);
+        sent
     }
 }
 

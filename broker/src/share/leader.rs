@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_channel::{Receiver, Sender};
-use bytes::Bytes;
 use config::share_groups::DeliveryRules;
 use coordinator::share::acknowledgement::Acknowledgements;
 use coordinator::share::state::ShareKey;
@@ -19,6 +18,7 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::share_fetch_response::AcquiredRecords;
 use protocol::partition_id::PartitionId;
 use runtime::{clock, tasks};
+use storage::log::LogPart;
 
 use crate::net::connection::Connection;
 use crate::shard::Shard;
@@ -34,7 +34,7 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(15);
 #[derive(Debug, Default)]
 pub(crate) struct Delivery {
     pub(crate) acquired: Vec<AcquiredRecords>,
-    pub(crate) batches: Vec<Bytes>,
+    pub(crate) batches: Vec<LogPart>,
     pub(crate) end_offset: i64,
 }
 

@@ -8,6 +8,7 @@
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::future::pending;
+use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -170,13 +171,22 @@ impl SharePartition {
     ) -> Result<bool, ErrorCode> {
         let isolation = self.isolation();
         let chunk = match self.read_ahead.take() {
-            Some((chunk, _)) if !chunk.from(offset, isolation).is_empty() => chunk,
-            _ => ReadAhead::read(shard, &self.log, offset, isolation).await?,
+            Some((chunk, _))
+                if chunk.slice.is_current() && !chunk.from(offset, isolation).is_empty() =>
+            {
+                chunk
+            }
+            _ => {
+                ReadAhead::read(shard, &self.log, offset, isolation)
+                    .await?
+                    .0
+            }
         };
         self.check(shard)?;
         let mut window = self.window.borrow_mut();
         let now = clock::monotonic();
         let parts = chunk.from(offset, isolation);
+        let mut delivered: Vec<Range<usize>> = Vec::new();
         let wants_more = !fetch_pass.wake.is_closed()
             && parts.iter().all(|(offsets, batch)| {
                 let Some(batch) = batch else {
@@ -196,11 +206,17 @@ impl SharePartition {
                     );
                 if fetch_pass.acquire_limits.records < before {
                     fetch_pass.bytes += batch.len();
-                    delivery.batches.push(batch.clone());
+                    match delivered.last_mut() {
+                        Some(last) if last.end == batch.start => last.end = batch.end,
+                        Some(_) | None => delivered.push(batch.clone()),
+                    }
                     delivery.end_offset = offsets.end;
                 }
                 wants_more
             });
+        for positions in delivered {
+            delivery.batches.extend(chunk.slice.parts_within(positions));
+        }
         if !wants_more {
             self.read_ahead
                 .replace(Some((chunk, now + READ_AHEAD_TIME)));

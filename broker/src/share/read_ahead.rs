@@ -1,5 +1,5 @@
-//! Buffers a chunk of a log by batch, so that members that acquire a few records each share one
-//! read. Shell.
+//! Lists the batches in a chunk of a log, so that members that acquire a few records each share one
+//! search. Shell.
 
 use std::ops::Range;
 use std::rc::Rc;
@@ -7,35 +7,40 @@ use std::rc::Rc;
 use bytes::Bytes;
 use protocol::error_code::ErrorCode;
 use protocol::records::BatchIter;
+use storage::log::LogSlice;
 
 use crate::partition::{Isolation, Partition};
 use crate::shard::Shard;
-use crate::tiering::read;
+use crate::tiering::{fetches, read};
 
 const CHUNK_BYTES: usize = 128 << 10;
 
-/// A contiguous range of offsets. Parts without deliverable records have no bytes.
+/// A contiguous range of offsets. Parts with deliverable records have their positions in `slice`.
 #[derive(Debug)]
 pub(crate) struct ReadAhead {
     isolation: Isolation,
-    parts: Vec<(Range<i64>, Option<Bytes>)>,
+    pub(crate) slice: LogSlice,
+    parts: Vec<(Range<i64>, Option<Range<usize>>)>,
 }
 
 impl ReadAhead {
+    /// Also returns a copy of the chunk.
     pub(crate) async fn read(
         shard: &Rc<Shard>,
         log: &Partition,
         mut offset: i64,
         isolation: Isolation,
-    ) -> Result<Self, ErrorCode> {
+    ) -> Result<(Self, Bytes), ErrorCode> {
         let local = read_local(shard, log, offset, isolation).await;
-        let (piece, aborted) = if log.log().is_remote(offset) {
-            read::remote_batches(shard, log.log(), offset, CHUNK_BYTES, isolation).await?
+        let (slice, (piece, aborted)) = if log.log().is_remote(offset) {
+            let (piece, aborted) =
+                read::remote_batches(shard, log.log(), offset, CHUNK_BYTES, isolation).await?;
+            (fetches::slice(&piece, piece.len(), true), (piece, aborted))
         } else {
             local?
         };
         let mut parts = Vec::new();
-        for (_, header, batch) in BatchIter::new(&piece) {
+        for (position, header, batch) in BatchIter::new(&piece) {
             if offset < header.base_offset {
                 parts.push((offset..header.base_offset, None));
             }
@@ -49,15 +54,24 @@ impl ReadAhead {
             let has_records = !is_aborted && !header.is_control() && header.records_count > 0;
             parts.push((
                 header.base_offset..offset,
-                has_records.then(|| piece.slice_ref(batch)),
+                has_records.then(|| position..position + batch.len()),
             ));
         }
-        Ok(Self { isolation, parts })
+        let chunk = Self {
+            isolation,
+            slice,
+            parts,
+        };
+        Ok((chunk, piece))
     }
 
     /// Returns the parts from the one that contains `offset`, or an empty slice if none contains
     /// it.
-    pub(crate) fn from(&self, offset: i64, isolation: Isolation) -> &[(Range<i64>, Option<Bytes>)] {
+    pub(crate) fn from(
+        &self,
+        offset: i64,
+        isolation: Isolation,
+    ) -> &[(Range<i64>, Option<Range<usize>>)] {
         let skipped = self
             .parts
             .partition_point(|(offsets, _)| offsets.end <= offset);
@@ -75,15 +89,13 @@ async fn read_local(
     log: &Partition,
     offset: i64,
     isolation: Isolation,
-) -> Result<read::RemoteBatches, ErrorCode> {
+) -> Result<(LogSlice, read::RemoteBatches), ErrorCode> {
     let (slice, aborted) = if isolation == Isolation::ReadCommitted {
         log.read_committed(offset, CHUNK_BYTES, true).await?
     } else {
         (log.read(offset, CHUNK_BYTES, true).await?, Vec::new())
     };
     let piece = slice.to_vec(&shard.ring, &shard.pool).await;
-    Ok((
-        piece.map_err(|_| ErrorCode::KafkaStorageError)?.into(),
-        aborted,
-    ))
+    let piece = piece.map_err(|_| ErrorCode::KafkaStorageError)?;
+    Ok((slice, (piece.into(), aborted)))
 }

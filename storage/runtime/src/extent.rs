@@ -15,8 +15,8 @@ use std::fmt;
 use std::ops::{Deref, Range};
 use std::ptr::NonNull;
 use std::rc::Rc;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use crossbeam_queue::SegQueue;
@@ -395,6 +395,14 @@ impl ExtentWriter {
         }
     }
 
+    /// As [`Self::slice`], without keeping the block alive.
+    pub fn weak_slice(&self, range: Range<usize>) -> WeakSlice {
+        WeakSlice {
+            block: Arc::downgrade(&self.block),
+            range: part_of(&(0..self.len), &range),
+        }
+    }
+
     /// Zeroes from `len` to the end of its page, so that [`Self::padded_slice`] may cover it.
     pub fn zero_page_tail(&mut self) {
         let pad = self.len.next_multiple_of(PAGE_BYTES) - self.len;
@@ -451,6 +459,43 @@ impl ExtentWriter {
         assert!(len <= self.block.capacity, "the extent ends before {len}");
         self.len = len;
     }
+}
+
+/// A view of written bytes of an extent that may be freed meanwhile.
+#[derive(Debug, Clone)]
+pub struct WeakSlice {
+    block: Weak<Block>,
+    range: Range<usize>,
+}
+
+impl WeakSlice {
+    /// The bytes, unless the extent has been freed.
+    pub fn upgrade(&self) -> Option<ExtentSlice> {
+        Some(ExtentSlice {
+            block: self.block.upgrade()?,
+            start: self.range.start,
+            len: self.range.len(),
+            pad: 0,
+        })
+    }
+
+    /// As [`ExtentSlice::slice`].
+    #[must_use]
+    pub fn slice(&self, range: Range<usize>) -> Self {
+        Self {
+            block: Weak::clone(&self.block),
+            range: part_of(&self.range, &range),
+        }
+    }
+}
+
+fn part_of(whole: &Range<usize>, part: &Range<usize>) -> Range<usize> {
+    assert!(
+        part.start <= part.end && part.end <= whole.len(),
+        "{part:?} of {}",
+        whole.len()
+    );
+    whole.start + part.start..whole.start + part.end
 }
 
 /// A shared view of written bytes of an extent; cheap to clone and to send to another thread.

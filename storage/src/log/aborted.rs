@@ -24,6 +24,10 @@ pub struct AbortedTransaction {
 /// The transaction index of one segment.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AbortedIndex {
+    /// The number of entries before `entries`, which are only in the file.
+    evicted: usize,
+    /// That number is not known yet.
+    is_unread: bool,
     entries: Vec<AbortedTransaction>,
     /// The lowest first offset of any entry; `None` if there are no entries.
     lowest_first_offset: Option<i64>,
@@ -34,9 +38,26 @@ impl AbortedIndex {
     #[must_use]
     pub fn unread() -> Self {
         Self {
-            entries: Vec::new(),
+            is_unread: true,
             lowest_first_offset: Some(i64::MIN),
+            ..Self::default()
         }
+    }
+
+    /// Records the size of the file of an unread index.
+    pub(super) fn set_file_entries(&mut self, count: usize) {
+        self.is_unread = false;
+        self.evicted = count;
+        self.lowest_first_offset.take_if(|_| count == 0);
+    }
+
+    /// How many entries of the file a read from this offset has to search; `None` for all.
+    pub(super) fn entries_to_search(&self, from: i64) -> Option<usize> {
+        let first = self.entries.first();
+        if first.is_some_and(|first| first.last_offset <= from) {
+            return Some(0);
+        }
+        (!self.is_unread).then_some(self.evicted)
     }
 
     /// Adds an aborted transaction; ignores a committed one.
@@ -58,11 +79,22 @@ impl AbortedIndex {
         self.entries.push(entry);
     }
 
-    /// Drops the entries from memory, but keeps their lowest first offset.
-    pub fn forget_entries(&mut self) {
-        self.entries = Vec::new();
+    /// Drops entries that are among the first `saved`, and that no read from `offset` on needs. It
+    /// waits until they are half of all, so that each entry is moved about once.
+    pub(super) fn evict(&mut self, offset: i64, saved: usize) {
+        let before = self
+            .entries
+            .partition_point(|entry| entry.last_offset <= offset);
+        let count = before
+            .saturating_sub(1)
+            .min(saved.saturating_sub(self.evicted));
+        if count > 0 && count >= self.entries.len() / 2 {
+            self.entries = self.entries[count..].to_vec();
+            self.evicted += count;
+        }
     }
 
+    /// The entries that are in memory.
     #[must_use]
     pub fn entries(&self) -> &[AbortedTransaction] {
         &self.entries
@@ -70,7 +102,7 @@ impl AbortedIndex {
 
     #[must_use]
     pub fn entries_count(&self) -> usize {
-        self.entries.len()
+        self.evicted + self.entries.len()
     }
 
     /// Whether an entry may begin before an offset.
@@ -80,11 +112,14 @@ impl AbortedIndex {
             .is_some_and(|lowest| lowest < offset)
     }
 
-    /// Adds the transactions that overlap `from..upto` to `found`. Returns true if later segments
-    /// cannot add any more.
+    /// Adds the transactions in memory that overlap `from..upto` to `found`. Returns true if later
+    /// segments cannot add any more.
     pub fn collect(&self, from: i64, upto: i64, found: &mut Vec<AbortedTransaction>) -> bool {
-        for entry in &self.entries {
-            if entry.last_offset >= from && entry.first_offset < upto {
+        let ended_before = self
+            .entries
+            .partition_point(|entry| entry.last_offset < from);
+        for entry in &self.entries[ended_before..] {
+            if entry.first_offset < upto {
                 found.push(*entry);
             }
             if entry.last_stable_offset >= upto {
@@ -94,10 +129,10 @@ impl AbortedIndex {
         false
     }
 
-    /// Encodes the entries from index `entry` on.
+    /// Encodes the entries from number `entry` on, which must be in memory.
     #[must_use]
     pub fn encode_from(&self, entry: usize) -> Vec<u8> {
-        let entries = self.entries.get(entry..).unwrap_or_default();
+        let entries = self.entries.get(entry - self.evicted..).unwrap_or_default();
         let mut bytes = Vec::with_capacity(entries.len() * ENTRY_BYTES);
         for entry in entries {
             bytes.extend_from_slice(&VERSION.to_be_bytes());
@@ -109,7 +144,7 @@ impl AbortedIndex {
         bytes
     }
 
-    /// Decodes the file of a sealed segment. Returns `None` if it is corrupt.
+    /// Decodes consecutive entries of a file. Returns `None` if any is corrupt.
     #[must_use]
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let index = Self::decode_before(bytes, i64::MAX);

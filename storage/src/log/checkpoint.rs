@@ -330,6 +330,7 @@ impl Log {
         self.save_entries(&path, part, None).await?;
         if let Some(segment) = self.state.borrow_mut().by_base_mut(base) {
             segment.aborted_saved = part.entries_count;
+            segment.evict_indexes();
         }
         Ok(())
     }

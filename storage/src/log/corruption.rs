@@ -10,6 +10,7 @@ use protocol::records::{BatchIter, check_crc};
 use runtime::ring::{FileOptions, is_shortage};
 
 use crate::log::Hole;
+use crate::log::shared_file::Superseded;
 use crate::log::{Log, ReadError, directory};
 use crate::scrub::ScrubJob;
 
@@ -22,7 +23,7 @@ impl ReadError {
     pub fn is_corruption(&self) -> bool {
         match self {
             Self::OutOfRange { .. } | Self::Unsearchable { .. } => false,
-            Self::Io(error) => !is_shortage(error),
+            Self::Io(error) => !is_shortage(error) && !Superseded::is_cause_of(error),
             Self::Corrupt { .. } => true,
         }
     }
@@ -77,7 +78,7 @@ impl Log {
             && self.store.is_data_dir_present()
     }
 
-    /// Whether a read from this offset returns a corrupt batch. Reads of sealed segments do not verify checksums themselves.
+    /// Whether a read from this offset returns a corrupt batch. Reads do not verify checksums themselves.
     pub async fn is_corrupt_at(&self, offset: i64) -> bool {
         let truncations = self.truncations.get();
         let read = async {

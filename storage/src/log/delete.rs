@@ -21,13 +21,15 @@ impl Log {
         self.deleted.set(true);
         self.fail("deleted");
         self.dir.note_removed();
+        for segment in &mut self.state.borrow_mut().segments {
+            segment.files.retire();
+        }
         // A corruption report must not be attributed to this partition's next log.
         let mut corrupt = self.store.corrupt.borrow_mut();
         corrupt.remove(&self.id.partition_id());
     }
 
-    /// Deletes the log. On return its name is free, and the files are removed later. Reads in
-    /// flight keep their memory and open files.
+    /// Deletes the log. On return its name is free, and the files are removed later.
     ///
     /// # Errors
     /// The directory cannot be renamed.

@@ -236,9 +236,10 @@ fn take_deleted(state: &mut State) -> Vec<Segment> {
     let mut deleted = Vec::new();
     while state.segments.len() > 1 && state.end_of(0) <= state.start_offset {
         let sealed = |segment: &mut Segment| matches!(segment.stage, Stage::Sealed { .. });
-        let Some(segment) = state.segments.pop_front_if(sealed) else {
+        let Some(mut segment) = state.segments.pop_front_if(sealed) else {
             break;
         };
+        segment.files.retire();
         deleted.push(segment);
     }
     deleted

@@ -3,11 +3,40 @@
 //! An entry refers to the batch that begins at its position; its timestamp is the largest of all
 //! batches *before* it. On disk each entry has a checksum seeded with the segment's base offset, so
 //! a torn, foreign or stale entry ends the index instead of misdirecting a read.
+//!
+//! Only the newest entries stay in memory. The others are read from the file (`index_files`).
 
 /// Bytes of an entry on disk: offset delta 4, position 4, timestamp 8, checksum 4.
 pub const ENTRY_BYTES: usize = 20;
 /// The timestamp before any batch.
 pub const NO_TIMESTAMP: i64 = -1;
+
+/// The distance of the entries that replace a corrupt file. They all stay in memory.
+pub(super) const REBUILT_INTERVAL_BYTES: u64 = 512 * 1024;
+
+/// What a lookup searches for. It finds the last entry that the key follows.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum IndexKey {
+    /// The batch that holds this offset, relative to the segment's.
+    Offset(u64),
+    /// The end of a read, which may exceed neither value.
+    Position { position: u64, offset_delta: u64 },
+    /// The first batch that reaches this timestamp.
+    Timestamp(i64),
+}
+
+impl IndexKey {
+    pub(super) fn follows(self, entry: &IndexEntry) -> bool {
+        match self {
+            Self::Offset(offset_delta) => u64::from(entry.offset_delta) <= offset_delta,
+            Self::Position {
+                position,
+                offset_delta,
+            } => u64::from(entry.position) <= position && Self::Offset(offset_delta).follows(entry),
+            Self::Timestamp(timestamp) => entry.max_timestamp < timestamp,
+        }
+    }
+}
 
 /// A batch boundary of a segment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,9 +65,9 @@ impl IndexEntry {
         into.extend_from_slice(&crc.to_be_bytes());
     }
 
-    fn decode(bytes: &[u8], base_offset: i64) -> Option<Self> {
+    fn decode(bytes: &[u8], seed: u32) -> Option<Self> {
         let (fields, stored) = bytes.split_at_checked(ENTRY_BYTES - 4)?;
-        let crc = crc32c::crc32c_append(seed(base_offset), fields);
+        let crc = crc32c::crc32c_append(seed, fields);
         if stored != crc.to_be_bytes() {
             return None;
         }
@@ -57,6 +86,10 @@ fn seed(base_offset: i64) -> u32 {
 /// The entries of one segment. Offsets and positions increase, and timestamps never decrease.
 #[derive(Debug, Clone, Default)]
 pub struct Index {
+    /// The number of entries before `entries`, which are only in the file.
+    evicted: usize,
+    /// What replaces those entries if the file is corrupt.
+    rebuilt: Option<Vec<IndexEntry>>,
     entries: Vec<IndexEntry>,
     /// Where the batches seen so far end.
     end_position: u64,
@@ -95,31 +128,59 @@ impl Index {
         self.max_timestamp = self.max_timestamp.max(Some(max_timestamp));
     }
 
-    /// The last boundary at or before the batch that holds `offset_delta`.
-    #[must_use]
-    pub fn by_offset(&self, offset_delta: u64) -> IndexEntry {
-        self.before(|entry| u64::from(entry.offset_delta) <= offset_delta)
-    }
-
-    /// The last boundary that is at or before `position` and not beyond `offset_delta`.
-    #[must_use]
-    pub fn by_position(&self, position: u64, offset_delta: u64) -> IndexEntry {
-        self.before(|entry| {
-            u64::from(entry.position) <= position && u64::from(entry.offset_delta) <= offset_delta
+    /// The last boundary that `key` follows, or `None` if the file has to be searched.
+    pub(super) fn find(&self, key: IndexKey) -> Option<IndexEntry> {
+        let last_of = |entries: &[IndexEntry]| {
+            let count = entries.partition_point(|entry| key.follows(entry));
+            entries[..count].last().copied()
+        };
+        last_of(&self.entries).or_else(|| match &self.rebuilt {
+            Some(rebuilt) => Some(last_of(rebuilt).unwrap_or(IndexEntry::START)),
+            None => (self.evicted == 0).then_some(IndexEntry::START),
         })
     }
 
-    /// A boundary before which every timestamp is below `timestamp`.
-    #[must_use]
-    pub fn by_timestamp(&self, timestamp: i64) -> IndexEntry {
-        self.before(|entry| entry.max_timestamp < timestamp)
+    /// Drops entries that are among the first `saved`, and that no lookup from `position` on needs.
+    /// It waits until they are half of all, so that each entry is moved about once.
+    pub(super) fn evict(&mut self, position: u64, saved: usize) {
+        let is_before = |entry: &IndexEntry| u64::from(entry.position) <= position;
+        let unneeded = self.entries.partition_point(is_before).saturating_sub(1);
+        let count = unneeded.min(saved.saturating_sub(self.evicted));
+        if count == 0 || count < self.entries.len() / 2 {
+            return;
+        }
+        if let Some(rebuilt) = &mut self.rebuilt {
+            for entry in &self.entries[..count] {
+                let last = rebuilt.last().map_or(0, |last| u64::from(last.position));
+                if u64::from(entry.position) >= last + REBUILT_INTERVAL_BYTES {
+                    rebuilt.push(*entry);
+                }
+            }
+        }
+        self.entries = self.entries[count..].to_vec();
+        self.evicted += count;
     }
 
-    fn before(&self, holds: impl FnMut(&IndexEntry) -> bool) -> IndexEntry {
-        let above = self.entries.partition_point(holds);
-        above
-            .checked_sub(1)
-            .map_or(IndexEntry::START, |at| self.entries[at])
+    /// Makes this the end of an index whose file has `evicted` entries before it.
+    pub(super) fn after(self, evicted: usize) -> Self {
+        Self { evicted, ..self }
+    }
+
+    pub(super) fn evicted_count(&self) -> usize {
+        self.evicted
+    }
+
+    /// Lookups use these entries instead of the file from now on.
+    pub(super) fn set_rebuilt(&mut self, mut entries: Vec<IndexEntry>) {
+        if let Some(first) = self.entries.first() {
+            entries.retain(|entry| entry.position < first.position);
+        }
+        entries.shrink_to_fit();
+        self.rebuilt = Some(entries);
+    }
+
+    pub(super) fn is_rebuilt(&self) -> bool {
+        self.rebuilt.is_some()
     }
 
     /// Largest timestamp of the segment; `None` while it is empty.
@@ -134,6 +195,7 @@ impl Index {
         self.end_position
     }
 
+    /// The entries that are in memory.
     #[must_use]
     pub fn entries(&self) -> &[IndexEntry] {
         &self.entries
@@ -141,18 +203,18 @@ impl Index {
 
     #[must_use]
     pub fn entries_count(&self) -> usize {
-        self.entries.len()
+        self.evicted + self.entries.len()
     }
 
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        self.entries.len() as u64 * ENTRY_BYTES as u64
+        self.entries_count() as u64 * ENTRY_BYTES as u64
     }
 
-    /// Encodes the entries from index `first` on.
+    /// Encodes the entries from number `first` on, which must be in memory.
     #[must_use]
     pub fn encode_from(&self, first: usize, base_offset: i64) -> Vec<u8> {
-        let entries = self.entries.get(first..).unwrap_or_default();
+        let entries = self.entries.get(first - self.evicted..).unwrap_or_default();
         let mut bytes = Vec::with_capacity((entries.len() + 1) * ENTRY_BYTES);
         for entry in entries {
             entry.encode(base_offset, &mut bytes);
@@ -179,8 +241,9 @@ impl Index {
     pub fn decode(bytes: &[u8], base_offset: i64, end_position: u64) -> Self {
         let mut index = Self::default();
         let mut last = IndexEntry::START;
+        let seed = seed(base_offset);
         for stored in bytes.chunks_exact(ENTRY_BYTES) {
-            let Some(entry) = IndexEntry::decode(stored, base_offset) else {
+            let Some(entry) = IndexEntry::decode(stored, seed) else {
                 break;
             };
             let rises = entry.position > last.position
@@ -202,7 +265,7 @@ impl Index {
     #[must_use]
     pub fn decode_sealed(bytes: &[u8], base_offset: i64, segment_bytes: u64) -> Option<Self> {
         let (entries, end) = bytes.split_at_checked(bytes.len().checked_sub(ENTRY_BYTES)?)?;
-        let end = IndexEntry::decode(end, base_offset)?;
+        let end = IndexEntry::decode(end, seed(base_offset))?;
         if u64::from(end.position) != segment_bytes {
             return None;
         }
@@ -221,7 +284,7 @@ impl Index {
     #[must_use]
     pub fn sealed_end(bytes: &[u8], base_offset: i64, segment_bytes: u64) -> Option<i64> {
         let at = bytes.len().checked_sub(ENTRY_BYTES)?;
-        let end = IndexEntry::decode(&bytes[at..], base_offset)?;
+        let end = IndexEntry::decode(&bytes[at..], seed(base_offset))?;
         let is_end = u64::from(end.position) == segment_bytes;
         is_end.then(|| base_offset + i64::from(end.offset_delta))
     }
@@ -271,7 +334,7 @@ mod tests {
         fn lookup_by_offset_never_passes_the_batch(batches in some_batches(), interval in 0..8_000_u64) {
             let (index, locations) = filled(&batches, interval);
             for location in &locations {
-                let entry = index.by_offset(location.offset_delta);
+                let entry = index.find(IndexKey::Offset(location.offset_delta)).unwrap();
                 prop_assert!(u64::from(entry.position) <= location.position);
                 prop_assert!(location.position - u64::from(entry.position) <= interval + 3_000);
                 prop_assert!(locations.iter().any(|other| other.position == u64::from(entry.position)));
@@ -281,8 +344,22 @@ mod tests {
         #[test]
         fn lookup_by_timestamp_skips_nothing(batches in some_batches(), timestamp in 0..1_000_i64) {
             let (index, locations) = filled(&batches, 4_096);
-            let from = u64::from(index.by_timestamp(timestamp).position);
+            let from = u64::from(index.find(IndexKey::Timestamp(timestamp)).unwrap().position);
             prop_assert!(locations.iter().all(|location| location.position >= from || location.max_timestamp < timestamp));
+        }
+
+        #[test]
+        fn eviction_keeps_what_is_unsaved_or_needed(batches in some_batches(), from: prop::sample::Index, saved in 0..80_usize) {
+            let (whole, locations) = filled(&batches, 1_000);
+            let (mut index, from) = (whole.clone(), from.get(&locations).position);
+            index.evict(from, saved);
+            prop_assert_eq!(index.entries_count(), whole.entries_count());
+            prop_assert_eq!(index.encode_from(saved, 0), whole.encode_from(saved, 0));
+            for location in &locations {
+                let key = IndexKey::Offset(location.offset_delta);
+                let is_in_file = index.find(key).is_none() && location.position < from;
+                prop_assert!(is_in_file || index.find(key) == whole.find(key));
+            }
         }
 
         #[test]

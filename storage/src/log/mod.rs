@@ -1,11 +1,12 @@
 //! One partition's log. It lives on one shard; `append` is synchronous and does no I/O, `read`
-//! returns memory or file ranges. Shell.
+//! returns ranges of a segment. Shell.
 //!
 //! Produce walk: [`Log::append`] -> `writer` -> (at the end of the turn) `commit` and the journal.
 //! Fetch walk: [`Log::read`] -> `tail`, or `reader` for what is no longer in memory.
 
 pub mod aborted;
 mod append;
+mod bisection;
 mod checkpoint;
 mod cleanable;
 mod commit;
@@ -21,6 +22,7 @@ mod hole;
 mod id;
 pub mod incomplete;
 pub mod index;
+mod index_files;
 mod last_batch;
 mod latest_timestamps;
 pub mod leader_epochs;
@@ -33,15 +35,17 @@ pub mod partition_offsets;
 pub mod producer;
 pub mod producers;
 mod read_committed;
+mod read_range;
 mod reader;
 mod replaceable;
 pub mod retention;
 pub mod roll;
 pub(crate) mod scan;
 mod seal;
-mod sealed_files;
 mod segment;
+mod segment_files;
 mod settle;
+mod shared_file;
 mod slice;
 pub mod snapshot;
 mod start_offset;
@@ -80,7 +84,8 @@ pub(crate) use self::partition_dir::{Covered, adopt_dir, covered};
 pub use self::producers::SequenceError;
 pub use self::read_committed::ProducerState;
 pub use self::reader::OnDisk;
-pub use self::slice::{FileRange, LogPart, LogSlice, SegmentFile};
+pub(crate) use self::shared_file::SharedFiles;
+pub use self::slice::{LogPart, LogSlice, PIECE_BYTES, Piece, SegmentRange};
 pub use self::start_offset::StartOffsetError;
 pub(crate) use self::state::QueuedFor;
 pub use self::tiered::{Copyable, TierEnd};
@@ -90,6 +95,7 @@ pub use self::truncate::TruncateError;
 use self::checkpoint::Capture;
 use self::disk::PartitionDir;
 use self::latest_timestamps::LatestTimestamps;
+use self::read_range::ReadRequest;
 use self::replaceable::Replaceable;
 use self::segment::{Segment, Stage};
 use self::state::State;
@@ -242,7 +248,7 @@ impl Log {
         upto: i64,
         at_least_one: bool,
     ) -> Result<LogSlice, ReadError> {
-        let request = reader::ReadRequest {
+        let request = ReadRequest {
             offset,
             bytes_max,
             upto,
@@ -251,7 +257,8 @@ impl Log {
         self.last_read_second.set(Some(self.store.second()));
         match self.read_tail(&request)? {
             Some(slice) => Ok(slice),
-            None => self.read_files(request).await,
+            // Boxed to keep the futures of reads from the tail small.
+            None => Box::pin(self.read_files(request)).await,
         }
     }
 
@@ -282,7 +289,7 @@ impl Log {
     }
 
     /// Reads from memory only. Returns `None` if the data must be read from disk.
-    fn read_tail(&self, request: &reader::ReadRequest) -> Result<Option<LogSlice>, ReadError> {
+    fn read_tail(&self, request: &ReadRequest) -> Result<Option<LogSlice>, ReadError> {
         let state = self.state.borrow();
         let start = state.start_offset;
         let end = state.end_offset;
@@ -292,13 +299,7 @@ impl Log {
         if request.offset >= request.upto.min(end) {
             return Ok(Some(LogSlice::default()));
         }
-        let Some(found) = reader::from_memory(&state, request) else {
-            return Ok(None);
-        };
-        if found.is_late {
-            self.store.note_late_read();
-        }
-        Ok(Some(found.slice))
+        Ok(self.read_memory(&state, request))
     }
 
     /// Whether the topic was deleted. Appends and waits report only `StorageFailed`.
@@ -394,12 +395,12 @@ impl Log {
             .iter_mut()
             .enumerate()
             .find(|(_, segment)| segment.has_memory())?;
-        let dropped = segment.tail.drop_oldest(segment.flushed, at == last);
+        let dropped = segment.evict_oldest(at == last);
         if dropped.is_some() {
             return dropped;
         }
         state.blocks_waiting += 1;
-        segment.tail.shrink(&self.store.pool, segment.flushed)
+        segment.shrink_tail(&self.store.pool)
     }
 
     /// Records that a write to a segment's file has completed.
@@ -415,23 +416,6 @@ impl Log {
     fn retry_block_eviction(&self) {
         let waiting = std::mem::take(&mut self.state.borrow_mut().blocks_waiting);
         self.store.release_when_due(&self.this, waiting);
-    }
-
-    /// Closes the file of a sealed segment and drops its index until the next read.
-    pub(crate) fn forget_sealed(&self, base: i64) {
-        let mut state = self.state.borrow_mut();
-        let Some(segment) = state.by_base_mut(base) else {
-            return;
-        };
-        if let Stage::Sealed {
-            file, index_loaded, ..
-        } = &mut segment.stage
-        {
-            *file = None;
-            *index_loaded = false;
-            segment.index = Rc::default();
-            segment.aborted.forget_entries();
-        }
     }
 
     /// Schedules a flush if there are whole pages that have not been written to the file.

@@ -10,7 +10,8 @@ use protocol::records::{BATCH_HEADER_BYTES, BatchHeader};
 
 use crate::log::aborted::{self, AbortedIndex};
 use crate::log::disk::write_file;
-use crate::log::index::{self, BatchLocation, Index};
+use crate::log::index::{self, BatchLocation, Index, IndexEntry};
+use crate::log::index_files::read_last_entries;
 use crate::log::leader_epochs::LeaderEpochs;
 use crate::log::partition_dir::{
     DirectoryTopic, Snapshots, has_log, list, of_unknown_topic, read_epochs, read_offsets,
@@ -19,7 +20,7 @@ use crate::log::partition_dir::{
 use crate::log::partition_offsets::PartitionOffsets;
 use crate::log::producers::Producers;
 use crate::log::segment::Segment;
-use crate::log::settle::{make_durable, settle_aborted, settle_segment};
+use crate::log::settle::{make_durable, settle_aborted, settle_index, settle_segment};
 use crate::log::snapshot::{self, RecoveryPoint};
 use crate::log::state::State;
 use crate::log::tail::Tail;
@@ -32,7 +33,7 @@ use crate::log::window::Window;
 use crate::log::{Log, LogConfig, LogId, OpenError, directory, swap};
 use crate::store::Store;
 use crate::units::{page_floor, to_usize};
-use runtime::extent::{ExtentPool, PAGE_BYTES};
+use runtime::extent::PAGE_BYTES;
 use runtime::ring::{File, FileOptions, Ring};
 
 /// What the files of a partition hold.
@@ -73,7 +74,7 @@ pub(super) struct Scanned {
     pub(super) bytes: u64,
     pub(super) file_bytes: u64,
     pub(super) index: Index,
-    /// The content of the index file.
+    /// The content of the index file, from the first entry that `index` has in memory.
     pub(super) index_file: Vec<u8>,
     pub(super) aborted: AbortedIndex,
     /// The content of the transaction index file.
@@ -143,10 +144,8 @@ pub(super) async fn load_state(
         path: dir.to_owned(),
         source,
     };
-    let ring = &store.ring;
-    let pool = &store.pool;
     let loaded = load(store, dir, rules).await?;
-    let loaded = loaded.settle(ring, pool, dir).await.map_err(io)?;
+    let loaded = loaded.settle(store, dir).await.map_err(io)?;
     loaded.into_state(store, dir).await.map_err(io)
 }
 
@@ -299,20 +298,19 @@ impl Loaded {
             path: dir.to_owned(),
             source,
         };
-        let file = open_direct(ring, dir, base).await.map_err(io)?;
-        let file_bytes = ring.file_len(&file).map_err(io)?;
         let point = self.point.filter(|point| point.segment_base == base);
         let covered = point.map_or(0, |point| point.position);
-        let stored = ring.read_file(&directory::index_path(dir, base));
-        let stored = stored.unwrap_or_default();
-        let mut index = Index::decode(&stored, base, covered);
+        let stored = read_last_entries(store, dir, base, covered).await;
+        let (mut index, stored) = stored.unwrap_or_default();
+        let file = open_direct(ring, dir, base).await.map_err(io)?;
+        let file_bytes = ring.file_len(&file).map_err(io)?;
         let aborted_path = directory::txn_index_path(dir, base);
         let aborted_file = ring.read_file_if_there(&aborted_path).map_err(io)?;
         let aborted_file = aborted_file.unwrap_or_default();
         // Without a recovery point in this segment, no entry of the file is trusted.
         let covered_offset = point.map_or(base, |point| point.end_offset);
         let mut aborted = AbortedIndex::decode_before(&aborted_file, covered_offset);
-        let begin = index.by_position(u64::MAX, u64::MAX);
+        let begin = index.entries().last().unwrap_or(&IndexEntry::START);
         let begin_offset = base + i64::from(begin.offset_delta);
         let gaps_below = self.offsets.gaps_below;
         let mut scan = TailScan::new(u64::from(begin.position), begin_offset, gaps_below);
@@ -408,7 +406,7 @@ impl Loaded {
         let [segment] = &self.scanned[..] else {
             return false;
         };
-        let index = segment.index.encode_from(0, segment.base_offset);
+        let index = segment.encode_index();
         let aborted = segment.aborted.encode_from(0);
         let epochs = self.epochs.starts();
         segment.bytes > 0
@@ -420,12 +418,8 @@ impl Loaded {
 
     /// Durably makes the files match the scan: truncates segments after their last batch, and
     /// writes indexes and a recovery point where needed. Does nothing after a clean shutdown.
-    pub(crate) async fn settle(
-        mut self,
-        ring: &Ring,
-        pool: &ExtentPool,
-        dir: &Path,
-    ) -> io::Result<Self> {
+    pub(crate) async fn settle(mut self, store: &Store, dir: &Path) -> io::Result<Self> {
+        let (ring, pool) = (&store.ring, &store.pool);
         let written_to = &self.scanned[self.scanned.len() - 1];
         let has_gaps = written_to.base_offset < self.offsets.gaps_below;
         if written_to.bytes > 0 && (written_to.is_in_backup || has_gaps) {
@@ -449,16 +443,8 @@ impl Loaded {
         let mut new_names = !is_durable;
         for (at, segment) in self.scanned.iter().enumerate() {
             changed |= settle_segment(ring, dir, segment, is_covered).await?;
-            let mut index = segment.index.encode_from(0, segment.base_offset);
-            if at < last {
-                let end_offset = self.scanned[at + 1].base_offset;
-                index.extend(segment.index.encode_end(end_offset, segment.base_offset));
-            }
-            if segment.index_file != index {
-                let path = directory::index_path(dir, segment.base_offset);
-                write_file(ring, pool, &path, &index).await?;
-                changed = true;
-            }
+            let end_offset = self.scanned.get(at + 1).map(|next| next.base_offset);
+            changed |= settle_index(store, dir, segment, end_offset).await?;
             new_names |= settle_aborted(ring, pool, dir, segment, is_covered).await?;
         }
         if self.epochs != self.stored_epochs {
@@ -517,18 +503,21 @@ impl Loaded {
         for (at, scanned) in self.scanned.into_iter().enumerate() {
             if at < last {
                 let mut segment = Segment::sealed(scanned.base_offset, scanned.bytes);
+                segment.aborted_saved = scanned.aborted.entries_count();
                 segment.aborted = scanned.aborted;
+                segment.evict_indexes();
                 segments.push(segment);
                 continue;
             }
             let mut segment = Segment::new(scanned.base_offset, now_ms);
             segment.set_all_written(scanned.bytes);
             (segment.index_saved, segment.aborted_saved) = scanned.saved_entries(is_saved);
-            segment.index = Rc::new(scanned.index);
+            segment.index = scanned.index;
             segment.aborted = scanned.aborted;
             if scanned.bytes > 0 {
                 read_ends(store, dir, &mut segment).await?;
             }
+            segment.evict_indexes();
             segments.push(segment);
         }
         let first_base = segments.first().map_or(0, |segment| segment.base_offset);
@@ -557,6 +546,12 @@ fn has_bytes(ring: &Ring, path: &Path) -> bool {
 }
 
 impl Scanned {
+    /// What `index_file` should be.
+    pub(super) fn encode_index(&self) -> Vec<u8> {
+        self.index
+            .encode_from(self.index.evicted_count(), self.base_offset)
+    }
+
     /// The number of entries in the index file and in the transaction index file. They are complete
     /// if the segment was saved after they were read.
     fn saved_entries(&self, is_saved: bool) -> (usize, usize) {
@@ -565,7 +560,7 @@ impl Scanned {
         } else {
             let aborted_bytes = self.aborted_file.len();
             (
-                self.index_file.len() / index::ENTRY_BYTES,
+                self.index.evicted_count() + self.index_file.len() / index::ENTRY_BYTES,
                 aborted_bytes / aborted::ENTRY_BYTES,
             )
         }

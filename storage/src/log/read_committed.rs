@@ -73,12 +73,10 @@ impl Log {
         let mut found = Vec::new();
         let mut next = self.next_aborted(None, from, upto);
         while let Some(base) = next {
-            self.load_index(base).await?;
-            let complete = {
-                let state = self.state.borrow();
-                let segment = state.by_base(base);
-                segment.is_some_and(|segment| segment.aborted.collect(from, upto, &mut found))
-            };
+            let search = async |segment| Ok(self.aborted_in(segment, from..upto).await?);
+            let searched = Box::pin(self.read_consistently(base, search)).await?;
+            let (mut listed, complete) = searched.unwrap_or_default();
+            found.append(&mut listed);
             if complete {
                 break;
             }

@@ -1,165 +1,64 @@
-//! Reads of one segment: from the tail when it is in memory, else from the file. Shell.
-//!
-//! A read of a sealed segment returns a file range. An unsealed segment is read with direct I/O,
-//! because its file still changes.
+//! Finds the batches of a read in one segment, active or sealed: without I/O if they are in the
+//! tail, else through the index and batch headers in the files. The records themselves are read
+//! when they are sent. Shell; `read_range` decides.
 
+use std::io;
 use std::ops::Range;
 
 use protocol::records::{BATCH_HEADER_BYTES, BatchHeader};
+use runtime::extent::PAGE_BYTES;
+use runtime::tasks;
 
-use crate::log::index::{Index, IndexEntry};
-use crate::log::segment::{Segment, Stage};
-use crate::log::slice::{FileRange, LogPart, LogSlice, read_pages, read_pieces};
+use crate::log::index::{IndexEntry, IndexKey};
+use crate::log::index_files::SegmentRef;
+use crate::log::read_range::{Bounds, ReadRange, ReadRequest};
+use crate::log::segment::Segment;
+use crate::log::segment_files::FileKind;
+use crate::log::slice::{LogPart, LogSlice, PIECE_BYTES, SegmentRange};
 use crate::log::state::State;
 use crate::log::{Log, ReadError};
-use crate::units::{page_floor, to_usize};
-use runtime::extent::ExtentSlice;
-use runtime::ring::File;
-
-/// The size of one read while searching for a batch.
-const WINDOW_BYTES: u64 = 16 * 1024;
-
-/// The parameters of a read.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct ReadRequest {
-    pub(super) offset: i64,
-    pub(super) bytes_max: usize,
-    /// Exclusive.
-    pub(super) upto: i64,
-    pub(super) at_least_one: bool,
-}
-
-/// The batch that a read begins with.
-#[derive(Debug, Clone, Copy)]
-struct First {
-    position: u64,
-    header: BatchHeader,
-}
-
-impl First {
-    fn end(&self) -> u64 {
-        self.position + self.header.size_bytes() as u64
-    }
-}
-
-/// The part of a segment that was read in the search for the first batch, and includes its header.
-struct Searched {
-    range: Range<u64>,
-    pieces: Vec<ExtentSlice>,
-}
-
-impl Searched {
-    /// The bytes that it has of a range that begins in it.
-    fn slices(&self, range: &Range<u64>) -> impl Iterator<Item = ExtentSlice> {
-        let mut position = self.range.start;
-        self.pieces.iter().filter_map(move |piece| {
-            let start = position;
-            position += piece.len() as u64;
-            let (from, upto) = (range.start.max(start), range.end.min(position));
-            (from < upto).then(|| piece.slice(to_usize(from - start)..to_usize(upto - start)))
-        })
-    }
-}
+use crate::units::to_usize;
 
 /// What a read would find on the disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OnDisk {
-    /// An upper bound of the bytes that one read returns. It is as exact as the segment's index.
+    /// An upper bound of the bytes that one read returns. It is as exact as the part of the index
+    /// that is in memory.
     pub bytes: usize,
     /// Later segments have more.
     pub has_more: bool,
 }
 
-/// The result of reading a sealed segment.
-enum Sealed {
-    Read(LogSlice),
+/// The result of reading a segment.
+enum Found {
+    Batches(LogSlice),
     /// There is no batch from the wanted offset to before this one.
     NothingBefore(i64),
-    /// The segment is no longer a sealed one of the log.
-    Replaced,
-}
-
-/// Where the bytes of a segment come from.
-#[derive(Clone, Copy)]
-enum Source<'a> {
-    Sealed(&'a File),
-    Unsealed(&'a File),
-}
-
-/// The bounds of the segment that is read.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Bounds {
-    pub(super) base_offset: i64,
-    pub(super) end_offset: i64,
-    /// Bytes in the segment.
-    pub(super) bytes: u64,
-}
-
-impl Bounds {
-    fn holds(&self, batch: &BatchHeader) -> bool {
-        self.base_offset <= batch.base_offset
-            && batch.base_offset <= batch.last_offset()
-            && batch.last_offset() < self.end_offset
-    }
-}
-
-/// What a read found in memory.
-pub(super) struct InMemory {
-    pub(super) slice: LogSlice,
-    /// The read begins in the older half of the tail, so the data will soon be evicted.
-    pub(super) is_late: bool,
-}
-
-/// Serves a read from the tail, if all of the data is there.
-pub(super) fn from_memory(state: &State, request: &ReadRequest) -> Option<InMemory> {
-    let at = state.segment_of(request.offset);
-    let segment = &state.segments[at];
-    let (start, entry) = entry_in_memory(segment, request.offset)?;
-    let header_at = |position| header_in_tail(segment, position);
-    let first = find_first(u64::from(entry.position), request.offset, header_at)?;
-    let bounds = bounds_of(state, at);
-    if !bounds.holds(&first.header) {
-        // The last page was loaded from the file at startup. Let the file path report the
-        // corruption.
-        return None;
-    }
-    let end = find_end(&segment.index, &first, request, bounds, header_at);
-    let range = first.position..end.position;
-    let is_newest = at == state.segments.len() - 1;
-    let is_late = !is_newest || (first.position - start) < (segment.appended - start) / 2;
-    let slice = LogSlice::from_memory(segment.tail.slices(range), end.offset);
-    Some(InMemory { slice, is_late })
 }
 
 /// Returns the start of the tail and the index entry at which a search for `offset` begins, or
 /// `None` if that entry is not in the tail.
 pub(super) fn entry_in_memory(segment: &Segment, offset: i64) -> Option<(u64, IndexEntry)> {
     let start = segment.tail.start()?;
-    if !segment.has_index() {
-        return None;
-    }
     let delta = (offset - segment.base_offset).unsigned_abs();
-    let entry = segment.index.by_offset(delta);
+    let entry = segment.index.find(IndexKey::Offset(delta))?;
     (u64::from(entry.position) >= start).then_some((start, entry))
 }
 
 /// Implements [`Log::on_disk`].
 pub(super) fn on_disk(state: &State, offset: i64, upto: i64) -> OnDisk {
     let at = state.segment_of(offset);
-    let segment = &state.segments[at];
-    let mut range = 0..segment.appended;
-    if segment.has_index() {
-        let delta = |offset: i64| (offset - segment.base_offset).unsigned_abs();
-        range.start = u64::from(segment.index.by_offset(delta(offset)).position);
-        let entries = segment.index.entries();
-        let below = entries.partition_point(|entry| u64::from(entry.offset_delta) < delta(upto));
-        if let Some(entry) = entries.get(below) {
-            range.end = u64::from(entry.position);
-        }
-    }
+    let (index, bounds) = (&state.segments[at].index, bounds_of(state, at));
+    let first = index.find(bounds.key_of(offset));
+    let start = first.map_or(0, |entry| entry.position.into());
+    let entries = index.entries();
+    let below = entries.partition_point(|entry| bounds.key_of(upto - 1).follows(entry));
+    let end = entries
+        .get(below)
+        .map_or(bounds.bytes, |entry| entry.position.into());
     OnDisk {
-        bytes: to_usize(range.end.saturating_sub(range.start)),
-        has_more: state.end_of(at) < upto,
+        bytes: to_usize(end.saturating_sub(start)),
+        has_more: bounds.end_offset < upto,
     }
 }
 
@@ -169,7 +68,7 @@ fn header_in_tail(segment: &Segment, position: u64) -> Option<BatchHeader> {
     BatchHeader::parse(&front[..copied]).ok()
 }
 
-pub(super) fn bounds_of(state: &State, at: usize) -> Bounds {
+fn bounds_of(state: &State, at: usize) -> Bounds {
     let segment = &state.segments[at];
     Bounds {
         base_offset: segment.base_offset,
@@ -178,306 +77,194 @@ pub(super) fn bounds_of(state: &State, at: usize) -> Bounds {
     }
 }
 
-/// Walks from a boundary to the batch that holds `offset`.
-fn find_first(
-    mut position: u64,
-    offset: i64,
-    header_at: impl Fn(u64) -> Option<BatchHeader>,
-) -> Option<First> {
-    loop {
-        let header = header_at(position)?;
-        let first = First { position, header };
-        if header.last_offset() >= offset {
-            return Some(first);
-        }
-        position = first.end();
-    }
-}
-
-/// A boundary between batches.
-#[derive(Debug, Clone, Copy)]
-struct End {
-    position: u64,
-    /// All batches before have lower offsets.
-    offset: i64,
-}
-
-/// Finds the last batch boundary within all limits. If `header_at` returns no header, only the
-/// index is used.
-fn find_end(
-    index: &Index,
-    first: &First,
-    request: &ReadRequest,
-    bounds: Bounds,
-    header_at: impl Fn(u64) -> Option<BatchHeader>,
-) -> End {
-    let end_at = |position, offset| End { position, offset };
-    let limit = first.position.saturating_add(request.bytes_max as u64);
-    if first.header.next_offset() > request.upto {
-        return end_at(first.position, first.header.base_offset);
-    }
-    if bounds.bytes <= limit && bounds.end_offset <= request.upto {
-        return end_at(bounds.bytes, bounds.end_offset);
-    }
-    let offsets = request.upto.min(bounds.end_offset) - bounds.base_offset;
-    let entry: IndexEntry = index.by_position(limit, offsets.unsigned_abs());
-    let mut end = if u64::from(entry.position) > first.position {
-        let offset = bounds.base_offset + i64::from(entry.offset_delta);
-        end_at(u64::from(entry.position), offset)
-    } else {
-        end_at(first.position, first.header.base_offset)
-    };
-    while let Some(header) = header_at(end.position) {
-        let next = end.position + header.size_bytes() as u64;
-        if next > limit || header.next_offset() > request.upto {
-            break;
-        }
-        end = end_at(next, header.next_offset());
-    }
-    if end.position == first.position && (request.at_least_one || first.end() <= limit) {
-        return end_at(first.end(), first.header.next_offset());
-    }
-    end
-}
-
-/// The error for a segment that is no longer in the log.
-fn out_of_range(state: &State) -> ReadError {
-    ReadError::OutOfRange {
-        start: state.start_offset,
-        end: state.end_offset,
-    }
-}
-
-impl Segment {
-    pub(super) fn has_index(&self) -> bool {
-        match &self.stage {
-            Stage::Open(_) | Stage::Closing { .. } => true,
-            Stage::Sealed { index_loaded, .. } => *index_loaded,
-        }
-    }
-}
-
 impl Log {
+    /// Serves a read from the tail, if all of the data is there.
+    pub(super) fn read_memory(&self, state: &State, request: &ReadRequest) -> Option<LogSlice> {
+        let at = state.segment_of(request.offset);
+        let (segment, bounds) = (&state.segments[at], bounds_of(state, at));
+        let (tail_start, entry) = entry_in_memory(segment, request.offset)?;
+        let mut position = u64::from(entry.position);
+        let mut first = header_in_tail(segment, position)?;
+        while first.last_offset() < request.offset {
+            position += first.size_bytes() as u64;
+            first = header_in_tail(segment, position)?;
+        }
+        if !bounds.holds(position, &first) {
+            // The last page was loaded from the file at startup. Let the file path report the
+            // corruption.
+            return None;
+        }
+        let mut range = ReadRange::new(position, &first, request, bounds);
+        if !range.is_complete {
+            range.extend_to(segment.index.find(range.end_key())?);
+        }
+        while !range.is_complete {
+            range.add(header_in_tail(segment, range.end).as_ref());
+        }
+        let is_newest = at == state.segments.len() - 1;
+        let is_in_older_half = position - tail_start < (segment.appended - tail_start) / 2;
+        if !is_newest || is_in_older_half {
+            self.store.note_late_read();
+        }
+        Some(self.slice_of(segment, range.start..range.end, range.end_offset))
+    }
+
+    /// Refers to the tail as far as that has the positions, and to the file before that.
+    fn slice_of(&self, segment: &Segment, positions: Range<u64>, end_offset: i64) -> LogSlice {
+        let file = self.file_of(segment, FileKind::Records);
+        let Range { start, end } = positions;
+        let tail_start = segment.tail_start().clamp(start, end);
+        let in_file =
+            (start < tail_start).then(|| SegmentRange::new(file, start..tail_start, None));
+        let in_tail = segment.tail.weak_slices(tail_start..end);
+        let in_tail =
+            in_tail.map(|(positions, memory)| SegmentRange::new(file, positions, Some(memory)));
+        LogSlice {
+            parts: in_file
+                .into_iter()
+                .chain(in_tail)
+                .map(LogPart::Segment)
+                .collect(),
+            bytes: to_usize(end - start),
+            end_offset,
+        }
+    }
+
     /// Serves a read whose data is not all in memory.
     pub(super) async fn read_files(&self, mut request: ReadRequest) -> Result<LogSlice, ReadError> {
         loop {
-            self.not_swapping().await;
-            let truncations = self.truncations.get();
-            let is_truncated = || self.truncations.get() != truncations;
-            let (bounds, sealed) = {
+            // Reads that hit the page cache never wait, and a fetch may have thousands.
+            tasks::yield_now().await;
+            let base = {
                 let state = self.state.borrow();
-                if request.offset < state.start_offset {
-                    return Err(out_of_range(&state));
+                let (start, end) = (state.start_offset, state.end_offset);
+                if request.offset < start {
+                    return Err(ReadError::OutOfRange { start, end });
                 }
-                if request.offset >= request.upto.min(state.end_offset) {
+                if request.offset >= request.upto.min(end) {
                     return Ok(LogSlice::default());
                 }
-                let at = state.segment_of(request.offset);
-                (bounds_of(&state, at), state.segments[at].is_sealed())
+                state.segments[state.segment_of(request.offset)].base_offset
             };
-            if !sealed {
-                let read = self.read_unsealed(bounds, request).await;
-                if self.is_unsealed(bounds.base_offset) && !is_truncated() {
-                    return read;
-                }
-                // The segment was sealed meanwhile and may have been compacted, so the data may mix
-                // both versions. Retry.
-                continue;
-            }
-            let read = self.read_sealed(bounds.base_offset, request).await;
-            if is_truncated() {
-                continue;
-            }
-            match read? {
-                Sealed::Read(slice) => return Ok(slice),
-                // Compaction removed the rest of this segment, so continue in the next one.
-                Sealed::NothingBefore(offset) => request.offset = offset,
-                Sealed::Replaced => {}
+            let read = async |segment| self.read_segment(segment, &request).await;
+            match self.read_consistently(base, read).await? {
+                Some(Found::Batches(slice)) => return Ok(slice),
+                Some(Found::NothingBefore(offset)) => request.offset = offset,
+                None => {}
             }
         }
     }
 
-    fn is_unsealed(&self, base: i64) -> bool {
-        let state = self.state.borrow();
-        let segment = state.by_base(base);
-        segment.is_some_and(|segment| !segment.is_sealed())
-    }
-
-    async fn read_sealed(&self, base: i64, request: ReadRequest) -> Result<Sealed, ReadError> {
-        let Some((bounds, file, index)) = self.sealed_parts(base).await? else {
-            return Ok(Sealed::Replaced);
-        };
-        let start = index
-            .by_offset((request.offset - base).unsigned_abs())
-            .position;
-        let from = u64::from(start)..bounds.bytes;
-        let first = self
-            .find_in_file(bounds, Source::Sealed(file.direct()), from, request.offset)
-            .await?;
-        let Some((first, _)) = first else {
-            self.check_gap(base, bounds.bytes, bounds.end_offset)?;
-            return Ok(Sealed::NothingBefore(bounds.end_offset));
-        };
-        let mut end = find_end(&index, &first, &request, bounds, |_| None);
-        if let Some(corrupt) = self.corruption_within(base, &(first.position..end.position))? {
-            end.position = corrupt.positions.start;
-            end.offset = corrupt.first_offset;
-        }
-        let bytes = end.position - first.position;
-        if bytes == 0 {
-            return Ok(Sealed::Read(LogSlice::default()));
-        }
-        let range = FileRange {
-            file,
-            position: first.position,
-            bytes: u32::try_from(bytes).unwrap_or(u32::MAX),
-        };
-        Ok(Sealed::Read(LogSlice {
-            parts: vec![LogPart::File(range)],
-            bytes: to_usize(bytes),
-            end_offset: end.offset,
-        }))
-    }
-
-    async fn read_unsealed(
+    async fn read_segment(
         &self,
-        bounds: Bounds,
-        request: ReadRequest,
-    ) -> Result<LogSlice, ReadError> {
-        let base = bounds.base_offset;
-        self.store.note_late_read();
-        let writer = self.writer(base);
-        let file = writer.file(&self.store).await?;
-        let start = self.with_index(base, |index| {
-            index
-                .by_offset((request.offset - base).unsigned_abs())
-                .position
-        });
-        let from = u64::from(start)..bounds.bytes;
-        let first = self
-            .find_in_file(
-                bounds,
-                Source::Unsealed(&file),
-                from.clone(),
-                request.offset,
-            )
-            .await?;
-        let (first, searched) = first.ok_or(ReadError::Corrupt {
-            segment_base: base,
-            position: from.end,
-        })?;
-        let end = self.with_index(base, |index| {
-            find_end(index, &first, &request, bounds, |_| None)
-        });
-        let range = first.position..end.position;
-        let rest = if searched.range.end < range.end {
-            self.load(base, &file, searched.range.end..range.end)
-                .await?
-        } else {
-            Vec::new()
-        };
-        let slices = searched.slices(&range).chain(rest);
-        Ok(LogSlice::from_memory(slices, end.offset))
-    }
-
-    /// Loads a range of a segment, from memory where possible and from the file before that. The
-    /// part in memory is taken before awaiting, because only data that is in the file is ever
-    /// evicted.
-    async fn load(
-        &self,
-        base: i64,
-        file: &File,
-        range: Range<u64>,
-    ) -> Result<Vec<ExtentSlice>, ReadError> {
-        let (memory, in_file) = {
+        segment: SegmentRef,
+        request: &ReadRequest,
+    ) -> Result<Found, ReadError> {
+        let bounds = {
             let state = self.state.borrow();
-            let segment = state.by_base(base).ok_or_else(|| out_of_range(&state))?;
-            let start = segment
-                .tail
-                .start()
-                .map_or(range.end, |start| start.max(range.start));
-            let from = start.min(range.end);
-            let memory: Vec<ExtentSlice> = segment.tail.slices(from..range.end).collect();
-            (memory, range.start..from)
+            bounds_of(&state, state.segment_of(segment.base))
         };
-        let ring = &self.store.ring;
-        let pool = &self.store.pool;
-        let mut slices = read_pieces(ring, pool, file, in_file).await?;
-        slices.extend(memory);
-        Ok(slices)
+        if request.offset >= bounds.end_offset {
+            return Ok(Found::NothingBefore(request.offset)); // it was truncated meanwhile
+        }
+        if !self.with_segment(segment, |segment| segment.is_sealed())? {
+            self.store.note_late_read();
+        }
+        let mut headers = Headers {
+            log: self,
+            segment,
+            bounds,
+            start: 0,
+            window: Vec::new(),
+        };
+        let Some((start, first)) = headers.find(request.offset).await? else {
+            self.check_gap(segment.base, bounds.bytes, bounds.end_offset)?;
+            return Ok(Found::NothingBefore(bounds.end_offset));
+        };
+        let mut range = ReadRange::new(start, &first, request, bounds);
+        if !range.is_complete {
+            range.extend_to(self.look_up(segment, range.end_key()).await?);
+        }
+        while !range.is_complete && !range.is_nearly_full() {
+            range.add(headers.at(range.end).await?.as_ref());
+        }
+        let (end, end_offset) = match self.corruption_within(segment.base, &(start..range.end))? {
+            Some(corrupt) => (corrupt.positions.start, corrupt.first_offset),
+            None => (range.end, range.end_offset),
+        };
+        let slice = self.with_segment(segment, |segment| {
+            self.slice_of(segment, start..end, end_offset)
+        })?;
+        // An error in the middle of a response can only close the connection. The client's next
+        // fetch finds it here, and gets an error code.
+        if let Some(LogPart::Segment(in_file)) = slice.parts.first()
+            && in_file.has_file_failed()
+        {
+            let (ring, pool) = (&self.store.ring, &self.store.pool);
+            in_file.read_all(ring, pool, |_| ()).await?;
+        }
+        Ok(Found::Batches(slice))
     }
+}
 
-    /// Scans batch headers from a boundary to the batch that contains `offset`, or the first one
-    /// after it; returns `None` if there is none. A batch outside the segment's offsets, or a gap
-    /// that compaction did not make, is corruption.
-    async fn find_in_file(
-        &self,
-        bounds: Bounds,
-        source: Source<'_>,
-        within: Range<u64>,
-        offset: i64,
-    ) -> Result<Option<(First, Searched)>, ReadError> {
-        let base = bounds.base_offset;
-        let may_be_missing = offset < self.state.borrow().gaps_below;
-        let mut position = within.start;
-        loop {
-            let corrupt = |position| ReadError::Corrupt {
-                segment_base: base,
-                position,
-            };
-            if position == within.end {
-                return if may_be_missing {
-                    Ok(None)
-                } else {
-                    Err(corrupt(position))
-                };
+/// Reads the batch headers of a segment through a window, which grows where the index is sparse.
+struct Headers<'a> {
+    log: &'a Log,
+    segment: SegmentRef,
+    bounds: Bounds,
+    start: u64,
+    window: Vec<u8>,
+}
+
+impl Headers<'_> {
+    /// Returns the batch that contains `offset`, or the first one after it, with its position. A
+    /// batch outside the segment's bounds, or a gap that compaction did not make, is corruption.
+    async fn find(&mut self, offset: i64) -> Result<Option<(u64, BatchHeader)>, ReadError> {
+        let bounds = self.bounds;
+        let corrupt = |position| ReadError::Corrupt {
+            segment_base: bounds.base_offset,
+            position,
+        };
+        let may_be_missing = offset < self.log.state.borrow().gaps_below;
+        let entry = self
+            .log
+            .look_up(self.segment, bounds.key_of(offset))
+            .await?;
+        let mut position = u64::from(entry.position);
+        while position < bounds.bytes {
+            let header = self.at(position).await?;
+            let header = header.filter(|header| bounds.holds(position, header));
+            let header = header.ok_or_else(|| corrupt(position))?;
+            if header.base_offset > offset && !may_be_missing {
+                break;
             }
-            // It ends with a page, so that a read that continues it reads no page twice.
-            let end = within.end.min(page_floor(position) + WINDOW_BYTES);
-            if end < position + BATCH_HEADER_BYTES as u64 {
-                return Err(corrupt(position));
+            if header.last_offset() >= offset {
+                return Ok(Some((position, header)));
             }
-            let start = position;
-            let pieces = match source {
-                Source::Sealed(file) => {
-                    let ring = &self.store.ring;
-                    let pool = &self.store.pool;
-                    vec![read_pages(ring, pool, file, start..end).await?]
-                }
-                Source::Unsealed(file) => self.load(base, file, start..end).await?,
-            };
-            let mut window = Vec::with_capacity(to_usize(end - start));
-            for piece in &pieces {
-                window.extend_from_slice(piece);
-            }
-            // A header that straddles the end of the window is read again in the next one.
-            while let Some(front) = window.get(to_usize(position - start)..)
-                && front.len() >= BATCH_HEADER_BYTES
-            {
-                let header = BatchHeader::parse(front).map_err(|_| corrupt(position))?;
-                let first = First { position, header };
-                if !bounds.holds(&header) {
-                    return Err(corrupt(position));
-                }
-                if header.last_offset() >= offset {
-                    let is_there = header.base_offset <= offset || may_be_missing;
-                    return if is_there {
-                        let range = start..end;
-                        Ok(Some((first, Searched { range, pieces })))
-                    } else {
-                        Err(corrupt(position))
-                    };
-                }
-                position = first.end();
-            }
+            position += header.size_bytes() as u64;
+        }
+        if may_be_missing {
+            Ok(None)
+        } else {
+            Err(corrupt(position))
         }
     }
 
-    fn with_index<T>(&self, base: i64, read: impl FnOnce(&Index) -> T) -> T {
-        let state = self.state.borrow();
-        match state.by_base(base) {
-            Some(segment) => read(&segment.index),
-            None => read(&Index::default()),
+    /// Returns `None` if there is no valid header at `position`. Positions must not decrease.
+    async fn at(&mut self, position: u64) -> io::Result<Option<BatchHeader>> {
+        if position + BATCH_HEADER_BYTES as u64 > self.start + self.window.len() as u64 {
+            let bytes = (2 * self.window.len()).clamp(PAGE_BYTES, PIECE_BYTES);
+            if bytes == PIECE_BYTES {
+                tasks::yield_now().await;
+            }
+            let positions = position..self.bounds.bytes.min(position + bytes as u64);
+            let log = self.log;
+            let slice = log.with_segment(self.segment, |segment| {
+                log.slice_of(segment, positions, self.bounds.end_offset)
+            })?;
+            self.window = slice.to_vec(&log.store.ring, &log.store.pool).await?;
+            self.start = position;
         }
+        Ok(BatchHeader::parse(&self.window[to_usize(position - self.start)..]).ok())
     }
 }

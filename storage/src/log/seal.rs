@@ -1,5 +1,5 @@
 //! Seals a rolled segment: writes its remaining data, truncates the file to size and syncs it. The
-//! file is then immutable and may be read through the page cache. Shell.
+//! file is then immutable. Shell.
 
 use std::io;
 use std::rc::Rc;
@@ -102,12 +102,11 @@ impl Log {
         if let Some(segment) = self.state.borrow_mut().by_base_mut(base) {
             let max_timestamp = segment.index.max_timestamp();
             segment.stage = Stage::Sealed {
-                file: None,
                 index_loaded: true,
                 max_timestamp,
             };
+            segment.evict_indexes();
         }
-        self.store.sealed_used(&self.this, base);
         self.retry_block_eviction();
         Ok(())
     }

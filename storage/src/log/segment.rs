@@ -5,7 +5,6 @@
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::rc::Rc;
-use std::sync::Arc;
 
 use crate::journal::space::DIRECT_BYTES_MIN;
 use crate::log::aborted::{self, AbortedIndex};
@@ -14,10 +13,15 @@ use crate::log::corruption::CorruptRange;
 use crate::log::disk::SegmentWriter;
 use crate::log::index::{ENTRY_BYTES, Index};
 use crate::log::producers::Producers;
-use crate::log::slice::SegmentFile;
+use crate::log::segment_files::SegmentFiles;
+use crate::log::shared_file::Written;
 use crate::log::tail::Tail;
 use crate::units::page_floor;
 use runtime::extent::{ExtentPool, ExtentSlice, PAGE_BYTES};
+
+/// The index entries of this much of an active segment stay in memory even without the records, so
+/// that a fetch can tell without I/O which partitions have less than its usual limit for each.
+const INDEXED_END_BYTES: u64 = 1024 * 1024;
 
 /// `gathered <= appended`; `flushed <= issued` (whole pages) `<= appended`.
 #[derive(Debug)]
@@ -38,8 +42,7 @@ pub(crate) struct Segment {
     writes: VecDeque<(u64, bool)>,
     /// Bytes that are in the file, synced or not.
     pub(crate) flushed: u64,
-    /// Shared with reads in flight once the segment is sealed.
-    pub(crate) index: Rc<Index>,
+    pub(crate) index: Index,
     /// Entries that the index file has already.
     pub(crate) index_saved: usize,
     /// Transactions that were aborted by a marker in this segment.
@@ -47,6 +50,7 @@ pub(crate) struct Segment {
     /// The number of those entries that are already in the file.
     pub(crate) aborted_saved: usize,
     pub(crate) tail: Tail,
+    pub(super) files: SegmentFiles,
     /// Corrupt ranges that the scrubber found, in file order.
     pub(crate) corrupt_ranges: Vec<CorruptRange>,
     pub(crate) stage: Stage,
@@ -62,9 +66,8 @@ pub(crate) enum Stage {
         writer: Option<Rc<SegmentWriter>>,
         producers: Box<Producers>,
     },
-    /// The file is complete and synced; it is opened by the first read, and so is the index.
+    /// The file is complete and synced. The first lookup loads the end of its index.
     Sealed {
-        file: Option<Arc<SegmentFile>>,
         index_loaded: bool,
         max_timestamp: Option<i64>,
     },
@@ -91,11 +94,12 @@ impl Segment {
             issued: 0,
             writes: VecDeque::new(),
             flushed: 0,
-            index: Rc::default(),
+            index: Index::default(),
             index_saved: 0,
             aborted: AbortedIndex::default(),
             aborted_saved: 0,
             tail: Tail::default(),
+            files: SegmentFiles::default(),
             corrupt_ranges: Vec::new(),
             stage: Stage::Open(None),
         }
@@ -106,7 +110,6 @@ impl Segment {
         let mut segment = Self::new(base_offset, 0);
         segment.set_all_written(bytes);
         segment.stage = Stage::Sealed {
-            file: None,
             index_loaded: false,
             max_timestamp: None,
         };
@@ -124,6 +127,58 @@ impl Segment {
 
     pub(crate) fn has_memory(&self) -> bool {
         self.tail.start().is_some()
+    }
+
+    /// The bytes before this position are only in the file.
+    pub(super) fn tail_start(&self) -> u64 {
+        self.tail.start().unwrap_or(self.appended)
+    }
+
+    pub(super) fn has_index(&self) -> bool {
+        match &self.stage {
+            Stage::Open(_) | Stage::Closing { .. } => true,
+            Stage::Sealed { index_loaded, .. } => *index_loaded,
+        }
+    }
+
+    /// As [`Tail::drop_oldest`], and returns the bytes freed.
+    pub(super) fn evict_oldest(&mut self, is_growing: bool) -> Option<usize> {
+        let block = self.tail.drop_oldest(self.flushed, is_growing)?;
+        self.files.note_evicted(|| Written {
+            end: self.tail_start(),
+            last_page: None,
+        });
+        self.evict_indexes();
+        Some(block.capacity())
+    }
+
+    /// As [`Tail::shrink`], and returns the bytes freed.
+    pub(super) fn shrink_tail(&mut self, pool: &ExtentPool) -> Option<usize> {
+        let block = self.tail.shrink(pool, self.flushed)?;
+        self.files.note_evicted(|| Written {
+            end: self.tail_start(),
+            last_page: self.tail.slices(self.tail_start()..self.appended).next(),
+        });
+        self.evict_indexes();
+        Some(block.capacity() - self.tail.memory_bytes())
+    }
+
+    /// Drops the entries of both indexes that are in their files and precede the tail.
+    pub(super) fn evict_indexes(&mut self) {
+        let mut position = self.tail_start();
+        if !self.is_sealed() {
+            position = position.min(self.appended.saturating_sub(INDEXED_END_BYTES));
+        }
+        self.index.evict(position, self.index_saved);
+        let first_indexed = self.index.entries().first();
+        let offset = match first_indexed {
+            _ if position == self.appended => i64::MAX,
+            Some(first) if u64::from(first.position) <= position => {
+                self.base_offset + i64::from(first.offset_delta)
+            }
+            Some(_) | None => self.base_offset,
+        };
+        self.aborted.evict(offset, self.aborted_saved);
     }
 
     pub(crate) fn is_sealed(&self) -> bool {

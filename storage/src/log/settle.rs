@@ -4,7 +4,9 @@
 use crate::durable_file;
 use crate::log::directory;
 use crate::log::disk::write_file;
+use crate::log::index;
 use crate::log::open::Scanned;
+use crate::store::Store;
 use runtime::extent::ExtentPool;
 use runtime::ring::{FileOptions, Ring};
 use std::io;
@@ -49,6 +51,35 @@ pub(super) async fn make_durable(
         ring.truncate(&file, bytes).await?;
     }
     ring.sync_all(&file).await
+}
+
+/// Rewrites a segment's index file unless it matches the scan, and returns whether it did. A sealed
+/// segment has an `end_offset`.
+pub(super) async fn settle_index(
+    store: &Store,
+    dir: &Path,
+    segment: &Scanned,
+    end_offset: Option<i64>,
+) -> io::Result<bool> {
+    let mut last_entries = segment.encode_index();
+    if let Some(end_offset) = end_offset {
+        last_entries.extend(segment.index.encode_end(end_offset, segment.base_offset));
+    }
+    if segment.index_file == last_entries {
+        return Ok(false);
+    }
+    let path = directory::index_path(dir, segment.base_offset);
+    let kept_bytes = segment.index.evicted_count() * index::ENTRY_BYTES;
+    let (_only_one, mut bytes) = if kept_bytes > 0 {
+        let only_one = store.rebuilding_index.acquire().await;
+        (Some(only_one), store.ring.read_file(&path)?)
+    } else {
+        (None, Vec::new())
+    };
+    bytes.resize(kept_bytes, 0);
+    bytes.extend(last_entries);
+    write_file(&store.ring, &store.pool, &path, &bytes).await?;
+    Ok(true)
 }
 
 /// Durably makes a segment's transaction index file match the scan, and returns whether the

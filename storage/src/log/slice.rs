@@ -1,168 +1,202 @@
-//! The result of a read: tail memory or a range of a sealed segment's file. It is never copied, and
-//! another thread may send it. Shell: it reads files.
+//! The result of a read: ranges of a segment, which another thread may send. Shell: it reads files.
+//!
+//! A range keeps neither memory nor a descriptor alive. Its bytes are taken from the tail when they
+//! are sent, or from the file if they have been evicted by then.
 
 use std::io;
 use std::ops::Range;
-use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
-use crate::log::page_cache;
-use crate::units::{page_ceil, page_floor, to_usize};
-use runtime::extent::{ExtentPool, ExtentSlice};
-use runtime::ring::{File, Ring};
+use bytes::Bytes;
+use runtime::extent::{ExtentPool, ExtentSlice, WeakSlice};
+use runtime::ring::{Ring, Socket};
+
+use crate::log::shared_file::{FileReader, SharedFile, Superseded};
+use crate::units::to_usize;
 
 /// The size of one file read. It is limited because the next journal write queues behind it.
-const PIECE_BYTES: u64 = 256 * 1024;
+pub const PIECE_BYTES: usize = 256 * 1024;
 
-/// The file of a sealed segment. It is immutable, but may be unlinked while it is being read.
-#[derive(Debug)]
-pub struct SegmentFile {
-    /// Opened for direct I/O, for data that is read for the first time.
-    direct: File,
-    /// Opened through the page cache, for `sendfile` of data that is read again.
-    cached: File,
-    /// The end of what was sent so far.
-    sent_upto: AtomicU64,
-    /// The path at the time it was opened.
-    path: PathBuf,
-}
-
-impl SegmentFile {
-    pub(super) fn new(direct: File, cached: File, path: PathBuf) -> Arc<Self> {
-        page_cache::disable_readahead(&cached);
-        Arc::new(Self {
-            direct,
-            cached,
-            sent_upto: AtomicU64::default(),
-            path,
-        })
-    }
-
-    pub(super) fn direct(&self) -> &File {
-        &self.direct
-    }
-
-    /// What `sendfile` reads from.
-    #[must_use]
-    pub fn cached(&self) -> &File {
-        &self.cached
-    }
-}
-
-/// Bytes of a sealed segment.
+/// Bytes of a segment.
 #[derive(Debug, Clone)]
-pub struct FileRange {
-    pub file: Arc<SegmentFile>,
-    pub position: u64,
-    pub bytes: u32,
+pub struct SegmentRange {
+    file: Arc<SharedFile>,
+    positions: Range<u64>,
+    /// The same bytes in the tail.
+    memory: Option<WeakSlice>,
 }
 
-impl FileRange {
-    fn end(&self) -> u64 {
-        self.position + u64::from(self.bytes)
+/// The first bytes of a range. It may hold the file open, so it must be dropped before any wait.
+#[derive(Debug)]
+pub struct Piece<'a> {
+    pub bytes: ExtentSlice,
+    range: &'a SegmentRange,
+    reader: Option<FileReader<'a>>,
+}
+
+impl SegmentRange {
+    pub(super) fn new(
+        file: &Arc<SharedFile>,
+        positions: Range<u64>,
+        memory: Option<WeakSlice>,
+    ) -> Self {
+        Self {
+            file: Arc::clone(file),
+            positions,
+            memory,
+        }
     }
 
-    /// Records that the range is being sent. Returns whether it was sent before, which makes it
-    /// worth caching.
     #[must_use]
-    pub fn mark_sent(&self) -> bool {
-        self.file.sent_upto.fetch_max(self.end(), Ordering::Relaxed) >= self.end()
+    pub fn bytes(&self) -> usize {
+        to_usize(self.positions.end - self.positions.start)
     }
 
-    /// Reads the range with direct I/O.
+    /// A part of this range.
     ///
-    /// # Errors
-    /// As pread(2); a file shorter than the range is an unexpected end. The log names the file.
-    pub async fn load(&self, ring: &Ring, pool: &ExtentPool) -> io::Result<Vec<ExtentSlice>> {
-        let range = self.position..self.end();
-        let read = read_pieces(ring, pool, &self.file.direct, range).await;
-        read.inspect_err(|error| self.log_unreadable(error))
+    /// # Panics
+    /// The part is not within the range.
+    #[must_use]
+    pub fn slice(&self, part: Range<usize>) -> Self {
+        assert!(part.end <= self.bytes(), "{part:?} of {}", self.bytes());
+        let start = self.positions.start;
+        let positions = start + part.start as u64..start + part.end as u64;
+        let memory = self.memory.as_ref().map(|memory| memory.slice(part));
+        Self::new(&self.file, positions, memory)
     }
 
-    /// Brings the range into the page cache, so that `sendfile` does not wait for the disk.
-    ///
-    /// # Errors
-    /// As [`Self::load`].
-    pub async fn load_cache(&self, ring: &Ring, pool: &ExtentPool) -> io::Result<()> {
-        page_cache::will_need(&self.file.cached, self.position, self.bytes);
-        // When the last page is there, so are those before it.
-        let last = self.end().saturating_sub(1)..self.end();
-        let waited = read_pages(ring, pool, &self.file.cached, last).await;
-        waited
-            .map(drop)
-            .inspect_err(|error| self.log_unreadable(error))
+    /// The whole range, if it is still in the tail.
+    #[must_use]
+    pub fn in_memory(&self) -> Option<ExtentSlice> {
+        self.memory.as_ref()?.upgrade()
     }
 
-    /// Reads the range into memory through the page cache.
+    /// Reads the first bytes of the range, at most `bytes_max`.
     ///
     /// # Errors
-    /// As [`Self::load`].
-    pub async fn load_cached(
+    /// As pread(2), or the log no longer has these bytes. The broker's log names the file.
+    pub async fn read<'a>(
+        &'a self,
+        ring: &'a Ring,
+        pool: &'a ExtentPool,
+        bytes_max: usize,
+    ) -> io::Result<Piece<'a>> {
+        let piece = |bytes, reader| Piece {
+            bytes,
+            range: self,
+            reader,
+        };
+        let bytes = self.bytes().min(bytes_max);
+        if let Some(memory) = self.in_memory() {
+            return Ok(piece(memory.slice(0..bytes), None));
+        }
+        let (start, written) = (self.positions.start, self.file.written());
+        if let Some(skipped) = start.checked_sub(written.end).map(to_usize) {
+            let page = written
+                .last_page
+                .filter(|page| skipped + bytes <= page.len());
+            let page = page.ok_or_else(|| io::Error::other(Superseded))?;
+            return Ok(piece(page.slice(skipped..skipped + bytes), None));
+        }
+        let read = async {
+            let mut reader = self.file.reader(ring, pool).await?;
+            let end = written.end.min(start + bytes as u64);
+            Ok(piece(reader.read(start..end).await?, Some(reader)))
+        };
+        let read = read.await;
+        self.check_not_truncated()?;
+        read.inspect_err(|error| self.report_unreadable(error))
+    }
+
+    /// Brings the range into the page cache. A failure is left for the read to report.
+    pub async fn read_ahead(&self, ring: &Ring, pool: &ExtentPool) {
+        let in_file = self.positions.start..self.positions.end.min(self.file.written().end);
+        if !in_file.is_empty() {
+            drop(self.file.read_ahead(ring, pool, in_file).await);
+        }
+    }
+
+    /// Reads the whole range, piece by piece.
+    pub(super) async fn read_all(
         &self,
         ring: &Ring,
         pool: &ExtentPool,
-    ) -> io::Result<Vec<ExtentSlice>> {
-        page_cache::will_need(&self.file.cached, self.position, self.bytes);
-        let range = self.position..self.end();
-        let read = read_pieces(ring, pool, &self.file.cached, range).await;
-        read.inspect_err(|error| self.log_unreadable(error))
+        mut take: impl FnMut(&[u8]),
+    ) -> io::Result<()> {
+        let mut done = 0;
+        while done < self.bytes() {
+            let rest = self.slice(done..self.bytes());
+            let piece = rest.read(ring, pool, PIECE_BYTES).await?;
+            take(&piece.bytes);
+            done += piece.bytes.len();
+        }
+        Ok(())
     }
 
-    fn log_unreadable(&self, error: &io::Error) {
-        let path = self.file.path.display();
-        let position = self.position;
+    pub(super) fn has_file_failed(&self) -> bool {
+        self.file.has_failed()
+    }
+
+    fn check_not_truncated(&self) -> io::Result<()> {
+        if self.file.written().end <= self.positions.start {
+            return Err(io::Error::other(Superseded));
+        }
+        Ok(())
+    }
+
+    fn report_unreadable(&self, error: &io::Error) {
+        if Superseded::is_cause_of(error) {
+            return;
+        }
+        self.file.note_failure();
         tracing::error!(
-            position,
-            bytes = self.bytes,
-            "{path} cannot be read: {error}"
+            position = self.positions.start,
+            bytes = self.bytes(),
+            "{} cannot be read: {error}",
+            self.file.path().display()
         );
     }
 }
 
-/// Reads a range of a file piece by piece.
-pub(super) async fn read_pieces(
-    ring: &Ring,
-    pool: &ExtentPool,
-    file: &File,
-    range: Range<u64>,
-) -> io::Result<Vec<ExtentSlice>> {
-    let mut pieces = Vec::new();
-    let mut position = range.start;
-    while position < range.end {
-        let end = range.end.min(page_floor(position) + PIECE_BYTES);
-        pieces.push(read_pages(ring, pool, file, position..end).await?);
-        position = end;
+impl Piece<'_> {
+    /// Whether it was neither in the tail nor in the page cache.
+    #[must_use]
+    pub fn is_from_disk(&self) -> bool {
+        self.reader.as_ref().is_some_and(|reader| reader.has_waited)
     }
-    Ok(pieces)
+
+    /// Sends as much as the socket takes now. A piece of a file goes by `sendfile`, which does not
+    /// wait for the disk because the piece has just been read.
+    ///
+    /// # Errors
+    /// As sendfile(2), with `WouldBlock` if the socket is full.
+    pub fn send_now(self, ring: &Ring, socket: &Socket) -> io::Result<usize> {
+        let Some(reader) = self.reader else {
+            return socket.send_now(&[self.bytes.into()], false);
+        };
+        let position = self.range.positions.start;
+        let sent = ring.send_file_now(socket, &reader.file, position, self.bytes.len())?;
+        self.range.check_not_truncated()?;
+        Ok(sent)
+    }
 }
 
-/// Reads a range of a file, with the pages around it.
-pub(super) async fn read_pages(
-    ring: &Ring,
-    pool: &ExtentPool,
-    file: &File,
-    range: Range<u64>,
-) -> io::Result<ExtentSlice> {
-    let start = page_floor(range.start);
-    let bytes = to_usize(page_ceil(range.end) - start);
-    let block = ring
-        .read_at(file, pool.allocate(bytes), bytes, start)
-        .await?;
-    let wanted = to_usize(range.start - start)..to_usize(range.end - start);
-    if block.len() < wanted.end {
-        return Err(io::ErrorKind::UnexpectedEof.into());
-    }
-    Ok(block.freeze().slice(wanted))
-}
-
-/// A piece of what a read returns.
+/// A part of what a read returns.
 #[derive(Debug, Clone)]
 pub enum LogPart {
-    Memory(ExtentSlice),
-    File(FileRange),
+    Segment(SegmentRange),
     /// From the remote tier.
-    Remote(bytes::Bytes),
+    Remote(Bytes),
+}
+
+impl LogPart {
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        match self {
+            Self::Segment(range) => range.bytes(),
+            Self::Remote(bytes) => bytes.len(),
+        }
+    }
 }
 
 /// Whole batches, in order; the first one holds the offset that was asked for. A batch may go on
@@ -182,44 +216,40 @@ impl LogSlice {
         self.bytes == 0
     }
 
-    pub(crate) fn from_memory(slices: impl Iterator<Item = ExtentSlice>, end_offset: i64) -> Self {
-        let parts: Vec<LogPart> = slices.map(LogPart::Memory).collect();
-        let bytes = parts.iter().map(LogPart::bytes).sum();
-        Self {
-            parts,
-            bytes,
-            end_offset,
-        }
+    /// Whether the log still has the segment that it refers to.
+    #[must_use]
+    pub fn is_current(&self) -> bool {
+        !matches!(self.parts.first(), Some(LogPart::Segment(range)) if range.file.is_retired())
+    }
+
+    /// The parts that have these of its bytes.
+    pub fn parts_within(&self, wanted: Range<usize>) -> impl Iterator<Item = LogPart> {
+        let mut end = 0;
+        self.parts.iter().filter_map(move |part| {
+            let start = end;
+            end += part.bytes();
+            let within =
+                wanted.start.clamp(start, end) - start..wanted.end.clamp(start, end) - start;
+            (!within.is_empty()).then(|| match part {
+                LogPart::Segment(range) => LogPart::Segment(range.slice(within)),
+                LogPart::Remote(bytes) => LogPart::Remote(bytes.slice(within)),
+            })
+        })
     }
 
     /// Copies all parts into one buffer, for callers that need to parse the batches.
     ///
     /// # Errors
-    /// As [`FileRange::load`].
+    /// As [`SegmentRange::read`].
     pub async fn to_vec(&self, ring: &Ring, pool: &ExtentPool) -> io::Result<Vec<u8>> {
-        let mut all = Vec::new();
+        let mut all = Vec::with_capacity(self.bytes);
+        let mut take = |bytes: &[u8]| all.extend_from_slice(bytes);
         for part in &self.parts {
             match part {
-                LogPart::Memory(slice) => all.extend_from_slice(slice),
-                LogPart::Remote(bytes) => all.extend_from_slice(bytes),
-                LogPart::File(range) => {
-                    for piece in range.load(ring, pool).await? {
-                        all.extend_from_slice(&piece);
-                    }
-                }
+                LogPart::Segment(range) => range.read_all(ring, pool, &mut take).await?,
+                LogPart::Remote(bytes) => take(bytes),
             }
         }
         Ok(all)
-    }
-}
-
-impl LogPart {
-    #[must_use]
-    pub fn bytes(&self) -> usize {
-        match self {
-            Self::Memory(slice) => slice.len(),
-            Self::Remote(bytes) => bytes.len(),
-            Self::File(range) => range.bytes as usize,
-        }
     }
 }

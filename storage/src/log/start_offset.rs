@@ -2,6 +2,7 @@
 
 use std::io;
 
+use runtime::ring::FileOptions;
 use thiserror::Error;
 
 use crate::log::disk::{is_full, write_file};
@@ -135,6 +136,7 @@ impl Log {
         ring.sync_dir(&self.dir.path).await?;
         // Sync the file too. Just after a file system failure, xfs reports a directory sync as
         // successful although the new name is lost; a file sync reports the error.
-        ring.sync_all(&self.open_by_name(&path).await?).await
+        let file = ring.open(&path, FileOptions::default()).await?;
+        ring.sync_all(&file).await
     }
 }

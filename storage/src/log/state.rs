@@ -8,6 +8,7 @@ use protocol::records::BatchHeader;
 use crate::log::leader_epochs::LeaderEpochs;
 use crate::log::producers::Producers;
 use crate::log::segment::{Segment, Stage};
+use crate::log::segment_files::SegmentFiles;
 use crate::log::snapshot::RecoveryPoint;
 use crate::log::transactions::{TransactionEnd, Unsettled};
 
@@ -117,8 +118,9 @@ impl State {
         for segment in &mut self.segments {
             match &mut segment.stage {
                 Stage::Open(writer) | Stage::Closing { writer, .. } => *writer = None,
-                Stage::Sealed { file, .. } => *file = None,
+                Stage::Sealed { .. } => {}
             }
+            segment.files = SegmentFiles::default();
         }
     }
 

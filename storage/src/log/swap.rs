@@ -47,6 +47,11 @@ impl Log {
             return Err(self.swap_failed(error));
         }
         self.swapping.set(true);
+        for base in &group.bases {
+            if let Some(segment) = self.state.borrow_mut().by_base_mut(*base) {
+                segment.files.retire();
+            }
+        }
         let completed = complete(&self.store.ring, dir).await;
         if completed.is_ok() {
             let replaced = replace(&mut self.state.borrow_mut(), &group);

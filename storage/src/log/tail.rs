@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use crate::log::tail_scan::CLOSING_HEADER;
 use crate::units::{page_floor, to_usize};
-use runtime::extent::{ExtentPool, ExtentSlice, ExtentWriter};
+use runtime::extent::{ExtentPool, ExtentSlice, ExtentWriter, WeakSlice};
 
 /// A new block is half the size of the data already in memory, up to this limit, because each of
 /// ten thousand slow logs holds a partly filled one. A large batch gets a block that fits it.
@@ -102,6 +102,17 @@ impl Tail {
             .map(|(extent, span)| extent.block.slice(span))
     }
 
+    /// The same as slices that do not, each with its positions.
+    pub(crate) fn weak_slices(
+        &self,
+        range: Range<u64>,
+    ) -> impl Iterator<Item = (Range<u64>, WeakSlice)> {
+        self.spans(range).map(|(extent, span)| {
+            let positions = extent.position + span.start as u64..extent.position + span.end as u64;
+            (positions, extent.block.weak_slice(span))
+        })
+    }
+
     fn spans(&self, range: Range<u64>) -> impl Iterator<Item = (&TailExtent, Range<usize>)> {
         assert!(
             range.is_empty() || self.holds(&range),
@@ -151,21 +162,19 @@ impl Tail {
     }
 
     /// Drops the oldest block if it is fully written to the file and is not being appended to.
-    /// Returns the bytes freed.
-    pub(crate) fn drop_oldest(&mut self, flushed: u64, growing: bool) -> Option<usize> {
+    /// Returns that block.
+    pub(crate) fn drop_oldest(&mut self, flushed: u64, growing: bool) -> Option<ExtentWriter> {
         let oldest = self.extents.front()?;
         let last = self.extents.len() == 1;
         if oldest.end() > flushed || (last && growing) {
             return None;
         }
-        self.extents
-            .pop_front()
-            .map(|extent| extent.block.capacity())
+        self.extents.pop_front().map(|extent| extent.block)
     }
 
     /// Replaces the only block with a copy of its last page, if its whole pages are in the file.
-    /// Returns the bytes freed.
-    pub(crate) fn shrink(&mut self, pool: &ExtentPool, flushed: u64) -> Option<usize> {
+    /// Returns that block.
+    pub(crate) fn shrink(&mut self, pool: &ExtentPool, flushed: u64) -> Option<ExtentWriter> {
         let [only] = self.extents.make_contiguous() else {
             return None;
         };
@@ -174,10 +183,9 @@ impl Tail {
         if only.block.capacity() <= PAGE_BYTES || flushed < page {
             return None;
         }
-        let given_back = only.block.capacity();
         let mut block = pool.allocate(PAGE_BYTES);
         let _all = block.append(&only.block.as_slice()[to_usize(page - only.position)..]);
-        let kept = block.capacity();
+        let replaced = self.extents.pop_front();
         self.extents = if block.is_empty() {
             VecDeque::new()
         } else {
@@ -186,7 +194,7 @@ impl Tail {
                 block,
             }])
         };
-        Some(given_back - if self.extents.is_empty() { 0 } else { kept })
+        replaced.map(|extent| extent.block)
     }
 
     pub(crate) fn memory_bytes(&self) -> usize {
@@ -218,8 +226,8 @@ mod tests {
                 model.extend_from_slice(&bytes);
                 let flushed = page_floor(model.len() as u64);
                 match action {
-                    0 => memory -= tail.drop_oldest(flushed, true).unwrap_or(0),
-                    1 => memory -= tail.shrink(&pool, flushed).unwrap_or(0),
+                    0 => memory -= tail.drop_oldest(flushed, true).map_or(0, |block| block.capacity()),
+                    1 => memory -= tail.shrink(&pool, flushed).map_or(0, |block| block.capacity() - tail.memory_bytes()),
                     _ => {}
                 }
                 prop_assert_eq!(memory, tail.memory_bytes());

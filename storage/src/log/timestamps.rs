@@ -3,6 +3,7 @@
 
 use protocol::records::{BatchIter, DECOMPRESSED_BYTES_MAX, check_crc, first_at_or_after};
 
+use crate::log::index::IndexKey;
 use crate::log::latest_timestamps::LatestTimestamps;
 use crate::log::segment::{Segment, Stage};
 use crate::log::{Log, ReadError};
@@ -145,7 +146,8 @@ impl Log {
         if known.is_some() {
             return Ok(known);
         }
-        self.load_index(base).await?;
+        self.read_consistently(base, async |segment| self.open_index(segment).await)
+            .await?;
         let state = self.state.borrow();
         Ok(state
             .by_base(base)
@@ -158,13 +160,12 @@ impl Log {
         base: i64,
         timestamp: i64,
     ) -> Result<Option<TimestampOffset>, ReadError> {
-        self.load_index(base).await?;
+        let look_up = async |segment| self.look_up(segment, IndexKey::Timestamp(timestamp)).await;
+        let Some(entry) = self.read_consistently(base, look_up).await? else {
+            return Ok(None);
+        };
         let (mut offset, end) = {
             let state = self.state.borrow();
-            let Some(segment) = state.by_base(base) else {
-                return Ok(None);
-            };
-            let entry = segment.index.by_timestamp(timestamp);
             let end = state
                 .end_of(state.segment_of(base))
                 .min(self.high_watermark.get());

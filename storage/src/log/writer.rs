@@ -1,8 +1,6 @@
 //! The in-memory part of an append: builds the final header, rolls the segment and copies the batch
 //! into the tail. Does no I/O; the commit gathers the bytes later.
 
-use std::rc::Rc;
-
 use protocol::records::{
     BATCH_HEADER_BYTES, BatchHeader, NO_TIMESTAMP, TimestampRewrite, TimestampType, ValidBatch,
 };
@@ -142,7 +140,7 @@ pub(crate) fn write(
         .tail
         .append(pool, segment.appended + front.len() as u64, records);
     segment.appended += batch.len() as u64;
-    Rc::make_mut(&mut segment.index).note(location, config.index_interval_bytes);
+    segment.index.note(location, config.index_interval_bytes);
     state.end_offset = stored_header.next_offset();
     if state.epochs.assign(
         stored_header.partition_leader_epoch,

@@ -3,7 +3,6 @@
 //! that completes. Shell.
 
 use std::cell::{Cell, RefCell};
-use std::collections::VecDeque;
 use std::rc::{Rc, Weak};
 
 use super::Store;
@@ -14,16 +13,12 @@ use crate::log::Log;
 /// The tickets examined per allocation. This bounds the cost of a long queue of blocks that cannot
 /// be evicted.
 const TICKETS_PER_PASS: usize = 64;
-/// The maximum number of sealed segments with open files or a loaded index.
-const SEALED_MAX: usize = 128;
 
 #[derive(Debug)]
 pub(super) struct Memory {
     bytes: Cell<usize>,
     limit: RefCell<TailLimit>,
     eviction: RefCell<Eviction<Weak<Log>>>,
-    /// Sealed segments whose index is in memory or whose file is open, in order of first use.
-    sealed: RefCell<VecDeque<(Weak<Log>, i64)>>,
 }
 
 impl Memory {
@@ -32,14 +27,12 @@ impl Memory {
             bytes: Cell::default(),
             limit: RefCell::new(TailLimit::new(bytes_max, late_bytes_max)),
             eviction: RefCell::new(Eviction::new()),
-            sealed: RefCell::default(),
         }
     }
 
     /// Drops the entries of the logs that `is_kept` rejects.
     pub(super) fn retain(&self, is_kept: impl Fn(&Weak<Log>) -> bool) {
         self.eviction.borrow_mut().retain(&is_kept);
-        self.sealed.borrow_mut().retain(|(log, _)| is_kept(log));
     }
 
     pub(super) fn is_at_twice_the_limit(&self) -> bool {
@@ -87,35 +80,6 @@ impl Store {
             .set(self.memory.bytes.get().saturating_sub(bytes));
     }
 
-    /// Records that a sealed segment's file was opened or its index loaded. Beyond the limit, the
-    /// earliest opened segment is closed.
-    pub(crate) fn sealed_used(&self, log: &Weak<Log>, base: i64) {
-        let mut sealed = self.memory.sealed.borrow_mut();
-        if sealed
-            .iter()
-            .any(|(other, at)| *at == base && other.ptr_eq(log))
-        {
-            return;
-        }
-        sealed.push_back((Weak::clone(log), base));
-        let is_surplus = sealed.len() > SEALED_MAX;
-        drop(sealed);
-        if is_surplus {
-            self.forget_oldest_sealed();
-        }
-    }
-
-    /// Closes the earliest opened sealed segment. Returns whether there was one.
-    pub(super) fn forget_oldest_sealed(&self) -> bool {
-        let oldest = self.memory.sealed.borrow_mut().pop_front();
-        if let Some(log) = oldest.as_ref().and_then(|(log, _)| log.upgrade())
-            && let Some((_, base)) = oldest
-        {
-            log.forget_sealed(base);
-        }
-        oldest.is_some()
-    }
-
     /// Records that a consumer is about to fall out of the tail, or just has.
     pub(crate) fn note_late_read(&self) {
         self.memory.limit.borrow_mut().note_late_read();
@@ -130,6 +94,7 @@ impl Store {
     /// caught up.
     pub fn on_second_elapsed(&self) {
         self.memory.limit.borrow_mut().on_second_elapsed();
+        self.close_idle_files();
         self.release_memory();
     }
 

@@ -125,6 +125,8 @@ pub struct Store {
     checkpointing: Semaphore,
     /// The tails are nearly empty while logs are opened, so the scans get as much memory.
     pub(crate) scans: ScanLimit,
+    /// Serializes the work that needs a whole index or reads a whole segment for one.
+    pub(crate) rebuilding_index: Semaphore,
     /// Serializes the removal of files of deleted logs and segments.
     removing: Semaphore,
     /// Recently deleted topics, oldest first.
@@ -224,6 +226,7 @@ impl Store {
             disk_space,
             inventory: ShardInventory::new(listed),
             checkpointing: Semaphore::new(1),
+            rebuilding_index: Semaphore::new(1),
             removing: Semaphore::new(1),
             deleted_topics: RefCell::default(),
             checkpoint_requested: Cell::default(),

@@ -1,20 +1,24 @@
 //! Limits the files of unsealed segments that stay open between writes. Each active partition keeps
 //! one, up to a fraction of the process's descriptor limit. Beyond that, the least recently used
-//! are closed, and the next write, sync or read reopens them. Shell.
+//! are closed, and the next write or sync reopens them. Reads have descriptors of their own
+//! (`log::shared_file`). Shell.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::rc::{Rc, Weak};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::Store;
-use crate::log::SegmentWriter;
+use crate::log::{SegmentWriter, SharedFiles};
 use runtime::ring::{File, descriptors_max};
 
 /// These files may use one in this many descriptors. The rest are for connections and reads.
 const DESCRIPTORS_ONE_IN: u64 = 4;
 /// How many files are closed at once when the process is out of descriptors.
 const CLOSED_AT_ONCE: usize = 16;
+/// A file that is open for reading is closed when it has not been read for a whole such period.
+const IDLE_SECONDS: u64 = 30;
 
 /// The number of these files, across all shards.
 static COUNT: AtomicU64 = AtomicU64::new(0);
@@ -44,6 +48,7 @@ impl Drop for OpenFile {
 pub(super) struct OpenFiles {
     /// Those of this shard, in the order in which they were opened or last found to be in use.
     writers: RefCell<VecDeque<Weak<SegmentWriter>>>,
+    shared: Arc<SharedFiles>,
 }
 
 impl OpenFiles {
@@ -74,6 +79,17 @@ impl OpenFiles {
 }
 
 impl Store {
+    pub(crate) fn shared_files(&self) -> &Arc<SharedFiles> {
+        &self.open_files.shared
+    }
+
+    /// Must be called every second.
+    pub(super) fn close_idle_files(&self) {
+        if self.second().is_multiple_of(IDLE_SECONDS) {
+            self.shared_files().close_idle();
+        }
+    }
+
     /// Records that the file of an unsealed segment was opened, and closes another if there are too
     /// many.
     pub(crate) fn note_open(&self, writer: &Weak<SegmentWriter>) {
@@ -98,7 +114,7 @@ impl Store {
                 return false;
             };
             let closed = store.open_files.close(CLOSED_AT_ONCE);
-            closed > 0 || store.forget_oldest_sealed()
+            closed > 0 || store.shared_files().close_oldest()
         });
     }
 }

@@ -26,7 +26,9 @@ fn appended_records_are_durable_and_read_from_memory() {
         assert_eq!((second.base_offset, second.last_offset), (10, 10));
         assert_eq!(log.durable().get(), 11);
         let slice = log.read(10, 1 << 20, i64::MAX, true).await.unwrap();
-        assert!(matches!(slice.parts[..], [LogPart::Memory(_)]));
+        assert!(
+            matches!(&slice.parts[..], [LogPart::Segment(range)] if range.in_memory().is_some())
+        );
         let bytes = slice
             .to_vec(broker.store.ring(), broker.store.pool())
             .await
@@ -235,7 +237,9 @@ fn segments_roll_and_are_read_when_sealed() {
     run(dir.path(), setup, async |broker| {
         let log = Log::open(&broker.store, id(0), config).await.unwrap();
         let slice = log.read(40, 64 << 10, i64::MAX, true).await.unwrap();
-        assert!(matches!(slice.parts[..], [LogPart::File(_)]));
+        assert!(
+            matches!(&slice.parts[..], [LogPart::Segment(range)] if range.in_memory().is_none())
+        );
         let bytes = read_all(&broker.store, &log, 0, 64 << 10).await;
         assert_eq!(numbers(&bytes), (0..1_000).collect::<Vec<_>>());
     });

@@ -17,6 +17,7 @@ mod limits;
 mod lost_directory;
 mod model;
 mod offline_partitions;
+mod old_records;
 mod other_readers;
 mod recovery_threads;
 mod relaxed;

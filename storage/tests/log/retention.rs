@@ -197,7 +197,9 @@ fn a_reader_keeps_the_file_that_it_has() {
         async |Broker { store, .. }| {
             let log = open(&store, by_age(100)).await;
             let slice = log.read(0, 1_000, i64::MAX, true).await.unwrap();
-            assert!(matches!(slice.parts[..], [LogPart::File(_)]));
+            assert!(
+                matches!(&slice.parts[..], [LogPart::Segment(range)] if range.in_memory().is_none())
+            );
             log.enforce_retention(i64::MAX).await.unwrap();
             settle().await;
             assert_eq!(log.start_offset(), 300);

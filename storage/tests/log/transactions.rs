@@ -305,3 +305,43 @@ fn a_list_of_aborted_transactions_is_read_again_when_its_segment_was_forgotten()
         assert_eq!(log.aborted_transactions(40, 40).await.unwrap().len(), 0);
     });
 }
+
+#[test]
+fn long_lists_of_aborted_transactions_are_searched_in_their_files() {
+    const TRANSACTIONS: i32 = 2_500;
+    let check = async |store: &Store, log: &Log| {
+        for first in (0..2 * i64::from(TRANSACTIONS)).step_by(74) {
+            let before = store.ring().counters().read_bytes;
+            let listed = log
+                .aborted_transactions(first + 1, first + 300)
+                .await
+                .unwrap();
+            let expected = (first..log.end_offset().min(first + 300)).step_by(2);
+            assert!(
+                listed
+                    .iter()
+                    .map(|aborted| aborted.first_offset)
+                    .eq(expected)
+            );
+            assert!(store.ring().counters().read_bytes - before < 24_000);
+        }
+    };
+    let setup = Setup {
+        tail_bytes_max: 1 << 20,
+        ..Setup::default()
+    };
+    let dir = tempfile::tempdir().unwrap();
+    let config = small_segments(4 << 20);
+    run(dir.path(), setup, async |Broker { store, .. }| {
+        let log = Log::create(&store, id(0), config);
+        for sequence in 0..TRANSACTIONS {
+            crate::harness::append(&store, &log, &records_of(1, sequence, 3_000)).await;
+            durably(&store, &log, || log.append(ended(&marker(1, false)), 5_000)).await;
+        }
+        check(&store, &log).await;
+        store.close().await.unwrap();
+    });
+    run(dir.path(), setup, async |Broker { store, .. }| {
+        check(&store, &Log::open(&store, id(0), config).await.unwrap()).await;
+    });
+}

@@ -106,7 +106,7 @@ mod tests {
             let bytes = |response: Response| -> Vec<u8> {
                 let parts = response.parts.into_iter().map(|part| match part {
                     Part::Bytes(bytes) => bytes,
-                    Part::Memory(_) | Part::File(_) => panic!("not from memory"),
+                    Part::Records(_) => panic!("not from memory"),
                 });
                 parts.flatten().collect()
             };

@@ -3,8 +3,8 @@
 use protocol::addressing::TopicRef;
 use protocol::error_code::ErrorCode;
 use protocol::fetch::{FetchOutcome, FetchPiece, FetchRequest, FetchResponse};
+use storage::log::LogSlice;
 use storage::log::aborted::AbortedTransaction;
-use storage::log::{LogPart, LogSlice};
 
 use super::TOPIC_IDS_FROM_VERSION;
 use super::budget::Budget;
@@ -221,11 +221,7 @@ fn send(call: &Call, mut response: FetchResponse, mut slices: Vec<LogSlice>) -> 
             FetchPiece::Bytes(bytes) => parts.push(Part::Bytes(bytes)),
             FetchPiece::Records(position) => {
                 let slice = std::mem::take(&mut slices[position]);
-                parts.extend(slice.parts.into_iter().map(|part| match part {
-                    LogPart::Memory(memory) => Part::Memory(memory),
-                    LogPart::Remote(bytes) => Part::Bytes(bytes),
-                    LogPart::File(range) => Part::File(range),
-                }));
+                parts.extend(slice.parts.into_iter().map(Part::from));
             }
         }
     }

@@ -4,6 +4,7 @@
 //! Acknowledgements take effect before the fetch reads, and are persisted while it does. The response waits for
 //! both.
 
+mod frame;
 mod responses;
 
 use std::collections::BTreeMap;
@@ -163,11 +164,11 @@ pub(super) async fn fetch(mut call: Call) -> Result<HandlerResult, CloseReason> 
                 .values()
                 .flatten()
                 .flat_map(|delivery| &delivery.batches)
-                .map(|batch| batch.len())
+                .map(|batch| batch.bytes())
                 .sum()
         });
         reported.extend(deliveries);
-        call.respond(&responses::of_fetch(
+        Outcome::Respond(responses::of_fetch(
             &call,
             &accepted.rules,
             &acknowledged,

@@ -11,7 +11,9 @@ use protocol::messages::{
 };
 use protocol::partition_id::PartitionId;
 
+use super::frame;
 use crate::api::Call;
+use crate::net::response::Response;
 use crate::share::leader::{Deliveries, Delivery};
 
 /// The `CurrentLeader` of a partition without a hint. The schema's default, 0, is a valid broker id and epoch.
@@ -101,35 +103,35 @@ pub(super) fn of_fetch(
     rules: &DeliveryRules,
     acknowledged: &BTreeMap<PartitionId, ErrorCode>,
     mut deliveries: Deliveries,
-) -> fetch::ShareFetchResponse {
+) -> Response {
     for id in acknowledged.keys() {
         deliveries
             .entry(*id)
             .or_insert_with(|| Ok(Delivery::default()));
     }
+    let mut records = Vec::with_capacity(deliveries.len());
     let partitions = deliveries.into_iter().map(|(id, delivery)| {
         let error = delivery.as_ref().err().copied().unwrap_or(ErrorCode::None);
         let acknowledged = acknowledged.get(&id).copied().unwrap_or(ErrorCode::None);
         let Delivery {
             acquired, batches, ..
         } = delivery.unwrap_or_default();
-        let records = match &*batches {
-            [only] => only.clone(),
-            all => all.concat().into(),
-        };
+        records.push(batches);
         let partition = fetch::PartitionData {
             partition_index: id.index,
             error_code: error.code(),
             error_message: error_message(error),
             acknowledge_error_code: acknowledged.code(),
             acknowledge_error_message: error_message(acknowledged),
-            records,
             acquired_records: acquired,
             ..Default::default()
         };
         (id, [error, acknowledged], partition)
     });
-    build_response!(fetch::{ShareFetchResponse, ShareFetchableTopicResponse}, call, rules, partitions)
+    let mut body = build_response!(fetch::{ShareFetchResponse, ShareFetchableTopicResponse}, call, rules, partitions);
+    call.count_errors(&body);
+    body.throttle_time_ms = call.throttle_time_ms();
+    frame::encode(Response::begin(call.key, &call.header), &body, records)
 }
 
 fn error_message(error: ErrorCode) -> Option<String> {

@@ -34,7 +34,10 @@ pub(super) async fn fill(
     let mut chunk = None;
     while let Some(&DeadLetter { offset, .. }) = letters.first() {
         pieces.spend(BATCH_COST).await;
-        let part_of = |chunk: &ReadAhead| chunk.from(offset, ISOLATION).first().cloned();
+        let part_of = |(chunk, bytes): &(ReadAhead, Bytes)| {
+            let (offsets, positions) = chunk.from(offset, ISOLATION).first()?.clone();
+            Some((offsets, positions.map(|positions| bytes.slice(positions))))
+        };
         if chunk.as_ref().and_then(part_of).is_none() {
             chunk = read(shard, log, offset).await?;
         }
@@ -61,7 +64,7 @@ async fn read(
     shard: &Rc<Shard>,
     log: &Partition,
     offset: i64,
-) -> Result<Option<ReadAhead>, ErrorCode> {
+) -> Result<Option<(ReadAhead, Bytes)>, ErrorCode> {
     let bounds = log.bounds();
     if !(bounds.log_start_offset..bounds.log_end_offset).contains(&offset) {
         return Ok(None);

@@ -233,6 +233,18 @@ impl Ring {
         Ok(into)
     }
 
+    /// Appends up to `len` bytes at `position`, as far as that takes no wait for the disk. Some file
+    /// systems return nothing; [`Self::read_at`] reads the rest and reports errors.
+    pub fn read_cached(&self, file: &File, into: &mut ExtentWriter, len: usize, position: u64) {
+        let len = read_len(len);
+        if let Some(fd) = file.descriptor()
+            && let Ok(count) = sys::read_cached(fd, into, len as usize, position)
+        {
+            super::grow(into, count, len);
+            self.0.counters.borrow_mut().read_bytes += count as u64;
+        }
+    }
+
     async fn read_once(
         &self,
         file: &File,

@@ -3,7 +3,7 @@
 
 use std::cell::RefCell;
 use std::future::poll_fn;
-use std::io;
+use std::io::{self, IoSlice};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream, ToSocketAddrs};
 use std::os::fd::{AsFd, AsRawFd, OwnedFd};
 use std::rc::Rc;
@@ -174,6 +174,24 @@ impl Socket {
         types::Fd(self.stream().map_or(-1, AsRawFd::as_raw_fd))
     }
 
+    /// Sends as much of the parts as the socket takes now. Unlike [`Ring::send`], it keeps none of
+    /// them while the peer does not read.
+    ///
+    /// # Errors
+    /// As sendmsg(2); `WouldBlock` when the socket is full: see [`Ring::writable`].
+    pub fn send_now(&self, parts: &[SendPart], more: bool) -> io::Result<usize> {
+        match &self.0 {
+            Handle::Kernel(stream) => {
+                let parts: Vec<_> = parts.iter().map(|part| IoSlice::new(part)).collect();
+                sys::send_now(stream.as_fd(), &parts, more)
+            }
+            Handle::Simulated(socket) => {
+                let send = |part: &SendPart| socket.send(part).map(|()| part.len());
+                parts.iter().map(send).sum()
+            }
+        }
+    }
+
     /// Receives what is there, without waiting.
     pub(super) fn receive_now(&self, into: &mut [u8]) -> io::Result<usize> {
         match &self.0 {
@@ -325,9 +343,7 @@ impl Ring {
         match (&socket.0, &self.0.driver) {
             (Handle::Kernel(stream), _) => {
                 let file = file.descriptor().ok_or(io::ErrorKind::Unsupported)?;
-                let sent = sys::send_file(stream.as_fd(), file, position, bytes)?;
-                self.0.counters.borrow_mut().read_bytes += sent as u64;
-                Ok(sent)
+                sys::send_file(stream.as_fd(), file, position, bytes)
             }
             (Handle::Simulated(socket), Driver::Simulated(simulator)) => {
                 let mut sent = vec![0; bytes];

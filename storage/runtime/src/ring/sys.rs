@@ -1,10 +1,12 @@
 //! The plain system calls that the ring needs beside its own.
 #![expect(unsafe_code, reason = "calls into libc")]
 
-use std::io;
+use std::io::{self, IoSlice};
 use std::mem::{ManuallyDrop, MaybeUninit};
 use std::os::fd::{AsRawFd, BorrowedFd, FromRawFd, OwnedFd};
 use std::time::Duration;
+
+use crate::extent::ExtentWriter;
 
 /// `fcntl`: sets the signal that reports a broken lease. The libc crate lacks it.
 const F_SETSIG: i32 = 10;
@@ -82,6 +84,41 @@ pub(super) fn receive_now(fd: BorrowedFd<'_>, into: &mut [u8]) -> io::Result<usi
     let len = into.len();
     // SAFETY: `into` is writable for `len` bytes.
     check(unsafe { libc::recv(fd.as_raw_fd(), start, len, libc::MSG_DONTWAIT) })
+}
+
+/// Sends what the socket takes, without waiting.
+pub(super) fn send_now(fd: BorrowedFd<'_>, parts: &[IoSlice<'_>], more: bool) -> io::Result<usize> {
+    // SAFETY: zeros are a message without address, data and control data.
+    let mut message: libc::msghdr = unsafe { std::mem::zeroed() };
+    message.msg_iov = parts.as_ptr().cast_mut().cast();
+    message.msg_iovlen = parts.len();
+    let flags = libc::MSG_DONTWAIT | libc::MSG_NOSIGNAL | if more { libc::MSG_MORE } else { 0 };
+    // SAFETY: an `IoSlice` has the layout of an `iovec`, and the kernel only reads them.
+    check(unsafe { libc::sendmsg(fd.as_raw_fd(), &raw const message, flags) })
+}
+
+/// Reads into the spare part of the extent as far as the page cache has the bytes.
+pub(super) fn read_cached(
+    fd: BorrowedFd<'_>,
+    into: &mut ExtentWriter,
+    len: usize,
+    position: u64,
+) -> io::Result<usize> {
+    let position = i64::try_from(position).map_err(io::Error::other)?;
+    let spare = libc::iovec {
+        iov_base: into.spare().cast(),
+        iov_len: len.min(into.remaining()),
+    };
+    // SAFETY: the vector describes memory that only this writer may access.
+    check(unsafe {
+        libc::preadv2(
+            fd.as_raw_fd(),
+            &raw const spare,
+            1,
+            position,
+            libc::RWF_NOWAIT,
+        )
+    })
 }
 
 /// `sendfile` on a non-blocking socket.

@@ -1,0 +1,214 @@
+//! Sends a response in steps, so that it holds little memory however slow the peer is, and the shard's other tasks
+//! run in between. Shell.
+//!
+//! Buffers and records in the tail go out in vectored sends, and records in a file by `sendfile`. With TLS all are
+//! encrypted from memory. A response that waits for its peer holds no block of the tail and no descriptor.
+
+use std::cell::Cell;
+use std::collections::VecDeque;
+use std::io;
+
+use bytes::Buf as _;
+use runtime::ring::{SendPart, Socket};
+use runtime::tasks;
+use smallvec::SmallVec;
+use storage::log::{PIECE_BYTES, Piece, SegmentRange};
+
+use crate::net::response::{Part, Response};
+use crate::net::write_half::{ENCRYPTED_BYTES_MAX, WriteHalf};
+use crate::shard::Shard;
+
+/// What a socket queues beyond the bytes in flight. Otherwise each slow consumer would hold megabytes in the kernel,
+/// which count towards the cgroup's limit.
+pub(super) const UNSENT_BYTES_MAX: u32 = 256 * 1024;
+const STEP_PARTS_MAX: usize = 256;
+/// A response up to this size fits into an empty socket buffer. It is submitted to the ring with those of other
+/// connections, which is cheaper than a system call for each.
+const SMALL_BYTES_MAX: usize = 64 * 1024;
+/// The blocks of the tail that such a response may hold meanwhile.
+const SMALL_BLOCKS_MAX: usize = 8;
+/// A smaller range of a file is copied, and shares a send with its neighbours.
+const SENDFILE_BYTES_MIN: usize = 32 * 1024;
+/// The pieces that are read concurrently after a miss of the page cache. With serial reads, a lagging consumer would
+/// never catch up with producers that keep the disk busy.
+const READAHEAD_PIECES: usize = 8;
+
+impl Response {
+    /// Sends the whole response.
+    ///
+    /// # Errors
+    /// The peer has disconnected, or a segment cannot be read. The connection must then be closed.
+    pub(crate) async fn send(self, shard: &Shard, write_half: &mut WriteHalf) -> io::Result<()> {
+        match in_one_step(self.parts) {
+            Ok(step) => write_half.send(shard, step.into_iter(), false).await,
+            Err(parts) => {
+                let sender = Sender {
+                    shard,
+                    parts: parts.into(),
+                    read_ahead_bytes: Cell::default(),
+                };
+                // Boxed to keep the futures small for connections that send only small responses.
+                Box::pin(sender.send_all(write_half)).await
+            }
+        }
+    }
+}
+
+/// The bytes of a small response that is all in memory. Any other is returned as it is.
+fn in_one_step(parts: Vec<Part>) -> Result<Vec<SendPart>, Vec<Part>> {
+    if parts.iter().map(Part::bytes).sum::<usize>() > SMALL_BYTES_MAX {
+        return Err(parts);
+    }
+    let mut blocks = SmallVec::<[_; SMALL_BLOCKS_MAX]>::new();
+    for part in parts.iter().rev() {
+        let Part::Records(range) = part else { continue };
+        match range.in_memory() {
+            Some(block) if blocks.len() < SMALL_BLOCKS_MAX => blocks.push(block),
+            Some(_) | None => return Err(parts),
+        }
+    }
+    let bytes_of = |part| match part {
+        Part::Bytes(bytes) => Some(SendPart::Bytes(bytes)),
+        Part::Records(_) => blocks.pop().map(SendPart::Extent),
+    };
+    Ok(parts.into_iter().filter_map(bytes_of).collect())
+}
+
+/// The unsent parts of a response.
+struct Sender<'a> {
+    shard: &'a Shard,
+    parts: VecDeque<Part>,
+    /// How far into them readahead has been started.
+    read_ahead_bytes: Cell<usize>,
+}
+
+/// The next bytes of a response.
+#[derive(Default)]
+struct Step {
+    parts: Vec<SendPart>,
+    bytes: usize,
+    has_more: bool,
+}
+
+impl Sender<'_> {
+    async fn send_all(mut self, write_half: &mut WriteHalf) -> io::Result<()> {
+        while !self.parts.is_empty() {
+            if let Some(socket) = write_half.plaintext_socket() {
+                self.send_plaintext(socket).await?;
+            } else {
+                let step = self.gather(ENCRYPTED_BYTES_MAX, usize::MAX).await?;
+                self.advance(step.bytes);
+                write_half
+                    .send(self.shard, step.parts.into_iter(), step.has_more)
+                    .await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Sends one step, or as much of it as the socket takes, and waits until the next may be sent.
+    async fn send_plaintext(&mut self, socket: &Socket) -> io::Result<()> {
+        let ring = &self.shard.ring;
+        let step = self.gather(PIECE_BYTES, SENDFILE_BYTES_MIN).await?;
+        let (offered, sent) = match self.parts.front() {
+            Some(Part::Records(range)) if step.parts.is_empty() => {
+                let piece = self.read(range, PIECE_BYTES).await?;
+                (piece.bytes.len(), piece.send_now(ring, socket))
+            }
+            Some(_) | None => (step.bytes, socket.send_now(&step.parts, step.has_more)),
+        };
+        drop(step);
+        let sent = match sent {
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => 0,
+            sent => sent?,
+        };
+        self.advance(sent);
+        if sent < offered {
+            ring.writable(socket).await?;
+        } else if sent >= SENDFILE_BYTES_MIN && !self.parts.is_empty() {
+            tasks::yield_now().await;
+        }
+        Ok(())
+    }
+
+    /// Collects up to `bytes_max` in memory. It stops before a range of a file that has `sendfile_bytes_min`.
+    async fn gather(&self, bytes_max: usize, sendfile_bytes_min: usize) -> io::Result<Step> {
+        let mut step = Step::default();
+        let mut whole_parts = 0;
+        for part in self.parts.iter().take(STEP_PARTS_MAX) {
+            let wanted = part.bytes().min(bytes_max - step.bytes);
+            let taken = match part {
+                Part::Bytes(bytes) => SendPart::Bytes(bytes.slice(..wanted)),
+                Part::Records(range) => SendPart::Extent(match range.in_memory() {
+                    Some(block) if block.len() == wanted => block,
+                    Some(block) => block.slice(0..wanted),
+                    None if range.bytes() >= sendfile_bytes_min => break,
+                    None => self.read(range, wanted).await?.bytes,
+                }),
+            };
+            let is_whole = taken.len() == part.bytes();
+            whole_parts += usize::from(is_whole);
+            step.bytes += taken.len();
+            step.parts.push(taken);
+            if !is_whole || step.bytes == bytes_max {
+                break;
+            }
+        }
+        step.has_more = self.parts.range(whole_parts..).any(|part| part.bytes() > 0);
+        Ok(step)
+    }
+
+    async fn read<'a>(
+        &'a self,
+        range: &'a SegmentRange,
+        bytes_max: usize,
+    ) -> io::Result<Piece<'a>> {
+        let piece = range
+            .read(&self.shard.ring, &self.shard.pool, bytes_max)
+            .await;
+        let piece = piece.inspect_err(|error| {
+            tracing::info!("closing a connection in the middle of a fetch response: {error}");
+        })?;
+        if piece.is_from_disk() {
+            self.read_ahead();
+        }
+        Ok(piece)
+    }
+
+    /// Starts to read the next pieces that are in files.
+    fn read_ahead(&self) {
+        let (mut part_end, mut pieces_left) = (0, READAHEAD_PIECES);
+        for part in self.parts.iter().take(STEP_PARTS_MAX) {
+            let part_start = part_end;
+            part_end += part.bytes();
+            let range = match part {
+                Part::Records(range) if range.in_memory().is_none() => range,
+                Part::Records(_) | Part::Bytes(_) => continue,
+            };
+            for start in (0..range.bytes()).step_by(PIECE_BYTES).take(pieces_left) {
+                pieces_left -= 1;
+                let end = range.bytes().min(start + PIECE_BYTES);
+                if part_start + end > self.read_ahead_bytes.get() {
+                    self.read_ahead_bytes.set(part_start + end);
+                    let piece = range.slice(start..end);
+                    let (ring, pool) = (self.shard.ring.clone(), self.shard.pool.clone());
+                    tasks::spawn(async move { piece.read_ahead(&ring, &pool).await }).detach();
+                }
+            }
+        }
+    }
+
+    /// Drops the first `sent` bytes, and the empty parts that follow them.
+    fn advance(&mut self, mut sent: usize) {
+        self.read_ahead_bytes
+            .update(|bytes| bytes.saturating_sub(sent));
+        while let Some(part) = self.parts.pop_front_if(|part| part.bytes() <= sent) {
+            sent -= part.bytes();
+        }
+        match self.parts.front_mut().filter(|_| sent > 0) {
+            Some(Part::Bytes(bytes)) => bytes.advance(sent),
+            Some(Part::Records(range)) => *range = range.slice(sent..range.bytes()),
+            None => {}
+        }
+    }
+}
