@@ -14,10 +14,10 @@ from typing import NamedTuple
 from caller import KEYS, PATIENCE, Caller, Fields, errors
 from cluster import Node
 from figures import shards_text
+from page_cache import evict
 from plain_wire import Batches, split
 from production import call
 from servers import FAILURES, until
-from page_cache import evict  # noqa: E402
 from sharded import CALLS, DISK_READ_BYTES, DISK_WRITES, LEADERS, RECORDS, REPLICAS, Sharded
 from skips import exit_with_counts
 
