@@ -167,7 +167,7 @@ fn a_read_does_not_keep_the_tail_from_being_freed() {
             let create = |partition| Log::create(&store, id(partition), LogConfig::default());
             let (read, busy) = (create(0), create(1));
             // It ends in a partial page, which is not written to the file with the others.
-            append_durably(&store, &read, &batch(0, 1, 10_000)).await;
+            append_durably(&store, &read, &batch(0, 1, 100_000)).await;
             let slice = read.read(0, 1, i64::MAX, true).await.unwrap();
             assert!(!is_evicted(&slice));
             let expected = slice.to_vec(store.ring(), store.pool()).await.unwrap();
