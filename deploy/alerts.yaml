@@ -87,6 +87,16 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.directory }} of {{ $labels.instance }} is nearly full"}
+      - alert: MemoryShort
+        expr: millrace_memory_pressure >= 1
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} is short of memory and slows its clients"}
+      - alert: MemoryExhausted
+        expr: millrace_memory_pressure == 2
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.instance }} refuses new partitions, groups and transactional ids"}
       - alert: ShardBusy
         expr: rate(redpanda_cpu_busy_seconds_total[5m]) > 0.9
         for: 15m

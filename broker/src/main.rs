@@ -20,9 +20,12 @@ mod startup;
 mod tiering;
 mod txn;
 
+use mimalloc::MiMalloc;
+use runtime::heap::Counting;
+
 /// A request makes many small allocations, and a hop frees on one core what another core allocated.
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: Counting<MiMalloc> = Counting(MiMalloc);
 
 fn main() -> std::process::ExitCode {
     export_krb5_conf();

@@ -343,6 +343,8 @@ impl Shards {
         lock: &DirectoryLock,
         dirs: LogDirs,
     ) -> anyhow::Result<Self> {
+        host::memory::start(settings.limits.memory_budgets(), settings.shards)
+            .context("cannot start the thread that monitors memory")?;
         let (report, reports) = mpsc::sync_channel(settings.shards as usize * 2);
         let (mut threads, mut assemblies) = (Vec::new(), Vec::new());
         let write_budgets = run::write_budgets(settings, dirs.len());

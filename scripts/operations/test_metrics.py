@@ -99,6 +99,8 @@ def alerts(servers: Servers) -> str:
         "CertificateExpired": {expiry: ("60+0", "86400+0")},
         "AuthenticationsFail": {"kafka_server_socket_server_metrics_failed_authentication_total": ("0+60", "0+1")},
         "ClientsThrottled": {"millrace_throttle_time_seconds_total": ("0+60", "0+1")},
+        "MemoryShort": {"millrace_memory_pressure": ("1+0", "0+0")},
+        "MemoryExhausted": {"millrace_memory_pressure": ("2+0", "1+0")},
         "ServerErrors": {errors: ("0+1", "7+0")}}
     tests = []
     for name, series in cases.items():

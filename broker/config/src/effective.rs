@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use host::logging::LogFormat;
+use host::memory::Budgets;
 
 use super::access::AccessSettings;
 use super::cluster::{self, ClusterSettings};
@@ -16,6 +17,7 @@ use super::internal_topics::InternalTopic;
 use super::layers::{Layers, Value};
 use super::listener_config::ListenerConfig;
 use super::listeners::{Endpoint, SecurityProtocol};
+use super::memory;
 use super::monitoring::MonitoringSettings;
 use super::notices;
 use super::problem::{Notice, Problem};
@@ -72,11 +74,15 @@ pub struct Listener {
 /// Resource limits. Each has a row in the settings table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Limits {
+    /// The limit of the process, from which the defaults of the other memory budgets derive.
+    pub memory_bytes: u64,
     pub request_bytes_max: u32,
     /// Total over all shards, like the next two fields.
     pub request_memory_bytes: u64,
     pub tail_bytes: u64,
     pub tail_bytes_max: u64,
+    /// Whether the tail takes free memory even if no consumer lags. It does unless its size is configured.
+    pub tail_fills_share: bool,
     pub producers_max: u64,
     /// Journal size per shard.
     pub journal_bytes: u64,
@@ -100,6 +106,16 @@ pub struct Limits {
     pub disk_reserve_bytes: u64,
     /// For each log directory. `None` means no limit.
     pub disk_writes_per_second: Option<NonZeroU32>,
+}
+
+impl Limits {
+    pub fn memory_budgets(&self) -> Budgets {
+        Budgets {
+            limit: self.memory_bytes,
+            tail_max: self.tail_bytes_max,
+            idle_max: self.tail_bytes,
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -480,12 +496,14 @@ impl<'a> Reader<'a> {
     fn limits(&self) -> Limits {
         let queued = u64::try_from(self.long("queued.max.request.bytes")).ok();
         Limits {
+            memory_bytes: memory::limit(self.layers).unwrap_or(memory::UNKNOWN_LIMIT),
             request_bytes_max: self.u32("socket.request.max.bytes"),
             request_memory_bytes: queued
                 .filter(|bytes| *bytes > 0)
                 .unwrap_or_else(|| self.u64("millrace.request.memory.bytes")),
             tail_bytes: self.u64("millrace.tail.bytes"),
             tail_bytes_max: self.u64("millrace.tail.bytes.max"),
+            tail_fills_share: !memory::is_configured(self.layers, "millrace.tail.bytes"),
             producers_max: self.u64("millrace.producers.max"),
             journal_bytes: self.u64("millrace.journal.bytes"),
             mailbox_messages: self.u32("millrace.mailbox.messages"),

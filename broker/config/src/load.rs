@@ -52,9 +52,6 @@ pub struct Inputs {
 /// A file that cannot be read, or every problem with its values.
 pub fn load(inputs: &Inputs, machine: &Machine) -> Result<(Settings, Vec<Notice>), ConfigError> {
     let mut layers = Layers::default();
-    if let Some(bytes) = machine.memory_bytes {
-        memory::add_defaults(&mut layers, bytes);
-    }
     add_values(&mut layers, Layer::Fallback, &inputs.defaults);
     match read_file(&inputs.mounted_file) {
         Err(ConfigError::Unreadable { source, .. })
@@ -105,9 +102,9 @@ pub fn load(inputs: &Inputs, machine: &Machine) -> Result<(Settings, Vec<Notice>
 
 /// Resolves the settings, and again if their number of shards raises some defaults.
 fn resolve(mut layers: Layers, machine: &Machine) -> Result<(Settings, Vec<Notice>), Vec<Problem>> {
+    let defaults = memory::Defaults::add(&mut layers, machine.memory_bytes);
     let (settings, notices) = Settings::resolve(layers.clone(), machine)?;
-    let raises_defaults = |bytes| memory::add_shard_defaults(&mut layers, bytes, settings.shards);
-    if machine.memory_bytes.is_some_and(raises_defaults) {
+    if defaults.is_some_and(|defaults| defaults.add_for_shards(&mut layers, settings.shards)) {
         return Settings::resolve(layers, machine);
     }
     Ok((settings, notices))

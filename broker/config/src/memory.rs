@@ -1,77 +1,123 @@
-//! Defaults that scale with the memory available to the process and with its shards, so that a
-//! 300 MB container uses less than a machine with 64 cores and 256 GB. Pure.
+//! The memory limit, and the defaults that scale with it and with the shards, so that a 300 MB
+//! container uses less than a machine with 64 cores and 256 GB. Pure.
+//!
+//! The idle pool, unwritten records, segment scans and recovery follow `millrace.tail.bytes`.
 
 use super::layers::{Given, Layer, Layers};
 use super::problem::Origin;
+use super::setting::parse_integer;
 use super::table;
 
 const MIB: u64 = 1 << 20;
 
-/// Each entry has a setting, the divisor of the available memory that it may use, and its minimum.
-/// The table defaults apply from 4 GiB of memory, or from 24 GiB for the largest.
+const LIMIT: &str = "millrace.memory.bytes";
+const LIMIT_MIN: u64 = 64 * MIB;
+/// Applies if the limit is not configured and the system does not report its memory.
+pub(crate) const UNKNOWN_LIMIT: u64 = 1 << 40;
+/// The default limit leaves the system's memory divided by this for socket buffers, the page cache
+/// and the program's code.
+const KERNEL_DIVISOR: u64 = 4;
+
+/// Each entry has a setting, the divisor of the limit that it may use, and its minimum.
+/// The table defaults apply from a limit of 3 GiB, or of 12 GiB for the largest.
 const MEMORY_SHARES: [(&str, u64, u64); 7] = [
-    ("millrace.remote.memory.bytes", 32, MIB),
-    ("millrace.tail.bytes", 16, MIB),
-    ("millrace.tail.bytes.max", 8, MIB),
-    ("millrace.request.memory.bytes", 16, MIB),
-    ("millrace.decompressed.bytes.max", 8, MIB),
-    ("log.cleaner.dedupe.buffer.size", 16, MIB),
-    ("fetch.max.bytes", 64, MIB),
+    ("millrace.remote.memory.bytes", 24, MIB),
+    ("millrace.tail.bytes", 12, MIB),
+    ("millrace.tail.bytes.max", 4, MIB),
+    ("millrace.request.memory.bytes", 12, MIB),
+    ("millrace.decompressed.bytes.max", 6, MIB),
+    ("log.cleaner.dedupe.buffer.size", 12, MIB),
+    ("fetch.max.bytes", 48, MIB),
 ];
 
 /// Each entry has a setting that is divided among the shards, what each shard should get, and the
-/// divisor of the available memory that limits the total. These exceed the table defaults from 9
-/// shards on.
+/// divisor of the limit that bounds the total. These exceed the table defaults from 9 shards on.
 const SHARD_SHARES: [(&str, u64, u64); 5] = [
-    ("millrace.tail.bytes", 32 * MIB, 16),
-    ("millrace.tail.bytes.max", 384 * MIB, 8),
-    ("millrace.request.memory.bytes", 32 * MIB, 16),
+    ("millrace.tail.bytes", 32 * MIB, 12),
+    ("millrace.tail.bytes.max", 384 * MIB, 4),
+    ("millrace.request.memory.bytes", 32 * MIB, 12),
     // Each cleaner thread serves 8 shards. A smaller part would cost more rounds, and each rewrites the log.
-    ("log.cleaner.dedupe.buffer.size", 16 * MIB, 16),
-    ("max.incremental.fetch.session.cache.slots", 125, 2 * MIB),
+    ("log.cleaner.dedupe.buffer.size", 16 * MIB, 12),
+    (
+        "max.incremental.fetch.session.cache.slots",
+        125,
+        3 * MIB / 2,
+    ),
 ];
 
-/// Adds the defaults that are smaller than those of the table.
-pub(crate) fn add_defaults(layers: &mut Layers, memory_bytes: u64) {
-    for (name, divisor, min) in MEMORY_SHARES {
-        let bytes = (memory_bytes / divisor).max(min);
-        if table_default(name).is_some_and(|default| bytes < default) {
-            add_default(layers, name, bytes, memory_bytes);
+/// The source of the defaults.
+pub(crate) struct Defaults {
+    limit: u64,
+    /// The configured limit, or else the system's memory.
+    origin_bytes: u64,
+}
+
+impl Defaults {
+    /// Adds the limit, and the defaults that are smaller than those of the table. Returns `None` if
+    /// there is no limit.
+    pub(crate) fn add(layers: &mut Layers, system_bytes: Option<u64>) -> Option<Self> {
+        let configured = limit(layers);
+        let origin_bytes = configured.or(system_bytes)?;
+        let share = (origin_bytes - origin_bytes / KERNEL_DIVISOR).max(LIMIT_MIN);
+        let limit = configured.unwrap_or(share);
+        let defaults = Self {
+            limit,
+            origin_bytes,
+        };
+        if configured.is_none() {
+            defaults.add_one(layers, LIMIT, limit);
         }
+        for (name, divisor, min) in MEMORY_SHARES {
+            let bytes = (limit / divisor).max(min);
+            if table_default(name).is_some_and(|default| bytes < default) {
+                defaults.add_one(layers, name, bytes);
+            }
+        }
+        Some(defaults)
+    }
+
+    /// Adds the defaults that are larger than those of the table. Returns whether there are any.
+    pub(crate) fn add_for_shards(&self, layers: &mut Layers, shards: u32) -> bool {
+        let has_tail_max = is_configured(layers, "millrace.tail.bytes.max");
+        let mut has_added = false;
+        for (name, per_shard, divisor) in SHARD_SHARES {
+            if name == "millrace.tail.bytes" && has_tail_max {
+                continue; // a larger tail would override the configured maximum
+            }
+            let total = (per_shard * u64::from(shards)).min(self.limit / divisor);
+            if table_default(name).is_some_and(|default| total > default) {
+                self.add_one(layers, name, total);
+                has_added = true;
+            }
+        }
+        has_added
+    }
+
+    fn add_one(&self, layers: &mut Layers, name: &str, value: u64) {
+        let given = Given {
+            layer: Layer::Machine,
+            text: value.to_string(),
+            origin: Origin::Memory {
+                bytes: self.origin_bytes,
+            },
+        };
+        layers.add(name, given);
     }
 }
 
-/// Adds the defaults that are larger than those of the table. Returns whether there are any.
-pub(crate) fn add_shard_defaults(layers: &mut Layers, memory_bytes: u64, shards: u32) -> bool {
-    let tail_max = layers.given("millrace.tail.bytes.max");
-    let has_tail_max = tail_max.iter().any(|given| given.layer != Layer::Machine);
-    let mut has_added = false;
-    for (name, per_shard, divisor) in SHARD_SHARES {
-        if name == "millrace.tail.bytes" && has_tail_max {
-            continue; // a larger tail would override the configured maximum
-        }
-        let total = (per_shard * u64::from(shards)).min(memory_bytes / divisor);
-        if table_default(name).is_some_and(|default| total > default) {
-            add_default(layers, name, total, memory_bytes);
-            has_added = true;
-        }
-    }
-    has_added
+pub(crate) fn limit(layers: &Layers) -> Option<u64> {
+    let row = table::find_broker(LIMIT)?;
+    let mut values = layers.given(LIMIT).iter();
+    values.find_map(|given| u64::try_from(parse_integer(row, given.text.trim())?).ok())
+}
+
+pub(crate) fn is_configured(layers: &Layers, name: &str) -> bool {
+    let mut values = layers.given(name).iter();
+    values.any(|given| given.layer != Layer::Machine)
 }
 
 fn table_default(name: &str) -> Option<u64> {
     table::find_broker(name)?.default?.parse().ok()
-}
-
-fn add_default(layers: &mut Layers, name: &str, value: u64, memory_bytes: u64) {
-    let given = Given {
-        layer: Layer::Machine,
-        text: value.to_string(),
-        origin: Origin::Memory {
-            bytes: memory_bytes,
-        },
-    };
-    layers.add(name, given);
 }
 
 #[cfg(test)]
@@ -81,17 +127,18 @@ mod tests {
     /// The default with 64 shards.
     fn value(memory_bytes: u64, name: &str) -> u64 {
         let mut layers = Layers::default();
-        add_defaults(&mut layers, memory_bytes);
-        add_shard_defaults(&mut layers, memory_bytes, 64);
+        let defaults = Defaults::add(&mut layers, Some(memory_bytes)).unwrap();
+        defaults.add_for_shards(&mut layers, 64);
         layers.value_of(name).unwrap().text.parse().unwrap()
     }
 
     #[test]
     fn a_machine_with_memory_has_the_defaults_of_the_table() {
         let mut layers = Layers::default();
-        add_defaults(&mut layers, 24 << 30);
-        assert!(!add_shard_defaults(&mut layers, 24 << 30, 8));
-        assert_eq!(layers.iter().count(), 0);
+        let defaults = Defaults::add(&mut layers, Some(24 << 30)).unwrap();
+        assert!(!defaults.add_for_shards(&mut layers, 8));
+        assert_eq!(layers.iter().count(), 1);
+        assert_eq!(limit(&layers), Some(18 << 30));
     }
 
     #[test]
@@ -113,20 +160,35 @@ mod tests {
             origin: Origin::Dynamic,
         };
         layers.add("millrace.tail.bytes.max", given);
-        add_shard_defaults(&mut layers, 256 << 30, 64);
+        let defaults = Defaults::add(&mut layers, Some(256 << 30)).unwrap();
+        defaults.add_for_shards(&mut layers, 64);
         assert!(!layers.is_given("millrace.tail.bytes"));
         assert!(layers.is_given("millrace.request.memory.bytes"));
     }
 
     #[test]
-    fn together_the_defaults_are_less_than_half_of_the_memory() {
+    fn together_the_defaults_leave_a_quarter_of_the_limit() {
         for memory in [128_u64 << 20, 300 << 20, 1 << 30, 8 << 30, 64 << 30] {
             let all: u64 = MEMORY_SHARES
                 .iter()
                 .map(|(name, ..)| value(memory, name))
                 .sum();
-            assert!(all < memory / 2, "{all} of {memory}");
+            assert!(all < value(memory, LIMIT) / 4 * 3, "{all} of {memory}");
         }
-        assert_eq!(value(0, "fetch.max.bytes"), 1 << 20);
+        assert_eq!(value(0, LIMIT), LIMIT_MIN);
+    }
+
+    #[test]
+    fn the_defaults_follow_a_configured_limit() {
+        let mut layers = Layers::default();
+        let given = Given {
+            layer: Layer::File,
+            text: "384MiB".to_owned(),
+            origin: Origin::Dynamic,
+        };
+        layers.add(LIMIT, given);
+        Defaults::add(&mut layers, Some(256 << 30));
+        let tail = layers.value_of("millrace.tail.bytes").unwrap();
+        assert_eq!(tail.text, (32 * MIB).to_string());
     }
 }

@@ -1,12 +1,12 @@
-//! The server's concurrency limits, derived from the memory of the process that it shares with the
+//! The server's concurrency limits, derived from the memory limit of the process that it shares with the
 //! broker. Pure.
 
 const MIB: usize = 1 << 20;
 /// A call may take several times its `MemoryLimit`, and the broker builds the responses to it.
-const MEMORY_BYTES_PER_CALL: usize = 512 * MIB;
+const MEMORY_BYTES_PER_CALL: usize = 384 * MIB;
 const CALLS_MAX: usize = 4;
 /// Unread responses get this fraction of the memory, within the two bounds.
-const UNREAD_MEMORY_DIVISOR: usize = 16;
+const UNREAD_MEMORY_DIVISOR: usize = 12;
 const UNREAD_BYTES_MIN: usize = 32 * MIB;
 const UNREAD_BYTES_MAX: usize = 512 * MIB;
 
@@ -22,11 +22,8 @@ pub(crate) struct Capacity {
 }
 
 impl Capacity {
-    /// An unknown amount of memory counts as a large one.
-    pub(crate) fn of(memory_bytes: Option<u64>) -> Self {
-        let bytes = memory_bytes
-            .and_then(|bytes| usize::try_from(bytes).ok())
-            .unwrap_or(usize::MAX);
+    pub(crate) fn of(memory_bytes: u64) -> Self {
+        let bytes = usize::try_from(memory_bytes).unwrap_or(usize::MAX);
         Self {
             calls: (bytes / MEMORY_BYTES_PER_CALL).clamp(1, CALLS_MAX),
             unread_bytes: (bytes / UNREAD_MEMORY_DIVISOR).clamp(UNREAD_BYTES_MIN, UNREAD_BYTES_MAX),

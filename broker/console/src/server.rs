@@ -30,7 +30,7 @@ const SAMPLE_INTERVAL: Duration = Duration::from_secs(5);
 /// The backoff after `accept` fails, for example for lack of file descriptors.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(200);
 
-/// Serves until the process ends. `memory_bytes` is what the process may use, if known.
+/// Serves until the process ends. `memory_bytes` is what the process may use.
 ///
 /// # Errors
 /// The runtime or the listener cannot be set up.
@@ -38,7 +38,7 @@ pub fn serve(
     listener: std::net::TcpListener,
     node: Arc<dyn Node>,
     decoder: Decoder,
-    memory_bytes: Option<u64>,
+    memory_bytes: u64,
 ) -> io::Result<()> {
     listener.set_nonblocking(true)?;
     let runtime = tokio::runtime::Builder::new_current_thread()

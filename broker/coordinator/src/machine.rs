@@ -13,6 +13,10 @@ use bytes::Bytes;
 use config::Settings;
 use metadata::image::ClusterImage;
 use protocol::codec::DecodeError;
+use protocol::error_code::ErrorCode;
+
+/// The error for new state while the broker is short of memory. Clients retry it.
+pub(crate) const OUT_OF_MEMORY: ErrorCode = ErrorCode::CoordinatorNotAvailable;
 
 /// The current time. Records use the wall clock, and deadlines use the monotonic clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -114,6 +118,9 @@ pub trait Machine: Sized + 'static {
     fn next_deadline(&mut self) -> Option<Duration>;
 
     fn expire(&mut self, now: Now, image: &ClusterImage) -> Decision<Self, ()>;
+
+    /// Sets whether the next requests are refused if they would add state. A replay never is.
+    fn refuse_new_state(&mut self, _refuses: bool) {}
 
     /// Called on unload. Returns the effects that fail the waiting requests.
     fn abandon(&mut self) -> Vec<Self::Effect>;

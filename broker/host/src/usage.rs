@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use crate::memory::{self, Pressure, Usage};
+
 /// `USER_HZ`, the same on every machine that Linux runs on today.
 const TICKS_PER_SECOND: f64 = 100.0;
 
@@ -13,6 +15,8 @@ pub struct ProcessUsage {
     pub resident_bytes: f64,
     /// The memory limit of the process.
     pub memory_bytes: f64,
+    pub memory: Usage,
+    pub memory_pressure: Pressure,
     pub read_bytes: f64,
     pub written_bytes: f64,
 }
@@ -47,7 +51,9 @@ impl ProcessUsage {
             descriptors: fs::read_dir("/proc/self/fd").map_or(0, Iterator::count) as f64,
             descriptors_max: runtime::ring::descriptors_max() as f64,
             resident_bytes: field(&status, "VmRSS:") * 1024.0,
-            memory_bytes: super::memory::bytes().unwrap_or(0) as f64,
+            memory_bytes: memory::bytes().unwrap_or(0) as f64,
+            memory: memory::usage(),
+            memory_pressure: memory::pressure(),
             read_bytes: field(&io, "read_bytes:"),
             written_bytes: field(&io, "write_bytes:"),
         }

@@ -108,7 +108,7 @@ async fn create_missing(call: &Call, request: &MetadataRequest) {
                 || authorizer.is_allowed(Operation::Create, Resource::Topic, name))
     });
     missing.truncate(TOPICS_CREATED_MAX);
-    if missing.is_empty() {
+    if missing.is_empty() || super::topics::memory_refusal().is_some() {
         return;
     }
     // as in Kafka, the controller's defaults apply only where this broker's configuration has none

@@ -102,6 +102,9 @@ async fn create_internal_topics(call: &Call, topics: Vec<CreatableTopic>) -> Res
     {
         return Err(format!("Unauthorized to CREATE on topics {}.", topic.name));
     }
+    if let Some(reason) = topics::memory_refusal() {
+        return Err(reason);
+    }
     let request = CreateTopicsRequest {
         topics,
         timeout_ms: CREATION_TIMEOUT_MS,

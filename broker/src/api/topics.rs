@@ -1,6 +1,7 @@
 //! `CreateTopics` (19), `DeleteTopics` (20), `CreatePartitions` (37): forwards the topics for which the client is
 //! authorized to the controller. Shell.
 
+use host::memory::{self, Pressure};
 use metadata::acls::Operation::{Alter, Create, Delete, Describe, DescribeConfigs};
 use metadata::acls::Resource;
 use protocol::error_code::ErrorCode;
@@ -24,10 +25,16 @@ pub(super) fn may_create(authorizer: RequestAuthorizer<'_>, name: &str) -> Resul
     }
 }
 
+/// Why this broker refuses new partitions now, if it does.
+pub(super) fn memory_refusal() -> Option<String> {
+    (memory::pressure() == Pressure::Critical)
+        .then(|| "The broker has no memory for new partitions (millrace.memory.bytes).".to_owned())
+}
+
 pub(super) async fn create(call: Call) -> Result<Outcome, CloseReason> {
     let mut request: CreateTopicsRequest = call.request()?;
     let authorizer = call.authorizer();
-    let denied = take_denied(&mut request.topics, |topic| {
+    let mut denied = take_denied(&mut request.topics, |topic| {
         Some(CreatableTopicResult {
             error_code: may_create(authorizer, &topic.name).err()?.code(),
             error_message: Some(String::from("Authorization failed.")),
@@ -35,6 +42,15 @@ pub(super) async fn create(call: Call) -> Result<Outcome, CloseReason> {
             ..Default::default()
         })
     });
+    denied.extend(take_denied(&mut request.topics, |topic| {
+        let is_new = |_: &String| authorizer.shard.image().topic(&topic.name).is_none();
+        Some(CreatableTopicResult {
+            error_message: Some(memory_refusal().filter(is_new)?),
+            error_code: ErrorCode::PolicyViolation.code(),
+            name: topic.name.clone(),
+            ..Default::default()
+        })
+    }));
     let mut response = send_to_controller(&call, request, call.header.api_version).await?;
     for topic in &mut response.topics {
         if topic.error_code == 0
@@ -52,7 +68,7 @@ pub(super) async fn create(call: Call) -> Result<Outcome, CloseReason> {
 
 pub(super) async fn create_partitions(call: Call) -> Result<Outcome, CloseReason> {
     let mut request: CreatePartitionsRequest = call.request()?;
-    let denied = take_denied(&mut request.topics, |topic| {
+    let mut denied = take_denied(&mut request.topics, |topic| {
         Some(CreatePartitionsTopicResult {
             error_code: call
                 .authorizer()
@@ -63,6 +79,13 @@ pub(super) async fn create_partitions(call: Call) -> Result<Outcome, CloseReason
             name: topic.name.clone(),
         })
     });
+    denied.extend(take_denied(&mut request.topics, |topic| {
+        Some(CreatePartitionsTopicResult {
+            error_message: Some(memory_refusal()?),
+            error_code: ErrorCode::PolicyViolation.code(),
+            name: topic.name.clone(),
+        })
+    }));
     let mut response = send_to_controller(&call, request, call.header.api_version).await?;
     response.results.extend(denied);
     Ok(call.respond(&response))

@@ -17,6 +17,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use coordinator::machine::{Decision, EncodedRecord, Machine, Now, Replay, Transaction};
+use host::memory::{self, Pressure};
 use protocol::error_code::ErrorCode;
 use protocol::records::{BatchHeader, BatchOptions, ValidBatch};
 use runtime::clock;
@@ -108,6 +109,8 @@ impl<M: Coordinated> Running<M> {
     ) -> Result<R, ErrorCode> {
         self.check_writable(shard)?;
         let now = now();
+        let is_critical = memory::pressure() == Pressure::Critical;
+        self.machine.borrow_mut().refuse_new_state(is_critical);
         let decision = decide(&mut self.machine.borrow_mut(), now);
         let appending = self.replay_and_append(
             shard,

@@ -71,9 +71,10 @@ pub(crate) fn start(
     if let Err(error) = SockRef::from(&socket).set_tcp_notsent_lowat(UNSENT_BYTES_MAX) {
         tracing::warn!(%error, "cannot limit the send queues of HTTP connections");
     }
+    let memory_bytes = settings.limits.memory_bytes;
     thread::Builder::new().name("http".into()).spawn(move || {
         host::lower_thread_priority(NICENESS);
-        if let Err(error) = console::serve(socket, monitor, decoder, host::memory::bytes()) {
+        if let Err(error) = console::serve(socket, monitor, decoder, memory_bytes) {
             tracing::error!("HTTP server failed, metrics and console are unavailable: {error}");
         }
     })?;

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use config::effective::SocketSettings;
+use host::memory::{self, Pressure};
 use host::process_metrics::ProcessMetric;
 use runtime::clock;
 use runtime::ring::{AcceptStream, Listener, Socket};
@@ -25,6 +26,9 @@ const DEAD_HOLDER_WAIT: Duration = Duration::from_secs(5);
 const DEAD_HOLDER_POLL: Duration = Duration::from_millis(5);
 /// The maximum number of connections held open for exceeding their IP's rate. Further ones are closed immediately.
 const HELD_MAX: usize = 256;
+/// Under critical memory pressure an address may still have this many connections, so that an operator can connect.
+const CRITICAL_PER_ADDRESS_MAX: usize = 32;
+const CRITICAL_HOLD: Duration = Duration::from_secs(1);
 const KEEPALIVE_AFTER: Duration = Duration::from_secs(60);
 /// The warning about a persistent accept problem is repeated after this time.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
@@ -205,6 +209,10 @@ async fn assign(
         );
         return throttling.hold(socket, time);
     }
+    if lacks_memory_for(shard, peer, listener) {
+        close_log::closed(peer, &"millrace.memory.bytes is reached");
+        return throttling.hold(socket, CRITICAL_HOLD);
+    }
     let pause = rates.accept_delay(listener, now);
     if !pause.is_zero() {
         throttling
@@ -241,6 +249,19 @@ async fn assign(
         mailbox.send(target, call).await.await;
     })
     .detach();
+}
+
+/// A connection that may be another node's is never refused.
+fn lacks_memory_for(shard: &Shard, peer: SocketAddr, listener: usize) -> bool {
+    let listener = &shard.settings.listeners[listener];
+    let has_followers = || {
+        listener.endpoint.name == shard.settings.replication.listener
+            && shard.image().brokers.len() > 1
+    };
+    memory::pressure() == Pressure::Critical
+        && !listener.controller
+        && !has_followers()
+        && shard.clients.counts.of_address(peer.ip()) >= CRITICAL_PER_ADDRESS_MAX
 }
 
 /// Sets the socket options and returns the client's address. An IPv4-mapped address is converted to IPv4.

@@ -223,6 +223,9 @@ impl Update {
         log.until_truncated().await;
         let durable = log.durable().wait_for(log.end_offset()).await;
         durable.map_err(|_| AppendError::StorageFailed)?;
+        if log.store().is_relaxed() {
+            log.store().wait_for_backlog().await;
+        }
         if !self.is_current() {
             return Ok(Outcome::Obsolete);
         }

@@ -126,6 +126,11 @@ impl ConnectionCounts {
         self.0.borrow().limits.clone()
     }
 
+    pub(crate) fn of_address(&self, address: IpAddr) -> usize {
+        let by_address = &self.0.borrow().by_address;
+        by_address.get(&address).copied().unwrap_or(0)
+    }
+
     /// Replaces the limits. Existing connections stay open.
     pub(crate) fn set_limits(&self, limits: ConnectionLimits) {
         let counts = &mut *self.0.borrow_mut();

@@ -5,6 +5,7 @@
 
 pub(crate) mod append_order;
 pub(crate) mod budget;
+mod caches;
 pub(crate) mod computing;
 pub(crate) mod connection_counts;
 pub(crate) mod disk_space;

@@ -183,6 +183,7 @@ fn run_shard(start: ShardStart) -> anyhow::Result<bool> {
             .detach();
         }
         runtime::tasks::spawn(assignment::run(Rc::clone(&shard))).detach();
+        runtime::tasks::spawn(super::caches::run(Rc::clone(&shard))).detach();
         serve(shard, start.reports).await
     });
     Ok(is_clean)

@@ -22,7 +22,8 @@ brokers:
   count: 3
   # Settings of the nodes that are brokers.
   config: {}
-  # A broker runs one shard for each CPU of its limit.
+  # A broker runs one shard for each CPU of its limit. millrace.memory.bytes defaults to three quarters of the memory
+  # limit; allow at least 256Mi for each CPU (deploy/memory.md).
   resources:
     limits: {cpu: "2", memory: 2Gi}
   storage:

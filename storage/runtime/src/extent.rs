@@ -13,7 +13,7 @@ use std::alloc::{GlobalAlloc, Layout, System, handle_alloc_error};
 use std::cell::RefCell;
 use std::fmt;
 use std::ops::{Deref, Range};
-use std::ptr::NonNull;
+use std::ptr::{NonNull, null_mut};
 use std::rc::Rc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
@@ -58,8 +58,12 @@ impl Pages {
             reason = "a power of two and a size below isize::MAX"
         )]
         let layout = Layout::from_size_align(bytes, align).expect("a valid layout");
-        // SAFETY: the size is not zero.
-        let start = unsafe { System.alloc(layout) };
+        let start = if is_mapped(layout) {
+            map_chunk()
+        } else {
+            // SAFETY: the size is not zero.
+            unsafe { System.alloc(layout) }
+        };
         let Some(start) = NonNull::new(start) else {
             handle_alloc_error(layout)
         };
@@ -73,40 +77,48 @@ impl Pages {
 
 impl Drop for Pages {
     fn drop(&mut self) {
-        // SAFETY: allocated with this layout, and the owner has no pointer into it left.
-        unsafe { System.dealloc(self.start.as_ptr(), self.layout) };
+        if is_mapped(self.layout) {
+            // SAFETY: our own mapping, and the owner has no pointer into it left.
+            unsafe { libc::munmap(self.start.as_ptr().cast(), CHUNK_BYTES) };
+        } else {
+            // SAFETY: allocated with this layout, and the owner has no pointer into it left.
+            unsafe { System.dealloc(self.start.as_ptr(), self.layout) };
+        }
     }
 }
 
-/// One allocation of a pool, used as one block or split into several.
-struct Chunk {
-    pages: Pages,
-    shared: Arc<Shared>,
+/// Chunks are mapped directly, because the system's allocator would keep them after they are freed.
+fn is_mapped(layout: Layout) -> bool {
+    layout.size() == CHUNK_BYTES && !cfg!(miri)
 }
 
-impl Chunk {
-    fn new(bytes: usize, shared: &Arc<Shared>) -> Arc<Self> {
-        shared.allocated_bytes.fetch_add(bytes, Ordering::Relaxed);
-        Arc::new(Self {
-            pages: Pages::new(bytes),
-            shared: Arc::clone(shared),
-        })
+/// Maps a chunk at a multiple of its size. Returns null on failure.
+fn map_chunk() -> *mut u8 {
+    let access = libc::PROT_READ | libc::PROT_WRITE;
+    let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS;
+    // SAFETY: a new mapping, at an address that the kernel chooses.
+    let mapped = unsafe { libc::mmap(null_mut(), 2 * CHUNK_BYTES, access, flags, -1, 0) };
+    if mapped == libc::MAP_FAILED {
+        return null_mut();
     }
-}
-
-impl Drop for Chunk {
-    fn drop(&mut self) {
-        self.shared
-            .allocated_bytes
-            .fetch_sub(self.pages.layout.size(), Ordering::Relaxed);
+    // The highest position adjoins the previous chunk, so the kernel merges their mappings.
+    let after = mapped.addr() % CHUNK_BYTES;
+    let start = mapped.wrapping_byte_add(CHUNK_BYTES - after);
+    // SAFETY: the unused beginning of the new mapping.
+    unsafe { libc::munmap(mapped, CHUNK_BYTES - after) };
+    if after > 0 {
+        // SAFETY: its unused end.
+        unsafe { libc::munmap(start.wrapping_byte_add(CHUNK_BYTES), after) };
     }
+    start.cast()
 }
 
 /// An unused block.
 struct Free {
     start: NonNull<u8>,
     capacity: usize,
-    chunk: Arc<Chunk>,
+    /// The allocation that the block is, or was cut from.
+    chunk: Arc<Pages>,
 }
 
 // SAFETY: no other pointer into a free block exists.
@@ -114,22 +126,60 @@ unsafe impl Send for Free {}
 
 /// What a pool shares with its blocks, wherever they are.
 struct Shared {
-    idle_bytes_max: usize,
+    idle_bytes_max: AtomicUsize,
+    /// While the pool has no more than this, in use or idle, it frees nothing.
+    retained_bytes: AtomicUsize,
     idle_bytes: AtomicUsize,
     allocated_bytes: AtomicUsize,
     returned: [SegQueue<Free>; CLASS_COUNT],
 }
 
 impl Shared {
+    fn idle_bytes_max(&self) -> usize {
+        self.idle_bytes_max.load(Ordering::Relaxed)
+    }
+
+    fn retains_all(&self) -> bool {
+        self.allocated_bytes.load(Ordering::Relaxed) <= self.retained_bytes.load(Ordering::Relaxed)
+    }
+
+    fn allocate(&self, bytes: usize) -> Arc<Pages> {
+        self.allocated_bytes.fetch_add(bytes, Ordering::Relaxed);
+        Arc::new(Pages::new(bytes))
+    }
+
     fn release(&self, block: Free) {
         let Some(class) = class_of(block.capacity) else {
-            return;
+            return self.discard(block);
         };
         let idle = self.idle_bytes.fetch_add(block.capacity, Ordering::Relaxed);
-        if idle + block.capacity > self.idle_bytes_max {
+        if idle + block.capacity > self.idle_bytes_max() && !self.retains_all() {
             self.idle_bytes.fetch_sub(block.capacity, Ordering::Relaxed);
+            self.discard(block);
         } else {
             self.returned[class].push(block);
+        }
+    }
+
+    /// Returns a block to the system, even if other blocks of its chunk stay in use.
+    fn discard(&self, block: Free) {
+        let Free {
+            start,
+            capacity,
+            chunk,
+        } = block;
+        self.allocated_bytes.fetch_sub(capacity, Ordering::Relaxed);
+        if Arc::strong_count(&chunk) > 1 && is_mapped(chunk.layout) {
+            // SAFETY: advice about our own mapping. The kernel would fill the gap for a huge page.
+            unsafe {
+                libc::madvise(
+                    chunk.start.as_ptr().cast(),
+                    CHUNK_BYTES,
+                    libc::MADV_NOHUGEPAGE,
+                )
+            };
+            // SAFETY: nothing points into the block, and it consists of whole pages of up to 64 KiB.
+            unsafe { libc::madvise(start.as_ptr().cast(), capacity, libc::MADV_DONTNEED) };
         }
     }
 }
@@ -138,7 +188,8 @@ struct Block {
     start: NonNull<u8>,
     capacity: usize,
     /// Taken when the block goes back.
-    chunk: Option<Arc<Chunk>>,
+    chunk: Option<Arc<Pages>>,
+    shared: Arc<Shared>,
 }
 
 // SAFETY: bytes before the writer's `len` are only read; those behind it belong to the writer.
@@ -149,8 +200,7 @@ unsafe impl Sync for Block {}
 impl Drop for Block {
     fn drop(&mut self) {
         if let Some(chunk) = self.chunk.take() {
-            let shared = Arc::clone(&chunk.shared);
-            shared.release(Free {
+            self.shared.release(Free {
                 start: self.start,
                 capacity: self.capacity,
                 chunk,
@@ -194,7 +244,8 @@ impl ExtentPool {
     #[expect(clippy::needless_pass_by_value, reason = "options are given away")]
     pub fn new(options: PoolOptions) -> Self {
         let shared = Arc::new(Shared {
-            idle_bytes_max: options.idle_bytes_max,
+            idle_bytes_max: AtomicUsize::new(options.idle_bytes_max),
+            retained_bytes: AtomicUsize::new(0),
             idle_bytes: AtomicUsize::new(0),
             allocated_bytes: AtomicUsize::new(0),
             returned: Default::default(),
@@ -211,9 +262,9 @@ impl ExtentPool {
             self.take(class_of(bytes.next_power_of_two().max(PAGE_BYTES)).unwrap_or(0))
         } else {
             let capacity = bytes.next_multiple_of(PAGE_BYTES);
-            let chunk = Chunk::new(capacity, &self.shared);
+            let chunk = self.shared.allocate(capacity);
             Free {
-                start: chunk.pages.start,
+                start: chunk.start,
                 capacity,
                 chunk,
             }
@@ -222,6 +273,7 @@ impl ExtentPool {
             start: free.start,
             capacity: free.capacity,
             chunk: Some(free.chunk),
+            shared: Arc::clone(&self.shared),
         };
         ExtentWriter {
             block: Arc::new(block),
@@ -234,13 +286,37 @@ impl ExtentPool {
         self.shared.allocated_bytes.load(Ordering::Relaxed)
     }
 
+    /// Bytes that are kept for reuse.
+    pub fn idle_bytes(&self) -> usize {
+        self.shared.idle_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Changes the limit of idle memory. It applies only while the pool has more than
+    /// `retained_bytes` from the system.
+    pub fn set_limits(&self, idle_bytes_max: usize, retained_bytes: usize) {
+        let shared = &self.shared;
+        shared
+            .idle_bytes_max
+            .store(idle_bytes_max, Ordering::Relaxed);
+        shared
+            .retained_bytes
+            .store(retained_bytes, Ordering::Relaxed);
+    }
+
+    /// Frees some of the idle memory that exceeds the limits. Returns whether there was any.
+    pub fn trim(&self) -> bool {
+        self.free_idle(&mut self.free.borrow_mut(), self.shared.idle_bytes_max()) > 0
+    }
+
     fn take(&self, class: usize) -> Free {
         let free = &mut *self.free.borrow_mut();
         while let Some(block) = self.shared.returned[class].pop() {
             free[class].push(block);
         }
         if free[class].is_empty() {
-            self.make_room(free);
+            // Otherwise a workload with new sizes would find the limit used up by idle blocks of
+            // other classes, and would allocate and free its blocks every time.
+            self.free_idle(free, self.shared.idle_bytes_max() / 2);
             self.split_chunk(PAGE_BYTES << class, &mut free[class]);
         }
         #[expect(clippy::expect_used, reason = "cut_chunk pushes at least one block")]
@@ -251,15 +327,11 @@ impl ExtentPool {
         block
     }
 
-    /// Called when a size class is empty. If more than half of the limit is idle in other classes,
-    /// frees as much of that as is about to be allocated. Otherwise a workload with new sizes would
-    /// find the limit used up, and would allocate and free its blocks every time.
-    fn make_room(&self, free: &mut [Vec<Free>; CLASS_COUNT]) {
+    /// Frees up to a chunk's worth of the idle memory above `bytes_max`, and returns how much.
+    fn free_idle(&self, free: &mut [Vec<Free>; CLASS_COUNT], bytes_max: usize) -> usize {
         let shared = &self.shared;
         let mut given_back = 0;
-        while given_back < CHUNK_BYTES
-            && shared.idle_bytes.load(Ordering::Relaxed) > shared.idle_bytes_max / 2
-        {
+        while given_back < CHUNK_BYTES && self.idle_bytes() > bytes_max && !shared.retains_all() {
             let idle_bytes = |class: &usize| {
                 let blocks = free[*class].len() + shared.returned[*class].len();
                 blocks * (PAGE_BYTES << class)
@@ -267,23 +339,26 @@ impl ExtentPool {
             let fullest = (0..CLASS_COUNT).max_by_key(idle_bytes).unwrap_or_default();
             let returned = shared.returned[fullest].pop();
             let Some(block) = returned.or_else(|| free[fullest].pop()) else {
-                return;
+                break;
             };
             given_back += block.capacity;
             shared
                 .idle_bytes
                 .fetch_sub(block.capacity, Ordering::Relaxed);
+            shared.discard(block);
         }
+        given_back
     }
 
     fn split_chunk(&self, capacity: usize, into: &mut Vec<Free>) {
-        let is_chunked = capacity >= CHUNKED_BYTES_MIN && self.shared.idle_bytes_max >= CHUNK_BYTES;
+        let is_chunked =
+            capacity >= CHUNKED_BYTES_MIN && self.shared.idle_bytes_max() >= CHUNK_BYTES;
         let bytes = if is_chunked { CHUNK_BYTES } else { capacity };
-        let chunk = Chunk::new(bytes, &self.shared);
+        let chunk = self.shared.allocate(bytes);
         self.shared.idle_bytes.fetch_add(bytes, Ordering::Relaxed);
         for offset in (0..bytes).step_by(capacity).rev() {
             // SAFETY: the offset lies inside the chunk.
-            let start = unsafe { chunk.pages.start.add(offset) };
+            let start = unsafe { chunk.start.add(offset) };
             into.push(Free {
                 start,
                 capacity,
@@ -709,5 +784,29 @@ mod tests {
             "{}",
             pool.allocated_bytes()
         );
+    }
+
+    #[test]
+    fn lower_limits_free_the_idle_blocks_around_one_in_use() {
+        let pool = pool(2 << 20);
+        pool.set_limits(2 << 20, 8 << 20);
+        let mut blocks: Vec<_> = (0..128).map(|_| pool.allocate(64 << 10)).collect();
+        let mut kept = blocks.swap_remove(5);
+        kept.append(&[7; 5000]);
+        drop(blocks);
+        assert_eq!(pool.allocated_bytes(), 8 << 20);
+        pool.set_limits(0, 0);
+        while pool.trim() {}
+        assert_eq!(pool.allocated_bytes(), 64 << 10);
+        assert_eq!(kept.as_slice(), [7; 5000]);
+    }
+
+    #[test]
+    fn a_dropped_pool_frees_its_idle_blocks() {
+        let pool = pool(1 << 20);
+        drop(pool.allocate(4096));
+        let shared = Arc::downgrade(&pool.shared);
+        drop(pool);
+        assert_eq!(shared.strong_count(), 0);
     }
 }

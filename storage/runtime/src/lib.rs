@@ -4,6 +4,7 @@
 pub mod clock;
 pub mod event;
 pub mod extent;
+pub mod heap;
 pub mod prefetch;
 pub mod ring;
 pub mod tasks;

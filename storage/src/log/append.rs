@@ -246,6 +246,7 @@ impl Log {
         let log_start_offset = state.earliest_offset();
         let rolled = writer::roll_if_due(&mut state, stored_header, config, entry.now_ms);
         let before = state.active().pending();
+        let blocks_before = state.active().tail.blocks();
         let taken = writer::write(
             &mut state,
             &self.store.pool,
@@ -257,6 +258,7 @@ impl Log {
         let active = state.active();
         active.appended_ms = entry.now_ms;
         let after = active.pending();
+        let blocks = active.tail.blocks() - blocks_before;
         self.store.appended(self, &mut state.listed, before..after);
         if rolled && !std::mem::replace(&mut state.listed.sealing, true) {
             self.start_sealing();
@@ -265,6 +267,10 @@ impl Log {
         self.appended.advance(stored_header.next_offset());
         self.watchers.log_end_moved();
         self.store.memory_taken(self, taken);
+        if blocks > 1 {
+            // Each block is evicted by a ticket of its own.
+            self.store.release_when_due(&self.this, blocks - 1);
+        }
         if self.store.is_relaxed() {
             self.advance_durable(stored_header.next_offset());
         }

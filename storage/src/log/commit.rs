@@ -19,7 +19,7 @@ use crate::units::page_floor;
 pub(crate) const FLUSH_BYTES_MIN: u64 = 256 * 1024;
 
 /// What a commit took from one log.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Gathered {
     /// The log's commits that this journal write is part of.
     pub(crate) commits: Range<u64>,
@@ -27,6 +27,8 @@ pub(crate) struct Gathered {
     pub(crate) complete: bool,
     /// Journal bytes that are no longer pending.
     pub(crate) released: u64,
+    /// Appended bytes that are no longer pending and wait for no direct write.
+    pub(crate) backlog_bytes: u64,
     /// A note of the log is in this commit.
     pub(crate) noted: bool,
 }
@@ -46,17 +48,15 @@ impl Log {
     pub(crate) fn gather(self: &Rc<Self>, staging: &mut Staging) -> Gathered {
         let mut state = self.state.borrow_mut();
         let mut gathered = Gathered {
-            commits: 0..0,
             complete: true,
-            released: 0,
-            noted: false,
+            ..Gathered::default()
         };
         if !self.gather_note(&mut state, staging, &mut gathered) {
             return gathered;
         }
         let first = state.segments.len() - state.unsealed().count();
         if self.deleted.get() || state.failed {
-            gathered.released += discard_pending(&mut state, first);
+            discard_pending(&mut state, first, &mut gathered);
             return gathered;
         }
         // Gather in offset order: after a crash, the log ends at the first missing commit.
@@ -85,7 +85,8 @@ impl Log {
                 bytes: u32::try_from(carried.end - carried.start).unwrap_or(u32::MAX),
             };
             staging.add(&header, segment.tail.pieces(carried));
-            gathered.released += entry_bytes(segment.pending());
+            let bytes = segment.pending();
+            gathered.released += entry_bytes(bytes);
             // Whole pages of a large append go to the segment at the same time; the log counts as committed when both
             // writes are done, so a crash between them loses nothing that was acknowledged.
             let direct = if segment.is_large() {
@@ -101,8 +102,9 @@ impl Log {
                 .commits
                 .begin(end_offset, if direct.is_some() { 2 } else { 1 });
             gathered.add(id);
-            if let Some(write) = direct {
-                self.start_direct(segment_base, write, id);
+            match direct {
+                Some(write) => self.start_direct(segment_base, write, id, bytes),
+                None => gathered.backlog_bytes += bytes,
             }
             if flush && !std::mem::replace(&mut state.listed.flush, true) {
                 self.store.list_for_flush(self);
@@ -161,13 +163,20 @@ impl Log {
     }
 
     /// Writes whole pages durably, in a separate task so that other partitions do not wait for it.
-    fn start_direct(self: &Rc<Self>, segment_base: i64, write: PageWrite, commit: u64) {
+    fn start_direct(
+        self: &Rc<Self>,
+        segment_base: i64,
+        write: PageWrite,
+        commit: u64,
+        appended: u64,
+    ) {
         let log = Rc::clone(self);
         runtime::tasks::spawn(async move {
             let sync = log.store.commit_sync();
             if log.write_pages(segment_base, &write, sync).await {
                 log.part_done(commit);
             }
+            log.store.remove_from_backlog(appended);
         })
         .detach();
     }
@@ -281,18 +290,14 @@ impl Log {
     }
 }
 
-/// Discards pending data, which will be neither acknowledged nor written. Returns the journal bytes
-/// that were reserved for it.
-fn discard_pending(state: &mut State, first: usize) -> u64 {
+/// Discards pending data, which will be neither acknowledged nor written.
+fn discard_pending(state: &mut State, first: usize, gathered: &mut Gathered) {
     state.listed.pending = false;
-    let segments = state.segments.range_mut(first..);
-    segments
-        .map(|segment| {
-            let released = entry_bytes(segment.pending());
-            segment.gathered = segment.appended;
-            released
-        })
-        .sum()
+    for segment in state.segments.range_mut(first..) {
+        gathered.released += entry_bytes(segment.pending());
+        gathered.backlog_bytes += segment.pending();
+        segment.gathered = segment.appended;
+    }
 }
 
 /// The bytes that the journal carries: all pending ones, or only the partial last page.

@@ -403,6 +403,11 @@ impl Log {
         segment.shrink_tail(&self.store.pool)
     }
 
+    pub(crate) fn tail_blocks(&self) -> usize {
+        let segments = &self.state.borrow().segments;
+        segments.iter().map(|segment| segment.tail.blocks()).sum()
+    }
+
     /// Records that a write to a segment's file has completed.
     fn pages_written(&self, segment_base: i64, range: &Range<u64>) {
         if let Some(segment) = self.state.borrow_mut().by_base_mut(segment_base) {

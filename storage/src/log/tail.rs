@@ -197,6 +197,10 @@ impl Tail {
         replaced.map(|extent| extent.block)
     }
 
+    pub(crate) fn blocks(&self) -> usize {
+        self.extents.len()
+    }
+
     pub(crate) fn memory_bytes(&self) -> usize {
         self.extents
             .iter()

@@ -92,6 +92,7 @@ impl Store {
     pub(crate) fn appended(&self, log: &Rc<Log>, listed: &mut QueuedFor, growth: Range<u64>) {
         let pending = self.pending_bytes.get() + entry_bytes(growth.end);
         self.pending_bytes.set(pending - entry_bytes(growth.start));
+        self.add_to_backlog(growth.end - growth.start);
         self.pace.borrow_mut().appended();
         self.list_for_commit(log, listed);
         if self.is_commit_due() {
@@ -192,6 +193,7 @@ impl Store {
             let gathered = log.gather(&mut staging);
             self.pending_bytes
                 .set(self.pending_bytes.get() - gathered.released);
+            self.remove_from_backlog(gathered.backlog_bytes);
             notes_count += usize::from(gathered.noted);
             if !gathered.commits.is_empty() {
                 covered.push((Rc::clone(&log), gathered.commits));

@@ -1,8 +1,7 @@
 //! The order in which a shard evicts the blocks of its tails. Pure.
 //!
-//! The oldest block goes first. When the limit has risen for lagging consumers, only logs that are
-//! being read get the additional memory: with three replicas, nobody reads two thirds of what a
-//! broker appends.
+//! The oldest block goes first. While consumers lag, the memory above the minimum goes to logs that
+//! are being read: with three replicas, two thirds of what a broker appends is never read.
 
 use std::collections::VecDeque;
 
@@ -44,17 +43,39 @@ impl<L> Eviction<L> {
         limit: &TailLimit,
         is_read: impl Fn(&L) -> bool,
     ) -> Option<L> {
-        if held > limit.bytes() {
-            return self.for_readers.pop_front().or_else(|| self.pop_newest());
-        }
-        while held.min(self.newest_bytes) > limit.least() {
+        let is_over = held > limit.bytes();
+        let prefers_unread = if limit.fills_share() {
+            is_over && limit.has_lagging_consumers()
+        } else {
+            !is_over
+        };
+        while prefers_unread && held.min(self.newest_bytes) > limit.least() {
             let log = self.pop_newest()?;
             if !is_read(&log) {
                 return Some(log);
             }
             self.for_readers.push_back(log);
         }
-        None
+        if !is_over {
+            return None;
+        }
+        self.for_readers.pop_front().or_else(|| self.pop_newest())
+    }
+
+    /// Drops the tickets of blocks that retention or truncation has freed, once they are the majority.
+    /// `has_block` is called for each ticket, newest first.
+    pub(super) fn purge(&mut self, held: usize, mut has_block: impl FnMut(&L) -> bool) {
+        if self.newest_bytes / 2 <= held {
+            return;
+        }
+        for (log, bytes) in std::mem::take(&mut self.newest).into_iter().rev() {
+            if has_block(&log) {
+                self.newest.push_front((log, bytes));
+            } else {
+                self.newest_bytes -= bytes;
+            }
+        }
+        self.for_readers.retain(has_block);
     }
 
     fn pop_newest(&mut self) -> Option<L> {
@@ -99,5 +120,25 @@ mod tests {
         assert_eq!(limit.bytes(), 700);
         assert_eq!(evicted(&limit, 11), [1, 2, 4, 5]);
         assert_eq!(evicted(&limit, 12), [1, 2, 4, 5, 0, 7]);
+    }
+
+    #[test]
+    fn free_memory_keeps_all_logs_until_lagging_consumers_need_it() {
+        let mut limit = TailLimit::new(400, 700);
+        limit.set_share(700, true);
+        assert_eq!(evicted(&limit, 9), [0, 1]);
+        limit.note_late_read();
+        assert!(evicted(&limit, 7).is_empty());
+        assert_eq!(evicted(&limit, 9), [1, 2]);
+    }
+
+    #[test]
+    fn tickets_of_freed_blocks_do_not_accumulate() {
+        let mut eviction = Eviction::new();
+        for block in 0..1000 {
+            eviction.push(block, 100);
+            eviction.purge(300, |other| other + 3 > block);
+            assert!(eviction.newest.len() <= 6);
+        }
     }
 }

@@ -95,7 +95,31 @@ impl Store {
     pub fn on_second_elapsed(&self) {
         self.memory.limit.borrow_mut().on_second_elapsed();
         self.close_idle_files();
+        self.purge_tickets();
         self.release_memory();
+    }
+
+    fn purge_tickets(&self) {
+        let mut blocks = std::collections::BTreeMap::new();
+        let has_block = |log: &Weak<Log>| {
+            let all = || 0..log.upgrade().map_or(0, |log| log.tail_blocks());
+            let unmatched = blocks.entry(log.as_ptr()).or_insert_with(all);
+            unmatched.next().is_some()
+        };
+        let mut eviction = self.memory.eviction.borrow_mut();
+        eviction.purge(self.tail_bytes(), has_block);
+    }
+
+    /// Sets the free memory that the tails may use: always if `fills_share`, else for lagging consumers.
+    pub fn set_tail_share(&self, bytes: usize, fills_share: bool) {
+        self.memory.limit.borrow_mut().set_share(bytes, fills_share);
+    }
+
+    /// Evicts some of the blocks that exceed the limit. Returns whether that freed memory.
+    pub fn trim_tails(&self) -> bool {
+        let before = self.tail_bytes();
+        self.release_memory();
+        self.tail_bytes() < before
     }
 
     /// Bytes that the tails of all logs hold.

@@ -2,6 +2,7 @@
 //! commit, flush and checkpoint. Shell.
 
 mod allowance;
+mod backlog;
 mod checkpoint;
 mod commit;
 mod deleted;
@@ -40,6 +41,7 @@ pub(crate) use self::write_budget::{OPERATION_BYTES, operations_of};
 pub use self::writes::WriteCounts;
 
 use self::allowance::Allowance;
+use self::backlog::Backlog;
 use self::inventory::ShardInventory;
 use self::memory::Memory;
 use self::notes::Notes;
@@ -109,6 +111,7 @@ pub struct Store {
     pending: RefCell<VecDeque<Rc<Log>>>,
     /// What those bytes will take in the journal.
     pending_bytes: Cell<u64>,
+    backlog: Backlog,
     pace: RefCell<Pace>,
     writes: Writes,
     /// Logs with entries in the live part of the journal.
@@ -153,7 +156,7 @@ struct Events {
     checkpoint: Event,
     prewrite: Event,
     space: Event,
-    /// The journal has more room, or never will.
+    /// The journal or the backlog has more room, or never will.
     room: Event,
 }
 
@@ -216,6 +219,7 @@ impl Store {
             logs: RefCell::default(),
             pending: RefCell::default(),
             pending_bytes: Cell::default(),
+            backlog: Backlog::default(),
             pace: RefCell::default(),
             writes: Writes::default(),
             dirty: RefCell::default(),
@@ -287,6 +291,7 @@ impl Store {
     /// # Errors
     /// The storage failed meanwhile.
     pub async fn admit_all(&self, room: u64) -> Result<(), StoreFailed> {
+        self.wait_for_backlog_or(|| self.is_disk_full()).await;
         let room = room.min(self.journal.admitted_bytes_max());
         let decided = || self.failed.get() || self.is_disk_full() || self.has_room_for(room);
         if !decided() {

@@ -1,11 +1,10 @@
-//! The limit on a shard's tail memory, which rises while consumers would otherwise fall out of the
-//! tail. Pure.
+//! The limit on a shard's tail memory. By default it is the shard's share of the free memory. A tail
+//! with a configured size uses that share only while consumers would otherwise fall out of it. Pure.
 //!
 //! A consumer whose records are in memory costs only the send. One that falls behind must read from
 //! a disk that is busy with writes, and stays behind. A late read, one in the older half of its
 //! log's tail or just before the tail, therefore raises the limit until the lagging consumers are
-//! in the newer half again. Otherwise the limit stays low, because reusing recently used memory is
-//! cheaper than using new memory.
+//! in the newer half again.
 
 /// Seconds without a late read after which the limit returns to its minimum, and without any read
 /// after which a log counts as unread.
@@ -22,6 +21,9 @@ pub(super) struct TailLimit {
     least: usize,
     most: usize,
     now: usize,
+    /// What the free memory allows. The limit never falls below `least`.
+    share: usize,
+    fills_share: bool,
     /// What the producers have filled since the last raise.
     filled: usize,
     second: u64,
@@ -34,6 +36,8 @@ impl TailLimit {
             least,
             most: most.max(least),
             now: least,
+            share: usize::MAX,
+            fills_share: false,
             filled: 0,
             second: 0,
             last_late_read: None,
@@ -41,10 +45,28 @@ impl TailLimit {
     }
 
     pub(super) fn bytes(&self) -> usize {
-        self.now
+        let wanted = if self.fills_share {
+            self.share
+        } else {
+            self.now.min(self.share)
+        };
+        wanted.max(self.least)
     }
 
-    /// The limit without lagging consumers.
+    pub(super) fn set_share(&mut self, bytes: usize, fills_share: bool) {
+        self.share = bytes;
+        self.fills_share = fills_share;
+    }
+
+    pub(super) fn fills_share(&self) -> bool {
+        self.fills_share
+    }
+
+    pub(super) fn has_lagging_consumers(&self) -> bool {
+        self.is_recent(self.last_late_read)
+    }
+
+    /// The limit without free memory.
     pub(super) fn least(&self) -> usize {
         self.least
     }
@@ -79,7 +101,7 @@ impl TailLimit {
 
     pub(super) fn on_second_elapsed(&mut self) {
         self.second += 1;
-        if !self.is_recent(self.last_late_read) {
+        if !self.has_lagging_consumers() {
             self.now = self.least;
         }
     }
@@ -132,5 +154,21 @@ mod tests {
         assert_eq!(limit.bytes(), 1250);
         limit.on_second_elapsed();
         assert_eq!(limit.bytes(), 1000);
+    }
+
+    #[test]
+    fn the_share_bounds_the_limit_down_to_its_minimum() {
+        let mut limit = TailLimit::new(1000, 10_000);
+        limit.note_filled(1000);
+        limit.note_late_read();
+        for (share, fills_share, bytes) in [
+            (5000, true, 5000),
+            (5000, false, 1250),
+            (1100, false, 1100),
+            (0, true, 1000),
+        ] {
+            limit.set_share(share, fills_share);
+            assert_eq!(limit.bytes(), bytes);
+        }
     }
 }

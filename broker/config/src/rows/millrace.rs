@@ -24,12 +24,14 @@ String "millrace.durability" = "durable", Range::OneOf(&["durable", "relaxed"]),
     "durable: records are synced to disk (fsync) before they are acknowledged. relaxed: they are acknowledged from memory, and a machine crash loses the most recent ones.";
 Long "millrace.journal.bytes" = "67108864", Range::Between(8 << 20, 1 << 40), ReadOnly, HONOURED,
     "Size of each shard's journal at startup; with many busy partitions it grows to at most sixteen times this size.";
+Long "millrace.memory.bytes" = null, Range::AtLeast(64 << 20), ReadOnly, HONOURED,
+    "Memory limit of the process, from which the defaults of the other memory settings derive; by default three quarters of the memory of the machine or cgroup.";
 Long "millrace.tail.bytes" = "268435456", Range::AtLeast(1 << 20), ReadOnly, HONOURED,
-    "Memory for the tail, the newest records of all partitions, in total over all shards; by default at least 32 MiB per shard, within a sixteenth of the memory.";
+    "Memory for the tail, the newest records of all partitions, in total over all shards; by default at least 32 MiB per shard, within a twelfth of millrace.memory.bytes. If it is set, the tail takes free memory only for lagging consumers.";
 Long "millrace.tail.bytes.max" = "3221225472", Range::AtLeast(0), ReadOnly, HONOURED,
-    "Size to which the tail may grow while lagging consumers would otherwise have to read from disk; by default at least 384 MiB per shard, within an eighth of the memory.";
+    "Size to which the tail may grow while memory is free, so that lagging consumers need not read from disk; by default at least 384 MiB per shard, within a quarter of millrace.memory.bytes.";
 Long "millrace.request.memory.bytes" = "268435456", Range::AtLeast(1 << 20), ReadOnly, HONOURED,
-    "Memory for in-flight requests, in total over all shards; by default at least 32 MiB per shard, within a sixteenth of the memory.";
+    "Memory for in-flight requests, in total over all shards; by default at least 32 MiB per shard, within a twelfth of millrace.memory.bytes.";
 Int "millrace.connection.requests.max" = "64", Range::Between(1, 65_536), ReadOnly, HONOURED,
     "Maximum in-flight requests per connection; at the limit, the next request is read after a response is sent.";
 Int "millrace.unauthenticated.request.bytes" = "524288", Range::AtLeast(1024), ReadOnly, HONOURED,

@@ -53,6 +53,10 @@ impl Machine for Groups {
         self.expire(now, image)
     }
 
+    fn refuse_new_state(&mut self, refuses: bool) {
+        self.refuses_new_state = refuses;
+    }
+
     fn abandon(&mut self) -> Vec<Reply> {
         self.abandon()
     }

@@ -7,6 +7,7 @@
 //! Each type has a folder, and `common` has what they share. No type imports another, except that
 //! `consumer` imports `classic` for online migration.
 
+mod admission;
 pub mod classic;
 pub mod common;
 pub mod consumer;
@@ -80,6 +81,7 @@ pub struct Groups {
     expiration_scan: GroupScan,
     /// When the next expiration scan starts, by the monotonic clock.
     retention_at: Duration,
+    refuses_new_state: bool,
 }
 
 /// One group. A new group is an empty classic group, and remains one if it only commits offsets.
@@ -121,6 +123,7 @@ impl Groups {
             deleted_topics_scan: GroupScan::default(),
             expiration_scan: GroupScan::default(),
             retention_at: Duration::MAX,
+            refuses_new_state: false,
         }
     }
 

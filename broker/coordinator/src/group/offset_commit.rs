@@ -11,7 +11,7 @@ use protocol::types::Uuid;
 
 use crate::group::record::GroupRecord;
 use crate::group::{GroupDecision, Groups, Kind};
-use crate::machine::{Now, Transaction};
+use crate::machine::{Now, OUT_OF_MEMORY, Transaction};
 
 /// The first version of `TxnOffsetCommit` that identifies topics by id. It is also the first that
 /// returns `GROUP_ID_NOT_FOUND` and `STALE_MEMBER_EPOCH` (KIP-1319).
@@ -202,6 +202,11 @@ impl Groups {
             // Kafka limits the Java string length, which counts UTF-16 code units.
             if metadata.encode_utf16().count() > self.settings.offset_metadata_length_max {
                 outcomes.push(ErrorCode::OffsetMetadataTooLarge);
+                continue;
+            }
+            let partition = (&*offset.topic, offset.partition);
+            if self.refuses_offset(&committer.group_id, partition, &metadata) {
+                outcomes.push(OUT_OF_MEMORY);
                 continue;
             }
             outcomes.push(ErrorCode::None);

@@ -14,6 +14,7 @@ use metadata::image::ClusterImage;
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 
+use crate::group::admission::require_memory;
 use crate::group::common::member_timers::{MemberTimers, Timer};
 use crate::group::common::rebalance_log::Reason;
 use crate::group::common::validation::require;
@@ -36,6 +37,7 @@ pub struct OperationContext<'a> {
     pub(super) image: &'a ClusterImage,
     pub(super) now: Now,
     pub(super) records: Vec<GroupRecord>,
+    refuses_new_state: bool,
 }
 
 /// A group type whose operations change it in place.
@@ -87,6 +89,7 @@ impl OperationContext<'_> {
     }
 
     pub(super) fn check_group_size(&self, members: usize) -> Result<(), ApiError> {
+        require_memory(self.refuses_new_state)?;
         require(
             members < self.membership.members_max,
             ErrorCode::GroupMaxSizeReached,
@@ -165,6 +168,7 @@ impl Groups {
             image,
             now,
             records: Vec::new(),
+            refuses_new_state: self.refuses_new_state,
         };
         let known = self
             .groups
@@ -200,7 +204,8 @@ impl Groups {
                 self.groups.len() < self.settings.groups_max,
                 ErrorCode::GroupMaxSizeReached,
                 "The coordinator has reached its maximum number of groups.",
-            ),
+            )
+            .and_then(|()| require_memory(self.refuses_new_state)),
             (Some(Kind::Classic(classic)), IfMissing::Create)
                 if G::REPLACES_CLASSIC && classic.is_empty() =>
             {

@@ -3,7 +3,7 @@
 
 use protocol::error_code::ErrorCode;
 
-use crate::machine::{Decision, Now};
+use crate::machine::{Decision, Now, OUT_OF_MEMORY};
 use crate::txn::transaction::{
     ProducerIdentity, Topics, TransactionMetadata, TransactionState, is_epoch_exhausted,
 };
@@ -42,6 +42,9 @@ impl Transactions {
         let Some(metadata) = self.by_id.get(id) else {
             if self.by_id.len() >= self.settings.ids_max {
                 return reject(ErrorCode::PolicyViolation);
+            }
+            if self.refuses_new_state {
+                return reject(OUT_OF_MEMORY);
             }
             let Some(producer_id) = fresh_id else {
                 return Decision::only(InitOutcome::NeedsProducerId);

@@ -72,6 +72,7 @@ pub struct Transactions {
     pub(crate) abort_at: Option<Duration>,
     /// When transactional ids are next checked for expiration.
     pub(crate) expire_at: Option<Duration>,
+    pub(crate) refuses_new_state: bool,
 }
 
 impl Transactions {
@@ -87,6 +88,7 @@ impl Transactions {
             to_resume: Vec::new(),
             abort_at: None,
             expire_at: None,
+            refuses_new_state: false,
         }
     }
 
@@ -226,6 +228,10 @@ impl Machine for Transactions {
 
     fn expire(&mut self, now: Now, _image: &ClusterImage) -> Decision<Self, ()> {
         self.sweep(now)
+    }
+
+    fn refuse_new_state(&mut self, refuses: bool) {
+        self.refuses_new_state = refuses;
     }
 
     fn abandon(&mut self) -> Vec<Effect> {

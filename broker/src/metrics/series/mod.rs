@@ -4,6 +4,7 @@
 mod dead_letters;
 mod groups;
 mod health;
+mod memory;
 mod node;
 mod partitions;
 mod requests;
@@ -45,6 +46,7 @@ pub(super) struct Scrape<'a> {
 impl Scrape<'_> {
     pub(super) fn write(&self, out: &mut Exposition) {
         node::write(self, out);
+        memory::write(self, out);
         shards::write(self, out);
         requests::write(self, out);
         health::write(self, out);

@@ -21,7 +21,7 @@ use protocol::messages::offset_fetch_request::OffsetFetchRequest;
 use crate::cluster::assignment::Assignment;
 use crate::cluster::error::{BrokerError, check, check_with_message};
 use crate::cluster::limits::{MemoryLimit, check_repetition};
-use crate::cluster::offsets::{LATEST, Offsets, Position};
+use crate::cluster::offsets::{LATEST, Offsets, Position, offsets_bytes};
 use crate::cluster::{ANY, Cluster, TopicPartition, by_topic};
 use crate::text::numbers;
 
@@ -352,11 +352,15 @@ impl Cluster {
         let mut topic_partitions = Vec::new();
         for name in names {
             match name.split_once(':') {
-                Some((topic, list)) => topic_partitions.extend(
-                    numbers(list, ',')?
-                        .into_iter()
-                        .map(|index| (topic.to_owned(), index)),
-                ),
+                Some((topic, list)) => {
+                    let indexes = numbers(list, ',')?;
+                    check_repetition([(indexes.len(), topic.len())])?;
+                    let count = topic_partitions.len() + indexes.len();
+                    self.memory
+                        .check("the list of partitions", count * offsets_bytes(topic))?;
+                    topic_partitions
+                        .extend(indexes.into_iter().map(|index| (topic.to_owned(), index)));
+                }
                 None => topic_partitions.extend(self.partitions_of(name)?),
             }
         }

@@ -55,6 +55,11 @@ impl FromStr for Position {
     }
 }
 
+/// The memory that looking up the offset of one partition of `topic` needs.
+pub(super) fn offsets_bytes(topic: &str) -> usize {
+    PARTITION_BYTES + TOPIC_NAME_COPIES * topic.len()
+}
+
 impl Cluster {
     /// Looks up offsets by timestamp. A partition with no record at or after it is omitted.
     pub fn offsets_at(
@@ -91,7 +96,7 @@ impl Cluster {
     ) -> Result<Offsets> {
         let bytes = topic_partitions
             .iter()
-            .map(|(topic, _)| PARTITION_BYTES + TOPIC_NAME_COPIES * topic.len());
+            .map(|(topic, _)| offsets_bytes(topic));
         self.memory
             .check("the offsets of the partitions", bytes.sum())?;
         self.retrying(|cluster| {

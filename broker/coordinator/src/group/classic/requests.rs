@@ -13,7 +13,7 @@ use crate::group::classic::{
 };
 
 use crate::group::{GroupDecision, Groups, Kind};
-use crate::machine::Now;
+use crate::machine::{Now, OUT_OF_MEMORY};
 
 /// Validates the fields of a join that do not depend on the group.
 ///
@@ -42,9 +42,6 @@ impl Groups {
         request: JoinRequest,
         (now, image): (Now, &ClusterImage),
     ) -> GroupDecision<()> {
-        if self.consumer(group_id).is_some() {
-            return self.join_consumer(group_id, &request, (now, image));
-        }
         let reject = |member_id: &str, error: ErrorCode| {
             let response = DelayedResponse::Join(join_error_response(member_id, error));
             let token = request.token;
@@ -53,6 +50,12 @@ impl Groups {
                 ..GroupDecision::only(())
             }
         };
+        if self.refuses_member(group_id, &request.member_id, request.instance_id.as_deref()) {
+            return reject(&request.member_id, OUT_OF_MEMORY);
+        }
+        if self.consumer(group_id).is_some() {
+            return self.join_consumer(group_id, &request, (now, image));
+        }
         let metadata = request.protocols.iter();
         let longest = metadata.map(|protocol| protocol.metadata.len()).max();
         if longest.is_some_and(|longest| longest > self.settings.record_bytes_max) {

@@ -15,6 +15,7 @@ use protocol::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeat
 use protocol::messages::consumer_group_heartbeat_response::ConsumerGroupHeartbeatResponse;
 use protocol::messages::leave_group_response::MemberResponse;
 
+use crate::group::admission::require_memory;
 use crate::group::classic::delayed::{DelayedResponse, Reply, Token};
 use crate::group::classic::{
     ClassicGroup, JoinRequest, LeavingMember, SyncRequest, join_error_response, sync_error_response,
@@ -61,7 +62,10 @@ impl Groups {
         let settings = self.settings.consumer.of(group_id, image);
         let context = context(&settings, sender, now, image);
         let joins = request.member_epoch == 0;
+        let instance_id = request.instance_id.as_deref();
+        let is_refused = joins && self.refuses_member(group_id, &request.member_id, instance_id);
         let begun = validate(request, version, &settings)
+            .and_then(|()| require_memory(is_refused))
             .and_then(|()| self.new_group(group_id, joins, context));
         let mut new_group = match begun {
             Ok(new_group) => new_group,
