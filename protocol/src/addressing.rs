@@ -120,6 +120,7 @@ pub(crate) fn read_topics<P>(
             let remaining = reader.remaining();
             return Err(DecodeError::TooManyElements { count, remaining });
         }
+        reader.count_entries(count)?;
         for _ in 0..count {
             partitions.push(partition(reader, topic_index)?);
         }

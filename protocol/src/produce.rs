@@ -67,11 +67,19 @@ impl ProduceRequest {
     /// # Errors
     /// The body is not a valid Produce request of this version.
     pub fn parse(body: Bytes, version: i16) -> Result<Self, DecodeError> {
+        Self::read(Reader::new(body), version)
+    }
+
+    /// As [`Self::parse`], within the memory limit of a new `reader` of the body.
+    ///
+    /// # Errors
+    /// The body is not valid, or exceeds the limit.
+    pub fn read(mut reader: Reader, version: i16) -> Result<Self, DecodeError> {
         if !VERSIONS.contains(&version) {
             return Err(DecodeError::UnsupportedVersion(version));
         }
         let flexible = version >= FLEXIBLE_SINCE;
-        let mut reader = Reader::new(body.clone());
+        let body = reader.rest();
         let transactional_id = if version >= RECORD_BATCHES_SINCE {
             reader.flex_nullable_string(flexible)?
         } else {

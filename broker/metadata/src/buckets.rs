@@ -76,6 +76,9 @@ impl<K: Hash + Eq + Clone, V: Clone> BucketMap<K, V> {
 
 impl<K: Hash + Eq + Clone, V: Clone + PartialEq> PartialEq for BucketMap<K, V> {
     fn eq(&self, other: &Self) -> bool {
+        if Arc::ptr_eq(&self.buckets, &other.buckets) {
+            return true;
+        }
         self.len == other.len
             && self
                 .iter()

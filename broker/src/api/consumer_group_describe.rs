@@ -10,6 +10,7 @@ use protocol::messages::consumer_group_describe_response::{
     ConsumerGroupDescribeResponse, DescribedGroup,
 };
 
+use crate::api::common::chunked_response::ChunkedListResponse;
 use crate::api::common::group_coordinator::authorize_group_topic;
 use crate::api::consumer_group_heartbeat::is_offered;
 use crate::api::describe_groups::ENTRIES_PER_GROUP;
@@ -20,7 +21,7 @@ use crate::shard::Shard;
 pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: ConsumerGroupDescribeRequest = call.request()?;
     let shard = &call.connection.shard;
-    let mut response = ConsumerGroupDescribeResponse::default();
+    let mut response = ChunkedListResponse::begin(&call);
     let mut pieces = shard.long_work.pieces();
     for group_id in request.group_ids {
         pieces.spend(ENTRIES_PER_GROUP).await;
@@ -34,9 +35,13 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
             described.authorized_operations =
                 call.authorizer().group_operations(&described.group_id);
         }
-        response.groups.push(described);
+        let partial = ConsumerGroupDescribeResponse {
+            groups: vec![described],
+            ..Default::default()
+        };
+        response.add(partial, 1).await?;
     }
-    Ok(call.respond(&response))
+    Ok(response.finish())
 }
 
 async fn describe(call: &Call, group_id: String) -> Result<DescribedGroup, ErrorCode> {

@@ -37,7 +37,6 @@ const RESOURCES_IN_A_PIECE: usize = 32;
 /// Handles `DescribeConfigs`. Loggers are the only resource type that is not in the image: one shard owns them.
 pub(crate) async fn configs(call: Call) -> Result<Outcome, CloseReason> {
     let mut request: DescribeConfigsRequest = call.request()?;
-    let count = request.resources.len();
     let results = take_denied(&mut request.resources, |resource| {
         let error = call
             .authorizer()
@@ -69,25 +68,23 @@ pub(crate) async fn configs(call: Call) -> Result<Outcome, CloseReason> {
     };
     let image = shard.image();
     let described = ConfigDescriber::new(&image, call.describe_context(), &loggers);
-    let mut response =
-        ChunkedListResponse::begin(call.key, &call.header, count, call.throttle_time_ms());
+    let mut response = ChunkedListResponse::begin(&call);
     for resources in request.resources.chunks(RESOURCES_IN_A_PIECE) {
         if resources.len() == RESOURCES_IN_A_PIECE {
             shard.long_work.next_piece().await;
         }
         let piece = described.describe(&request, resources);
-        call.count_errors(&piece);
-        response.add(&piece, resources.len());
+        response.add(piece, resources.len()).await?;
     }
     if !results.is_empty() {
+        let count = results.len();
         let denied = DescribeConfigsResponse {
             results,
             ..Default::default()
         };
-        call.count_errors(&denied);
-        response.add(&denied, denied.results.len());
+        response.add(denied, count).await?;
     }
-    Ok(Outcome::Respond(response.finish()))
+    Ok(response.finish())
 }
 
 pub(crate) fn cluster(call: &Call) -> Result<Outcome, CloseReason> {

@@ -8,6 +8,7 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::describe_groups_request::DescribeGroupsRequest;
 use protocol::messages::describe_groups_response::{DescribeGroupsResponse, DescribedGroup};
 
+use crate::api::common::chunked_response::ChunkedListResponse;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator_runtime;
 use crate::shard::Shard;
@@ -18,7 +19,7 @@ pub(crate) const ENTRIES_PER_GROUP: usize = 10;
 pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: DescribeGroupsRequest = call.request()?;
     let shard = &call.connection.shard;
-    let mut response = DescribeGroupsResponse::default();
+    let mut response = ChunkedListResponse::begin(&call);
     let mut pieces = shard.long_work.pieces();
     for group_id in request.groups {
         pieces.spend(ENTRIES_PER_GROUP).await;
@@ -32,9 +33,13 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
             described.authorized_operations =
                 call.authorizer().group_operations(&described.group_id);
         }
-        response.groups.push(described);
+        let partial = DescribeGroupsResponse {
+            groups: vec![described],
+            ..Default::default()
+        };
+        response.add(partial, 1).await?;
     }
-    Ok(call.respond(&response))
+    Ok(response.finish())
 }
 
 async fn describe(call: &Call, group_id: String) -> Result<DescribedGroup, ErrorCode> {

@@ -1,5 +1,7 @@
 //! `DescribeProducers` (61), version 0: the producer state of a partition, including open transactions. Operators
 //! use it to find hanging transactions. Shell.
+//!
+//! One hop for each partition, so that a response that grows too large is refused early.
 
 use std::rc::Rc;
 
@@ -14,9 +16,9 @@ use protocol::messages::describe_producers_response::{
 use protocol::partition_id::PartitionId;
 use storage::log;
 
+use crate::api::common::response_size::ResponseSize;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::shard::Shard;
-use crate::shard::owners::query_owners;
 
 /// The transaction start offset of a producer without an open transaction, as in Kafka.
 const NO_OFFSET: i64 = -1;
@@ -29,7 +31,8 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let shard = &call.connection.shard;
     let image = shard.image();
     let mut response = DescribeProducersResponse::default();
-    let (mut positions, mut queries) = (Vec::new(), Vec::new());
+    let mut size = ResponseSize::new(&call);
+    let mut pieces = shard.long_work.pieces();
     for requested in request.topics {
         let denial = call
             .authorizer()
@@ -42,47 +45,43 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
             .unwrap_or_else(|| ApiError::new(ErrorCode::UnknownTopicOrPartition, UNKNOWN_TOPIC));
         let mut partitions = Vec::with_capacity(requested.partition_indexes.len());
         for index in requested.partition_indexes {
-            let found = topic.filter(|topic| topic.partition(index).is_some());
-            if let Some(topic) = found {
-                positions.push((response.topics.len(), partitions.len()));
-                queries.push((PartitionId::new(topic.id, index), ()));
-            }
-            // A placeholder until the owning shard returns the result.
-            let mut unknown = error_result(index, ErrorCode::UnknownTopicOrPartition);
-            if topic.is_none() {
-                unknown.error_code = missing.code.into();
-                unknown.error_message.clone_from(&missing.message);
-            }
-            partitions.push(unknown);
+            pieces.spend(1).await;
+            let result = match topic {
+                Some(topic) if topic.partition(index).is_some() => {
+                    let id = PartitionId::new(topic.id, index);
+                    let describe = move |owner| describe_partition(owner, id);
+                    shard.call(shard.owner_of(id), describe).await
+                }
+                Some(_) => error_result(index, ErrorCode::UnknownTopicOrPartition),
+                None => PartitionResponse {
+                    error_message: missing.message.clone(),
+                    ..error_result(index, missing.code)
+                },
+            };
+            let message_bytes = result.error_message.as_ref().map_or(0, String::len);
+            size.grow(size_of_val(&*result.active_producers) + message_bytes)
+                .await?;
+            partitions.push(result);
         }
         response.topics.push(TopicResponse {
             name: requested.name,
             partitions,
         });
     }
-    let found = query_owners(shard, queries, read_producers).await;
-    for ((topic, partition), found) in positions.into_iter().zip(found) {
-        let result = &mut response.topics[topic].partitions[partition];
-        *result = match found {
-            Ok(producers) => PartitionResponse {
-                partition_index: result.partition_index,
-                active_producers: producers.iter().map(described).collect(),
-                ..Default::default()
-            },
-            Err(error) => error_result(result.partition_index, error),
-        };
-    }
+    size.finish();
     Ok(call.respond(&response))
 }
 
 /// Reads the producer state, also of a follower, as in Kafka. Runs on the owning shard.
-async fn read_producers(
-    shard: Rc<Shard>,
-    id: PartitionId,
-    (): (),
-) -> Result<Vec<log::ProducerState>, ErrorCode> {
-    let partition = shard.replica(id).await?;
-    Ok(partition.log().producers())
+async fn describe_partition(shard: Rc<Shard>, id: PartitionId) -> PartitionResponse {
+    match shard.replica(id).await {
+        Ok(partition) => PartitionResponse {
+            partition_index: id.index,
+            active_producers: partition.log().producers().iter().map(described).collect(),
+            ..Default::default()
+        },
+        Err(error) => error_result(id.index, error),
+    }
 }
 
 fn error_result(partition_index: i32, error: ErrorCode) -> PartitionResponse {

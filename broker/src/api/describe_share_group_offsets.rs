@@ -20,6 +20,7 @@ use protocol::messages::describe_share_group_offsets_response::{
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 
+use crate::api::common::chunked_response::ChunkedListResponse;
 use crate::api::common::group_coordinator;
 use crate::api::describe_groups::ENTRIES_PER_GROUP;
 use crate::api::list_offsets::high_watermarks;
@@ -30,27 +31,30 @@ use crate::share::persister;
 
 pub(super) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: DescribeShareGroupOffsetsRequest = call.request()?;
-    let mut response = DescribeShareGroupOffsetsResponse::default();
+    let mut response = ChunkedListResponse::begin(&call);
     let mut pieces = call.connection.shard.long_work.pieces();
     for requested in request.groups {
         pieces.spend(ENTRIES_PER_GROUP).await;
-        response.groups.push(
-            match describe(&call, &requested.group_id, requested.topics).await {
-                Ok(topics) => Group {
-                    group_id: requested.group_id,
-                    topics,
-                    ..Default::default()
-                },
-                Err(error) => Group {
-                    group_id: requested.group_id,
-                    topics: Vec::new(),
-                    error_code: error.code.code(),
-                    error_message: Some(error.message_or_default()),
-                },
+        let group = match describe(&call, &requested.group_id, requested.topics).await {
+            Ok(topics) => Group {
+                group_id: requested.group_id,
+                topics,
+                ..Default::default()
             },
-        );
+            Err(error) => Group {
+                group_id: requested.group_id,
+                topics: Vec::new(),
+                error_code: error.code.code(),
+                error_message: Some(error.message_or_default()),
+            },
+        };
+        let partial = DescribeShareGroupOffsetsResponse {
+            groups: vec![group],
+            ..Default::default()
+        };
+        response.add(partial, 1).await?;
     }
-    Ok(call.respond(&response))
+    Ok(response.finish())
 }
 
 async fn describe(

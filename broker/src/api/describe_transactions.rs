@@ -10,6 +10,7 @@ use protocol::messages::describe_transactions_response::{
     DescribeTransactionsResponse, TransactionState,
 };
 
+use crate::api::common::chunked_response::ChunkedListResponse;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator_runtime::{active, locate};
 use crate::shard::Shard;
@@ -17,7 +18,7 @@ use crate::shard::Shard;
 pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: DescribeTransactionsRequest = call.request()?;
 
-    let mut response = DescribeTransactionsResponse::default();
+    let mut response = ChunkedListResponse::begin(&call);
     for transactional_id in request.transactional_ids {
         let described = describe(&call, &transactional_id).await;
         let described = described.unwrap_or_else(|error| TransactionState {
@@ -25,9 +26,13 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
             transactional_id,
             ..Default::default()
         });
-        response.transaction_states.push(described);
+        let partial = DescribeTransactionsResponse {
+            transaction_states: vec![described],
+            ..Default::default()
+        };
+        response.add(partial, 1).await?;
     }
-    Ok(call.respond(&response))
+    Ok(response.finish())
 }
 
 async fn describe(call: &Call, transactional_id: &str) -> Result<TransactionState, ErrorCode> {

@@ -7,6 +7,7 @@ use controller::mutation_quotas::CREATION_REJECTED_FROM_VERSION;
 use metadata::acls::Operation::Describe;
 use metadata::acls::{Operation, Resource};
 use metadata::describe_topics::{describe_topics, missing_topics};
+use metadata::image::ClusterImage;
 use protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
 use protocol::messages::metadata_request::MetadataRequest;
 use protocol::messages::metadata_response::{
@@ -21,6 +22,8 @@ use crate::api::{Call, CloseReason, Outcome};
 /// The maximum number of topics that one request may auto-create. The others are reported as unknown, and the
 /// client retries.
 const TOPICS_CREATED_MAX: usize = 100;
+/// A response with more partitions waits while the unsent responses of its shard exceed their limit.
+const PARTITIONS_MANY: usize = 1_000;
 /// Stands for the controller's default.
 const DEFAULT: i8 = -1;
 
@@ -36,6 +39,10 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     };
     shard.long_work.pieces().spend(described).await;
     let version = call.header.api_version;
+    let queued = &shard.clients.queued_responses;
+    if queued.is_full() && partition_count(&shard.image(), &request, version) > PARTITIONS_MANY {
+        queued.room().await;
+    }
     let mut response = describe_topics(&shard.image(), &request, version, call.describe_context());
     if response.error_code == 0 {
         apply_acls(&call, &request, &mut response);
@@ -44,6 +51,21 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
         }
     }
     Ok(call.respond(&response))
+}
+
+/// The number of partitions that the response describes.
+fn partition_count(image: &ClusterImage, request: &MetadataRequest, version: i16) -> usize {
+    let requested = request.topics.as_ref();
+    let Some(requested) = requested.filter(|topics| version > 0 || !topics.is_empty()) else {
+        return image.topics.partition_count();
+    };
+    let topics = requested.iter().filter_map(|topic| {
+        let by_id = image.topic_by_id(topic.topic_id);
+        by_id.or_else(|| image.topic(topic.name.as_deref()?))
+    });
+    topics
+        .map(|topic| topic.partition_count().unsigned_abs() as usize)
+        .sum()
 }
 
 /// Listed when all brokers are fenced, as while the last one shuts down: a client that gets an empty broker list

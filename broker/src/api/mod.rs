@@ -71,15 +71,35 @@ use security::principal::Caller;
 use crate::api::common::authorization::RequestAuthorizer;
 use crate::api::common::error_codes::ErrorCodes;
 use crate::metrics::meters::truncate_name;
+use crate::net::broker_memory::Decoded;
 use crate::net::client_quotas::Rates;
 use crate::net::connection::Connection;
 use crate::net::frames::Frame;
+use crate::net::memory_limits;
+use crate::net::request_class::RequestClass;
 use crate::net::response::Response;
-use crate::shard::budget::Permit;
-use crate::shard::request_memory::{Charge, DECODED_BYTES_MAX};
+use crate::shard::request_memory::Charge;
 
-/// A larger `Fetch` lists half a million partitions or more, and each needs many times its encoded size in memory.
-const FETCH_BYTES_MAX: usize = 16 << 20;
+/// What a request is expected to take when it is decoded and served, as a multiple of its bytes: one of another node, a
+/// small one of a client, and a large one, which may consist of partition numbers.
+const NODE_DECODED_FACTOR: usize = 4;
+const SMALL_DECODED_FACTOR: usize = 16;
+const LARGE_DECODED_FACTOR: usize = 64;
+/// A request of this size may have a large response, whatever its API.
+const LARGE_REQUEST_BYTES: usize = 32 << 10;
+/// The admin APIs in which a short request can list everything of a kind.
+const LISTING_APIS: [ApiKey; 10] = [
+    ApiKey::ListGroups,
+    ApiKey::DescribeAcls,
+    ApiKey::DescribeLogDirs,
+    ApiKey::DescribeDelegationToken,
+    ApiKey::ListPartitionReassignments,
+    ApiKey::DescribeClientQuotas,
+    ApiKey::DescribeUserScramCredentials,
+    ApiKey::ListTransactions,
+    ApiKey::ListConfigResources,
+    ApiKey::DescribeTopicPartitions,
+];
 
 /// The approximate encoded size of one entry of a large request.
 const ENTRY_BYTES: usize = 32;
@@ -155,10 +175,18 @@ pub(crate) enum CloseReason {
     },
     #[error("{what} has an element of unknown kind")]
     UnknownKind { what: &'static str },
-    #[error("a Fetch of {0} bytes names too many partitions")]
-    FetchTooLarge(usize),
+    #[error(
+        "the entries of the {key} request take more memory than a request may, {bytes_max} bytes; list fewer in each request, or raise millrace.request.memory.bytes"
+    )]
+    RequestTooLarge { key: ApiKey, bytes_max: usize },
+    #[error(
+        "the {key} response takes more memory than a response may, {bytes_max} bytes; list fewer entries in each request, or raise millrace.request.memory.bytes"
+    )]
+    ResponseTooLarge { key: ApiKey, bytes_max: usize },
     #[error("the controller is not available")]
     NoController,
+    #[error("a fetch was still reading")]
+    FetchAbandoned,
     #[error("a produce with acks=0 failed")]
     AcksZeroProduceFailed,
 }
@@ -174,7 +202,7 @@ pub(crate) struct Call {
     /// The request memory, released when the response is built.
     memory: Option<Charge>,
     /// The memory reserved for the decoded request, in addition to its encoded bytes.
-    decoded: Option<Permit>,
+    decoded: Option<Decoded>,
     rates: Option<Rc<Rates>>,
     /// For how long this request has muted its connection.
     throttle: Cell<Duration>,
@@ -209,9 +237,45 @@ impl Call {
         }
     }
 
+    fn request_bytes_max(&self) -> usize {
+        let shard = &self.connection.shard;
+        shard.clients.limits.request_max(&shard.image.borrow())
+    }
+
+    /// A reader that refuses a request that could never be served, if each entry takes `entry_bytes`.
+    fn reader(&self, body: Bytes, entry_bytes: usize) -> Reader {
+        Reader::with_memory(body, self.request_bytes_max()).with_entry_bytes(entry_bytes)
+    }
+
+    /// Waits for the memory to decode and serve a request of `body_bytes`, and for room for a large response.
+    async fn reserve(&mut self, class: RequestClass, body_bytes: usize) {
+        let shard = &self.connection.shard;
+        let budget = &shard.clients.request_memory(class).decoded;
+        if class != RequestClass::Client {
+            self.decoded = Some(Decoded::of_shard(budget, body_bytes * NODE_DECODED_FACTOR).await);
+            return;
+        }
+        let is_large = body_bytes >= LARGE_REQUEST_BYTES;
+        let factor = if is_large {
+            LARGE_DECODED_FACTOR
+        } else {
+            SMALL_DECODED_FACTOR
+        };
+        let may_be_large = is_large || LISTING_APIS.contains(&self.key);
+        loop {
+            let decoded = Decoded::acquire(shard, budget, body_bytes * factor).await;
+            if !may_be_large || !shard.clients.queued_responses.is_full() {
+                self.decoded = Some(decoded);
+                return;
+            }
+            drop(decoded);
+            shard.clients.queued_responses.room().await;
+        }
+    }
+
     /// Decodes the body as a generated message.
     pub(crate) fn request<R: Request>(&self) -> Result<R, CloseReason> {
-        let mut reader = Reader::with_memory(self.body.clone(), DECODED_BYTES_MAX);
+        let mut reader = self.reader(self.body.clone(), memory_limits::ENTRY_BYTES);
         R::decode(&mut reader, self.header.api_version).map_err(|error| self.malformed(error))
     }
 
@@ -235,6 +299,10 @@ impl Call {
     }
 
     pub(crate) fn malformed(&self, error: DecodeError) -> CloseReason {
+        if error == DecodeError::TooMuchMemory {
+            let (key, bytes_max) = (self.key, self.request_bytes_max());
+            return CloseReason::RequestTooLarge { key, bytes_max };
+        }
         CloseReason::Malformed {
             what: self.key.name(),
             error,
@@ -303,31 +371,23 @@ pub(crate) async fn handle(
     let key = served(&header, connection)?;
     connection.set_current_request(key, &header);
     let body = reader.rest();
-    if key == ApiKey::Fetch && body.len() > FETCH_BYTES_MAX {
-        return Err(CloseReason::FetchTooLarge(body.len()));
-    }
-    // Produce and Fetch need little memory when decoded, and Fetch must not hold memory while it waits.
-    let decoded = if matches!(key, ApiKey::Produce | ApiKey::Fetch) {
-        None
-    } else {
-        let memory = connection.shard.clients.request_memory(frame.class);
-        Some(memory.decoded(body.len()).await)
-    };
-    if decoded.is_some() {
-        let mut pieces = connection.shard.long_work.pieces();
-        pieces.spend(body.len() / ENTRY_BYTES).await;
-    }
     let mut call = Call {
         connection: Rc::clone(connection),
         key,
         header,
         body,
         memory: Some(frame.memory),
-        decoded,
+        decoded: None,
         caller: connection.caller(),
         rates: None,
         throttle: Cell::default(),
     };
+    // The handlers of Produce and Fetch reserve memory in the rare cases that need it.
+    if !matches!(key, ApiKey::Produce | ApiKey::Fetch) {
+        call.reserve(frame.class, call.body.len()).await;
+        let mut pieces = connection.shard.long_work.pieces();
+        pieces.spend(call.body.len() / ENTRY_BYTES).await;
+    }
     if connection.is_controller_listener() {
         return controller::handle(call).await;
     }

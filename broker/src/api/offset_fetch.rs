@@ -8,8 +8,10 @@ use std::sync::Arc;
 use coordinator::group::Groups;
 use coordinator::group::offset_commit::TOPIC_IDS_FROM_VERSION;
 use coordinator::group::offset_fetch::{Fetcher, RequestedOffsets, TopicOffsetsResult};
+use foldhash::{HashMap, HashSet};
 use metadata::acls::Operation::Describe;
 use metadata::image::ClusterImage;
+use protocol::codec::STRING_BYTES_MAX;
 use protocol::error_code::ErrorCode;
 use protocol::messages::offset_fetch_request::{
     OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
@@ -21,6 +23,8 @@ use protocol::messages::offset_fetch_response::{
 use protocol::types::Uuid;
 
 use crate::api::common::authorization::RequestAuthorizer;
+use crate::api::common::chunked_response::ChunkedListResponse;
+use crate::api::common::response_size::ResponseSize;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator_runtime;
 use crate::coordinator_runtime::long_request::parts;
@@ -36,18 +40,48 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: OffsetFetchRequest = call.request()?;
     let shard = &call.connection.shard;
     let version = call.header.api_version;
+    let mut size = ResponseSize::new(&call);
+    let metadata_max = shard
+        .settings
+        .groups
+        .offset_metadata_length_max
+        .min(STRING_BYTES_MAX);
+    size.grow(repeated_partitions(&request) * metadata_max)
+        .await?;
     if version < GROUPS_FROM_VERSION {
         let response = fetch_single_group(&call, request, version).await;
+        size.finish();
         return Ok(call.respond(&response));
     }
-    let mut response = OffsetFetchResponse::default();
+    let mut response = ChunkedListResponse::within(&call, size);
     let mut pieces = shard.long_work.pieces();
     for group in request.groups {
         pieces.spend(ENTRIES_PER_GROUP).await;
         let group_response = fetch_group(&call, group, request.require_stable, version).await;
-        response.groups.push(group_response);
+        let partial = OffsetFetchResponse {
+            groups: vec![group_response],
+            ..Default::default()
+        };
+        response.add(partial, 1).await?;
     }
-    Ok(call.respond(&response))
+    Ok(response.finish())
+}
+
+/// How often the request repeats a partition within a group. The response repeats the offset's metadata each time.
+fn repeated_partitions(request: &OffsetFetchRequest) -> usize {
+    let topics = request.topics.iter().flatten();
+    let of_single_group =
+        topics.map(|topic| ((0, &topic.name, Uuid::ZERO), &topic.partition_indexes));
+    let of_groups = request.groups.iter().enumerate().flat_map(|(at, group)| {
+        let topics = group.topics.iter().flatten();
+        topics.map(move |topic| ((at, &topic.name, topic.topic_id), &topic.partition_indexes))
+    });
+    let mut by_topic = HashMap::<_, HashSet<i32>>::default();
+    let repeats = of_single_group.chain(of_groups).map(|(topic, indexes)| {
+        let seen = by_topic.entry(topic).or_default();
+        indexes.iter().filter(|index| !seen.insert(**index)).count()
+    });
+    repeats.sum()
 }
 
 /// Handles the versions that have a single group.

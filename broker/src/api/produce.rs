@@ -29,10 +29,14 @@ use storage::journal::space::append_bytes;
 use storage::log::Appended;
 
 use crate::api::common::batch_validation;
+use crate::api::common::leader_hints::{leader_hint, node_endpoints};
 use crate::api::{Call, CloseReason, HandlerResult, Outcome};
 use crate::disks;
 use crate::metrics::meters::TopicCounter;
+use crate::net::memory_limits::ENTRY_BYTES;
+use crate::net::request_class::RequestClass;
 use crate::net::response::Response;
+use crate::net::waiting_produces::WaitingProduce;
 use crate::partition::config::{produce_rules, trusts_compressed_batches};
 use crate::partition::{Admission, IndexedResults, PendingAppend, Until, wait_for_all};
 use crate::replication::leader::has_min_isr;
@@ -48,6 +52,9 @@ const ADMIN_CLIENT_ID: &str = "__admin_client";
 /// The maximum number of record errors in one response; each batch still has its error message. A batch of a few
 /// bytes can claim a thousand invalid records, and a request can hold many batches.
 const RECORD_ERRORS_MAX: usize = 2048;
+
+/// No valid partition of a request is smaller.
+const PARTITION_BYTES_MIN: usize = 32;
 
 /// The number of batches of one request that are appended without yielding.
 const APPENDS_PER_YIELD: usize = 256;
@@ -72,11 +79,17 @@ type Appends = Pin<Box<dyn Future<Output = IndexedResults<Appended>>>>;
 /// Appends the batches of the request. The returned future yields the acknowledgement.
 pub(crate) async fn handle(mut call: Call) -> Result<HandlerResult, CloseReason> {
     let version = call.header.api_version;
-    let request = ProduceRequest::parse(std::mem::take(&mut call.body), version);
+    let body = std::mem::take(&mut call.body);
+    let body_bytes = body.len();
+    let request = ProduceRequest::read(call.reader(body, ENTRY_BYTES), version);
     let mut request = request.map_err(|error| call.malformed(error))?;
+    if request.partitions.len() * PARTITION_BYTES_MIN > body_bytes {
+        // Its outcomes take many times the memory that it is charged.
+        Box::pin(call.reserve(RequestClass::Client, body_bytes)).await;
+    }
     if let Err(error) = authorize_transaction(&call, &request) {
-        let denied = vec![ProduceOutcome::failed(error, None); request.partitions.len()];
-        return Ok(HandlerResult::Ready(finish(&call, &request, &denied)));
+        let mut denied = vec![ProduceOutcome::failed(error, None); request.partitions.len()];
+        return Ok(HandlerResult::Ready(finish(&call, &request, &mut denied)));
     }
     let shard = Rc::clone(&call.connection.shard);
     let mut pieces = shard.long_work.pieces();
@@ -101,6 +114,10 @@ pub(crate) async fn handle(mut call: Call) -> Result<HandlerResult, CloseReason>
     // The logs have the records now. Release the buffer, so that the next request reuses it while it is in the CPU
     // cache.
     request.release_records();
+    let entries = request.topics.len() + request.partitions.len();
+    let charge = call.memory.take();
+    let waiting = charge.map(|charge| WaitingProduce::new(&shard, charge, entries));
+    let decoded = call.decoded.take();
     let acknowledged = async move {
         for appends in local {
             set_outcomes(&mut outcomes, appends.await);
@@ -108,9 +125,15 @@ pub(crate) async fn handle(mut call: Call) -> Result<HandlerResult, CloseReason>
         for reply in remote {
             set_outcomes(&mut outcomes, reply.await);
         }
-        finish(&call, &request, &outcomes)
+        drop(waiting);
+        finish(&call, &request, &mut outcomes)
     };
-    Ok(HandlerResult::Appended(Box::pin(acknowledged)))
+    let acknowledged = Box::pin(acknowledged);
+    if decoded.is_some() {
+        // In the queue it would hold that memory until the client reads.
+        return Ok(HandlerResult::Ready(acknowledged.await));
+    }
+    Ok(HandlerResult::Appended(acknowledged))
 }
 
 /// Takes the leading appends that have one owner, up to `APPENDS_PER_YIELD`. Returns them with their owner.
@@ -414,12 +437,14 @@ fn outcome(appended: Result<Appended, ErrorCode>) -> ProduceOutcome {
     }
 }
 
-fn finish(call: &Call, request: &ProduceRequest, outcomes: &[ProduceOutcome]) -> Outcome {
+fn finish(call: &Call, request: &ProduceRequest, outcomes: &mut [ProduceOutcome]) -> Outcome {
     let shard = &call.connection.shard;
+    let listener = call.describe_context().listener;
+    let mut hints = Vec::new();
     for (partition, outcome) in request
         .partitions
         .iter()
-        .zip(outcomes)
+        .zip(&mut *outcomes)
         .filter(|(_, outcome)| outcome.error_code != ErrorCode::None)
     {
         let topic = shard
@@ -430,6 +455,11 @@ fn finish(call: &Call, request: &ProduceRequest, outcomes: &[ProduceOutcome]) ->
             .meters
             .borrow_mut()
             .failed(call.key, topic.ok(), outcome.error_code);
+        if let Ok(topic) = topic {
+            let id = PartitionId::new(topic, partition.index);
+            outcome.current_leader = leader_hint(&shard.image(), listener, id, outcome.error_code);
+            hints.extend(outcome.current_leader);
+        }
     }
     if request.acks == ACKS_NONE {
         let failed = outcomes
@@ -442,7 +472,8 @@ fn finish(call: &Call, request: &ProduceRequest, outcomes: &[ProduceOutcome]) ->
         };
     }
     let version = call.header.api_version;
+    let leaders = node_endpoints(&shard.image(), listener, &hints);
     Outcome::Respond(Response::written(call.key, &call.header, |writer| {
-        request.write_response(writer, version, outcomes, &[], call.throttle_time_ms());
+        request.write_response(writer, version, outcomes, &leaders, call.throttle_time_ms());
     }))
 }

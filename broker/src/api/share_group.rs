@@ -74,11 +74,18 @@ async fn process_heartbeat(
 pub(super) async fn describe(call: Call) -> Result<Outcome, CloseReason> {
     let request: ShareGroupDescribeRequest = call.request()?;
     let with_operations = request.include_authorized_operations;
-    let groups = describe_all(&call, request.group_ids, with_operations, describe_one).await;
-    Ok(call.respond(&ShareGroupDescribeResponse {
-        groups,
+    let response_of = |group| ShareGroupDescribeResponse {
+        groups: vec![group],
         ..Default::default()
-    }))
+    };
+    describe_all(
+        &call,
+        request.group_ids,
+        with_operations,
+        describe_one,
+        response_of,
+    )
+    .await
 }
 
 async fn describe_one(call: &Call, group_id: &str) -> Result<DescribedGroup, ApiError> {

@@ -137,16 +137,23 @@ async fn create_internal_topics(call: &Call, topics: Vec<CreatableTopic>) -> Res
 pub(super) async fn describe(call: Call) -> Result<Outcome, CloseReason> {
     let request: StreamsGroupDescribeRequest = call.request()?;
     let with_operations = request.include_authorized_operations;
-    let mut groups = describe_all(&call, request.group_ids, with_operations, describe_one).await;
-    if request.include_topology_description {
-        for group in groups.iter_mut().filter(|group| group.error_code == 0) {
+    let response_of = |mut group: DescribedGroup| {
+        if request.include_topology_description && group.error_code == 0 {
             group.topology_description_status = DESCRIPTION_NOT_STORED;
         }
-    }
-    Ok(call.respond(&StreamsGroupDescribeResponse {
-        groups,
-        ..Default::default()
-    }))
+        StreamsGroupDescribeResponse {
+            groups: vec![group],
+            ..Default::default()
+        }
+    };
+    describe_all(
+        &call,
+        request.group_ids,
+        with_operations,
+        describe_one,
+        response_of,
+    )
+    .await
 }
 
 async fn describe_one(call: &Call, group_id: &str) -> Result<DescribedGroup, ApiError> {

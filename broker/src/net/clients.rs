@@ -2,30 +2,41 @@
 
 use std::cell::RefCell;
 use std::rc::Rc;
+use std::time::Duration;
 
 use config::Settings;
 use runtime::event::Event;
+use runtime::tasks;
 use security::SharedSecurity;
 use slab::Slab;
 
+use crate::net::broker_memory::BrokerMemory;
 use crate::net::connection::Connection;
 use crate::net::connection_rates::ConnectionRates;
+use crate::net::memory_limits::MemoryLimits;
 use crate::net::partial_authentications::PartialAuthentications;
 use crate::net::request_class::RequestClass;
+use crate::net::unsent_responses::UnsentResponses;
+use crate::net::waiting_produces::{self, WaitingProduces};
 use crate::net::write_half::TlsSendBuffers;
+use crate::shard::Shard;
 use crate::shard::budget::Budget;
 use crate::shard::connection_counts::{ConnectionCounts, ConnectionLimits};
 use crate::shard::request_memory::RequestMemory;
 
-const AUTHENTICATION_MEMORY_BYTES: usize = 16 << 20;
-/// Less than `RequestMemory` has for partly received requests, so that none of them waits for a stalled one.
-const PARTIAL_AUTHENTICATIONS_BYTES: usize = AUTHENTICATION_MEMORY_BYTES / 4 * 3;
-/// Of each request class that only nodes send. Limits, not allocations: these requests are few and small.
-const RESERVED_MEMORY_BYTES: usize = 8 << 20;
+/// The time to receive a response for whose memory other requests wait. It is the usual request timeout of clients.
+const SEND_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(crate) struct Clients {
     pub(crate) connections: RefCell<Slab<Rc<Connection>>>,
     pub(crate) counts: ConnectionCounts,
+    pub(crate) limits: MemoryLimits,
+    pub(super) broker_memory: BrokerMemory,
+    pub(super) waiting_produces: WaitingProduces,
+    /// The responses that were complete when they were queued. Requests for further large ones wait for room.
+    pub(crate) queued_responses: Rc<UnsentResponses>,
+    /// The responses that are being sent, including those to fetches. No request waits for them.
+    pub(super) sending_responses: Rc<UnsentResponses>,
     client_memory: RequestMemory,
     inter_broker_memory: RequestMemory,
     controller_memory: RequestMemory,
@@ -46,19 +57,26 @@ pub(crate) struct Clients {
 
 impl Clients {
     pub(crate) fn new(settings: &Settings, shards: usize, security: SharedSecurity) -> Self {
-        let limits = &settings.limits;
+        let limits = MemoryLimits::new(settings, shards);
+        // Less than `RequestMemory` has for partly received requests, so that none of them waits for a stalled one.
+        let partial_bytes = limits.authentication_bodies() / 4 * 3;
         Self {
             connections: RefCell::default(),
             counts: ConnectionCounts::new(
                 shards,
                 ConnectionLimits::new(settings, &settings.listeners),
             ),
-            client_memory: RequestMemory::new(settings.per_shard(limits.request_memory_bytes)),
-            inter_broker_memory: RequestMemory::new(RESERVED_MEMORY_BYTES),
-            controller_memory: RequestMemory::new(RESERVED_MEMORY_BYTES),
-            replication_memory: RequestMemory::new(RESERVED_MEMORY_BYTES),
-            authentication_memory: RequestMemory::new(AUTHENTICATION_MEMORY_BYTES),
-            partial_authentications: PartialAuthentications::new(PARTIAL_AUTHENTICATIONS_BYTES),
+            limits,
+            broker_memory: BrokerMemory::new(limits.broker_pool()),
+            waiting_produces: WaitingProduces::default(),
+            queued_responses: UnsentResponses::new(limits.unsent_responses(), Some(SEND_TIMEOUT)),
+            sending_responses: UnsentResponses::new(limits.unsent_responses(), None),
+            client_memory: RequestMemory::new(limits.client_bodies()),
+            inter_broker_memory: RequestMemory::new(limits.reserved_bodies()),
+            controller_memory: RequestMemory::new(limits.reserved_bodies()),
+            replication_memory: RequestMemory::new(limits.reserved_bodies()),
+            authentication_memory: RequestMemory::new(limits.authentication_bodies()),
+            partial_authentications: PartialAuthentications::new(partial_bytes),
             rates: ConnectionRates::new(settings),
             tls_send_buffers: TlsSendBuffers::default(),
             security,
@@ -76,7 +94,7 @@ impl Clients {
         }
     }
 
-    /// Whether a request of any class has waited for memory since the last call.
+    /// Whether a request of any class has waited for memory since the last call, or one of another shard may be waiting.
     pub(crate) fn is_request_memory_stuck(&self) -> bool {
         let pools = [
             &self.client_memory,
@@ -85,6 +103,15 @@ impl Clients {
             &self.replication_memory,
         ];
         // every pool is checked, because each remembers its previous check
-        pools.map(RequestMemory::is_stuck).contains(&true)
+        pools.map(RequestMemory::is_stuck).contains(&true) || self.broker_memory.is_in_use()
+    }
+}
+
+/// Starts the tasks that reclaim memory from waiting and stalled clients.
+pub(crate) fn start(shard: &Rc<Shard>) {
+    let clients = &shard.clients;
+    tasks::spawn(waiting_produces::reclaim(Rc::clone(shard))).detach();
+    for responses in [&clients.queued_responses, &clients.sending_responses] {
+        tasks::spawn(Rc::clone(responses).close_stalled()).detach();
     }
 }

@@ -31,12 +31,13 @@ use crate::api::{self, CloseReason, Outcome};
 use crate::metrics::meters;
 use crate::metrics::timing::{RequestInfo, Timing};
 use crate::net::affinity::Affinity;
+use crate::net::broker_memory::BrokerPermit;
 use crate::net::client_quotas::Quotas;
 use crate::net::close_log;
 use crate::net::frames::{Frame, FrameError, FrameReader};
 use crate::net::handover::{self, Departure, DetachedStreams};
 use crate::net::handshake::{self, HandshakeFailure, TlsConnection};
-use crate::net::idle_time::idle_time;
+use crate::net::idle_time::{idle_time, is_closed_by_peer};
 use crate::net::read_half::{ReadHalf, ReceiveError};
 use crate::net::request_class::{Classifier, ListenerRole};
 use crate::net::response::Response;
@@ -58,6 +59,8 @@ const AUTHENTICATION_TIMEOUT: Duration = Duration::from_secs(25);
 const MUTED_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// A connection that is muted for longer counts as idle: its client may be gone long before it is read again.
 const MUTED_ACTIVE_MAX: Duration = Duration::from_secs(600);
+/// How often a connection that waits for its responses, and so is not read, checks whether its peer has closed it.
+const CLOSE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A client connection and its state.
 pub(crate) struct Connection {
@@ -80,6 +83,10 @@ pub(crate) struct Connection {
     pub(crate) authorized_topics: AuthorizedTopics,
     pub(crate) quotas: Quotas,
     pub(crate) share_sessions: RefCell<Sessions>,
+    /// The current request is behind others whose responses have not been sent.
+    pub(crate) is_pipelined: Cell<bool>,
+    /// The permit with which the response to the current request was built.
+    pub(crate) response_permit: Cell<Option<BrokerPermit>>,
     /// The error in the TLS records that the client has sent, if any.
     tls_error: Cell<Option<RecordError>>,
     /// Set once a follower has fetched on it.
@@ -134,6 +141,8 @@ impl Connection {
             authorized_topics: AuthorizedTopics::default(),
             quotas: Quotas::default(),
             share_sessions: RefCell::default(),
+            is_pipelined: Cell::new(false),
+            response_permit: Cell::new(None),
             tls_error: Cell::new(None),
             affinity: RefCell::new(client.affinity),
             is_leaving: Cell::new(false),
@@ -203,6 +212,19 @@ impl Connection {
         true
     }
 
+    /// Waits for earlier `responses`. If the peer closes the connection meanwhile, delayed requests complete.
+    async fn wait_for_responses(&self, responses: impl Future<Output = bool>) -> bool {
+        let watch_peer = async {
+            loop {
+                tasks::sleep(CLOSE_POLL_INTERVAL).await;
+                if self.socket.stream().is_some_and(is_closed_by_peer) {
+                    self.end();
+                }
+            }
+        };
+        future::or(responses, watch_peer).await
+    }
+
     /// Stops the reader and the writer. The kernel may still send data that is already queued.
     pub(crate) fn shut_down(&self) {
         self.end();
@@ -269,7 +291,7 @@ impl Connection {
         is_idle.then_some("idle for longer than connections.max.idle.ms")
     }
 
-    fn is_idle_for(&self, time: Duration, now: Duration) -> bool {
+    pub(super) fn is_idle_for(&self, time: Duration, now: Duration) -> bool {
         if now.saturating_sub(self.active_at.get()) <= time {
             return false;
         }
@@ -367,6 +389,8 @@ async fn serve(connection: Rc<Connection>, arrived: Option<Box<DetachedStreams>>
         Some(streams) => serve_requests(&connection, streams).await,
         None => false,
     };
+    let key = (connection.listener, connection.peer);
+    shard.fetches.sessions.borrow_mut().take_of_connection(key);
     if has_moved {
         shard.clients.connections.borrow_mut().remove(registered);
         return;
@@ -495,7 +519,8 @@ async fn read_requests(
     let bytes_max = shard.settings.limits.request_bytes_max as usize;
     let mut frames = FrameReader::new(shard, read_half, bytes_max);
     let is_muted = || connection.quotas.muted_for().is_some();
-    while response_queue.has_room().await && (!is_muted() || connection.wait_while_muted().await) {
+    let has_room = || connection.wait_for_responses(response_queue.has_room());
+    while has_room().await && (!is_muted() || connection.wait_while_muted().await) {
         frames.sasl_bytes_max = authenticator
             .as_ref()
             .and_then(|authenticator| authenticator.bytes_max());
@@ -549,11 +574,13 @@ async fn dispatch(
 ) -> Result<(), ConnectionError> {
     let mut begun = received;
     if !api::overlaps_produces(&frame) {
-        if !response_queue.produces_are_done().await {
+        let produces = response_queue.produces_are_done();
+        if !connection.wait_for_responses(produces).await {
             return Ok(());
         }
         begun = clock::monotonic();
     }
+    connection.is_pipelined.set(!response_queue.is_empty());
     // Boxed: the next request of any connection reuses the allocation while it is still in the CPU cache.
     let result = Box::pin(api::handle(connection, frame)).await?;
     let handled = clock::monotonic();
@@ -564,13 +591,24 @@ async fn dispatch(
         handled,
         ready: matches!(result, api::HandlerResult::Ready(_)).then_some(handled),
     };
+    let unsent = timing.ready.and_then(|_| {
+        let queued = &connection.shard.clients.queued_responses;
+        queued.count(
+            connection,
+            result.held_bytes(),
+            connection.response_permit.take(),
+        )
+    });
     response_queue.push(Some(timing), result);
+    if let Some(unsent) = unsent {
+        response_queue.count_last(unsent);
+    }
     Ok(())
 }
 
 /// Sends the responses and closes the connection. Returns the write half instead if the connection is to move.
 async fn write_responses(
-    connection: &Connection,
+    connection: &Rc<Connection>,
     response_queue: ResponseQueue,
     mut write_half: WriteHalf,
 ) -> Option<WriteHalf> {
@@ -590,7 +628,7 @@ async fn write_responses(
 
 /// Sends responses until the queue is closed and empty. Returns false if the connection must close before that.
 async fn send_all(
-    connection: &Connection,
+    connection: &Rc<Connection>,
     response_queue: &ResponseQueue,
     write_half: &mut WriteHalf,
 ) -> bool {
@@ -601,6 +639,8 @@ async fn send_all(
             Outcome::Respond(mut response) => {
                 let unsent = append_ready_responses(&mut response, response_queue).await;
                 sending = Some(clock::monotonic());
+                let responses = &connection.shard.clients.sending_responses;
+                let _counted = responses.count(connection, response.held_bytes(), None);
                 let sent = future::or(
                     response.send(&connection.shard, write_half),
                     response_queue.keep_polling(),
@@ -661,6 +701,7 @@ fn log_end(connection: &Connection, error: &ConnectionError) {
         ConnectionError::Frame(
             FrameError::Truncated | FrameError::Receive(ReceiveError::Io(_)),
         )
+        | ConnectionError::Close(CloseReason::FetchAbandoned)
         | ConnectionError::Handshake(HandshakeFailure::Disconnected | HandshakeFailure::Io(_)) => {
             tracing::debug!(%peer, %error, "connection ended");
         }

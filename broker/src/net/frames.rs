@@ -2,7 +2,8 @@
 //!
 //! A connection that sends a large body switches to receiving directly into an extent, and switches back after a
 //! few small requests. Request memory is charged before it is filled, and the buffer of an incomplete body grows
-//! with the bytes that have actually arrived.
+//! with the bytes that have actually arrived. A body that is too large for a shard gets its whole buffer from the
+//! broker's pool, once its first part has arrived.
 
 use std::rc::Rc;
 
@@ -11,6 +12,7 @@ use futures_lite::future;
 use protocol::frame::request_length;
 use runtime::extent::{ExtentPool, ExtentWriter, PAGE_BYTES};
 
+use crate::net::broker_memory::BrokerPool;
 use crate::net::read_half::{ReadHalf, ReceiveError};
 use crate::net::request_class::{Classifier, HEAD_BYTES, RequestClass};
 use crate::shard::Shard;
@@ -18,7 +20,7 @@ use crate::shard::request_memory::{Charge, RequestMemory};
 
 /// A body of at least this size is received directly, bypassing the provided buffers.
 const LARGE_BYTES: usize = 32 * 1024;
-/// A body's buffer is at most this many times the bytes received, so a length prefix alone cannot claim 100 MiB.
+/// A body's first buffer is at most this many times the bytes received, so a length prefix alone cannot claim 100 MiB.
 const ALLOCATION_FACTOR: usize = 4;
 /// The initial buffer size for a large body, if the connection has sent one before.
 const FIRST_EXTENT_BYTES: usize = 2 << 20;
@@ -243,7 +245,9 @@ impl FrameReader {
         let shard = Rc::clone(&self.shard);
         let length = head.length;
         let pool = &shard.pool;
-        let first_bytes = if self.has_sent_large {
+        let exceeds_shard =
+            length > shard.clients.limits.shard_body_max() && self.sasl_bytes_max.is_none();
+        let first_bytes = if self.has_sent_large && !exceeds_shard {
             length.min(FIRST_EXTENT_BYTES)
         } else {
             length.min(PAGE_BYTES.max(ALLOCATION_FACTOR * self.available()))
@@ -256,10 +260,15 @@ impl FrameReader {
         while body.len() < length {
             if body.remaining() == 0 {
                 set_deadline(0);
-                let grown = (body.capacity() * 2).min(length);
-                self.memory(&shard, head)
-                    .grow(&mut memory, grown - body.capacity())
-                    .await;
+                let grown = if exceeds_shard {
+                    memory.add_broker_memory(BrokerPool::Bodies.acquire(&shard, length).await);
+                    length
+                } else {
+                    let grown = (body.capacity() * 2).min(length);
+                    let more = grown - body.capacity();
+                    self.memory(&shard, head).grow(&mut memory, more).await;
+                    grown
+                };
                 body = copied(pool, &body, grown);
             }
             let needed = body

@@ -1,5 +1,5 @@
 #![expect(unsafe_code, reason = "TCP_INFO has no safe interface in std")]
-//! The idle time of a TCP connection. Shell.
+//! The idle time and the state of a TCP connection. Shell.
 //!
 //! The kernel tracks it, so the request path needs no timestamps, and a client that slowly reads one large response
 //! counts as active.
@@ -15,6 +15,23 @@ use std::time::Duration;
 /// # Errors
 /// `getsockopt` failed.
 pub(crate) fn idle_time(stream: &TcpStream) -> io::Result<Duration> {
+    let info = tcp_info(stream)?;
+    let mut sent = info.tcpi_last_data_sent;
+    if info.tcpi_retransmits > 0 {
+        // Retransmissions to a peer that has vanished do not count as activity.
+        sent = sent.max(info.tcpi_last_ack_recv);
+    }
+    let millis = sent.min(info.tcpi_last_data_recv);
+    Ok(Duration::from_millis(millis.into()))
+}
+
+/// Whether the peer has closed or reset the connection, even if bytes that it sent before are still unread.
+pub(super) fn is_closed_by_peer(stream: &TcpStream) -> bool {
+    const TCP_ESTABLISHED: u8 = 1;
+    tcp_info(stream).is_ok_and(|info| info.tcpi_state != TCP_ESTABLISHED)
+}
+
+fn tcp_info(stream: &TcpStream) -> io::Result<libc::tcp_info> {
     let mut info = MaybeUninit::<libc::tcp_info>::zeroed();
     #[expect(clippy::cast_possible_truncation, reason = "a few hundred bytes")]
     let mut len = size_of::<libc::tcp_info>() as libc::socklen_t;
@@ -32,14 +49,7 @@ pub(crate) fn idle_time(stream: &TcpStream) -> io::Result<Duration> {
         return Err(io::Error::last_os_error());
     }
     // SAFETY: all fields are integers, and zero where the kernel wrote nothing.
-    let info = unsafe { info.assume_init() };
-    let mut sent = info.tcpi_last_data_sent;
-    if info.tcpi_retransmits > 0 {
-        // Retransmissions to a peer that has vanished do not count as activity.
-        sent = sent.max(info.tcpi_last_ack_recv);
-    }
-    let millis = sent.min(info.tcpi_last_data_recv);
-    Ok(Duration::from_millis(millis.into()))
+    Ok(unsafe { info.assume_init() })
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 //! only those of followers move to another. Shell.
 
 mod affinity;
+pub(crate) mod broker_memory;
 pub(crate) mod client_quotas;
 pub(crate) mod clients;
 pub(crate) mod close_log;
@@ -12,6 +13,7 @@ mod handover;
 mod handshake;
 mod idle_time;
 pub(crate) mod listener;
+pub(crate) mod memory_limits;
 mod partial_authentications;
 mod read_half;
 pub(crate) mod reload;
@@ -22,4 +24,6 @@ mod sasl_authenticator;
 mod send_buffer;
 mod sender;
 mod tls_read_half;
+mod unsent_responses;
+pub(crate) mod waiting_produces;
 pub(crate) mod write_half;

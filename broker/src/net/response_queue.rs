@@ -13,6 +13,7 @@ use runtime::clock;
 
 use crate::api::{HandlerResult, Outcome};
 use crate::metrics::timing::Timing;
+use crate::net::unsent_responses::Unsent;
 
 /// The memory limit for the queued responses of one connection. The last response may exceed it.
 const BYTES_MAX: usize = 256 * 1024;
@@ -31,8 +32,8 @@ struct State {
     produces: usize,
     /// The response that the writer is waiting for. It is no longer in the queue.
     awaited: Option<HandlerResult>,
-    /// The timing of each unsent response. SASL responses have none.
-    timings: VecDeque<Option<Timing>>,
+    /// The timing and the counted memory of each unsent response. SASL responses have no timing.
+    timings: VecDeque<(Option<Timing>, Option<Box<Unsent>>)>,
     /// How many of these the writer has taken.
     taken: usize,
     closed: bool,
@@ -113,7 +114,7 @@ impl ResponseQueue {
     /// Queues the response to the request just read. If the writer is idle, the response is first polled here with
     /// the writer's waker, while its data is still in the CPU cache.
     pub(crate) fn push(&self, timing: Option<Timing>, mut response: HandlerResult) {
-        self.state.borrow_mut().timings.push_back(timing);
+        self.state.borrow_mut().timings.push_back((timing, None));
         let writer = self.state.borrow_mut().writer.take();
         if let Some(writer) = &writer {
             match response.poll_outcome(&mut Context::from_waker(writer)) {
@@ -135,6 +136,18 @@ impl ResponseQueue {
         if let Some(writer) = writer {
             writer.wake();
         }
+    }
+
+    /// Counts the memory of the response that was just pushed, until it is sent.
+    pub(super) fn count_last(&self, unsent: Box<Unsent>) {
+        if let Some((_, memory)) = self.state.borrow_mut().timings.back_mut() {
+            *memory = Some(unsent);
+        }
+    }
+
+    /// Whether every response has been sent.
+    pub(super) fn is_empty(&self) -> bool {
+        self.state.borrow().timings.is_empty()
     }
 
     /// Waits for the outcome of the next request. Returns `None` once the queue is closed and empty.
@@ -160,7 +173,7 @@ impl ResponseQueue {
                     self.state.borrow_mut().produce_is_done();
                 }
                 let state = &mut *self.state.borrow_mut();
-                if let Some(Some(timing)) = state.timings.get_mut(state.taken) {
+                if let Some((Some(timing), _)) = state.timings.get_mut(state.taken) {
                     timing.ready.get_or_insert_with(clock::monotonic);
                 }
                 state.taken += 1;
@@ -200,6 +213,7 @@ impl ResponseQueue {
     /// Waits for the produces whose responses will never be sent. They go on at the partitions' owners, so they stay
     /// charged to the request memory and to the connection limits until they are complete.
     pub(crate) async fn finish_produces(&self) {
+        self.state.borrow_mut().timings.clear();
         let next = || self.state.borrow_mut().take_next();
         let responses = std::iter::from_fn(next);
         let produces: Vec<_> = responses.filter(HandlerResult::is_produce).collect();
@@ -216,7 +230,7 @@ impl ResponseQueue {
         state
             .timings
             .drain(..std::mem::take(&mut state.taken))
-            .flatten()
+            .filter_map(|(timing, _)| timing)
             .for_each(record);
     }
 

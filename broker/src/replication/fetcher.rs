@@ -178,6 +178,7 @@ impl Fetcher {
         mut connection: Connection,
     ) -> Result<(), ConnectionError> {
         connection.receive_into(shard.pool.clone()).await?;
+        connection.expect_fetch_responses(shard.settings.replication.fetch_wait_max);
         self.plan.borrow_mut().begin_session();
         let mut size = FetchSize::new(&shard.settings.replication);
         let budget = (shard.settings).per_shard(shard.settings.limits.request_memory_bytes);

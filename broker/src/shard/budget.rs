@@ -8,6 +8,8 @@ use std::collections::VecDeque;
 use std::rc::Rc;
 use std::task::{Poll, Waker};
 
+use runtime::event::Event;
+
 /// A handle to the semaphore. Clones share the same budget.
 #[derive(Debug, Clone)]
 pub(crate) struct Budget(Rc<State>);
@@ -19,6 +21,7 @@ struct State {
     /// The tickets of the waiters, oldest first.
     waiters: RefCell<VecDeque<(u64, Waker)>>,
     ticket_next: Cell<u64>,
+    has_new_waiter: Event,
 }
 
 impl Budget {
@@ -28,6 +31,7 @@ impl Budget {
             bytes_free: Cell::new(bytes_max),
             waiters: RefCell::default(),
             ticket_next: Cell::new(0),
+            has_new_waiter: Event::default(),
         }))
     }
 
@@ -45,9 +49,13 @@ impl Budget {
             bytes,
         }
     }
-}
 
-impl Budget {
+    /// Waits until the budget has a waiter.
+    pub(crate) async fn contended(&self) {
+        let has_waiter = || self.first_waiter().is_some();
+        self.0.has_new_waiter.until(has_waiter).await;
+    }
+
     /// The ticket of the oldest waiter, if there is one.
     pub(crate) fn first_waiter(&self) -> Option<u64> {
         let waiters = self.0.waiters.borrow();
@@ -87,6 +95,7 @@ impl Turn<'_> {
             self.state.ticket_next.set(ticket + 1);
             self.ticket = Some(ticket);
             waiters.push_back((ticket, waker.clone()));
+            self.state.has_new_waiter.notify();
         }
         Poll::Pending
     }
@@ -116,16 +125,25 @@ impl Permit {
         assert!(Rc::ptr_eq(&self.state, &more.state), "one budget");
         self.bytes += std::mem::take(&mut more.bytes);
     }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Releases what exceeds `bytes`.
+    pub(crate) fn shrink_to(&mut self, bytes: usize) {
+        let released = self.bytes.saturating_sub(bytes);
+        self.bytes -= released;
+        self.state.bytes_free.update(|free| free + released);
+        if let Some((_, next)) = self.state.waiters.borrow().front() {
+            next.wake_by_ref();
+        }
+    }
 }
 
 impl Drop for Permit {
     fn drop(&mut self) {
-        self.state
-            .bytes_free
-            .set(self.state.bytes_free.get() + self.bytes);
-        if let Some((_, next)) = self.state.waiters.borrow().front() {
-            next.wake_by_ref();
-        }
+        self.shrink_to(0);
     }
 }
 

@@ -19,10 +19,11 @@ use protocol::error_code::ErrorCode;
 
 /// A session that is unused for this long may be evicted for a new one (Kafka's value).
 const EVICTION_AGE: Duration = Duration::from_secs(120);
-/// The memory limit for the sessions of one shard. Beyond it, fetches are served without a session.
-const HELD_BYTES_MAX: usize = 64 << 20;
-/// The memory limit for the sessions of the connections of one shard. Beyond it, a session lasts for one fetch.
-const CONNECTIONS_BYTES_MAX: usize = 16 << 20;
+/// The sessions of followers may take this many times the memory limit, after they have evicted those of consumers.
+const FOLLOWERS_FACTOR: usize = 4;
+/// The sessions of connections may take this fraction of the memory limit in addition. Beyond it, a session lasts for
+/// one fetch.
+const CONNECTIONS_PART: usize = 2;
 /// The memory that the session of a connection is charged without its partitions.
 const CONNECTION_BYTES: usize = 2048;
 /// A session that is unused for this long loses its watches.
@@ -98,6 +99,8 @@ struct ConnectionSession<S> {
 pub(crate) struct FetchSessions<S> {
     sessions: HashMap<i32, Session<S>>,
     sessions_max: usize,
+    /// Beyond it, fetches are served without a session.
+    bytes_max: usize,
     held_bytes: usize,
     of_connections: BTreeMap<ConnectionKey, ConnectionSession<S>>,
     connections_bytes: usize,
@@ -108,12 +111,13 @@ pub(crate) struct FetchSessions<S> {
 }
 
 impl<S: Clone> FetchSessions<S> {
-    pub(crate) fn new(sessions_max: usize, shard: usize, shards: usize) -> Self {
+    pub(crate) fn new(sessions_max: usize, bytes_max: usize, shard: usize, shards: usize) -> Self {
         let shard = i32::try_from(shard).unwrap_or(0);
         let shards = i32::try_from(shards).unwrap_or(1);
         Self {
             sessions: HashMap::default(),
             sessions_max,
+            bytes_max,
             held_bytes: 0,
             of_connections: BTreeMap::new(),
             connections_bytes: 0,
@@ -176,15 +180,11 @@ impl<S: Clone> FetchSessions<S> {
         now: Duration,
         create: impl FnOnce() -> S,
     ) -> S {
-        let state = match self.of_connections.remove(&request.connection) {
-            Some(session) => {
-                self.connections_bytes -= session.held_bytes;
-                session.state
-            }
-            None => create(),
-        };
+        let state = self
+            .take_of_connection(request.connection)
+            .unwrap_or_else(create);
         let held_bytes = CONNECTION_BYTES + request.held_bytes;
-        if self.connections_bytes + held_bytes <= CONNECTIONS_BYTES_MAX {
+        if self.connections_bytes + held_bytes <= self.bytes_max / CONNECTIONS_PART {
             self.connections_bytes += held_bytes;
             let session = ConnectionSession {
                 used_at: now,
@@ -196,6 +196,26 @@ impl<S: Clone> FetchSessions<S> {
         state
     }
 
+    /// Whether the cache holds, and so counts, the session of a connection.
+    pub(crate) fn has_connection(&self, connection: ConnectionKey) -> bool {
+        self.of_connections.contains_key(&connection)
+    }
+
+    /// Removes the session of a connection.
+    pub(crate) fn take_of_connection(&mut self, connection: ConnectionKey) -> Option<S> {
+        let session = self.of_connections.remove(&connection)?;
+        self.connections_bytes -= session.held_bytes;
+        Some(session.state)
+    }
+
+    fn bytes_max_for(&self, is_follower: bool) -> usize {
+        if is_follower {
+            self.bytes_max.saturating_mul(FOLLOWERS_FACTOR)
+        } else {
+            self.bytes_max
+        }
+    }
+
     fn close(&mut self, id: i32) {
         if let Some(session) = self.sessions.remove(&id) {
             self.held_bytes -= session.held_bytes;
@@ -204,17 +224,16 @@ impl<S: Clone> FetchSessions<S> {
 
     /// Whether a new session fits, if need be after evictions.
     fn make_room(&mut self, request: &SessionRequest, now: Duration) -> bool {
-        if request.held_bytes > HELD_BYTES_MAX {
+        let bytes_max = self.bytes_max_for(request.is_follower);
+        if request.held_bytes > bytes_max {
             return false;
         }
-        while self.sessions.len() >= self.sessions_max
-            || self.held_bytes + request.held_bytes > HELD_BYTES_MAX
-        {
-            if !self.evict(request.is_follower, now) {
-                return false;
-            }
-        }
-        true
+        let fits = |cache: &Self, bytes_max| {
+            cache.sessions.len() < cache.sessions_max
+                && cache.held_bytes + request.held_bytes <= bytes_max
+        };
+        while !fits(self, self.bytes_max) && self.evict(request.is_follower, now) {}
+        fits(self, bytes_max)
     }
 
     /// Evicts the least recently used of the sessions that are stale or, for a follower, belong to a consumer. False when
@@ -285,7 +304,8 @@ impl<S: Clone> FetchSessions<S> {
         let session = session.ok_or(ErrorCode::FetchSessionIdNotFound)?;
         self.held_bytes = self.held_bytes - session.held_bytes + held_bytes;
         session.held_bytes = held_bytes;
-        if self.held_bytes > HELD_BYTES_MAX {
+        let is_follower = session.is_follower;
+        if self.held_bytes > self.bytes_max_for(is_follower) {
             self.close(id);
             return Err(ErrorCode::FetchSessionIdNotFound);
         }
@@ -297,11 +317,16 @@ impl<S: Clone> FetchSessions<S> {
     }
 
     /// Closes the sessions of connections that have stopped fetching. Returns the other unused sessions, in the order
-    /// of their ids: they stay in the cache, but need no watches.
-    pub(crate) fn expire(&mut self, now: Duration) -> Vec<S> {
+    /// of their ids: they stay in the cache, but need no watches. A session whose fetch `is_waiting` is in use.
+    pub(crate) fn expire(&mut self, now: Duration, is_waiting: impl Fn(&S) -> bool) -> Vec<S> {
+        for session in self.sessions.values_mut() {
+            if is_waiting(&session.state) {
+                session.used_at = now;
+            }
+        }
         let is_unused = |used_at: Duration| now.saturating_sub(used_at) >= WATCH_AGE;
         self.of_connections
-            .retain(|_, session| !is_unused(session.used_at));
+            .retain(|_, session| !is_unused(session.used_at) || is_waiting(&session.state));
         let of_connections = self.of_connections.values();
         self.connections_bytes = of_connections.map(|session| session.held_bytes).sum();
         let sessions = self.sessions.iter();
@@ -318,6 +343,8 @@ mod tests {
     use std::rc::Rc;
 
     use super::*;
+
+    const HELD_BYTES_MAX: usize = 1 << 20;
 
     type Sessions = FetchSessions<Rc<()>>;
 
@@ -349,7 +376,7 @@ mod tests {
 
     #[test]
     fn a_session_keeps_its_state_until_it_is_closed() {
-        let mut sessions = Sessions::new(10, 1, 4);
+        let mut sessions = Sessions::new(10, HELD_BYTES_MAX, 1, 4);
         let (id, state) = begin(&mut sessions, request(0, EPOCH_INITIAL, 1)).unwrap();
         assert_eq!(id % 4, 1, "an id identifies its shard");
         let (_, next) = begin(&mut sessions, request(id, 1, 0)).unwrap();
@@ -361,7 +388,7 @@ mod tests {
 
     #[test]
     fn wrong_epoch_and_unknown_id_are_rejected() {
-        let mut sessions = Sessions::new(10, 0, 1);
+        let mut sessions = Sessions::new(10, HELD_BYTES_MAX, 0, 1);
         let id = open(&mut sessions, 1);
         let mut error = |request| begin(&mut sessions, request).unwrap_err();
         assert_eq!(
@@ -382,7 +409,7 @@ mod tests {
 
     #[test]
     fn a_full_cache_evicts_only_old_sessions() {
-        let mut sessions = Sessions::new(1, 0, 1);
+        let mut sessions = Sessions::new(1, HELD_BYTES_MAX, 0, 1);
         let first = open(&mut sessions, 1);
         assert_ne!(first, 0);
         assert_eq!(open(&mut sessions, 1), 0, "no slot");
@@ -395,7 +422,7 @@ mod tests {
 
     #[test]
     fn a_follower_evicts_consumers_but_no_active_follower() {
-        let mut sessions = Sessions::new(2, 0, 1);
+        let mut sessions = Sessions::new(2, HELD_BYTES_MAX, 0, 1);
         let follower = open_as_follower(&mut sessions, 1);
         let consumer = open(&mut sessions, 1);
         assert_ne!(open_as_follower(&mut sessions, 1), 0);
@@ -408,7 +435,7 @@ mod tests {
 
     #[test]
     fn a_follower_evicts_consumers_that_hold_the_memory() {
-        let mut sessions = Sessions::new(10, 0, 1);
+        let mut sessions = Sessions::new(10, HELD_BYTES_MAX, 0, 1);
         assert_ne!(open(&mut sessions, HELD_BYTES_MAX), 0);
         assert_ne!(open_as_follower(&mut sessions, 1), 0);
         assert_eq!(sessions.counts(), (1, 1));
@@ -416,7 +443,7 @@ mod tests {
 
     #[test]
     fn sessions_are_bounded_by_what_they_hold() {
-        let mut sessions = Sessions::new(10, 0, 1);
+        let mut sessions = Sessions::new(10, HELD_BYTES_MAX, 0, 1);
         let id = open(&mut sessions, HELD_BYTES_MAX);
         assert_ne!(id, 0);
         assert_eq!(open(&mut sessions, 1), 0, "no room");
@@ -428,7 +455,7 @@ mod tests {
 
     #[test]
     fn an_emptied_session_is_closed() {
-        let mut sessions = Sessions::new(10, 0, 1);
+        let mut sessions = Sessions::new(10, HELD_BYTES_MAX, 0, 1);
         let id = open(&mut sessions, 1);
         assert_eq!(sessions.resize(id, 0), Ok(0));
         assert!(begin(&mut sessions, request(id, 1, 0)).is_err());
@@ -436,7 +463,7 @@ mod tests {
 
     #[test]
     fn a_connection_keeps_a_session_within_the_memory_limit() {
-        let mut sessions = Sessions::new(0, 0, 1);
+        let mut sessions = Sessions::new(0, HELD_BYTES_MAX, 0, 1);
         let (id, state) = begin(&mut sessions, request(0, EPOCH_FINAL, 1)).unwrap();
         let (other_id, next) = begin(&mut sessions, request(0, EPOCH_INITIAL, 1)).unwrap();
         assert_eq!((id, other_id), (0, 0));
@@ -444,7 +471,7 @@ mod tests {
         drop(next);
         begin(
             &mut sessions,
-            request(0, EPOCH_FINAL, CONNECTIONS_BYTES_MAX),
+            request(0, EPOCH_FINAL, HELD_BYTES_MAX / CONNECTIONS_PART),
         )
         .unwrap();
         assert_eq!(Rc::strong_count(&state), 1);
@@ -452,13 +479,32 @@ mod tests {
     }
 
     #[test]
+    fn followers_may_exceed_the_limit_of_consumers() {
+        let mut sessions = Sessions::new(10, HELD_BYTES_MAX, 0, 1);
+        for _ in 0..FOLLOWERS_FACTOR {
+            assert_ne!(open_as_follower(&mut sessions, HELD_BYTES_MAX), 0);
+        }
+        assert_eq!(open_as_follower(&mut sessions, 1), 0);
+    }
+
+    #[test]
+    fn a_waiting_fetch_stays_counted() {
+        let mut sessions = Sessions::new(10, HELD_BYTES_MAX, 0, 1);
+        open(&mut sessions, 1);
+        begin(&mut sessions, request(0, EPOCH_FINAL, 1)).unwrap();
+        assert_eq!(sessions.expire(EVICTION_AGE, |_| true).len(), 0);
+        assert!(!sessions.evict(false, EVICTION_AGE));
+        assert_eq!(sessions.connections_bytes, CONNECTION_BYTES + 1);
+    }
+
+    #[test]
     fn unused_sessions_expire() {
-        let mut sessions = Sessions::new(10, 0, 1);
+        let mut sessions = Sessions::new(10, HELD_BYTES_MAX, 0, 1);
         let id = open(&mut sessions, 1);
         let (_, of_connection) = begin(&mut sessions, request(0, EPOCH_FINAL, 1)).unwrap();
-        assert_eq!(sessions.expire(WATCH_AGE / 2).len(), 0);
+        assert_eq!(sessions.expire(WATCH_AGE / 2, |_| false).len(), 0);
         assert_eq!(Rc::strong_count(&of_connection), 2);
-        assert_eq!(sessions.expire(WATCH_AGE).len(), 1);
+        assert_eq!(sessions.expire(WATCH_AGE, |_| false).len(), 1);
         assert_eq!(Rc::strong_count(&of_connection), 1);
         assert_eq!(sessions.connections_bytes, 0);
         assert!(begin(&mut sessions, request(id, 1, 0)).is_ok());

@@ -3,19 +3,21 @@
 //! Small bodies that arrived completely have their own budget, so that partly sent requests cannot block them. The
 //! others are charged as their bytes arrive, not for their announced length. When incomplete bodies hold the whole
 //! budget, one of them may exceed it. That breaks the deadlock, at the cost of at most one extra request.
+//! A body that is too large for a shard is charged to the broker's pool instead (`net::broker_memory`).
 
 use std::cell::Cell;
 
 use futures_lite::future;
 
+use crate::net::broker_memory::BrokerPermit;
 use crate::shard::budget::{Budget, Permit};
 
 /// The fraction of the memory that is reserved for small bodies.
 const SMALL_PART: usize = 8;
-/// A decoded request takes at most this many times its bytes (`protocol::codec`).
-const DECODED_FACTOR: usize = 50;
-/// A request that decodes into more is rejected. Real clients' requests decode into a few times their size.
-pub(crate) const DECODED_BYTES_MAX: usize = 200 << 20;
+/// The fraction of the memory that decoded requests may take in addition.
+const DECODED_PART: usize = 4;
+/// A request that keeps no more than this needs no overdraft for it.
+const UNCHARGED_BYTES_MAX: usize = 256 << 10;
 
 /// The budgets of one pool.
 #[derive(Debug)]
@@ -24,7 +26,7 @@ pub(crate) struct RequestMemory {
     large: Budget,
     /// A single permit to exceed the `large` budget.
     overdraft: Budget,
-    decoded: Budget,
+    pub(crate) decoded: Budget,
     /// The oldest waiter at the previous check.
     previous_waiter: Cell<Option<u64>>,
 }
@@ -34,6 +36,7 @@ pub(crate) struct RequestMemory {
 pub(crate) struct Charge {
     bytes: Permit,
     overdraft: Option<Permit>,
+    of_broker: Option<BrokerPermit>,
 }
 
 impl Charge {
@@ -41,7 +44,25 @@ impl Charge {
         Self {
             bytes,
             overdraft: None,
+            of_broker: None,
         }
+    }
+
+    pub(crate) fn add_broker_memory(&mut self, permit: BrokerPermit) {
+        self.of_broker = Some(permit);
+    }
+
+    pub(crate) fn is_of_broker(&self) -> bool {
+        self.of_broker.is_some()
+    }
+
+    /// Releases what exceeds `bytes`.
+    pub(crate) fn shrink_to(&mut self, bytes: usize) {
+        if bytes <= self.bytes.bytes().max(UNCHARGED_BYTES_MAX) {
+            self.overdraft = None;
+            self.of_broker = None;
+        }
+        self.bytes.shrink_to(bytes);
     }
 }
 
@@ -52,7 +73,7 @@ impl RequestMemory {
             small: Budget::new(small),
             large: Budget::new(bytes_max - small),
             overdraft: Budget::new(1),
-            decoded: Budget::new(bytes_max / 2),
+            decoded: Budget::new(bytes_max / DECODED_PART),
             previous_waiter: Cell::new(None),
         }
     }
@@ -87,10 +108,9 @@ impl RequestMemory {
         waiter.is_some() && waiter == before
     }
 
-    /// Reserves memory for decoding a request of `bytes` bytes.
-    pub(crate) async fn decoded(&self, bytes: usize) -> Permit {
-        let bytes = (bytes * DECODED_FACTOR).min(DECODED_BYTES_MAX);
-        self.decoded.acquire(bytes).await
+    /// Waits until a body waits for memory.
+    pub(crate) async fn contended(&self) {
+        future::or(self.small.contended(), self.large.contended()).await;
     }
 }
 
@@ -106,6 +126,17 @@ mod tests {
             Poll::Ready(value) => Some(value),
             Poll::Pending => None,
         }
+    }
+
+    #[test]
+    fn a_charge_that_shrinks_releases_its_bytes_and_its_overdraft() {
+        let memory = RequestMemory::new(800);
+        let mut first = now(memory.part(700)).unwrap();
+        now(memory.grow(&mut first, 100)).unwrap();
+        first.shrink_to(10);
+        assert!(now(memory.part(691)).is_none());
+        let mut second = now(memory.part(690)).unwrap();
+        assert!(now(memory.grow(&mut second, 100)).is_some());
     }
 
     #[test]

@@ -249,6 +249,7 @@ pub(crate) fn accept(shard: &Rc<Shard>, listeners: Vec<(usize, TcpListener)>) {
 /// Starts the background tasks and serves until shutdown. Returns whether all data was flushed.
 pub(crate) async fn serve(shard: Rc<Shard>, reports: SyncSender<StartReport>) -> bool {
     super::fetches::start(&shard);
+    crate::net::clients::start(&shard);
     runtime::tasks::spawn(reopen::run(Rc::clone(&shard))).detach();
     runtime::tasks::spawn(sweep(Rc::clone(&shard))).detach();
     runtime::tasks::spawn(watch_space(Rc::clone(&shard))).detach();

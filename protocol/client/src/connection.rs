@@ -6,6 +6,7 @@
 use std::fmt;
 use std::io;
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,7 +31,7 @@ use super::wire::{Incoming, NoFrame, Outgoing, Wire};
 /// The request timeout, which matches the usual default of clients.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// Fetch responses are at most about 50 MiB, unless a single batch is larger.
+/// The default limit, which keeps the bytes of another protocol from being taken for a length.
 const RESPONSE_BYTES_MAX: usize = 256 << 20;
 
 #[derive(Debug, thiserror::Error)]
@@ -119,6 +120,8 @@ pub struct ReadHalf {
     address: SocketAddr,
     next_response: i32,
     received_bytes: u64,
+    response_bytes_max: usize,
+    response_timeout: Duration,
 }
 
 impl fmt::Debug for WriteHalf {
@@ -177,6 +180,8 @@ impl Connection {
             address,
             next_response: 0,
             received_bytes: 0,
+            response_bytes_max: RESPONSE_BYTES_MAX,
+            response_timeout: REQUEST_TIMEOUT,
         };
         let outlet = WriteHalf {
             outgoing: wire.outgoing,
@@ -236,6 +241,13 @@ impl Connection {
         let address = self.address();
         let switched = self.inlet.incoming.receive_into(pool).await;
         switched.map_err(|source| ConnectionError::Io { address, source })
+    }
+
+    /// From now on, accepts responses of any size that the broker may delay by `wait_max`. A fetch limits its own
+    /// response, except for the first batch, which a follower must accept in any case.
+    pub fn expect_fetch_responses(&mut self, wait_max: Duration) {
+        self.inlet.response_bytes_max = usize::MAX;
+        self.inlet.response_timeout = REQUEST_TIMEOUT + wait_max;
     }
 
     /// When to re-authenticate, on the monotonic clock, if the session expires.
@@ -380,7 +392,7 @@ impl ReadHalf {
         frame_bytes_left: &mut usize,
         decoded_bytes_max: usize,
     ) -> Result<R::Response, ConnectionError> {
-        let bytes_max = RESPONSE_BYTES_MAX.min(*frame_bytes_left);
+        let bytes_max = self.response_bytes_max.min(*frame_bytes_left);
         let frame = match tasks::timeout(REQUEST_TIMEOUT, self.frame_up_to(bytes_max)).await? {
             Err(ConnectionError::Length(length)) if length > 0 => {
                 let api = R::KEY;
@@ -424,7 +436,17 @@ impl ReadHalf {
     /// # Errors
     /// The connection has failed or timed out, and cannot be reused.
     pub async fn frame(&mut self) -> Result<Bytes, ConnectionError> {
-        tasks::timeout(REQUEST_TIMEOUT, self.frame_without_limit()).await?
+        let timeout = self.response_timeout;
+        let has_progressed = Rc::clone(&self.incoming.has_progressed);
+        let mut frame = pin!(self.frame_without_limit());
+        loop {
+            has_progressed.set(false);
+            match tasks::timeout(timeout, frame.as_mut()).await {
+                // A large response on a slow network would otherwise be requested again for ever.
+                Err(Elapsed) if has_progressed.get() => {}
+                received => return received?,
+            }
+        }
     }
 
     /// Like [`Self::frame`], for callers that apply their own timeout.
@@ -432,7 +454,7 @@ impl ReadHalf {
     /// # Errors
     /// The connection has failed and cannot be reused.
     pub async fn frame_without_limit(&mut self) -> Result<Bytes, ConnectionError> {
-        self.frame_up_to(RESPONSE_BYTES_MAX).await
+        self.frame_up_to(self.response_bytes_max).await
     }
 
     async fn frame_up_to(&mut self, bytes_max: usize) -> Result<Bytes, ConnectionError> {

@@ -1,8 +1,10 @@
 //! Sends and receives length-prefixed frames over a socket, in plaintext or over TLS. Shell.
 
+use std::cell::Cell;
 use std::fmt;
 use std::io;
 use std::net::Shutdown;
+use std::rc::Rc;
 
 use bytes::{Buf as _, Bytes, BytesMut};
 use runtime::extent::{ExtentPool, ExtentWriter};
@@ -40,6 +42,8 @@ pub struct Incoming {
     /// TLS records that have not been decrypted yet.
     sealed: BytesMut,
     received: BytesMut,
+    /// Set whenever a part of a frame has been received into an extent.
+    pub(crate) has_progressed: Rc<Cell<bool>>,
 }
 
 /// The reason why no frame could be received.
@@ -76,6 +80,7 @@ impl Wire {
                 opener: None,
                 sealed: BytesMut::new(),
                 received: BytesMut::new(),
+                has_progressed: Rc::default(),
             },
             outgoing: Outgoing {
                 ring,
@@ -230,6 +235,7 @@ impl Incoming {
             if !is_open {
                 return Err(NoFrame::Closed { mid_frame: true });
             }
+            self.has_progressed.set(true);
         }
     }
 

@@ -21,6 +21,8 @@ pub struct Reader {
     position: usize,
     /// Memory that strings and arrays may still take.
     memory_left: usize,
+    /// What each entry of an array counts in addition to its own size.
+    entry_bytes: usize,
 }
 
 impl Reader {
@@ -34,7 +36,23 @@ impl Reader {
             bytes,
             position: 0,
             memory_left: memory_max,
+            entry_bytes: 0,
         }
+    }
+
+    /// Also counts `entry_bytes` for each entry of an array, before the array is read: the memory to serve it.
+    #[must_use]
+    pub fn with_entry_bytes(self, entry_bytes: usize) -> Self {
+        Self {
+            entry_bytes,
+            ..self
+        }
+    }
+
+    pub(crate) fn count_entries(&mut self, count: usize) -> Result<(), DecodeError> {
+        let left = self.memory_left.checked_sub(count * self.entry_bytes);
+        self.memory_left = left.ok_or(DecodeError::TooMuchMemory)?;
+        Ok(())
     }
 
     fn allocates(&mut self, bytes: usize) -> Result<(), DecodeError> {
@@ -343,6 +361,10 @@ impl Reader {
         read: usize,
         element_bytes: usize,
     ) -> Result<usize, DecodeError> {
+        // Single bytes, such as acknowledgement types, are not served one by one.
+        if read == 0 && element_bytes > 1 {
+            self.count_entries(count)?;
+        }
         let more = (count - read).min(read.max(RESERVED_ELEMENTS_MAX));
         self.allocates(more * element_bytes)?;
         Ok(more)

@@ -58,11 +58,18 @@ impl FetchRequest {
     /// # Errors
     /// The body is not a valid Fetch request of this version.
     pub fn parse(body: Bytes, version: i16) -> Result<Self, DecodeError> {
+        Self::read(Reader::new(body), version)
+    }
+
+    /// As [`Self::parse`], within the memory limit of a new `reader` of the body.
+    ///
+    /// # Errors
+    /// The body is not valid, or exceeds the limit.
+    pub fn read(mut reader: Reader, version: i16) -> Result<Self, DecodeError> {
         if !VERSIONS.contains(&version) {
             return Err(DecodeError::UnsupportedVersion(version));
         }
         let flexible = version >= FLEXIBLE_SINCE;
-        let mut reader = Reader::new(body);
         let reader = &mut reader;
         let mut request = Self::read_limits(reader, version)?;
         let form = TopicsForm {

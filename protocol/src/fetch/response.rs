@@ -10,6 +10,9 @@ use crate::codec::Writer;
 use crate::error_code::ErrorCode;
 use crate::frame::ResponseHeader;
 
+/// The usual upper bound of the encoded size of the header, a topic or a partition.
+const ENTRY_BYTES: usize = 48;
+
 /// A Fetch response without its records. It is filled in request order by
 /// [`FetchResponse::begin_topic`] and [`FetchResponse::push`].
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -142,7 +145,8 @@ impl FetchResponse {
     #[must_use]
     pub fn to_frame(&self, correlation_id: i32, version: i16) -> FetchFrame {
         assert!(VERSIONS.contains(&version), "version {version}");
-        let mut writer = Writer::with_capacity(64 + 80 * self.partitions.len());
+        let entries = 1 + self.topics.len() + self.partitions.len();
+        let mut writer = Writer::with_capacity(entries * ENTRY_BYTES);
         let mut slots = Vec::new();
         writer.i32(0);
         ResponseHeader { correlation_id }.encode(&mut writer, ApiKey::Fetch, version);

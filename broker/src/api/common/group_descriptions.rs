@@ -1,10 +1,12 @@
-//! Builds the list of groups in a `ShareGroupDescribe` or `StreamsGroupDescribe` response. Shell.
+//! Builds a `ShareGroupDescribe` or `StreamsGroupDescribe` response. Shell.
 
 use protocol::api_error::ApiError;
 use protocol::messages::{share_group_describe_response, streams_group_describe_response};
 
-use crate::api::Call;
+use crate::api::common::chunked_response::ChunkedListResponse;
+use crate::api::common::error_codes::ErrorCodes;
 use crate::api::describe_groups::ENTRIES_PER_GROUP;
+use crate::api::{Call, CloseReason, Outcome};
 
 /// The fields that the `DescribedGroup` of both responses has.
 pub(crate) trait GroupDescription: Default {
@@ -36,13 +38,15 @@ group_description!(share_group_describe_response::DescribedGroup);
 group_description!(streams_group_describe_response::DescribedGroup);
 
 /// Describes the groups one after another. A group that cannot be described has only its id and its error.
-pub(crate) async fn describe_all<G: GroupDescription>(
+/// `response_of` returns the response that lists one group.
+pub(crate) async fn describe_all<G: GroupDescription, M: ErrorCodes>(
     call: &Call,
     group_ids: Vec<String>,
     include_authorized_operations: bool,
     describe_one: impl AsyncFn(&Call, &str) -> Result<G, ApiError>,
-) -> Vec<G> {
-    let mut groups = Vec::new();
+    response_of: impl Fn(G) -> M,
+) -> Result<Outcome, CloseReason> {
+    let mut response = ChunkedListResponse::begin(call);
     let mut pieces = call.connection.shard.long_work.pieces();
     for group_id in group_ids {
         pieces.spend(ENTRIES_PER_GROUP).await;
@@ -57,7 +61,7 @@ pub(crate) async fn describe_all<G: GroupDescription>(
             Err(error) => group.set_error(error),
         }
         group.set_group_id(group_id);
-        groups.push(group);
+        response.add(response_of(group), 1).await?;
     }
-    groups
+    Ok(response.finish())
 }

@@ -65,16 +65,28 @@ impl DelayedFetch<'_> {
             || self.session.is_contended()
     }
 
-    /// Whether to respond now. An error or a diverging epoch is returned immediately, as in Kafka.
+    /// Whether to respond now. An error, a diverging epoch and the records of an older segment are returned immediately,
+    /// as in Kafka.
     fn is_enough(&self) -> bool {
+        let isolation = self.params.isolation;
         let mut bytes = 0;
         for result in self.found.values() {
-            if result.has_failed() {
+            let available = result.available_bytes(isolation);
+            if result.has_failed() || (available > 0 && result.is_in_older_segment) {
                 return true;
             }
-            bytes += result.available_bytes(self.params.isolation);
+            bytes += available;
+            if bytes > 0 && result.is_left_out(isolation) {
+                bytes += result.params.bytes_limit();
+            }
         }
         bytes >= self.limits.bytes_min
+    }
+
+    /// Whether it has found neither records nor an error.
+    pub(super) fn is_empty(&self) -> bool {
+        let mut results = self.found.values();
+        results.all(|result| result.bytes() == 0 && !result.has_failed())
     }
 
     async fn wait_for_changes(&self) {

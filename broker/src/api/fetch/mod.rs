@@ -6,6 +6,7 @@
 //! session's `inbox`, or `max_wait_ms` passes. The disk is read last, within the `budget` of the `response`.
 
 mod budget;
+pub(crate) mod changed_topics;
 mod delayed;
 mod inbox;
 mod partitions;
@@ -15,14 +16,19 @@ mod response;
 pub(crate) mod session;
 pub(crate) mod watches;
 
+use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_lite::future;
+use host::logging::line_limit::LineLimit;
+use host::memory::{self, Pressure};
 use metadata::acls::Operation;
 use protocol::error_code::ErrorCode;
 use protocol::fetch::FetchRequest;
 use runtime::clock;
+use runtime::tasks::{self, Elapsed};
 
 use self::delayed::{DelayedFetch, Found, Limits};
 use self::partitions::PartitionKey;
@@ -30,20 +36,32 @@ use self::read::FetchParams;
 use self::session::Session;
 use crate::api::{Call, CloseReason, HandlerResult, Outcome};
 use crate::metrics::timing::RequestInfo;
+use crate::net::broker_memory::Decoded;
+use crate::net::memory_limits::FETCH_ENTRY_BYTES;
 use crate::partition::Isolation;
 use crate::replication::leader::Follower;
 use crate::shard::Shard;
 use crate::shard::fetch_sessions::{PartitionFetch, SessionRequest, is_incremental};
+use crate::shard::request_memory::Charge;
 
 const TOPIC_IDS_FROM_VERSION: i16 = 13;
 /// From this version on a consumer may fetch from a follower (KIP-392).
 const FOLLOWERS_FROM_VERSION: i16 = 11;
 /// The memory that a queued fetch holds for each partition that it lists.
 const PARTITION_BYTES: usize = 192;
-/// A fetch of more partitions waits at most `WAIT_FOR_MANY_MAX`, whatever its `max_wait_ms`. This bounds the memory
-/// of waiting fetches.
+/// A fetch of more partitions stays charged to the request memory while it waits for the memory to read them.
 const PARTITIONS_MANY: usize = 4096;
-const WAIT_FOR_MANY_MAX: Duration = Duration::from_millis(500);
+/// The longest delay of an empty response to a fetch that cannot watch its partitions.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// How long a fetch may go on reading after its connection has ended. A client that has only stopped sending still
+/// expects the response.
+const END_TIMEOUT: Duration = Duration::from_secs(2);
+/// The length of a frame has 31 bits, and the other fields need some of it.
+const RECORDS_BYTES_MAX: usize = 7 << 28;
+/// The limit of a consumer's response while the broker is short of memory.
+const RECORDS_BYTES_UNDER_PRESSURE: usize = 1 << 20;
+
+static UNCACHED_FETCHES: LineLimit = LineLimit::per_period(1, 60);
 
 /// A fetch request that has its session.
 struct Fetch {
@@ -57,12 +75,14 @@ struct Fetch {
     is_follower: bool,
     /// `None` while the client is over its quota.
     limits: Option<Limits>,
+    /// The response if any partition can be read.
+    failure: Option<(ErrorCode, Box<FetchRequest>)>,
 }
 
 /// Starts the fetch. The response completes when `min_bytes` are available or `max_wait_ms` has passed.
 pub(crate) async fn handle(mut call: Call) -> Result<HandlerResult, CloseReason> {
     let version = call.header.api_version;
-    let request = FetchRequest::parse(call.body.clone(), version);
+    let request = FetchRequest::read(call.reader(call.body.clone(), FETCH_ENTRY_BYTES), version);
     let request = request.map_err(|error| call.malformed(error))?;
     let shard = Rc::clone(&call.connection.shard);
     let is_follower = request.replica_id >= 0
@@ -103,19 +123,79 @@ pub(crate) async fn handle(mut call: Call) -> Result<HandlerResult, CloseReason>
         params,
         is_follower,
         limits: allowance.map(|allowance| limits(&shard, &request, allowance)),
+        failure: isolation_error.map(|error| (error, Box::new(request))),
     };
-    let failure = isolation_error.map(|error| (error, Box::new(request)));
-    let held_bytes = (fetch.listed.len() + fetch.forgotten.len()) * PARTITION_BYTES;
-    call.release_body();
-    Ok(HandlerResult::Pending {
-        outcome: Box::pin(async move { fetch.run(&call, failure).await }),
-        held_bytes,
-    })
+    Ok(fetch.start(call))
+}
+
+/// Abandons a fetch that still reads after its connection has ended.
+async fn abandon(call: &Call) -> Outcome {
+    call.connection.ended().await;
+    tasks::sleep(END_TIMEOUT).await;
+    Outcome::Close(CloseReason::FetchAbandoned)
 }
 
 impl Fetch {
-    /// `failure` is the response if any partition can be read.
-    async fn run(self, call: &Call, failure: Option<(ErrorCode, Box<FetchRequest>)>) -> Outcome {
+    fn start(self, mut call: Call) -> HandlerResult {
+        let held_bytes = (self.listed.len() + self.forgotten.len()) * PARTITION_BYTES;
+        let connection = &call.connection;
+        let sessions = &connection.shard.fetches.sessions;
+        let may_wait = self.session_id != 0
+            || self.is_follower
+            || sessions
+                .borrow()
+                .has_connection((connection.listener, connection.peer));
+        // Behind other requests it would hold the charge for as long as its client likes.
+        let stays_charged =
+            !may_wait && self.listed.len() > PARTITIONS_MANY && !connection.is_pipelined.get();
+        let charge = call.memory.take().filter(|_| stays_charged);
+        call.release_body();
+        let outcome = async move {
+            let responded = pin!(async {
+                if may_wait {
+                    self.run(&call).await.0
+                } else {
+                    Box::pin(self.poll(&call, charge)).await
+                }
+            });
+            future::or(responded, abandon(&call)).await
+        };
+        HandlerResult::Pending {
+            outcome: Box::pin(outcome),
+            held_bytes,
+        }
+    }
+
+    /// Serves a fetch whose session the cache has no room for. It reads once and frees the session; if it has found
+    /// nothing, only its response waits.
+    async fn poll(mut self, call: &Call, charge: Option<Charge>) -> Outcome {
+        let shard = &call.connection.shard;
+        let now = clock::monotonic();
+        if UNCACHED_FETCHES.try_acquire_line(now.as_secs()) {
+            tracing::warn!(
+                suppressed_lines = UNCACHED_FETCHES.take_suppressed(),
+                partitions = self.listed.len(),
+                "no memory for a fetch session: the consumer polls, and gets new records later; raise millrace.request.memory.bytes"
+            );
+        }
+        let mut respond_at = now;
+        if let Some(limits) = self.limits.as_mut().filter(|limits| limits.bytes_min > 0) {
+            respond_at = limits.deadline.min(now + POLL_INTERVAL);
+            limits.bytes_min = 0;
+        }
+        let bytes = self.listed.len() * FETCH_ENTRY_BYTES;
+        let memory = Decoded::acquire(shard, &shard.fetches.uncached, bytes).await;
+        drop(charge);
+        let (outcome, is_empty) = self.run(call).await;
+        drop(memory);
+        if is_empty {
+            let (Ok(()) | Err(Elapsed)) = tasks::until(respond_at, call.connection.ended()).await;
+        }
+        outcome
+    }
+
+    /// Also returns whether its partitions had neither records nor errors.
+    async fn run(self, call: &Call) -> (Outcome, bool) {
         let (shard, session) = (&call.connection.shard, &*self.session);
         let _lock = session.lock().await;
         session.inbox.receive_announced().await;
@@ -135,24 +215,22 @@ impl Fetch {
             let mut sessions = shard.fetches.sessions.borrow_mut();
             session_id = match sessions.resize(session_id, held_bytes) {
                 Ok(session_id) => session_id,
-                Err(error) => return response::empty(call, error, 0),
+                Err(error) => return (response::empty(call, error, 0), false),
             };
         }
         let Some(mut limits) = self.limits else {
-            return response::empty(call, ErrorCode::None, session_id);
+            return (response::empty(call, ErrorCode::None, session_id), false);
         };
         let due = session.begin_fetch(call, self.params, self.is_follower);
-        if let Some((error, request)) = failure {
+        if let Some((error, request)) = self.failure {
             let partitions = session.partitions.borrow();
             let is_readable = |slot| partitions.get(slot).target.is_ok();
             if partitions.all_slots().into_iter().any(is_readable) {
-                return response::fail_all_partitions(call, &request, error);
+                return (response::fail_all_partitions(call, &request, error), false);
             }
         }
         if count == 0 {
             limits.bytes_min = 0;
-        } else if count > PARTITIONS_MANY {
-            limits.deadline = limits.deadline.min(clock::monotonic() + WAIT_FOR_MANY_MAX);
         }
         let mut fetch = DelayedFetch {
             connection: &call.connection,
@@ -162,7 +240,8 @@ impl Fetch {
             found: Found::new(),
         };
         fetch.collect(due).await;
-        response::respond(call, fetch, session_id, all)
+        let is_empty = count > 0 && fetch.is_empty();
+        (response::respond(call, fetch, session_id, all), is_empty)
     }
 }
 
@@ -192,9 +271,15 @@ fn find_session(
 fn limits(shard: &Shard, request: &FetchRequest, allowance: usize) -> Limits {
     let bytes = |bytes: i32| usize::try_from(bytes).unwrap_or(0).min(allowance);
     let wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
+    let broker_max = (shard.settings.limits.fetch_bytes_max as usize).min(RECORDS_BYTES_MAX);
+    let mut bytes_max = bytes(request.max_bytes).min(broker_max);
+    if request.replica_id < 0 && memory::pressure() >= Pressure::High {
+        bytes_max = bytes_max.min(RECORDS_BYTES_UNDER_PRESSURE);
+    }
     Limits {
-        bytes_min: bytes(request.min_bytes),
-        bytes_max: bytes(request.max_bytes).min(shard.settings.limits.fetch_bytes_max as usize),
+        // A fetch with `max_bytes` of zero still waits for its one batch.
+        bytes_min: bytes(request.min_bytes).min(bytes_max.max(1)),
+        bytes_max,
         deadline: clock::monotonic() + wait,
     }
 }

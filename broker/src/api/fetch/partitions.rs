@@ -4,10 +4,11 @@
 //! A partition is *idle* when the client has read it to its end and its owner watches it. All others are *due*, and
 //! only those are read. A partition becomes due when the client changes its parameters or its owner sends a notice.
 
-use foldhash::HashMap;
+use foldhash::{HashMap, HashSet};
 use protocol::addressing::TopicRef;
 use protocol::error_code::ErrorCode;
 use protocol::partition_id::PartitionId;
+use protocol::types::Uuid;
 use slab::Slab;
 
 use crate::partition::Bounds;
@@ -95,6 +96,8 @@ pub(super) struct Entry {
 pub(super) struct SessionPartitions {
     entries: Slab<Entry>,
     slots: HashMap<PartitionKey, usize>,
+    /// Includes the topic of every target.
+    topics: HashSet<Uuid>,
     /// Includes every partition that is due.
     maybe_due: Vec<usize>,
     /// The watches that are no longer needed, as owner and slot.
@@ -210,6 +213,9 @@ impl SessionPartitions {
             }
         }
         self.maybe_due.retain(|slot| self.entries.contains(*slot));
+        if self.topics.len() > SLOTS_PER_PARTITION_MAX * self.len() {
+            self.prune_topics();
+        }
         if self.entries.capacity() > SLOTS_KEPT.max(SLOTS_PER_PARTITION_MAX * self.len()) {
             self.compact();
         }
@@ -283,11 +289,22 @@ impl SessionPartitions {
     pub(super) fn set_target(&mut self, slot: usize, target: Result<Target, ErrorCode>) {
         let before = std::mem::replace(&mut self.entries[slot].target, target);
         if before != target {
+            self.topics.extend(target.map(|target| target.id.topic_id));
             self.invalidate(slot);
             if let Ok(before) = before {
                 self.unwatched.push((before.owner, slot));
             }
         }
+    }
+
+    pub(super) fn has_topic(&self, id: &Uuid) -> bool {
+        self.topics.contains(id)
+    }
+
+    /// Forgets the topics that no target has any more.
+    pub(super) fn prune_topics(&mut self) {
+        let targets = self.entries.iter().flat_map(|(_, entry)| entry.target);
+        self.topics = targets.map(|target| target.id.topic_id).collect();
     }
 
     /// Takes the watches that are no longer needed, as owner and slot. They must be removed before the next read.
@@ -354,8 +371,6 @@ impl SessionPartitions {
 
 #[cfg(test)]
 mod tests {
-    use protocol::types::Uuid;
-
     use super::*;
 
     fn key(partition: i32) -> PartitionKey {

@@ -71,6 +71,8 @@ pub(super) struct ReadResult {
     pub(super) records: Result<Records, ErrorCode>,
     /// The fetch offset at which the client needs no read until the watch sends a notice.
     pub(super) idle_offset: Option<i64>,
+    /// The fetch offset is in an older segment than the end of what the client may read.
+    pub(super) is_in_older_segment: bool,
     /// The bytes reserved from the leader's replication throttle.
     pub(super) reservation: Option<Reservation>,
 }
@@ -83,6 +85,7 @@ impl ReadResult {
             bounds: NO_BOUNDS,
             records: Err(error),
             idle_offset: None,
+            is_in_older_segment: false,
             reservation: None,
         }
     }
@@ -120,6 +123,12 @@ impl ReadResult {
             (_, Some(slice)) => slice.bytes,
             (_, None) => 0,
         }
+    }
+
+    /// Whether it has records for which the response had no room.
+    pub(super) fn is_left_out(&self, isolation: Isolation) -> bool {
+        self.slice().is_some_and(LogSlice::is_empty)
+            && self.params.fetch_offset < self.bounds.readable_end(isolation)
     }
 
     /// The bytes that it is expected to add to the response. For records on the disk that is an estimate.
@@ -237,9 +246,14 @@ pub(super) async fn read_and_watch(
         bounds: partition.bounds(),
         records,
         idle_offset: None,
+        is_in_older_segment: false,
         reservation: None,
     };
     result.idle_offset = result.end_reached(params.isolation);
+    if result.idle_offset.is_none() {
+        let end = result.bounds.readable_end(params.isolation);
+        result.is_in_older_segment = read.params.fetch_offset < partition.log().segment_base(end);
+    }
     let mut interest = Interest::Committed;
     if let Some(follower) = params.follower {
         interest = Interest::Appended;

@@ -1,6 +1,6 @@
 //! Builds the response to a fetch from memory slices and file ranges; nothing is copied. Shell.
 
-use protocol::addressing::TopicRef;
+use protocol::addressing::{LeaderHint, TopicRef};
 use protocol::error_code::ErrorCode;
 use protocol::fetch::{FetchOutcome, FetchPiece, FetchRequest, FetchResponse};
 use storage::log::LogSlice;
@@ -11,6 +11,7 @@ use super::budget::Budget;
 use super::delayed::DelayedFetch;
 use super::partitions::{Entry, Report};
 use super::read::{FetchParams, ReadResult, Records};
+use crate::api::common::leader_hints::{leader_hint, node_endpoints};
 use crate::api::{Call, Outcome};
 use crate::metrics::meters::TopicCounter;
 use crate::net::response::{Part, Response};
@@ -19,6 +20,7 @@ use crate::replication::leader;
 
 /// The approximate size of a partition in a response, without its records.
 const PARTITION_RESPONSE_BYTES: usize = 40;
+const LEADER_HINTS_FROM_VERSION: i16 = 16;
 
 /// A response that is being built.
 struct Builder<'a> {
@@ -27,6 +29,7 @@ struct Builder<'a> {
     response: FetchResponse,
     slices: Vec<LogSlice>,
     topic: Option<TopicRef>,
+    hints: Vec<LeaderHint>,
 }
 
 /// Responds with what a fetch has found, within its size limits. A full fetch lists the partitions in `all`; an
@@ -44,6 +47,7 @@ pub(super) fn respond(
         response: FetchResponse::new(ErrorCode::None, session_id),
         slices: Vec::with_capacity(all.as_ref().map_or(fetch.found.len(), Vec::len)),
         topic: None,
+        hints: Vec::new(),
     };
     let is_full = all.is_some();
     let mut all = all.into_iter().flatten();
@@ -68,6 +72,11 @@ pub(super) fn respond(
     for idle in all {
         builder.push_idle(partitions.get(idle));
     }
+    let (image, listener) = (
+        call.connection.shard.image(),
+        call.describe_context().listener,
+    );
+    builder.response.node_endpoints = node_endpoints(&image, listener, &builder.hints);
     send(call, builder.response, builder.slices)
 }
 
@@ -88,10 +97,19 @@ impl Builder<'_> {
 
     fn push_records(&mut self, entry: &Entry, bounds: Bounds, records: Result<Records, ErrorCode>) {
         let partition = entry.key.partition;
-        let (outcome, slice) = match entry.target {
+        let (mut outcome, slice) = match entry.target {
             Ok(_) => outcome(partition, self.params.isolation, bounds, records),
             Err(error) => (rejected_partition(partition, error), LogSlice::default()),
         };
+        if outcome.error_code != ErrorCode::None
+            && self.call.header.api_version >= LEADER_HINTS_FROM_VERSION
+            && let Ok(target) = entry.target
+        {
+            let image = self.call.connection.shard.image();
+            let listener = self.call.describe_context().listener;
+            outcome.current_leader = leader_hint(&image, listener, target.id, outcome.error_code);
+            self.hints.extend(outcome.current_leader);
+        }
         self.count(entry, &outcome);
         if self.topic.as_ref() != Some(&entry.key.topic) {
             self.response.begin_topic(entry.key.topic.clone());

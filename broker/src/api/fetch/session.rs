@@ -46,7 +46,8 @@ struct Resolution {
     caller: Rc<Caller>,
     /// Decided when the request arrived, which may have been under an older image.
     is_follower: bool,
-    image_offset: i64,
+    /// The version of the shard's `ChangedTopics`.
+    version: usize,
 }
 
 /// The use of a session by one fetch.
@@ -105,10 +106,11 @@ impl Session {
         let resolve = |partitions: &mut SessionPartitions, slots: &[usize]| {
             resolve(call, params, is_follower, partitions, slots);
         };
-        let due = if self.renew_resolution(call, is_follower) {
+        let due = if self.renew_resolution(call, is_follower, partitions) {
             let mut all = partitions.all_slots();
             partitions.sort(&mut all);
             resolve(partitions, &all);
+            partitions.prune_topics();
             partitions.due()
         } else {
             let due = partitions.due();
@@ -124,17 +126,22 @@ impl Session {
     }
 
     /// Whether idle partitions must be resolved and authorized again. A session may last for days.
-    fn renew_resolution(&self, call: &Call, is_follower: bool) -> bool {
-        let image_offset = call.connection.shard.image().applied.offset;
+    fn renew_resolution(
+        &self,
+        call: &Call,
+        is_follower: bool,
+        partitions: &SessionPartitions,
+    ) -> bool {
+        let changed = call.connection.shard.fetches.changed_topics.borrow();
         let before = self.resolved_for.replace(Some(Resolution {
             caller: Rc::clone(&call.caller),
             is_follower,
-            image_offset,
+            version: changed.version(),
         }));
         let is_current = before.is_some_and(|before| {
             Rc::ptr_eq(&before.caller, &call.caller)
                 && before.is_follower == is_follower
-                && before.image_offset == image_offset
+                && !changed.affect(before.version, |topic| partitions.has_topic(topic))
         });
         !is_current || (call.authorizer().is_enforced() && audit::logs_allowed_operations())
     }
@@ -196,8 +203,9 @@ pub(crate) async fn expire(shard: Rc<Shard>) {
     loop {
         tasks::sleep(EXPIRY_INTERVAL).await;
         let now = clock::monotonic();
-        let unused = shard.fetches.sessions.borrow_mut().expire(now);
-        for session in unused.iter().filter(|session| !session.is_locked.get()) {
+        let is_waiting = |session: &Rc<Session>| session.is_locked.get();
+        let unused = shard.fetches.sessions.borrow_mut().expire(now, is_waiting);
+        for session in unused {
             session.remove_watches(&shard);
         }
     }

@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 
 use config::share_groups::DeliveryRules;
-use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
 use protocol::messages::{
     share_acknowledge_response as acknowledge, share_fetch_response as fetch,
@@ -14,25 +13,11 @@ use protocol::partition_id::PartitionId;
 use super::frame;
 use crate::api::Call;
 use crate::net::response::Response;
+use crate::api::common::leader_hints::{leader_hint, node_endpoints};
 use crate::share::leader::{Deliveries, Delivery};
 
 /// The `CurrentLeader` of a partition without a hint. The schema's default, 0, is a valid broker id and epoch.
 const NO_HINT: (i32, i32) = (-1, -1);
-
-/// The id and epoch of the leader, if one of the errors sends the client there and the client can reach it.
-fn leader_hint(
-    image: &ClusterImage,
-    listener: &str,
-    PartitionId { topic_id, index }: PartitionId,
-    errors: &[ErrorCode],
-) -> Option<(i32, i32)> {
-    let redirects = [ErrorCode::NotLeaderOrFollower, ErrorCode::FencedLeaderEpoch];
-    errors.iter().find(|error| redirects.contains(error))?;
-    let partition = image.topic_by_id(topic_id)?.partition(index)?;
-    let leader = image.brokers.get(&partition.leader)?;
-    let is_reachable = !leader.fenced && leader.endpoint(listener).is_some();
-    is_reachable.then_some((partition.leader, partition.leader_epoch))
-}
 
 /// Builds either response; both have the same fields around their partitions. `$partitions` must be sorted by id,
 /// each with its errors.
@@ -40,13 +25,16 @@ macro_rules! build_response {
     ($api:ident::{$response:ident, $topic:ident}, $call:expr, $rules:expr, $partitions:expr) => {{
         let image = $call.connection.shard.image();
         let listener = $call.describe_context().listener;
-        let (mut responses, mut nodes) = (Vec::<$api::$topic>::new(), BTreeMap::new());
+        let (mut responses, mut hints) = (Vec::<$api::$topic>::new(), Vec::new());
         for (PartitionId { topic_id, index }, errors, mut partition) in $partitions {
-            let hint = leader_hint(&image, listener, PartitionId::new(topic_id, index), &errors);
-            let (leader_id, leader_epoch) = hint.unwrap_or(NO_HINT);
+            let id = PartitionId::new(topic_id, index);
+            let hint_for = |error: &ErrorCode| leader_hint(&image, listener, id, *error);
+            let hint = errors.iter().find_map(hint_for);
+            let (leader_id, leader_epoch) =
+                hint.map_or(NO_HINT, |hint| (hint.leader_id, hint.leader_epoch));
             partition.current_leader.leader_id = leader_id;
             partition.current_leader.leader_epoch = leader_epoch;
-            nodes.extend(image.brokers.get_key_value(&leader_id));
+            hints.extend(hint);
             match responses.last_mut() {
                 Some(topic) if topic.topic_id == topic_id => topic.partitions.push(partition),
                 _ => responses.push($api::$topic {
@@ -55,15 +43,12 @@ macro_rules! build_response {
                 }),
             }
         }
-        let node_endpoints = nodes.into_values().filter_map(|broker| {
-            let endpoint = broker.endpoint(listener)?;
-            let (host, port) = (endpoint.host.clone(), endpoint.port.into());
-            Some($api::NodeEndpoint {
-                node_id: broker.id,
-                host,
-                port,
-                rack: broker.rack.clone(),
-            })
+        let leaders = node_endpoints(&image, listener, &hints).into_iter();
+        let node_endpoints = leaders.map(|leader| $api::NodeEndpoint {
+            node_id: leader.node_id,
+            host: leader.host,
+            port: leader.port,
+            rack: leader.rack,
         });
         $api::$response {
             acquisition_lock_timeout_ms: $rules

@@ -1,0 +1,141 @@
+"""Requests, responses and waiting fetches stay within the request memory, and no client starves the others."""
+
+import contextlib
+import struct
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from harness import KIB, MIB, error_codes, fetch_request, produce_request, record_batch, wait_until
+from harness.connection import API_KEYS, MESSAGES
+
+REQUEST_MEMORY = 32 * MIB
+FOREVER_MS = 600_000
+MESSAGE_TOO_LARGE = 10
+BROKER_CONFIGS = {"resource_type": 4, "resource_name": "1", "configuration_keys": None}
+
+
+def request_memory(size=REQUEST_MEMORY):
+    return {"millrace.request.memory.bytes": size, "socket.request.max.bytes": size}
+
+
+def encode(api, version, request):
+    return MESSAGES["request", API_KEYS[api]].encode(request, version)
+
+
+def describe_configs(times):
+    return {"resources": [BROKER_CONFIGS] * times, "include_synonyms": True, "include_documentation": True}
+
+
+def assert_refused(node, api, version, request):
+    with node.connect() as connection:
+        connection.send(api, version, request)
+        assert connection.socket.recv(1) == b"", f"{api} gets a response"
+    wait_until(lambda: node.log_lines(f"{api} .* {REQUEST_MEMORY} bytes"), "the log names the limit", timeout=30)
+
+
+def test_a_request_with_too_many_entries_is_refused(cluster):
+    [node] = cluster.start(settings=request_memory())
+    entries = 150_000
+    for api, version, request, entry_bytes in [
+        ("Fetch", 4, fetch_request("t", {}), 16),
+        ("Produce", 3, produce_request("t", {}), 8),
+        ("ListOffsets", 1, {"topics": [{"name": "t", "partitions": []}]}, 12),
+        ("OffsetFetch", 5, {"group_id": "g", "topics": [{"name": "t", "partition_indexes": []}]}, 4),
+        ("DescribeGroups", 0, {"groups": []}, 2),
+    ]:
+        before_last_list = encode(api, version, request)[:-4]
+        assert_refused(node, api, version, before_last_list + struct.pack(">i", entries) + bytes(entries * entry_bytes))
+
+
+def test_a_low_setting_refuses_no_ordinary_request(cluster):
+    [node] = cluster.start(shards=4, settings=request_memory(MIB))
+    with node.connect() as connection:
+        assert len(connection.fetch("absent", dict.fromkeys(range(20_000), 0))) == 20_000
+        assert len(connection.call("DescribeConfigs", 4, describe_configs(30))["results"]) == 30
+        for version in (0, 1, 5):
+            groups = connection.call("DescribeGroups", version, {"groups": ["a", "b"]})["groups"]
+            assert [group["group_id"] for group in groups] == ["a", "b"]
+
+
+def test_a_response_that_multiplies_its_request_is_refused(cluster):
+    [node] = cluster.start(settings=request_memory())
+    cluster.admin.create_topic("events")
+    cluster.admin.coordinator("g")
+    offset = {"partition_index": 0, "committed_offset": 0, "committed_metadata": "m" * 4000}
+    commit = {"group_id": "g", "topics": [{"name": "events", "partitions": [offset]}]}
+    wait_until(lambda: not error_codes(cluster.admin.call("OffsetCommit", 8, commit)), "the offset is committed")
+    repeated = [{"name": "events", "partition_indexes": [0] * 10_000}]
+    assert_refused(node, "OffsetFetch", 5, {"group_id": "g", "topics": repeated})
+    assert_refused(node, "OffsetFetch", 8, {"groups": [{"group_id": "g", "topics": None}] * 10_000})
+    assert_refused(node, "DescribeConfigs", 4, describe_configs(1500))
+
+
+def test_a_client_that_does_not_read_a_large_response_makes_room(cluster):
+    [node] = cluster.start(settings=request_memory())
+    with node.connect(receive_buffer=4 * KIB) as stalled, node.connect() as reading:
+        stalled.send("DescribeConfigs", 4, describe_configs(300))
+        assert stalled.socket.recv(1)
+        assert len(reading.call("DescribeConfigs", 4, describe_configs(20))["results"]) == 20
+        wait_until(lambda: node.log_lines("does not read its response"), "it is disconnected", timeout=30)
+
+
+def test_large_bodies_do_not_multiply_by_the_shards(cluster):
+    shards = 8
+    [node] = cluster.start(shards=shards, settings=request_memory())
+    cluster.admin.create_topic("events")
+    body = encode("Produce", 3, produce_request("events", {0: record_batch([bytes(30 * MIB)])}))
+    before = node.anonymous_rss()
+    with contextlib.ExitStack() as stack, ThreadPoolExecutor(shards) as threads:
+        connections = [stack.enter_context(node.connect()) for _ in range(shards)]
+        responses = list(threads.map(lambda connection: connection.call("Produce", 3, body), connections))
+    assert error_codes(responses) == {MESSAGE_TOO_LARGE}
+    assert node.peak_anonymous_rss() - before < 3 * REQUEST_MEMORY
+
+
+def test_idle_consumers_beyond_the_session_cache_poll(cluster):
+    [node] = cluster.start(settings=request_memory())
+    cluster.admin.create_topic("events", partitions=1000)
+    offsets = dict.fromkeys(range(1000), 0)
+    body = encode("Fetch", 12, fetch_request("events", offsets, max_wait_ms=FOREVER_MS, session_epoch=0))
+    before = node.anonymous_rss()
+    with contextlib.ExitStack() as stack:
+        consumers = [stack.enter_context(node.connect()) for _ in range(250)]
+        for consumer in consumers:
+            consumer.send("Fetch", 12, body)
+        late = stack.enter_context(node.connect())
+        assert not late.fetch("events", offsets)[7]["records"]
+        assert not error_codes(late.produce("events", 7, record_batch([b"new"])))
+        assert late.fetch("events", offsets)[7]["records"]
+        assert all(consumer.socket.recv(1) for consumer in consumers)
+    assert node.peak_anonymous_rss() - before < 4 * REQUEST_MEMORY
+    assert node.log_lines("no memory for a fetch session")
+
+
+@pytest.mark.parametrize("batch_bytes", [16 * KIB, 200 * KIB])
+def test_produces_that_wait_for_a_follower_release_their_memory(cluster, batch_bytes):
+    keep_in_isr = {"broker.session.timeout.ms": FOREVER_MS, "replica.lag.time.max.ms": FOREVER_MS}
+    leader, follower = cluster.add(), cluster.add("broker")
+    cluster.start(settings=request_memory(MIB) | keep_in_isr)
+    cluster.admin.create_topic("replicated", assignment=[[1, 2]] * 2)
+    cluster.admin.create_topic("local", assignment=[[1]])
+    batch, requests = record_batch([bytes(batch_bytes)]), 40
+    with leader.connect(timeout=30) as waiting, leader.connect(timeout=30) as other:
+        with follower.paused():
+            for number in range(requests):
+                waiting.send("Produce", 12, produce_request("replicated", {number % 2: batch}))
+            waiting.send("Produce", 12, produce_request("local", {0: batch}))
+            wait_until(lambda: other.list_offsets("local", [0]) == {0: 1}, "the last one is appended", timeout=30)
+        assert not error_codes([waiting.receive() for _ in range(requests + 1)])
+
+
+def test_queued_fetches_end_with_their_connection(cluster):
+    [node] = cluster.start(settings={"millrace.connection.requests.max": 2})
+    cluster.admin.create_topic("events")
+    before, consumers = node.descriptors(), 40
+    for _ in range(consumers):
+        with node.connect() as connection:
+            connection.call("ApiVersions", 0, {})
+            for _ in range(5):
+                connection.send("Fetch", 12, fetch_request("events", {0: 0}, max_wait_ms=FOREVER_MS))
+    wait_until(lambda: node.descriptors() < before + consumers // 2, "the sockets are closed", timeout=30)
