@@ -91,6 +91,28 @@ fn parse(line: &str) -> Option<(Change, LogId)> {
     (format!("{line}\n") == self::line(change, &id)).then_some((change, id))
 }
 
+/// A shard's file without the partitions that were both listed and removed since startup. Returns
+/// `None` if a line is invalid, because the next startup must see that.
+pub(crate) fn compacted(
+    file: &str,
+    was_listed_at_startup: impl Fn(PartitionId) -> bool,
+) -> Option<String> {
+    let (mut removed, mut listed) = (BTreeMap::new(), BTreeMap::new());
+    for line in file.split_inclusive('\n') {
+        let (change, id) = parse(line.strip_suffix('\n')?)?;
+        let id = id.partition_id();
+        if change == Change::Listed {
+            listed.insert(id, line);
+            continue;
+        }
+        listed.remove(&id);
+        if was_listed_at_startup(id) {
+            removed.insert(id, line);
+        }
+    }
+    Some(removed.into_values().chain(listed.into_values()).collect())
+}
+
 /// The listed partitions, with their topics' names.
 #[derive(Debug, Default)]
 pub(crate) struct Inventory {
@@ -150,6 +172,33 @@ mod tests {
     use protocol::types::Uuid;
 
     use super::*;
+
+    #[test]
+    fn compaction_keeps_what_differs_from_the_state_at_startup() {
+        use Change::{Listed, Removed};
+        let text = |changes: &[(Change, i32)]| -> String {
+            let id = |partition| LogId {
+                topic_id: Uuid::from_u128(7),
+                topic: "t".into(),
+                partition,
+            };
+            changes
+                .iter()
+                .map(|(change, index)| line(*change, &id(*index)))
+                .collect()
+        };
+        let file = text(&[
+            (Listed, 2),
+            (Removed, 0),
+            (Listed, 0),
+            (Removed, 1),
+            (Listed, 3),
+            (Removed, 2),
+        ]);
+        let left = text(&[(Removed, 0), (Removed, 1), (Listed, 0), (Listed, 3)]);
+        assert_eq!(compacted(&file, |id| id.index < 2), Some(left));
+        assert_eq!(compacted(file.trim_end(), |_| false), None);
+    }
 
     fn id(partition: i32) -> LogId {
         LogId {

@@ -196,6 +196,7 @@ pub struct Settings {
     pub cluster: ClusterSettings,
     pub replication: ReplicationSettings,
     pub producer_id_expiration: Duration,
+    pub producer_id_expiration_check_interval: Duration,
     pub retention_check_interval: Duration,
     /// Delay before the first retention check.
     pub initial_task_delay: Duration,
@@ -360,6 +361,8 @@ impl Settings {
             monitoring: MonitoringSettings::read(&read),
             scrub: read.scrub(),
             producer_id_expiration: read.duration("producer.id.expiration.ms"),
+            producer_id_expiration_check_interval: read
+                .duration("producer.id.expiration.check.interval.ms"),
             retention_check_interval: read.duration("log.retention.check.interval.ms"),
             initial_task_delay: read.duration("log.initial.task.delay.ms"),
             shutdown_timeout: read.duration("millrace.shutdown.timeout.ms"),

@@ -35,6 +35,9 @@ use crate::shard::Shard;
 use crate::shard::budget::Budget;
 use crate::shard::disk_space::{DiskSpace, SpaceChange};
 
+/// The part of the broker's memory that the producer state of all replicas may take.
+const PRODUCER_STATE_ONE_IN: u64 = 16;
+
 const HUNG: &str = "a write has not completed within log.dir.failure.timeout.ms";
 
 pub(crate) struct Disk {
@@ -111,6 +114,11 @@ impl Disks {
         let timeout = settings.value_of("log.dir.failure.timeout.ms");
         let timeout_ms = timeout.and_then(|value| value.text.trim().parse().ok());
         let timeout_ms = timeout_ms.unwrap_or(u64::MAX);
+        let memory_bytes = settings.limits.memory_bytes;
+        let producer_bytes = settings.per_shard(memory_bytes / PRODUCER_STATE_ONE_IN);
+        for store in stores.iter().filter_map(|(_, store)| store.as_ref()) {
+            store.limit_producer_bytes(producer_bytes / stores.len());
+        }
         let disk = |(dir, store)| Disk {
             dir,
             store,

@@ -1,8 +1,8 @@
 //! Log compaction on a shard: picks the next log to clean, and runs its rounds on a cleaner thread. Shell;
 //! `storage::compaction` has the rules.
 //!
-//! The logs of a shard are cleaned one at a time, the dirtiest first, as in Kafka. If a round fails on a corrupt segment, the error is
-//! logged and the log is uncleanable until it is reopened.
+//! One scan of the topics queues all logs that are due. They are cleaned one at a time, the dirtiest first. If a round fails on a
+//! corrupt segment, the error is logged and the log is uncleanable until it is reopened.
 
 use std::rc::{Rc, Weak};
 
@@ -32,19 +32,30 @@ pub(crate) async fn run(shard: Rc<Shard>, cleaner: Cleaner) {
             let open = shard.partitions.get(*id);
             open.is_some_and(|open| Rc::as_ptr(&open) == failed.as_ptr())
         });
-        let backoff = match dirtiest(&shard, &uncleanable).await {
-            None => shard.current_settings.borrow().cleaner.backoff,
-            Some(due) => match compact(&shard, &cleaner, &due).await {
-                Next::Continue => continue,
-                Next::BackOff => shard.current_settings.borrow().cleaner.backoff,
-                Next::Uncleanable => {
-                    uncleanable.insert(due.id, Rc::downgrade(&due.partition));
-                    continue;
-                }
-            },
-        };
-        runtime::tasks::sleep(backoff).await;
+        if !compact_all(&shard, &cleaner, &mut uncleanable).await {
+            let backoff = shard.current_settings.borrow().cleaner.backoff;
+            runtime::tasks::sleep(backoff).await;
+        }
     }
+}
+
+/// Runs a round for each log that is due. Returns whether to scan again without a backoff.
+async fn compact_all(shard: &Rc<Shard>, cleaner: &Cleaner, uncleanable: &mut Uncleanable) -> bool {
+    let queue = dirtiest_first(shard, uncleanable).await;
+    let mut continues = !queue.is_empty();
+    for id in queue.into_iter().take_while(|_| !shard.stop.is_requested()) {
+        // The log or its configuration may have changed in the queue.
+        let Some(due) = find_due(shard, id).await else {
+            continue;
+        };
+        match compact(shard, cleaner, &due).await {
+            Next::Continue => {}
+            // A smaller log may still fit, and free space for this one.
+            Next::BackOff => continues = false,
+            Next::Uncleanable => drop(uncleanable.insert(id, Rc::downgrade(&due.partition))),
+        }
+    }
+    continues
 }
 
 /// A log that is due for compaction.
@@ -55,53 +66,49 @@ struct Due {
     cleanable: Cleanable,
 }
 
-/// Returns the log with the highest dirty ratio among those that are due.
-async fn dirtiest(shard: &Rc<Shard>, uncleanable: &Uncleanable) -> Option<Due> {
+/// Returns the logs that are due, by descending dirty ratio.
+async fn dirtiest_first(shard: &Rc<Shard>, uncleanable: &Uncleanable) -> Vec<PartitionId> {
     let image = shard.image();
-    let mut dirtiest: Option<Due> = None;
+    let mut pieces = shard.long_work.pieces();
+    let mut queue = Vec::new();
     for topic in image.topics.iter() {
         let owned = shard.owned_of(topic);
-        if owned.is_empty() {
-            continue;
-        }
-        let config = shard.topic_config(&image, topic);
-        if !config.cleanup_policy.compact {
-            continue;
-        }
-        let lags = lags(&config);
-        for id in owned {
-            if uncleanable.contains_key(&id) || shard.disks.moves.borrow().contains_key(&id) {
-                continue;
-            }
-            runtime::tasks::yield_now().await;
-            let Some(partition) = retention::open_if_exists(shard, topic, id).await else {
-                continue;
-            };
-            let found = partition.log().cleanable(&lags, clock::now_ms()).await;
-            let cleanable = match found {
-                Ok(Some(cleanable)) if cleanable.is_due(&lags) => cleanable,
-                Ok(_) => continue,
-                Err(_) if partition.log().is_deleted() => continue,
-                Err(error) => {
-                    tracing::error!(partition = %partition.log().id(), "compaction failed: {error}");
-                    continue;
-                }
-            };
-            let ratio = |due: &Due| due.cleanable.dirty_ratio;
-            if dirtiest
-                .as_ref()
-                .is_none_or(|other| cleanable.dirty_ratio > ratio(other))
-            {
-                dirtiest = Some(Due {
-                    id,
-                    partition,
-                    config: Rc::clone(&config),
-                    cleanable,
-                });
+        pieces.spend(1 + owned.len()).await;
+        for id in owned.into_iter().filter(|id| !uncleanable.contains_key(id)) {
+            if let Some(due) = find_due(shard, id).await {
+                queue.push((due.cleanable.dirty_ratio, id));
             }
         }
     }
-    dirtiest
+    queue.sort_by(|(left, _), (right, _)| right.total_cmp(left));
+    queue.into_iter().map(|(_, id)| id).collect()
+}
+
+/// Returns the log of a partition if it is due now.
+async fn find_due(shard: &Rc<Shard>, id: PartitionId) -> Option<Due> {
+    let image = shard.image();
+    let topic = image.topic_by_id(id.topic_id)?;
+    let config = shard.topic_config(&image, topic);
+    if !config.cleanup_policy.compact || shard.disks.moves.borrow().contains_key(&id) {
+        return None;
+    }
+    runtime::tasks::yield_now().await;
+    let partition = retention::open_if_exists(shard, topic, id).await?;
+    let lags = lags(&config);
+    let cleanable = match partition.log().cleanable(&lags, clock::now_ms()).await {
+        Ok(found) => found.filter(|cleanable| cleanable.is_due(&lags))?,
+        Err(_) if partition.log().is_deleted() => return None,
+        Err(error) => {
+            tracing::error!(partition = %partition.log().id(), "compaction failed: {error}");
+            return None;
+        }
+    };
+    Some(Due {
+        id,
+        partition,
+        config,
+        cleanable,
+    })
 }
 
 /// Whether a log may have another round.

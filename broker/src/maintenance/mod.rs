@@ -5,6 +5,7 @@ pub(crate) mod background;
 pub(crate) mod cleaner;
 pub(crate) mod compaction;
 pub(crate) mod high_watermarks;
+pub(crate) mod producer_expiration;
 pub(crate) mod reopen;
 pub(crate) mod retention;
 pub(crate) mod scrub;

@@ -1,6 +1,6 @@
 //! The periodic retention check, which each shard runs on the partitions that it owns. Shell.
 //!
-//! Partitions are checked one at a time, each with a bounded number of segments, and the shard's other tasks run in
+//! Partitions are checked one at a time, and the shard's other tasks run in
 //! between. A partition that has files but has not been used since startup is opened for the check: old records expire
 //! whether or not they are read.
 
@@ -11,6 +11,7 @@ use std::time::Duration;
 use metadata::image::TopicImage;
 use protocol::partition_id::PartitionId;
 use runtime::clock;
+use storage::log::retention::Retention;
 use storage::log::{Log, LogId};
 
 use crate::maintenance::wall_clock::{ClockState, WallClock};
@@ -27,20 +28,29 @@ pub(crate) async fn run(shard: Rc<Shard>) {
     let _first = wall_clock.check(clock::now_ms(), clock::monotonic());
     runtime::tasks::sleep(settings.initial_task_delay).await;
     while !shard.stop.is_requested() {
-        match wall_clock.check(clock::now_ms(), clock::monotonic()) {
-            ClockState::Trusted => check_all(&shard).await,
-            ClockState::Distrusted => {}
-            ClockState::Jumped(ahead_ms) if shard.index == 0 => tracing::error!(
-                ahead_ms,
-                "the wall clock jumped ahead: retention deletes nothing for an hour"
-            ),
-            ClockState::Jumped(_) => {}
-        }
+        check_all(&shard, &mut wall_clock).await;
         runtime::tasks::sleep(settings.retention_check_interval).await;
     }
 }
 
-async fn check_all(shard: &Rc<Shard>) {
+/// Whether records may be deleted by their age at `now_ms`.
+fn is_clock_trusted(shard: &Shard, wall_clock: &mut WallClock, now_ms: i64) -> bool {
+    let state = wall_clock.check(now_ms, clock::monotonic());
+    if let ClockState::Jumped(ahead_ms) = state
+        && shard.index == 0
+    {
+        tracing::error!(
+            ahead_ms,
+            "the wall clock jumped ahead: retention deletes nothing by age for an hour; retention.bytes still applies"
+        );
+    }
+    state == ClockState::Trusted
+}
+
+async fn check_all(shard: &Rc<Shard>, wall_clock: &mut WallClock) {
+    // The time is read once, because the clock may also jump during the check.
+    let now_ms = clock::now_ms();
+    let by_age = is_clock_trusted(shard, wall_clock, now_ms);
     let image = shard.image();
     for topic in image.topics.iter() {
         for id in shard.owned_of(topic) {
@@ -49,7 +59,7 @@ async fn check_all(shard: &Rc<Shard>) {
             }
 
             if let Some(partition) = open_if_exists(shard, topic, id).await {
-                check(&partition).await;
+                check(&partition, now_ms, by_age).await;
             }
             runtime::tasks::yield_now().await;
         }
@@ -81,15 +91,16 @@ pub(crate) async fn open_if_exists(
     shard.replica(id).await.ok()
 }
 
-async fn check(partition: &Partition) {
+async fn check(partition: &Partition, now_ms: i64, by_age: bool) {
     let log = partition.log();
-    let deleted = if partition.is_led_here() {
-        log.enforce_retention(clock::now_ms()).await
+    let mut retention = if partition.is_led_here() {
+        log.config().retention
     } else {
-        // a follower deletes what its leader has deleted
-        Ok(log.drop_deleted().await)
+        // A follower deletes only what is below its leader's log start offset.
+        Retention::default()
     };
-    match deleted {
+    retention.ms = retention.ms.filter(|_| by_age);
+    match log.apply_retention(retention, now_ms).await {
         Ok(0) => {}
         Ok(segments) => {
             tracing::info!(

@@ -1,7 +1,7 @@
 //! Detects forward jumps of the wall clock. Pure; both times are parameters.
 //!
 //! Retention uses the wall clock, so a clock that is set far ahead by mistake would delete everything. After a jump,
-//! nothing is deleted until an operator has had time to notice.
+//! nothing is deleted by age until an operator has had time to notice.
 
 use std::time::Duration;
 

@@ -46,6 +46,8 @@ pub(super) struct ShardWork {
     pub(super) ring: RingCounters,
     pub(super) commits: u64,
     pub(super) write_budget_wait: Duration,
+    pub(super) producer_bytes: usize,
+    pub(super) evicted_producers: u64,
     pub(super) leaders: usize,
     pub(super) replicas: usize,
 }
@@ -212,6 +214,10 @@ async fn work_of(shard: &Shard, pieces: &mut Pieces<'_>) -> ShardWork {
     for counts in shard.disks.stores().map(|store| store.write_counts()) {
         work.commits += counts.commits;
         work.write_budget_wait += counts.budget_wait;
+    }
+    for store in shard.disks.stores() {
+        work.producer_bytes += store.producer_bytes();
+        work.evicted_producers += store.evicted_producers();
     }
     let (image, node_id) = (shard.image(), shard.settings.node_id);
     for topic in image.topics.iter() {

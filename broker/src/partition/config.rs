@@ -9,7 +9,7 @@ use config::topic::{self, CompressedBatchValidation, CompressionType, TopicConfi
 use foldhash::fast::FixedState;
 use metadata::image::TopicImage;
 use protocol::partition_id::PartitionId;
-use protocol::records::{Compression, ProduceRules, TimestampType};
+use protocol::records::{Compression, DECOMPRESSED_BYTES_MAX, ProduceRules, TimestampType};
 use storage::log::LogConfig;
 use storage::log::retention::Retention;
 
@@ -26,6 +26,9 @@ pub(crate) fn log_config(
         index_interval_bytes: u64::from(topic.index_interval_bytes),
         index_bytes_max: u64::from(topic.index_bytes_max),
         max_message_bytes: topic.max_message_bytes as usize,
+        // Another leader may have accepted more than a broker with little memory does.
+        decompressed_bytes_max: DECOMPRESSED_BYTES_MAX
+            .max(settings.limits.decompressed_bytes_max as usize),
         timestamp_type: timestamp_type(topic),
         producer_expiration_ms: millis(settings.producer_id_expiration),
         producers_max: usize::try_from(settings.limits.producers_max).unwrap_or(usize::MAX),

@@ -163,6 +163,8 @@ impl Partition {
     /// Creates a partition that this broker leads as the only replica, until [`Partition::become_leader_or_follower`]
     /// applies its assignment.
     pub(crate) fn new(log: Rc<Log>, leader_epoch: i32) -> Self {
+        // The log's snapshot may have producers that have expired since.
+        log.expire_producers(clock::now_ms());
         let role = ReplicaRole::alone(leader_epoch);
         Self { log, role }
     }

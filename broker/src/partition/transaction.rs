@@ -86,6 +86,8 @@ fn check(
     match (admission, transaction_status(known, producer_epoch)) {
         (Admission::Unchecked, _) | (_, TransactionStatus::Open) => Ok(()),
         (Admission::Verified(before), TransactionStatus::Closed(now)) if before == now => Ok(()),
+        // The producer's state has expired during the verification. A marker would have renewed it.
+        (Admission::Verified(_), _) if known.is_none() => Ok(()),
         // Kafka returns this code if the marker arrives before the verification. Clients recover from it, whereas they
         // treat `INVALID_TXN_STATE` as their own fault.
         _ if known.is_some_and(|known| known.producer_epoch > producer_epoch) => {
@@ -142,6 +144,12 @@ mod tests {
             assert_eq!(check(known, EPOCH, Admission::Added), Ok(()));
             assert_eq!(check(known, EPOCH, Admission::Verified(before)), Ok(()));
         }
+    }
+
+    #[test]
+    fn a_verification_outlasts_the_state_of_its_producer() {
+        let before = closed(Some(producer(EPOCH, None, Some(9))));
+        assert_eq!(check(None, EPOCH, Admission::Verified(before)), Ok(()));
     }
 
     #[test]

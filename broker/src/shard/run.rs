@@ -34,6 +34,7 @@ use crate::disks::{self, assignment};
 use crate::maintenance::cleaner::Cleaner;
 use crate::maintenance::compaction;
 use crate::maintenance::high_watermarks;
+use crate::maintenance::producer_expiration;
 use crate::maintenance::reopen;
 use crate::maintenance::retention;
 use crate::maintenance::scrub;
@@ -254,6 +255,7 @@ pub(crate) async fn serve(shard: Rc<Shard>, reports: SyncSender<StartReport>) ->
     runtime::tasks::spawn(sweep(Rc::clone(&shard))).detach();
     runtime::tasks::spawn(watch_space(Rc::clone(&shard))).detach();
     runtime::tasks::spawn(retention::run(Rc::clone(&shard))).detach();
+    runtime::tasks::spawn(producer_expiration::run(Rc::clone(&shard))).detach();
     runtime::tasks::spawn(high_watermarks::run(Rc::clone(&shard))).detach();
     runtime::tasks::spawn(disks::healing::run(Rc::clone(&shard))).detach();
     runtime::tasks::spawn(isr_changes::run(Rc::clone(&shard))).detach();

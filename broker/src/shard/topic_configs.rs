@@ -45,7 +45,10 @@ impl TopicConfigs {
         let overrides = image.configs.of(&ConfigResource::topic(&topic.name));
         let overrides = overrides.map_or(&nothing, |overrides| overrides);
         let config = Rc::new(TopicConfig::from_layers(overrides, &layers));
-        self.known.borrow_mut().insert(topic.id, Rc::clone(&config));
+        // Nothing would remove the entry of a topic that is already deleted.
+        if image.topic_by_id(topic.id).is_some() {
+            self.known.borrow_mut().insert(topic.id, Rc::clone(&config));
+        }
         config
     }
 

@@ -12,6 +12,9 @@ use config::internal_topics::REMOTE_LOG_METADATA_TOPIC;
 use metadata::image::{ClusterImage, TopicImage};
 use protocol::error_code::ErrorCode;
 use protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
+use protocol::messages::list_offsets_request::{
+    ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
+};
 use protocol::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use protocol::partition_id::PartitionId;
 use protocol::records::{
@@ -29,8 +32,14 @@ use crate::replication::peers;
 use crate::shard::{Shard, append_order};
 
 const FETCH_BYTES: i32 = 256 << 10;
+/// The timestamp for which `ListOffsets` returns the log start offset.
+const EARLIEST: i64 = -2;
 const RECORDS_PER_BATCH: usize = 500;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+
+#[derive(Debug, thiserror::Error)]
+#[error("OFFSET_OUT_OF_RANGE")]
+struct OutOfRange;
 
 /// A partition of the metadata topic, and its leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -86,8 +95,14 @@ pub(super) async fn catch_up(shard: &Rc<Shard>, metadata: MetadataPartition) -> 
     let position = || position_in(shard, metadata);
     let mut pieces = shard.long_work.pieces();
     loop {
-        let (batches, end) =
-            with_timeout(metadata, Box::pin(fetch(shard, metadata, position()))).await?;
+        let (from, batches, end) = fetch_retained(shard, metadata, position()).await?;
+        if from > position() {
+            shard
+                .tiering
+                .positions
+                .borrow_mut()
+                .insert(metadata.id, from);
+        }
         for (_, header, batch) in BatchIter::new(&batches) {
             pieces
                 .spend(header.records_count.unsigned_abs() as usize)
@@ -131,8 +146,8 @@ async fn replay_skipped(shard: &Rc<Shard>, metadata: MetadataPartition) -> Resul
     };
     let (mut next, mut pieces) = (0, shard.long_work.pieces());
     while !catalogs.is_empty() && next < position_in(shard, metadata) {
-        let (batches, _) = with_timeout(metadata, Box::pin(fetch(shard, metadata, next))).await?;
-        let fetched_from = next;
+        let (from, batches, _) = fetch_retained(shard, metadata, next).await?;
+        let fetched_from = std::mem::replace(&mut next, from);
         for (_, header, batch) in BatchIter::new(&batches) {
             pieces
                 .spend(header.records_count.unsigned_abs() as usize)
@@ -234,6 +249,9 @@ async fn with_timeout<T>(
 }
 
 fn to_error(code: ErrorCode) -> anyhow::Error {
+    if code == ErrorCode::OffsetOutOfRange {
+        return OutOfRange.into();
+    }
     anyhow!(code.name())
 }
 
@@ -243,6 +261,55 @@ fn check(code: i16) -> Result<()> {
         to_error(ErrorCode::from_code(code).unwrap_or(ErrorCode::UnknownServerError))
     );
     Ok(())
+}
+
+/// Like [`fetch`], but skips what retention has deleted. Also returns the offset that it has fetched from.
+async fn fetch_retained(
+    shard: &Rc<Shard>,
+    metadata: MetadataPartition,
+    offset: i64,
+) -> Result<(i64, Bytes, i64)> {
+    let fetch_from = async |from| {
+        let (batches, end) = with_timeout(metadata, Box::pin(fetch(shard, metadata, from))).await?;
+        anyhow::Ok((from, batches, end))
+    };
+    match fetch_from(offset).await {
+        Err(error) if error.is::<OutOfRange>() => {
+            let start = with_timeout(metadata, Box::pin(log_start_offset(shard, metadata))).await?;
+            fetch_from(start.max(offset)).await
+        }
+        fetched => fetched,
+    }
+}
+
+async fn log_start_offset(
+    shard: &Rc<Shard>,
+    MetadataPartition { id, leader }: MetadataPartition,
+) -> Result<i64> {
+    if leader == shard.settings.node_id {
+        let local = async move |owner: Rc<Shard>| {
+            let partition = owner.partition(id).await.map_err(to_error)?;
+            Ok(partition.log().earliest_offset())
+        };
+        return shard.call(shard.owner_of(id), local).await;
+    }
+    let request = ListOffsetsRequest {
+        replica_id: -1,
+        topics: vec![ListOffsetsTopic {
+            name: REMOTE_LOG_METADATA_TOPIC.to_owned(),
+            partitions: vec![ListOffsetsPartition {
+                partition_index: id.index,
+                timestamp: EARLIEST,
+                ..Default::default()
+            }],
+        }],
+        ..Default::default()
+    };
+    let topics = peers::send(shard, leader, &request).await?.topics;
+    let response = topics.first().and_then(|topic| topic.partitions.first());
+    let response = response.context("the response has no partition")?;
+    check(response.error_code)?;
+    Ok(response.offset)
 }
 
 /// Returns the batches from `fetch_offset` on, and the high watermark.

@@ -86,7 +86,8 @@ async fn round(shard: &Rc<Shard>, permits: &Rc<Budget>, now_ms: i64) -> Result<(
         .filter(|topic| !topic.internal && &*topic.name != REMOTE_LOG_METADATA_TOPIC)
     {
         for id in shard.owned_of(topic) {
-            let is_off = shard.topic_config(&image, topic).tier == RemoteStorageMode::Off;
+            // The config is cached, so it must not come from an image that has been replaced meanwhile.
+            let is_off = shard.topic_config(&shard.image(), topic).tier == RemoteStorageMode::Off;
             pieces.spend(1).await;
             let partition = if is_off {
                 shard.partitions.get(id).filter(|partition| {

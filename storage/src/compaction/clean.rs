@@ -8,8 +8,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use foldhash::HashMap;
 use protocol::records::{
-    BatchError, BatchHeader, DECOMPRESSED_BYTES_MAX, Record, StoredRecords, records_of,
-    write_compacted, write_emptied,
+    BatchError, BatchHeader, Record, StoredRecords, records_of, write_compacted, write_emptied,
 };
 use thiserror::Error;
 
@@ -44,6 +43,8 @@ pub struct CleanJob {
     pub(crate) delete_retention_ms: i64,
     /// Tombstones and transaction markers from this offset on stay. The owner of a replicated log lowers it from `i64::MAX`.
     pub removable_below: i64,
+    /// The largest batch that the round reads, decompressed.
+    pub decompressed_bytes_max: usize,
     /// The number of rounds that are running, which share `bytes_per_second`.
     pub rounds_running: Arc<AtomicUsize>,
 }
@@ -217,7 +218,7 @@ impl Cleaner<'_> {
                 let Some((header, batch)) = scan.next().await? else {
                     break;
                 };
-                let has_room = map_keys(&mut keys, &mut transactions, &header, batch, first_dirty);
+                let has_room = map_keys(&mut keys, &mut transactions, &header, batch, job);
                 let unreadable = |error| CleanError::Unreadable {
                     base_offset: header.base_offset,
                     last_offset: header.last_offset(),
@@ -302,7 +303,14 @@ impl Cleaner<'_> {
                 && let Some((header, batch)) = scan.next().await?
             {
                 let begin = output.buffer().len();
-                write_retained(rules, transactions, &header, batch, output.buffer())?;
+                write_retained(
+                    self.job,
+                    rules,
+                    transactions,
+                    &header,
+                    batch,
+                    output.buffer(),
+                )?;
                 self.round.records_before += u64::from(header.records_count.unsigned_abs());
                 let written = output.buffer().len() - begin;
                 if written > 0 {
@@ -327,11 +335,12 @@ fn map_keys(
     transactions: &mut CleanedTransactions,
     header: &BatchHeader,
     batch: &[u8],
-    first_dirty: i64,
+    job: &CleanJob,
 ) -> Result<bool, BatchError> {
+    let first_dirty = job.first_dirty;
     let skipped = is_discardable(transactions, header, batch) || header.is_control();
     if !skipped && header.last_offset() >= first_dirty {
-        let payload = records_of(batch, header, DECOMPRESSED_BYTES_MAX)?;
+        let payload = records_of(batch, header, job.decompressed_bytes_max)?;
         let mut has_room = true;
         // The batch is read to its end even if the map is full: the keys of an unreadable batch must not be used.
         for record in StoredRecords::new(header, &payload) {
@@ -365,6 +374,7 @@ fn is_discardable(
 
 /// Appends the retained part of a batch to `out`.
 fn write_retained(
+    job: &CleanJob,
     rules: &RetainRules<'_>,
     transactions: &mut CleanedTransactions,
     header: &BatchHeader,
@@ -376,7 +386,7 @@ fn write_retained(
         out.extend_from_slice(batch);
         return Ok(());
     }
-    let payload = records_of(batch, header, DECOMPRESSED_BYTES_MAX)?;
+    let payload = records_of(batch, header, job.decompressed_bytes_max)?;
     let records: Vec<Record<'_>> =
         StoredRecords::new(header, &payload).collect::<Result<_, _>>()?;
     match rules.left(header, discardable, records.into_iter()) {

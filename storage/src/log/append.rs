@@ -254,7 +254,9 @@ impl Log {
             entry.batch,
             config,
         );
+        let producers_before = state.producers.len();
         state.note_producer(stored_header, entry.end, entry.now_ms, config.producers_max);
+        let is_new_producer = state.producers.len() > producers_before;
         let active = state.active();
         active.appended_ms = entry.now_ms;
         let after = active.pending();
@@ -264,6 +266,9 @@ impl Log {
             self.start_sealing();
         }
         drop(state);
+        if is_new_producer {
+            self.store.producers_added(1);
+        }
         self.appended.advance(stored_header.next_offset());
         self.watchers.log_end_moved();
         self.store.memory_taken(self, taken);

@@ -67,6 +67,7 @@ impl Log {
             now_ms,
             delete_retention_ms,
             removable_below: i64::MAX,
+            decompressed_bytes_max: self.config.get().decompressed_bytes_max,
             rounds_running: Default::default(),
         })
     }

@@ -1,6 +1,6 @@
 //! The settings of one log: plain values, named as Kafka names them. Pure.
 
-use protocol::records::TimestampType;
+use protocol::records::{DECOMPRESSED_BYTES_MAX, TimestampType};
 
 use crate::log::retention::Retention;
 
@@ -14,6 +14,8 @@ pub struct LogConfig {
     /// `segment.index.bytes`.
     pub index_bytes_max: u64,
     pub max_message_bytes: usize,
+    /// The largest batch, decompressed, that compaction and timestamp lookups read.
+    pub decompressed_bytes_max: usize,
     /// `message.timestamp.type`.
     pub timestamp_type: TimestampType,
     /// `producer.id.expiration.ms`.
@@ -37,6 +39,7 @@ impl Default for LogConfig {
             index_interval_bytes: 4096,
             index_bytes_max: 10 << 20,
             max_message_bytes: 1_048_588,
+            decompressed_bytes_max: DECOMPRESSED_BYTES_MAX,
             timestamp_type: TimestampType::CreateTime,
             producer_expiration_ms: 24 * 60 * 60 * 1000,
             producers_max: 100_000,

@@ -15,7 +15,7 @@ pub(crate) const SPARE_SNAPSHOT: &str = "spare.tmp";
 /// The suffix of a directory that is being deleted.
 pub(crate) const DELETED_SUFFIX: &str = "-delete";
 /// The suffix, as in Kafka, of a directory that had a partition's name but belongs to another topic
-/// that is not known to be deleted. It is never removed automatically.
+/// that is not known to be deleted. It is removed only if the metadata log records that deletion.
 pub(crate) const STRAY_SUFFIX: &str = "-stray";
 /// The suffix of a replica directory that is no longer used because it was corrupt, incomplete or
 /// reassigned.

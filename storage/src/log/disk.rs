@@ -14,6 +14,7 @@ use async_lock::Semaphore;
 use futures_lite::future::zip;
 
 use crate::log::partition_dir::make_dir;
+use crate::log::preallocation::{SMALL_STEP_BYTES, step_bytes};
 use crate::log::segment::PageWrite;
 use crate::log::{LogId, directory};
 use crate::store::{OpenFile, Store, operations_of};
@@ -21,11 +22,6 @@ use crate::units::page_floor;
 use runtime::event::Event;
 use runtime::extent::{ExtentPool, ExtentSlice, PAGE_BYTES};
 use runtime::ring::{File, FileOptions, Ring, WriteSync};
-
-/// Space is preallocated, because a write that extends a file is handed to a kernel thread (30 % of
-/// the CPU with batches of 16 KiB). The step grows with the segment, within these bounds.
-const GROW_BYTES_MIN: u64 = 1024 * 1024;
-const GROW_BYTES_MAX: u64 = 64 * 1024 * 1024;
 
 /// What the syncs for a new segment file count as in the write budget.
 const NEW_FILE_OPERATIONS: u64 = 2;
@@ -313,12 +309,12 @@ impl SegmentWriter {
         };
         self.reserving.set(true);
         let from = self.reserved.get();
-        let step = (end / 2).clamp(GROW_BYTES_MIN, GROW_BYTES_MAX);
+        let step = step_bytes(end);
         let mut grown = end + step;
         let mut allocated = store.ring.allocate(&file, from, grown - from).await;
-        if step > GROW_BYTES_MIN && allocated.as_ref().is_err_and(is_full) {
+        if step > SMALL_STEP_BYTES && allocated.as_ref().is_err_and(is_full) {
             // The disk is only full when there is no space for a small step either.
-            grown = end + GROW_BYTES_MIN;
+            grown = end + SMALL_STEP_BYTES;
             allocated = store.ring.allocate(&file, from, grown - from).await;
         }
         match allocated {

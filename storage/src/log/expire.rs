@@ -22,9 +22,8 @@ use crate::log::{Log, ReadError, directory, writer};
 use crate::store::Store;
 use runtime::tasks;
 
-/// The maximum number of segments that one check deletes, which bounds its memory. The next check
-/// continues.
-const SEGMENTS_PER_CHECK: usize = 1_000;
+/// The segments that are checked before the shard's other tasks run.
+const SEGMENTS_PER_TURN: usize = 1_000;
 
 /// Why retention could not be enforced.
 #[derive(Debug, Error)]
@@ -46,15 +45,27 @@ impl Log {
     /// An index cannot be read, or the new start could not be made durable; nothing is deleted
     /// then.
     pub async fn enforce_retention(self: &Rc<Self>, now_ms: i64) -> Result<usize, RetentionError> {
+        self.apply_retention(self.config.get().retention, now_ms)
+            .await
+    }
+
+    /// Like [`Self::enforce_retention`], with other limits than the configured ones.
+    ///
+    /// # Errors
+    /// As [`Self::enforce_retention`].
+    pub async fn apply_retention(
+        self: &Rc<Self>,
+        retention: Retention,
+        now_ms: i64,
+    ) -> Result<usize, RetentionError> {
         // Data in the remote tier is older and must be deleted first.
         let retention = match self.state.borrow().tier_start {
             Some(_) => Retention::default(),
-            None => self.config.get().retention,
+            None => retention,
         };
-        let Some(end_offset) = self.due_before(retention, now_ms).await? else {
-            return Ok(0);
-        };
-        if end_offset > self.start_offset() {
+        if let Some(end_offset) = self.due_before(retention, now_ms).await?
+            && end_offset > self.start_offset()
+        {
             self.advance_start_offset(end_offset).await?;
         }
         Ok(self.drop_deleted().await)
@@ -87,7 +98,10 @@ impl Log {
             now_ms,
         );
         let mut end_offset = None;
-        for _ in 0..SEGMENTS_PER_CHECK {
+        for checked in 1_usize.. {
+            if checked.is_multiple_of(SEGMENTS_PER_TURN) {
+                tasks::turn_end().await;
+            }
             let Some((base, segment)) = self.old_segment(end_offset) else {
                 break;
             };
@@ -189,9 +203,12 @@ impl Log {
 
     /// Removes the segments before the log start offset from the log. Their files are deleted
     /// later.
-    pub async fn drop_deleted(&self) -> usize {
+    pub(super) async fn drop_deleted(&self) -> usize {
         let _saving = self.saving_offsets.acquire().await;
         let dropped = take_deleted(&mut self.state.borrow_mut());
+        if dropped.is_empty() {
+            return 0;
+        }
         let held = dropped.iter().map(|segment| segment.tail.memory_bytes());
         self.store.memory_freed(held.sum());
         let mut files = Vec::new();
@@ -242,5 +259,6 @@ fn take_deleted(state: &mut State) -> Vec<Segment> {
         segment.files.retire();
         deleted.push(segment);
     }
+    state.segments.shrink_to(4 * state.segments.len());
     deleted
 }

@@ -6,6 +6,7 @@ use std::io;
 use std::path::Path;
 use std::rc::Rc;
 
+use async_lock::SemaphoreGuardArc;
 use protocol::records::{BATCH_HEADER_BYTES, BatchHeader};
 
 use crate::log::aborted::{self, AbortedIndex};
@@ -57,6 +58,7 @@ pub(crate) struct Loaded {
     durable: DurableEnd,
     /// Transactions whose markers were scanned.
     unsettled: Unsettled,
+    _turn: Option<SemaphoreGuardArc>,
 }
 
 /// A segment that was not scanned.
@@ -121,7 +123,7 @@ impl Log {
         }
         let rules = LoadRules {
             index_interval_bytes: config.index_interval_bytes,
-            producers_max: config.producers_max,
+            producers_max: store.producers_max(config.producers_max),
             durable: store.durable_end(&id),
             end_offset: i64::MAX,
         };
@@ -165,6 +167,9 @@ async fn load(store: &Store, dir: &Path, rules: &LoadRules) -> Result<Loaded, Op
     let (mut bases, snapshots) = list(ring, dir).map_err(io)?;
     let kept = bases.partition_point(|base| *base <= offsets.log_start);
     let first_kept = bases.get(kept.saturating_sub(1)).copied();
+    let turn = store
+        .turn_to_load(snapshot_bytes(ring, dir, &snapshots))
+        .await;
     let Snapshots {
         point,
         producers,
@@ -199,6 +204,7 @@ async fn load(store: &Store, dir: &Path, rules: &LoadRules) -> Result<Loaded, Op
         first_kept,
         durable,
         unsettled: Unsettled::default(),
+        _turn: turn,
     };
     for base in &bases[..first] {
         let path = directory::segment_path(dir, *base);
@@ -535,10 +541,17 @@ impl Loaded {
         state.snapshots = self.snapshots;
         state.epochs_saved = is_saved || self.epochs == self.stored_epochs;
         state.producers = self.producers;
+        state.producers.estimate_last_writes(now_ms);
         state.epochs = self.epochs;
         state.unsettled = self.unsettled;
         Ok(state)
     }
+}
+
+/// The size of the newest snapshot.
+fn snapshot_bytes(ring: &Ring, dir: &Path, snapshots: &[i64]) -> u64 {
+    let info = |offset: &i64| ring.file_info(&directory::snapshot_path(dir, *offset)).ok();
+    snapshots.last().and_then(info).map_or(0, |file| file.bytes)
 }
 
 fn has_bytes(ring: &Ring, path: &Path) -> bool {

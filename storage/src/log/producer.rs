@@ -23,6 +23,9 @@ pub struct Producer {
     /// The time of its last activity: the later of the broker's clock and its batch's timestamp.
     /// Expiration counts from it.
     pub last_timestamp: i64,
+    /// The broker's time at its last write. Eviction goes by it, so that a client whose clock is
+    /// ahead does not displace active producers. It is not stored.
+    pub(super) written_ms: i64,
     /// The coordinator epoch of its last marker, or [`NO_COORDINATOR_EPOCH`].
     pub coordinator_epoch: i32,
     /// The first offset of its open transaction in this partition.
@@ -40,6 +43,7 @@ impl Producer {
         Self {
             epoch,
             last_timestamp,
+            written_ms: last_timestamp,
             coordinator_epoch: NO_COORDINATOR_EPOCH,
             txn_first_offset: None,
             last_marker_offset: None,

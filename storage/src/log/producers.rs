@@ -15,6 +15,16 @@ use thiserror::Error;
 use super::producer::{BatchMark, Producer};
 use super::transactions::{Marker, TransactionEnd};
 
+/// The memory of one producer in one partition, with its share of a table that is a quarter full.
+pub(crate) const PRODUCER_MEMORY_BYTES: usize =
+    size_of::<Producer>() + 4 * size_of::<(i64, Box<Producer>)>();
+
+/// This part of a limit is evicted at once, so that a flood of new ids does not cause a scan for each.
+pub(crate) const EVICTED_ONE_IN: usize = 16;
+
+/// The time of a producer's last write, and its id. The lowest is evicted first.
+pub(crate) type LastWrite = (i64, i64);
+
 /// Why a batch of an idempotent producer, or a marker, is refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum SequenceError {
@@ -60,7 +70,8 @@ pub struct Ended {
 /// The producers of one partition.
 #[derive(Debug, Clone, Default)]
 pub struct Producers {
-    by_id: HashMap<i64, Producer>,
+    /// Boxed, so that the free slots of the table take little memory.
+    by_id: HashMap<i64, Box<Producer>>,
     /// The producers with an open transaction, by its first offset.
     open: BTreeMap<i64, i64>,
 }
@@ -219,15 +230,44 @@ impl Producers {
         let producer = self
             .by_id
             .entry(header.producer_id)
-            .or_insert_with(|| Producer::new(header.producer_epoch, header.max_timestamp));
+            .or_insert_with(|| Box::new(Producer::new(header.producer_epoch, now_ms)));
         producer.set_epoch(header.producer_epoch);
         producer.last_timestamp = header.max_timestamp.max(now_ms);
+        producer.written_ms = now_ms;
         producer
     }
 
     /// Removes the producers that have been idle for too long.
     pub fn expire(&mut self, expiry: Expiry) {
-        self.by_id.retain(|_, producer| !expiry.expired(producer));
+        self.remove_if(|_, producer| expiry.expired(producer));
+    }
+
+    /// The last writes of the producers without an open transaction.
+    pub(crate) fn evictable(&self) -> impl Iterator<Item = LastWrite> {
+        self.iter()
+            .filter(|(_, producer)| producer.txn_first_offset.is_none())
+            .map(|(id, producer)| (producer.written_ms, id))
+    }
+
+    /// Removes the producers without an open transaction that have not written after `newest`.
+    pub(crate) fn evict_through(&mut self, newest: LastWrite) {
+        self.remove_if(|id, producer| {
+            producer.txn_first_offset.is_none() && (producer.written_ms, id) <= newest
+        });
+    }
+
+    fn remove_if(&mut self, is_removed: impl Fn(i64, &Producer) -> bool) {
+        self.by_id.retain(|id, producer| !is_removed(*id, producer));
+        self.by_id.shrink_to(2 * self.by_id.len());
+    }
+
+    /// Takes the times of the last writes from the batches, after the log was loaded. Otherwise
+    /// the producers of the log that is loaded first would be evicted first.
+    pub(crate) fn estimate_last_writes(&mut self, now_ms: i64) {
+        for producer in self.by_id.values_mut() {
+            let timestamp = producer.marks().last().map(|mark| mark.timestamp);
+            producer.written_ms = timestamp.unwrap_or(producer.last_timestamp).min(now_ms);
+        }
     }
 
     /// Restores a producer from a snapshot.
@@ -235,12 +275,12 @@ impl Producers {
         if let Some(first_offset) = producer.txn_first_offset {
             self.open.insert(first_offset, producer_id);
         }
-        let _previous = self.by_id.insert(producer_id, producer);
+        let _previous = self.by_id.insert(producer_id, Box::new(producer));
     }
 
     #[must_use]
     pub fn get(&self, producer_id: i64) -> Option<&Producer> {
-        self.by_id.get(&producer_id)
+        self.by_id.get(&producer_id).map(Box::as_ref)
     }
 
     /// Where the oldest open transaction begins.
@@ -260,24 +300,23 @@ impl Producers {
     }
 
     pub fn iter(&self) -> impl Iterator<Item = (i64, &Producer)> {
-        self.by_id.iter().map(|(id, producer)| (*id, producer))
+        self.by_id.iter().map(|(id, producer)| (*id, &**producer))
     }
 
-    /// Evicts a sixteenth of the limit at once, so that a flood of new ids does not cause a scan
-    /// for each. Producers with open transactions are kept; their coordinators bound their number.
+    /// Producers with open transactions are kept; their coordinators bound their number.
     fn evict_longest_idle(&mut self, producers_max: usize) {
         let surplus = (self.by_id.len() + 1).saturating_sub(producers_max);
-        let forget = surplus.max(producers_max / 16).min(self.by_id.len());
-        let mut ages: Vec<(i64, i64)> = self
-            .iter()
-            .filter(|(_, producer)| producer.txn_first_offset.is_none())
-            .map(|(id, producer)| (producer.last_timestamp, id))
-            .collect();
-        ages.sort_unstable();
-        for (_, id) in ages.into_iter().take(forget) {
-            let _forgotten = self.by_id.remove(&id);
+        let count = surplus.max(producers_max / EVICTED_ONE_IN);
+        if let Some(newest) = newest_to_evict(self.evictable().collect(), count) {
+            self.evict_through(newest);
         }
     }
+}
+
+/// The newest of the `count` oldest writes.
+pub(crate) fn newest_to_evict(mut writes: Vec<LastWrite>, count: usize) -> Option<LastWrite> {
+    let last = count.min(writes.len()).checked_sub(1)?;
+    Some(*writes.select_nth_unstable(last).1)
 }
 
 /// `producer.id.expiration.ms`, and the time it is compared with.
@@ -460,6 +499,31 @@ mod tests {
         }
         assert!(producers.len() <= 32);
         assert!(producers.iter().all(|(id, _)| id >= 60));
+    }
+
+    #[test]
+    fn a_timestamp_in_the_future_does_not_protect_from_eviction() {
+        let mut producers = Producers::default();
+        for (id, timestamp, now_ms) in [(3, 9_000, 10), (2, 20, 20), (1, 30, 30)] {
+            let mut header = batch(0, 0, 1, now_ms);
+            (header.producer_id, header.max_timestamp) = (id, timestamp);
+            producers.record(&header, now_ms, 2);
+        }
+        assert!(producers.get(3).is_none() && producers.get(2).is_some());
+    }
+
+    #[test]
+    fn expiration_frees_the_table() {
+        let mut producers = Producers::default();
+        for id in 0..1_000 {
+            producers.restore(id, Producer::new(0, id));
+        }
+        producers.expire(Expiry {
+            now_ms: 1_000,
+            expiration_ms: 11,
+        });
+        assert_eq!(producers.len(), 10);
+        assert!(producers.by_id.capacity() < 40);
     }
 
     fn transactional(producer_epoch: i16, base_sequence: i32, base_offset: i64) -> BatchHeader {

@@ -4,19 +4,19 @@
 use std::io;
 use std::rc::Rc;
 
+use bytes::Bytes;
+
 use crate::log::Log;
 use crate::log::checkpoint::{IndexPart, offline_error};
-
-use crate::log::producers::Producers;
 use crate::log::segment::{PageWrite, Stage};
-use crate::log::snapshot::{self, RecoveryPoint};
+use crate::log::snapshot::RecoveryPoint;
 
 /// What sealing a segment writes.
 struct Complete {
     writer: Rc<crate::log::disk::SegmentWriter>,
     bytes: u64,
     end_offset: i64,
-    producers: Box<Producers>,
+    snapshot: Bytes,
     index: IndexPart,
     aborted: IndexPart,
     rest: Option<PageWrite>,
@@ -75,7 +75,7 @@ impl Log {
             writer,
             bytes,
             end_offset,
-            producers,
+            snapshot,
             index,
             aborted,
             rest,
@@ -92,12 +92,7 @@ impl Log {
         if has_epochs || index.is_new() || aborted.is_new() {
             self.store.ring.sync_dir(&self.dir.path).await?;
         }
-        let point = RecoveryPoint {
-            end_offset,
-            segment_base: end_offset,
-            position: 0,
-        };
-        self.save_snapshot(&point, &snapshot::encode(&point, &producers))
+        self.save_snapshot(&RecoveryPoint::at_roll(end_offset), &snapshot)
             .await?;
         if let Some(segment) = self.state.borrow_mut().by_base_mut(base) {
             let max_timestamp = segment.index.max_timestamp();
@@ -119,10 +114,10 @@ impl Log {
         let writer = self.writer_in(&mut state, base);
         let end_offset = state.end_of(state.segment_of(base));
         let segment = state.by_base_mut(base)?;
-        let Stage::Closing { producers, .. } = &segment.stage else {
+        let Stage::Closing { snapshot, .. } = &segment.stage else {
             return None;
         };
-        let producers = producers.clone();
+        let snapshot = snapshot.clone();
         let aborted = segment.unsaved_aborted();
         let mut index = segment.unsaved_index();
         index
@@ -137,7 +132,7 @@ impl Log {
             writer,
             bytes,
             end_offset,
-            producers,
+            snapshot,
             index,
             aborted,
             rest,

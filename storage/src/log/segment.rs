@@ -12,7 +12,6 @@ use crate::log::checkpoint::IndexPart;
 use crate::log::corruption::CorruptRange;
 use crate::log::disk::SegmentWriter;
 use crate::log::index::{ENTRY_BYTES, Index};
-use crate::log::producers::Producers;
 use crate::log::segment_files::SegmentFiles;
 use crate::log::shared_file::Written;
 use crate::log::tail::Tail;
@@ -61,10 +60,10 @@ pub(crate) struct Segment {
 pub(crate) enum Stage {
     /// The active segment. The first flush creates the writer.
     Open(Option<Rc<SegmentWriter>>),
-    /// Rolled, but the file is not complete yet. `producers` is the state at the segment's end.
+    /// Rolled, but the file is not complete yet. `snapshot` is the state at the segment's end.
     Closing {
         writer: Option<Rc<SegmentWriter>>,
-        producers: Box<Producers>,
+        snapshot: bytes::Bytes,
     },
     /// The file is complete and synced. The first lookup loads the end of its index.
     Sealed {

@@ -44,6 +44,15 @@ pub struct RecoveryPoint {
 }
 
 impl RecoveryPoint {
+    /// The point at which a segment begins.
+    pub(crate) fn at_roll(base_offset: i64) -> Self {
+        Self {
+            end_offset: base_offset,
+            segment_base: base_offset,
+            position: 0,
+        }
+    }
+
     /// Builds a note: a journal entry without data which says that everything before this point is
     /// durable in the segments.
     #[must_use]

@@ -1,7 +1,7 @@
 //! Looks up an offset by timestamp: first by the segments' largest timestamps, then in an index,
 //! then in the records of a batch. Shell.
 
-use protocol::records::{BatchIter, DECOMPRESSED_BYTES_MAX, check_crc, first_at_or_after};
+use protocol::records::{BatchIter, check_crc, first_at_or_after};
 
 use crate::log::index::IndexKey;
 use crate::log::latest_timestamps::LatestTimestamps;
@@ -188,7 +188,8 @@ impl Log {
                             position: position as u64,
                         },
                     };
-                    let found = first_at_or_after(batch, timestamp, start, DECOMPRESSED_BYTES_MAX)
+                    let bytes_max = self.config.get().decompressed_bytes_max;
+                    let found = first_at_or_after(batch, timestamp, start, bytes_max)
                         .map_err(|_| unreadable())?;
                     if let Some(found) = found {
                         return Ok(Some(TimestampOffset {

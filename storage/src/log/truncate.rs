@@ -310,7 +310,7 @@ impl Log {
         let config = self.config.get();
         let rules = LoadRules {
             index_interval_bytes: config.index_interval_bytes,
-            producers_max: config.producers_max,
+            producers_max: self.store.producers_max(config.producers_max),
             durable: DurableEnd::default(),
             end_offset,
         };
@@ -330,6 +330,7 @@ impl Log {
         };
         self.store.memory_freed(before.memory_bytes());
         self.store.memory_taken(self, memory);
+        self.store.producers_added(self.producers_count());
         self.reset_watermarks();
     }
 }

@@ -27,7 +27,11 @@ impl Listed {
     pub fn read(data_dir: &Path) -> io::Result<Self> {
         let mut found = Self::default();
         let inventory = read(data_dir, |path| found.findings.push(corrupt(path)))?;
-        for id in inventory.ids() {
+        let strays = strays(data_dir)?;
+        for id in inventory
+            .ids()
+            .filter(|id| !strays.contains(&id.partition_id()))
+        {
             let dir = directory::partition_path(data_dir, &id.topic, id.partition);
             found.topics.insert(dir, id.topic_id);
         }
@@ -50,6 +54,21 @@ impl Listed {
 /// therefore invalid.
 pub(super) fn removed(data_dir: &Path) -> io::Result<BTreeSet<PartitionId>> {
     Ok(read(data_dir, drop)?.removed)
+}
+
+/// The partitions that have a `-stray` directory, so that their files are not missing.
+fn strays(data_dir: &Path) -> io::Result<BTreeSet<PartitionId>> {
+    let partition_in = |dir: PathBuf| {
+        let name = directory::name_before(dir.file_name()?.to_str()?, directory::STRAY_SUFFIX)?;
+        let metadata = std::fs::read_to_string(dir.join(directory::METADATA_FILE)).ok()?;
+        let topic_id = directory::topic_id_in(&metadata)?;
+        Some(PartitionId::new(topic_id, directory::partition_in(&name)?))
+    };
+    let mut strays = BTreeSet::new();
+    for entry in std::fs::read_dir(data_dir)? {
+        strays.extend(partition_in(entry?.path()));
+    }
+    Ok(strays)
 }
 
 fn read(data_dir: &Path, mut corrupt: impl FnMut(PathBuf)) -> io::Result<Inventory> {

@@ -1,9 +1,9 @@
 //! Handles renamed and unknown partition directories at startup. Shell.
 //!
 //! Only directories of topics that the metadata has deleted are removed. An unknown topic may be
-//! due to metadata restored from a backup, or to a disk from elsewhere, so its directory is left
-//! unchanged and is used again once the metadata knows the topic. If it was renamed to `-stray`
-//! meanwhile, it is renamed back.
+//! due to metadata restored from a backup, to a disk from elsewhere, or to a deletion that only a
+//! snapshot reflects. Its directory is renamed to `-stray` if this broker wrote it, and is renamed
+//! back once the metadata knows the topic.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -27,12 +27,14 @@ pub(super) async fn resolve_displaced(
         if let Some(before) = directory::name_before(name, STRAY_SUFFIX) {
             if is_of_known_topic(ring, &path, &before, topics)? {
                 restore_stray(ring, &path, &data_dir.join(before), topics).await?;
+            } else if is_of_deleted_topic(ring, &path, topics)? {
+                remove_own(ring, &path).await?;
             }
         } else if directory::name_before(name, directory::MOVED_SUFFIX).is_some() {
             ring.sync_dir(data_dir).await?;
             remove_own(ring, &path).await?;
         } else if directory::name_before(name, directory::FUTURE_SUFFIX).is_some() {
-            if matches!(topic_of(ring, &path)?, DirectoryTopic::Is(id) if (topics.is_deleted)(id)) {
+            if is_of_deleted_topic(ring, &path, topics)? {
                 remove_own(ring, &path).await?;
             }
         } else if let Some(before) = directory::name_before(name, DELETED_SUFFIX) {
@@ -86,6 +88,10 @@ pub(super) async fn check_unlisted(
         );
     }
     Ok(())
+}
+
+fn is_of_deleted_topic(ring: &Ring, dir: &Path, topics: &Topics<'_>) -> io::Result<bool> {
+    Ok(matches!(topic_of(ring, dir)?, DirectoryTopic::Is(id) if (topics.is_deleted)(id)))
 }
 
 /// Whether `dir` belongs to a known topic, and `name` is that partition's directory name.

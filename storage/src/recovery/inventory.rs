@@ -63,8 +63,35 @@ impl<'a> RecoveryInventory<'a> {
         let listed = &mut recovery_inventory.inventory.listed;
         listed.retain(|PartitionId { topic_id, .. }, _| !(topics.is_deleted)(*topic_id));
         recovery_inventory.changed |= listed.len() < before;
+        recovery_inventory.mark_strays().await?;
         displaced::check_unlisted(ring, recovery_inventory.unlisted().into_iter(), &topics).await?;
         Ok(recovery_inventory)
+    }
+
+    /// Renames the directories of listed partitions whose topics the metadata does not know. They
+    /// stay listed, which keeps their journal entries, until the operator removes the directory.
+    async fn mark_strays(&mut self) -> io::Result<()> {
+        let names = self.directories.iter();
+        let strays: BTreeSet<PathBuf> = names
+            .filter_map(|name| directory::name_before(name, directory::STRAY_SUFFIX))
+            .map(|name| self.data_dir.join(name))
+            .collect();
+        let is_unknown = |id: &LogId| (self.topics.name_of)(id.topic_id).is_none();
+        let unknown: Vec<LogId> = self.inventory.ids().filter(is_unknown).collect();
+        for id in unknown {
+            let dir = self.path_of(&id);
+            match partition_dir::topic_of(self.ring, &dir) {
+                Ok(DirectoryTopic::Is(topic_id)) if topic_id == id.topic_id => {
+                    partition_dir::set_aside(self.ring, &dir).await?;
+                }
+                Ok(DirectoryTopic::Is(_) | DirectoryTopic::Nothing) if !strays.contains(&dir) => {
+                    self.inventory.listed.remove(&id.partition_id());
+                    self.changed = true;
+                }
+                Ok(_) | Err(_) => {}
+            }
+        }
+        Ok(())
     }
 
     /// Reads the inventory files. Returns whether all were present and valid.

@@ -4,7 +4,7 @@
 //!
 //! Waiting lines are batched, so many new partitions cost only a few writes.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
@@ -13,10 +13,14 @@ use async_lock::Semaphore;
 use protocol::partition_id::PartitionId;
 
 use super::Store;
-use crate::inventory::{Change, ListedPartition, line, shard_path};
+use crate::inventory::{Change, ListedPartition, compacted, line, shard_path};
 use crate::log::LogId;
+use crate::log::disk::write_file_over;
 use crate::log::tail_scan::DurableEnd;
 use runtime::ring::{File, FileOptions, WriteSync};
+
+/// The shard's file is compacted after this many removals, or as many as it lists partitions.
+const REMOVALS_MIN: usize = 128;
 
 /// The inventory as one shard sees it: the state at startup and its own changes.
 #[derive(Debug)]
@@ -29,6 +33,8 @@ pub(super) struct ShardInventory {
     /// Lines that no write has taken.
     waiting: RefCell<BTreeSet<String>>,
     writing: Semaphore,
+    /// Partitions removed since the file was last compacted.
+    removals: Cell<usize>,
     /// The shard's file and where it ends; opened by the first write.
     file: RefCell<Option<(File, u64)>>,
 }
@@ -41,6 +47,7 @@ impl ShardInventory {
             added: RefCell::default(),
             waiting: RefCell::default(),
             writing: Semaphore::new(1),
+            removals: Cell::default(),
             file: RefCell::default(),
         }
     }
@@ -111,7 +118,34 @@ impl Store {
             tracing::warn!(
                 "{id}: failed to remove the partition from the inventory; the next startup does it: {error}"
             );
+        } else if let Err(error) = self.compact_inventory_if_due().await {
+            tracing::warn!(%error, "failed to compact the inventory; the next startup does it");
         }
+    }
+
+    async fn compact_inventory_if_due(&self) -> io::Result<()> {
+        let inventory = &self.inventory;
+        inventory.removals.set(inventory.removals.get() + 1);
+        if inventory.removals.get() < REMOVALS_MIN.max(inventory.added.borrow().len()) {
+            return Ok(());
+        }
+        inventory.removals.set(0);
+        let _writing = inventory.writing.acquire().await;
+        let path = shard_path(&self.options.data_dir, self.options.shard);
+        let file = self.ring.read_file(&path)?;
+        let was_found = |id| {
+            inventory
+                .found
+                .binary_search_by_key(&id, |listed| listed.id)
+                .is_ok()
+        };
+        let Some(text) = compacted(&String::from_utf8_lossy(&file), was_found) else {
+            return Ok(());
+        };
+        // The next write opens the new file and makes its name durable. Until then both files mean the same.
+        *inventory.file.borrow_mut() = None;
+        let unfinished = path.with_extension(format!("{}.tmp", self.options.shard));
+        write_file_over(&self.ring, &self.pool, &unfinished, &path, text.as_bytes()).await
     }
 
     async fn write_line(&self, line: String) -> io::Result<()> {

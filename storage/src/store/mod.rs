@@ -14,6 +14,7 @@ mod memory;
 mod notes;
 mod open_files;
 mod pace;
+mod producer_limit;
 mod removal;
 mod set_aside;
 mod space;
@@ -47,6 +48,7 @@ use self::memory::Memory;
 use self::notes::Notes;
 use self::open_files::OpenFiles;
 use self::pace::Pace;
+use self::producer_limit::ProducerLimit;
 use self::space::DiskSpace;
 use self::writes::Writes;
 use crate::inventory::ListedPartition;
@@ -123,6 +125,7 @@ pub struct Store {
     allowance: RefCell<Allowance>,
     memory: Memory,
     open_files: OpenFiles,
+    producer_limit: ProducerLimit,
     disk_space: DiskSpace,
     inventory: ShardInventory,
     checkpointing: Semaphore,
@@ -227,6 +230,7 @@ impl Store {
             to_flush: RefCell::default(),
             deleted_count: Cell::default(),
             allowance: RefCell::default(),
+            producer_limit: ProducerLimit::default(),
             disk_space,
             inventory: ShardInventory::new(listed),
             checkpointing: Semaphore::new(1),
@@ -359,6 +363,8 @@ impl Store {
             logs.retain(|log| log.strong_count() > 0);
         }
         logs.push(Rc::downgrade(log));
+        drop(logs);
+        self.producers_added(log.producers_count());
     }
 
     /// The approximate number of open logs.

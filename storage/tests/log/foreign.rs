@@ -322,8 +322,11 @@ fn what_an_interrupted_deletion_left_is_removed() {
         is_deleted: &|_| false,
     };
     run_with(dir.path(), Setup::default(), unknown, async |_| ());
+    assert!(!partition_dir.exists(), "it is marked as stray");
+    let kept = contents(files_below(dir.path()));
     assert!(
-        partition_dir.exists(),
+        kept.iter()
+            .any(|(name, _)| name.ends_with("00000000000000000000.log")),
         "nothing says that the topic is deleted"
     );
     let deleted = || Topics {

@@ -19,6 +19,7 @@ use crate::spill::Spill;
 pub(crate) type ChunkId = (Uuid, &'static str, usize);
 
 const CONCURRENT_LOADS_MAX: usize = 8;
+/// Bounds the scan for the oldest among small chunks. It never limits the memory for whole ones.
 const CHUNKS_MAX: usize = 2048;
 const REMEMBERED_MAX: usize = 50_000;
 
@@ -89,7 +90,7 @@ impl Cache {
     /// that must be written to disk.
     async fn make_room(&self) -> Option<(ChunkId, Bytes)> {
         let Memory { held, dropped, .. } = &mut *self.memory.lock().await;
-        while held.len() > CHUNKS_MAX
+        while held.len() > CHUNKS_MAX.max(self.memory_bytes / CHUNK_BYTES)
             || held
                 .values()
                 .filter_map(|chunk| chunk.bytes.get())

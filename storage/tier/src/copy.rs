@@ -28,9 +28,15 @@ impl Bucket {
         local: &Copyable,
         before: Option<Arc<Segment>>,
         expiry: Expiry,
+        producers_max: usize,
     ) -> Result<()> {
         let _turn = self.copying.acquire().await?;
-        let mut scan = Scan::new(segment, self.producers_after(before).await?, expiry);
+        let mut scan = Scan::new(
+            segment,
+            self.producers_after(before).await?,
+            expiry,
+            producers_max,
+        );
         let file = DirectFile::new(fs::File::open(&local.path)?);
         let key = self.key(segment, LOG)?;
         let bytes = segment.bytes as usize;

@@ -151,9 +151,12 @@ impl Remote {
         local: Copyable,
         before: Option<Arc<Segment>>,
         expiry: Expiry,
+        producers_max: usize,
     ) -> Result<()> {
         self.run(segment, async move |bucket, segment| {
-            bucket.copy(&segment, &local, before, expiry).await
+            bucket
+                .copy(&segment, &local, before, expiry, producers_max)
+                .await
         })
         .await
     }

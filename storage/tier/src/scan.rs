@@ -12,7 +12,6 @@ use crate::segment::Segment;
 use crate::snapshot;
 
 const INDEX_INTERVAL_BYTES: usize = 16 << 10;
-const PRODUCERS_MAX: usize = 1_000_000;
 
 pub(crate) struct Scan<'a> {
     segment: &'a Segment,
@@ -20,6 +19,7 @@ pub(crate) struct Scan<'a> {
     producers: Producers,
     known_until: i64,
     expiry: Expiry,
+    producers_max: usize,
     /// The start of a batch that continues in the next piece.
     partial: Vec<u8>,
     position: usize,
@@ -38,12 +38,14 @@ impl<'a> Scan<'a> {
         segment: &'a Segment,
         (known_until, producers): (i64, Producers),
         expiry: Expiry,
+        producers_max: usize,
     ) -> Self {
         Self {
             segment,
             producers,
             known_until,
             expiry,
+            producers_max,
             partial: Vec::new(),
             position: 0,
             indexed_at: None,
@@ -113,10 +115,10 @@ impl<'a> Scan<'a> {
         }
         if !header.is_control() {
             self.producers
-                .record(&header, self.expiry.now_ms, PRODUCERS_MAX);
+                .record(&header, self.expiry.now_ms, self.producers_max);
         } else if let Some(end) = TransactionEnd::of_batch(batch, &header) {
             self.producers
-                .record_marker(&header, end, self.expiry.now_ms, PRODUCERS_MAX);
+                .record_marker(&header, end, self.expiry.now_ms, self.producers_max);
         }
         Ok(())
     }

@@ -229,6 +229,6 @@ Int "add.partitions.to.txn.retry.backoff.max.ms" = "100", ZERO, ReadOnly, HONOUR
     "Maximum backoff before adding a partition to a transaction is retried.";
 Int "producer.id.expiration.ms" = "86400000", ONE, ClusterWide, HONOURED,
     "Time after which the state of an inactive idempotent producer expires.";
-Int "producer.id.expiration.check.interval.ms" = "600000", ONE, ReadOnly, Treatment::Ignored("expiry takes effect immediately, and producer state is bounded by millrace.producers.max"),
+Int "producer.id.expiration.check.interval.ms" = "600000", ONE, ReadOnly, HONOURED,
     "Interval between checks for expired producer ids.";
 }

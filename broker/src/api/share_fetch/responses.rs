@@ -12,8 +12,8 @@ use protocol::partition_id::PartitionId;
 
 use super::frame;
 use crate::api::Call;
-use crate::net::response::Response;
 use crate::api::common::leader_hints::{leader_hint, node_endpoints};
+use crate::net::response::Response;
 use crate::share::leader::{Deliveries, Delivery};
 
 /// The `CurrentLeader` of a partition without a hint. The schema's default, 0, is a valid broker id and epoch.

@@ -44,6 +44,16 @@ const SERIES: &[Series] = &[
         |work| work.ring.read_bytes as f64,
     ),
     (
+        "millrace_shard_producer_state_bytes",
+        "Memory of the producer state of the shard's replicas.",
+        |work| work.producer_bytes as f64,
+    ),
+    (
+        "millrace_shard_evicted_producers_total",
+        "Producers whose state was evicted for lack of memory, counted once for each partition.",
+        |work| work.evicted_producers as f64,
+    ),
+    (
         "millrace_shard_leaders",
         "Partitions of the shard that this broker leads.",
         |work| work.leaders as f64,
