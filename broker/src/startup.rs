@@ -95,7 +95,7 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
     let options = observer_options(&settings, &security, &shards.dirs, &fatal);
     let link = link_to_cluster(&settings, options, sockets, &shards, &mut should_stop)?;
     fatal.check()?;
-    let Some(link) = link else {
+    let Some(mut link) = link else {
         tracing::info!("stopped before startup completed");
         return Ok(());
     };

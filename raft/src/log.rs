@@ -171,6 +171,9 @@ impl Log {
             self.tail_bytes -= batch.bytes.len();
             out.push(batch);
         }
+        if self.tail.is_empty() {
+            self.tail.shrink_to_fit(); // at startup it holds the whole log
+        }
     }
 
     /// Records a new snapshot. The log that the previous snapshot covers may now be deleted. Returns the new log start.

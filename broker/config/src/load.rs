@@ -100,11 +100,15 @@ pub fn load(inputs: &Inputs, machine: &Machine) -> Result<(Settings, Vec<Notice>
     Ok((settings, notices))
 }
 
-/// Resolves the settings, and again if their number of shards raises some defaults.
+/// Resolves the settings, and again if their shards or roles change some defaults.
 fn resolve(mut layers: Layers, machine: &Machine) -> Result<(Settings, Vec<Notice>), Vec<Problem>> {
     let defaults = memory::Defaults::add(&mut layers, machine.memory_bytes);
     let (settings, notices) = Settings::resolve(layers.clone(), machine)?;
-    if defaults.is_some_and(|defaults| defaults.add_for_shards(&mut layers, settings.shards)) {
+    let changes_defaults = |defaults: memory::Defaults| {
+        defaults.add_for_shards(&mut layers, settings.shards)
+            | defaults.add_partitions_max(&mut layers, settings.cluster.has_broker)
+    };
+    if defaults.is_some_and(changes_defaults) {
         return Settings::resolve(layers, machine);
     }
     Ok((settings, notices))

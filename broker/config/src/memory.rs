@@ -45,6 +45,12 @@ const SHARD_SHARES: [(&str, u64, u64); 5] = [
     ),
 ];
 
+/// The memory that a dedicated controller needs for each partition of the cluster: its metadata, and room for a change
+/// of all partitions at once, as when a broker restarts.
+const CONTROLLER_PARTITION_BYTES: u64 = 4 << 10;
+/// The same for a node that may also have an open replica of each partition, within half of its memory.
+const BROKER_PARTITION_BYTES: u64 = 32 << 10;
+
 /// The source of the defaults.
 pub(crate) struct Defaults {
     limit: u64,
@@ -91,6 +97,22 @@ impl Defaults {
             }
         }
         has_added
+    }
+
+    /// Lowers the default of `millrace.partitions.max` to what this node has memory for. Returns whether it did.
+    pub(crate) fn add_partitions_max(&self, layers: &mut Layers, has_broker: bool) -> bool {
+        const NAME: &str = "millrace.partitions.max";
+        let partition_bytes = if has_broker {
+            BROKER_PARTITION_BYTES
+        } else {
+            CONTROLLER_PARTITION_BYTES
+        };
+        let partitions = (self.limit / partition_bytes).max(1);
+        let is_lower = table_default(NAME).is_some_and(|default| partitions < default);
+        if is_lower {
+            self.add_one(layers, NAME, partitions);
+        }
+        is_lower
     }
 
     fn add_one(&self, layers: &mut Layers, name: &str, value: u64) {

@@ -10,7 +10,6 @@ use metadata::config_catalog::{check_values, effective_topic};
 use metadata::image::{ClusterImage, METADATA_TOPIC, ResourceType};
 use metadata::records::MetadataRecord;
 use metadata::topic_names;
-use metadata::topic_names::CollidingTopics;
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 use protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
@@ -49,8 +48,6 @@ pub fn create_topics(
     let mut responded = HashSet::new();
     let mut records = Vec::new();
     let mut response = CreateTopicsResponse::default();
-    let names = request.topics.iter().map(|topic| topic.name.as_str());
-    let colliding = CollidingTopics::new(image, names);
     let layers = settings.catalog.layers(image, settings.node_id);
     let (mut topics, mut partitions) = (image.topics.len(), image.topics.partition_count());
     for topic in &request.topics {
@@ -63,7 +60,7 @@ pub fn create_topics(
                 "Duplicate topic name.",
             ))
         } else {
-            create_topic(image, &colliding, topic, settings, random).and_then(|created| {
+            create_topic(image, topic, settings, random).and_then(|created| {
                 let topic_partitions = created.partitions.len();
                 settings.limits.check(
                     topics + 1,
@@ -132,12 +129,11 @@ fn reject_all(request: &CreateTopicsRequest, error: &ApiError) -> Outcome<Create
 
 fn create_topic(
     image: &ClusterImage,
-    colliding: &CollidingTopics<'_>,
     topic: &CreatableTopic,
     settings: &ControllerSettings,
     random: Random<'_>,
 ) -> Result<NewTopic, ApiError> {
-    check_name(image, colliding, &topic.name)?;
+    check_name(image, &topic.name)?;
     let configs = check_configs(topic)?;
     tiering::check_topic(None, &configs, || {
         settings.catalog.layers(image, settings.node_id)
@@ -169,11 +165,7 @@ fn create_topic(
     })
 }
 
-fn check_name(
-    image: &ClusterImage,
-    colliding: &CollidingTopics<'_>,
-    name: &str,
-) -> Result<(), ApiError> {
+fn check_name(image: &ClusterImage, name: &str) -> Result<(), ApiError> {
     if name == METADATA_TOPIC {
         let text = "Creation of internal topic __cluster_metadata is prohibited.";
         return Err(ApiError::new(ErrorCode::InvalidRequest, text));
@@ -183,13 +175,10 @@ fn check_name(
         let text = format!("Topic '{name}' already exists.");
         return Err(ApiError::new(ErrorCode::TopicAlreadyExists, text));
     }
-    match colliding.with(name) {
+    match image.topics.colliding_with(name) {
         None => Ok(()),
         Some(other) => {
-            let text = format!(
-                "Topic '{name}' collides with existing topic: {}",
-                other.name
-            );
+            let text = format!("Topic '{name}' collides with existing topic: {other}");
             Err(ApiError::new(ErrorCode::InvalidTopicException, text))
         }
     }

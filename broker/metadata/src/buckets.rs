@@ -65,7 +65,17 @@ impl<K: Hash + Eq + Clone, V: Clone> BucketMap<K, V> {
         self.buckets.iter().flat_map(|bucket| bucket.iter())
     }
 
-    pub(crate) fn values(&self) -> impl Iterator<Item = &V> {
+    /// All entries in the order of their keys.
+    pub fn sorted(&self) -> impl Iterator<Item = (&K, &V)>
+    where
+        K: Ord,
+    {
+        let mut entries: Vec<_> = self.iter().collect();
+        entries.sort_unstable_by_key(|(key, _)| *key);
+        entries.into_iter()
+    }
+
+    pub fn values(&self) -> impl Iterator<Item = &V> {
         self.iter().map(|(_, value)| value)
     }
 

@@ -13,6 +13,8 @@ use protocol::messages::describe_client_quotas_response::{
 };
 use protocol::messages::metadata::client_quota_record::{self, ClientQuotaRecord};
 
+use crate::buckets::BucketMap;
+use crate::image::ChangedAt;
 use crate::records::MetadataRecord;
 
 pub const USER: &str = "user";
@@ -29,42 +31,44 @@ pub type QuotaEntity = BTreeMap<String, Option<String>>;
 /// The quotas of each entity; an entity without any is absent.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ClientQuotasImage {
-    entities: Arc<BTreeMap<QuotaEntity, BTreeMap<String, f64>>>,
+    entities: BucketMap<Arc<QuotaEntity>, Arc<BTreeMap<String, f64>>>,
+    changed_at: ChangedAt,
 }
 
 impl ClientQuotasImage {
     pub fn is_empty(&self) -> bool {
-        self.entities.is_empty()
+        self.entities.len() == 0
     }
 
-    /// Whether both share the same storage, which means that no quota record was applied in between.
-    pub fn ptr_eq(&self, other: &Self) -> bool {
-        Arc::ptr_eq(&self.entities, &other.entities)
+    /// Two images with the same version have the same quotas.
+    pub fn version(&self) -> i64 {
+        self.changed_at.0
     }
 
     pub fn value(&self, entity: &QuotaEntity, key: &str) -> Option<f64> {
         self.entities.get(entity)?.get(key).copied()
     }
 
-    pub(crate) fn apply(&mut self, record: &ClientQuotaRecord) {
+    pub(crate) fn apply(&mut self, record: &ClientQuotaRecord, at: ChangedAt) {
+        self.changed_at = at;
         let parts = record.entity.iter();
         let entity: QuotaEntity = parts
             .map(|part| (part.entity_type.clone(), part.entity_name.clone()))
             .collect();
-        let entities = Arc::make_mut(&mut self.entities);
-        let values = entities.entry(entity.clone()).or_default();
+        let mut shared = self.entities.remove(&entity).unwrap_or_default();
+        let values = Arc::make_mut(&mut shared);
         if record.remove {
             values.remove(&record.key);
         } else {
             values.insert(record.key.clone(), record.value);
         }
-        if values.is_empty() {
-            entities.remove(&entity);
+        if !values.is_empty() {
+            self.entities.insert(Arc::new(entity), shared);
         }
     }
 
     pub(crate) fn records(&self) -> impl Iterator<Item = MetadataRecord> {
-        self.entities.iter().flat_map(|(entity, values)| {
+        self.entities.sorted().flat_map(|(entity, values)| {
             values
                 .iter()
                 .map(|(key, value)| quota_record(entity, key, Some(*value)))
@@ -104,13 +108,16 @@ pub fn describe_client_quotas(
             };
         }
     };
-    let found = quotas
+    let mut found: Vec<_> = quotas
         .entities
         .iter()
-        .filter(|(entity, _)| filter.matches(entity, request.strict));
+        .filter(|(entity, _)| filter.matches(entity, request.strict))
+        .collect();
+    found.sort_unstable_by_key(|(entity, _)| *entity);
     DescribeClientQuotasResponse {
         entries: Some(
             found
+                .into_iter()
                 .map(|(entity, values)| entry(entity, values))
                 .collect(),
         ),
@@ -243,7 +250,7 @@ mod tests {
             let MetadataRecord::ClientQuota(record) = record else {
                 unreachable!("a quota's record")
             };
-            quotas.apply(&record);
+            quotas.apply(&record, ChangedAt::default());
         }
         let request = DescribeClientQuotasRequest { components, strict };
         let response = describe_client_quotas(&quotas, &request);

@@ -16,9 +16,11 @@ use protocol::messages::metadata::topic_record::TopicRecord;
 use protocol::types::Uuid;
 
 use crate::image::{
-    BrokerEndpoint, BrokerImage, ClusterImage, ConfigResource, FeatureRange, KRAFT_VERSION,
-    LogPosition, PartitionImage, ResourceType, TopicImage, directories, is_internal_topic,
+    BrokerEndpoint, BrokerImage, ChangedAt, ClusterImage, ConfigResource, FeatureRange,
+    KRAFT_VERSION, LogPosition, PartitionImage, ResourceType, TopicImage, directories,
+    is_internal_topic,
 };
+use crate::partitions::Partitions;
 use crate::records::MetadataRecord;
 
 /// `PartitionChangeRecord.leader` when the leader stays.
@@ -114,6 +116,8 @@ pub struct MetadataDelta {
     created_names: HashMap<Arc<str>, Uuid>,
     deleted: BTreeMap<Uuid, Arc<TopicImage>>,
     change: ImageChange,
+    /// The offset of the record that is being applied.
+    at: ChangedAt,
 }
 
 impl MetadataDelta {
@@ -124,6 +128,7 @@ impl MetadataDelta {
             created_names: HashMap::new(),
             deleted: BTreeMap::new(),
             change: ImageChange::default(),
+            at: ChangedAt(base.applied.offset),
         }
     }
 
@@ -136,11 +141,13 @@ impl MetadataDelta {
         record: &MetadataRecord,
         position: LogPosition,
     ) -> Result<(), ApplyError> {
+        self.at = ChangedAt(position.offset);
         match record {
             MetadataRecord::RegisterBroker(record) => self.register_broker(record),
             MetadataRecord::UnregisterBroker(record) => {
                 self.find_broker(record.broker_id, record.broker_epoch)?;
                 Arc::make_mut(&mut self.image.brokers).remove(&record.broker_id);
+                self.image.racks_changed_at = self.at;
                 self.change.brokers_changed = true;
             }
             MetadataRecord::FenceBroker(record) => {
@@ -157,7 +164,7 @@ impl MetadataDelta {
             MetadataRecord::ClearElr(record) => self.clear_elr(&record.topic_name),
             MetadataRecord::Config(record) => self.set_config(record)?,
             MetadataRecord::FeatureLevel(record) => self.set_feature(record),
-            MetadataRecord::ClientQuota(record) => self.image.client_quotas.apply(record),
+            MetadataRecord::ClientQuota(record) => self.image.client_quotas.apply(record, self.at),
             MetadataRecord::UserScramCredential(record) => {
                 self.image.scram_credentials.set(record);
             }
@@ -177,11 +184,11 @@ impl MetadataDelta {
             MetadataRecord::AccessControlEntry(record) => self.image.acls.add(record),
             MetadataRecord::RemoveAccessControlEntry(record) => self.image.acls.remove(record.id),
             MetadataRecord::DelegationToken(record) => {
-                let tokens = Arc::make_mut(&mut self.image.delegation_tokens);
+                let tokens = &mut self.image.delegation_tokens;
                 tokens.insert(record.token_id.clone(), record.clone());
             }
             MetadataRecord::RemoveDelegationToken(record) => {
-                Arc::make_mut(&mut self.image.delegation_tokens).remove(&record.token_id);
+                self.image.delegation_tokens.remove(&record.token_id);
             }
             MetadataRecord::ZkMigrationState(record) => {
                 self.image.zk_migration_state = record.zk_migration_state;
@@ -269,6 +276,7 @@ impl MetadataDelta {
             cordoned_log_dirs: record.cordoned_log_dirs.clone(),
         };
         Arc::make_mut(&mut self.image.brokers).insert(broker.id, Arc::new(broker));
+        self.image.racks_changed_at = self.at;
         self.change.brokers_changed = true;
     }
 
@@ -327,10 +335,12 @@ impl MetadataDelta {
                 name: record.name.clone(),
             });
         }
+        let mut partitions = Partitions::default();
+        partitions.assigned_at = self.at;
         let image = TopicImage {
             name: Arc::clone(&name),
             id: record.topic_id,
-            partitions: Vec::new(),
+            partitions,
             internal: is_internal_topic(&name),
         };
         self.created_names.insert(name, record.topic_id);
@@ -364,12 +374,14 @@ impl MetadataDelta {
 
     /// Replaces an existing partition, or adds one, which must have the next index.
     fn set_partition(&mut self, record: &PartitionRecord) -> Result<(), ApplyError> {
+        let at = self.at;
         let topic = self.open_topic(record.topic_id)?;
         let partitions = topic.image.partitions.len();
+        topic.image.partitions.assigned_at = at;
         let partition = partition_image(record);
         match usize::try_from(record.partition_id) {
             Ok(index) if index < partitions => {
-                topic.image.partitions[index] = partition;
+                topic.image.partitions.replace(index, partition);
                 topic.mark_changed(index, record.partition_id);
                 Ok(())
             }
@@ -386,6 +398,7 @@ impl MetadataDelta {
     }
 
     fn change_partition(&mut self, record: &PartitionChangeRecord) -> Result<(), ApplyError> {
+        let at = self.at;
         let topic = self.open_topic(record.topic_id)?;
         let partitions = topic.image.partitions.len();
         let out_of_order = ApplyError::PartitionOutOfOrder {
@@ -402,6 +415,9 @@ impl MetadataDelta {
             });
         };
         merge_partition_change(partition, record);
+        if record.replicas.is_some() {
+            topic.image.partitions.assigned_at = at;
+        }
         topic.mark_changed(index, record.partition_id);
         Ok(())
     }
@@ -418,6 +434,7 @@ impl MetadataDelta {
             (None, None) => return Err(ApplyError::UnknownTopic { id }),
         };
         self.created_names.remove(&name);
+        self.image.topic_deleted_at = self.at;
         let resource = ConfigResource::topic(&name);
         if self.image.configs.remove(&resource) {
             self.change.configs_changed.insert(resource);
@@ -446,12 +463,17 @@ impl MetadataDelta {
             let Ok(topic) = self.open_topic(id) else {
                 continue;
             };
-            for (index, partition) in topic.image.partitions.iter_mut().enumerate() {
-                if !partition.elr.is_empty() || !partition.last_known_elr.is_empty() {
+            for index in 0..topic.image.partitions.len() {
+                let PartitionImage {
+                    elr,
+                    last_known_elr,
+                    ..
+                } = &topic.image.partitions[index];
+                if (!elr.is_empty() || !last_known_elr.is_empty())
+                    && let Some(partition) = topic.image.partitions.get_mut(index)
+                {
                     merge_partition_change(partition, &cleared);
-                    topic
-                        .changed
-                        .insert(i32::try_from(index).unwrap_or(i32::MAX));
+                    topic.mark_changed(index, i32::try_from(index).unwrap_or(i32::MAX));
                 }
             }
         }

@@ -16,7 +16,9 @@ use protocol::types::Uuid;
 use crate::acls::AclsImage;
 use crate::buckets::BucketMap;
 use crate::client_quotas::ClientQuotasImage;
+use crate::partitions::Partitions;
 use crate::scram_credentials::ScramCredentialsImage;
+use crate::topic_names::{DottedNames, folded};
 
 /// The leader of a partition that has none.
 pub const NO_LEADER: i32 = -1;
@@ -51,6 +53,23 @@ impl LogPosition {
     };
 }
 
+/// The offset of the record or snapshot that last changed a part of the image. A cache keeps this offset instead of
+/// that part. All values are equal, because images with the same content are equal whatever their history.
+#[derive(Clone, Copy, Debug, Eq)]
+pub(crate) struct ChangedAt(pub(crate) i64);
+
+impl Default for ChangedAt {
+    fn default() -> Self {
+        Self(LogPosition::START.offset)
+    }
+}
+
+impl PartialEq for ChangedAt {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
 #[derive(Clone, Debug, PartialEq)]
 pub struct ClusterImage {
     /// Kafka's form: 22 characters of base64url. It is not a record: `meta.properties` holds it.
@@ -67,12 +86,15 @@ pub struct ClusterImage {
     pub client_quotas: ClientQuotasImage,
     pub scram_credentials: ScramCredentialsImage,
     pub acls: AclsImage,
-    pub delegation_tokens: Arc<BTreeMap<String, DelegationTokenRecord>>,
+    pub delegation_tokens: BucketMap<String, DelegationTokenRecord>,
     pub next_producer_id: i64,
     /// The state of the migration from ZooKeeper, or 0 if there was none. Snapshots keep it for Kafka 3 controllers,
     /// which exit if it contradicts their configuration.
     pub zk_migration_state: i8,
     pub applied: LogPosition,
+    /// When a broker was last registered or unregistered.
+    pub(crate) racks_changed_at: ChangedAt,
+    pub(crate) topic_deleted_at: ChangedAt,
 }
 
 impl ClusterImage {
@@ -88,10 +110,12 @@ impl ClusterImage {
             client_quotas: ClientQuotasImage::default(),
             scram_credentials: ScramCredentialsImage::default(),
             acls: AclsImage::default(),
-            delegation_tokens: Arc::default(),
+            delegation_tokens: BucketMap::default(),
             next_producer_id: 0,
             zk_migration_state: 0,
             applied: LogPosition::START,
+            racks_changed_at: ChangedAt::default(),
+            topic_deleted_at: ChangedAt::default(),
         }
     }
 
@@ -112,6 +136,14 @@ impl ClusterImage {
             TopicRef::Name(name) => self.topic(name).ok_or(ErrorCode::UnknownTopicOrPartition),
             TopicRef::Id(id) => self.topic_by_id(*id).ok_or(ErrorCode::UnknownTopicId),
         }
+    }
+
+    /// Whether a topic of this name may have been created or deleted after `offset`, or may have got other partitions,
+    /// replicas or racks. Leaders and ISRs do not count.
+    pub fn is_assignment_newer(&self, name: &str, offset: i64) -> bool {
+        let topic = self.topic(name);
+        let changed_at = topic.map_or(self.topic_deleted_at, |topic| topic.partitions.assigned_at);
+        changed_at.0.max(self.racks_changed_at.0) > offset
     }
 
     pub fn feature(&self, name: &str) -> i16 {
@@ -259,6 +291,7 @@ pub struct FeatureRange {
 pub struct TopicsImage {
     names: BucketMap<Arc<str>, Arc<TopicImage>>,
     ids: BucketMap<Uuid, Arc<TopicImage>>,
+    dotted: DottedNames,
     partitions: usize,
 }
 
@@ -269,6 +302,14 @@ impl TopicsImage {
 
     pub fn by_id(&self, id: Uuid) -> Option<&Arc<TopicImage>> {
         self.ids.get(&id)
+    }
+
+    /// A topic whose name differs from this one only in `.` versus `_`, so that their metric names would collide.
+    pub fn colliding_with(&self, name: &str) -> Option<&str> {
+        let folded = folded(name);
+        let without_dots = self.by_name(&folded).map(|topic| &topic.name);
+        let similar = without_dots.into_iter().chain(self.dotted.of(&folded));
+        similar.map(Arc::as_ref).find(|other| *other != name)
     }
 
     pub fn len(&self) -> usize {
@@ -307,12 +348,15 @@ impl TopicsImage {
             if old.id != topic.id {
                 self.ids.remove(&old.id);
             }
+        } else {
+            self.dotted.add(&topic.name);
         }
     }
 
     pub(crate) fn remove(&mut self, id: Uuid) -> Option<Arc<TopicImage>> {
         let topic = self.ids.remove(&id)?;
         self.names.remove(&topic.name);
+        self.dotted.remove(&topic.name);
         self.partitions -= topic.partitions.len();
         Some(topic)
     }
@@ -322,8 +366,7 @@ impl TopicsImage {
 pub struct TopicImage {
     pub name: Arc<str>,
     pub id: Uuid,
-    /// The index is the partition's number.
-    pub partitions: Vec<PartitionImage>,
+    pub partitions: Partitions,
     pub internal: bool,
 }
 

@@ -15,6 +15,7 @@ pub mod describe_topic_partitions;
 pub mod describe_topics;
 pub mod difference;
 pub mod image;
+pub mod partitions;
 pub mod records;
 pub mod scram_credentials;
 pub mod snapshot;

@@ -14,12 +14,13 @@ use protocol::messages::metadata::remove_user_scram_credential_record::RemoveUse
 use protocol::messages::metadata::user_scram_credential_record::UserScramCredentialRecord;
 use sasl::scram::Credential as ScramCredential;
 
+use crate::buckets::BucketMap;
 use crate::records::MetadataRecord;
 
 /// By user, then by Kafka's number of the mechanism; a user without any is absent.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ScramCredentialsImage {
-    users: Arc<BTreeMap<String, BTreeMap<i8, ScramCredential>>>,
+    users: BucketMap<Arc<str>, Arc<BTreeMap<i8, ScramCredential>>>,
 }
 
 impl ScramCredentialsImage {
@@ -28,32 +29,37 @@ impl ScramCredentialsImage {
     }
 
     pub(crate) fn set(&mut self, record: &UserScramCredentialRecord) {
+        // The fields of a record share the buffer of the whole log segment or snapshot that it was read from.
         let credential = ScramCredential {
-            salt: record.salt.clone(),
-            stored_key: record.stored_key.clone(),
-            server_key: record.server_key.clone(),
+            salt: record.salt.to_vec().into(),
+            stored_key: record.stored_key.to_vec().into(),
+            server_key: record.server_key.to_vec().into(),
             iterations: record.iterations,
         };
-        let users = Arc::make_mut(&mut self.users);
-        let credentials = users.entry(record.name.clone()).or_default();
-        credentials.insert(record.mechanism, credential);
+        self.change(&record.name, |credentials| {
+            credentials.insert(record.mechanism, credential);
+        });
     }
 
     pub(crate) fn remove(&mut self, record: &RemoveUserScramCredentialRecord) {
-        let users = Arc::make_mut(&mut self.users);
-        if let Some(credentials) = users.get_mut(&record.name) {
+        self.change(&record.name, |credentials| {
             credentials.remove(&record.mechanism);
-            if credentials.is_empty() {
-                users.remove(&record.name);
-            }
+        });
+    }
+
+    fn change(&mut self, user: &str, change: impl FnOnce(&mut BTreeMap<i8, ScramCredential>)) {
+        let mut credentials = self.users.remove(user).unwrap_or_default();
+        change(Arc::make_mut(&mut credentials));
+        if !credentials.is_empty() {
+            self.users.insert(user.into(), credentials);
         }
     }
 
     pub(crate) fn records(&self) -> impl Iterator<Item = MetadataRecord> {
-        self.users.iter().flat_map(|(user, credentials)| {
+        self.users.sorted().flat_map(|(user, credentials)| {
             credentials.iter().map(|(mechanism, credential)| {
                 UserScramCredentialRecord {
-                    name: user.clone(),
+                    name: user.to_string(),
                     mechanism: *mechanism,
                     salt: credential.salt.clone(),
                     stored_key: credential.stored_key.clone(),
@@ -73,7 +79,7 @@ pub fn describe_user_scram_credentials(
 ) -> DescribeUserScramCredentialsResponse {
     let requested = request.users.as_deref().unwrap_or_default();
     let results = if requested.is_empty() {
-        let all = image.users.iter();
+        let all = image.users.sorted();
         all.map(|(user, credentials)| described(user, credentials))
             .collect()
     } else {

@@ -12,12 +12,12 @@ use protocol::messages::metadata::topic_record::TopicRecord;
 use protocol::messages::metadata::zk_migration_state_record::ZkMigrationStateRecord;
 use protocol::types::Uuid;
 
-use crate::image::{BrokerImage, ClusterImage, METADATA_VERSION, PartitionImage};
+use crate::image::{BrokerImage, ClusterImage, METADATA_VERSION, PartitionImage, TopicImage};
 use crate::records::MetadataRecord;
 
 /// The records in Kafka's order. `metadata.version` comes first, because it determines the versions of the
-/// others. Topics are sorted by name.
-pub fn image_records(image: &ClusterImage) -> Vec<MetadataRecord> {
+/// others. Topics are sorted by name. The records are built one at a time, as they take more memory than the image.
+pub fn image_records(image: &ClusterImage) -> impl Iterator<Item = MetadataRecord> {
     let mut records = feature_records(image);
     let zk_migration_state = image.zk_migration_state;
     if zk_migration_state != 0 {
@@ -26,34 +26,35 @@ pub fn image_records(image: &ClusterImage) -> Vec<MetadataRecord> {
     let brokers = image.brokers.values();
     records.extend(brokers.map(|broker| broker_record(broker).into()));
     records.extend(image.controllers.values().cloned().map(Into::into));
-    for topic in image.topics.sorted() {
-        records.push(
-            TopicRecord {
-                name: topic.name.to_string(),
-                topic_id: topic.id,
-            }
-            .into(),
-        );
-        for (index, partition) in (0_i32..).zip(&topic.partitions) {
-            records.push(partition_record(topic.id, index, partition).into());
-        }
-    }
-    records.extend(config_records(image));
-    records.extend(image.client_quotas.records());
-    if image.next_producer_id > 0 {
-        let record = ProducerIdsRecord {
-            broker_id: -1,
-            broker_epoch: -1,
-            next_producer_id: image.next_producer_id,
-        };
-        records.push(record.into());
-    }
+    let producer_ids = (image.next_producer_id > 0).then_some(ProducerIdsRecord {
+        broker_id: -1,
+        broker_epoch: -1,
+        next_producer_id: image.next_producer_id,
+    });
+    let topics = image.topics.sorted().into_iter();
     let mut acls: Vec<_> = image.acls.iter().collect();
     acls.sort_unstable_by_key(|acl| acl.id);
-    records.extend(acls.into_iter().cloned().map(Into::into));
-    records.extend(image.scram_credentials.records());
-    records.extend(image.delegation_tokens.values().cloned().map(Into::into));
+    let tokens = image.delegation_tokens.sorted();
     records
+        .into_iter()
+        .chain(topics.flat_map(|topic| topic_records(topic)))
+        .chain(config_records(image))
+        .chain(image.client_quotas.records())
+        .chain(producer_ids.map(Into::into))
+        .chain(acls.into_iter().cloned().map(Into::into))
+        .chain(image.scram_credentials.records())
+        .chain(tokens.map(|(_, token)| token.clone().into()))
+}
+
+fn topic_records(topic: &TopicImage) -> impl Iterator<Item = MetadataRecord> {
+    let record = TopicRecord {
+        name: topic.name.to_string(),
+        topic_id: topic.id,
+    };
+    let partitions = (0_i32..).zip(&topic.partitions);
+    let partitions =
+        partitions.map(|(index, partition)| partition_record(topic.id, index, partition).into());
+    std::iter::once(record.into()).chain(partitions)
 }
 
 fn feature_records(image: &ClusterImage) -> Vec<MetadataRecord> {
@@ -69,22 +70,20 @@ fn feature_records(image: &ClusterImage) -> Vec<MetadataRecord> {
     records.collect()
 }
 
-fn config_records(image: &ClusterImage) -> Vec<MetadataRecord> {
+fn config_records(image: &ClusterImage) -> impl Iterator<Item = MetadataRecord> {
     let mut resources: Vec<_> = image.configs.iter().collect();
     resources.sort_unstable_by(|left, right| left.0.cmp(right.0));
-    let mut records = Vec::new();
-    for (resource, values) in resources {
-        for (name, value) in values.iter() {
+    resources.into_iter().flat_map(|(resource, values)| {
+        values.iter().map(|(name, value)| {
             let record = ConfigRecord {
                 resource_type: resource.kind.code(),
                 resource_name: resource.name.clone(),
                 name: name.clone(),
                 value: Some(value.clone()),
             };
-            records.push(record.into());
-        }
-    }
-    records
+            record.into()
+        })
+    })
 }
 
 fn broker_record(broker: &BrokerImage) -> RegisterBrokerRecord {

@@ -1,11 +1,11 @@
 //! Validates topic names and detects collisions between them. Pure.
 
-use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
 
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 
-use crate::image::{ClusterImage, TopicImage};
+use crate::buckets::BucketMap;
 
 const NAME_BYTES_MAX: usize = 249;
 
@@ -36,36 +36,46 @@ fn is_legal(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-')
 }
 
-/// The existing topics whose names differ from a requested name only in `.` versus `_`, so that their metric
-/// names would collide. All names of a request are looked up at once.
-#[derive(Debug)]
-pub struct CollidingTopics<'a>(HashMap<String, &'a TopicImage>);
+/// The topic names that contain a dot, by their folded form. Each list is sorted, and has several names only if one
+/// request created them.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct DottedNames(BucketMap<Arc<str>, Arc<[Arc<str>]>>);
 
-impl<'a> CollidingTopics<'a> {
-    pub fn new<'n>(image: &'a ClusterImage, names: impl Iterator<Item = &'n str>) -> Self {
-        let may_collide = names.filter(|name| name.contains(['.', '_']));
-        let wanted: HashSet<String> = may_collide.map(folded).collect();
-        let mut topics = HashMap::new();
-        if wanted.is_empty() {
-            return Self(topics);
-        }
-        for topic in image.topics.iter() {
-            let name = folded(&topic.name);
-            if wanted.contains(&name) {
-                topics.insert(name, &**topic);
-            }
-        }
-        Self(topics)
+impl DottedNames {
+    pub(crate) fn of(&self, folded: &str) -> &[Arc<str>] {
+        self.0.get(folded).map_or(&[], |names| names)
     }
 
-    /// The topic that would collide with one of this name.
-    pub fn with(&self, name: &str) -> Option<&'a TopicImage> {
-        let topic = self.0.get(&folded(name)).copied();
-        topic.filter(|topic| &*topic.name != name)
+    pub(crate) fn add(&mut self, name: &Arc<str>) {
+        self.change(name, |names| {
+            names.insert(
+                names.partition_point(|other| other < name),
+                Arc::clone(name),
+            );
+        });
+    }
+
+    pub(crate) fn remove(&mut self, name: &Arc<str>) {
+        self.change(name, |names| names.retain(|other| other != name));
+    }
+
+    fn change(&mut self, name: &str, change: impl FnOnce(&mut Vec<Arc<str>>)) {
+        if !name.contains('.') {
+            return;
+        }
+        let folded = folded(name);
+        let mut names = self.of(&folded).to_vec();
+        change(&mut names);
+        if names.is_empty() {
+            self.0.remove(folded.as_str());
+        } else {
+            self.0.insert(folded.into(), names.into());
+        }
     }
 }
 
-fn folded(name: &str) -> String {
+/// The name as it appears in the names of metrics.
+pub(crate) fn folded(name: &str) -> String {
     name.replace('.', "_")
 }
 

@@ -109,7 +109,8 @@ pub(crate) fn describe(call: &Call) -> Result<Outcome, CloseReason> {
         None => response.error_code = ErrorCode::DelegationTokenAuthDisabled.code(),
         Some(settings) => {
             let image = shard.image();
-            let visible = image.delegation_tokens.values().filter(is_visible);
+            let tokens = image.delegation_tokens.sorted().map(|(_, token)| token);
+            let visible = tokens.filter(is_visible);
             response.tokens = visible.map(|token| described(token, settings)).collect();
         }
     }

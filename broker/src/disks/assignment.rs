@@ -1,12 +1,13 @@
 //! Keeps the log directory of each of this shard's replicas current in the metadata. A new replica is assigned to the
 //! directory with the fewest. Shell.
 
-use std::collections::BTreeMap;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use metadata::image::ClusterImage;
+use metadata::delta::ImageChange;
 use metadata::image::directories::{MIGRATING, UNASSIGNED};
 use metadata::records::DIRECTORIES;
 use protocol::messages::assign_replicas_to_dirs_request::{
@@ -17,24 +18,94 @@ use protocol::types::Uuid;
 use runtime::tasks;
 use storage::log::LogId;
 
-use super::locate;
+use super::{Disks, locate};
 use crate::shard::Shard;
 
 const PAUSE: Duration = Duration::from_millis(50);
 /// The same limit for one request as in Kafka's brokers.
 const REPLICAS_MAX: usize = 2_250;
 
+/// The partitions that have changed since their last check.
+pub(super) type Unchecked = RefCell<BTreeSet<PartitionId>>;
+
+/// The directories that the metadata records for this shard's replicas, as of their last check.
+#[derive(Default)]
+struct Recorded {
+    directories: BTreeMap<PartitionId, Uuid>,
+    counts: BTreeMap<Uuid, usize>,
+}
+
+impl Recorded {
+    fn set(&mut self, id: PartitionId, directory: Option<Uuid>) {
+        if let Some(before) = self.directories.remove(&id) {
+            self.counts.entry(before).and_modify(|count| *count -= 1);
+        }
+        if let Some(directory) = directory {
+            self.directories.insert(id, directory);
+            *self.counts.entry(directory).or_default() += 1;
+        }
+    }
+
+    /// The number of replicas in each log directory.
+    fn counts_by_index(&self, disks: &Disks) -> Vec<usize> {
+        let mut counts = vec![0; disks.all.len()];
+        for (directory, count) in &self.counts {
+            if let Some(dir_index) = disks.with_id(*directory) {
+                counts[dir_index] += count;
+            }
+        }
+        counts
+    }
+}
+
+/// Schedules a check of the partitions that a new image has changed.
+pub(crate) fn image_changed(shard: &Shard, change: &ImageChange) {
+    if change.brokers_changed || change.features_changed {
+        shard.disks.schedule_assignment_check();
+    }
+    let grown = change.partitions_added.iter().map(|(topic, _)| topic);
+    let new = grown
+        .chain(&change.topics_created)
+        .flat_map(|topic| shard.owned_of(topic));
+    let changed = (change.partitions_changed.iter())
+        .map(|(topic, index)| PartitionId::new(topic.id, *index))
+        .filter(|id| shard.owner_of(*id) == shard.index);
+    let deleted = change.topics_deleted.iter().flat_map(|topic| {
+        (0..topic.partition_count()).map(|index| PartitionId::new(topic.id, index))
+    });
+    schedule_check(shard, new.chain(changed).chain(deleted));
+    shard.disks.changed.notify(); // logs wait for their directories before they open
+}
+
+pub(crate) fn schedule_check(shard: &Shard, ids: impl IntoIterator<Item = PartitionId>) {
+    let disks = &shard.disks;
+    if disks.all.len() == 1 {
+        return;
+    }
+    let was_idle = disks.unchecked.borrow().is_empty();
+    disks.unchecked.borrow_mut().extend(ids);
+    if was_idle {
+        disks.changed.notify();
+    }
+}
+
 pub(crate) async fn run(shard: Rc<Shard>) {
     let disks = &shard.disks;
+    let mut recorded = Recorded::default();
     while disks.all.len() > 1 && !shard.stop.is_requested() {
-        disks.changed.until(|| disks.is_stale.get()).await;
-        disks.is_stale.set(false);
-        let unreported = unreported(&shard, &shard.image()).await.into_iter();
+        let is_due = || disks.is_stale.get() || !disks.unchecked.borrow().is_empty();
+        disks.changed.until(is_due).await;
+        let mut ids = disks.unchecked.take();
+        if disks.is_stale.take() {
+            ids.extend(recorded.directories.keys());
+        }
+        let unreported = unreported(&shard, &ids, &mut recorded).await.into_iter();
         let assignments: Vec<_> = unreported
             .filter_map(|(id, dir_index)| Some((id, *disks.all[dir_index].dir.id.get()?)))
             .collect();
         if send(&shard, &assignments).await {
-            disks.is_stale.set(true);
+            ids.retain(|id| recorded.directories.contains_key(id));
+            schedule_check(&shard, ids);
         }
         tasks::sleep(PAUSE).await;
     }
@@ -75,39 +146,44 @@ pub(super) async fn send(shard: &Shard, assignments: &[(PartitionId, Uuid)]) -> 
     true
 }
 
-/// Returns the replicas whose directory the controller has yet to record, each with the index of that directory.
+/// Returns those of `ids` whose directory the controller has yet to record, each with the index of that directory.
 /// Replicas that the metadata has in a lost directory are left out: `healing` decides when they are back.
-async fn unreported(shard: &Shard, image: &ClusterImage) -> Vec<(PartitionId, usize)> {
-    let (disks, mut pieces) = (&shard.disks, shard.long_work.pieces());
-    let (mut counts, mut unreported, mut new) = (vec![0; disks.all.len()], Vec::new(), Vec::new());
-    for topic in image.topics.iter() {
-        for id in shard.owned_of(topic) {
-            pieces.spend(1).await;
-            let Some(recorded) = locate::assigned_directory(shard, image, id) else {
-                continue;
-            };
-            let target = disks
-                .moves
-                .borrow()
-                .get(&id)
-                .and_then(|moving| moving.announced());
-            let target = target.or_else(|| Some(disks.of(shard.partitions.get(id)?.log())));
-            match disks.with_id(recorded) {
-                Some(dir_index) => {
-                    counts[dir_index] += 1;
-                    unreported.extend(
-                        target
-                            .filter(|index| *index != dir_index)
-                            .map(|index| (id, index)),
-                    );
-                }
-                None if recorded == UNASSIGNED || recorded == MIGRATING => {
-                    new.push((topic, id, target))
-                }
-                None => {}
+async fn unreported(
+    shard: &Shard,
+    ids: &BTreeSet<PartitionId>,
+    recorded: &mut Recorded,
+) -> Vec<(PartitionId, usize)> {
+    let (disks, image, mut pieces) = (&shard.disks, shard.image(), shard.long_work.pieces());
+    let (mut unreported, mut new) = (Vec::new(), Vec::new());
+    for &id in ids {
+        pieces.spend(1).await;
+        let directory = locate::assigned_directory(shard, &image, id)
+            .filter(|_| shard.owner_of(id) == shard.index);
+        recorded.set(id, directory);
+        let Some((directory, topic)) = directory.zip(image.topic_by_id(id.topic_id)) else {
+            continue;
+        };
+        let target = disks
+            .moves
+            .borrow()
+            .get(&id)
+            .and_then(|moving| moving.announced());
+        let target = target.or_else(|| Some(disks.of(shard.partitions.get(id)?.log())));
+        match disks.with_id(directory) {
+            Some(dir_index) => {
+                unreported.extend(
+                    target
+                        .filter(|index| *index != dir_index)
+                        .map(|index| (id, index)),
+                );
             }
+            None if directory == UNASSIGNED || directory == MIGRATING => {
+                new.push((topic, id, target))
+            }
+            None => {}
         }
     }
+    let mut counts = recorded.counts_by_index(disks);
     for (topic, id, target) in new.into_iter().take(REPLICAS_MAX) {
         pieces.spend(10).await;
         let log = LogId {

@@ -56,6 +56,7 @@ pub(crate) struct Disks {
     pub(crate) moves: RefCell<HashMap<PartitionId, Rc<MoveState>>>,
     /// Set when the directory assignments in the metadata may be out of date.
     is_stale: Cell<bool>,
+    unchecked: assignment::Unchecked,
     /// Allows one move at a time.
     copying: Budget,
     changed: Event,
@@ -130,6 +131,7 @@ impl Disks {
             all: stores.into_iter().map(disk).collect(),
             moves: RefCell::default(),
             is_stale: Cell::default(),
+            unchecked: assignment::Unchecked::default(),
             copying: Budget::new(1),
             changed: Event::default(),
         }

@@ -21,7 +21,7 @@ use crate::metrics::meters::{Meters, QuotaType, Usage};
 /// The quotas that apply to one user and client id.
 #[derive(Debug)]
 pub(crate) struct Rates {
-    resolved_from: ClientQuotasImage,
+    quotas_version: i64,
     principal: Principal,
     client_id: String,
     pub(crate) window: Duration,
@@ -68,7 +68,7 @@ impl Quotas {
     ) -> Option<Rc<Rates>> {
         let mut rates = self.rates.borrow_mut();
         rates.take_if(|cached| {
-            !cached.resolved_from.ptr_eq(quotas)
+            cached.quotas_version != quotas.version()
                 || cached.client_id != client_id
                 || cached.principal != *principal
         });
@@ -82,7 +82,7 @@ impl Quotas {
                 ))
             };
             *rates = Some(Rc::new(Rates {
-                resolved_from: quotas.clone(),
+                quotas_version: quotas.version(),
                 principal: principal.clone(),
                 client_id: client_id.to_owned(),
                 window: windows.window,

@@ -307,7 +307,7 @@ impl Shard {
         self.topic_configs.forget(&image, change);
         let before = self.image.replace(Rc::new(ShardImage::new(image)));
         self.telemetry.invalidate();
-        self.disks.schedule_assignment_check();
+        crate::disks::assignment::image_changed(self, change);
         self.healing.wake();
         if self.index == ACCEPTOR {
             let node_id = self.settings.node_id;

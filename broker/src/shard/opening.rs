@@ -10,7 +10,7 @@ use protocol::partition_id::PartitionId;
 use storage::log::{Log, LogId, OpenError};
 
 use crate::disks::healing::{self, Fault};
-use crate::disks::{locate, moves};
+use crate::disks::{assignment, locate, moves};
 use crate::maintenance::high_watermarks;
 use crate::partition::Partition;
 use crate::partition::config::log_config;
@@ -93,6 +93,8 @@ impl Shard {
                     // The metadata may have changed meanwhile.
                     replication::apply_assignment(&shard, id, partition);
                     moves::resume(&shard, partition.log());
+                    // It may have been found in another directory than the recorded one.
+                    assignment::schedule_check(&shard, [id]);
                 }
                 let log = match shard.partitions.finish_opening(id, partition) {
                     Some(Ok(deleted)) => Some(Rc::clone(deleted.log())),

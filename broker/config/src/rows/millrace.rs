@@ -47,7 +47,7 @@ Int "millrace.decompressed.bytes.max" = "268435456", Range::AtLeast(1 << 20), Re
 Int "millrace.topics.max" = "100000", ONE, ReadOnly, HONOURED,
     "Maximum number of topics in the cluster.";
 Int "millrace.partitions.max" = "1000000", ONE, ReadOnly, HONOURED,
-    "Maximum number of partitions in the cluster.";
+    "Maximum number of partitions in the cluster. By default at most one per 32 KiB of the active controller's millrace.memory.bytes, or per 4 KiB if it is not a broker.";
 Int "millrace.partitions.per.topic.max" = "100000", ONE, ReadOnly, HONOURED,
     "Maximum number of partitions per topic.";
 Int "millrace.groups.per.coordinator.max" = "20000", ONE, ReadOnly, HONOURED,

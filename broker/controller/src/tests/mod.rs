@@ -673,7 +673,7 @@ proptest! {
             image = apply(&image, &records);
         }
         let mut rebuilt =
-            apply(&ClusterImage::empty(Arc::clone(&image.cluster_id)), &image_records(&image));
+            apply(&ClusterImage::empty(Arc::clone(&image.cluster_id)), &Vec::from_iter(image_records(&image)));
         rebuilt.applied = image.applied;
         prop_assert_eq!(&rebuilt, &image);
         let counted: usize = image.topics.iter().map(|topic| topic.partitions.len()).sum();

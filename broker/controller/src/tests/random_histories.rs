@@ -132,7 +132,7 @@ fn run_history(history: History) -> Harness {
 fn snapshot(image: &ClusterImage) -> Vec<Bytes> {
     let records = image_records(image);
     let level = image.metadata_version();
-    records.iter().map(|record| record.encode(level)).collect()
+    records.map(|record| record.encode(level)).collect()
 }
 
 proptest! {

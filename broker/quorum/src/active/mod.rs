@@ -133,6 +133,7 @@ impl ActiveController {
             }
         };
         decision_log::log_request(&request, requester.as_deref(), records.len());
+        decision_log::log_exceeded_limit(&response);
         let batches = self.propose(&records)?;
         let end = if records.is_empty() {
             0
@@ -227,13 +228,11 @@ impl ActiveController {
         }
         self.proposed = Arc::new(delta.finish().0);
         let version = self.proposed.metadata_version();
-        let encoded: Vec<Bytes> = records
-            .iter()
-            .map(|record| record.encode(version))
-            .collect();
-        let batches = codec::encode(&encoded, self.end, clock::now_ms());
-        if let Some(last) = batches.last() {
-            self.end = last.end();
+        let mut batches = Vec::new();
+        for chunk in records.chunks(codec::BATCH_RECORDS_MAX) {
+            let encoded: Vec<Bytes> = chunk.iter().map(|record| record.encode(version)).collect();
+            batches.extend(codec::encode(&encoded, self.end, clock::now_ms()));
+            self.end = batches.last().map_or(self.end, Batch::end);
         }
         assert_eq!(
             self.proposed.applied.offset + 1,
@@ -246,6 +245,13 @@ impl ActiveController {
     /// Skips over the control records that the Raft layer appended.
     pub(crate) fn skip_to(&mut self, end: Position) {
         self.end = end;
+    }
+
+    /// Continues from the committed image if it has all proposed records, so that the metadata is in memory only once.
+    pub(crate) fn share_committed(&mut self, committed: &Arc<ClusterImage>) {
+        if committed.applied.offset >= self.proposed.applied.offset {
+            self.proposed = Arc::clone(committed);
+        }
     }
 
     pub(crate) fn end(&self) -> Position {

@@ -51,9 +51,9 @@ use crate::driver::rpc::incoming::Leader;
 use crate::driver::rpc::outgoing::{self, OutboundRequest};
 
 use crate::log::batches::{self, MetadataBatchError};
-use crate::log::checkpoint::{CheckpointError, SnapshotContents};
+use crate::log::checkpoint::{self, CheckpointError};
 use crate::log::codec;
-use crate::log::loader::{ImageUpdate, LoadError, Loader};
+use crate::log::loader::{ImageUpdate, LoadError, Loader, batches_per_image};
 use crate::log::metadata_log::{DIRECTORY, MetadataLog, MetadataLogError, ReservedSpace};
 
 /// An observer counts as alive for this long after a fetch. A live one always has a fetch in flight, which
@@ -534,6 +534,7 @@ impl RaftDriver {
                 "only the leader is the active controller"
             );
             active.skip_to(status.log_end);
+            active.share_committed(self.loader.image());
             active.send_applied_responses(self.applied.offset);
         } else if status.high_watermark.is_some() && self.applied.offset == status.log_end.offset {
             if self.loader.image().predates_metadata_version() {
@@ -611,11 +612,23 @@ impl RaftDriver {
     // Applying committed records
 
     fn apply(&mut self, committed: &[Batch]) -> Result<(), DriverError> {
+        let per_image = if self.is_caught_up {
+            batches_per_image(committed.len())
+        } else {
+            usize::MAX // nothing is published yet
+        };
+        committed
+            .chunks(per_image)
+            .try_for_each(|batches| self.apply_as_one_image(batches))
+    }
+
+    fn apply_as_one_image(&mut self, committed: &[Batch]) -> Result<(), DriverError> {
+        let mut parsed = Vec::with_capacity(committed.len());
         for batch in committed {
-            let mut update = None;
-            for parsed in &batches::split(&batch.bytes)?.0 {
-                update = self.loader.apply(parsed)?;
-            }
+            parsed.extend(batches::split(&batch.bytes)?.0);
+        }
+        let update = self.loader.apply(&parsed)?;
+        for batch in committed {
             assert!(
                 batch.next_offset >= self.applied.offset,
                 "the applied offset never falls"
@@ -630,8 +643,8 @@ impl RaftDriver {
             if batch.kraft_version.is_some() || batch.voters.is_some() {
                 self.notify(QuorumEvent::Quorum(self.quorum.clone()));
             }
-            self.notify_applied(update);
         }
+        self.notify_applied(update);
         Ok(())
     }
 
@@ -672,14 +685,11 @@ impl RaftDriver {
             return Ok(());
         }
         let image = Arc::clone(self.loader.image());
-        let contents = SnapshotContents {
-            records: image_records(&image),
-            quorum: self.quorum.clone(),
-        };
+        let records = image_records(&image);
         let (level, epoch) = (image.metadata_version(), self.applied.epoch);
         let snapshot = Snapshot {
             end: self.applied,
-            data: contents.encode(level, clock::now_ms(), epoch),
+            data: checkpoint::encode(records, &self.quorum, level, clock::now_ms(), epoch),
         };
         self.inbound.set_snapshot(snapshot.clone());
         self.step(vec![Input::SnapshotTaken(snapshot)]).await

@@ -193,8 +193,8 @@ impl SurvivingVoter {
             .iter()
             .filter(|batch| batch.base_offset >= applied)
         {
-            for parsed in &batches::split(&batch.bytes)?.0 {
-                loader.apply(parsed)?;
+            for parsed in batches::split(&batch.bytes)?.0 {
+                loader.apply(&[parsed])?;
             }
         }
         Ok(Arc::clone(loader.image()))

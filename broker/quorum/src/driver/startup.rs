@@ -27,7 +27,7 @@ use crate::format::bootstrap::{BootstrapError, BootstrapMetadata};
 use crate::format::initial_quorum::{NotFormatted, QuorumSources, initial_quorum};
 use crate::format::meta_properties::{MetaProperties, MetaPropertiesError};
 use crate::log::batches::{self, Entry};
-use crate::log::checkpoint::SnapshotContents;
+use crate::log::checkpoint;
 use crate::log::disk_full::DiskFullPolicy;
 use crate::log::metadata_log::{self, MetadataLog, MetadataLogError, RecoveredLog};
 use crate::log::voters::{ControlBatches, replica_key, voter};
@@ -89,10 +89,19 @@ impl Prepared {
         }) {
             return empty;
         }
+        let is_of_user = |record: &MetadataRecord| {
+            matches!(
+                record,
+                MetadataRecord::UserScramCredential(_)
+                    | MetadataRecord::RemoveUserScramCredential(_)
+            )
+        };
         let first = match &self.recovered.snapshot {
-            Some(snapshot) => SnapshotContents::decode(&snapshot.data)
-                .ok()
-                .map(|contents| contents.records),
+            Some(snapshot) => {
+                let mut records = Vec::new();
+                let keep = |record| records.extend(Some(record).filter(is_of_user));
+                checkpoint::scan(&snapshot.data, keep).ok().map(|_| records)
+            }
             None => BootstrapMetadata::read(&self.options.data_dir)
                 .ok()
                 .map(|formatted| formatted.records),
@@ -101,14 +110,7 @@ impl Prepared {
             .into_iter()
             .flatten()
             .chain(records_of(self.recovered.batches.iter()));
-        let user_records = records.filter(|record| {
-            matches!(
-                record,
-                MetadataRecord::UserScramCredential(_)
-                    | MetadataRecord::RemoveUserScramCredential(_)
-            )
-        });
-        delta::after(&empty, &user_records.collect::<Vec<_>>()).unwrap_or(empty)
+        delta::after(&empty, &records.filter(is_of_user).collect::<Vec<_>>()).unwrap_or(empty)
     }
 
     /// This node as a voter.
@@ -346,11 +348,7 @@ pub(crate) fn recover_quorums(
     snapshot: Option<&Snapshot>,
 ) -> Result<(Quorum, Quorum), ControlError> {
     let snapshot_quorum = match snapshot {
-        Some(snapshot) => {
-            SnapshotContents::decode(&snapshot.data)
-                .map_err(DriverError::from)?
-                .quorum
-        }
+        Some(snapshot) => checkpoint::scan(&snapshot.data, drop).map_err(DriverError::from)?,
         None => Quorum::default(),
     };
     let mut batches = recovered.batches.iter();

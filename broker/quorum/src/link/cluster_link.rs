@@ -25,11 +25,12 @@ impl ClusterLink {
     }
 
     /// Call once the shards are running. Waits until the broker may accept clients, and returns false if it
-    /// must stop instead.
+    /// must stop instead. The initial image is released, and is empty from here on.
     ///
     /// # Errors
     /// The link thread has died.
-    pub fn serve(&self, should_stop: impl FnMut() -> bool) -> Result<bool, JoinError> {
+    pub fn serve(&mut self, should_stop: impl FnMut() -> bool) -> Result<bool, JoinError> {
+        self.lifecycle.metadata.release_initial();
         self.lifecycle.serve(should_stop)
     }
 

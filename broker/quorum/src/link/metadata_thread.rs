@@ -46,6 +46,15 @@ impl MetadataThread {
         &self.first.image
     }
 
+    /// Replaces the metadata of the startup with empty metadata.
+    pub(super) fn release_initial(&mut self) {
+        let cluster_id = Arc::clone(&self.first.image.cluster_id);
+        self.first = InitialMetadata {
+            image: Arc::new(ClusterImage::empty(cluster_id)),
+            deleted_topics: BTreeSet::new(),
+        };
+    }
+
     /// Topics whose deletion was read from the metadata log.
     pub fn deleted_topics(&self) -> &BTreeSet<Uuid> {
         &self.first.deleted_topics

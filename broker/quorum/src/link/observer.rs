@@ -23,7 +23,7 @@ use protocol::types::Uuid;
 use raft::Position;
 
 use crate::log::batches::{self, Batch, MetadataBatchError};
-use crate::log::loader::{ImageUpdate, LoadError, Loader};
+use crate::log::loader::{ImageUpdate, LoadError, Loader, batches_per_image};
 
 const WAIT_MS: i32 = 500;
 const RESPONSE_BYTES: i32 = 1 << 20;
@@ -410,10 +410,12 @@ impl MetadataObserver {
 
     fn apply_committed(&mut self) -> Result<Vec<ImageUpdate>, FetchError> {
         let mut updates = Vec::new();
-        while let Some(batch) = self.tail.front()
-            && batch.next_offset <= self.high_watermark
-        {
-            match self.loader.apply(batch) {
+        let count = self
+            .tail
+            .partition_point(|batch| batch.next_offset <= self.high_watermark);
+        let committed: Vec<Batch> = self.tail.drain(..count).collect();
+        for batches in committed.chunks(batches_per_image(count)) {
+            match self.loader.apply(batches) {
                 Ok(more) => updates.extend(more),
                 // Publish the batches before the bad one. The next fetch starts with it and reports the error.
                 Err(_) if !updates.is_empty() => {
@@ -422,8 +424,7 @@ impl MetadataObserver {
                 }
                 Err(cause) => return Err(cause.into()),
             }
-            self.applied = end_of(batch);
-            self.tail.pop_front();
+            self.applied = batches.last().map_or(self.applied, end_of);
         }
         Ok(updates)
     }

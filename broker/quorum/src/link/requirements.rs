@@ -191,7 +191,7 @@ mod tests {
             let record = ZkMigrationStateRecord { zk_migration_state };
             let migrated = apply(&cluster(1), &[record.into()]);
             let empty = ClusterImage::empty("".into());
-            check_levels(&apply(&empty, &image_records(&migrated)))
+            check_levels(&apply(&empty, &Vec::from_iter(image_records(&migrated))))
         };
         assert_eq!(in_state(1), Err(UnmetRequirement::ZkMigration));
         assert_eq!(in_state(2), Err(UnmetRequirement::ZkMigration));

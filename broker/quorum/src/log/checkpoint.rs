@@ -44,76 +44,98 @@ pub struct SnapshotContents {
 }
 
 impl SnapshotContents {
-    /// Encodes a snapshot. `metadata_version` is the image's finalized level.
+    /// As [`encode`].
     pub(crate) fn encode(&self, metadata_version: i16, timestamp: i64, epoch: i32) -> Bytes {
-        let options = |base_offset: usize| BatchOptions {
-            base_offset: i64::try_from(base_offset).unwrap_or(i64::MAX),
-            partition_leader_epoch: epoch,
-            ..BatchOptions::default()
-        };
-        let mut header = BatchBuilder::new(BatchOptions {
-            is_control: true,
-            ..options(0)
-        });
-        let begin = ControlRecord::SnapshotHeader {
-            last_contained_log_timestamp: timestamp,
-        };
-        let control = [begin].into_iter().chain(quorum_records(&self.quorum));
-        let mut offset = 0;
-        for record in control {
-            let (key, value) = (record.control_type().to_key(), record.to_value());
-            header.append(timestamp, Some(&key), Some(&value), &[]);
-            offset += 1;
-        }
-        let mut bytes = header.build().to_vec();
-        for chunk in self.records.chunks(BATCH_RECORDS) {
-            let mut builder = BatchBuilder::new(options(offset));
-            for record in chunk {
-                builder.append(timestamp, None, Some(&record.encode(metadata_version)), &[]);
-            }
-            bytes.extend_from_slice(&builder.build());
-            offset += chunk.len();
-        }
-        let footer = ControlRecord::SnapshotFooter.to_batch(timestamp, options(offset));
-        bytes.extend_from_slice(&footer);
-        Bytes::from(bytes)
+        let records = self.records.iter().cloned();
+        encode(records, &self.quorum, metadata_version, timestamp, epoch)
     }
 
     /// # Errors
     /// The snapshot is corrupt, lacks its footer or has a record that this release cannot read.
     pub fn decode(bytes: &Bytes) -> Result<Self, CheckpointError> {
-        let mut contents = Self::default();
-        let mut finished = false;
-        let mut batches = BatchIter::new(bytes);
-        for (position, header, batch) in &mut batches {
-            let corrupt = || CheckpointError::Corrupt { position };
-            check_crc(batch, &header).map_err(|_| corrupt())?;
-            let payload = batch.get(BATCH_HEADER_BYTES..).unwrap_or_default();
-            for record in RecordIter::new(payload) {
-                let record = record.map_err(|_| corrupt())?;
-                if header.is_control() {
-                    let control = ControlRecord::from_record(&record).map_err(|_| corrupt())?;
-                    finished = control == Some(ControlRecord::SnapshotFooter);
-                    if let Some(control) = control {
-                        apply_control_record(&mut contents.quorum, &control)
-                            .map_err(|_| corrupt())?;
-                    }
-                } else {
-                    let value = bytes.slice_ref(record.value.unwrap_or_default());
-                    contents.records.push(MetadataRecord::decode(value)?);
+        let mut records = Vec::new();
+        let quorum = scan(bytes, |record| records.push(record))?;
+        Ok(Self { records, quorum })
+    }
+}
+
+/// Encodes a snapshot. `metadata_version` is the image's finalized level.
+pub(crate) fn encode(
+    records: impl Iterator<Item = MetadataRecord>,
+    quorum: &Quorum,
+    metadata_version: i16,
+    timestamp: i64,
+    epoch: i32,
+) -> Bytes {
+    let options = |base_offset: usize| BatchOptions {
+        base_offset: i64::try_from(base_offset).unwrap_or(i64::MAX),
+        partition_leader_epoch: epoch,
+        ..BatchOptions::default()
+    };
+    let mut header = BatchBuilder::new(BatchOptions {
+        is_control: true,
+        ..options(0)
+    });
+    let begin = ControlRecord::SnapshotHeader {
+        last_contained_log_timestamp: timestamp,
+    };
+    let control = [begin].into_iter().chain(quorum_records(quorum));
+    let mut offset = 0;
+    for record in control {
+        let (key, value) = (record.control_type().to_key(), record.to_value());
+        header.append(timestamp, Some(&key), Some(&value), &[]);
+        offset += 1;
+    }
+    let mut bytes = header.build().to_vec();
+    let mut records = records.peekable();
+    while records.peek().is_some() {
+        let mut builder = BatchBuilder::new(options(offset));
+        for record in records.by_ref().take(BATCH_RECORDS) {
+            builder.append(timestamp, None, Some(&record.encode(metadata_version)), &[]);
+            offset += 1;
+        }
+        bytes.extend_from_slice(&builder.build());
+    }
+    let footer = ControlRecord::SnapshotFooter.to_batch(timestamp, options(offset));
+    bytes.extend_from_slice(&footer);
+    Bytes::from(bytes)
+}
+
+/// Validates a snapshot, passes its records to `visit` one at a time, and returns its quorum.
+pub(crate) fn scan(
+    bytes: &Bytes,
+    mut visit: impl FnMut(MetadataRecord),
+) -> Result<Quorum, CheckpointError> {
+    let mut quorum = Quorum::default();
+    let mut finished = false;
+    let mut batches = BatchIter::new(bytes);
+    for (position, header, batch) in &mut batches {
+        let corrupt = || CheckpointError::Corrupt { position };
+        check_crc(batch, &header).map_err(|_| corrupt())?;
+        let payload = batch.get(BATCH_HEADER_BYTES..).unwrap_or_default();
+        for record in RecordIter::new(payload) {
+            let record = record.map_err(|_| corrupt())?;
+            if header.is_control() {
+                let control = ControlRecord::from_record(&record).map_err(|_| corrupt())?;
+                finished = control == Some(ControlRecord::SnapshotFooter);
+                if let Some(control) = control {
+                    apply_control_record(&mut quorum, &control).map_err(|_| corrupt())?;
                 }
+            } else {
+                let value = bytes.slice_ref(record.value.unwrap_or_default());
+                visit(MetadataRecord::decode(value)?);
             }
         }
-        if batches.position() < bytes.len() {
-            return Err(CheckpointError::Corrupt {
-                position: batches.position(),
-            });
-        }
-        if finished {
-            Ok(contents)
-        } else {
-            Err(CheckpointError::MissingFooter)
-        }
+    }
+    if batches.position() < bytes.len() {
+        return Err(CheckpointError::Corrupt {
+            position: batches.position(),
+        });
+    }
+    if finished {
+        Ok(quorum)
+    } else {
+        Err(CheckpointError::MissingFooter)
     }
 }
 
@@ -137,7 +159,7 @@ mod tests {
             voters: Arc::new(voters),
         };
         for quorum in [Quorum::default(), dynamic] {
-            let records = image_records(&cluster(3));
+            let records = image_records(&cluster(3)).collect();
             let contents = SnapshotContents { records, quorum };
             let bytes = contents.encode(30, 5, 2);
             assert_eq!(SnapshotContents::decode(&bytes).unwrap(), contents);

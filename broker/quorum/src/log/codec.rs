@@ -8,7 +8,7 @@ use raft::{Batch, Position};
 use crate::log::batches::{self, MetadataBatchError};
 
 /// The maximum number of records in a batch, which keeps it well below the size limit.
-const BATCH_RECORDS_MAX: usize = 10_000;
+pub(crate) const BATCH_RECORDS_MAX: usize = 10_000;
 
 #[derive(Debug, thiserror::Error)]
 pub enum LogError {

@@ -18,6 +18,19 @@ use crate::log::batches::{self, Batch, Entry, EntryError, MetadataBatchError};
 /// The limit on an open transaction. Controllers use transactions for the few bootstrap records of a cluster.
 const TRANSACTION_BYTES_MAX: usize = 32 << 20;
 
+/// More committed batches than this at once are a backlog.
+const BACKLOG_BATCHES: usize = 256;
+
+/// How many of these committed batches go into each image. Normally every change is published and logged by itself. A
+/// backlog becomes one image, because its images would all be in memory at once.
+pub(crate) fn batches_per_image(committed: usize) -> usize {
+    if committed > BACKLOG_BATCHES {
+        committed
+    } else {
+        1
+    }
+}
+
 #[derive(Debug, thiserror::Error)]
 pub enum LoadError {
     #[error("metadata record at offset {offset}: {source}")]
@@ -48,7 +61,7 @@ pub(crate) struct ImageUpdate {
 pub(crate) struct Loader {
     image: Arc<ClusterImage>,
     transactions: MetadataTransactions,
-    /// The changes of the open transaction.
+    /// The changes since the image, while a transaction is open.
     pending: Option<PendingChanges>,
     deleted_topics: BTreeSet<Uuid>,
 }
@@ -58,6 +71,7 @@ struct PendingChanges {
     delta: MetadataDelta,
     /// It contains changes that must be published to the shards.
     has_changes: bool,
+    /// The size of the batches of the open transaction.
     bytes: usize,
 }
 
@@ -92,31 +106,46 @@ impl Loader {
         self.transactions = MetadataTransactions::default();
     }
 
-    pub(crate) fn apply(&mut self, batch: &Batch) -> Result<Option<ImageUpdate>, LoadError> {
-        let PendingChanges {
-            mut delta,
-            mut has_changes,
-            mut bytes,
-        } = self.pending.take().unwrap_or_else(|| PendingChanges {
+    /// Applies batches as one change. Returns `None` if they change nothing or end within a transaction.
+    pub(crate) fn apply(&mut self, batches: &[Batch]) -> Result<Option<ImageUpdate>, LoadError> {
+        let mut pending = self.pending.take().unwrap_or_else(|| PendingChanges {
             delta: MetadataDelta::new(&self.image),
             has_changes: false,
             bytes: 0,
         });
-        bytes += batch.bytes();
-        if bytes > TRANSACTION_BYTES_MAX {
+        for batch in batches {
+            self.add_batch(&mut pending, batch)?;
+        }
+        if self.transactions.is_open() {
+            self.pending = Some(pending);
+            return Ok(None);
+        }
+        let (image, change) = pending.delta.finish();
+        self.image = Arc::new(image);
+        let image = Arc::clone(&self.image);
+        Ok(pending.has_changes.then_some(ImageUpdate { image, change }))
+    }
+
+    fn add_batch(&mut self, pending: &mut PendingChanges, batch: &Batch) -> Result<(), LoadError> {
+        if !self.transactions.is_open() {
+            pending.bytes = 0;
+        }
+        pending.bytes += batch.bytes();
+        if pending.bytes > TRANSACTION_BYTES_MAX {
             return Err(LoadError::TransactionTooLarge);
         }
+        let delta = &mut pending.delta;
         let epoch = batch.epoch;
         for (offset, entry) in (batch.base_offset..).zip(batch.entries()) {
             let entry = entry.map_err(|source| LoadError::Entry { offset, source })?;
             let position = LogPosition { offset, epoch };
-            has_changes |= is_change(&entry);
+            pending.has_changes |= is_change(&entry);
             match entry {
                 Entry::Record(record) => {
                     if let MetadataRecord::RemoveTopic(removed) = &record {
                         self.deleted_topics.insert(removed.topic_id);
                     }
-                    let applied = self.transactions.apply(&mut delta, record, position);
+                    let applied = self.transactions.apply(delta, record, position);
                     applied.map_err(|source| LoadError::Apply { offset, source })?;
                 }
                 Entry::KraftVersion(level) => {
@@ -126,18 +155,7 @@ impl Loader {
                 Entry::SnapshotFooter | Entry::RaftControl => delta.skip_to(position),
             }
         }
-        if self.transactions.is_open() {
-            self.pending = Some(PendingChanges {
-                delta,
-                has_changes,
-                bytes,
-            });
-            return Ok(None);
-        }
-        let (image, change) = delta.finish();
-        self.image = Arc::new(image);
-        let image = Arc::clone(&self.image);
-        Ok(has_changes.then_some(ImageUpdate { image, change }))
+        Ok(())
     }
 
     /// Replaces the whole state with a snapshot. Anything missing from the snapshot gets deleted, so it must
@@ -220,7 +238,7 @@ pub(crate) mod tests {
 
     pub(crate) fn snapshot_of(image: &ClusterImage) -> Bytes {
         let contents = SnapshotContents {
-            records: image_records(image),
+            records: image_records(image).collect(),
             ..SnapshotContents::default()
         };
         contents.encode(30, 5, 3)
@@ -232,7 +250,7 @@ pub(crate) mod tests {
         let mut updates = Vec::new();
         for values in log {
             let (batches, _) = split(&batch(offset, 1, values)).unwrap();
-            updates.extend(loader.apply(&batches[0])?);
+            updates.extend(loader.apply(&batches)?);
             offset = batches[0].next_offset;
         }
         Ok(updates)

@@ -65,6 +65,8 @@ pub(crate) struct RecoveredLog {
     pub(crate) torn_bytes: usize,
     /// How many committed records may be missing at the end. After a crash, corruption looks like a torn write.
     pub(crate) lost_records: usize,
+    /// The log end offset. The Raft node takes `batches` before the log is opened.
+    end: i64,
     segments: Vec<Segment>,
     index: LogIndex,
 }
@@ -156,6 +158,7 @@ pub(crate) fn read(directory: &Path, local: ReplicaKey) -> Result<RecoveredLog, 
         batches: Vec::new(),
         torn_bytes: 0,
         lost_records: 0,
+        end: log_first,
         segments: Vec::new(),
         index: LogIndex::default(),
     };
@@ -174,6 +177,7 @@ pub(crate) fn read(directory: &Path, local: ReplicaKey) -> Result<RecoveredLog, 
         .batches
         .last()
         .map_or(log_first, |batch| batch.next_offset);
+    found.end = end;
     found.lost_records = lost_records(directory, end, found.torn_bytes)?;
     let start = found.start.offset;
     found.batches.retain(|batch| batch.base_offset >= start);
@@ -280,13 +284,12 @@ impl MetadataLog {
         markers::mark_open(directory)?;
         let segments = recovered.segments;
         let last = active_segment(&segments);
-        let end = recovered.batches.last();
         Ok(Self {
             directory: directory.to_owned(),
             file: open_segment(&segment_path(directory, last.first))?,
             index: recovered.index,
             reserved: 0,
-            end: end.map_or(last.first, |batch| batch.next_offset),
+            end: recovered.end,
             appended_bytes: last.length as u64,
             segments,
             disk_full_policy,
@@ -585,5 +588,25 @@ mod tests {
             ReservedSpace::Exhausted
         );
         assert_eq!(ReservedSpace::of(0), ReservedSpace::Exhausted);
+    }
+
+    #[test]
+    fn a_truncation_right_after_a_restart_keeps_the_earlier_batches() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path();
+        let open = || {
+            let mut recovered = recover(path, NODE).unwrap();
+            recovered.batches.clear(); // the Raft node takes them
+            MetadataLog::open(path, recovered, DiskFullPolicy::Fail).unwrap()
+        };
+        executor::create(Default::default()).unwrap().run(async {
+            let mut log = open();
+            log.append(&[batch(0), batch(1), batch(2)]).await.unwrap();
+            log.close().await.unwrap();
+            let mut log = open();
+            log.truncate(2).await.unwrap();
+            log.close().await.unwrap();
+        });
+        assert_eq!(found(path), [0, 1]);
     }
 }

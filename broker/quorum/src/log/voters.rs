@@ -14,7 +14,7 @@ use protocol::types::Uuid;
 use raft::{DirectoryId, Endpoint, Quorum, ReplicaKey, Voter, VoterSet};
 use runtime::clock;
 
-use crate::log::checkpoint::SnapshotContents;
+use crate::log::checkpoint;
 
 /// The supported `kraft.version` range. From version 1 the voters are stored in the log instead of the
 /// configuration.
@@ -159,7 +159,7 @@ impl raft::ControlRecords for ControlBatches {
     }
 
     fn quorum_of(&self, snapshot: &Bytes) -> Option<Quorum> {
-        let quorum = SnapshotContents::decode(snapshot).ok()?.quorum;
+        let quorum = checkpoint::scan(snapshot, drop).ok()?;
         Some(match quorum.kraft_version {
             0 => self.configured.clone(),
             _ => quorum,

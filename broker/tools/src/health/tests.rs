@@ -56,7 +56,7 @@ fn topic(name: &str, min_isr: usize, partitions: Vec<PartitionImage>) -> Topic {
     let image = TopicImage {
         name: name.into(),
         id: Uuid::ZERO,
-        partitions,
+        partitions: partitions.into_iter().collect(),
         internal: name.starts_with("__"),
     };
     Topic {

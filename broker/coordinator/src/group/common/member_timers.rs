@@ -144,11 +144,11 @@ impl MemberTimers {
         members
     }
 
-    /// Whether the topic metadata must be checked: the image is newer than at the last check, or
-    /// the epoch that resulted from that check was not written.
-    pub(crate) fn needs_metadata_check(&self, image_offset: i64, group_epoch: i32) -> bool {
-        self.last_checked
-            .is_none_or(|(offset, epoch)| offset != image_offset || group_epoch < epoch)
+    /// The image offset of the last check of the topic metadata, unless the epoch that resulted
+    /// from that check was not written.
+    pub(crate) fn metadata_checked_at(&self, group_epoch: i32) -> Option<i64> {
+        let (offset, epoch) = self.last_checked?;
+        (group_epoch >= epoch).then_some(offset)
     }
 
     /// Returns the image offset and the time of the last pattern resolution.

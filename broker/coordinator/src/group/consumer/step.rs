@@ -115,14 +115,29 @@ impl<'a> StepBuilder<'a> {
     }
 
     /// Returns the new group epoch. It is bumped if the subscription changed (`bump`), or if the
-    /// topic metadata changed, which is checked whenever there is a newer image.
+    /// topic metadata changed, which is checked whenever there is a newer image. The topics are
+    /// hashed only if one of them may have changed.
     pub(super) fn next_epoch(&mut self, preview: Preview<'_>, bump: bool) -> i32 {
-        let image_offset = self.context.image.applied.offset;
+        let image = self.context.image;
+        let image_offset = image.applied.offset;
         let epoch = self.group.epoch();
-        if !bump && !self.group.timers.needs_metadata_check(image_offset, epoch) {
+        let checked_at = self
+            .group
+            .timers
+            .metadata_checked_at(epoch)
+            .filter(|_| !bump);
+        if checked_at == Some(image_offset) {
             return epoch;
         }
-        let hash = preview.metadata_hash(self.context.image);
+        let is_unchanged = checked_at.is_some_and(|offset| {
+            let mut names = preview.topic_names().into_iter();
+            !names.any(|name| image.is_assignment_newer(name, offset))
+        });
+        let hash = if is_unchanged {
+            self.group.metadata_hash()
+        } else {
+            preview.metadata_hash(image)
+        };
         let bumps_epoch = bump || hash != self.group.metadata_hash();
         let next = if bumps_epoch {
             epoch.saturating_add(1)

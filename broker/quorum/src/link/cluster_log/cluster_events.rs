@@ -1,6 +1,7 @@
 //! Derives the events between two metadata images. Pure; `partition_events` has those of one partition.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::iter::once;
 use std::sync::Arc;
 
 use config::dynamic::ConfigMap;
@@ -11,48 +12,44 @@ use metadata::image::{BrokerImage, ClusterImage, ConfigResource, ResourceType, T
 use super::event::{Event, Kind, Subject};
 use super::partition_events::{non_empty_list, partition_events, role_event};
 
-/// The events as node `node_id` sees them, causes before their effects.
+/// The events as node `node_id` sees them, causes before their effects. Those of topics and partitions come last,
+/// and are built one at a time.
 pub(super) fn events_between(
     before: &ClusterImage,
     after: &ClusterImage,
     change: &ImageChange,
     node_id: i32,
-) -> Vec<Event> {
+) -> impl Iterator<Item = Event> {
     let mut events = Vec::new();
     if change.brokers_changed {
         events.extend(broker_events(before, after));
     }
     events.extend(controller_events(before, after));
     events.extend(feature_events(before, after));
-    for topic in &change.topics_deleted {
-        events.push(topic_event(Kind::TopicDeleted, topic));
-    }
-    for topic in &change.topics_created {
-        events.push(topic_event(Kind::TopicCreated, topic));
-        events.extend(new_roles(topic, 0, node_id));
-    }
-    for (topic, first) in &change.partitions_added {
+    let deleted =
+        (change.topics_deleted.iter()).map(|topic| topic_event(Kind::TopicDeleted, topic));
+    let created = change.topics_created.iter().flat_map(move |topic| {
+        once(topic_event(Kind::TopicCreated, topic)).chain(new_roles(topic, 0, node_id))
+    });
+    let added = (change.partitions_added.iter()).flat_map(move |(topic, first)| {
         let added = Event::new(
             Kind::PartitionsAdded,
             Subject::Topic(Arc::clone(&topic.name)),
         );
-        events.push(added.with_change(first.to_string(), topic.partition_count().to_string()));
-        events.extend(new_roles(topic, *first, node_id));
-    }
-    for resource in &change.configs_changed {
-        events.extend(config_event(before, after, resource));
-    }
-    for (topic, index) in &change.partitions_changed {
-        let old = before
-            .topic_by_id(topic.id)
-            .and_then(|old| old.partition(*index));
-        if let Some((old, new)) = old.zip(topic.partition(*index)) {
-            let subject = Subject::Partition(Arc::clone(&topic.name), *index);
-            events.extend(partition_events(&subject, old, new));
-            events.extend(role_event(&subject, Some(old), new, node_id));
-        }
-    }
-    events
+        let added = added.with_change(first.to_string(), topic.partition_count().to_string());
+        once(added).chain(new_roles(topic, *first, node_id))
+    });
+    let configs = (change.configs_changed.iter())
+        .filter_map(|resource| config_event(before, after, resource));
+    let changed = (change.partitions_changed.iter()).filter_map(move |(topic, index)| {
+        let old = before.topic_by_id(topic.id)?.partition(*index)?;
+        let new = topic.partition(*index)?;
+        let subject = Subject::Partition(Arc::clone(&topic.name), *index);
+        let role = role_event(&subject, Some(old), new, node_id);
+        Some(partition_events(&subject, old, new).chain(role))
+    });
+    let of_topics = deleted.chain(created).chain(added).chain(configs);
+    events.into_iter().chain(of_topics).chain(changed.flatten())
 }
 
 fn broker_events(before: &ClusterImage, after: &ClusterImage) -> Vec<Event> {
@@ -194,7 +191,7 @@ mod tests {
     use super::*;
 
     fn events(before: &ClusterImage, after: &ClusterImage) -> Vec<Event> {
-        events_between(before, after, &change_between(before, after), 1)
+        events_between(before, after, &change_between(before, after), 1).collect()
     }
 
     #[test]

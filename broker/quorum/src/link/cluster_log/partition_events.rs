@@ -11,7 +11,7 @@ pub(super) fn partition_events(
     subject: &Subject,
     old: &PartitionImage,
     new: &PartitionImage,
-) -> impl Iterator<Item = Event> {
+) -> impl Iterator<Item = Event> + use<> {
     let events = [
         reassignment_event(subject, old, new),
         election_event(subject, old, new),

@@ -17,6 +17,8 @@ const EVENTS_MAX: usize = 20;
 const SUMMARIES_OF_A_KIND_MAX: usize = 8;
 /// Among summaries that are logged together, this many of a subject's last changes are in order.
 const ROUNDS: usize = 4;
+/// This many events are summarized without waiting for more. An event takes more memory than its partition.
+const WAITING_MAX: usize = 16_384;
 const PERIOD_MIN: Duration = Duration::from_secs(1);
 const PERIOD_MAX: Duration = Duration::from_secs(8);
 
@@ -52,20 +54,32 @@ pub(super) struct Summarizer {
 }
 
 impl Summarizer {
-    /// Returns the lines to log now.
-    pub(super) fn add(&mut self, events: Vec<Event>, now: Duration) -> Vec<Line> {
+    /// Returns the lines to log now. Events whose subjects are numerous must come last.
+    pub(super) fn add(
+        &mut self,
+        events: impl IntoIterator<Item = Event>,
+        now: Duration,
+    ) -> Vec<Line> {
         let mut lines = self.take_due(now);
         if now >= self.period_end {
             self.begin_period(PERIOD_MIN, now);
         }
+        let mut events = events.into_iter().peekable();
         // A broker's event does not wait, and stays in order with the events of partitions that it causes.
-        let is_urgent = events.iter().any(|event| !event.subject.is_numerous());
+        let is_urgent = events
+            .peek()
+            .is_some_and(|event| !event.subject.is_numerous());
         if is_urgent {
             lines.extend(self.take_all());
         }
-        self.waiting
-            .extend(events.into_iter().map(|event| (event, now)));
-        if is_urgent || self.events_in_period < EVENTS_MAX {
+        let is_due = is_urgent || self.events_in_period < EVENTS_MAX;
+        for event in events {
+            self.waiting.push((event, now));
+            if self.waiting.len() == WAITING_MAX {
+                lines.extend(self.take_all());
+            }
+        }
+        if is_due {
             lines.extend(self.take_all());
         }
         lines
@@ -241,7 +255,7 @@ mod tests {
     #[test]
     fn a_broker_event_follows_the_waiting_events_at_once() {
         let mut summarizer = Summarizer::default();
-        let many = || (0..100).map(|index| elected(index, 1)).collect();
+        let many = || (0..100).map(|index| elected(index, 1));
         assert_eq!(summarizer.add(many(), Duration::ZERO).len(), 1);
         assert!(summarizer.add(many(), Duration::ZERO).is_empty());
         let fenced = Event::new(Kind::BrokerFenced, Subject::Broker(1));
@@ -253,7 +267,7 @@ mod tests {
     #[test]
     fn the_last_line_about_a_partition_has_its_last_change() {
         let mut summarizer = Summarizer::default();
-        let many = || (1..100).map(|index| elected(index, 1)).collect();
+        let many = || (1..100).map(|index| elected(index, 1));
         summarizer.add(many(), Duration::ZERO);
         summarizer.add(many(), Duration::ZERO);
         for (millis, leader) in (1..=100).zip([2, 1].into_iter().cycle()) {
@@ -270,11 +284,24 @@ mod tests {
 
     #[test]
     fn many_brokers_do_not_multiply_the_lines() {
-        let events = (0..1000).map(|index| elected(index, index % 100)).collect();
+        let events = (0..1000).map(|index| elected(index, index % 100));
         let lines = Summarizer::default().add(events, Duration::ZERO);
         assert_eq!(
             lines.iter().map(partition_count).collect::<Vec<_>>(),
             [1000]
         );
+    }
+
+    #[test]
+    fn the_waiting_events_are_bounded_and_none_is_omitted() {
+        let mut summarizer = Summarizer::default();
+        let mut lines = Vec::new();
+        for _ in 0..2 {
+            let events = (0..40_000).map(|index| elected(index, 1));
+            lines.extend(summarizer.add(events, Duration::ZERO));
+            assert!(summarizer.waiting.capacity() <= WAITING_MAX);
+        }
+        lines.extend(summarizer.take_all());
+        assert_eq!(lines.iter().map(partition_count).sum::<usize>(), 80_000);
     }
 }

@@ -92,6 +92,18 @@ fn caught_up_observer() -> MetadataObserver {
 }
 
 #[test]
+fn a_backlog_becomes_one_image() {
+    let mut observer = caught_up_observer();
+    let log: Vec<_> = (2..1_000_i16)
+        .map(|offset| batch(i64::from(offset), 3, &[level(offset)]))
+        .collect();
+    let step = observer.process_fetch_response(response_with(data(900, &log)));
+    assert!(matches!(step, Ok(Step::Fetched { updates, .. }) if updates.len() == 1));
+    assert_eq!((level_of(&observer), observer.applied_offset()), (899, 899));
+    assert_eq!(fetch_position(&observer), (1_000, 3, 3));
+}
+
+#[test]
 fn any_controller_names_the_leader() {
     let mut observer = observer();
     assert_eq!(fetch_position(&observer), (0, 0, 0));
