@@ -46,6 +46,7 @@ pub(super) struct ShardWork {
     pub(super) ring: RingCounters,
     pub(super) commits: u64,
     pub(super) write_budget_wait: Duration,
+    pub(super) request_bytes: usize,
     pub(super) producer_bytes: usize,
     pub(super) evicted_producers: u64,
     pub(super) leaders: usize,
@@ -215,6 +216,7 @@ async fn work_of(shard: &Shard, pieces: &mut Pieces<'_>) -> ShardWork {
         work.commits += counts.commits;
         work.write_budget_wait += counts.budget_wait;
     }
+    work.request_bytes = shard.clients.used_bytes();
     for store in shard.disks.stores() {
         work.producer_bytes += store.producer_bytes();
         work.evicted_producers += store.evicted_producers();

@@ -49,6 +49,11 @@ impl BrokerMemory {
         }
     }
 
+    pub(super) fn used_bytes(&self) -> usize {
+        let used = |pool: BrokerPool| self.pools[pool as usize].used_bytes();
+        used(BrokerPool::Bodies) + used(BrokerPool::Decoded)
+    }
+
     /// Whether requests of other shards may be waiting for one of this shard.
     pub(super) fn is_in_use(&self) -> bool {
         self.held.get() > 0

@@ -94,6 +94,19 @@ impl Clients {
         }
     }
 
+    /// What requests are charged, for their bodies and to be decoded.
+    pub(crate) fn used_bytes(&self) -> usize {
+        let pools = [
+            &self.client_memory,
+            &self.inter_broker_memory,
+            &self.controller_memory,
+            &self.replication_memory,
+            &self.authentication_memory,
+        ];
+        let of_shard: usize = pools.into_iter().map(RequestMemory::used_bytes).sum();
+        of_shard + self.broker_memory.used_bytes()
+    }
+
     /// Whether a request of any class has waited for memory since the last call, or one of another shard may be waiting.
     pub(crate) fn is_request_memory_stuck(&self) -> bool {
         let pools = [

@@ -50,6 +50,10 @@ impl Budget {
         }
     }
 
+    pub(crate) fn used_bytes(&self) -> usize {
+        self.0.bytes_max - self.0.bytes_free.get()
+    }
+
     /// Waits until the budget has a waiter.
     pub(crate) async fn contended(&self) {
         let has_waiter = || self.first_waiter().is_some();

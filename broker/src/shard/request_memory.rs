@@ -108,6 +108,10 @@ impl RequestMemory {
         waiter.is_some() && waiter == before
     }
 
+    pub(crate) fn used_bytes(&self) -> usize {
+        self.small.used_bytes() + self.large.used_bytes() + self.decoded.used_bytes()
+    }
+
     /// Waits until a body waits for memory.
     pub(crate) async fn contended(&self) {
         future::or(self.small.contended(), self.large.contended()).await;

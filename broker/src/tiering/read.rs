@@ -168,7 +168,12 @@ pub(crate) async fn offset_for_timestamp(
             let link = link_at(shard, log, next).await?;
             next = link.offsets.end;
             if link.segment.max_timestamp >= timestamp {
-                shard.tiering.remote()?.search(&link, timestamp).await
+                let bytes_max = log.config().decompressed_bytes_max;
+                shard
+                    .tiering
+                    .remote()?
+                    .search(&link, timestamp, bytes_max)
+                    .await
             } else {
                 Ok(None)
             }

@@ -8,8 +8,7 @@ use anyhow::{Result, bail, ensure};
 use bytes::Bytes;
 use object_store::ObjectStoreExt as _;
 use protocol::records::{
-    BATCH_HEADER_BYTES, BatchError, BatchHeader, BatchIter, DECOMPRESSED_BYTES_MAX, check_crc,
-    first_at_or_after,
+    BATCH_HEADER_BYTES, BatchError, BatchHeader, BatchIter, check_crc, first_at_or_after,
 };
 use storage::log::TimestampOffset;
 
@@ -181,6 +180,7 @@ impl Bucket {
         segment: &Segment,
         offsets: Range<i64>,
         timestamp: i64,
+        decompressed_bytes_max: usize,
     ) -> Result<Option<TimestampOffset>> {
         let passed =
             layout::offset_before(&self.index(segment, Index::Timestamp).await?, timestamp);
@@ -193,7 +193,7 @@ impl Bucket {
             for (_, header, batch) in BatchIter::new(&batches) {
                 if header.max_timestamp >= timestamp
                     && let Some(found) =
-                        first_at_or_after(batch, timestamp, offsets.start, DECOMPRESSED_BYTES_MAX)?
+                        first_at_or_after(batch, timestamp, offsets.start, decompressed_bytes_max)?
                 {
                     return Ok(Some(TimestampOffset {
                         offset: found.offset,

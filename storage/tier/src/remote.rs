@@ -199,10 +199,17 @@ impl Remote {
     }
 
     /// The link's first record whose timestamp is at or after `timestamp`.
-    pub async fn search(&self, link: &Link, timestamp: i64) -> Result<Option<TimestampOffset>> {
+    pub async fn search(
+        &self,
+        link: &Link,
+        timestamp: i64,
+        decompressed_bytes_max: usize,
+    ) -> Result<Option<TimestampOffset>> {
         let offsets = link.offsets.clone();
         self.run(&link.segment, async move |bucket, segment| {
-            bucket.search(&segment, offsets, timestamp).await
+            bucket
+                .search(&segment, offsets, timestamp, decompressed_bytes_max)
+                .await
         })
         .await
     }

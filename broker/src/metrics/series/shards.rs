@@ -44,6 +44,11 @@ const SERIES: &[Series] = &[
         |work| work.ring.read_bytes as f64,
     ),
     (
+        "millrace_shard_request_memory_bytes",
+        "Memory that in-flight requests have reserved on the shard.",
+        |work| work.request_bytes as f64,
+    ),
+    (
         "millrace_shard_producer_state_bytes",
         "Memory of the producer state of the shard's replicas.",
         |work| work.producer_bytes as f64,
