@@ -92,7 +92,7 @@ fn the_batch_has_its_record() {
 fn the_index_ends_with_its_segment() {
     let stored = bytes("index");
     let index = Index::decode_sealed(&stored, 1000, 8300).unwrap();
-    let entry = index.by_offset(60);
+    let entry = index.entries()[0];
     assert_eq!((entry.offset_delta, entry.position), (50, 4200));
     assert_eq!(Index::sealed_end(&stored, 1000, 8300), Some(1100));
     assert!(Index::decode_sealed(&stored, 1001, 8300).is_none());
