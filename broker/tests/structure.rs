@@ -52,7 +52,8 @@ fn files_below(directory: &Path, ending: &str) -> Vec<PathBuf> {
     for entry in fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         let name = path.file_name().unwrap().to_str().unwrap();
-        if path.is_dir() && !name.starts_with('.') && !["target", "node_modules"].contains(&name) {
+        let is_built = name == "node_modules" || (name == "target" && directory == root());
+        if path.is_dir() && !name.starts_with('.') && !is_built {
             found.extend(files_below(&path, ending));
         } else if name.ends_with(ending) {
             found.push(path);

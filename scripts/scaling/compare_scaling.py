@@ -8,7 +8,8 @@ fail the script. A ratio is the measured side over the rival.
   idle                              the memory of an idle broker with 64 shards
   compressed                        Kafka's CPU per record over ours, for lz4 and zstd batches of the Java producer
   delay                             MB/s of one partition with three replicas behind a round trip of 20 ms, over that of --other
-  one-shard                         four works of scripts/compare with one shard, over --other"""
+  one-shard                         four works of scripts/compare with one shard, over --other
+  two-shards                        small-batches, one-record, tail-5 and cold of scripts/compare, over --other"""
 import argparse
 import contextlib
 import functools
@@ -41,6 +42,9 @@ DELAY_SECONDS = 0.02
 DELAY_LOAD = ["--closed", "--producers", "8", *works.LARGE, "--warm-up", "1s"]
 # The works' names in scripts/compare.
 ONE_SHARD = {"small-batches": "small-batches", "large-batches": "large-batches", "one-record": "one-record", "one-in-flight": "end-to-end"}
+TWO_SHARDS = {name: name for name in ("small-batches", "one-record", "tail-5", "cold")}
+# The first pass through a journal costs more, and so does the first use of the memory of a tail.
+WARM_UP_BYTES = 5e9
 
 
 def over_first(runs: Runs, figure: str, options: argparse.Namespace, bar: float | None = None) -> list[Row]:
@@ -119,11 +123,12 @@ def measure_delayed(binary: pathlib.Path, seconds: int) -> Figures:
     return {MEGABYTES: report["bytes"] / report["seconds"] / 1e6}
 
 
-def one_shard(options: argparse.Namespace) -> list[Row]:
+def over_other(shards: int, names: dict[str, str], options: argparse.Namespace) -> list[Row]:
     def measure(cluster: Sharded, work: works.Work, seconds: int) -> Figures:
         arguments = list(work.arguments)
-        for option, value in (("--duration", f"{seconds}s"), ("--warm-up", "1s")):
-            arguments[arguments.index(option) + 1] = value
+        if "--backlog" not in arguments:  # a backlog takes its time
+            for option, value in (("--duration", f"{seconds}s"), ("--warm-up", "1s")):
+                arguments[arguments.index(option) + 1] = value
         report = cluster.bench(*arguments)
         cluster.wait_until_removed("bench-*")
         return {figure.name: figure.of(report) for figure in work.figures}
@@ -131,13 +136,14 @@ def one_shard(options: argparse.Namespace) -> list[Row]:
     rows = []
     with contextlib.ExitStack() as stack:
         settings: dict[str, object] = {"millrace.pin.cores": "true"}
-        clusters = {side: stack.enter_context(Sharded(f"{NAME}-{place}", 1, 1, settings, paths.FIRST_PORT + PORTS_EACH * place, binary))
+        clusters = {side: stack.enter_context(Sharded(f"{NAME}-{place}", shards, 1, settings, paths.FIRST_PORT + PORTS_EACH * place, binary))
                     for place, (side, binary) in enumerate(binaries(options).items())}
         for cluster in clusters.values():
-            measure(cluster.start(), works.WORKS["large-batches"], 1)  # the first pass through a journal costs more
-        for name, work in ((name, works.WORKS[key]) for name, key in ONE_SHARD.items()):
+            cluster.start().bench("--closed", *works.LARGE, "--records", f"{WARM_UP_BYTES // 1024:.0f}", "--warm-up", "0s")
+            cluster.wait_until_removed("bench-*")
+        for name, work in ((name, works.WORKS[key]) for name, key in names.items()):
             sides = {side: functools.partial(measure, cluster, work, options.seconds or 3) for side, cluster in clusters.items()}
-            runs = Runs(f"one shard, {name}", sides, options.runs)
+            runs = Runs(f"{shards_text(shards)}, {name}", sides, options.runs)
             rows += [[*runs.row(figure.name, THIS, OTHER)[:-1], no_worse(runs, figure)] for figure in work.figures]
     return rows
 
@@ -155,9 +161,9 @@ def binaries(options: argparse.Namespace) -> dict[str, pathlib.Path]:
 
 WORKS: dict[str, Callable[[argparse.Namespace], list[Row]]] = {
     "production": production, "many-partitions": many_partitions, "idle": idle, "compressed": compressed.compare, "delay": delay,
-    "one-shard": one_shard,
+    "one-shard": functools.partial(over_other, 1, ONE_SHARD), "two-shards": functools.partial(over_other, 2, TWO_SHARDS),
 }
-WITH_OTHER = {"idle", "delay", "one-shard"}
+WITH_OTHER = {"idle", "delay", "one-shard", "two-shards"}
 
 
 def arguments() -> argparse.Namespace:

@@ -26,6 +26,7 @@ from harness import (
 )
 from harness.admin import TRANSACTION
 from harness.connection import HOST, PRODUCE_VERSION
+from harness.large_logs import NO_SCRUBBING, RECORD_BYTES, read_offsets
 
 COORDINATOR_NOT_AVAILABLE, POLICY_VIOLATION = 15, 44
 NO_PRESSURE, CRITICAL = 0, 2
@@ -48,6 +49,21 @@ def test_free_memory_keeps_the_records_of_one_partition(cluster: Cluster) -> Non
         for offset in range(0, cluster.admin.end_offsets("events")[0], 8):
             assert connection.fetch("events", {0: offset}, 4 * MIB)[0]["records"]
     assert node.disk_bytes_read() - before < MIB
+
+
+@pytest.mark.long
+def test_a_consumer_that_is_2_gb_behind_reads_nothing_from_the_disk(cluster: Cluster) -> None:
+    """The machine needs 16 GiB of free memory. Older records have filled the tail before."""
+    (node,) = cluster.start(limits=Limits(memory=16 * GIB), settings=NO_SCRUBBING)
+    for topic in ("older", "events"):
+        cluster.admin.create_topic(topic, 16)
+        cluster.fill(topic, 2 * GIB // 16, RECORD_BYTES)
+    before = node.disk_bytes_read()
+    with node.connect() as connection:
+        fetched = read_offsets(connection, "events", range(16), range(cluster.admin.end_offsets("events")[0]))
+    from_disk = node.disk_bytes_read() - before
+    print(f"{from_disk} of {fetched} bytes came from the disk")
+    assert fetched > 2 * GIB and from_disk == 0
 
 
 def wait_for_tail(node: Node, size: int) -> None:
