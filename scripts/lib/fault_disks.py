@@ -280,9 +280,11 @@ def recovery_errors(work):
 
 
 def first_segment(case, topic):
-    """Its file, when the broker has made it and reserved space for more than there is."""
+    """Its file, when the broker has made it, with space for more than there is."""
     segment = case.partition_dir(topic, 0) / f"{0:020}.log"
-    need(eventually(lambda: segment.exists() and segment.stat().st_size >= MIB, bool), f"{segment} is not written to")
+    need(eventually(lambda: segment.exists() and segment.stat().st_size >= MIB // 4, bool), f"{segment} is not written to")
+    with segment.open("r+b") as file:
+        os.posix_fallocate(file.fileno(), 0, MIB)
     return segment
 
 

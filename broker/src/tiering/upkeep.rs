@@ -104,6 +104,15 @@ async fn apply_retention(
         deletion::next_start_offset(catalog, lineage, state, retention(config), now_ms)
     });
     let start_offset = log.advance_start_offset(start_offset).await?;
+    let is_listed = tiering.with_lineage(log, |catalog, lineage| {
+        catalog.at(start_offset, lineage).is_some()
+    });
+    if log.is_remote(start_offset) && !is_listed {
+        let error = anyhow::anyhow!(
+            "the remote log metadata has no segment for offset {start_offset}, so retention cannot pass it; if that metadata has expired, delete those records with DeleteRecords"
+        );
+        report_failure(log.id(), &error);
+    }
     let segments = tiering.with_lineage(log, |catalog, lineage| {
         deletion::obsolete_segments(catalog, lineage, start_offset, leader_epoch)
     });

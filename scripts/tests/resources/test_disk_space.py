@@ -88,6 +88,29 @@ def test_a_topic_that_only_a_snapshot_lacks_is_marked_as_stray(cluster):
     assert "events" not in (node.data / "inventory").read_text()
 
 
+def test_journal_entries_outlast_a_startup_without_their_topic_and_directory(cluster):
+    [node] = cluster.start()
+    node.expect_errors("partition offline .* after log recovery")
+    metadata, aside = node.data / "__cluster_metadata-0", cluster.directory
+    node.stop()
+    shutil.copytree(metadata, aside / "older")
+    node.start()
+    cluster.admin.create_topic("events")
+    cluster.fill("events", MIB)
+    cluster.fill("events", 1000, batch_bytes=100)
+    node.kill()
+    metadata.rename(aside / "newer")
+    (aside / "older").rename(metadata)
+    (node.data / "events-0").rename(aside / "events-0")
+    node.start()
+    node.stop()
+    shutil.rmtree(metadata)
+    (aside / "newer").rename(metadata)
+    (aside / "events-0").rename(node.data / "events-0")
+    node.start()
+    assert cluster.admin.end_offsets("events") == {0: 26}
+
+
 def test_deleted_topics_leave_the_inventory_without_a_restart(cluster):
     [node] = cluster.start()
     for topic, partitions in {"kept": 4, "deleted": 300}.items():

@@ -91,6 +91,23 @@ def test_stalled_consumers_keep_no_evicted_records_in_memory(cluster, tls):
                 assert [batch.base_offset for batch in batches(partition["records"])] == [*range(offset, offset + 15)]
 
 
+@pytest.mark.parametrize("policy", ["compact", "delete"])
+def test_a_response_in_flight_outlasts_its_segments(cluster, policy):
+    intervals = ["log.retention.check.interval.ms", "log.initial.task.delay.ms", "log.cleaner.backoff.ms"]
+    [node] = cluster.start(settings=dict.fromkeys(intervals, 200))
+    cluster.admin.create_topic("t", 4, configs={"segment.bytes": MIB})
+    batch = record_batch([bytes(900 * KIB)], [b"key"])
+    with node.connect() as producer, node.connect(receive_buffer=64 * KIB) as slow:
+        for partition in [*range(4)] * 2:
+            assert producer.produce("t", partition, batch)["error_code"] == 0
+        slow.send("Fetch", FETCH_VERSION, fetch_request("t", dict.fromkeys(range(4), 0)))
+        assert slow.socket.recv(1, socket.MSG_PEEK)
+        cluster.admin.alter_topic("t", {"cleanup.policy": policy, "retention.bytes": 1})
+        wait_until(lambda: len([*node.data.glob("t-*/*0.log.deleted")]) == 4, "the segments are removed")
+        partitions = slow.receive()["responses"][0]["partitions"]
+    assert [len(batches(partition["records"])) for partition in partitions] == [1] * 4
+
+
 def test_a_stalled_consumer_never_gets_the_records_of_a_recreated_topic(cluster):
     [node] = cluster.start()
     cluster.admin.create_topic("t", 16)

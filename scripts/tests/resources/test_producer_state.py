@@ -95,3 +95,16 @@ def test_the_longest_idle_producers_of_all_partitions_are_evicted(cluster):
     assert node.log_lines("evicted the state of the longest idle producers")
     node.restart(clean=False)
     check_limit()
+
+
+def test_a_producer_of_old_events_is_not_evicted_first_after_a_restart(cluster):
+    [node] = cluster.start(settings={"millrace.producers.max": 32})
+    cluster.admin.create_topic("events")
+    produce_once(node, range(31))
+    old_event = record_batch([b"value"], producer_id=500, timestamp=1000)
+    with node.connect() as connection:
+        assert connection.produce("events", 0, old_event)["base_offset"] == 31
+    node.restart()
+    produce_once(node, range(99, 100))
+    with node.connect() as connection:
+        assert connection.produce("events", 0, old_event)["base_offset"] == 31

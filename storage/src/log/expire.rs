@@ -1,7 +1,7 @@
 //! Enforces retention: advances the log start offset durably, removes the segments before it from
 //! the log, then deletes their files. Shell; `retention` decides.
 //!
-//! Reads in flight keep their open files: a file is renamed first and removed later
+//! A file is opened for the responses in flight, then renamed, and removed later
 //! (`store::removal`).
 
 use std::io;
@@ -205,6 +205,8 @@ impl Log {
     /// later.
     pub(super) async fn drop_deleted(&self) -> usize {
         let _saving = self.saving_offsets.acquire().await;
+        let first_kept = self.segment_base(self.start_offset());
+        self.open_for_responses(0..first_kept).await;
         let dropped = take_deleted(&mut self.state.borrow_mut());
         if dropped.is_empty() {
             return 0;
@@ -256,7 +258,7 @@ fn take_deleted(state: &mut State) -> Vec<Segment> {
         let Some(mut segment) = state.segments.pop_front_if(sealed) else {
             break;
         };
-        segment.files.retire();
+        segment.retire_sealed();
         deleted.push(segment);
     }
     state.segments.shrink_to(4 * state.segments.len());

@@ -92,7 +92,7 @@ impl Log {
     ) -> io::Result<IndexEntry> {
         let count = self.with_segment(segment, |segment| segment.index.evicted_count())?;
         let file = self.shared_file(segment, FileKind::Index)?;
-        let mut reader = file.reader(&self.store.ring, &self.store.pool).await?;
+        let mut reader = file.reader(&self.store.ring, &self.store.pool);
         let mut search = Bisection::new(count);
         while !search.next_read().is_empty() {
             let positions = positions_of(search.next_read(), index::ENTRY_BYTES);
@@ -122,8 +122,8 @@ impl Log {
     async fn read_index_end(&self, segment: SegmentRef) -> io::Result<Index> {
         let segment_bytes = self.with_segment(segment, |segment| segment.appended)?;
         let file = self.shared_file(segment, FileKind::Index)?;
-        let mut reader = file.reader(&self.store.ring, &self.store.pool).await?;
-        let last = (to_usize(reader.file_bytes()?) / index::ENTRY_BYTES).saturating_sub(1);
+        let mut reader = file.reader(&self.store.ring, &self.store.pool);
+        let last = (to_usize(reader.file_bytes().await?) / index::ENTRY_BYTES).saturating_sub(1);
         let end = reader.read(positions_of(last..last + 1, index::ENTRY_BYTES));
         let index = Index::decode_sealed(&end.await?, segment.base, segment_bytes);
         Ok(index.ok_or(io::ErrorKind::InvalidData)?.after(last))
@@ -142,7 +142,10 @@ impl Log {
         }
         let base = segment.base;
         let _using = self.dir.enter()?;
-        tracing::error!("{}: the index of segment {base} is damaged", self.id);
+        tracing::error!(
+            "{}: the index of segment {base} is damaged, so the segment is scanned; `millrace log repair` rewrites the index",
+            self.id
+        );
         let path = directory::segment_path(&self.dir.path, base);
         let (ring, pool) = (&self.store.ring, &self.store.pool);
         let mut scan = SegmentScan::open(ring, pool, &path, base, bytes).await?;
@@ -180,11 +183,11 @@ impl Log {
             return Ok((newest, is_complete));
         }
         let file = self.shared_file(segment, FileKind::Aborted)?;
-        let mut reader = file.reader(&self.store.ring, &self.store.pool).await?;
+        let mut reader = file.reader(&self.store.ring, &self.store.pool);
         let count = match in_file {
             Some(count) => count,
             None => {
-                let count = to_usize(reader.file_bytes()?) / aborted::ENTRY_BYTES;
+                let count = to_usize(reader.file_bytes().await?) / aborted::ENTRY_BYTES;
                 self.with_segment(segment, |segment| segment.aborted.set_file_entries(count))?;
                 count
             }

@@ -261,12 +261,11 @@ impl Producers {
         self.by_id.shrink_to(2 * self.by_id.len());
     }
 
-    /// Takes the times of the last writes from the batches, after the log was loaded. Otherwise
-    /// the producers of the log that is loaded first would be evicted first.
+    /// Estimates the times of the last writes after the log was loaded. A batch's own timestamp
+    /// would not do: an active producer may write old events.
     pub(crate) fn estimate_last_writes(&mut self, now_ms: i64) {
         for producer in self.by_id.values_mut() {
-            let timestamp = producer.marks().last().map(|mark| mark.timestamp);
-            producer.written_ms = timestamp.unwrap_or(producer.last_timestamp).min(now_ms);
+            producer.written_ms = producer.last_timestamp.min(now_ms);
         }
     }
 

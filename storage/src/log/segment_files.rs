@@ -1,7 +1,8 @@
 //! The three files of a segment as its readers share them. Each is created by its first read, and
-//! retired when the log stops using it. Does no I/O.
+//! retired when the log stops using it. Shell.
 
 use std::cell::OnceCell;
+use std::ops::Range;
 use std::sync::Arc;
 
 use crate::log::segment::Segment;
@@ -58,7 +59,40 @@ impl Drop for SegmentFiles {
     }
 }
 
+impl Segment {
+    /// Retires the files of a sealed segment. Responses in flight find its tail in the file.
+    pub(super) fn retire_sealed(&mut self) {
+        self.files.note_evicted(|| Written {
+            end: self.appended,
+            last_page: None,
+        });
+        self.files.retire();
+    }
+}
+
 impl Log {
+    /// Opens the segments with these base offsets that responses may refer to, so that those
+    /// responses are completed after the segments have been retired.
+    pub(super) async fn open_for_responses(&self, bases: Range<i64>) {
+        let is_read = |segment: &&Segment| {
+            let is_shared = |file| Arc::strong_count(file) > 1;
+            segment.has_memory() || segment.files.records().is_some_and(is_shared)
+        };
+        let files: Vec<_> = {
+            let state = self.state.borrow();
+            let segments = state.segments.range(state.segment_of(bases.start)..);
+            segments
+                .take_while(|segment| segment.base_offset < bases.end)
+                .filter(is_read)
+                .map(|segment| Arc::clone(self.file_of(segment, FileKind::Records)))
+                .collect()
+        };
+        for file in files {
+            // After a failure, such a response closes its connection.
+            drop(file.open(&self.store.ring).await);
+        }
+    }
+
     pub(super) fn file_of<'a>(&self, segment: &'a Segment, kind: FileKind) -> &'a Arc<SharedFile> {
         segment.files.by_kind[kind as usize].get_or_init(|| {
             let path_of = match kind {

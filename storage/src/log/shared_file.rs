@@ -1,9 +1,9 @@
 //! A segment or index file that any shard reads through the page cache, so that readers of the same
 //! bytes share one disk read. Shell.
 //!
-//! A reference to it holds no descriptor. A read waits for a permit, opens the file if it has been
-//! closed, and waits for nothing but the disk until it releases both. Responses therefore cannot
-//! use up the descriptors, however many files they refer to and however slow their clients are.
+//! A reference to it holds no descriptor. Opening the file and reading from the disk take a permit.
+//! No reader holds a descriptor while it waits for a permit or a client, so responses cannot use up
+//! the descriptors, however many files they refer to and however slow their clients are.
 #![expect(
     clippy::disallowed_types,
     reason = "no lock is held across a wait, and reads from the tail take none"
@@ -178,19 +178,20 @@ impl SharedFile {
         self.state().has_failed = true;
     }
 
-    /// Opens the file for a few reads. The caller must not hold another reader.
-    pub(super) async fn reader<'a>(
+    /// Begins a few reads. The caller must not hold another reader.
+    pub(super) fn reader<'a>(
         self: &'a Arc<Self>,
         ring: &'a Ring,
         pool: &'a ExtentPool,
-    ) -> io::Result<FileReader<'a>> {
-        Ok(FileReader {
-            _permit: self.limits.reads.acquire().await,
-            file: self.open(ring).await?,
+    ) -> FileReader<'a> {
+        FileReader {
+            shared: self,
+            permit: self.limits.reads.try_acquire(),
+            file: self.state().open_file().ok().flatten(),
             ring,
             pool,
             has_waited: false,
-        })
+        }
     }
 
     /// Brings a range into the page cache, unless the store has enough readaheads in flight.
@@ -209,7 +210,7 @@ impl SharedFile {
         last_byte.await.map(drop)
     }
 
-    async fn open(self: &Arc<Self>, ring: &Ring) -> io::Result<File> {
+    pub(super) async fn open(self: &Arc<Self>, ring: &Ring) -> io::Result<File> {
         if let Some(file) = self.state().open_file()? {
             return Ok(file);
         }
@@ -247,11 +248,12 @@ impl FileState {
     }
 }
 
-/// A descriptor, and the permit to use it.
+/// Keeps the descriptor and the permit from one read to the next.
 #[derive(Debug)]
 pub(super) struct FileReader<'a> {
-    _permit: SemaphoreGuard<'a>,
-    pub(super) file: File,
+    shared: &'a Arc<SharedFile>,
+    permit: Option<SemaphoreGuard<'a>>,
+    pub(super) file: Option<File>,
     ring: &'a Ring,
     pool: &'a ExtentPool,
     /// Whether a read has missed the page cache.
@@ -259,14 +261,42 @@ pub(super) struct FileReader<'a> {
 }
 
 impl FileReader<'_> {
-    pub(super) fn file_bytes(&self) -> io::Result<u64> {
-        self.ring.file_len(&self.file)
+    pub(super) async fn file_bytes(&mut self) -> io::Result<u64> {
+        self.ring.file_len(&self.open().await?)
+    }
+
+    async fn open(&mut self) -> io::Result<File> {
+        if self.permit.is_none() {
+            self.file = None;
+            self.permit = Some(self.shared.limits.reads.acquire().await);
+        }
+        let file = match self.file.take() {
+            Some(file) => file,
+            None => self.shared.open(self.ring).await?,
+        };
+        Ok(self.file.insert(file).clone())
+    }
+
+    /// Lets a read that the page cache can serve pass those that wait for the disk. A miss makes
+    /// the kernel start to read, so one byte is tried first.
+    fn read_without_permit(&self, position: u64, bytes: usize) -> Option<ExtentSlice> {
+        let file = self.file.as_ref().filter(|_| self.permit.is_none())?;
+        let read = |position, bytes| {
+            let mut block = self.pool.allocate(bytes);
+            self.ring.read_cached(file, &mut block, bytes, position);
+            (block.len() == bytes).then(|| block.freeze())
+        };
+        read(position + bytes as u64 / 2, 1)?;
+        read(position, bytes)
     }
 
     /// Reads exactly this range. A shorter file is an unexpected end.
     pub(super) async fn read(&mut self, range: Range<u64>) -> io::Result<ExtentSlice> {
         let bytes = to_usize(range.end - range.start);
-        let (ring, file) = (self.ring, &self.file);
+        if let Some(cached) = self.read_without_permit(range.start, bytes) {
+            return Ok(cached);
+        }
+        let (ring, file) = (self.ring, &self.open().await?);
         let mut block = self.pool.allocate(bytes);
         ring.read_cached(file, &mut block, bytes, range.start);
         let cached = block.len();

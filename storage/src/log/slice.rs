@@ -98,14 +98,13 @@ impl SegmentRange {
             let page = page.ok_or_else(|| io::Error::other(Superseded))?;
             return Ok(piece(page.slice(skipped..skipped + bytes), None));
         }
-        let read = async {
-            let mut reader = self.file.reader(ring, pool).await?;
-            let end = written.end.min(start + bytes as u64);
-            Ok(piece(reader.read(start..end).await?, Some(reader)))
-        };
-        let read = read.await;
+        let mut reader = self.file.reader(ring, pool);
+        let read = reader
+            .read(start..written.end.min(start + bytes as u64))
+            .await;
         self.check_not_truncated()?;
-        read.inspect_err(|error| self.report_unreadable(error))
+        let read = read.inspect_err(|error| self.report_unreadable(error))?;
+        Ok(piece(read, Some(reader)))
     }
 
     /// Brings the range into the page cache. A failure is left for the read to report.
@@ -171,11 +170,11 @@ impl Piece<'_> {
     /// # Errors
     /// As sendfile(2), with `WouldBlock` if the socket is full.
     pub fn send_now(self, ring: &Ring, socket: &Socket) -> io::Result<usize> {
-        let Some(reader) = self.reader else {
+        let Some(file) = self.reader.and_then(|reader| reader.file) else {
             return socket.send_now(&[self.bytes.into()], false);
         };
         let position = self.range.positions.start;
-        let sent = ring.send_file_now(socket, &reader.file, position, self.bytes.len())?;
+        let sent = ring.send_file_now(socket, &file, position, self.bytes.len())?;
         self.range.check_not_truncated()?;
         Ok(sent)
     }

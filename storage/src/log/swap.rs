@@ -34,6 +34,7 @@ impl Log {
         let _maintenance = self.maintenance.acquire().await;
         let base = group.bases[0];
         let dir = &self.dir.path;
+        self.open_for_responses(base..group.end_offset).await;
         if !self.is_current(&group) {
             self.remove_cleaned().await?;
             return Err(CleanError::Superseded);
@@ -49,7 +50,7 @@ impl Log {
         self.swapping.set(true);
         for base in &group.bases {
             if let Some(segment) = self.state.borrow_mut().by_base_mut(*base) {
-                segment.files.retire();
+                segment.retire_sealed();
             }
         }
         let completed = complete(&self.store.ring, dir).await;

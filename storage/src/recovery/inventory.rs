@@ -27,6 +27,8 @@ pub(super) struct RecoveryInventory<'a> {
     folded: Vec<String>,
     /// The names of the directories.
     directories: BTreeSet<String>,
+    /// Listed partitions that have neither a topic nor a directory.
+    abandoned: BTreeSet<PartitionId>,
     /// Whether the inventory file must be rewritten.
     changed: bool,
 }
@@ -46,6 +48,7 @@ impl<'a> RecoveryInventory<'a> {
             inventory: Inventory::default(),
             folded: Vec::new(),
             directories: BTreeSet::new(),
+            abandoned: BTreeSet::new(),
             changed: false,
         };
         for entry in ring.list_dir(data_dir)? {
@@ -69,7 +72,7 @@ impl<'a> RecoveryInventory<'a> {
     }
 
     /// Renames the directories of listed partitions whose topics the metadata does not know. They
-    /// stay listed, which keeps their journal entries, until the operator removes the directory.
+    /// stay listed, which keeps their journal entries.
     async fn mark_strays(&mut self) -> io::Result<()> {
         let names = self.directories.iter();
         let strays: BTreeSet<PathBuf> = names
@@ -85,13 +88,25 @@ impl<'a> RecoveryInventory<'a> {
                     partition_dir::set_aside(self.ring, &dir).await?;
                 }
                 Ok(DirectoryTopic::Is(_) | DirectoryTopic::Nothing) if !strays.contains(&dir) => {
-                    self.inventory.listed.remove(&id.partition_id());
-                    self.changed = true;
+                    self.abandoned.insert(id.partition_id());
                 }
                 Ok(_) | Err(_) => {}
             }
         }
         Ok(())
+    }
+
+    /// Removes the abandoned partitions, except those whose journal entries are kept: the topic and
+    /// the directory may both return.
+    pub(super) fn remove_abandoned(&mut self, offline: &[(PartitionKey, OpenError)]) {
+        for (key, _) in offline {
+            self.abandoned
+                .remove(&PartitionId::new(key.topic_id, key.partition));
+        }
+        self.changed |= !self.abandoned.is_empty();
+        self.inventory
+            .listed
+            .retain(|id, _| !self.abandoned.contains(id));
     }
 
     /// Reads the inventory files. Returns whether all were present and valid.

@@ -169,6 +169,7 @@ pub async fn recover_on(
     report.journals = journals.len();
     let Outcome { touched, offline } = redo.finish(&mut report).await.map_err(io)?;
     drop(workers);
+    recovery_inventory.remove_abandoned(&offline);
     report.partitions = touched.len();
     for (key, _) in &touched {
         recovery_inventory.list(key); // its names are durable
