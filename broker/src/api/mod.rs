@@ -85,8 +85,20 @@ use crate::shard::request_memory::Charge;
 const NODE_DECODED_FACTOR: usize = 4;
 const SMALL_DECODED_FACTOR: usize = 16;
 const LARGE_DECODED_FACTOR: usize = 64;
-/// A request of this size may have a large response, whatever its API.
 const LARGE_REQUEST_BYTES: usize = 32 << 10;
+/// A request of this size may have a large response, whatever its API.
+const LARGE_RESPONSE_FROM_BYTES: usize = 256 << 10;
+/// The admin APIs whose responses are bounded by a `ResponseSize`, which may wait.
+const DESCRIBING_APIS: [ApiKey; 8] = [
+    ApiKey::DescribeConfigs,
+    ApiKey::DescribeGroups,
+    ApiKey::ConsumerGroupDescribe,
+    ApiKey::ShareGroupDescribe,
+    ApiKey::StreamsGroupDescribe,
+    ApiKey::DescribeShareGroupOffsets,
+    ApiKey::DescribeTransactions,
+    ApiKey::DescribeProducers,
+];
 /// The admin APIs in which a short request can list everything of a kind.
 const LISTING_APIS: [ApiKey; 10] = [
     ApiKey::ListGroups,
@@ -261,9 +273,16 @@ impl Call {
         } else {
             SMALL_DECODED_FACTOR
         };
-        let may_be_large = is_large || LISTING_APIS.contains(&self.key);
+        let describes =
+            DESCRIBING_APIS.contains(&self.key) || (is_large && self.key == ApiKey::OffsetFetch);
+        let may_be_large =
+            body_bytes >= LARGE_RESPONSE_FROM_BYTES || LISTING_APIS.contains(&self.key);
         loop {
-            let decoded = Decoded::acquire(shard, budget, body_bytes * factor).await;
+            let decoded = if describes {
+                Decoded::for_description(shard, body_bytes * factor).await
+            } else {
+                Decoded::acquire(shard, budget, body_bytes * factor).await
+            };
             if !may_be_large || !shard.clients.queued_responses.is_full() {
                 self.decoded = Some(decoded);
                 return;

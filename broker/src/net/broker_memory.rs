@@ -16,6 +16,8 @@ use crate::shard::{ACCEPTOR, Shard};
 pub(crate) enum BrokerPool {
     Bodies,
     Decoded,
+    /// Instead of `Decoded`, for requests that may wait for the next permit.
+    Descriptions,
     /// One permit to build a large response.
     Responses,
 }
@@ -25,7 +27,7 @@ type PermitKey = (usize, u64);
 
 pub(crate) struct BrokerMemory {
     /// By [`BrokerPool`]. Only those of [`ACCEPTOR`] are used.
-    pools: [Budget; 3],
+    pools: [Budget; 4],
     /// `None` while it is awaited.
     permits: RefCell<BTreeMap<PermitKey, Option<Permit>>>,
     number_next: Cell<u64>,
@@ -42,7 +44,7 @@ pub(crate) struct BrokerPermit {
 impl BrokerMemory {
     pub(super) fn new(pool_bytes: usize) -> Self {
         Self {
-            pools: [pool_bytes, pool_bytes, 1].map(Budget::new),
+            pools: [pool_bytes, pool_bytes, pool_bytes, 1].map(Budget::new),
             permits: RefCell::default(),
             number_next: Cell::new(0),
             held: Cell::new(0),
@@ -51,7 +53,7 @@ impl BrokerMemory {
 
     pub(super) fn used_bytes(&self) -> usize {
         let used = |pool: BrokerPool| self.pools[pool as usize].used_bytes();
-        used(BrokerPool::Bodies) + used(BrokerPool::Decoded)
+        used(BrokerPool::Bodies) + used(BrokerPool::Decoded) + used(BrokerPool::Descriptions)
     }
 
     /// Whether requests of other shards may be waiting for one of this shard.
@@ -124,11 +126,27 @@ pub(crate) enum Decoded {
 impl Decoded {
     /// Takes `bytes` from a `budget` of the shard, or from the broker's pool if they are too many for a shard.
     pub(crate) async fn acquire(shard: &Rc<Shard>, budget: &Budget, bytes: usize) -> Self {
+        Self::of_either(shard, budget, BrokerPool::Decoded, bytes).await
+    }
+
+    /// The same for a request that may wait until another client has read its response. It must not hold the memory
+    /// that heartbeats and commits need.
+    pub(crate) async fn for_description(shard: &Rc<Shard>, bytes: usize) -> Self {
+        Self::of_either(
+            shard,
+            &shard.clients.descriptions,
+            BrokerPool::Descriptions,
+            bytes,
+        )
+        .await
+    }
+
+    async fn of_either(shard: &Rc<Shard>, budget: &Budget, pool: BrokerPool, bytes: usize) -> Self {
         if bytes <= shard.clients.limits.shard_decoded_max() {
             return Self::of_shard(budget, bytes).await;
         }
         Self::OfBroker {
-            _permit: BrokerPool::Decoded.acquire(shard, bytes).await,
+            _permit: pool.acquire(shard, bytes).await,
         }
     }
 

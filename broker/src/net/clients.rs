@@ -37,6 +37,8 @@ pub(crate) struct Clients {
     pub(crate) queued_responses: Rc<UnsentResponses>,
     /// The responses that are being sent, including those to fetches. No request waits for them.
     pub(super) sending_responses: Rc<UnsentResponses>,
+    /// The decoded requests of the APIs that list or describe.
+    pub(super) descriptions: Budget,
     client_memory: RequestMemory,
     inter_broker_memory: RequestMemory,
     controller_memory: RequestMemory,
@@ -71,6 +73,7 @@ impl Clients {
             waiting_produces: WaitingProduces::default(),
             queued_responses: UnsentResponses::new(limits.unsent_responses(), Some(SEND_TIMEOUT)),
             sending_responses: UnsentResponses::new(limits.unsent_responses(), None),
+            descriptions: Budget::new(limits.shard_decoded_max()),
             client_memory: RequestMemory::new(limits.client_bodies()),
             inter_broker_memory: RequestMemory::new(limits.reserved_bodies()),
             controller_memory: RequestMemory::new(limits.reserved_bodies()),
@@ -104,7 +107,7 @@ impl Clients {
             &self.authentication_memory,
         ];
         let of_shard: usize = pools.into_iter().map(RequestMemory::used_bytes).sum();
-        of_shard + self.broker_memory.used_bytes()
+        of_shard + self.descriptions.used_bytes() + self.broker_memory.used_bytes()
     }
 
     /// Whether a request of any class has waited for memory since the last call, or one of another shard may be waiting.

@@ -85,6 +85,8 @@ pub(crate) struct Connection {
     pub(crate) share_sessions: RefCell<Sessions>,
     /// The current request is behind others whose responses have not been sent.
     pub(crate) is_pipelined: Cell<bool>,
+    /// Its writer has a response, as opposed to waiting for one.
+    pub(super) is_sending: Cell<bool>,
     /// The permit with which the response to the current request was built.
     pub(crate) response_permit: Cell<Option<BrokerPermit>>,
     /// The error in the TLS records that the client has sent, if any.
@@ -142,6 +144,7 @@ impl Connection {
             quotas: Quotas::default(),
             share_sessions: RefCell::default(),
             is_pipelined: Cell::new(false),
+            is_sending: Cell::new(false),
             response_permit: Cell::new(None),
             tls_error: Cell::new(None),
             affinity: RefCell::new(client.affinity),
@@ -645,9 +648,11 @@ async fn send_all(
                     response.send(&connection.shard, write_half),
                     response_queue.keep_polling(),
                 );
+                connection.is_sending.set(true);
                 if sent.await.is_err() {
                     return false;
                 }
+                connection.is_sending.set(false);
                 unsent
             }
             Outcome::NoResponse => None,

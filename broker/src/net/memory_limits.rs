@@ -53,7 +53,7 @@ impl MemoryLimits {
 
     /// A larger body is charged to the broker's pool. Clients with default settings send a little above 1 MiB.
     pub(crate) fn shard_body_max(self) -> usize {
-        (self.client_bodies() / 4).max(2 * MIB)
+        self.client_bodies().max(2 * MIB)
     }
 
     /// A request that needs more to be decoded and served is charged to the broker's pool.
@@ -61,7 +61,7 @@ impl MemoryLimits {
         self.share(4)
     }
 
-    /// The size of the broker's pool for large bodies, and of that for large decoded requests.
+    /// The size of each of the broker's pools for large requests.
     pub(crate) fn broker_pool(self) -> usize {
         self.basis() / 4
     }
@@ -97,7 +97,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_pools_of_all_shards_take_about_four_times_the_setting() {
+    fn the_pools_of_all_shards_take_about_five_times_the_setting() {
         for (mebibytes, shards) in [(32, 2), (64, 2), (256, 16), (2048, 64)] {
             let setting = mebibytes * MIB;
             let limits = MemoryLimits { setting, shards };
@@ -105,11 +105,11 @@ mod tests {
                 + limits.shard_body_max()
                 + 3 * limits.reserved_bodies()
                 + limits.authentication_bodies()
-                + limits.shard_decoded_max()
+                + 2 * limits.shard_decoded_max()
                 + limits.fetch_sessions() * 3 / 2
                 + limits.uncached_fetches()
                 + 2 * limits.unsent_responses();
-            assert!(shards * of_shard + 2 * limits.broker_pool() <= 4 * setting);
+            assert!(shards * of_shard + 3 * limits.broker_pool() <= 11 * setting / 2);
         }
     }
 

@@ -25,6 +25,8 @@ pub(crate) struct UnsentResponses {
     /// Above the limit, a client must also receive its whole response within this time.
     send_timeout: Option<Duration>,
     bytes: Cell<usize>,
+    /// Whether a response keeps the broker's permit. That bounds it, so it is not part of `bytes`.
+    has_oversize: Cell<bool>,
     /// The connection of each response, and since when it is counted.
     holders: RefCell<Slab<(Weak<Connection>, Duration)>>,
     changed: Event,
@@ -35,7 +37,7 @@ pub(crate) struct Unsent {
     responses: Rc<UnsentResponses>,
     key: usize,
     bytes: usize,
-    _permit: Option<BrokerPermit>,
+    permit: Option<BrokerPermit>,
 }
 
 impl UnsentResponses {
@@ -44,6 +46,7 @@ impl UnsentResponses {
             bytes_max,
             send_timeout,
             bytes: Cell::new(0),
+            has_oversize: Cell::new(false),
             holders: RefCell::default(),
             changed: Event::default(),
         })
@@ -60,12 +63,18 @@ impl UnsentResponses {
             return None;
         }
         let holder = (Rc::downgrade(connection), clock::monotonic());
-        self.set_bytes(self.bytes.get() + bytes);
+        let permit = permit.filter(|_| bytes > self.bytes_max);
+        if permit.is_some() {
+            self.has_oversize.set(true);
+            self.changed.notify();
+        } else {
+            self.set_bytes(self.bytes.get() + bytes);
+        }
         Some(Box::new(Unsent {
             responses: Rc::clone(self),
             key: self.holders.borrow_mut().insert(holder),
             bytes,
-            _permit: permit.filter(|_| bytes > self.bytes_max),
+            permit,
         }))
     }
 
@@ -92,7 +101,9 @@ impl UnsentResponses {
             self.bytes_max
         );
         loop {
-            self.changed.until(|| self.is_full()).await;
+            self.changed
+                .until(|| self.is_full() || self.has_oversize.get())
+                .await;
             for connection in self.stalled(clock::monotonic()) {
                 close_log::closed(connection.peer, &reason);
                 connection.shut_down();
@@ -106,7 +117,9 @@ impl UnsentResponses {
         let stalled = holders.iter().filter_map(|(_, (connection, since))| {
             let (connection, age) = (connection.upgrade()?, now.saturating_sub(*since));
             let is_late = self.send_timeout.is_some_and(|timeout| age > timeout);
-            let is_stalled = age > STALL_TIME && connection.is_idle_for(STALL_TIME, now);
+            let is_stalled = connection.is_sending.get()
+                && age > STALL_TIME
+                && connection.is_idle_for(STALL_TIME, now);
             (is_late || is_stalled).then_some(connection)
         });
         stalled.collect()
@@ -117,6 +130,10 @@ impl Drop for Unsent {
     fn drop(&mut self) {
         let responses = &self.responses;
         responses.holders.borrow_mut().remove(self.key);
-        responses.set_bytes(responses.bytes.get() - self.bytes);
+        if self.permit.is_some() {
+            responses.has_oversize.set(false);
+        } else {
+            responses.set_bytes(responses.bytes.get() - self.bytes);
+        }
     }
 }

@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from harness import KIB, MIB, error_codes, fetch_request, produce_request, record_batch, wait_until
+from harness import KIB, MIB, Background, error_codes, fetch_request, produce_request, record_batch, wait_until
 from harness.connection import API_KEYS, MESSAGES
 
 REQUEST_MEMORY = 32 * MIB
@@ -78,6 +78,41 @@ def test_a_client_that_does_not_read_a_large_response_makes_room(cluster):
         assert stalled.socket.recv(1)
         assert len(reading.call("DescribeConfigs", 4, describe_configs(20))["results"]) == 20
         wait_until(lambda: node.log_lines("does not read its response"), "it is disconnected", timeout=30)
+
+
+def test_a_slow_reader_of_a_description_delays_only_descriptions(cluster):
+    [node] = cluster.start(shards=1, settings=request_memory())
+    cluster.admin.create_topic("events", 1100)
+    long_request = describe_configs(20)
+    long_request["resources"] += [BROKER_CONFIGS | {"configuration_keys": ["k" * 32_700] * 4}]
+    with node.connect(receive_buffer=64 * KIB) as slow, node.connect() as waiting, node.connect() as consumer:
+        slow.send("DescribeConfigs", 4, describe_configs(300))
+        assert slow.socket.recv(1)
+        with Background(lambda: slow.socket.recv(16 * KIB), 0.1):
+            waiting.send("DescribeConfigs", 4, long_request)
+            for _ in range(3):
+                assert consumer.call("Metadata", 4, {"topics": None})["topics"]
+                assert error_codes(consumer.call("Heartbeat", 0, {"group_id": "g" * 1000, "member_id": "unknown"}))
+            assert not node.log_lines("does not read its response")
+
+
+def test_a_response_behind_a_waiting_fetch_is_not_taken_for_unread(cluster):
+    [node] = cluster.start(settings=request_memory())
+    cluster.admin.create_topic("events")
+    with node.connect() as connection:
+        connection.send("Fetch", 12, fetch_request("events", {0: 0}, max_wait_ms=8000))
+        connection.send("DescribeConfigs", 4, describe_configs(120))
+        assert not error_codes([connection.receive(), connection.receive()])
+
+
+def test_a_stalled_large_produce_does_not_block_another(cluster):
+    [node] = cluster.start(settings=request_memory(64 * MIB))
+    cluster.admin.create_topic("events", 10)
+    body = encode("Produce", 3, produce_request("events", dict.fromkeys(range(10), record_batch([bytes(900 * KIB)]))))
+    with node.connect() as stalled, node.connect(timeout=30) as other:
+        stalled.socket.sendall(struct.pack(">ihhih", len(body), API_KEYS["Produce"], 3, 1, 0) + body[:MIB])
+        for _ in range(2):
+            assert not error_codes(other.call("Produce", 3, body))
 
 
 def test_large_bodies_do_not_multiply_by_the_shards(cluster):
