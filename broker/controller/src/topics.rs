@@ -4,6 +4,9 @@
 use std::collections::{BTreeMap, HashSet};
 
 use config::dynamic::ConfigMap;
+use config::internal_topics::{
+    GROUP_OFFSETS_TOPIC, REMOTE_LOG_METADATA_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC,
+};
 use config::layers::Layers;
 use config::tiering;
 use metadata::config_catalog::{check_values, effective_topic};
@@ -25,6 +28,12 @@ use crate::{ControllerSettings, OPERATION_RECORDS_MAX, Outcome, Random, placemen
 
 /// The value with which a request field selects the broker's default.
 const DEFAULT: i32 = -1;
+const INTERNAL_TOPICS: [&str; 4] = [
+    GROUP_OFFSETS_TOPIC,
+    TRANSACTION_STATE_TOPIC,
+    SHARE_STATE_TOPIC,
+    REMOTE_LOG_METADATA_TOPIC,
+];
 
 /// A validated new topic.
 struct NewTopic {
@@ -62,11 +71,12 @@ pub fn create_topics(
         } else {
             create_topic(image, topic, settings, random).and_then(|created| {
                 let topic_partitions = created.partitions.len();
-                settings.limits.check(
-                    topics + 1,
-                    partitions + topic_partitions,
-                    topic_partitions,
-                )?;
+                // Groups and transactions must work in a cluster that is at its limit.
+                let is_internal = INTERNAL_TOPICS.contains(&topic.name.as_str());
+                let counted = if is_internal { 0 } else { partitions };
+                settings
+                    .limits
+                    .check(topics + 1, counted + topic_partitions, topic_partitions)?;
                 (topics, partitions) = (topics + 1, partitions + topic_partitions);
                 Ok(created)
             })

@@ -85,6 +85,8 @@ pub(crate) struct Connection {
     pub(crate) share_sessions: RefCell<Sessions>,
     /// The current request is behind others whose responses have not been sent.
     pub(crate) is_pipelined: Cell<bool>,
+    /// The broker has closed it. If only the peer has, the requests that it sent before are still served.
+    is_shut_down: Cell<bool>,
     /// Its writer has a response, as opposed to waiting for one.
     pub(super) is_sending: Cell<bool>,
     /// The permit with which the response to the current request was built.
@@ -144,6 +146,7 @@ impl Connection {
             quotas: Quotas::default(),
             share_sessions: RefCell::default(),
             is_pipelined: Cell::new(false),
+            is_shut_down: Cell::new(false),
             is_sending: Cell::new(false),
             response_permit: Cell::new(None),
             tls_error: Cell::new(None),
@@ -201,11 +204,11 @@ impl Connection {
             .update(|due| due.or_else(|| Some(clock::monotonic() + AUTHENTICATION_TIMEOUT)));
     }
 
-    /// Waits while the connection is throttled by a quota. Returns false if it ends meanwhile.
+    /// Waits while the connection is throttled by a quota. Returns false if it is shut down meanwhile.
     async fn wait_while_muted(&self) -> bool {
         let active_until = clock::monotonic() + MUTED_ACTIVE_MAX;
         while let Some(left) = self.quotas.muted_for() {
-            if self.has_ended() || self.shard.stop.is_requested() {
+            if self.is_shut_down.get() || self.shard.stop.is_requested() {
                 return false;
             }
             self.active_at
@@ -230,6 +233,7 @@ impl Connection {
 
     /// Stops the reader and the writer. The kernel may still send data that is already queued.
     pub(crate) fn shut_down(&self) {
+        self.is_shut_down.set(true);
         self.end();
         // An error means that the peer has already closed the socket.
         drop(self.socket.shut_down(Shutdown::Both));

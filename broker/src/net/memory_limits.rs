@@ -1,5 +1,5 @@
-//! The sizes of the pools for requests, responses and fetch sessions. All derive from
-//! `millrace.request.memory.bytes`. Pure.
+//! The sizes of the pools for requests, responses and fetch sessions. They derive from
+//! `millrace.request.memory.bytes`, and the sessions also from `millrace.memory.bytes`. Pure.
 
 use config::Settings;
 use metadata::image::ClusterImage;
@@ -7,6 +7,9 @@ use metadata::image::ClusterImage;
 const MIB: usize = 1 << 20;
 /// A lower setting limits only the bodies of requests, so that it refuses nothing that real clients send.
 const BASIS_BYTES_MIN: usize = 32 * MIB;
+/// Fetch sessions get this fraction of the memory limit, up to the next value for each shard.
+const SESSIONS_DIVISOR: u64 = 12;
+const SESSIONS_BYTES_MAX: usize = 64 * MIB;
 
 /// What serving one element of a request's arrays takes, in addition to its decoded size.
 pub(crate) const ENTRY_BYTES: usize = 256;
@@ -66,8 +69,11 @@ impl MemoryLimits {
         self.basis() / 4
     }
 
-    pub(crate) fn fetch_sessions(self) -> usize {
-        self.share(2)
+    pub(crate) fn fetch_sessions(self, memory_bytes: u64) -> usize {
+        let total = usize::try_from(memory_bytes / SESSIONS_DIVISOR).unwrap_or(usize::MAX);
+        (total / self.shards)
+            .min(SESSIONS_BYTES_MAX)
+            .max(self.share(2))
     }
 
     pub(crate) fn uncached_fetches(self) -> usize {
@@ -97,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_pools_of_all_shards_take_about_five_times_the_setting() {
+    fn the_pools_of_all_shards_take_about_six_times_the_setting() {
         for (mebibytes, shards) in [(32, 2), (64, 2), (256, 16), (2048, 64)] {
             let setting = mebibytes * MIB;
             let limits = MemoryLimits { setting, shards };
@@ -106,10 +112,10 @@ mod tests {
                 + 3 * limits.reserved_bodies()
                 + limits.authentication_bodies()
                 + 2 * limits.shard_decoded_max()
-                + limits.fetch_sessions() * 3 / 2
+                + limits.fetch_sessions(12 * setting as u64) * 3 / 2
                 + limits.uncached_fetches()
                 + 2 * limits.unsent_responses();
-            assert!(shards * of_shard + 3 * limits.broker_pool() <= 11 * setting / 2);
+            assert!(shards * of_shard + 3 * limits.broker_pool() <= 6 * setting);
         }
     }
 

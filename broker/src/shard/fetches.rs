@@ -31,7 +31,8 @@ impl Fetches {
     pub(crate) fn new(settings: &Settings, shard: usize, shards: usize) -> Self {
         let sessions_max = (settings.limits.fetch_sessions_max as usize).div_ceil(shards);
         let limits = MemoryLimits::new(settings, shards);
-        let sessions = FetchSessions::new(sessions_max, limits.fetch_sessions(), shard, shards);
+        let bytes_max = limits.fetch_sessions(settings.limits.memory_bytes);
+        let sessions = FetchSessions::new(sessions_max, bytes_max, shard, shards);
         Self {
             sessions: RefCell::new(sessions),
             watches: Rc::default(),

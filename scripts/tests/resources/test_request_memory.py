@@ -1,6 +1,7 @@
 """Requests, responses and waiting fetches stay within the request memory, and no client starves the others."""
 
 import contextlib
+import socket
 import struct
 from concurrent.futures import ThreadPoolExecutor
 
@@ -129,7 +130,7 @@ def test_large_bodies_do_not_multiply_by_the_shards(cluster):
 
 
 def test_idle_consumers_beyond_the_session_cache_poll(cluster):
-    [node] = cluster.start(settings=request_memory())
+    [node] = cluster.start(settings={"millrace.memory.bytes": 12 * REQUEST_MEMORY})
     cluster.admin.create_topic("events", partitions=1000)
     offsets = dict.fromkeys(range(1000), 0)
     body = encode("Fetch", 12, fetch_request("events", offsets, max_wait_ms=FOREVER_MS, session_epoch=0))
@@ -143,7 +144,7 @@ def test_idle_consumers_beyond_the_session_cache_poll(cluster):
         assert not error_codes(late.produce("events", 7, record_batch([b"new"])))
         assert late.fetch("events", offsets)[7]["records"]
         assert all(consumer.socket.recv(1) for consumer in consumers)
-    assert node.peak_anonymous_rss() - before < 4 * REQUEST_MEMORY
+    assert node.peak_anonymous_rss() - before < 6 * REQUEST_MEMORY
     assert node.log_lines("no memory for a fetch session")
 
 
@@ -174,3 +175,20 @@ def test_queued_fetches_end_with_their_connection(cluster):
             for _ in range(5):
                 connection.send("Fetch", 12, fetch_request("events", {0: 0}, max_wait_ms=FOREVER_MS))
     wait_until(lambda: node.descriptors() < before + consumers // 2, "the sockets are closed", timeout=30)
+
+
+def test_a_throttled_producer_that_has_closed_loses_no_records(cluster):
+    """Its close is noticed behind a waiting fetch, before its last requests are read."""
+    [node] = cluster.start(settings={"millrace.connection.requests.max": 1})
+    for topic in ("events", "empty"):
+        cluster.admin.create_topic(topic)
+    entity = [{"entity_type": "client-id", "entity_name": "throttled"}]
+    quota = {"entity": entity, "ops": [{"key": "producer_byte_rate", "value": 2500.0}]}
+    cluster.admin.checked_call("AlterClientQuotas", 0, {"entries": [quota]})
+    with node.connect(client_id="throttled") as connection:
+        for _ in range(2):
+            connection.send("Fetch", 12, fetch_request("empty", {0: 0}, max_wait_ms=FOREVER_MS))
+        for _ in range(150):
+            connection.send("Produce", 3, produce_request("events", {0: record_batch([bytes(100)])}, acks=0))
+        connection.socket.shutdown(socket.SHUT_WR)
+        wait_until(lambda: cluster.admin.end_offsets("events") == {0: 150}, "all records are appended")

@@ -37,7 +37,6 @@ pub struct OperationContext<'a> {
     pub(super) image: &'a ClusterImage,
     pub(super) now: Now,
     pub(super) records: Vec<GroupRecord>,
-    refuses_new_state: bool,
 }
 
 /// A group type whose operations change it in place.
@@ -89,7 +88,6 @@ impl OperationContext<'_> {
     }
 
     pub(super) fn check_group_size(&self, members: usize) -> Result<(), ApiError> {
-        require_memory(self.refuses_new_state)?;
         require(
             members < self.membership.members_max,
             ErrorCode::GroupMaxSizeReached,
@@ -168,7 +166,6 @@ impl Groups {
             image,
             now,
             records: Vec::new(),
-            refuses_new_state: self.refuses_new_state,
         };
         let known = self
             .groups

@@ -80,6 +80,13 @@ pub fn start(budgets: Budgets, shards: u32) -> io::Result<()> {
             "millrace.memory.bytes exceeds the memory of the machine or cgroup; lower it"
         );
     }
+    if budgets.idle_max > budgets.limit / 2 {
+        tracing::warn!(
+            tail_bytes = budgets.idle_max,
+            limit_bytes = budgets.limit,
+            "millrace.tail.bytes and its idle buffers may exceed millrace.memory.bytes; lower it to half of that or less"
+        );
+    }
     SHARDS.get_or_init(|| (0..shards).map(|_| Slot::default()).collect());
     let gauges = Gauges::open();
     let thread = std::thread::Builder::new().name("memory".into());
@@ -130,7 +137,7 @@ fn log(level: Pressure, usage: &Usage, limit_bytes: u64) {
             resident_bytes,
             heap_bytes,
             limit_bytes,
-            "memory pressure is critical: new partitions, groups, members, offsets and transactional ids are refused; \
+            "memory pressure is critical: new partitions, groups, offsets and transactional ids are refused; \
              delete unused topics or groups, or raise millrace.memory.bytes"
         ),
     }

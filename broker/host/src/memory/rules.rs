@@ -90,7 +90,9 @@ impl Rules {
             usage.heap >= self.bytes(HEAP_PARTS - margin)
                 || usage.uncached() >= self.bytes(uncached_parts - margin)
         };
-        let is_high = reaches(Pressure::High, UNCACHED_PARTS);
+        // The caches do not shrink below a configured size.
+        let is_high =
+            reaches(Pressure::High, UNCACHED_PARTS) || usage.resident > self.budgets.limit;
         self.short_samples = if usage.heap >= self.bytes(HEAP_PARTS_MAX) {
             LASTING_SAMPLES
         } else if reaches(Pressure::Critical, PARTS) {
@@ -181,6 +183,16 @@ mod tests {
             assert_eq!(rules.sample(&usage), pressure, "{buffers}");
             assert_eq!(rules.tail_bytes(&usage, i64::MAX), tails, "{buffers}");
         }
+    }
+
+    #[test]
+    fn a_configured_tail_beyond_the_limit_is_reported() {
+        let usage = Usage {
+            resident: 2100,
+            tail: 2000,
+            ..Usage::default()
+        };
+        assert_eq!(rules().sample(&usage), Pressure::High);
     }
 
     #[test]
