@@ -179,7 +179,9 @@ class Workload:
         self._stalled[-1].send("Fetch", FETCH_VERSION, fetch)
 
     def burst(self, _: int) -> None:
-        self._produce(BURSTS, [record_batch([os.urandom(BURST_BATCH_BYTES)])] * BURST_BATCHES)
+        """One batch at a time, so that every burst preallocates the same space."""
+        for _ in range(BURST_BATCHES):
+            self._produce(BURSTS, [record_batch([os.urandom(BURST_BATCH_BYTES)])])
 
     def close_stalled_consumers(self, keep: int = 0) -> None:
         while len(self._stalled) > keep:
