@@ -1,28 +1,47 @@
 //! Which requests would add state, and are refused while the broker is short of memory. Pure.
 //!
-//! Existing groups admit members and commit their offsets, so that their applications can restart.
+//! Existing members keep their sessions and commit their offsets, and a static member may restart.
 
 use protocol::api_error::ApiError;
 
-use crate::group::Groups;
 use crate::group::common::validation::require;
+use crate::group::{Groups, Kind};
 use crate::machine::OUT_OF_MEMORY;
 
 /// Metadata such as a counter or a timestamp varies in length, so it may grow to the next multiple of this.
 const METADATA_STEP_BYTES: usize = 64;
 
+/// An existing group admits members up to this size, so that its application can restart.
+pub(super) const ADMITTED_MEMBERS_MAX: usize = 16;
+
 pub(super) fn require_memory(is_refused: bool) -> Result<(), ApiError> {
     require(
         !is_refused,
         OUT_OF_MEMORY,
-        "The coordinator has no memory for new groups (millrace.memory.bytes).",
+        "The coordinator has no memory for new groups or members (millrace.memory.bytes).",
     )
 }
 
 impl Groups {
     /// Whether a join of a classic or consumer group is refused.
-    pub(super) fn refuses_group(&self, group_id: &str) -> bool {
-        self.refuses_new_state && self.get(group_id).is_none()
+    pub(super) fn refuses_member(
+        &self,
+        group_id: &str,
+        member_id: &str,
+        instance_id: Option<&str>,
+    ) -> bool {
+        let is_admitted = || match self.get(group_id).map(|group| &group.kind) {
+            Some(Kind::Classic(group)) => {
+                group.member_count() < ADMITTED_MEMBERS_MAX || group.knows(member_id, instance_id)
+            }
+            Some(Kind::Consumer(group)) => {
+                group.member_count() < ADMITTED_MEMBERS_MAX
+                    || group.member(member_id).is_some()
+                    || instance_id.is_some_and(|id| group.static_member(id).is_some())
+            }
+            Some(Kind::Share(_) | Kind::Streams(_)) | None => false,
+        };
+        self.refuses_new_state && !is_admitted()
     }
 
     /// Whether an offset is refused because it is new, or its metadata needs more memory than before.
@@ -46,20 +65,29 @@ mod tests {
     use protocol::error_code::ErrorCode;
 
     use super::*;
-    use crate::group::harness::{Harness, joining};
+    use crate::group::harness::{GROUP, Harness, joining};
     use crate::machine::Machine as _;
 
     #[test]
-    fn only_new_groups_and_offsets_are_refused() {
+    fn a_small_group_admits_members() {
         let mut harness = Harness::new();
+        harness.stable(vec![joining()]);
         harness.groups.refuse_new_state(true);
-        let join = harness.join(joining());
-        assert_eq!(harness.joined(join).error_code, OUT_OF_MEMORY.code());
-        harness.groups.refuse_new_state(false);
-        let member = harness.stable(vec![joining()]).remove(0);
+        assert!(!harness.groups.refuses_member(GROUP, "", None));
+        assert!(harness.groups.refuses_member("new", "", None));
+    }
+
+    #[test]
+    fn only_new_members_and_offsets_are_refused() {
+        let mut harness = Harness::new();
+        let member = harness
+            .stable((0..ADMITTED_MEMBERS_MAX).map(|_| joining()).collect())
+            .remove(0);
         let (id, generation) = (member.member_id.as_str(), member.generation_id);
         harness.commit(id, generation, &[("t", 0, 1)]).unwrap();
         harness.groups.refuse_new_state(true);
+        let join = harness.join(joining());
+        assert_eq!(harness.joined(join).error_code, OUT_OF_MEMORY.code());
         assert_eq!(harness.heartbeat(id, generation), ErrorCode::None);
         let offsets = [("t", 0, 2), ("t", 1, 2)];
         assert_eq!(

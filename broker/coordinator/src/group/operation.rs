@@ -14,7 +14,7 @@ use metadata::image::ClusterImage;
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 
-use crate::group::admission::require_memory;
+use crate::group::admission::{ADMITTED_MEMBERS_MAX, require_memory};
 use crate::group::common::member_timers::{MemberTimers, Timer};
 use crate::group::common::rebalance_log::Reason;
 use crate::group::common::validation::require;
@@ -37,6 +37,7 @@ pub struct OperationContext<'a> {
     pub(super) image: &'a ClusterImage,
     pub(super) now: Now,
     pub(super) records: Vec<GroupRecord>,
+    refuses_new_state: bool,
 }
 
 /// A group type whose operations change it in place.
@@ -88,6 +89,7 @@ impl OperationContext<'_> {
     }
 
     pub(super) fn check_group_size(&self, members: usize) -> Result<(), ApiError> {
+        require_memory(self.refuses_new_state && members >= ADMITTED_MEMBERS_MAX)?;
         require(
             members < self.membership.members_max,
             ErrorCode::GroupMaxSizeReached,
@@ -166,6 +168,7 @@ impl Groups {
             image,
             now,
             records: Vec::new(),
+            refuses_new_state: self.refuses_new_state,
         };
         let known = self
             .groups

@@ -201,6 +201,13 @@ impl ClassicGroup {
         self.state
     }
 
+    /// Whether this is a member, a pending member or a static member's instance.
+    pub(crate) fn knows(&self, member_id: &str, instance_id: Option<&str>) -> bool {
+        self.members.contains_key(member_id)
+            || self.pending.contains_key(member_id)
+            || instance_id.is_some_and(|id| self.static_members.contains_key(id))
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.state == State::Empty
     }

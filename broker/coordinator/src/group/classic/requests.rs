@@ -50,7 +50,7 @@ impl Groups {
                 ..GroupDecision::only(())
             }
         };
-        if self.refuses_group(group_id) {
+        if self.refuses_member(group_id, &request.member_id, request.instance_id.as_deref()) {
             return reject(&request.member_id, OUT_OF_MEMORY);
         }
         if self.consumer(group_id).is_some() {

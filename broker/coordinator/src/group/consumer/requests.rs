@@ -62,7 +62,8 @@ impl Groups {
         let settings = self.settings.consumer.of(group_id, image);
         let context = context(&settings, sender, now, image);
         let joins = request.member_epoch == 0;
-        let is_refused = joins && self.refuses_group(group_id);
+        let instance_id = request.instance_id.as_deref();
+        let is_refused = joins && self.refuses_member(group_id, &request.member_id, instance_id);
         let begun = validate(request, version, &settings)
             .and_then(|()| require_memory(is_refused))
             .and_then(|()| self.new_group(group_id, joins, context));
