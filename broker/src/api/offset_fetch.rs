@@ -184,6 +184,7 @@ async fn fetch(
     let fetch = move |shard: Rc<Shard>| async move {
         let groups = coordinator_runtime::active::<Groups>(&shard, location.index).await?;
         let image = coordinator_runtime::image_since(&shard, image_offset).await;
+        groups.check_not_stalled()?;
         let is_all = queried.is_none();
         let queried = match queried {
             Some(queried) => queried,

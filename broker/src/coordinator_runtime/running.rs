@@ -268,6 +268,15 @@ impl<M: Coordinated> Running<M> {
         query(&self.machine.borrow())
     }
 
+    /// Fails while a write has timed out and is still not committed. Another broker may have taken
+    /// over meanwhile, and one whose disk hangs does not learn of that.
+    pub(crate) fn check_not_stalled(&self) -> Result<(), ErrorCode> {
+        if self.overdue_writes.get() > 0 {
+            return Err(TIMED_OUT);
+        }
+        Ok(())
+    }
+
     /// Reads the state, and returns the result once everything that it could observe is durable.
     ///
     /// # Errors
