@@ -40,7 +40,7 @@ impl Response {
     /// The peer has disconnected, or a segment cannot be read. The connection must then be closed.
     pub(crate) async fn send(self, shard: &Shard, write_half: &mut WriteHalf) -> io::Result<()> {
         match in_one_step(self.parts) {
-            Ok(step) => write_half.send(shard, step.into_iter(), false).await,
+            Ok(step) => write_half.send(shard, step, false).await,
             Err(parts) => {
                 let sender = Sender {
                     shard,
@@ -55,7 +55,7 @@ impl Response {
 }
 
 /// The bytes of a small response that is all in memory. Any other is returned as it is.
-fn in_one_step(parts: Vec<Part>) -> Result<Vec<SendPart>, Vec<Part>> {
+fn in_one_step(parts: Vec<Part>) -> Result<impl Iterator<Item = SendPart>, Vec<Part>> {
     if parts.iter().map(Part::bytes).sum::<usize>() > SMALL_BYTES_MAX {
         return Err(parts);
     }
@@ -67,11 +67,11 @@ fn in_one_step(parts: Vec<Part>) -> Result<Vec<SendPart>, Vec<Part>> {
             Some(_) | None => return Err(parts),
         }
     }
-    let bytes_of = |part| match part {
+    let bytes_of = move |part| match part {
         Part::Bytes(bytes) => Some(SendPart::Bytes(bytes)),
         Part::Records(_) => blocks.pop().map(SendPart::Extent),
     };
-    Ok(parts.into_iter().filter_map(bytes_of).collect())
+    Ok(parts.into_iter().filter_map(bytes_of))
 }
 
 /// The unsent parts of a response.

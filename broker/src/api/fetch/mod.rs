@@ -151,14 +151,11 @@ impl Fetch {
         let charge = call.memory.take().filter(|_| stays_charged);
         call.release_body();
         let outcome = async move {
-            let responded = pin!(async {
-                if may_wait {
-                    self.run(&call).await.0
-                } else {
-                    Box::pin(self.poll(&call, charge)).await
-                }
-            });
-            future::or(responded, abandon(&call)).await
+            if !may_wait {
+                return future::or(Box::pin(self.poll(&call, charge)), abandon(&call)).await;
+            }
+            let abandoned = async { (abandon(&call).await, false) };
+            future::or(pin!(self.run(&call)), abandoned).await.0
         };
         HandlerResult::Pending {
             outcome: Box::pin(outcome),

@@ -72,11 +72,11 @@ pub(super) fn respond(
     for idle in all {
         builder.push_idle(partitions.get(idle));
     }
-    let (image, listener) = (
-        call.connection.shard.image(),
-        call.describe_context().listener,
-    );
-    builder.response.node_endpoints = node_endpoints(&image, listener, &builder.hints);
+    if !builder.hints.is_empty() {
+        let image = call.connection.shard.image();
+        let listener = call.describe_context().listener;
+        builder.response.node_endpoints = node_endpoints(&image, listener, &builder.hints);
+    }
     send(call, builder.response, builder.slices)
 }
 
