@@ -136,7 +136,8 @@ def over_other(shards: int, names: dict[str, str], options: argparse.Namespace) 
     rows = []
     with contextlib.ExitStack() as stack:
         settings: dict[str, object] = {"millrace.pin.cores": "true"}
-        clusters = {side: stack.enter_context(Sharded(f"{NAME}-{place}", shards, 1, settings, paths.FIRST_PORT + PORTS_EACH * place, binary))
+        clusters = {side: stack.enter_context(Sharded(f"{NAME}-{place}", shards, 1, settings,
+                                                      paths.FIRST_PORT + PORTS_EACH * place, binary))
                     for place, (side, binary) in enumerate(binaries(options).items())}
         for cluster in clusters.values():
             cluster.start().bench("--closed", *works.LARGE, "--records", f"{WARM_UP_BYTES // 1024:.0f}", "--warm-up", "0s")
