@@ -13,6 +13,7 @@ import struct
 import subprocess
 from collections.abc import Callable, Iterator
 
+import error_lines
 import network
 import paths
 import usual
@@ -136,7 +137,8 @@ def replaced_key_store(servers: Servers) -> str:
     store = pathlib.Path(str(settings["ssl.keystore.location"]))
     renewed = Authority(servers.directory / "renewed", "Other CA")
     tls = ssl.create_default_context(cafile=renewed.certificate)
-    with running(servers, settings | {"millrace.tls.files.check.interval.ms": 100}):
+    with running(servers, settings | {"millrace.tls.files.check.interval.ms": 100}) as node:
+        node.expect_errors(*error_lines.FAILED_TLS_RELOAD)
         expect(topics(ALICE), OK)
         store.write_text("not a key store")
         expect(topics(ALICE), OK)
