@@ -174,7 +174,7 @@ def hanging_store(servers: Servers) -> str:
 
 
 def bad_store(servers: Servers) -> str:
-    servers.expect_errors(*error_lines.FAILED_REMOTE_READ, "the store has lost the copy")
+    servers.expect_errors(*error_lines.FAILED_REMOTE_READ, *error_lines.LOST_REMOTE_OBJECT)
     root = servers.directory / "store"
     root.mkdir()
     (root / "tests").touch()  # in the way of every object

@@ -179,7 +179,7 @@ def settings_win(servers: Servers) -> str:
 
 
 def denied_objects(servers: Servers) -> str:
-    servers.expect_errors(*error_lines.FAILED_REMOTE_READ, "the store has lost the copy")
+    servers.expect_errors(*error_lines.FAILED_REMOTE_READ, *error_lines.LOST_REMOTE_OBJECT)
     with serving(STORE_PORT) as store:
         node = Node(servers, S3, {})
         node.start_with_topic()
