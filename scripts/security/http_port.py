@@ -22,7 +22,6 @@ from caller import KEYS, PATIENCE, Caller, soon
 from certificates import Authority
 from guarded import ADMIN, ALICE, BOB, alone
 from logins import PLAIN, Login
-from process import Process
 from servers import Servers, until
 from skips import Skipped
 
@@ -64,7 +63,7 @@ def expect(response: tuple[int, str], status: int, text: str = "") -> None:
 
 
 @contextlib.contextmanager
-def running(servers: Servers, settings: dict[str, object]) -> Iterator[Process]:
+def running(servers: Servers, settings: dict[str, object]) -> Iterator[Broker]:
     """A standalone node with a directory of its own."""
     node = Broker("millrace", PORT, servers.directory / f"node-{len(servers.processes)}", 1, HTTP | settings)
     servers.processes.append(node)
