@@ -146,7 +146,9 @@ pub(super) async fn load_state(
         path: dir.to_owned(),
         source,
     };
-    let loaded = load(store, dir, rules).await?;
+    let load_time_ms = store.load_time_ms();
+    let mut loaded = load(store, dir, rules).await?;
+    loaded.producers.estimate_last_writes(load_time_ms);
     let loaded = loaded.settle(store, dir).await.map_err(io)?;
     loaded.into_state(store, dir).await.map_err(io)
 }
@@ -541,7 +543,6 @@ impl Loaded {
         state.snapshots = self.snapshots;
         state.epochs_saved = is_saved || self.epochs == self.stored_epochs;
         state.producers = self.producers;
-        state.producers.estimate_last_writes(now_ms);
         state.epochs = self.epochs;
         state.unsettled = self.unsettled;
         Ok(state)

@@ -263,9 +263,9 @@ impl Producers {
 
     /// Estimates the times of the last writes after the log was loaded. A batch's own timestamp
     /// would not do: an active producer may write old events.
-    pub(crate) fn estimate_last_writes(&mut self, now_ms: i64) {
+    pub(crate) fn estimate_last_writes(&mut self, load_time_ms: i64) {
         for producer in self.by_id.values_mut() {
-            producer.written_ms = producer.last_timestamp.min(now_ms);
+            producer.written_ms = producer.last_timestamp.min(load_time_ms);
         }
     }
 

@@ -15,6 +15,7 @@ use runtime::clock;
 /// the limit by far. So only a few logs with a larger snapshot than this are loaded at a time.
 const SMALL_SNAPSHOT_BYTES: u64 = 8 * 1024;
 const LARGE_LOADS_MAX: usize = 4;
+const SHARED_LOAD_TIME_MS: u64 = 60_000;
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 #[derive(Debug)]
@@ -25,6 +26,7 @@ pub(super) struct ProducerLimit {
     evicted: Cell<u64>,
     next_warning: Cell<Duration>,
     large_loads: Arc<Semaphore>,
+    load_time_ms: Cell<i64>,
 }
 
 impl Default for ProducerLimit {
@@ -35,6 +37,7 @@ impl Default for ProducerLimit {
             evicted: Cell::default(),
             next_warning: Cell::default(),
             large_loads: Arc::new(Semaphore::new(LARGE_LOADS_MAX)),
+            load_time_ms: Cell::default(),
         }
     }
 }
@@ -77,6 +80,16 @@ impl Store {
             return None;
         }
         Some(self.producer_limit.large_loads.acquire_arc().await)
+    }
+
+    /// When the producers of a log that is loaded now count as having last written. Logs that are
+    /// loaded together share one time, or the first of them would lose all its producers.
+    pub(crate) fn load_time_ms(&self) -> i64 {
+        let (shared, now_ms) = (&self.producer_limit.load_time_ms, clock::now_ms());
+        if now_ms.abs_diff(shared.get()) > SHARED_LOAD_TIME_MS {
+            shared.set(now_ms);
+        }
+        shared.get()
     }
 
     fn producers_count(&self) -> usize {
