@@ -146,6 +146,17 @@ fn table_default(name: &str) -> Option<u64> {
 mod tests {
     use super::*;
 
+    fn configured(name: &str, text: &str) -> Layers {
+        let mut layers = Layers::default();
+        let given = Given {
+            layer: Layer::File,
+            text: text.to_owned(),
+            origin: Origin::Dynamic,
+        };
+        layers.add(name, given);
+        layers
+    }
+
     /// The default with 64 shards.
     fn value(memory_bytes: u64, name: &str) -> u64 {
         let mut layers = Layers::default();
@@ -175,13 +186,7 @@ mod tests {
 
     #[test]
     fn the_tail_does_not_grow_with_the_shards_if_its_maximum_is_configured() {
-        let mut layers = Layers::default();
-        let given = Given {
-            layer: Layer::File,
-            text: "512MiB".to_owned(),
-            origin: Origin::Dynamic,
-        };
-        layers.add("millrace.tail.bytes.max", given);
+        let mut layers = configured("millrace.tail.bytes.max", "512MiB");
         let defaults = Defaults::add(&mut layers, Some(256 << 30)).unwrap();
         defaults.add_for_shards(&mut layers, 64);
         assert!(!layers.is_given("millrace.tail.bytes"));
@@ -202,13 +207,7 @@ mod tests {
 
     #[test]
     fn the_defaults_follow_a_configured_limit() {
-        let mut layers = Layers::default();
-        let given = Given {
-            layer: Layer::File,
-            text: "384MiB".to_owned(),
-            origin: Origin::Dynamic,
-        };
-        layers.add(LIMIT, given);
+        let mut layers = configured(LIMIT, "384MiB");
         Defaults::add(&mut layers, Some(256 << 30));
         let tail = layers.value_of("millrace.tail.bytes").unwrap();
         assert_eq!(tail.text, (32 * MIB).to_string());

@@ -4,13 +4,11 @@
 use std::collections::{BTreeMap, HashSet};
 
 use config::dynamic::ConfigMap;
-use config::internal_topics::{
-    GROUP_OFFSETS_TOPIC, REMOTE_LOG_METADATA_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC,
-};
+use config::internal_topics::REMOTE_LOG_METADATA_TOPIC;
 use config::layers::Layers;
 use config::tiering;
 use metadata::config_catalog::{check_values, effective_topic};
-use metadata::image::{ClusterImage, METADATA_TOPIC, ResourceType};
+use metadata::image::{ClusterImage, METADATA_TOPIC, ResourceType, is_internal_topic};
 use metadata::records::MetadataRecord;
 use metadata::topic_names;
 use protocol::api_error::ApiError;
@@ -28,12 +26,6 @@ use crate::{ControllerSettings, OPERATION_RECORDS_MAX, Outcome, Random, placemen
 
 /// The value with which a request field selects the broker's default.
 const DEFAULT: i32 = -1;
-const INTERNAL_TOPICS: [&str; 4] = [
-    GROUP_OFFSETS_TOPIC,
-    TRANSACTION_STATE_TOPIC,
-    SHARE_STATE_TOPIC,
-    REMOTE_LOG_METADATA_TOPIC,
-];
 
 /// A validated new topic.
 struct NewTopic {
@@ -72,7 +64,8 @@ pub fn create_topics(
             create_topic(image, topic, settings, random).and_then(|created| {
                 let topic_partitions = created.partitions.len();
                 // Groups and transactions must work in a cluster that is at its limit.
-                let is_internal = INTERNAL_TOPICS.contains(&topic.name.as_str());
+                let is_internal =
+                    is_internal_topic(&topic.name) || topic.name == REMOTE_LOG_METADATA_TOPIC;
                 let counted = if is_internal { 0 } else { partitions };
                 settings
                     .limits

@@ -331,9 +331,7 @@ impl TopicsImage {
 
     /// All topics in the order of their names.
     pub fn sorted(&self) -> Vec<&Arc<TopicImage>> {
-        let mut topics: Vec<_> = self.iter().collect();
-        topics.sort_unstable_by(|left, right| left.name.cmp(&right.name));
-        topics
+        self.names.sorted().map(|(_, topic)| topic).collect()
     }
 
     /// Adds the topic, or replaces the one with the same name.

@@ -29,11 +29,12 @@ use crate::shard::Shard;
 use crate::shard::owners::query_owners;
 use crate::tiering::read;
 
-const LATEST: i64 = -1;
-const EARLIEST: i64 = -2;
+/// The special timestamps of `ListOffsets`.
+pub(crate) const LATEST: i64 = -1;
+pub(crate) const EARLIEST: i64 = -2;
 const MAX_TIMESTAMP: i64 = -3;
-const EARLIEST_LOCAL: i64 = -4;
-const LATEST_TIERED: i64 = -5;
+pub(crate) const EARLIEST_LOCAL: i64 = -4;
+pub(crate) const LATEST_TIERED: i64 = -5;
 const EARLIEST_PENDING_UPLOAD: i64 = -6;
 
 const NOT_FOUND: TimestampOffset = TimestampOffset {

@@ -11,15 +11,11 @@ use protocol::messages::offset_for_leader_epoch_request::{
 };
 use storage::log::LogId;
 
+use crate::api::list_offsets::{EARLIEST, EARLIEST_LOCAL, LATEST, LATEST_TIERED};
 use crate::replication::plan::Position;
 use crate::replication::update::Change;
 use crate::tiering::replica::LeaderOffsets;
 
-/// The special timestamps of `ListOffsets`.
-const LATEST: i64 = -1;
-const EARLIEST: i64 = -2;
-const EARLIEST_LOCAL: i64 = -4;
-const LATEST_TIERED: i64 = -5;
 /// Kafka 3.9. An older leader takes that timestamp for a time.
 const LATEST_TIERED_FROM_VERSION: i16 = 9;
 

@@ -26,14 +26,13 @@ use tier::catalog::Catalog;
 use tier::segment::{Event, Segment, State, metadata_partition};
 
 use super::is_home_of;
+use crate::api::list_offsets::EARLIEST;
 use crate::coordinator_runtime::internal_topic;
 use crate::coordinator_runtime::running::append_all;
 use crate::replication::peers;
 use crate::shard::{Shard, append_order};
 
 const FETCH_BYTES: i32 = 256 << 10;
-/// The timestamp for which `ListOffsets` returns the log start offset.
-const EARLIEST: i64 = -2;
 const RECORDS_PER_BATCH: usize = 500;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
