@@ -92,7 +92,7 @@ class Connection:
         return response["responses"][0]["partition_responses"][0]
 
     def fetch(
-        self, topic: str, offsets: Mapping[int, int], partition_max_bytes: int = MIB, **fields: object
+        self, topic: str, offsets: Mapping[int, int], partition_max_bytes: int | Mapping[int, int] = MIB, **fields: object
     ) -> dict[int, Fields]:
         """The parts of the response, by partition."""
         response = self.call("Fetch", FETCH_VERSION, fetch_request(topic, offsets, partition_max_bytes, **fields))
@@ -125,10 +125,14 @@ def produce_request(topic: str, batches: Mapping[int, bytes], acks: int = -1) ->
     }
 
 
-def fetch_request(topic: str, offsets: Mapping[int, int], partition_max_bytes: int = MIB, **fields: object) -> Fields:
-    """With the defaults of Kafka's consumer, and without a session."""
+def fetch_request(
+    topic: str, offsets: Mapping[int, int], partition_max_bytes: int | Mapping[int, int] = MIB, **fields: object
+) -> Fields:
+    """With the defaults of Kafka's consumer, and without a session. The limit is one for all, or one by partition."""
+    if isinstance(partition_max_bytes, int):
+        partition_max_bytes = dict.fromkeys(offsets, partition_max_bytes)
     partitions = [
-        {"partition": partition, "fetch_offset": offset, "partition_max_bytes": partition_max_bytes}
+        {"partition": partition, "fetch_offset": offset, "partition_max_bytes": partition_max_bytes[partition]}
         for partition, offset in offsets.items()
     ]
     topics = [{"topic": topic, "partitions": partitions}]

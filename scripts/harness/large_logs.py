@@ -51,8 +51,8 @@ def read_offsets(connection: Connection, topic: str, partitions: Iterable[int], 
     """Reads these offsets of all partitions in turn, checks their order and checksums, and returns the bytes."""
     positions, total = dict.fromkeys(partitions, offsets.start), 0
     while positions:
-        limit = min(MIB, (offsets.stop - max(positions.values())) * BATCH_BYTES)
-        for partition, response in connection.fetch(topic, positions, limit).items():
+        limits = {partition: min(MIB, (offsets.stop - at) * BATCH_BYTES) for partition, at in positions.items()}
+        for partition, response in connection.fetch(topic, positions, limits).items():
             assert response["error_code"] == 0, f"{topic}-{partition}: error {response['error_code']}"
             if not response["records"]:
                 continue
