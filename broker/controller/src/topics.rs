@@ -66,10 +66,16 @@ pub fn create_topics(
                 // Groups and transactions must work in a cluster that is at its limit.
                 let is_internal =
                     is_internal_topic(&topic.name) || topic.name == REMOTE_LOG_METADATA_TOPIC;
-                let counted = if is_internal { 0 } else { partitions };
-                settings
-                    .limits
-                    .check(topics + 1, counted + topic_partitions, topic_partitions)?;
+                let (other_topics, other_partitions) = if is_internal {
+                    (0, 0)
+                } else {
+                    (topics, partitions)
+                };
+                settings.limits.check(
+                    other_topics + 1,
+                    other_partitions + topic_partitions,
+                    topic_partitions,
+                )?;
                 (topics, partitions) = (topics + 1, partitions + topic_partitions);
                 Ok(created)
             })

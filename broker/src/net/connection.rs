@@ -204,11 +204,15 @@ impl Connection {
             .update(|due| due.or_else(|| Some(clock::monotonic() + AUTHENTICATION_TIMEOUT)));
     }
 
-    /// Waits while the connection is throttled by a quota. Returns false if it is shut down meanwhile.
-    async fn wait_while_muted(&self) -> bool {
+    /// Waits while the connection is throttled by a quota. Returns false if it is shut down meanwhile, or if the peer has
+    /// closed it and no request is left.
+    async fn wait_while_muted(&self, mut has_request: impl AsyncFnMut() -> bool) -> bool {
         let active_until = clock::monotonic() + MUTED_ACTIVE_MAX;
         while let Some(left) = self.quotas.muted_for() {
             if self.is_shut_down.get() || self.shard.stop.is_requested() {
+                return false;
+            }
+            if self.socket.stream().is_some_and(is_closed_by_peer) && !has_request().await {
                 return false;
             }
             self.active_at
@@ -527,7 +531,11 @@ async fn read_requests(
     let mut frames = FrameReader::new(shard, read_half, bytes_max);
     let is_muted = || connection.quotas.muted_for().is_some();
     let has_room = || connection.wait_for_responses(response_queue.has_room());
-    while has_room().await && (!is_muted() || connection.wait_while_muted().await) {
+    while has_room().await {
+        let has_request = async || frames.has_more().await;
+        if is_muted() && !Box::pin(connection.wait_while_muted(has_request)).await {
+            break;
+        }
         frames.sasl_bytes_max = authenticator
             .as_ref()
             .and_then(|authenticator| authenticator.bytes_max());
@@ -555,7 +563,7 @@ async fn read_requests(
             (Err(error), _) => return Err(error.into()),
         };
         // A fetch response may have muted the connection while this request was being read.
-        if is_muted() && !connection.wait_while_muted().await {
+        if is_muted() && !connection.wait_while_muted(async || true).await {
             break;
         }
         let received = clock::monotonic();

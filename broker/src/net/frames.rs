@@ -307,6 +307,11 @@ impl FrameReader {
         Ok(needed - into.remaining_mut())
     }
 
+    /// Waits for the next byte. Returns false if the stream ends first.
+    pub(super) async fn has_more(&mut self) -> bool {
+        self.available() > 0 || matches!(self.read_half.receive_more(1).await, Ok(true))
+    }
+
     /// The number of received bytes that have not been consumed.
     fn available(&self) -> usize {
         self.read_half.available().len()

@@ -118,7 +118,7 @@ def test_new_replicas_fill_the_log_directory_that_deletions_have_emptied(cluster
     assert len(create("new", 3)) == 3
 
 
-def test_groups_work_at_the_partition_limit(cluster):
-    [node] = cluster.start(settings={"millrace.partitions.max": 10})
+def test_groups_work_at_the_topic_and_partition_limits(cluster):
+    [node] = cluster.start(settings={"millrace.topics.max": 1, "millrace.partitions.max": 10})
     cluster.admin.create_topic("events", 10)
     assert cluster.admin.coordinator("group") is node

@@ -1,6 +1,9 @@
 """Producer state expires and stays within its limit, on leaders and followers."""
 
 import itertools
+import time
+
+import pytest
 
 from harness import MIB, Limits, Node, batches, error_codes, produce_request, record_batch, wait_until
 
@@ -97,14 +100,17 @@ def test_the_longest_idle_producers_of_all_partitions_are_evicted(cluster):
     check_limit()
 
 
-def test_a_producer_of_old_events_is_not_evicted_first_after_a_restart(cluster):
+@pytest.mark.parametrize("clean", [True, False])
+def test_the_last_producer_is_not_evicted_first_after_a_restart(cluster, clean):
+    """It has the lowest id and the oldest timestamp."""
     [node] = cluster.start(settings={"millrace.producers.max": 32})
     cluster.admin.create_topic("events")
-    produce_once(node, range(31))
-    old_event = record_batch([b"value"], producer_id=500, timestamp=1000)
+    produce_once(node, range(100, 131))
+    time.sleep(0.01)  # the broker counts in milliseconds
+    old_event = record_batch([b"value"], producer_id=1, timestamp=1000)
     with node.connect() as connection:
         assert connection.produce("events", 0, old_event)["base_offset"] == 31
-    node.restart()
+    node.restart(clean=clean)
     produce_once(node, range(99, 100))
     with node.connect() as connection:
         assert connection.produce("events", 0, old_event)["base_offset"] == 31

@@ -177,14 +177,30 @@ def test_queued_fetches_end_with_their_connection(cluster):
     wait_until(lambda: node.descriptors() < before + consumers // 2, "the sockets are closed", timeout=30)
 
 
+def throttle_producer(cluster):
+    entity = [{"entity_type": "client-id", "entity_name": "throttled"}]
+    quota = {"entity": entity, "ops": [{"key": "producer_byte_rate", "value": 2500.0}]}
+    cluster.admin.checked_call("AlterClientQuotas", 0, {"entries": [quota]})
+
+
+def test_the_sockets_of_throttled_clients_that_have_closed_are_freed(cluster):
+    [node] = cluster.start()
+    cluster.admin.create_topic("events")
+    throttle_producer(cluster)
+    before, clients = node.descriptors(), 60
+    for _ in range(clients):
+        with node.connect(client_id="throttled") as connection:
+            response = connection.call("Produce", 9, produce_request("events", {0: record_batch([bytes(100_000)])}))
+    assert response["throttle_time_ms"] > 600_000
+    wait_until(lambda: node.descriptors() < before + clients // 2, "the sockets are closed", timeout=30)
+
+
 def test_a_throttled_producer_that_has_closed_loses_no_records(cluster):
     """Its close is noticed behind a waiting fetch, before its last requests are read."""
     [node] = cluster.start(settings={"millrace.connection.requests.max": 1})
     for topic in ("events", "empty"):
         cluster.admin.create_topic(topic)
-    entity = [{"entity_type": "client-id", "entity_name": "throttled"}]
-    quota = {"entity": entity, "ops": [{"key": "producer_byte_rate", "value": 2500.0}]}
-    cluster.admin.checked_call("AlterClientQuotas", 0, {"entries": [quota]})
+    throttle_producer(cluster)
     with node.connect(client_id="throttled") as connection:
         for _ in range(2):
             connection.send("Fetch", 12, fetch_request("empty", {0: 0}, max_wait_ms=FOREVER_MS))

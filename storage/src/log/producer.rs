@@ -58,6 +58,12 @@ impl Producer {
         &self.marks[..usize::from(self.marks_count)]
     }
 
+    /// The offset of its last batch or marker, if that is known.
+    pub(super) fn last_offset(&self) -> Option<i64> {
+        let of_batch = self.marks().last().map(|mark| mark.last_offset);
+        of_batch.max(self.last_marker_offset)
+    }
+
     /// Adds a batch and forgets the oldest when there are more than five.
     pub fn push(&mut self, mark: BatchMark) {
         let count = usize::from(self.marks_count);

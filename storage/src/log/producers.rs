@@ -262,10 +262,15 @@ impl Producers {
     }
 
     /// Estimates the times of the last writes after the log was loaded. A batch's own timestamp
-    /// would not do: an active producer may write old events.
+    /// would not do: an active producer may write old events. Replay gives all its producers the
+    /// same time, so those are ordered by their last offsets, a millisecond apart.
     pub(crate) fn estimate_last_writes(&mut self, load_time_ms: i64) {
-        for producer in self.by_id.values_mut() {
-            producer.written_ms = producer.last_timestamp.min(load_time_ms);
+        let mut replayed: Vec<_> = (self.by_id.values_mut())
+            .filter(|producer| producer.last_timestamp >= load_time_ms)
+            .collect();
+        replayed.sort_unstable_by_key(|producer| producer.last_offset());
+        for (age_ms, producer) in (0..).zip(replayed.into_iter().rev()) {
+            producer.written_ms = load_time_ms - age_ms;
         }
     }
 

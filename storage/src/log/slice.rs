@@ -164,13 +164,15 @@ impl Piece<'_> {
         self.reader.as_ref().is_some_and(|reader| reader.has_waited)
     }
 
-    /// Sends as much as the socket takes now. A piece of a file goes by `sendfile`, which does not
-    /// wait for the disk because the piece has just been read.
+    /// Sends as much as the socket takes now. A piece from the page cache goes by `sendfile`, which
+    /// does not wait for the disk because the piece has just been read. If the read had to wait, the
+    /// kernel may have reclaimed the first pages meanwhile, so the copy is sent.
     ///
     /// # Errors
     /// As sendfile(2), with `WouldBlock` if the socket is full.
     pub fn send_now(self, ring: &Ring, socket: &Socket) -> io::Result<usize> {
-        let Some(file) = self.reader.and_then(|reader| reader.file) else {
+        let cached = self.reader.filter(|reader| !reader.has_waited);
+        let Some(file) = cached.and_then(|reader| reader.file) else {
             return socket.send_now(&[self.bytes.into()], false);
         };
         let position = self.range.positions.start;

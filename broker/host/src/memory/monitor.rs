@@ -137,7 +137,7 @@ fn log(level: Pressure, usage: &Usage, limit_bytes: u64) {
             resident_bytes,
             heap_bytes,
             limit_bytes,
-            "memory pressure is critical: new partitions, groups, offsets and transactional ids are refused; \
+            "memory pressure is critical: new partitions, groups, members of large groups, offsets and transactional ids are refused; \
              delete unused topics or groups, or raise millrace.memory.bytes"
         ),
     }
