@@ -21,7 +21,7 @@ DAY = 24 * 3600
 class Fault:
     """`what` names the fault and its node in the history. A node suffers one fault of each `area` at a time."""
     area: str
-    # It begins in a healthy cluster, comes with no other fault, and the cluster has to be healthy again after it.
+    # It begins in a healthy cluster, comes with no other fault until its repair, and the cluster has to be healthy again after it.
     alone = False
     # While it lasts, the other brokers have to accept writes to every partition.
     fails_over = False
@@ -36,6 +36,10 @@ class Fault:
     # The ERROR lines and exit statuses that it may cause on its node.
     errors: tuple[str, ...] = ()
     exits: tuple[int, ...] = ()
+    # Parts of the lines that its node may log during the repair. A fault that has some is followed by a second one.
+    repair_steps: tuple[str, ...] = ()
+    # A partition that it affects.
+    partition = "written-0"
 
     @classmethod
     def is_possible(cls, setup: Setup) -> bool:
@@ -55,8 +59,13 @@ class Fault:
     def end(self) -> int:
         raise NotImplementedError
 
-    def wait_for_recovery(self) -> None:
-        """After a fault that comes alone: waits for the repair of damage that the metadata does not show."""
+    def has_intact_files(self) -> bool:
+        """Whether the damage that the metadata does not show is repaired."""
+        return True
+
+    def recover(self) -> None:
+        """After a fault that comes alone, when every node runs again."""
+        until("the files are repaired", self.has_intact_files, self.cluster.limit, self.victim)
 
 
 class Kill(Fault):

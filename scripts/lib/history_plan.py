@@ -5,18 +5,23 @@ import random
 
 from cluster_faults import Bridge, Clock, Deafness, Dismissal, Fault, Full, Isolation, Kill, Move, Pause, Power, Stall
 from history_setup import Setup
-from operator_faults import Corruption, Deletion, Failure, Hang, Recovery, Repair, Replacement, Restore
+from operator_faults import Corruption, Deletion, Failure, Flip, Hang, Indexes, Recovery, Repair, Replacement, Restore
 
 # Faults at once begin in this order and end in the opposite one: the first need a node that runs and is heard.
 ALL: list[type[Fault]] = [
     Move, Dismissal, Clock, Full, Kill, Pause, Isolation, Deafness, Bridge, Power,
-    Stall, Deletion, Corruption, Repair, Failure, Hang, Restore, Replacement, Recovery,
+    Stall, Deletion, Corruption, Flip, Indexes, Repair, Failure, Hang, Restore, Replacement, Recovery,
 ]
 KINDS = {kind.__name__.lower(): kind for kind in ALL}
 
 
 def possible(kinds: list[str], setup: Setup) -> list[type[Fault]]:
     return [kind for name, kind in KINDS.items() if name in kinds and kind.is_possible(setup)]
+
+
+def with_second_fault(kinds: list[type[Fault]], setup: Setup) -> list[type[Fault]]:
+    """None with Apache Kafka, whose acknowledged records are not durable."""
+    return [kind for kind in kinds if kind.repair_steps and setup.kind == "millrace"]
 
 
 def draw_setup(side: str, kinds: list[str], seed: int, chance: random.Random) -> Setup:

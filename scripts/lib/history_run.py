@@ -13,14 +13,17 @@ from collections.abc import Callable
 import paths
 from cluster_faults import Fault, Stall
 from history_clients import start_franz, start_librdkafka
-from history_plan import draw_period, draw_setup, possible
+from history_plan import draw_period, draw_setup, possible, with_second_fault
 from history_record import Line, Record
 from machines import BROKERS, PERIOD, Machines
+from second_fault import SecondFault
 
 # Kinds of faults that every run has, however long they take. One that comes alone takes about twice as long, and counts twice.
 SEVERAL = 3
 # Seconds from the start of a burst to the faults that interrupt it.
 BURST_LEAD = (0.1, 0.3)
+# Seconds that a second fault lasts: some end before the failover, and some after it.
+SECOND_PERIOD = (0.2, 4.0)
 FAILURES = (AssertionError, OSError, RuntimeError, subprocess.SubprocessError)
 
 
@@ -33,6 +36,9 @@ class Run:
         self.histories = {name: directory / f"{name}.jsonl" for name in ("operations", "librdkafka", "faults")}
         self.record = Record(self.histories["faults"])
         self.faults: list[str] = []
+        # Second faults that came during the repair, and those that came too late.
+        self.pairs: list[str] = []
+        self.missed_repairs = 0
 
     def run(self) -> dict:
         """Returns the outcome of the history check."""
@@ -61,11 +67,17 @@ class Run:
     def make_faults(self) -> None:
         """Stops when the cluster is stuck: a further fault could then destroy the last copy of a record."""
         kinds = possible(self.options.kinds, self.setup)
+        paired = with_second_fault(kinds, self.setup)
         had: set[type[Fault]] = set()
         end = time.monotonic() + self.options.seconds
         is_live = self.expect_health()
-        while is_live and (time.monotonic() < end or sum(1 + kind.alone for kind in had) < min(SEVERAL, len(kinds))):
-            drawn = draw_period(kinds, had, self.chance)
+        while is_live:
+            if had and paired and not self.pairs:
+                drawn = draw_period(paired, had, self.chance)
+            elif time.monotonic() < end or sum(1 + kind.alone for kind in had) + len(self.pairs) < min(SEVERAL, len(kinds)):
+                drawn = draw_period(kinds, had, self.chance)
+            else:
+                return
             had.update(drawn)
             is_live = self.period(drawn, random.Random(self.chance.random()))
 
@@ -79,6 +91,9 @@ class Run:
         if (alone or until_failover) and not self.expect_health():
             return False
         faults = [kind(self.cluster, victim, random.Random(chance.random())) for kind in kinds]
+        second = None
+        if with_second_fault(kinds, self.setup):
+            second = SecondFault(faults[0], random.Random(chance.random()), at_once=self.missed_repairs > len(self.pairs))
         if Stall in kinds or chance.random() < 0.33:
             self.franz.execute("burst")
             self.librdkafka.execute("rush")
@@ -92,14 +107,27 @@ class Run:
             end = time.monotonic() + seconds
             is_live = not until_failover or self.franz.execute("probe")
             time.sleep(max(0, end - time.monotonic()))
+        if is_live and second:
+            self.interrupt_repair(second, chance.uniform(*SECOND_PERIOD))
         return is_live and (not alone or self.recover(faults[0]))
+
+    def interrupt_repair(self, second: SecondFault, seconds: float) -> None:
+        second.begin()
+        line = self.record.begin("fault", what=second.what)
+        self.faults[-1] += f" + {second.what}"
+        if second.interrupts_repair:
+            self.pairs.append(f"{type(second.first).__name__}+{second.kind.__name__}".lower())
+        else:
+            self.missed_repairs += 1
+        time.sleep(seconds)
+        self.end(second.fault, line)
 
     def end(self, fault: Fault, line: Line) -> None:
         self.record.finish(line, effect=fault.end())
 
     def recover(self, fault: Fault) -> bool:
         """The broker leads again afterwards, so that clients see what it has."""
-        if not (self.expect("await", f"recovery from {fault.what}", fault.wait_for_recovery) and self.expect_health()):
+        if not (self.expect("await", f"recovery from {fault.what}", fault.recover) and self.expect_health()):
             return False
         self.cluster.place(BROKERS)
         return True
@@ -121,4 +149,4 @@ class Run:
     def check(self) -> dict:
         done = subprocess.run([str(paths.GO_BIN / "check-history"), *map(str, self.histories.values())], capture_output=True, text=True)
         assert done.returncode < 2, done.stderr
-        return {**json.loads(done.stdout), "faults": self.faults, "setup": str(self.setup)}
+        return {**json.loads(done.stdout), "faults": self.faults, "pairs": self.pairs, "setup": str(self.setup)}

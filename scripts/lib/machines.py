@@ -40,6 +40,7 @@ SETTINGS: dict[str, object] = {
     "broker.session.timeout.ms": 2500,
     "replica.lag.time.max.ms": 3000,
     "replica.fetch.backoff.ms": 200,
+    "replica.selector.class": "org.apache.kafka.common.replica.RackAwareReplicaSelector",
     "group.initial.rebalance.delay.ms": 0,
     "group.min.session.timeout.ms": 1000,
     "group.consumer.min.session.timeout.ms": 1000,
@@ -92,6 +93,7 @@ class Machines(Cluster):
             node = self.controller(setup.kind, node_id) if node_id in voter_ids else self.broker(setup.kind, node_id)
             node.settings |= SETTINGS | OF_KIND[setup.kind] | setup.settings() | overrides
             node.settings["controller.quorum.bootstrap.servers"] = ",".join(controllers.values())
+            node.settings["broker.rack"] = f"rack-{node_id}"
             if node_id == CONTROLLER:
                 listener = f"CONTROLLER://{controllers[node_id]}"
                 node.settings |= {"process.roles": "controller", "listeners": listener, "advertised.listeners": listener}
@@ -175,6 +177,17 @@ class Machines(Cluster):
             return bool(placed) and not any(node.node_id in one.in_sync for one in placed)
         others = self.others(node)
         until(f"broker {node.node_id} is in no ISR", lambda: all(map(is_out, others)), self.limit, *others)
+
+    def is_in_every_isr(self, node: Node) -> bool:
+        placed = self.placed(self.others(node)[0]).values()
+        return bool(placed) and all(node.node_id in one.in_sync for one in placed)
+
+    def source_of(self, node: Node, partition: str) -> Node:
+        """The broker from which a node replicates a partition: the leader, or else the next replica to be elected."""
+        others = {other.node_id: other for other in self.others(node)}
+        placed = self.placed(self.others(node)[0]).get(partition)
+        candidates = [placed.leader, *placed.replicas] if placed else list(others)
+        return next(others[node_id] for node_id in candidates if node_id in others)
 
     def others(self, node: Node) -> list[Node]:
         return [other for other in self.brokers if other is not node]

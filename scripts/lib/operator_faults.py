@@ -1,9 +1,10 @@
 """Faults that destroy data of one broker or need an operator, and the manual's remedies.
 
-Each begins in a healthy cluster and comes alone, and the next fault waits until the cluster is healthy again. So every acknowledged
-record stays on a replica that the controller knows to be complete, and a correct cluster loses none."""
+Each begins in a healthy cluster and comes alone, and only a `SecondFault` comes before the cluster is healthy again. So every
+acknowledged record stays on a replica that the controller knows to be complete, and a correct cluster loses none."""
 from __future__ import annotations
 
+import contextlib
 import os
 import random
 import shutil
@@ -22,7 +23,11 @@ from replicas import log_of
 from servers import until
 
 # Partitions that seal a segment every two seconds and never remove a record.
-GROWING = [*(f"written-{index}" for index in range(4)), *(f"transacted-{index}" for index in range(3))]
+TRANSACTED = [f"transacted-{index}" for index in range(3)]
+GROWING = [*(f"written-{index}" for index in range(4)), *TRANSACTED]
+# Steps of a repair, in the log of the broker.
+DETECTED, WITHDRAWN, REOPENED = "is damaged", "replica cannot serve", "replica is back in service"
+RESTARTED = ("loaded cluster metadata", "has been unfenced")
 # The exit status of `millrace log verify` and `millrace log repair` when damage remains.
 DAMAGED = 3
 
@@ -33,16 +38,20 @@ class OperatorFault(Fault):
 
 
 class ReplicaFault(OperatorFault):
-    """Damages one replica, which the broker has to replicate again."""
+    """Damages one replica, which the broker has to repair."""
     millrace_only = True
     maximum_seconds = 0.0
     errors: tuple[str, ...] = error_lines.CORRUPT_REPLICA
+    repair_steps: tuple[str, ...] = (WITHDRAWN, REOPENED)
+    candidates = GROWING
 
     def __init__(self, cluster: Machines, victim: Node, chance: random.Random) -> None:
         super().__init__(cluster, victim, chance)
-        self.directory = victim.data / chance.choice(GROWING)
+        self.partition = chance.choice(self.candidates)
+        self.directory = victim.data / self.partition
         self.what += f": {self.directory.name}"
-        self.batch = until("a segment is sealed", lambda: replica_files.sealed_batch(self.directory, chance), cluster.limit, victim)
+        of_batch = random.Random(chance.random())  # how many numbers it draws depends on the timing
+        self.batch = until("a segment is sealed", lambda: replica_files.sealed_batch(self.directory, of_batch), cluster.limit, victim)
         self.stopped = False
 
     def damage(self) -> bool:
@@ -53,14 +62,15 @@ class ReplicaFault(OperatorFault):
         if self.stopped:
             self.cluster.stop(self.victim)
         self.damaged = self.damage()
+        command("sync", "--file-system", self.victim.data)  # else a power cut may undo it
 
     def end(self) -> int:
         if self.stopped:
             self.victim.spawn()
         return int(self.damaged)
 
-    def wait_for_recovery(self) -> None:
-        until(f"{self.directory.name} has offset {self.batch.offset} again", self.batch.is_intact, self.cluster.limit, self.victim)
+    def has_intact_files(self) -> bool:
+        return self.batch.is_intact()
 
 
 class UnattendedFault(ReplicaFault):
@@ -89,10 +99,52 @@ class Deletion(UnattendedFault):
 
 class Corruption(UnattendedFault):
     """One byte of a sealed segment changes."""
+    repair_steps = (DETECTED,)
 
     def damage(self) -> bool:
+        with contextlib.nullcontext() if self.stopped else self.victim.frozen():  # else it may be repaired before it is seen
+            self.corrupt()
+            return not self.batch.is_intact()
+
+    def corrupt(self) -> None:
         self.batch.corrupt()
-        return not self.batch.is_intact()
+
+
+class Flip(Corruption):
+    """One bit of a base offset in a sealed segment changes."""
+
+    def __init__(self, cluster: Machines, victim: Node, chance: random.Random) -> None:
+        super().__init__(cluster, victim, chance)
+        self.bit = chance.randrange(chance.choice([8, 64]))  # a low bit gives an offset that the log has too
+        self.what += f", bit {self.bit} of base offset {self.batch.offset}"
+
+    def corrupt(self) -> None:
+        self.batch.flip_base_offset(self.bit)
+
+
+class Indexes(ReplicaFault):
+    """Index files of a stopped broker are deleted, in a partition with aborted transactions."""
+    repair_steps = ("rebuilt a missing",)
+    candidates = TRANSACTED
+
+    def __init__(self, cluster: Machines, victim: Node, chance: random.Random) -> None:
+        super().__init__(cluster, victim, chance)
+        self.stopped = True
+        self.pattern = chance.choice(["*.index", "*index", "*index"])
+        self.what += f"/{self.pattern}"
+
+    def damage(self) -> bool:
+        active = max(self.directory.glob("*.log"))
+        files = list(self.directory.glob(self.pattern))
+        self.of_sealed_segments = [file for file in files if file.stem < active.stem]
+        for file in files:
+            file.unlink()
+        return bool(self.of_sealed_segments)
+
+    def has_intact_files(self) -> bool:
+        """A replica that was replicated again may have other segments."""
+        missing = [file for file in self.of_sealed_segments if not file.exists() and file.with_suffix(".log").exists()]
+        return not missing and super().has_intact_files()
 
 
 class Repair(ReplicaFault):
@@ -141,10 +193,12 @@ class Failure(Power, OperatorFault):
     """Every access to the only disk of a running broker fails. The operator repairs or replaces the disk, and restarts the broker."""
     area = "operator"
     until_failover = True
+    repair_steps = RESTARTED
 
     def __init__(self, cluster: Machines, victim: Node, chance: random.Random) -> None:
         super().__init__(cluster, victim, chance)
         self.replaced = chance.random() < 0.5
+        self.replaces_voter = self.replaced and not cluster.setup.separate_controller
         self.what += "'s disk, which is " + ("replaced" if self.replaced else "repaired")
 
     def begin(self) -> None:
@@ -157,20 +211,22 @@ class Failure(Power, OperatorFault):
             return super().end()
         self.disk.unmount()
         self.disk.mount()
-        was_voter = not self.cluster.setup.separate_controller
-        if was_voter:
+        if self.replaces_voter:
             self.cluster.let_vote(self.victim, votes=False)
         self.cluster.install_disk(self.victim)
         self.victim.spawn()
-        if was_voter:
-            self.cluster.let_vote(self.victim, votes=True)
         return int(self.disk.lost_its_end())
+
+    def recover(self) -> None:
+        if self.replaces_voter:
+            self.cluster.let_vote(self.victim, votes=True)
 
 
 class Hang(OperatorFault):
     """Every write to the only disk of a broker blocks. When it responds again, the operator restarts the broker."""
     fails_over = until_failover = millrace_only = True
     errors = error_lines.HUNG_DISK
+    repair_steps = RESTARTED
 
     def begin(self) -> None:
         self.disk = self.cluster.disks[self.victim.node_id]
@@ -191,6 +247,7 @@ class Restore(OperatorFault):
     """A broker goes back to a snapshot of its running file system. With a separate controller all brokers stop for that, in the order
     that leaves the restored one eligible to lead, and it starts first."""
     maximum_seconds = 2.0
+    repair_steps = RESTARTED
 
     def begin(self) -> None:
         self.disk = self.cluster.disks[self.victim.node_id]

@@ -29,6 +29,12 @@ class Batch:
             segment.seek(self.position + len(self.content) - 1)
             segment.write(bytes([self.content[-1] ^ 0xFF]))
 
+    def flip_base_offset(self, bit: int) -> None:
+        """The checksum does not cover this field."""
+        with self.segment.open("r+b") as segment:
+            segment.seek(self.position)
+            segment.write(struct.pack(">Q", self.offset ^ (1 << bit)))
+
     def is_intact(self) -> bool:
         """Whether the replica has it, in any segment."""
         with contextlib.suppress(FileNotFoundError):  # the broker may be replacing the directory

@@ -10,6 +10,7 @@ import (
 const (
 	Skipped   = "skipped"   // a reader went past a record
 	Backwards = "backwards" // a reader was given again what it had
+	Reset     = "reset"     // a consumer had to reset a valid offset
 	Disorder  = "disorder"  // a record stands before one that was acknowledged before it was sent
 	Early     = "early"     // a transaction read its own records
 	Circular  = "circular"  // transactions that read from one another
@@ -84,6 +85,7 @@ func CheckOperations(operations []Operation) Outcome {
 	c.checkOwners()
 	c.checkSavedOffsets()
 	c.checkListedOffsets()
+	c.checkResets()
 	c.checkCluster()
 	if len(c.all) == 0 || len(c.committed) == 0 {
 		c.find(Stuck, "nobody has read everything in the end")

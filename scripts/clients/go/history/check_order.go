@@ -73,7 +73,7 @@ func (c *operationChecker) checkContinuity() {
 					case known && at < expected:
 						c.find(Backwards, "%s: client %d read offset %d again", partition, o.Client, one[0])
 					}
-					next[of] = at + 1
+					next[of] = indexOf(reading[partition], one[0]+1) // the record itself may be deleted by now
 				}
 			}
 		}

@@ -38,6 +38,7 @@ const (
 	LoadOffsets   = "load"    // and asked for
 	ListOffsets   = "offsets" // where the partitions begin and end
 	DeleteRecords = "delete"  // before `Offsets`
+	OutOfRange    = "range"   // a consumer without leader epochs has to reset `Offsets`
 	Await         = "await"   // what a healthy cluster does within a limit
 	Fault         = "fault"
 	Heal          = "heal" // every fault has ended, every node runs

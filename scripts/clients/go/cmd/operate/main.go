@@ -53,6 +53,11 @@ const (
 
 var partitions = map[string]int32{written: 4, copied: 4, transacted: 3, flooded: 3, trimmed: 1, compacted: 1}
 
+// Each broker has its own rack.
+var racks = []string{"rack-1", "rack-2", "rack-3"}
+
+const noRack = ""
+
 var (
 	recorder *history.Recorder
 	clients  atomic.Int64 // every client has a number of its own, also one that takes another's place
@@ -82,6 +87,7 @@ func main() {
 	stopReading()
 	await("every reader finishes", func() error { return ended(readers) })
 	awaitTransactions()
+	readCommittedInEachRack()
 	readEverything()
 	check(recorder.Flush())
 }

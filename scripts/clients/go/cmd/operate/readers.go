@@ -22,7 +22,7 @@ func readersOfEachKind() []worker {
 	for _, group := range groups {
 		workers = append(workers, group.member, group.member)
 	}
-	return workers
+	return append(workers, epochlessConsumers()...)
 }
 
 // A consumer is one client that reads.
@@ -95,12 +95,13 @@ func beginning(topic string) map[int32]int64 {
 	return offsets
 }
 
-// readAlone takes all partitions of a topic by itself, for some seconds, and then again from the beginning.
+// readAlone takes all partitions of a topic by itself, for some seconds, and then again from the beginning, mostly in a rack.
 func readAlone(topic string, committed bool) worker {
 	return func(stop context.Context, random *rand.Rand) {
 		for stop.Err() == nil {
 			from := beginning(topic)
-			client := newClient(&link.Link{}, kgo.FetchIsolationLevel(isolation(committed)),
+			rack := append([]string{noRack}, racks...)[random.Intn(1+len(racks))]
+			client := newClient(&link.Link{}, kgo.FetchIsolationLevel(isolation(committed)), kgo.Rack(rack),
 				kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: startAt(from)}))
 			c := consumer{clients.Add(1), client, committed}
 			c.assigned(topic, from)
