@@ -29,6 +29,7 @@ from harness import (
 )
 
 SET_ASIDE = "set replica directory aside"
+REPLACED = "replaced corrupt segment"
 SEGMENT_BYTES = 1 << 20
 # Three segments' worth.
 LARGE = [f"{number:01000}" for number in range(3000)]
@@ -91,6 +92,12 @@ def wait_until_healed(node: Node, brokers: list[Node]) -> None:
     wait_for("the old directory is deleted", lambda: not set_aside(node), node)
 
 
+def wait_until_replaced(node: Node, brokers: list[Node]) -> None:
+    wait_for(f"broker {node.node_id} replaces its segment", lambda: node.said(REPLACED), node)
+    wait_for_isr(node, "t", {broker.node_id for broker in brokers})
+    assert not node.said(SET_ASIDE)
+
+
 def lead(node: Node, election_type: int = 0) -> None:
     """Repeats an election, the preferred one by default, until this broker leads `t-0`."""
     def is_elected() -> bool:
@@ -139,7 +146,7 @@ def scrubber_finds_corrupt_leader(lab: Lab) -> None:
     one, two, _ = brokers = start_with_records(lab, 3, written, **SCRUB_OFTEN)
     with load(two, written):
         corrupt_first_segment(one)
-        wait_until_healed(one, brokers)
+        wait_until_replaced(one, brokers)
     lead(one)
     assert consume(one, "t", "-X", "check.crcs=true") == written
     stop_and_compare(brokers, "t-0")
@@ -156,7 +163,7 @@ def follower_finds_corrupt_leader(lab: Lab) -> None:
     lab.start(one)
     lead(one)
     lab.reassign(two, "t", [1, 2, 3])
-    wait_until_healed(one, brokers)
+    wait_until_replaced(one, brokers)
     stop_and_compare(brokers, "t-0")
 
 
@@ -172,7 +179,7 @@ def large_batch_is_not_corruption(lab: Lab) -> None:
     found = request(one, "ListOffsets", 1, lookup)["topics"][0]["partitions"][0]
     assert (found["error_code"], found["offset"]) == (0, 0), found
     time.sleep(2)  # corruption is acted on once a second
-    assert not one.said("replica cannot serve")
+    assert not one.said("replica cannot serve") and not one.said("corrupt segment")
 
 
 @case
@@ -181,6 +188,9 @@ def corrupt_follower_is_needed(lab: Lab) -> None:
     one, two, three = brokers = start_with_records(lab, 3, LARGE, **SCRUB_OFTEN)
     three.stop()
     wait_for_isr(one, "t", {1, 2})
+    # Only a copy of the whole replica helps, because the leader no longer returns the corrupt batch.
+    deleted = {"name": "t", "partitions": [{"partition_index": 0, "offset": 700}]}
+    request(one, "DeleteRecords", 1, {"topics": [deleted], "timeout_ms": 10_000})
     corrupt_first_segment(two)
     wait_for("the follower decides", lambda: two.said("min.insync.replicas needs it") or two.said(SET_ASIDE), two)
     assert not two.said(SET_ASIDE)
@@ -193,13 +203,15 @@ def corrupt_follower_is_needed(lab: Lab) -> None:
 
 
 def start_with_corrupt_replicas(lab: Lab) -> tuple[Node, Node]:
-    """Two replicas are corrupt in different places. Returns the leader, and the broker that has set its replica aside."""
+    """Two replicas are corrupt in different places, and marked to be copied whole. Returns the leader, and the broker that has set its
+    replica aside."""
     brokers = start_with_records(lab, 2, LARGE, **SCRUB_OFTEN)
     # This tells the follower that LARGE is committed. Below `min.insync.replicas` a new leader's high watermark does not advance.
     produce(brokers[0], "t", ["last"])
     for node in brokers:
         node.stop()  # or the leader would serve the records from memory
         corrupt_first_segment(node, node.node_id * SEGMENT_BYTES // 4)
+        (node.data / "t-0" / "corrupt-replica").touch()
     lab.start(*brokers)
     wait_for("a replica is set aside", lambda: any(set_aside(node) for node in brokers), *brokers)
     wait_for("the last replica says that it is alone", lambda: any(node.said("no other replica is in sync") for node in brokers), *brokers)
@@ -223,19 +235,14 @@ def every_replica_corrupt(lab: Lab) -> None:
 
 @case
 def last_copy_is_set_aside(lab: Lab) -> None:
-    """A partial copy wins an unclean election. What was set aside has the other records, and outlasts a later change of leader."""
+    """The leader is lost during the copy. What was set aside is put back, and wins an unclean election."""
     leader, other = start_with_corrupt_replicas(lab)
     leader.stop()
     shutil.rmtree(leader.data / "t-0")
-    wait_for("the partition has no leader", lambda: partition_state(other, "t").leader == -1, other)
+    wait_for("the former copy is put back", lambda: other.said("put replica directory back"), other)
     lead(other, election_type=1)
-    lab.start(leader)
-    wait_for_isr(other, "t", {1, 2})
-    other.stop()
-    lab.start(other)
-    wait_for_isr(other, "t", {1, 2}, leader=leader.node_id)
-    time.sleep(2.5)  # two rounds of deletion
-    assert len(set_aside(other)) == 1
+    end = {"replica_id": -1, "topics": [{"topic": "t", "partitions": [{"partition": 0, "leader_epoch": 0}]}]}
+    wait_for("it has all offsets", lambda: request(other, "OffsetForLeaderEpoch", 3, end)["topics"][0]["partitions"][0]["end_offset"] > len(LARGE), other)
 
 
 @case
@@ -250,7 +257,7 @@ def empty_replica_wins_unclean_election(lab: Lab) -> None:
     lead(new, election_type=1)
     wait_for_isr(other, "t", {new.node_id, other.node_id})
     time.sleep(2.5)  # two rounds of deletion
-    assert len(set_aside(other)) == 1
+    assert any(LARGE[-1].encode() in segment.read_bytes() for segment in other.data.glob("t-0.*-aside/*.log"))
 
 
 @case

@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use protocol::types::Uuid;
@@ -19,9 +19,13 @@ pub struct LogDir {
     pub path: PathBuf,
     /// Set by the time the broker registers, unless the directory has failed before that.
     pub id: OnceLock<Uuid>,
+    /// The space reserved for copies of corrupt segments and replicas.
+    pub copy_bytes: AtomicU64,
     is_offline: AtomicBool,
     /// Shards whose journal here has failed or hangs. The last online directory does not go offline for that.
     failing_shards: AtomicUsize,
+    /// Shards with a replica here that leaves the ISR only if the broker is fenced.
+    fencing_shards: AtomicUsize,
     is_cordoned: AtomicBool,
 }
 
@@ -60,6 +64,20 @@ impl LogDir {
             self.failing_shards.fetch_add(1, Ordering::Relaxed);
         } else {
             self.failing_shards.fetch_sub(1, Ordering::Relaxed);
+        }
+    }
+
+    /// Whether heartbeats must ask the controller to fence the broker.
+    pub fn needs_fencing(&self) -> bool {
+        self.fencing_shards.load(Ordering::Relaxed) > 0
+    }
+
+    /// A shard calls this when it starts or stops needing that.
+    pub fn note_needs_fencing(&self, is_needed: bool) {
+        if is_needed {
+            self.fencing_shards.fetch_add(1, Ordering::Relaxed);
+        } else {
+            self.fencing_shards.fetch_sub(1, Ordering::Relaxed);
         }
     }
 

@@ -110,6 +110,9 @@ async fn choose_directory(shard: &Shard, id: &LogId) -> Result<usize, OpenFailur
         }
         (Some(dir_index), []) => Ok(dir_index),
         (None, []) => {
+            if let Some(dir_index) = shard.healing.reserved_directory(id.partition_id()) {
+                return Ok(dir_index);
+            }
             // Its disk was replaced. The new disk has the fewest logs.
             let counts: Vec<_> = disks
                 .all

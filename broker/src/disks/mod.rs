@@ -222,7 +222,7 @@ fn may_abandon_hung(shard: &Shard, hung: usize) -> bool {
             .and_then(|id| disks.with_id(id));
         assignment.leader == node_id
             && dir_index.unwrap_or(0) == hung
-            && !healing::has_successor(&image, assignment, node_id)
+            && healing::successor(&image, assignment, node_id).is_none()
     };
     let is_other_slow =
         |(dir_index, _): (usize, _)| dir_index != hung && disks.all[dir_index].hang.is_slow();

@@ -56,6 +56,22 @@ impl Log {
         Ok(())
     }
 
+    /// Writes all records and a recovery point, so that the files open without the journal.
+    ///
+    /// # Errors
+    /// A file cannot be written.
+    pub async fn complete_files(self: &Rc<Self>) -> io::Result<()> {
+        if self.size_bytes() == 0 || self.is_directory_missing() {
+            return Ok(());
+        }
+        // As before a truncation, appends wait and the checkpoint writes no journal note.
+        self.truncating.update(|count| count + 1);
+        let saved = self.checkpoint(&async_lock::Semaphore::new(1)).await;
+        self.truncating.update(|count| count - 1);
+        self.changed.notify();
+        saved
+    }
+
     /// Takes the log offline permanently and keeps its files. Nothing is written to them after this
     /// returns.
     pub async fn shut_down(&self) {

@@ -5,14 +5,15 @@
 //! directory, or none.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use super::Store;
 use crate::log::directory::{self, ASIDE_SUFFIX};
-use crate::log::partition_dir::{displace, topic_of};
+use crate::log::partition_dir::{displace, list, read_epochs, topic_of};
 use crate::log::{DirectoryTopic, Log, LogId, incomplete};
 use crate::recovery::salvage;
 use protocol::partition_id::PartitionId;
+use protocol::types::Uuid;
 
 /// A partition's former directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -22,6 +23,15 @@ pub struct SetAside {
     pub partition: i32,
     /// When it was renamed, in milliseconds since the epoch.
     pub since_ms: i64,
+}
+
+/// How far the files of a log that is not open reach, by their names and sizes.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct StoredLog {
+    pub bytes: u64,
+    /// That of the last recovery point.
+    pub end_offset: i64,
+    pub latest_epoch: Option<i32>,
 }
 
 impl SetAside {
@@ -60,6 +70,36 @@ impl Store {
         incomplete::unmark(&self.ring, &self.path_of(id)).await
     }
 
+    /// The size of a partition's segments here, also if its log cannot be opened.
+    pub fn stored_bytes(&self, id: &LogId) -> u64 {
+        self.stored_log(&self.path_of(id), id.topic_id).bytes
+    }
+
+    /// Describes the log in a directory. What is unreadable or of another topic does not count.
+    pub fn stored_log(&self, dir: &Path, topic_id: Uuid) -> StoredLog {
+        if self.is_of_other_topic(dir, topic_id) {
+            return StoredLog::default();
+        }
+        let (bases, snapshots) = list(&self.ring, dir).unwrap_or_default();
+        let file = |base: &i64| {
+            self.ring
+                .file_info(&directory::segment_path(dir, *base))
+                .ok()
+        };
+        StoredLog {
+            bytes: bases.iter().filter_map(file).map(|file| file.bytes).sum(),
+            end_offset: bases.last().max(snapshots.last()).copied().unwrap_or(0),
+            latest_epoch: read_epochs(&self.ring, dir)
+                .ok()
+                .and_then(|epochs| epochs.latest()),
+        }
+    }
+
+    fn is_of_other_topic(&self, dir: &Path, topic_id: Uuid) -> bool {
+        self.is_deleted_topic(topic_id)
+            || matches!(topic_of(&self.ring, dir), Ok(DirectoryTopic::Is(other)) if other != topic_id)
+    }
+
     /// Returns when the journal has no entry of the logs that were shut down before the call.
     ///
     /// # Errors
@@ -89,14 +129,22 @@ impl Store {
     /// The directory cannot be renamed.
     pub async fn set_aside(&self, id: &LogId) -> io::Result<Option<SetAside>> {
         let path = self.path_of(id);
-        let is_of_other_topic = self.is_deleted_topic(id.topic_id)
-            || matches!(topic_of(&self.ring, &path), Ok(DirectoryTopic::Is(other)) if other != id.topic_id);
         let mut renamed = None;
-        if self.ring.exists(&path) && !is_of_other_topic {
+        if self.ring.exists(&path) && !self.is_of_other_topic(&path, id.topic_id) {
             renamed = SetAside::parse(displace(&self.ring, &path, ASIDE_SUFFIX).await?);
         }
         self.unlist(id).await;
         Ok(renamed)
+    }
+
+    /// Makes a former directory the partition's again, after the current one has been set aside.
+    ///
+    /// # Errors
+    /// The directory cannot be renamed, or the inventory cannot be written.
+    pub async fn put_back(&self, id: &LogId, directory: &SetAside) -> io::Result<()> {
+        self.ring.rename(&directory.path, &self.path_of(id)).await?;
+        self.ring.sync_dir(&self.options.data_dir).await?;
+        self.list(id).await
     }
 
     /// The directories that any shard has set aside here, sorted by name.

@@ -7,7 +7,7 @@ use protocol::partition_id::PartitionId;
 use runtime::tasks;
 use storage::log::Log;
 
-use super::{Fault, INTERVAL, is_replicated, report};
+use super::{Fault, INTERVAL, is_replicated, report, save_corruption, segments};
 use crate::partition::Partition;
 use crate::shard::Shard;
 
@@ -25,11 +25,9 @@ pub(super) async fn run(shard: Rc<Shard>) {
     while !shard.stop.is_requested() {
         for id in shard.disks.stores().flat_map(|store| store.take_corrupt()) {
             if let Some(partition) = shard.partitions.get(id)
-                && shard.healing.fault(id) < Some(Fault::Corrupt)
                 && is_replicated(&shard, id)
             {
-                report(&shard, partition.log().id(), Fault::Corrupt);
-                tasks::spawn(mark_corrupt(Rc::clone(partition.log()))).detach();
+                handle_corruption(&shard, partition.log());
             }
         }
         if shard.image().brokers.len() > 1 {
@@ -40,9 +38,12 @@ pub(super) async fn run(shard: Rc<Shard>) {
     }
 }
 
-async fn mark_corrupt(log: Rc<Log>) {
-    if let Err(error) = log.mark_corrupt().await {
-        tracing::warn!(partition = %log.id(), %error, "failed to mark the replica as corrupt; a restart forgets the corruption");
+fn handle_corruption(shard: &Rc<Shard>, log: &Rc<Log>) {
+    if log.corrupt_segments().is_some() {
+        segments::begin(shard, log);
+    } else if shard.healing.fault(log.id().partition_id()) < Some(Fault::Corrupt) {
+        report(shard, log.id(), Fault::Corrupt);
+        tasks::spawn(save_corruption(Rc::clone(log))).detach();
     }
 }
 
@@ -83,11 +84,12 @@ fn check_log(shard: &Shard, log: &Log, is_directory_due: bool) {
         && !shard.disks.moves.borrow().contains_key(&id)
         && is_replicated(shard, id)
         && log.is_directory_missing();
+    let lacks_room = shard.healing.segments.lacks_room(id);
     if is_missing {
         report(shard, log.id(), Fault::Unusable);
     } else if has_just_failed {
         report(shard, log.id(), Fault::Failed);
-    } else if disk.is_full() || shard.disks.is_any_hung() {
+    } else if disk.is_full() || shard.disks.is_any_hung() || lacks_room {
         report(shard, log.id(), Fault::Degraded);
     } else if known == Some(Fault::Degraded) {
         shard
@@ -109,6 +111,6 @@ fn lagging_followers(partition: &Partition) -> Vec<i64> {
 async fn verify(log: Rc<Log>, offset: i64) {
     if log.is_corrupt_at(offset).await && !log.has_failed() {
         tracing::error!(partition = %log.id(), offset, "a follower cannot fetch past a corrupt batch");
-        log.report_corruption();
+        log.report_corruption(Some(offset));
     }
 }

@@ -1,17 +1,20 @@
-//! Tracks the replica directories that were set aside, and decides when they are deleted. Shell.
+//! Tracks the replica directories that were set aside, and deletes them. Shell; `copies` decides when.
 //!
 //! One may hold the only copy of some records, because the leader may be corrupt too without knowing it. That is ruled out
 //! once the new replica has fetched and verified the leader's whole log.
 
 use std::cell::RefCell;
+use std::cmp::Reverse;
 use std::rc::Rc;
 
 use metadata::image::{ClusterImage, NO_LEADER, PartitionImage};
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use runtime::{clock, tasks};
-use storage::store::{SetAside, Store};
+use storage::log::Log;
+use storage::store::{SetAside, Store, StoredLog};
 
+use super::copies::{self, FormerCopy, NewCopy};
 use crate::shard::Shard;
 
 /// How long a directory is kept if the broker cannot prove that its records exist elsewhere.
@@ -31,7 +34,8 @@ struct Leftover {
     /// `None`: the metadata had no topic of this name at startup.
     topic_id: Option<Uuid>,
     directory: SetAside,
-    /// The partition has an older and a newer one, so this was a partial copy of the leader.
+    log: StoredLog,
+    /// The partition has a longer and a newer one, so this was a partial copy of the leader.
     is_superseded: bool,
     /// The new replica has led, the partition has had no leader, or a restart hides either. If some replica won an unclean
     /// election with a part of the log, being in sync later proves nothing.
@@ -53,7 +57,7 @@ impl Leftovers {
                     shard.owner_of(PartitionId::new(topic_id, directory.partition))
                 });
                 if owner.unwrap_or(UNKNOWN_OWNER) == shard.index {
-                    self.add(disk, topic_id, directory);
+                    self.add(store, disk, topic_id, directory);
                 }
             }
         }
@@ -65,21 +69,70 @@ impl Leftovers {
         }
     }
 
-    pub(super) fn add(&self, disk: usize, topic_id: Option<Uuid>, directory: SetAside) {
+    pub(super) fn add(
+        &self,
+        store: &Store,
+        disk: usize,
+        topic_id: Option<Uuid>,
+        directory: SetAside,
+    ) {
         let mut all = self.all.borrow_mut();
         let earlier = all.iter_mut().filter(|other| {
             topic_id.is_some()
                 && (other.disk, other.topic_id) == (disk, topic_id)
                 && other.directory.partition == directory.partition
         });
-        earlier.skip(1).for_each(|other| other.is_superseded = true);
+        let mut earlier: Vec<_> = earlier.collect();
+        earlier.sort_by_key(|other| Reverse(other.log.end_offset));
+        earlier
+            .into_iter()
+            .skip(1)
+            .for_each(|other| other.is_superseded = true);
+        let log = topic_id.map(|topic_id| store.stored_log(&directory.path, topic_id));
         all.push(Leftover {
             disk,
             topic_id,
             directory,
+            log: log.unwrap_or_default(),
             is_superseded: false,
             may_be_last_copy: false,
         });
+    }
+
+    /// The former copy that is furthest ahead of a replica's log, if any is, with the index of its disk.
+    pub(super) fn ahead_of(&self, shard: &Shard, log: &Log) -> Option<(usize, SetAside)> {
+        let (end_offset, latest_epoch) = (log.durable().get(), log.latest_epoch());
+        let is_usable = |leftover: &&Leftover| {
+            let is_online = shard.disks.all[leftover.disk].store().is_some();
+            is_online && !leftover.is_superseded && shard.ring.exists(&leftover.directory.path)
+        };
+        (self.all.borrow().iter())
+            .filter(|leftover| leftover.id() == Some(log.id().partition_id()))
+            .filter(|leftover| copies::is_ahead(leftover.log, end_offset, latest_epoch))
+            .filter(is_usable)
+            .max_by_key(|leftover| leftover.log.end_offset)
+            .map(|leftover| (leftover.disk, leftover.directory.clone()))
+    }
+
+    /// Called when a directory has been put back.
+    pub(super) fn forget(&self, directory: &SetAside) {
+        self.all
+            .borrow_mut()
+            .retain(|leftover| leftover.directory != *directory);
+    }
+
+    /// After a sweep, a partition has at most two on each disk.
+    pub(super) fn check_invariants(&self) {
+        let all = self.all.borrow();
+        let mut keys: Vec<_> = all
+            .iter()
+            .filter_map(|one| Some((one.id()?, one.disk)))
+            .collect();
+        keys.sort_unstable();
+        assert!(
+            keys.chunk_by(PartialEq::eq).all(|same| same.len() <= 2),
+            "{all:?}"
+        );
     }
 
     /// Starts deleting the directories that are no longer needed.
@@ -102,38 +155,43 @@ impl Leftovers {
 }
 
 impl Leftover {
+    fn id(&self) -> Option<PartitionId> {
+        Some(PartitionId::new(self.topic_id?, self.directory.partition))
+    }
+
     fn assignment<'a>(&self, image: &'a ClusterImage) -> Option<&'a PartitionImage> {
-        super::partition_in(
-            image,
-            PartitionId::new(self.topic_id?, self.directory.partition),
-        )
+        super::partition_in(image, self.id()?)
     }
 
     fn is_obsolete(&self, shard: &Shard, image: &ClusterImage) -> bool {
         let is_old = clock::now_ms().saturating_sub(self.directory.since_ms) > RETENTION_MS;
-        let Some(topic_id) = self.topic_id else {
+        let Some(id) = self.id() else {
             return is_old;
         };
-        let id = PartitionId::new(topic_id, self.directory.partition);
         let Some(assignment) = self.assignment(image) else {
             return true;
         };
         let node_id = shard.settings.node_id;
         // A replica that was assigned after startup may be on another shard, which alone knows its faults.
-        let is_healthy =
-            shard.owner_of(id) == shard.index && !shard.healing.replicas.borrow().contains_key(&id);
-        let is_in_sync = assignment.isr.contains(&node_id) && is_healthy;
-        let has_leader = assignment.leader != NO_LEADER;
-        let has_caught_up = is_in_sync && has_leader && !self.may_be_last_copy;
-        let has_expired =
-            is_old && has_leader && (is_in_sync || !assignment.replicas.contains(&node_id));
-        let others_in_sync = assignment
-            .isr
-            .iter()
-            .filter(|replica| **replica != node_id)
-            .count();
-        let is_space_needed = others_in_sync >= 2 && shard.disks.all[self.disk].space.is_short();
-        self.is_superseded || has_caught_up || has_expired || is_space_needed
+        let is_healthy = shard.owner_of(id) == shard.index
+            && !shard.healing.replicas.borrow().contains_key(&id)
+            && !shard.healing.segments.contains(id);
+        copies::may_delete(&FormerCopy {
+            new_copy: if !assignment.replicas.contains(&node_id) {
+                NewCopy::Reassigned {
+                    in_sync_count: assignment.isr.len(),
+                }
+            } else if assignment.isr.contains(&node_id) && is_healthy {
+                NewCopy::InSync {
+                    has_only_followed: !self.may_be_last_copy,
+                }
+            } else {
+                NewCopy::Incomplete
+            },
+            has_leader: assignment.leader != NO_LEADER,
+            is_old,
+            is_disk_full: shard.disks.all[self.disk].space.is_short(),
+        }) || self.is_superseded
     }
 }
 

@@ -1,14 +1,22 @@
-//! Replicas that are missing, corrupt, incomplete or on a failed disk give up their role, and are replicated again where that
-//! helps. Shell; `replica` takes one through the steps that `rules` decides,
-//! `detection` finds faults of open logs, `replacement` sets files aside, and `leftovers` deletes them later.
+//! Repairs replicas from their peers, and never leaves less than there was. Shell.
+//!
+//! `detection` finds the faults of open logs. `segments` replaces a corrupt segment while its replica stays in service.
+//! For any other fault, `replica` takes the steps that `rules` decides: the replica gives up its role, and is replicated again
+//! where that helps. `replacement` sets its files aside, and `leftovers` keeps them until the new copy is complete.
 //!
 //! The only replica of a partition is left to the operator.
 
+mod copies;
 mod detection;
+mod fencing;
 mod leftovers;
+mod peer_reads;
+mod probes;
 mod replacement;
 mod replica;
+mod room;
 mod rules;
+mod segments;
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,17 +30,18 @@ use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use runtime::event::Event;
 use runtime::tasks;
-use storage::log::LogId;
+use storage::log::{Log, LogId};
 use storage::store::Store;
 
 use self::leftovers::Leftovers;
 use self::replica::{Plan, Replica};
 use self::rules::Directory;
 pub(crate) use self::rules::Fault;
+use self::segments::SegmentRepairs;
 use super::{Disks, assignment};
 use crate::shard::Shard;
 use crate::shard::opening::log_id;
-use crate::shard::stalls::Activity;
+use crate::shard::stalls::{Activity, StallDetail};
 
 /// Steps are retried this often when nothing else happens.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -46,6 +55,9 @@ pub(crate) struct Healing {
     /// Logs that must not be opened: recovery has failed for them, or they are being set aside.
     closed: RefCell<BTreeSet<PartitionId>>,
     leftovers: Leftovers,
+    segments: SegmentRepairs,
+    /// The brokers to which a probe is in flight.
+    probed_peers: RefCell<BTreeSet<i32>>,
     is_due: Cell<bool>,
     changed: Event,
 }
@@ -56,6 +68,8 @@ impl Healing {
             replicas: RefCell::default(),
             closed: RefCell::new(unrecovered.iter().copied().collect()),
             leftovers: Leftovers::default(),
+            segments: SegmentRepairs::new(),
+            probed_peers: RefCell::default(),
             is_due: Cell::default(),
             changed: Event::default(),
         }
@@ -63,6 +77,11 @@ impl Healing {
 
     pub(crate) fn is_closed(&self, id: PartitionId) -> bool {
         self.closed.borrow().contains(&id)
+    }
+
+    /// The index of the log directory that has room for the new copy of a replica.
+    pub(super) fn reserved_directory(&self, id: PartitionId) -> Option<usize> {
+        Some(self.replicas.borrow().get(&id)?.room.as_ref()?.dir_index)
     }
 
     /// Schedules a pass, after the metadata or the state of a log has changed.
@@ -104,19 +123,52 @@ fn is_replicated(shard: &Shard, id: PartitionId) -> bool {
     })
 }
 
-/// Whether the controller can elect another replica cleanly.
-pub(super) fn has_successor(
+/// The other replica that the controller would elect cleanly.
+pub(super) fn successor(
     image: &ClusterImage,
     partition: &PartitionImage,
     node_id: i32,
-) -> bool {
-    let mut others = partition.isr.iter().filter(|replica| **replica != node_id);
-    others.any(|replica| image.is_replica_online(partition, *replica))
+) -> Option<i32> {
+    let mut others = partition
+        .replicas
+        .iter()
+        .copied()
+        .filter(|replica| *replica != node_id);
+    others.find(|replica| {
+        partition.isr.contains(replica) && image.is_replica_online(partition, *replica)
+    })
 }
 
 /// Whether a replica of this shard is known to be unable to return all of its records.
 pub(crate) fn has_data_fault(shard: &Shard, id: PartitionId) -> bool {
-    shard.healing.fault(id) > Some(Fault::Degraded)
+    shard.healing.fault(id) > Some(Fault::Degraded) || shard.healing.segments.contains(id)
+}
+
+/// Called for a log that has just been opened, with the corruption that was found before a restart.
+pub(crate) fn log_opened(shard: &Shard, log: &Log) {
+    log.restore_corruption();
+    if log.corrupt_segments().is_none() {
+        report(shard, log.id(), Fault::Corrupt);
+    }
+}
+
+async fn save_corruption(log: Rc<Log>) {
+    if let Err(error) = log.save_corruption().await
+        && !log.is_deleted()
+    {
+        tracing::warn!(partition = %log.id(), %error, "failed to record the corruption of the replica; a restart forgets it");
+    }
+}
+
+fn report_stall(shard: &Shard, id: &LogId, cause: &str) {
+    let detail = StallDetail {
+        partition: id,
+        peer: None,
+        cause: &cause,
+    };
+    shard
+        .stalls
+        .report(Activity::Recovery, id.partition_id(), detail);
 }
 
 /// Records a fault of a replica of this shard.
@@ -172,6 +224,9 @@ fn is_listed(shard: &Shard, id: &LogId) -> bool {
 
 /// A replica that has left the ISR for a fault must not fetch, or its leader would add it again.
 pub(crate) fn may_follow(shard: &Shard, id: PartitionId, partition: &PartitionImage) -> bool {
+    if fencing::excludes(shard, id) {
+        return false;
+    }
     let is_online = |directory| classify(&shard.disks, directory) == Some(Directory::Online);
     shard.healing.fault(id) <= Some(Fault::Degraded)
         || partition
@@ -204,12 +259,18 @@ pub(crate) async fn run(shard: Rc<Shard>) {
     healing.changed.until(has_metadata).await;
     healing.leftovers.find(&shard);
     tasks::spawn(detection::run(Rc::clone(&shard))).detach();
+    let mut fencing = fencing::Fencing::default();
     while !shard.stop.is_requested() {
         healing.is_due.set(false);
         let plan = plan(&shard);
+        fencing.update(&shard);
         healing.leftovers.sweep(&shard);
         if !plan.to_set_aside.is_empty() {
             replacement::begin(&shard, plan.to_set_aside);
+        }
+        probes::send_all(&shard, plan.probes);
+        if cfg!(debug_assertions) {
+            check_invariants(&shard);
         }
         if assignment::send(&shard, &plan.assignments).await {
             assignment::send(&shard, &plan.repeated).await;
@@ -231,4 +292,22 @@ fn plan(shard: &Rc<Shard>) -> Plan {
         is_tracked
     });
     plan
+}
+
+/// Nothing reads or writes a log while its files are renamed.
+fn check_invariants(shard: &Shard) {
+    for id in shard.healing.closed.borrow().iter() {
+        assert!(
+            shard.partitions.get(*id).is_none(),
+            "{id:?} is closed and open"
+        );
+    }
+    for (id, replica) in shard.healing.replicas.borrow().iter() {
+        let is_open = shard.partitions.get(*id).is_some();
+        assert!(
+            !(replica.is_busy && is_open),
+            "{id:?} is open while its files change"
+        );
+    }
+    shard.healing.leftovers.check_invariants();
 }

@@ -1,4 +1,5 @@
-//! Sets the files of replicas aside and reopens their logs empty. Shell; `storage::store::SetAside` handles the files.
+//! Sets the files of replicas aside and reopens their logs, empty or from a former directory. Shell;
+//! `storage::store::SetAside` handles the files.
 
 use std::io;
 use std::rc::Rc;
@@ -8,10 +9,9 @@ use protocol::partition_id::PartitionId;
 use runtime::tasks;
 use storage::log::{Log, LogId};
 
-use super::{Fault, INTERVAL, is_replicated};
+use super::{Fault, INTERVAL, is_replicated, report_stall};
 use crate::replication;
 use crate::shard::Shard;
-use crate::shard::stalls::{Activity, StallDetail};
 
 /// The shard that rewrites salvage files on behalf of all shards.
 const SALVAGE_OWNER: usize = 0;
@@ -69,11 +69,9 @@ async fn release_journals(
     logs: Vec<Rc<Log>>,
     partitions: Arc<[PartitionId]>,
 ) -> io::Result<()> {
-    for store in shard.disks.stores().filter(|_| !logs.is_empty()) {
-        // This only completes the files that are set aside. A persistent error is returned below.
-        drop(store.checkpoint().await);
-    }
     for log in logs {
+        // A log that cannot be written is set aside as it is.
+        drop(log.complete_files().await);
         log.shut_down().await;
     }
     for store in shard.disks.stores() {
@@ -89,17 +87,31 @@ async fn release_journals(
 }
 
 async fn set_aside(shard: &Shard, id: &LogId) -> io::Result<()> {
+    let (fault, former) = shard
+        .healing
+        .update(id, |replica| (replica.fault, replica.to_put_back.take()));
+    let cause = match (&former, fault) {
+        (Some(_), _) => "the former copy has more records",
+        (None, Some(fault)) => fault.description(),
+        (None, None) => "it was reassigned to other brokers",
+    };
     for (disk, store) in shard.disks.online() {
         if let Some(directory) = store.set_aside(id).await? {
-            let fault = shard.healing.fault(id.partition_id());
-            let cause = fault.map_or("it was reassigned to other brokers", Fault::description);
             let path = directory.path.display();
             tracing::warn!(partition = %id, cause, %path, "set replica directory aside");
             shard
                 .healing
                 .leftovers
-                .add(disk, Some(id.topic_id), directory);
+                .add(store, disk, Some(id.topic_id), directory);
         }
+    }
+    if let Some((disk, directory)) = former
+        && let Some(store) = shard.disks.all[disk].store()
+    {
+        store.put_back(id, &directory).await?;
+        shard.healing.leftovers.forget(&directory);
+        let path = directory.path.display();
+        tracing::warn!(partition = %id, %path, "put replica directory back, because the partition has no leader to copy from");
     }
     Ok(())
 }
@@ -130,16 +142,6 @@ pub(super) async fn accept(shard: Rc<Shard>, id: LogId) {
         }
     }
     tracing::warn!(partition = %id, "incomplete replica leads after an unclean election; records may be lost");
+    shard.high_watermarks.accept_loss(id.partition_id());
     reopen(&shard, &id);
-}
-
-fn report_stall(shard: &Shard, id: &LogId, cause: &str) {
-    let detail = StallDetail {
-        partition: id,
-        peer: None,
-        cause: &cause,
-    };
-    shard
-        .stalls
-        .report(Activity::Recovery, id.partition_id(), detail);
 }

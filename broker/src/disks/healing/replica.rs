@@ -12,15 +12,15 @@ use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use runtime::{clock, tasks};
 use storage::log::LogId;
+use storage::store::SetAside;
 
+use super::probes::{self, Probe};
+use super::room::Room;
 use super::rules::{self, Absence, Directory, Facts, Fault, Leader, Membership, Step};
-use super::{classify, has_successor, is_listed, partition_in, replacement};
+use super::{classify, is_listed, partition_in, replacement, successor};
 use crate::replication;
 use crate::shard::Shard;
 use crate::shard::stalls::{Activity, StallDetail};
-
-/// A leader normally reports a fault of its own within this time.
-const LEADER_SETTLES_AFTER: Duration = Duration::from_secs(2);
 
 #[derive(Debug)]
 pub(super) struct Replica {
@@ -29,8 +29,12 @@ pub(super) struct Replica {
     has_volunteered: bool,
     /// A task works on its files.
     pub(super) is_busy: bool,
-    /// The other broker that leads, and since when.
-    leader_since: Option<(i32, Duration)>,
+    /// The last probe that got the expected response, and when.
+    pub(super) answered: Option<(Probe, Duration)>,
+    /// The space for its new copy.
+    pub(super) room: Option<Room>,
+    /// The former copy that replaces the log which is being set aside, with the index of its disk.
+    pub(super) to_put_back: Option<(usize, SetAside)>,
     former_log: Option<FormerLog>,
 }
 
@@ -49,6 +53,7 @@ pub(super) struct Plan {
     /// request, so it needs a second one.
     pub(super) repeated: Vec<(PartitionId, Uuid)>,
     pub(super) to_set_aside: Vec<LogId>,
+    pub(super) probes: Vec<(LogId, Probe)>,
 }
 
 impl Replica {
@@ -58,7 +63,9 @@ impl Replica {
             fault: None,
             has_volunteered: false,
             is_busy: false,
-            leader_since: None,
+            answered: None,
+            room: None,
+            to_put_back: None,
             former_log: None,
         }
     }
@@ -86,11 +93,15 @@ impl Replica {
             }
             return !shard.partitions.is_offline(id);
         }
-        let facts = self.facts(shard, image, assignment, directory);
+        let leader = self.leader(shard, image, assignment, plan);
+        let facts = self.facts(shard, image, assignment, directory, leader);
         let step = rules::next_step(&facts);
+        if self.fault.is_some_and(Fault::needs_copy) && step == Step::Wait {
+            self.room = None;
+        }
         let actual = actual_directory(shard, id, assigned);
         self.has_volunteered = matches!(step, Step::Volunteer | Step::Accept);
-        self.report_stall(shard, &facts, step);
+        self.report_stall(shard, assignment, &facts, step);
         let target = match step {
             Step::Done => return false,
             Step::Wait => None,
@@ -104,6 +115,11 @@ impl Replica {
                 Some(LOST)
             }
             Step::SetAside => {
+                plan.to_set_aside.push(self.id.clone());
+                None
+            }
+            Step::PutBack => {
+                self.to_put_back = self.former_copy_ahead(shard);
                 plan.to_set_aside.push(self.id.clone());
                 None
             }
@@ -142,11 +158,13 @@ impl Replica {
         image: &ClusterImage,
         assignment: &PartitionImage,
         mut directory: Directory,
+        leader: Leader,
     ) -> Facts {
         let membership = membership(image, assignment, shard.settings.node_id);
         let has_data_fault = self.fault > Some(Fault::Degraded);
+        let is_former_copy_ahead = self.former_copy_ahead(shard).is_some();
         if image.metadata_version() < DIRECTORIES
-            && has_data_fault
+            && (has_data_fault || is_former_copy_ahead)
             && membership == Membership::Excluded
         {
             // This metadata version has no directory assignments, but the leader has removed the replica from the ISR
@@ -155,18 +173,44 @@ impl Replica {
         }
         let partition = shard.partitions.get(self.id.partition_id());
         let durable = partition.map_or(0, |partition| partition.log().durable().get());
+        if self.fault.is_none() && membership == Membership::Excluded {
+            // From here on, only a fetch of the new log can add the replica to the ISR.
+            self.former_log
+                .take_if(|log| log.leader_epoch < assignment.leader_epoch);
+        }
         let former = self.former_log;
         Facts {
             fault: self.fault,
             directory,
-            leader: self.leader(shard, image, assignment),
+            leader,
             membership,
             absence: self.absence(shard, image, assignment),
             has_volunteered: self.has_volunteered,
             is_former_log_fenced: former
                 .is_none_or(|log| log.leader_epoch < assignment.leader_epoch),
             has_passed_former_log: former.is_none_or(|log| log.high_watermark <= durable),
+            is_former_copy_ahead,
+            has_room: !self.fault.is_some_and(Fault::needs_copy) || self.reserve_room(shard),
         }
+    }
+
+    fn former_copy_ahead(&self, shard: &Shard) -> Option<(usize, SetAside)> {
+        let partition = shard.partitions.get(self.id.partition_id())?;
+        shard.healing.leftovers.ahead_of(shard, partition.log())
+    }
+
+    /// The new copy is expected to be as large as the files that stay beside it.
+    fn reserve_room(&mut self, shard: &Shard) -> bool {
+        self.room = None;
+        let sizes = shard
+            .disks
+            .online()
+            .map(|(dir_index, store)| (store.stored_bytes(&self.id), dir_index));
+        let Some((bytes @ 1.., dir_index)) = sizes.max() else {
+            return true;
+        };
+        self.room = Room::reserve_anywhere(shard, dir_index, bytes);
+        self.room.is_some()
     }
 
     fn absence(&self, shard: &Shard, image: &ClusterImage, assignment: &PartitionImage) -> Absence {
@@ -182,15 +226,17 @@ impl Replica {
     }
 
     fn leader(
-        &mut self,
+        &self,
         shard: &Shard,
         image: &ClusterImage,
         assignment: &PartitionImage,
+        plan: &mut Plan,
     ) -> Leader {
         let node_id = shard.settings.node_id;
-        let before = self.leader_since.take();
         if assignment.leader == node_id {
-            let has_successor = has_successor(image, assignment, node_id);
+            let successor = successor(image, assignment, node_id);
+            let has_successor =
+                successor.is_some_and(|peer| self.has_responded(peer, assignment, plan));
             return Leader::Local { has_successor };
         }
         if assignment.leader == NO_LEADER {
@@ -201,19 +247,32 @@ impl Replica {
                 allows_unclean_election,
             };
         }
-        let now = clock::monotonic();
-        let same = before.filter(|(leader, _)| *leader == assignment.leader);
-        let since = same.map_or(now, |(_, since)| since);
-        self.leader_since = Some((assignment.leader, since));
-        let is_settled = image.is_replica_online(assignment, assignment.leader)
-            && now >= since + LEADER_SETTLES_AFTER;
-        Leader::Remote { is_settled }
+        let is_alive = self.fault.is_some_and(Fault::needs_copy)
+            && image.is_replica_online(assignment, assignment.leader)
+            && self.has_responded(assignment.leader, assignment, plan);
+        Leader::Remote { is_alive }
     }
 
-    fn report_stall(&self, shard: &Shard, facts: &Facts, step: Step) {
+    /// Whether a peer has just responded in this leader epoch. If not, it is asked.
+    fn has_responded(&self, peer: i32, assignment: &PartitionImage, plan: &mut Plan) -> bool {
+        let probe = Probe {
+            peer,
+            is_leader: peer == assignment.leader,
+            leader_epoch: assignment.leader_epoch,
+        };
+        let is_valid =
+            |(answered, at)| answered == probe && clock::monotonic() < at + probes::VALID_FOR;
+        let has_responded = self.answered.is_some_and(is_valid);
+        if !has_responded {
+            plan.probes.push((self.id.clone(), probe));
+        }
+        has_responded
+    }
+
+    fn report_stall(&self, shard: &Shard, assignment: &PartitionImage, facts: &Facts, step: Step) {
         let id = self.id.partition_id();
         let obstacle = match (step, facts.leader) {
-            (Step::SetAside | Step::Accept | Step::Done, _) => return,
+            (Step::SetAside | Step::PutBack | Step::Accept | Step::Done, _) => return,
             (Step::Withdraw | Step::DeclareLost | Step::Restore, _) => {
                 "the controller has not recorded the directory of the replica"
             }
@@ -221,11 +280,18 @@ impl Replica {
                 "no complete replica is online; start its broker, or accept the loss with an unclean leader election"
             }
             (Step::Wait | Step::Volunteer, Leader::Local { .. }) => {
-                "no other replica is in sync to take over"
+                "no other replica is in sync and responds"
             }
             (Step::Wait, Leader::Remote { .. }) if rules::is_postponed(facts) => {
                 "min.insync.replicas needs it until another replica is in sync"
             }
+            (Step::Wait, Leader::Remote { .. }) if !facts.has_room => {
+                "no disk has room for a second copy of it; free space, or reassign the replica"
+            }
+            (Step::Wait, Leader::Remote { .. }) if self.fault.is_some_and(Fault::needs_copy) => {
+                "its leader does not respond"
+            }
+            (Step::Wait, Leader::Remote { .. }) if shard.healing.segments.contains(id) => return,
             // it catches up, or waits for its disk; the fetcher and the disk report that
             (Step::Wait | Step::Volunteer, Leader::Remote { .. }) => {
                 return shard.stalls.clear(Activity::Recovery, id);
@@ -234,7 +300,7 @@ impl Replica {
         let fault = self.fault.map_or("its log was lost", Fault::description);
         let detail = StallDetail {
             partition: &self.id,
-            peer: self.leader_since.map(|(leader, _)| leader),
+            peer: matches!(facts.leader, Leader::Remote { .. }).then_some(assignment.leader),
             cause: &format!("the replica cannot serve because {fault}, and {obstacle}"),
         };
         shard.stalls.report(Activity::Recovery, id, detail);

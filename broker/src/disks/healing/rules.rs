@@ -4,12 +4,13 @@
 //! from the ISR when it is assigned to a directory that its broker has not registered, and do not elect it while it is there.
 //!
 //! ```text
-//! Online --any fault--> Withdrawn --another replica leads--> Lost --set aside, log opened empty--> Online
+//! Online --any fault--> Withdrawn --the leader responds, a copy fits--> Lost --set aside, copied again--> Online
 //!    ^                      |
 //!    +--the fault is gone---+
 //! ```
 //!
 //! Files are set aside only in `Lost`. So a `Withdrawn` replica whose log opens is as complete as it was, also after a restart.
+//! It stays `Lost` while its former copy has more records, and gets that back if the partition loses its leader.
 
 /// What is wrong with a replica. A later variant overrides an earlier one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -18,7 +19,7 @@ pub(crate) enum Fault {
     Degraded,
     /// Some of its records cannot be read. It serves the others while no replica can take over.
     Corrupt,
-    /// An offline repair has dropped records.
+    /// An offline repair has dropped records, or the log ends below its checkpoint.
     Incomplete,
     /// Its disk has failed. Its files may be complete.
     Failed,
@@ -27,11 +28,16 @@ pub(crate) enum Fault {
 }
 
 impl Fault {
+    /// Whether replicating the partition again removes it.
+    pub(super) fn needs_copy(self) -> bool {
+        matches!(self, Self::Corrupt | Self::Incomplete | Self::Unusable)
+    }
+
     pub(super) fn description(self) -> &'static str {
         match self {
             Self::Degraded => "its disk is full or hangs",
             Self::Corrupt => "it is corrupt",
-            Self::Incomplete => "an offline repair has left it incomplete",
+            Self::Incomplete => "it lacks committed records",
             Self::Failed => "its disk has failed",
             Self::Unusable => "its files are missing or corrupt",
         }
@@ -52,13 +58,13 @@ pub(super) enum Leader {
     None {
         allows_unclean_election: bool,
     },
-    /// `has_successor`: the controller can elect another replica cleanly.
+    /// `has_successor`: the replica that the controller would elect has just responded.
     Local {
         has_successor: bool,
     },
-    /// `is_settled`: it has led for long enough to have reported a fault of its own.
+    /// `is_alive`: it has just responded as the leader.
     Remote {
-        is_settled: bool,
+        is_alive: bool,
     },
 }
 
@@ -81,6 +87,7 @@ pub(super) enum Absence {
 }
 
 #[derive(Clone, Copy, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(super) struct Facts {
     pub(super) fault: Option<Fault>,
     pub(super) directory: Directory,
@@ -93,6 +100,10 @@ pub(super) struct Facts {
     pub(super) is_former_log_fenced: bool,
     /// The log has reached the high watermark of the former one.
     pub(super) has_passed_former_log: bool,
+    /// A directory that was set aside has more records than the log.
+    pub(super) is_former_copy_ahead: bool,
+    /// A second copy of the replica fits on a disk.
+    pub(super) has_room: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -102,6 +113,8 @@ pub(super) enum Step {
     Withdraw,
     DeclareLost,
     SetAside,
+    /// Exchange the log for the former copy.
+    PutBack,
     /// Assign the replica to the directory that it is in.
     Restore,
     /// Like `Restore`, for an incomplete replica. Only an unclean election can then make it the leader.
@@ -151,13 +164,16 @@ pub(super) fn next_step(facts: &Facts) -> Step {
             Step::Withdraw
         }
         (Fault::Incomplete | Fault::Failed | Fault::Unusable, Leader::None { .. }) => withdraw,
+        (Fault::Corrupt, Leader::Remote { .. }) if !facts.has_room => rejoin(facts),
+        (Fault::Corrupt, Leader::Remote { is_alive: false }) => Step::Wait,
         (_, Leader::Remote { .. }) if is_postponed(facts) => Step::Wait,
         (_, Leader::Remote { .. }) if is_online || facts.membership == Membership::InSync => {
             Step::Withdraw
         }
-        (Fault::Failed, Leader::Remote { .. }) | (_, Leader::Remote { is_settled: false }) => {
+        (Fault::Failed, Leader::Remote { .. }) | (_, Leader::Remote { is_alive: false }) => {
             Step::Wait
         }
+        (_, Leader::Remote { .. }) if !facts.has_room => Step::Wait,
         (_, Leader::Remote { .. }) if facts.directory == Directory::Lost => Step::SetAside,
         (_, Leader::Remote { .. }) => Step::DeclareLost,
     }
@@ -176,10 +192,12 @@ fn rejoin(facts: &Facts) -> Step {
     let is_new_log_authoritative = match facts.membership {
         Membership::InSync => facts.has_passed_former_log,
         Membership::Eligible => false,
-        Membership::Excluded => facts.is_former_log_fenced,
+        Membership::Excluded => facts.is_former_log_fenced && !facts.is_former_copy_ahead,
     };
+    let has_leader = !matches!(facts.leader, Leader::None { .. });
     match facts.directory {
         Directory::Withdrawn => Step::Restore,
+        Directory::Lost if facts.is_former_copy_ahead && !has_leader => Step::PutBack,
         Directory::Lost if is_unclean_leader_allowed || is_new_log_authoritative => Step::Restore,
         Directory::Lost | Directory::Online => Step::Wait,
     }
@@ -189,7 +207,7 @@ fn rejoin(facts: &Facts) -> Step {
 mod tests {
     use super::*;
 
-    const SETTLED: Leader = Leader::Remote { is_settled: true };
+    const ALIVE: Leader = Leader::Remote { is_alive: true };
     const NO_LEADER: Leader = Leader::None {
         allows_unclean_election: false,
     };
@@ -209,6 +227,8 @@ mod tests {
             has_volunteered: false,
             is_former_log_fenced: true,
             has_passed_former_log: true,
+            is_former_copy_ahead: false,
+            has_room: true,
         }
     }
 
@@ -223,7 +243,7 @@ mod tests {
                 Leader::Local {
                     has_successor: flag,
                 },
-                Leader::Remote { is_settled: flag },
+                Leader::Remote { is_alive: flag },
             ]
         });
         let mut all = Vec::new();
@@ -249,7 +269,7 @@ mod tests {
             .iter()
             .filter(|facts| next_step(facts) == Step::SetAside)
         {
-            assert_eq!((facts.directory, facts.leader), (Directory::Lost, SETTLED));
+            assert_eq!((facts.directory, facts.leader), (Directory::Lost, ALIVE));
             assert_ne!(facts.membership, Membership::InSync);
             assert!(![None, Some(Fault::Degraded), Some(Fault::Failed)].contains(&facts.fault));
             count += 1;
@@ -264,7 +284,7 @@ mod tests {
                 || matches!(facts.fault, Some(Fault::Incomplete | Fault::Unusable));
             if lacks_records
                 && facts.membership == Membership::Eligible
-                && [SETTLED, NO_LEADER].contains(&facts.leader)
+                && [ALIVE, NO_LEADER].contains(&facts.leader)
             {
                 let step = next_step(&facts);
                 assert!(
@@ -272,6 +292,46 @@ mod tests {
                     "{facts:?}"
                 );
             }
+        }
+    }
+
+    #[test]
+    fn no_copy_starts_without_room_and_a_corrupt_follower_stays_in_service() {
+        for mut facts in all_facts() {
+            facts.has_room = false;
+            let step = next_step(&facts);
+            assert!(
+                ![Step::DeclareLost, Step::SetAside].contains(&step),
+                "{facts:?}"
+            );
+            if (facts.fault, facts.leader) == (Some(Fault::Corrupt), ALIVE) {
+                assert_ne!(step, Step::Withdraw, "{facts:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_corrupt_follower_of_a_silent_leader_stays_in_the_isr() {
+        let silent = Leader::Remote { is_alive: false };
+        let facts = facts(
+            Some(Fault::Corrupt),
+            Directory::Online,
+            silent,
+            Membership::InSync,
+        );
+        assert_eq!(next_step(&facts), Step::Wait);
+    }
+
+    #[test]
+    fn a_partial_copy_is_not_electable_and_yields_to_the_former_one() {
+        let mut facts = facts(None, Directory::Lost, ALIVE, Membership::Excluded);
+        facts.is_former_copy_ahead = true;
+        assert_eq!(next_step(&facts), Step::Wait);
+        for allows_unclean_election in [false, true] {
+            facts.leader = Leader::None {
+                allows_unclean_election,
+            };
+            assert_eq!(next_step(&facts), Step::PutBack);
         }
     }
 
@@ -291,7 +351,7 @@ mod tests {
     #[test]
     fn a_delayed_fetch_of_the_former_log_does_not_make_the_new_one_electable() {
         for membership in [Membership::InSync, Membership::Excluded] {
-            let mut facts = facts(None, Directory::Lost, SETTLED, membership);
+            let mut facts = facts(None, Directory::Lost, ALIVE, membership);
             assert_eq!(next_step(&facts), Step::Restore);
             facts.is_former_log_fenced = false;
             facts.has_passed_former_log = false;

@@ -1,0 +1,95 @@
+//! The rules for the old and the new copy of a replica: when the new one may start, which has more records, and when
+//! the old one may be deleted. Pure.
+
+use storage::store::StoredLog;
+
+/// A copy needs this fraction more than its size, for indexes and for the records that arrive meanwhile.
+const MARGIN_ONE_IN: u64 = 8;
+
+/// Whether a copy leaves the disk's reserve free, beside the other copies in progress.
+pub(super) fn fits(bytes: u64, other_copies: u64, free_bytes: u64, reserve_bytes: u64) -> bool {
+    let all_copies = bytes + other_copies;
+    all_copies + all_copies / MARGIN_ONE_IN <= free_bytes.saturating_sub(reserve_bytes)
+}
+
+/// Whether a former copy has records that the new one has yet to fetch. Once the new one has a later leader epoch, the
+/// rest of the former one has diverged.
+pub(super) fn is_ahead(former: StoredLog, end_offset: i64, latest_epoch: Option<i32>) -> bool {
+    let has_diverged = former.latest_epoch.is_some() && latest_epoch > former.latest_epoch;
+    former.bytes > 0 && former.end_offset > end_offset && !has_diverged
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum NewCopy {
+    Incomplete,
+    /// `has_only_followed`: the partition has had another leader all the time, so no election was unclean.
+    InSync {
+        has_only_followed: bool,
+    },
+    /// The partition has no replica on this broker any more.
+    Reassigned {
+        in_sync_count: usize,
+    },
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct FormerCopy {
+    pub(super) new_copy: NewCopy,
+    pub(super) has_leader: bool,
+    /// An operator has had time to save it.
+    pub(super) is_old: bool,
+    pub(super) is_disk_full: bool,
+}
+
+pub(super) fn may_delete(former: &FormerCopy) -> bool {
+    let is_replaced = match former.new_copy {
+        NewCopy::Incomplete => false,
+        NewCopy::InSync { has_only_followed } => has_only_followed || former.is_old,
+        NewCopy::Reassigned { in_sync_count } => {
+            former.is_old || (former.is_disk_full && in_sync_count >= 2)
+        }
+    };
+    former.has_leader && is_replaced
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn copies_fit_together_above_the_reserve() {
+        assert!(fits(800, 0, 1_000, 100));
+        assert!(!fits(801, 0, 1_000, 100));
+        assert!(!fits(400, 401, 1_000, 100));
+        assert!(!fits(1, 0, 50, 100));
+    }
+
+    #[test]
+    fn a_former_copy_is_ahead_until_its_end_or_a_later_epoch_is_reached() {
+        let former = StoredLog {
+            bytes: 1,
+            end_offset: 100,
+            latest_epoch: Some(3),
+        };
+        assert!(is_ahead(former, 0, None) && is_ahead(former, 99, Some(3)));
+        assert!(!is_ahead(former, 100, Some(3)) && !is_ahead(former, 99, Some(4)));
+        assert!(!is_ahead(StoredLog { bytes: 0, ..former }, 0, None));
+    }
+
+    #[test]
+    fn neither_age_nor_a_full_disk_deletes_what_has_not_been_copied() {
+        let mut former = FormerCopy {
+            new_copy: NewCopy::Incomplete,
+            has_leader: true,
+            is_old: true,
+            is_disk_full: true,
+        };
+        assert!(!may_delete(&former));
+        former.new_copy = NewCopy::InSync {
+            has_only_followed: false,
+        };
+        assert!(may_delete(&former));
+        former.is_old = false;
+        assert!(!may_delete(&former));
+    }
+}

@@ -1,0 +1,104 @@
+//! Reads committed batches from the other replicas of a partition, leader or follower. Shell.
+//!
+//! These fetches carry the replica id of Kafka's verification tool, so no leader takes them for a follower's position.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use protocol::error_code::ErrorCode;
+use protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic, ReplicaState};
+use protocol::partition_id::PartitionId;
+use protocol::records::{BatchIter, check_crc, starts_with_message};
+use runtime::tasks;
+use storage::log::LogId;
+
+use super::partition_in;
+use crate::api::fetch::DEBUGGING_REPLICA_ID;
+use crate::replication::peers;
+use crate::shard::Shard;
+
+const FETCH_BYTES: i32 = 1 << 20;
+const TIMEOUT: Duration = Duration::from_secs(10);
+const FINAL_ERRORS: [ErrorCode; 2] = [
+    ErrorCode::OffsetOutOfRange,
+    ErrorCode::TopicAuthorizationFailed,
+];
+
+pub(super) struct Peer {
+    pub(super) id: i32,
+    pub(super) is_in_sync: bool,
+}
+
+pub(super) enum PeerRead {
+    /// The first batch has a valid checksum.
+    Records(Bytes),
+    /// The peer does not have the batch, or does not let this broker read it.
+    Refused,
+    /// It may return the batch later.
+    Unavailable,
+}
+
+/// The other replicas whose brokers are not fenced, those in the ISR first.
+pub(super) fn peers_of(shard: &Shard, id: PartitionId) -> Vec<Peer> {
+    let image = shard.image();
+    let Some(partition) = partition_in(&image, id) else {
+        return Vec::new();
+    };
+    let mut peers: Vec<Peer> = (partition.replicas.iter().copied())
+        .filter(|id| *id != shard.settings.node_id && image.is_active(*id))
+        .map(|id| Peer {
+            id,
+            is_in_sync: partition.isr.contains(&id),
+        })
+        .collect();
+    peers.sort_by_key(|peer| !peer.is_in_sync);
+    peers
+}
+
+pub(super) async fn read(shard: &Shard, peer: i32, id: &LogId, offset: i64) -> PeerRead {
+    let request = request(id, offset);
+    let Ok(Ok(response)) = tasks::timeout(TIMEOUT, peers::send(shard, peer, &request)).await else {
+        return PeerRead::Unavailable;
+    };
+    let mut partitions = response
+        .responses
+        .into_iter()
+        .flat_map(|topic| topic.partitions);
+    let partition = partitions.next().unwrap_or_default();
+    let records = partition.records.unwrap_or_default();
+    let is_final = FINAL_ERRORS
+        .map(ErrorCode::code)
+        .contains(&partition.error_code);
+    if is_final || starts_with_message(&records) {
+        return PeerRead::Refused;
+    }
+    let first = BatchIter::new(&records).next();
+    if first.is_some_and(|(_, header, batch)| check_crc(batch, &header).is_ok()) {
+        PeerRead::Records(records)
+    } else {
+        PeerRead::Unavailable
+    }
+}
+
+fn request(id: &LogId, fetch_offset: i64) -> FetchRequest {
+    let partition = FetchPartition {
+        partition: id.partition,
+        fetch_offset,
+        partition_max_bytes: FETCH_BYTES,
+        ..Default::default()
+    };
+    FetchRequest {
+        replica_id: DEBUGGING_REPLICA_ID,
+        replica_state: ReplicaState {
+            replica_id: DEBUGGING_REPLICA_ID,
+            ..Default::default()
+        },
+        max_bytes: FETCH_BYTES,
+        topics: vec![FetchTopic {
+            topic: id.topic.to_string(),
+            topic_id: id.topic_id,
+            partitions: vec![partition],
+        }],
+        ..Default::default()
+    }
+}

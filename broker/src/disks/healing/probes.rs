@@ -1,0 +1,93 @@
+//! Asks the replica on which a step depends whether it is alive. The metadata cannot tell, because a dead broker is
+//! fenced only after its session timeout. Shell.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::time::Duration;
+
+use protocol::error_code::ErrorCode;
+use protocol::messages::offset_for_leader_epoch_request::{
+    OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
+};
+use runtime::{clock, tasks};
+use storage::log::LogId;
+
+use crate::replication::peers;
+use crate::shard::Shard;
+
+const TIMEOUT: Duration = Duration::from_secs(5);
+/// For how long a response shows that the peer is alive.
+pub(super) const VALID_FOR: Duration = Duration::from_secs(1);
+
+/// A question to the leader of a partition, or to the follower that would succeed this broker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Probe {
+    pub(super) peer: i32,
+    pub(super) is_leader: bool,
+    pub(super) leader_epoch: i32,
+}
+
+impl Probe {
+    /// The response of a replica whose log is open.
+    fn expected(self) -> ErrorCode {
+        if self.is_leader {
+            ErrorCode::None
+        } else {
+            ErrorCode::NotLeaderOrFollower
+        }
+    }
+}
+
+/// Sends one request to each peer that has none in flight.
+pub(super) fn send_all(shard: &Rc<Shard>, probes: Vec<(LogId, Probe)>) {
+    let mut by_peer = BTreeMap::<_, Vec<_>>::new();
+    for (id, probe) in probes {
+        by_peer.entry(probe.peer).or_default().push((id, probe));
+    }
+    for (peer, probes) in by_peer {
+        if shard.healing.probed_peers.borrow_mut().insert(peer) {
+            tasks::spawn(send(Rc::clone(shard), peer, probes)).detach();
+        }
+    }
+}
+
+async fn send(shard: Rc<Shard>, peer: i32, probes: Vec<(LogId, Probe)>) {
+    let request = request(shard.settings.node_id, &probes);
+    let response = tasks::timeout(TIMEOUT, peers::send(&shard, peer, &request)).await;
+    shard.healing.probed_peers.borrow_mut().remove(&peer);
+    let Ok(Ok(response)) = response else {
+        return; // each replica reports its stall
+    };
+    let mut errors = BTreeMap::new();
+    for topic in &response.topics {
+        for result in &topic.partitions {
+            errors.insert((topic.topic.as_str(), result.partition), result.error_code);
+        }
+    }
+    let mut replicas = shard.healing.replicas.borrow_mut();
+    for (id, probe) in &probes {
+        if errors.get(&(&*id.topic, id.partition)) == Some(&probe.expected().code())
+            && let Some(replica) = replicas.get_mut(&id.partition_id())
+        {
+            replica.answered = Some((*probe, clock::monotonic()));
+            shard.healing.wake();
+        }
+    }
+}
+
+/// The partitions of a topic must be adjacent.
+fn request(replica_id: i32, probes: &[(LogId, Probe)]) -> OffsetForLeaderEpochRequest {
+    let partition = |(id, probe): &(LogId, Probe)| OffsetForLeaderPartition {
+        partition: id.partition,
+        current_leader_epoch: probe.leader_epoch,
+        leader_epoch: probe.leader_epoch,
+    };
+    let topics = probes
+        .chunk_by(|(one, _), (next, _)| one.topic_id == next.topic_id)
+        .map(|of_topic| OffsetForLeaderTopic {
+            topic: of_topic[0].0.topic.to_string(),
+            partitions: of_topic.iter().map(partition).collect(),
+        })
+        .collect();
+    OffsetForLeaderEpochRequest { replica_id, topics }
+}
