@@ -30,7 +30,7 @@ pub enum Request {
         epoch: i32,
         /// The leader.
         leader: i32,
-        /// The intended recipient, if the leader knows its directory id.
+        /// The intended recipient.
         voter: Option<ReplicaKey>,
     },
     /// A leader resigns.
@@ -76,7 +76,7 @@ pub struct VoteRequest {
     pub epoch: i32,
     /// The sender.
     pub candidate: ReplicaKey,
-    /// The intended recipient, if the candidate knows its directory id.
+    /// The intended recipient. Without it, a voter that is reached at the address of another would count twice.
     pub voter: Option<ReplicaKey>,
     /// The end of the candidate's log.
     pub log_end: Position,

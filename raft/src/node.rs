@@ -345,7 +345,7 @@ impl Node {
         Ok(Outcome::Acknowledged)
     }
 
-    /// Rejects a request intended for the replica that had this node id before its disk was lost.
+    /// Rejects a request intended for another node, or for the replica that had this node id before its disk was lost.
     fn check_recipient(&self, voter: Option<ReplicaKey>) -> Result<(), Rejection> {
         let is_recipient = voter.is_none_or(|voter| voter.matches(self.replica.key()));
         if is_recipient {

@@ -11,7 +11,7 @@ use crate::durability::{Durability, Outgoing};
 use crate::log::Log;
 use crate::message::{Outcome, Peer, Request, Response};
 use crate::output::{Call, Output, Persist, ProtocolError, Reply, Vote};
-use crate::quorum::{DirectoryId, Quorum, ReplicaKey};
+use crate::quorum::{Quorum, ReplicaKey};
 
 #[derive(Debug)]
 pub(crate) struct Replica {
@@ -258,10 +258,9 @@ impl Replica {
         self.durability.hold(Outgoing::Reply(reply));
     }
 
-    /// The key of a voter, if its directory id is known. It addresses a request to exactly that replica.
+    /// The key that addresses a request to this voter. That of a static voter has no directory id.
     pub(crate) fn voter_key(&self, id: i32) -> Option<ReplicaKey> {
-        let voter = self.quorum().voters.get(id)?;
-        (voter.key.directory != DirectoryId::NONE).then_some(voter.key)
+        self.quorum().voters.get(id).map(|voter| voter.key)
     }
 
     pub(crate) fn log_end(&self) -> Position {

@@ -1,8 +1,8 @@
 """A stand-in for Kubernetes' control plane: StatefulSets, DNS, Services and disruption budgets. Pods are placed without a scheduler."""
 import concurrent.futures
 import functools
-import itertools
 import signal
+import threading
 
 import containers
 import kubernetes_api
@@ -18,7 +18,9 @@ ZONE = "topology.kubernetes.io/zone"
 # A machine that reaches the nodes and the load balancers, but no pod.
 OUTSIDE = 1
 POD_MACHINES = range(2, 11)
-POD_ADDRESSES = map(network.address_of, itertools.count(20))  # none is used twice
+FIRST_POD_HOST = 20
+# How long DNS keeps the former address of a pod.
+DNS_CACHE_SECONDS = 2
 CLUSTER_IP = network.address_of(250)
 NODES = [Node(f"node-{index}", f"10.78.0.{10 + index}", {ZONE: f"zone-{'abc'[index % 3]}"}) for index in range(6)]
 IMMUTABLE_FIELDS = ("selector", "serviceName", "podManagementPolicy", "volumeClaimTemplates")
@@ -62,11 +64,15 @@ class Cluster:
         self.objects: list[Object] = []
         self.pods: dict[str, Pod] = {}
         self.proxies: dict[Address, ServiceProxy] = {}
+        self._former_machines: dict[str, int] = {}
+        self._dns_updates: list[threading.Timer] = []
+        self._dns_lock = threading.Lock()
 
     def __enter__(self) -> "Cluster":
         return self
 
     def __exit__(self, *_: object) -> None:
+        self._wait_for_dns()
         self.api.__exit__()
         for proxy in self.proxies.values():
             proxy.close()
@@ -110,12 +116,17 @@ class Cluster:
         return outdated
 
     def schedule(self, name: str) -> Pod:
-        """A pod that has its address, and is not started."""
-        machine = min(set(POD_MACHINES) - {pod.machine for pod in self.pods.values()})
-        pod = Pod(self.shared, name, self.templates()[name], NODES[ordinal_of(name)], machine, next(POD_ADDRESSES))
+        """A pod that has its address, and is not started. A replaced pod gets another address, if possible one that was used before."""
+        former = self._former_machines.get(name)
+        machine = min(set(POD_MACHINES) - {pod.machine for pod in self.pods.values()} - {former})
+        address = network.address_of(FIRST_POD_HOST + machine)
+        pod = Pod(self.shared, name, self.templates()[name], NODES[ordinal_of(name)], machine, address)
         _set_address(machine, pod.address)
         self.pods[name] = pod
-        self._publish_names()
+        if former is None:
+            self._publish_names()
+        else:
+            self._publish_names_later()
         return pod
 
     def create(self, *names: str) -> None:
@@ -123,6 +134,7 @@ class Cluster:
             list(pool.map(Pod.start, [self.schedule(name) for name in names]))
 
     def wait_until_ready(self) -> None:
+        self._wait_for_dns()
         for pod in self.pods.values():
             until(f"{pod.name} is ready", pod.is_ready, 3 * PATIENCE, *(other.container for other in self.pods.values()))
             assert pod.passes("livenessProbe")
@@ -136,8 +148,10 @@ class Cluster:
 
     def remove(self, name: str) -> None:
         """Without notice, as when its node fails. Its volume stays."""
-        self.pods.pop(name).container.kill()
-        self._publish_names()
+        pod = self.pods.pop(name)
+        pod.container.kill()
+        self._former_machines[name] = pod.machine
+        self._publish_names_later()
 
     def may_evict(self, name: str) -> bool:
         budgets = [budget["spec"] for budget in of_kind(self.objects, "PodDisruptionBudget").values()]
@@ -170,7 +184,21 @@ class Cluster:
         for address in set(addresses) - self.proxies.keys():
             self.proxies[address] = ServiceProxy(address, functools.partial(self._first_endpoint, service))
 
+    def _publish_names_later(self) -> None:
+        update = threading.Timer(DNS_CACHE_SECONDS, self._publish_names)
+        update.start()
+        self._dns_updates.append(update)
+
+    def _wait_for_dns(self) -> None:
+        for update in self._dns_updates:
+            update.join()
+
     def _publish_names(self) -> None:
+        with self._dns_lock:
+            (self.shared.dns / "next").write_text(self._hosts())
+            (self.shared.dns / "next").rename(self.shared.dns / "hosts")
+
+    def _hosts(self) -> str:
         records = []
         governing = {name: found["spec"]["serviceName"] for name, found in of_kind(self.objects, "StatefulSet").items()}
         for name, service in of_kind(self.objects, "Service").items():
@@ -181,5 +209,4 @@ class Cluster:
                 records.append((CLUSTER_IP, name))
         suffixes = (f".{NAMESPACE}.svc.cluster.local", f".{NAMESPACE}.svc", "")
         lines = [f"{address} {' '.join(name + suffix for suffix in suffixes)}\n" for address, name in records]
-        (self.shared.dns / "next").write_text("127.0.0.1 localhost\n" + "".join(lines))
-        (self.shared.dns / "next").rename(self.shared.dns / "hosts")
+        return "127.0.0.1 localhost\n" + "".join(lines)

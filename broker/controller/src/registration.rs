@@ -37,7 +37,9 @@ pub fn register_broker(
     context: &mut ControllerContext<'_>,
 ) -> Outcome<BrokerRegistrationResponse> {
     let is_local = request.broker_id == context.settings.node_id && !context.forwarded;
-    if is_local && context.is_sole_controller {
+    let registered = image.brokers.get(&request.broker_id);
+    let same_process = registered.filter(|broker| broker.incarnation_id == request.incarnation_id);
+    if is_local && context.is_sole_controller && same_process.is_none() {
         return register_local_broker(image, request, context);
     }
     let mut record = match checked_broker(image, request, context) {
@@ -46,14 +48,14 @@ pub fn register_broker(
     };
     let id = request.broker_id;
     let mut records = Vec::new();
-    match image.brokers.get(&id) {
+    match same_process {
         // The same process is updating its registration, or retrying after a lost response.
-        Some(broker) if broker.incarnation_id == request.incarnation_id => {
+        Some(broker) => {
             record.broker_epoch = broker.epoch;
             record.fenced = broker.fenced;
             record.in_controlled_shutdown = broker.in_controlled_shutdown;
         }
-        _ => {
+        None => {
             records = remove_previous_incarnation(image, request, context.settings);
             record.broker_epoch = offset_after(&records, context.next_offset);
             // Start the session now. Otherwise a delayed request from the previous process could replace this

@@ -62,15 +62,17 @@ pub(crate) fn create(fallback: Fallback) -> Result<Executor, String> {
     if !ring.features().has(Feature::Uring) {
         return Ok(Executor::Epoll(ring));
     }
-    LocalExecutorBuilder::new(Placement::Unbound)
+    let made = LocalExecutorBuilder::new(Placement::Unbound)
         .name("control")
         .io_memory(IO_MEMORY_BYTES)
         .ring_depth(RING_DEPTH)
         .preempt_timer(PREEMPT_TIMER)
         .blocking_thread_pool_placement(PoolPlacement::Unbound(1))
-        .make()
-        .map(Executor::Glommio)
-        .map_err(|error| error.to_string())
+        .make();
+    made.map(Executor::Glommio).or_else(|error| {
+        tracing::info!("the control thread falls back to epoll: {error}");
+        create(Fallback::EPOLL)
+    })
 }
 
 /// Periodically wakes the executor that created it, until it is dropped.

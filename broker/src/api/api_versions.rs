@@ -3,6 +3,7 @@
 //! This is the only API that responds to an unsupported version. The response uses version 0 and carries the error
 //! and the supported range (KIP-511), so that any client can find a common version.
 
+use client::expects_other_node;
 use metadata::client_metrics::software::has_valid_software;
 use metadata::image::ClusterImage;
 use protocol::api_key::ApiKey;
@@ -55,7 +56,8 @@ pub(crate) fn handle(call: &Call) -> Result<Outcome, CloseReason> {
     }))
 }
 
-/// From version 5 on, a client may name the broker that it expects at this address (KIP-1242).
+/// From version 5 on, a client may name the node that it expects at this address (KIP-1242). Unlike Kafka's, a
+/// controller checks that too: heartbeats and forwarded requests carry no cluster id.
 fn validate(call: &Call, request: &ApiVersionsRequest) -> Result<(), ErrorCode> {
     let names_node = request.node_id != -1;
     if !has_valid_software(request, call.header.api_version)
@@ -63,15 +65,11 @@ fn validate(call: &Call, request: &ApiVersionsRequest) -> Result<(), ErrorCode> 
     {
         return Err(ErrorCode::InvalidRequest);
     }
-    if !names_node || call.connection.is_controller_listener() {
-        return Ok(());
-    }
     let shard = &call.connection.shard;
-    let is_this_broker = request.node_id == shard.settings.node_id
-        && request.cluster_id.as_deref() == Some(&*shard.image().cluster_id);
-    is_this_broker
-        .then_some(())
-        .ok_or(ErrorCode::RebootstrapRequired)
+    if expects_other_node(request, &shard.image().cluster_id, shard.settings.node_id) {
+        return Err(ErrorCode::RebootstrapRequired);
+    }
+    Ok(())
 }
 
 fn api_version(key: ApiKey) -> ApiVersion {

@@ -35,7 +35,12 @@ use crate::replication::response::{
 use crate::replication::throttle::{self, Reservation, Traffic};
 use crate::replication::update::{Change, Fetched, Update, is_settled, position};
 use crate::shard::Shard;
+use crate::shard::fetch_sessions::EPOCH_INITIAL;
 use crate::shard::stalls::Activity;
+
+/// After this time with nothing but errors, the leader's name is resolved again. A broker that is too old to confirm
+/// its identity may be another one.
+const RECONNECT_AFTER: Duration = Duration::from_secs(5);
 
 /// The fetchers of one shard, by leader.
 #[derive(Default)]
@@ -171,7 +176,7 @@ impl Fetcher {
         runtime::tasks::sleep(shard.settings.replication.backoff).await;
     }
 
-    /// Fetches over one connection, as long as there is something to fetch.
+    /// Fetches over one connection, as long as there is something to fetch and the errors do not persist.
     async fn fetch(
         self: &Rc<Self>,
         shard: &Rc<Shard>,
@@ -182,6 +187,7 @@ impl Fetcher {
         self.plan.borrow_mut().begin_session();
         let mut size = FetchSize::new(&shard.settings.replication);
         let budget = (shard.settings).per_shard(shard.settings.limits.request_memory_bytes);
+        let mut failing_since = None;
         while !shard.stop.is_requested() && !self.plan.borrow().is_empty() {
             let Some(reservations) = self.prepare_request(shard).await else {
                 continue;
@@ -214,7 +220,9 @@ impl Fetcher {
             };
             drop(reservations);
             let response = response?;
-            if response.error_code == ErrorCode::None.code() {
+            let is_accepted = response.error_code == ErrorCode::None.code();
+            let has_failed = !is_accepted || denies_leadership(&response);
+            if is_accepted {
                 let session_id = response.session_id;
                 self.process_response(shard, &mut connection, response, &mut size, now)
                     .await?;
@@ -226,10 +234,16 @@ impl Fetcher {
             } else {
                 // Usually the leader has evicted the session. A full fetch must not fail.
                 self.needs_full_fetch.set(true);
-                if request.session_id == 0 {
+                if request.session_epoch == EPOCH_INITIAL {
                     let cause = format!("the leader responds {}", error_name(response.error_code));
                     self.back_off_all(shard, &cause).await;
                 }
+            }
+            // An incremental response omits the partitions that are idle and healthy.
+            let is_failing = has_failed && !(is_accepted && self.plan.borrow().has_fetchable());
+            failing_since = is_failing.then(|| failing_since.unwrap_or(now));
+            if failing_since.is_some_and(|since| now >= since + RECONNECT_AFTER) {
+                break;
             }
         }
         Ok(())
@@ -427,6 +441,16 @@ impl Fetcher {
             }
         }
     }
+}
+
+fn denies_leadership(response: &FetchResponse) -> bool {
+    let mut partitions = response
+        .responses
+        .iter()
+        .flat_map(|topic| &topic.partitions)
+        .peekable();
+    partitions.peek().is_some()
+        && partitions.all(|data| matches!(classify(data), FetchAction::RetrySoon))
 }
 
 fn records_bytes(data: &PartitionData) -> usize {

@@ -4,8 +4,9 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
+use std::sync::Arc;
 
-use client::{Connection, ConnectionError};
+use client::{Connection, ConnectionError, NodeIdentity};
 use host::resolver::resolve;
 use protocol::codec::Request;
 
@@ -64,6 +65,7 @@ pub(crate) async fn send<R: Request>(
     let peers = &shard.replication.peers;
     let idle = peers.idle.borrow_mut().get_mut(&id).and_then(Vec::pop);
     if let Some(mut connection) = idle
+        && !connection.needs_new_lookup()
         && let Ok(response) = connection.call(request).await
     {
         peers.keep(id, connection);
@@ -98,7 +100,7 @@ impl Peers {
     }
 }
 
-/// Opens a new connection. `purpose` becomes part of the client id.
+/// Opens a new connection, and verifies that it has reached that broker. `purpose` becomes part of the client id.
 ///
 /// # Errors
 /// The metadata has no endpoint for the broker, or none of its addresses is reachable.
@@ -134,10 +136,15 @@ pub(crate) async fn connect(
     let first = first_address.borrow().get(&id).copied();
     let skipped = addresses.iter().position(|address| Some(*address) == first);
     addresses.rotate_left(skipped.unwrap_or(0));
+    let expected = NodeIdentity {
+        cluster_id: Arc::clone(&image.cluster_id),
+        node_id: id,
+    };
     let mut failures = Vec::new();
     for (index, &address) in addresses.iter().enumerate() {
         let target = (endpoint.host.as_str(), address);
-        match Connection::open_secured(shard.ring.clone(), target, &client_id, &security).await {
+        let ring = shard.ring.clone();
+        match Connection::open_to_node(ring, target, Some(&expected), &client_id, &security).await {
             Ok(connection) => {
                 first_address.borrow_mut().insert(id, address);
                 return Ok(connection);

@@ -15,6 +15,7 @@ use bytes::Bytes;
 use protocol::api_key::ApiKey;
 use protocol::codec::{DecodeError, Message, Reader, Request, Writer};
 use protocol::frame::{RequestHeader, ResponseHeader};
+use protocol::messages::api_versions_request::ApiVersionsRequest;
 use runtime::clock;
 use runtime::extent::ExtentPool;
 use runtime::ring::{Ring, SendPart, Socket};
@@ -25,6 +26,7 @@ use tls::Handshake;
 
 use super::authentication::{Credentials, Reauthentication, authenticate};
 use super::foreign_protocol::ForeignProtocol;
+use super::identity::{IDENTITY_FROM_VERSION, NodeIdentity};
 use super::versions::{self, Versions};
 use super::wire::{Incoming, NoFrame, Outgoing, Wire};
 
@@ -33,6 +35,14 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The default limit, which keeps the bytes of another protocol from being taken for a length.
 const RESPONSE_BYTES_MAX: usize = 256 << 20;
+/// See [`Connection::needs_new_lookup`].
+const UNVERIFIED_AGE_MAX: Duration = Duration::from_secs(10);
+/// A debug build starts near the limit, so that tests and simulations pass it on every connection.
+const FIRST_CORRELATION_ID: i32 = if cfg!(debug_assertions) {
+    i32::MAX - 1
+} else {
+    0
+};
 
 #[derive(Debug, thiserror::Error)]
 pub enum ConnectionError {
@@ -62,6 +72,10 @@ pub enum ConnectionError {
         address: SocketAddr,
         protocol: ForeignProtocol,
     },
+    #[error(
+        "{address} is not node {node_id} of this cluster; if this persists, check DNS and advertised.listeners"
+    )]
+    WrongNode { address: SocketAddr, node_id: i32 },
     #[error("response has correlation id {received}, expected {expected}")]
     Correlation { received: i32, expected: i32 },
     #[error("the {api} response cannot be read: {source}")]
@@ -76,7 +90,11 @@ impl ConnectionError {
     /// Whether the error is retriable: the broker may become reachable again.
     pub fn is_retriable(&self) -> bool {
         match self {
-            Self::Connect { .. } | Self::Io { .. } | Self::Closed { .. } | Self::Timeout(_) => true,
+            Self::Connect { .. }
+            | Self::Io { .. }
+            | Self::Closed { .. }
+            | Self::Timeout(_)
+            | Self::WrongNode { .. } => true,
             Self::Length(_)
             | Self::WrongProtocol { .. }
             | Self::TooLarge { .. }
@@ -101,6 +119,8 @@ pub struct Connection {
     pub outlet: WriteHalf,
     pub inlet: ReadHalf,
     host: Box<str>,
+    opened_at: Duration,
+    is_verified: bool,
     reauthentication: Option<Reauthentication>,
 }
 
@@ -160,7 +180,21 @@ impl Connection {
     /// The errors of [`Self::open`], or the TLS handshake or authentication fails.
     pub async fn open_secured(
         ring: Ring,
+        target: (&str, SocketAddr),
+        client_id: &str,
+        security: &Security,
+    ) -> Result<Self, ConnectionError> {
+        Self::open_to_node(ring, target, None, client_id, security).await
+    }
+
+    /// Like [`Self::open_secured`], and verifies that the peer is `expected`, if its version allows that.
+    ///
+    /// # Errors
+    /// The errors of [`Self::open_secured`], or the peer is another node.
+    pub async fn open_to_node(
+        ring: Ring,
         (host, address): (&str, SocketAddr),
+        expected: Option<&NodeIdentity>,
         client_id: &str,
         security: &Security,
     ) -> Result<Self, ConnectionError> {
@@ -178,7 +212,7 @@ impl Connection {
         let inlet = ReadHalf {
             incoming: wire.incoming,
             address,
-            next_response: 0,
+            next_response: FIRST_CORRELATION_ID,
             received_bytes: 0,
             response_bytes_max: RESPONSE_BYTES_MAX,
             response_timeout: REQUEST_TIMEOUT,
@@ -188,22 +222,26 @@ impl Connection {
             address,
             client_id: client_id.into(),
             versions: Rc::default(),
-            next_request: 0,
+            next_request: FIRST_CORRELATION_ID,
             sent_bytes: 0,
         };
         let mut connection = Self {
             outlet,
             inlet,
             host: host.into(),
+            opened_at: clock::monotonic(),
+            is_verified: false,
             reauthentication: None,
         };
-        connection.outlet.versions = match versions::negotiate(&mut connection).await {
+        connection.outlet.versions = match versions::negotiate(&mut connection, expected).await {
             Err(ConnectionError::Length(length)) => {
                 let protocol = ForeignProtocol::of_length(length);
                 return Err(ConnectionError::WrongProtocol { address, protocol });
             }
             negotiated => Rc::new(negotiated?),
         };
+        let version = connection.versions().newest::<ApiVersionsRequest>();
+        connection.is_verified = expected.is_some() && version >= Some(IDENTITY_FROM_VERSION);
         if let Some(credentials) = security.credentials.clone() {
             connection.reauthentication =
                 Box::pin(authenticate(&mut connection, credentials)).await?;
@@ -281,6 +319,16 @@ impl Connection {
         self.inlet.decode::<R>(frame, version)
     }
 
+    /// The time since the connection was opened.
+    pub fn age(&self) -> Duration {
+        clock::monotonic().saturating_sub(self.opened_at)
+    }
+
+    /// Whether the peer could not confirm its identity, and its name may have another address by now.
+    pub fn needs_new_lookup(&self) -> bool {
+        !self.is_verified && self.age() >= UNVERIFIED_AGE_MAX
+    }
+
     pub fn versions(&self) -> &Rc<Versions> {
         &self.outlet.versions
     }
@@ -303,6 +351,11 @@ impl Connection {
     pub fn address(&self) -> SocketAddr {
         self.outlet.address
     }
+}
+
+/// Wraps to zero. Negative ids are left to requests that get no response.
+fn next_correlation_id(id: i32) -> i32 {
+    id.checked_add(1).unwrap_or(0)
 }
 
 async fn secure(wire: &mut Wire, config: &Arc<ClientConfig>, host: &str) -> io::Result<()> {
@@ -342,7 +395,7 @@ impl WriteHalf {
     /// Builds the header of the next request, which consumes a correlation id.
     pub fn header<R: Request>(&mut self, version: i16) -> RequestHeader {
         let correlation_id = self.next_request;
-        self.next_request = correlation_id.wrapping_add(1);
+        self.next_request = next_correlation_id(correlation_id);
         RequestHeader {
             api_key: R::KEY.code(),
             api_version: version,
@@ -427,7 +480,7 @@ impl ReadHalf {
                 expected: self.next_response,
             });
         }
-        self.next_response = self.next_response.wrapping_add(1);
+        self.next_response = next_correlation_id(self.next_response);
         R::Response::decode(&mut reader, version).map_err(unreadable)
     }
 
@@ -479,4 +532,15 @@ pub fn set_length(writer: &mut Writer, behind: usize) {
     let length = i32::try_from(writer.len() - size_of::<i32>() + behind);
     assert!(length.is_ok(), "the workload bounds what a request carries");
     writer.patch_i32(0, length.unwrap_or(i32::MAX));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn correlation_ids_wrap_to_zero() {
+        let next = [0, i32::MAX - 1, i32::MAX].map(next_correlation_id);
+        assert_eq!(next, [1, i32::MAX, 0]);
+    }
 }

@@ -5,6 +5,7 @@
 mod authentication;
 mod connection;
 mod foreign_protocol;
+mod identity;
 mod response_error;
 mod versions;
 pub mod wire;
@@ -14,5 +15,6 @@ pub use self::connection::{
     Connection, ConnectionError, ReadHalf, Security, WriteHalf, set_length,
 };
 pub use self::foreign_protocol::ForeignProtocol;
+pub use self::identity::{NodeIdentity, expects_other_node};
 pub use self::response_error::ResponseError;
 pub use self::versions::Versions;

@@ -13,6 +13,7 @@ use protocol::messages::api_versions_request::ApiVersionsRequest;
 use protocol::messages::api_versions_response::ApiVersionsResponse;
 
 use super::connection::{Connection, ConnectionError};
+use super::identity::NodeIdentity;
 
 /// The API versions and features that a broker advertises.
 #[derive(Debug, Default)]
@@ -51,11 +52,15 @@ impl From<&ApiVersionsResponse> for Versions {
 }
 
 /// Sends `ApiVersions`, and retries with a lower version if the broker rejects ours.
-pub(super) async fn negotiate(connection: &mut Connection) -> Result<Versions, ConnectionError> {
+pub(super) async fn negotiate(
+    connection: &mut Connection,
+    expected: Option<&NodeIdentity>,
+) -> Result<Versions, ConnectionError> {
     let request = ApiVersionsRequest {
         client_software_name: env!("CARGO_PKG_NAME").to_owned(),
         client_software_version: env!("CARGO_PKG_VERSION").to_owned(),
-        ..Default::default()
+        cluster_id: expected.map(|node| node.cluster_id.to_string()),
+        node_id: expected.map_or(-1, |node| node.node_id),
     };
     let mut version = ApiVersionsRequest::VERSIONS.max;
     loop {
@@ -66,6 +71,14 @@ pub(super) async fn negotiate(connection: &mut Connection) -> Result<Versions, C
         let response = connection
             .inlet
             .decode::<ApiVersionsRequest>(frame, read_as)?;
+        if let Some(expected) = expected
+            && response.error_code == ErrorCode::RebootstrapRequired.code()
+        {
+            return Err(ConnectionError::WrongNode {
+                address: connection.address(),
+                node_id: expected.node_id,
+            });
+        }
         let versions = Versions::from(&response);
         if !rejected && response.error_code == ErrorCode::None.code() {
             return Ok(versions);

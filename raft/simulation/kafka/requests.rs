@@ -92,8 +92,14 @@ impl KafkaVoter {
     }
 
     fn check_recipient(&self, voter: Option<ReplicaKey>) -> Result<(), Rejection> {
+        let static_key = ReplicaKey {
+            directory: DirectoryId::NONE,
+            ..self.key()
+        };
         match voter {
-            Some(voter) if voter != self.key() => Err(Rejection::InvalidVoterKey),
+            Some(voter) if voter != self.key() && voter != static_key => {
+                Err(Rejection::InvalidVoterKey)
+            }
             Some(_) | None => Ok(()),
         }
     }

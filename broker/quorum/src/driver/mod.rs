@@ -82,7 +82,7 @@ pub enum DriverError {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum ActiveLocation {
     Local,
-    Remote(Address),
+    Remote(i32, Address),
 }
 
 /// An event or command from the control thread to the link thread, which communicates with other nodes.
@@ -112,7 +112,11 @@ pub(crate) enum QuorumEvent {
         request: OutboundRequest,
     },
     /// Find out which `kraft.version` range a prospective voter supports.
-    Probe { change: u64, address: Address },
+    Probe {
+        change: u64,
+        id: i32,
+        address: Address,
+    },
 }
 
 /// The recovered state from which a driver starts.
@@ -601,7 +605,8 @@ impl RaftDriver {
             .filter(|leader| *leader != self.local.key.id);
         let at = match &self.active {
             Some(_) => Some(ActiveLocation::Local),
-            None => other.and_then(|id| self.peers.address(id, voters).map(ActiveLocation::Remote)),
+            None => other
+                .and_then(|id| Some(ActiveLocation::Remote(id, self.peers.address(id, voters)?))),
         };
         if self.notified_active != (at.clone(), epoch) {
             self.notified_active = (at.clone(), epoch);

@@ -49,7 +49,7 @@ pub enum ControlError {
     HalfInstalled,
     #[error("control thread: {0}")]
     Io(#[from] io::Error),
-    #[error("control thread cannot use io_uring: {cause}")]
+    #[error("control thread cannot set up its I/O: {cause}")]
     Executor { cause: String },
     #[error("control thread died during startup")]
     Died,

@@ -86,13 +86,17 @@ impl RaftDriver {
             Ok(voter) => {
                 let endpoint = voter_changes::endpoint_of(&voter.endpoints, listener);
                 let address = endpoint.map(|endpoint| (endpoint.host.clone(), endpoint.port));
-                let address = address.unwrap_or_default();
+                let (id, address) = (voter.key.id, address.unwrap_or_default());
                 let change = self.track_change(PendingChange::Add {
                     voter,
                     responds_before_commit: !request.ack_when_committed,
                     reply,
                 });
-                self.notify(QuorumEvent::Probe { change, address });
+                self.notify(QuorumEvent::Probe {
+                    change,
+                    id,
+                    address,
+                });
             }
         }
     }

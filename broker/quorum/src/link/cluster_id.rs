@@ -56,7 +56,7 @@ impl ClusterIdSearch {
             node_id: NO_REPLICA_ID,
             directory_id: Uuid::ZERO,
         };
-        let controllers = Controllers::new(ring, options, None);
+        let controllers = Controllers::new(ring, options, None, None);
         let publisher = Publisher::new(NO_REPLICA_ID, Box::new(|_, _| {}), Fatal::default(), true);
         Ok(Self {
             state: Rc::new(LinkState::new(controllers, anonymous, publisher)),
@@ -94,7 +94,7 @@ impl ClusterIdSearch {
             endpoint_type: CONTROLLER_ENDPOINT_TYPE,
             ..DescribeClusterRequest::default()
         };
-        let mut connection = self.state.controllers.any().await?;
+        let mut connection = self.state.controllers.any(&self.state.image()).await?;
         // Until its shards serve, a Millrace controller supports only the Raft APIs.
         if connection
             .versions()

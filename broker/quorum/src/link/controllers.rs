@@ -7,12 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_channel::Receiver;
-use client::{Connection, ConnectionError, Security};
+use client::{Connection, ConnectionError, NodeIdentity, Security};
 use config::cluster::ControllerAddress;
 use futures_lite::future;
 use host::process_metrics::ProcessMetric;
 use host::resolver::resolve;
-use metadata::image::BrokerEndpoint;
+use metadata::image::{BrokerEndpoint, ClusterImage};
 use protocol::codec::Request;
 use runtime::event::Event;
 use runtime::ring::Ring;
@@ -21,15 +21,19 @@ use security::SharedSecurity;
 use security::principal::Requester;
 
 use super::LinkOptions;
+use super::discovery::{self, Candidate};
 use super::observer::LeaderAddress;
 use crate::active::call::Reply;
 use crate::active::request::{ControlRequest, ControlResponse, ControllerApi};
+use crate::driver::peers::registered_address;
 use crate::driver::queue::ControlHandle;
 
 /// The backoff before an unreachable controller is tried again.
 pub(super) const RETRY_BACKOFF: Duration = Duration::from_millis(200);
 /// The timeout for connecting, and for requests that the controller does not hold for long.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
+/// The timeout for connecting to a controller that is only registered. A registration outlasts its host.
+const REGISTERED_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum CallError {
@@ -37,6 +41,8 @@ pub(super) enum CallError {
     Resolve { host: String, source: io::Error },
     #[error("the address of controller {0} is not known")]
     UnknownAddress(i32),
+    #[error("no response from the registered controller {0}")]
+    RegisteredTimeout(i32),
     #[error("{0}")]
     Security(String),
     #[error(transparent)]
@@ -72,9 +78,10 @@ impl CallError {
 pub(super) enum ControllerLocation {
     /// In this process.
     Local,
-    /// A resolved address, with its host name.
-    Resolved(String, SocketAddr),
-    Unresolved(String, u16),
+    /// The node id, if known, with the host name and the address from which the metadata is fetched.
+    Resolved(Option<i32>, String, SocketAddr),
+    /// The node id, host name and port.
+    Unresolved(i32, String, u16),
 }
 
 /// A channel to a controller, either in this process or remote.
@@ -143,6 +150,10 @@ fn response_channel() -> (Reply, Receiver<ControlResponse>) {
 pub(super) struct Controllers {
     ring: Ring,
     client_id: String,
+    /// `None` while the broker is finding it out.
+    cluster_id: Option<Arc<str>>,
+    /// The controller listener.
+    listener: String,
     security: SharedSecurity,
     configured: Vec<ControllerAddress>,
     next: Cell<usize>,
@@ -156,10 +167,17 @@ pub(super) struct Controllers {
 
 impl Controllers {
     /// `options` must name at least one controller unless `local` is given.
-    pub(super) fn new(ring: Ring, options: &LinkOptions, local: Option<ControlHandle>) -> Self {
+    pub(super) fn new(
+        ring: Ring,
+        options: &LinkOptions,
+        cluster_id: Option<&str>,
+        local: Option<ControlHandle>,
+    ) -> Self {
         Self {
             ring,
             client_id: format!("millrace-{}", options.node_id),
+            cluster_id: cluster_id.map(Arc::from),
+            listener: options.cluster.controller_listener.clone(),
             security: Arc::clone(&options.security),
             configured: options.cluster.controllers.clone(),
             next: Cell::new(0),
@@ -178,27 +196,40 @@ impl Controllers {
         Some(local.since_last_round())
     }
 
-    /// Connects to the next configured controller, round-robin.
-    pub(super) async fn any(&self) -> Result<Connection, CallError> {
-        let number = self.next.get();
-        self.next.set((number + 1) % self.configured.len());
-        let ControllerAddress { host, port, .. } = &self.configured[number];
-        self.connect(host, *port).await
+    /// Connects to the next configured or registered controller.
+    pub(super) async fn any(&self, image: &ClusterImage) -> Result<Connection, CallError> {
+        let turn = self.next.replace(self.next.get().wrapping_add(1));
+        let with_address = |id: &i32| Some((*id, registered_address(image, *id, &self.listener)?));
+        let registered = image.controllers.keys().filter_map(with_address).collect();
+        match discovery::candidate(turn, &self.configured, registered) {
+            Candidate::Configured((host, port)) => self.connect(None, &host, port).await,
+            Candidate::Registered(id, (host, port)) => {
+                let connecting = self.connect(Some(id), &host, port);
+                let connected = tasks::timeout(REGISTERED_TIMEOUT, connecting).await;
+                connected.map_err(|_| CallError::RegisteredTimeout(id))?
+            }
+        }
     }
 
     /// Connects to the leader that a response named.
     pub(super) async fn leader(&self, leader: &LeaderAddress) -> Result<Connection, CallError> {
         if let Some((host, port)) = &leader.address {
-            return self.connect(host, *port).await;
+            return self.connect(Some(leader.id), host, *port).await;
         }
         let mut voters = self.configured.iter();
         let voter = voters.find(|voter| voter.id == Some(leader.id));
         let voter = voter.ok_or(CallError::UnknownAddress(leader.id))?;
-        self.connect(&voter.host, voter.port).await
+        self.connect(voter.id, &voter.host, voter.port).await
     }
 
-    pub(super) async fn connect(&self, host: &str, port: u16) -> Result<Connection, CallError> {
-        self.connect_with(host, port, &self.controller_security()?)
+    /// Connects to a controller, and verifies that it is node `id` of this cluster, if that is given.
+    pub(super) async fn connect(
+        &self,
+        id: Option<i32>,
+        host: &str,
+        port: u16,
+    ) -> Result<Connection, CallError> {
+        self.connect_with(id, host, port, &self.controller_security()?)
             .await
     }
 
@@ -209,7 +240,7 @@ impl Controllers {
     ) -> Result<Connection, CallError> {
         let security = self.security.load().to_brokers.clone();
         let security = security.map_err(CallError::Security)?;
-        self.connect_with(&endpoint.host, endpoint.port, &security)
+        self.connect_with(None, &endpoint.host, endpoint.port, &security)
             .await
     }
 
@@ -220,6 +251,7 @@ impl Controllers {
 
     async fn connect_with(
         &self,
+        id: Option<i32>,
         host: &str,
         port: u16,
         security: &Security,
@@ -234,7 +266,7 @@ impl Controllers {
             source: io::ErrorKind::NotFound.into(),
         };
         for address in addresses {
-            match self.open(host, address, security).await {
+            match self.open(id, host, address, security).await {
                 Ok(connection) => return Ok(connection),
                 Err(error) => last_error = error,
             }
@@ -244,13 +276,20 @@ impl Controllers {
 
     async fn open(
         &self,
+        id: Option<i32>,
         host: &str,
         address: SocketAddr,
         security: &Security,
     ) -> Result<Connection, CallError> {
-        let opening = Connection::open_secured(
+        let expected = id.zip(self.cluster_id.clone());
+        let expected = expected.map(|(node_id, cluster_id)| NodeIdentity {
+            cluster_id,
+            node_id,
+        });
+        let opening = Connection::open_to_node(
             self.ring.clone(),
             (host, address),
+            expected.as_ref(),
             &self.client_id,
             security,
         );
@@ -302,12 +341,12 @@ impl Controllers {
             ControllerLocation::Local => {
                 Transport::Local(self.local.clone().ok_or(CallError::NotController)?)
             }
-            ControllerLocation::Resolved(host, address) => {
+            ControllerLocation::Resolved(id, host, address) => {
                 let security = self.controller_security()?;
-                Transport::Remote(Box::new(self.open(host, *address, &security).await?))
+                Transport::Remote(Box::new(self.open(*id, host, *address, &security).await?))
             }
-            ControllerLocation::Unresolved(host, port) => {
-                Transport::Remote(Box::new(self.connect(host, *port).await?))
+            ControllerLocation::Unresolved(id, host, port) => {
+                Transport::Remote(Box::new(self.connect(Some(*id), host, *port).await?))
             }
         })
     }

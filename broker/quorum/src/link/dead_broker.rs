@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use config::Settings;
 use config::effective::Listener;
+use host::resolver::resolve;
 use metadata::image::{BrokerImage, ClusterImage};
 use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
 use protocol::messages::broker_registration_request::Feature;
@@ -22,7 +23,7 @@ use crate::driver::queue::{ControlHandle, Event};
 const SETTING: &str = "millrace.fast.failure.detection.enable";
 /// The feature that a broker registers to opt out of probes. It has only level 0, which every controller
 /// accepts.
-const NO_PROBES: &str = "millrace.no.probes";
+pub(super) const NO_PROBES: &str = "millrace.no.probes";
 
 const ATTEMPTS: u32 = 10;
 /// Consecutive refusals required. A single one may come from a broker that is restarting.
@@ -35,40 +36,68 @@ const PROBES_MAX: u32 = 16;
 static PROBES_IN_FLIGHT: AtomicU32 = AtomicU32::new(0);
 
 /// What fast failure detection may do on this node.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct FailureDetection {
     /// Its controller probes brokers.
     pub probes: bool,
-    /// Its broker may be probed.
-    pub(crate) may_be_probed: bool,
+    /// The listeners at which other nodes would probe its broker.
+    listeners: Vec<Listener>,
+}
+
+/// What the advertised address of a listener leads to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Route {
+    MappedPort,
+    /// A proxy, or a former address that DNS still has.
+    OtherHost,
+    Unresolved,
+    Direct,
 }
 
 impl FailureDetection {
-    /// Resolves the advertised host names, so it may block.
     pub fn of(settings: &Settings) -> Self {
-        let probes = is_enabled(settings);
-        let cluster = &settings.cluster;
-        let is_proxied =
-            probes && cluster.has_broker && cluster.needs_other_nodes() && is_proxied(settings);
-        if is_proxied {
-            tracing::info!(
-                "fast failure detection is off for this broker: it advertises the address of a proxy or a mapped port"
-            );
-        }
+        let is_probed = settings.cluster.has_broker && settings.cluster.needs_other_nodes();
         Self {
-            probes,
-            may_be_probed: probes && !is_proxied,
+            probes: is_enabled(settings),
+            listeners: if is_probed {
+                settings.listeners.clone()
+            } else {
+                Vec::new()
+            },
         }
     }
 
-    /// The opt-out feature to add to the broker's registration, if needed.
-    pub fn feature(self) -> Option<Feature> {
-        (!self.may_be_probed).then(|| Feature {
-            name: NO_PROBES.to_owned(),
-            min_supported_version: 0,
-            max_supported_version: 0,
-        })
+    /// The worse of the routes to the client listeners and to the controller listeners. In each group the best one
+    /// counts, because a probe requires all of its listeners to refuse. `None` if the detection is disabled.
+    pub(super) async fn route(&self) -> Option<Route> {
+        if !self.probes {
+            return None;
+        }
+        let mut groups = [None; 2];
+        for listener in &self.listeners {
+            let best = &mut groups[usize::from(listener.controller)];
+            if *best != Some(Route::Direct) {
+                *best = Some(route_to(listener).await).max(*best);
+            }
+        }
+        Some(groups.into_iter().flatten().fold(Route::Direct, Route::min))
     }
+}
+
+/// The opt-out feature to add to the broker's registration, if needed. A name that does not resolve yet counts as local.
+pub(super) fn opt_out(route: Option<Route>) -> Option<Feature> {
+    match route {
+        Some(Route::Direct | Route::Unresolved) => return None,
+        Some(Route::MappedPort | Route::OtherHost) => tracing::info!(
+            "fast failure detection is off for this broker while it advertises the address of another host or a mapped port"
+        ),
+        None => {}
+    }
+    Some(Feature {
+        name: NO_PROBES.to_owned(),
+        min_supported_version: 0,
+        max_supported_version: 0,
+    })
 }
 
 pub fn is_enabled(settings: &Settings) -> bool {
@@ -76,24 +105,16 @@ pub fn is_enabled(settings: &Settings) -> bool {
     value.is_some_and(|value| value.text.trim().eq_ignore_ascii_case("true"))
 }
 
-/// Whether the client listeners, or the controller listeners, are all proxied. One direct listener is enough,
-/// because a probe requires every listener of the group to refuse.
-fn is_proxied(settings: &Settings) -> bool {
-    [false, true].into_iter().any(|is_controller| {
-        let listeners = settings.listeners.iter();
-        let mut probed = listeners
-            .filter(|listener| listener.controller == is_controller)
-            .peekable();
-        probed.peek().is_some() && !probed.any(is_advertised_directly)
-    })
-}
-
-/// A host name that does not resolve yet is treated as local.
-fn is_advertised_directly(listener: &Listener) -> bool {
-    let is_local = |address: SocketAddr| UdpSocket::bind(address).is_ok();
-    let resolve = || (listener.advertised_host.as_str(), 0).to_socket_addrs();
-    listener.advertised_port == listener.endpoint.port
-        && resolve().map_or(true, |mut addresses| addresses.any(is_local))
+async fn route_to(listener: &Listener) -> Route {
+    if listener.advertised_port != listener.endpoint.port {
+        return Route::MappedPort;
+    }
+    let is_local = |address: &SocketAddr| UdpSocket::bind(address).is_ok();
+    match resolve(&listener.advertised_host, 0).await {
+        Ok(addresses) if addresses.iter().any(is_local) => Route::Direct,
+        Ok(_) => Route::OtherHost,
+        Err(_) => Route::Unresolved,
+    }
 }
 
 /// Probes a broker whose heartbeat connection has closed. `local_id` is the id of this controller.

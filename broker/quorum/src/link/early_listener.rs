@@ -11,13 +11,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use client::expects_other_node;
 use client::wire::Wire;
 use config::access::AccessSettings;
 use host::logging::line_limit::LineLimit;
 use metadata::acls::{CLUSTER_NAME, Operation, Resource};
 use metadata::image::ClusterImage;
 use protocol::api_key::ApiKey;
-use protocol::codec::{Reader, Request};
+use protocol::codec::{Message as _, Reader, Request};
 use protocol::error_code::ErrorCode;
 use protocol::frame::RequestHeader;
 use protocol::messages::api_versions_request::ApiVersionsRequest;
@@ -275,7 +276,14 @@ impl EarlyListener {
             });
         }
         if key == ApiKey::ApiVersions {
-            let served = versions(ErrorCode::None, header.api_version);
+            let request = ApiVersionsRequest::decode(&mut reader, header.api_version).ok()?;
+            let identity = &self.state.upgrade()?.identity;
+            let error = if expects_other_node(&request, &identity.cluster_id, identity.node_id) {
+                ErrorCode::RebootstrapRequired
+            } else {
+                ErrorCode::None
+            };
+            let served = versions(error, header.api_version);
             return Some(encode_response::<ApiVersionsRequest>(&header, &served));
         }
         if !self.is_authorized(&peer.caller, key) {

@@ -51,7 +51,7 @@ async fn fetch_once(
 ) -> Result<(), RoundError> {
     let connection = match current {
         Some(connection) => connection,
-        None => current.insert(state.controllers.any().await?),
+        None => current.insert(state.controllers.any(&state.image()).await?),
     };
     let step = match observer.next_request() {
         OutboundRequest::Records(request) => {
@@ -63,8 +63,11 @@ async fn fetch_once(
     };
     match step {
         Step::Fetched { updates, has_more } => {
-            let location =
-                ControllerLocation::Resolved(connection.host().to_owned(), connection.address());
+            let location = ControllerLocation::Resolved(
+                observer.leader(),
+                connection.host().to_owned(),
+                connection.address(),
+            );
             state.record_fetch(observer, updates);
             state.controllers.set_active(Some(location));
             if state.clear_error(TaskKind::Fetch) {

@@ -51,8 +51,9 @@ pub(super) async fn register(
     state: &LinkState,
     request: &BrokerRegistrationRequest,
 ) -> Result<i64, JoinError> {
-    let mut channel = None;
     loop {
+        // Each attempt resolves the name again: an error may come from another node.
+        let mut channel = None;
         let result = match state.controllers.active(&mut channel).await {
             Ok(channel) => channel.send(request).await,
             Err(error) => Err(error),
@@ -79,7 +80,6 @@ pub(super) async fn register(
                 _ => error_name(response.error_code),
             },
             Err(error) => {
-                channel = None;
                 // Until its shards serve, a controller supports only the Raft APIs.
                 let is_starting =
                     matches!(error, CallError::Connection(ConnectionError::NoVersion(_)));
@@ -132,7 +132,7 @@ pub(super) async fn send_heartbeats(
                 }
                 interval
             }
-            Ok(_) if state.should_be_fenced() => interval,
+            Ok(_) if should_be_fenced(&state, &dirs) => interval,
             Ok(_) => FAST_HEARTBEAT_INTERVAL,
             Err(reason) => {
                 channel = None;
@@ -193,6 +193,10 @@ fn is_last_unfenced(state: &LinkState) -> bool {
     others.all(|broker| broker.fenced)
 }
 
+fn should_be_fenced(state: &LinkState, dirs: &LogDirs) -> bool {
+    state.should_be_fenced() || dirs.iter().any(|dir| dir.needs_fencing())
+}
+
 fn heartbeat(
     state: &LinkState,
     dirs: &LogDirs,
@@ -208,7 +212,7 @@ fn heartbeat(
         broker_id: state.identity.node_id,
         broker_epoch: epoch,
         current_metadata_offset: state.applied_offset(),
-        want_fence: phase == Phase::Starting || state.should_be_fenced(),
+        want_fence: phase == Phase::Starting || should_be_fenced(state, dirs),
         want_shut_down: phase == Phase::ShuttingDown,
         offline_log_dirs: ids(dirs, LogDir::is_offline),
         cordoned_log_dirs: (has_reported || !cordoned.is_empty()).then_some(cordoned),

@@ -25,10 +25,12 @@ use crate::driver::peers::Address;
 use crate::driver::queue::{ControlHandle, Event};
 use crate::driver::rpc::outgoing::{self, OutboundRequest, RaftResponse, ResponseError};
 use crate::driver::{ActiveLocation, QuorumEvent};
-use crate::link::dead_broker::{self, FailureDetection};
+use crate::link::dead_broker;
 
 /// How often this node checks that its registration and voter entry are up to date.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
+/// A connection of this age is closed when a Raft request is rejected on it, since it may lead to another node.
+const REJECTED_AGE_MAX: Duration = Duration::from_secs(1);
 
 #[derive(Debug, thiserror::Error)]
 enum RequestError {
@@ -70,7 +72,7 @@ pub(super) async fn process_events(
     controller: ControlHandle,
     events: Receiver<QuorumEvent>,
     quorum: async_channel::Sender<raft::Quorum>,
-    detection: FailureDetection,
+    probes_brokers: bool,
 ) {
     let idle = IdleConnections::default();
     while let Ok(event) = events.recv().await {
@@ -87,11 +89,11 @@ pub(super) async fn process_events(
             QuorumEvent::Active { at, epoch } => {
                 let location = at.map(|at| match at {
                     ActiveLocation::Local => ControllerLocation::Local,
-                    ActiveLocation::Remote((host, port)) => {
-                        ControllerLocation::Unresolved(host, port)
+                    ActiveLocation::Remote(id, (host, port)) => {
+                        ControllerLocation::Unresolved(id, host, port)
                     }
                 });
-                if location == Some(ControllerLocation::Local) && detection.probes {
+                if location == Some(ControllerLocation::Local) && probes_brokers {
                     let (image, local_id) = (state.image(), state.identity.node_id);
                     dead_broker::probe_controllers(&controller, &image, local_id);
                 }
@@ -120,10 +122,15 @@ pub(super) async fn process_events(
                 };
                 tasks::spawn(sending).detach();
             }
-            QuorumEvent::Probe { change, address } => {
+            QuorumEvent::Probe {
+                change,
+                id,
+                address,
+            } => {
                 let (state, controller) = (Rc::clone(&state), controller.clone());
                 let probing = async move {
-                    let kraft_versions = kraft_versions_at(&state, &address).await.ok().flatten();
+                    let kraft_versions =
+                        kraft_versions_at(&state, id, &address).await.ok().flatten();
                     controller.enqueue(Event::Probed {
                         change,
                         kraft_versions,
@@ -163,11 +170,15 @@ async fn send_raft_request(
     if let Some(mut connection) = kept
         && let Ok(raft_response) = exchange(&mut connection, request).await
     {
-        idle.borrow_mut().insert(address.clone(), connection);
+        let is_rejected = matches!(raft_response.response.outcome, raft::Outcome::Rejected(_));
+        if !is_rejected || connection.age() < REJECTED_AGE_MAX {
+            idle.borrow_mut().insert(address.clone(), connection);
+        }
         return Ok(raft_response);
     }
     let (host, port) = address;
-    let mut connection = state.controllers.connect(host, *port).await?;
+    // Raft requests name their cluster, and votes their recipient, which Kafka verifies too.
+    let mut connection = state.controllers.connect(None, host, *port).await?;
     let raft_response = match assumed_response(&connection, request) {
         Some(assumed) => assumed,
         None => exchange(&mut connection, request).await?,
@@ -210,9 +221,10 @@ async fn exchange(
 
 async fn kraft_versions_at(
     state: &LinkState,
+    id: i32,
     (host, port): &Address,
 ) -> Result<Option<(i16, i16)>, CallError> {
-    let mut connection = state.controllers.connect(host, *port).await?;
+    let mut connection = state.controllers.connect(Some(id), host, *port).await?;
     let request = ApiVersionsRequest {
         client_software_name: String::from("millrace"),
         client_software_version: String::from(env!("CARGO_PKG_VERSION")),
@@ -311,6 +323,9 @@ async fn register(
     }
     let response = active.send(request).await?;
     let code = response.error_code;
+    if code == ErrorCode::NotController.code() {
+        return Err(CallError::NotController);
+    }
     if code != 0 {
         let text = response.error_message.unwrap_or_default();
         tracing::debug!(

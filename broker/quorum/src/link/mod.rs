@@ -12,6 +12,7 @@ pub mod cluster_link;
 mod cluster_log;
 mod controllers;
 pub mod dead_broker;
+mod discovery;
 mod early_listener;
 mod envelope;
 mod fetch_loop;
@@ -24,6 +25,7 @@ mod lost_replicas;
 pub(crate) mod metadata_thread;
 mod observer;
 mod older_controller;
+mod probe_opt_in;
 mod publisher;
 pub(crate) mod registration;
 mod requirements;
@@ -67,7 +69,7 @@ use crate::driver::queue::{ControlQueue, channel};
 use crate::driver::startup::random_id;
 use crate::driver::thread::LocalController;
 use crate::format::meta_properties::MetaPropertiesError;
-use crate::link::dead_broker::FailureDetection;
+use crate::link::dead_broker::{FailureDetection, Route};
 use crate::link::metadata_thread::{InitialMetadata, MetadataThread};
 use crate::link::registration::{broker_registration, controller_registration};
 
@@ -335,13 +337,13 @@ async fn join(
         options.fatal.clone(),
         options.access.authorizer.is_some(),
     );
-    let (state, running) = match local {
+    let (state, mut running) = match local {
         Some(local) => start_with_local_controller(&ring, &options, local, publisher),
         None => {
             let search = ClusterIdSearch::new(ring.clone(), &options)?;
             let cluster_id = tasks::timeout(timeout, Box::pin(search.run())).await;
             let cluster_id = cluster_id.map_err(|_| timed_out(search.waiting_reason()))?;
-            let controllers = Controllers::new(ring, &options, None);
+            let controllers = Controllers::new(ring, &options, Some(&cluster_id), None);
             let identity = identity::identify(&options.data_dir, options.node_id, &cluster_id)?;
             let replica = ReplicaIdentity {
                 cluster_id: cluster_id.into(),
@@ -354,7 +356,7 @@ async fn join(
         }
     };
     let epoch = if options.cluster.has_broker {
-        let registered = tasks::timeout(timeout, register(&state, &options)).await;
+        let registered = tasks::timeout(timeout, register(&state, &options, &mut running)).await;
         Some(registered.map_err(|_| timed_out(state.waiting_reason()))??)
     } else {
         while tasks::timeout(WAITING_LOG_INTERVAL, state.caught_up())
@@ -399,7 +401,12 @@ fn start_with_local_controller(
         sockets,
     } = local;
 
-    let controllers = Controllers::new(ring.clone(), options, Some(handle.clone()));
+    let controllers = Controllers::new(
+        ring.clone(),
+        options,
+        Some(&identity.cluster_id),
+        Some(handle.clone()),
+    );
     let node_id = identity.node_id;
     let state = Rc::new(LinkState::new(controllers, identity, publisher));
     state.record_applied(-1, None, deleted_topics);
@@ -421,7 +428,7 @@ fn start_with_local_controller(
         handle,
         events,
         quorum,
-        options.detection,
+        options.detection.probes,
     );
     let mut tasks = vec![tasks::spawn(running)];
     if !options.controllers.is_empty() {
@@ -448,8 +455,12 @@ fn start_with_local_controller(
 }
 
 /// Checks the cluster's requirements and registers this broker. Returns the broker epoch once the image has the
-/// registration.
-async fn register(state: &LinkState, options: &LinkOptions) -> Result<i64, JoinError> {
+/// registration. A task that will update the registration is added to `running`.
+async fn register(
+    state: &Rc<LinkState>,
+    options: &LinkOptions,
+    running: &mut Vec<tasks::Task<()>>,
+) -> Result<i64, JoinError> {
     state.caught_up().await;
     let node_id = options.node_id;
     requirements::check(&state.image(), node_id, &options.listener)?;
@@ -477,11 +488,16 @@ async fn register(state: &LinkState, options: &LinkOptions) -> Result<i64, JoinE
         previous_epoch,
     );
     request.log_dirs = online;
-    request.features.extend(options.detection.feature());
+    let route = options.detection.route().await;
+    request.features.extend(dead_broker::opt_out(route));
     let epoch = lifecycle::register(state, &request).await?;
     clean_shutdown::remove(&options.dirs)?;
     state.publisher.set_registration(node_id, epoch);
     state.registered(node_id, epoch).await;
+    if route == Some(Route::OtherHost) {
+        let opting_in = probe_opt_in::run(Rc::clone(state), options.detection.clone(), request);
+        running.push(tasks::spawn(opting_in));
+    }
     Ok(epoch)
 }
 

@@ -174,6 +174,11 @@ impl MetadataObserver {
         &self.loader
     }
 
+    /// The leader of the highest epoch seen, if known.
+    pub(super) fn leader(&self) -> Option<i32> {
+        self.leader
+    }
+
     /// As [`Loader::take_deleted_topics`].
     pub(super) fn take_deleted_topics(&mut self) -> BTreeSet<Uuid> {
         self.loader.take_deleted_topics()

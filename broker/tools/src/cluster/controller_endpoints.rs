@@ -58,6 +58,7 @@ impl Cluster {
         };
         let mut response = self.call(ANY, &request)?;
         check_with_message(response.error_code, response.error_message.take())?;
+        self.learn_cluster_id(&response.cluster_id);
         Ok(response)
     }
 }

@@ -61,7 +61,7 @@ impl Cluster {
     fn connect_to_first_reachable(&mut self) -> Result<()> {
         let mut reasons = Vec::new();
         for server in &self.route.servers {
-            match self.connect(slice::from_ref(server)) {
+            match self.connect(ANY, slice::from_ref(server)) {
                 Ok(connection) => {
                     self.connections.insert(ANY, connection);
                     return Ok(());

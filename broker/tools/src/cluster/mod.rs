@@ -11,6 +11,7 @@ mod diagnosis;
 pub(crate) mod error;
 mod failover;
 pub mod groups;
+mod identity;
 pub mod limits;
 pub mod offsets;
 pub(crate) mod probe;
@@ -28,6 +29,7 @@ use std::mem;
 use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::rc::Rc;
 use std::str::FromStr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
@@ -41,6 +43,7 @@ use runtime::ring::{Fallback, Ring, RingOptions};
 use runtime::{clock, tasks};
 
 use crate::cluster::error::BrokerError;
+use crate::cluster::identity::OtherCluster;
 use crate::cluster::limits::MemoryLimit;
 use crate::text::number;
 
@@ -75,6 +78,8 @@ pub struct ConnectOptions {
 pub struct Cluster {
     ring: Ring,
     route: ConnectOptions,
+    /// The cluster id, once a response has named it.
+    id: Option<Arc<str>>,
     pub(crate) retry_timeout: Duration,
     pub memory: MemoryLimit,
     /// On the monotonic clock. Every request fails from then on.
@@ -101,6 +106,7 @@ impl Cluster {
         Ok(Self {
             ring,
             route,
+            id: None,
             retry_timeout,
             memory: MemoryLimit::COMMAND,
             deadline: None,
@@ -189,6 +195,8 @@ impl Cluster {
                 Err(error) if is_retriable(&error) && clock::monotonic() < deadline => {
                     self.topics.clear();
                     self.coordinators.clear();
+                    self.connections
+                        .retain(|node, connection| *node == ANY || !connection.needs_new_lookup());
                     self.pause(RETRY_PAUSE);
                 }
                 done => return done,
@@ -209,11 +217,11 @@ impl Cluster {
         let connection = match self.connections.remove(&node) {
             Some(connection) => connection,
             None if node == ANY => {
-                self.retrying(|cluster| cluster.connect(&cluster.route.servers))?
+                self.retrying(|cluster| cluster.connect(ANY, &cluster.route.servers))?
             }
             None => {
                 let address = self.address_of(node)?;
-                let connection = self.connect(&[address])?;
+                let connection = self.connect(node, &[address])?;
                 self.set_buffer_sizes(&connection)?;
                 connection
             }
@@ -232,7 +240,7 @@ impl Cluster {
         Ok((broker.host.clone(), broker.port.try_into()?))
     }
 
-    fn connect(&self, servers: &[(String, u16)]) -> Result<Connection> {
+    fn connect(&self, node: i32, servers: &[(String, u16)]) -> Result<Connection> {
         let route = &self.route;
         let mut failure = anyhow!("no bootstrap server is configured");
         for server in servers {
@@ -244,10 +252,12 @@ impl Cluster {
                 };
             let addresses =
                 addresses.inspect_err(|error| failure = anyhow!("{}: {error}", server.0));
+            let expected = self.expected_at(node, server);
             for address in addresses.unwrap_or_default() {
-                let opening = Connection::open_secured(
+                let opening = Connection::open_to_node(
                     self.ring.clone(),
                     (&server.0, address),
+                    expected.as_ref(),
                     &route.client_id,
                     &route.security,
                 );
@@ -256,6 +266,11 @@ impl Cluster {
                         self.check_port_speaks_tls(address, &error)?;
                         failure = error.into();
                     }
+                    Ok(mut connection) if node == ANY => match self.verify_cluster(&mut connection)
+                    {
+                        Err(error) if is_retriable(&error) => failure = error,
+                        verified => return verified.map(|()| connection),
+                    },
                     opened => return Ok(opened?),
                 }
             }
@@ -315,6 +330,7 @@ fn is_retriable(error: &anyhow::Error) -> bool {
     error
         .downcast_ref()
         .is_some_and(ConnectionError::is_retriable)
+        || error.is::<OtherCluster>()
         || BrokerError::code_of(error).is_some_and(ErrorCode::is_retriable)
 }
 

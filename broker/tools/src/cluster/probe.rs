@@ -6,7 +6,7 @@ use std::time::Duration;
 use std::{io, slice};
 
 use anyhow::{Result, anyhow};
-use client::{Connection, ConnectionError};
+use client::{Connection, ConnectionError, NodeIdentity};
 use protocol::codec::Request;
 use protocol::messages::api_versions_request::ApiVersionsRequest;
 use protocol::messages::metadata_response::MetadataResponseBroker;
@@ -18,6 +18,12 @@ use crate::cluster::{ANY, Cluster, ConnectOptions, DeadlineExceeded};
 /// How long a broker has to accept a connection, authenticate it and respond.
 pub(crate) const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 const CONCURRENT_PROBES_MAX: usize = 64;
+
+struct Target {
+    expected: Option<NodeIdentity>,
+    host: String,
+    addresses: io::Result<Vec<SocketAddr>>,
+}
 
 impl Cluster {
     /// Opens a new connection to each broker, all at once, and keeps it for later requests. The outcome is the offset up to
@@ -31,7 +37,12 @@ impl Cluster {
     ) -> Result<BTreeMap<i32, Result<i64, String>>> {
         let mut targets = Vec::new();
         for (node_id, server) in brokers {
-            targets.push((node_id, server.0.clone(), self.resolve_for_probe(&server)));
+            let target = Target {
+                expected: self.expected_at(node_id, &server),
+                host: server.0.clone(),
+                addresses: self.resolve_for_probe(&server),
+            };
+            targets.push((node_id, target));
             let broker = MetadataResponseBroker {
                 node_id,
                 host: server.0,
@@ -43,8 +54,8 @@ impl Cluster {
         }
         let ring = self.ring.clone();
         let route = self.route.clone();
-        let probe = move |(id, host, addresses): (i32, String, io::Result<Vec<SocketAddr>>)| {
-            let probing = Box::pin(open_and_ask(ring.clone(), route.clone(), host, addresses));
+        let probe = move |(id, target): (i32, Target)| {
+            let probing = Box::pin(open_and_ask(ring.clone(), route.clone(), target));
             async move { (id, tasks::timeout(PROBE_TIMEOUT, probing).await) }
         };
         let probing = tasks::for_each(targets, CONCURRENT_PROBES_MAX, probe);
@@ -79,7 +90,7 @@ impl Cluster {
             return;
         }
         for server in self.route.servers.clone() {
-            let connect = |cluster: &mut Self| cluster.connect(slice::from_ref(&server));
+            let connect = |cluster: &mut Self| cluster.connect(ANY, slice::from_ref(&server));
             if let Ok(connection) = self.within(PROBE_TIMEOUT, connect) {
                 self.connections.insert(ANY, connection);
                 return;
@@ -119,9 +130,13 @@ fn is_rejection(error: &anyhow::Error) -> bool {
 async fn open_and_ask(
     ring: Ring,
     route: ConnectOptions,
-    host: String,
-    addresses: io::Result<Vec<SocketAddr>>,
+    target: Target,
 ) -> Result<(Connection, i64)> {
+    let Target {
+        expected,
+        host,
+        addresses,
+    } = target;
     let request = ApiVersionsRequest {
         client_software_name: env!("CARGO_PKG_NAME").to_owned(),
         client_software_version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -130,9 +145,14 @@ async fn open_and_ask(
     let mut failure = anyhow!("{host} has no address");
     for address in addresses.map_err(|error| anyhow!("{host}: {error}"))? {
         let server = (host.as_str(), address);
-        match Connection::open_secured(ring.clone(), server, &route.client_id, &route.security)
-            .await
-        {
+        let opening = Connection::open_to_node(
+            ring.clone(),
+            server,
+            expected.as_ref(),
+            &route.client_id,
+            &route.security,
+        );
+        match opening.await {
             Ok(mut connection) => {
                 // In KRaft, the epoch of the features is the offset of the broker's metadata.
                 let metadata_offset = connection.call(&request).await?.finalized_features_epoch;

@@ -55,6 +55,9 @@ impl Cluster {
                 topic.name.as_ref().map_or(0, String::len),
             )
         }))?;
+        if let Some(cluster_id) = &response.cluster_id {
+            self.learn_cluster_id(cluster_id);
+        }
         self.brokers = response
             .brokers
             .iter()

@@ -145,6 +145,7 @@ fn probe_listed(
     let is_controller = listed.error_code == ErrorCode::MismatchedEndpointType.code();
     ensure!(!is_controller, WrongListener::controller());
     check(listed.error_code)?;
+    cluster.learn_cluster_id(&listed.cluster_id);
     let mut brokers = BTreeMap::new();
     let mut unprobed = BTreeMap::new();
     for described in listed.brokers {

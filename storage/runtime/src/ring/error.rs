@@ -24,7 +24,7 @@ pub enum RingError {
     Forbidden { disabled: String },
     #[error(
         "io_uring may not lock enough memory (ENOMEM; the limit is {limit_bytes} bytes): raise \
-         the memlock limit (ulimit -l, LimitMEMLOCK=infinity) or use fewer ring entries"
+         the memlock limit (ulimit -l, LimitMEMLOCK=infinity)"
     )]
     MemoryLimit { limit_bytes: u64 },
     #[error("too many open files (the limit is {limit}): raise it (ulimit -n, LimitNOFILE)")]
@@ -34,11 +34,15 @@ pub enum RingError {
 }
 
 impl RingError {
-    /// Whether io_uring is unavailable to this process with any parameters.
+    /// Whether io_uring is unavailable to this process, so that a ring falls back to epoll.
     pub(super) fn is_unavailable(&self) -> bool {
         matches!(
             self,
-            Self::Missing | Self::Hidden { .. } | Self::TooOld { .. } | Self::Forbidden { .. }
+            Self::Missing
+                | Self::Hidden { .. }
+                | Self::TooOld { .. }
+                | Self::Forbidden { .. }
+                | Self::MemoryLimit { .. }
         )
     }
 

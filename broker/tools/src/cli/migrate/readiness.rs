@@ -117,7 +117,7 @@ fn controllers(survey: &Survey) -> Vec<Finding> {
         findings.push(Level::Action.finding(Subject::Plugins, detail));
     }
     if survey.has_dynamic_quorum() {
-        let detail = "add the addresses of the Millrace controllers to controller.quorum.bootstrap.servers in every file, or the brokers lose the quorum when the old controllers leave";
+        let detail = "add the addresses of the Millrace controllers to controller.quorum.bootstrap.servers in every file, or the brokers cannot restart after the old controllers have left";
         findings.push(Level::Action.finding(Subject::Controllers, detail));
     }
     let voters = quorum

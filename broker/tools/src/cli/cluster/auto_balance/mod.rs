@@ -194,7 +194,9 @@ impl Balancer<'_> {
             client_id: String::from("millrace-balancer"),
             local_addresses: Vec::new(),
         };
-        Cluster::new(route, Duration::ZERO)
+        let mut cluster = Cluster::new(route, Duration::ZERO)?;
+        cluster.learn_cluster_id(&image.cluster_id);
+        Ok(cluster)
     }
 }
 
