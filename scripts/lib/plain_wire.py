@@ -117,10 +117,10 @@ class PlainWire(Wire):
 
     def fetch(self, topic, partition, offset, bytes_max=1 << 20):
         """Error, high watermark and batches."""
-        body = struct.pack(">iiiibi", -1, 100, 1, bytes_max, 0, 1) + text(topic) + struct.pack(">iiqi", 1, partition, offset, bytes_max)
-        answer = self._ask(1, 4, body)
+        body = struct.pack(">iiiibi", -1, 100, 1, bytes_max, 0, 1) + text(topic) + struct.pack(">iiqqi", 1, partition, offset, -1, bytes_max)
+        answer = self._ask(1, 6, body)
         self._begin(answer)
-        error, high_watermark, _, aborted = answer.take("hqqi")
+        error, high_watermark, _, _, aborted = answer.take("hqqqi")
         answer.skip(16 * max(aborted, 0))
         count = answer.take("i")
         return error, high_watermark, split(answer.data[answer.at:answer.at + max(count, 0)])

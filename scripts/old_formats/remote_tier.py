@@ -42,6 +42,6 @@ def remote_tier() -> str:
         segment.write_bytes(old.ljust(segment.stat().st_size, b"\0"))
         topics = [{"topic": TOPIC, "partitions": [{"partition": 0, "fetch_offset": 0, "partition_max_bytes": 1 << 20}]}]
         request = {"replica_id": -1, "max_wait_ms": 10_000, "min_bytes": 1, "max_bytes": 1 << 20, "topics": topics}
-        assert until("an error", lambda: errors(broker.call("Fetch", 4, request)), TIMEOUT, node) == {KAFKA_STORAGE_ERROR}
+        assert until("an error", lambda: errors(broker.call("Fetch", 6, request)), TIMEOUT, node) == {KAFKA_STORAGE_ERROR}
         until("the log line", lambda: node.said("it has message format v1 at byte 0"), TIMEOUT, node)
         return "the fetch fails with KAFKA_STORAGE_ERROR, and the format is logged"

@@ -17,6 +17,7 @@ use runtime::clock;
 use runtime::tasks::for_each;
 
 use crate::api::{Call, CloseReason, Outcome};
+use crate::partition::Access;
 use crate::shard::Shard;
 use crate::shard::owners::{by_owner, in_order, on_owners};
 
@@ -112,15 +113,20 @@ async fn delete(
     offset: i64,
     deadline: Duration,
 ) -> Result<i64, ErrorCode> {
-    let partition = shard.partition(id).await?;
+    let partition = shard.replica_for(id, Access::Write).await?;
     let before = match offset {
         HIGH_WATERMARK => partition.high_watermark().get(),
         offset => offset,
     };
     let start_offset = partition.delete_records(before).await?;
-    let is_alive = |id| {
+    // A replica in an offline directory does not fetch, although its broker is alive.
+    let is_alive = |replica| {
         let image = shard.image();
-        image.brokers.get(&id).is_some_and(|broker| !broker.fenced)
+        let topic = image.topic_by_id(id.topic_id);
+        let directory = topic.and_then(|topic| topic.partition(id.index)?.directory(replica));
+        image.brokers.get(&replica).is_some_and(|broker| {
+            !broker.fenced && directory.is_none_or(|directory| broker.has_online(directory))
+        })
     };
     let time_left = deadline.saturating_sub(clock::monotonic());
     partition

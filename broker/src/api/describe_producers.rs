@@ -18,6 +18,7 @@ use storage::log;
 
 use crate::api::common::response_size::ResponseSize;
 use crate::api::{Call, CloseReason, Outcome};
+use crate::partition::Access;
 use crate::shard::Shard;
 
 /// The transaction start offset of a producer without an open transaction, as in Kafka.
@@ -74,7 +75,7 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
 
 /// Reads the producer state, also of a follower, as in Kafka. Runs on the owning shard.
 async fn describe_partition(shard: Rc<Shard>, id: PartitionId) -> PartitionResponse {
-    match shard.replica(id).await {
+    match shard.replica_for(id, Access::Inspect).await {
         Ok(partition) => PartitionResponse {
             partition_index: id.index,
             active_producers: partition.log().producers().iter().map(described).collect(),

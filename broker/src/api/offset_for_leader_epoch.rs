@@ -15,6 +15,7 @@ use protocol::messages::offset_for_leader_epoch_response::{
 use protocol::partition_id::PartitionId;
 
 use crate::api::{Call, CloseReason, Outcome};
+use crate::partition::Access;
 use crate::shard::Shard;
 use crate::shard::owners::query_owners;
 
@@ -48,6 +49,12 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
             partitions,
         });
     }
+    let access = if request.replica_id >= 0 {
+        Access::Probe
+    } else {
+        Access::Read
+    };
+    let lookup = move |owner, id, requested| lookup(owner, id, requested, access);
     let found = query_owners(shard, queries, lookup).await;
     for ((topic, partition), found) in positions.into_iter().zip(found) {
         let result = &mut response.topics[topic].partitions[partition];
@@ -61,8 +68,9 @@ async fn lookup(
     shard: Rc<Shard>,
     id: PartitionId,
     requested: OffsetForLeaderPartition,
+    access: Access,
 ) -> Result<EpochEnd, ErrorCode> {
-    let partition = shard.partition(id).await?;
+    let partition = shard.replica_for(id, access).await?;
     partition.check_leader_epoch(requested.current_leader_epoch)?;
     Ok(partition.end_offset_for_epoch(requested.leader_epoch))
 }

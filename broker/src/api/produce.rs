@@ -16,7 +16,7 @@ use bytes::Bytes;
 use config::topic::TopicConfig;
 use coordinator::txn::transaction::ProducerIdentity;
 use metadata::acls::Operation::Write;
-use metadata::image::{ClusterImage, TopicImage};
+use metadata::image::{ClusterImage, PartitionImage, TopicImage};
 use protocol::addressing::TopicRef;
 use protocol::error_code::ErrorCode;
 use protocol::partition_id::PartitionId;
@@ -38,7 +38,9 @@ use crate::net::request_class::RequestClass;
 use crate::net::response::Response;
 use crate::net::waiting_produces::WaitingProduce;
 use crate::partition::config::{produce_rules, trusts_compressed_batches};
-use crate::partition::{Admission, IndexedResults, PendingAppend, Until, wait_for_all};
+use crate::partition::{
+    Access, Admission, IndexedResults, PendingAppend, ReplicaState, Until, wait_for_all,
+};
 use crate::replication::leader::has_min_isr;
 use crate::shard::long_work::Pieces;
 use crate::shard::{Shard, append_order};
@@ -257,12 +259,10 @@ async fn validate_partition(
     let Some(partition_state) = topic.image.partition(partition.index) else {
         return Err(ErrorCode::UnknownTopicOrPartition.into());
     };
-    if !disks::has_space_for(shard, partition_state, records.len()) {
-        return Err(ErrorCode::KafkaStorageError.into());
-    }
     if !matches!(request.acks, ACKS_NONE | ACKS_LEADER | ACKS_ALL) {
         return Err(ErrorCode::InvalidRequiredAcks.into());
     }
+    admission_state(shard, partition_state, records.len()).check(Access::Produce)?;
     let min_isr = config.min_insync_replicas as usize;
     if request.acks == ACKS_ALL && !has_min_isr(partition_state, min_isr) {
         return Err(ErrorCode::NotEnoughReplicas.into());
@@ -282,6 +282,17 @@ async fn validate_partition(
         batch,
         admission: Admission::Unchecked,
     })
+}
+
+/// The state of a replica as far as the connection's shard knows it. The owner checks the rest.
+fn admission_state(shard: &Shard, assignment: &PartitionImage, bytes: usize) -> ReplicaState {
+    if assignment.leader != shard.settings.node_id {
+        ReplicaState::Follower
+    } else if disks::has_space_for(shard, assignment, bytes) {
+        ReplicaState::Leader
+    } else {
+        ReplicaState::FullLeader
+    }
 }
 
 /// Verifies that transactional batches may be appended to their partitions, and sets the error of those that may
@@ -366,11 +377,7 @@ fn append_all(shard: &Rc<Shard>, appends: Vec<Append>, until: Until) -> Appends 
 
 impl Append {
     fn run(self, shard: &Shard, now_ms: i64) -> Result<PendingAppend, ErrorCode> {
-        // The partition was open earlier, so if it is missing, its topic has been deleted since.
-        let partition = shard
-            .partitions
-            .get(self.id)
-            .ok_or(ErrorCode::UnknownTopicOrPartition)?;
+        let partition = shard.open_replica_for(self.id, Access::Produce)?;
         let producer = producer_of(&self);
         partition.check_admission(producer.id, producer.epoch, self.admission)?;
         let is_added = matches!(self.admission, Admission::Added);

@@ -35,6 +35,8 @@ pub(crate) struct Followers {
 struct Follower {
     /// From its last fetch; -1 before the first.
     broker_epoch: i64,
+    /// `broker_epoch` at the time of the last ISR proposal.
+    proposed_epoch: i64,
     /// Its log end offset; unknown until it fetches from this leader.
     end_offset: Option<i64>,
     /// Its log start offset; -1 until it reports one.
@@ -53,6 +55,7 @@ impl Follower {
     fn new(caught_up_at: Option<Duration>) -> Self {
         Self {
             broker_epoch: -1,
+            proposed_epoch: -1,
             end_offset: None,
             start_offset: -1,
             fetched_at: Duration::ZERO,
@@ -170,7 +173,7 @@ impl Followers {
         self.proposed_isr.as_deref()
     }
 
-    /// Returns the in-sync follower with the highest log end offset, among those that have reached `offset` and satisfy
+    /// Returns the in-sync follower with the highest log end offset, among those whose logs have `offset` and that satisfy
     /// `is_candidate`.
     pub(crate) fn most_caught_up(
         &self,
@@ -180,6 +183,7 @@ impl Followers {
         let candidates = self.followers.iter().filter(|(id, follower)| {
             self.isr.members.contains(id)
                 && follower.end_offset >= Some(offset)
+                && follower.start_offset <= offset
                 && is_candidate(**id)
         });
         candidates
@@ -199,11 +203,12 @@ impl Followers {
         self.followers.get(&id)?.end_offset
     }
 
-    /// The broker epoch that a follower last reported, or -1.
-    pub(crate) fn broker_epoch(&self, id: i32) -> i64 {
+    /// The broker epoch of a follower when the ISR was proposed, or -1. A retry must not carry a later one: the follower may
+    /// have restarted with fewer records (KIP-903).
+    pub(crate) fn proposed_broker_epoch(&self, id: i32) -> i64 {
         self.followers
             .get(&id)
-            .map_or(-1, |follower| follower.broker_epoch)
+            .map_or(-1, |follower| follower.proposed_epoch)
     }
 
     /// Records a follower's fetch. Returns whether its log start offset has advanced since its last fetch.
@@ -352,6 +357,9 @@ impl Followers {
             members.contains(&self.leader_id) || !self.isr.members.contains(&self.leader_id),
             "a leader stays in its ISR"
         );
+        for follower in self.followers.values_mut() {
+            follower.proposed_epoch = follower.broker_epoch;
+        }
         self.proposed_isr = Some(members);
     }
 
@@ -554,5 +562,30 @@ mod tests {
         followers.apply_committed_isr(isr(&[1, 2, 3], 1));
         assert_eq!(followers.most_caught_up(8, |_| true), Some(3));
         assert_eq!(followers.most_caught_up(8, |id| id == 2), Some(2));
+    }
+
+    #[test]
+    fn a_consumer_is_not_sent_to_a_follower_that_has_deleted_its_offset() {
+        let mut followers = led_by_1(&[1, 2], 10);
+        followers.fetched(2, fetch(5, 10), at(10, 1));
+        assert_eq!(followers.most_caught_up(4, |_| true), None);
+        assert_eq!(followers.most_caught_up(5, |_| true), Some(2));
+    }
+
+    #[test]
+    fn a_proposal_keeps_the_broker_epoch_of_a_follower_that_restarts() {
+        let mut followers = led_by_1(&[1], 10);
+        followers.fetched(2, fetch(0, 10), at(10, 1));
+        assert!(followers.maybe_expand_isr(2, 10));
+        let restarted = |offset| FollowerFetch {
+            broker_epoch: 8,
+            ..fetch(0, offset)
+        };
+        followers.fetched(2, restarted(0), at(10, 2));
+        assert_eq!(followers.proposed_broker_epoch(2), 7);
+        followers.proposal_rejected();
+        followers.fetched(2, restarted(10), at(10, 3));
+        assert!(followers.maybe_expand_isr(2, 10));
+        assert_eq!(followers.proposed_broker_epoch(2), 8);
     }
 }

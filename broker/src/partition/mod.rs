@@ -5,6 +5,7 @@
 pub(crate) mod config;
 pub(crate) mod followers;
 mod role;
+mod state;
 pub(crate) mod table;
 mod transaction;
 
@@ -26,6 +27,7 @@ use storage::log::{
 
 pub(crate) use self::role::CommitRules;
 use self::role::ReplicaRole;
+pub(crate) use self::state::{Access, ReplicaState};
 pub(crate) use self::transaction::{Admission, TransactionStatus};
 
 /// A partition that this broker has a replica of.
@@ -212,7 +214,7 @@ impl Partition {
         batch: &ValidBatch,
         now_ms: i64,
     ) -> Result<Appended, ErrorCode> {
-        self.check_is_leader()?;
+        self.state().check(Access::Write)?;
         let appended = self.log.append(
             Origin::Client {
                 batch: records,
@@ -234,7 +236,7 @@ impl Partition {
         marker: &Marker,
         now_ms: i64,
     ) -> Result<Appended, ErrorCode> {
-        self.check_is_leader()?;
+        self.state().check(Access::Write)?;
         let appended = self.log.append(
             Origin::Coordinator {
                 marker,
@@ -243,14 +245,6 @@ impl Partition {
             now_ms,
         );
         appended.map_err(|error| self.append_error(&error))
-    }
-
-    fn check_is_leader(&self) -> Result<(), ErrorCode> {
-        if self.is_led_here() {
-            Ok(())
-        } else {
-            Err(ErrorCode::NotLeaderOrFollower)
-        }
     }
 
     /// Reads whole batches below the high watermark, starting with the one that contains `offset`.
@@ -411,9 +405,6 @@ impl Partition {
     }
 
     fn read_error(&self, error: &ReadError) -> ErrorCode {
-        if error.is_corruption() {
-            self.log.report_corruption();
-        }
         match error {
             ReadError::OutOfRange { .. } => ErrorCode::OffsetOutOfRange,
             // retriable: another replica takes over
@@ -493,7 +484,7 @@ impl Partition {
 }
 
 /// Implements [`Partition::check_leader_epoch`]; `-1` skips the check.
-fn check_epoch(claimed: i32, current: i32) -> Result<(), ErrorCode> {
+pub(crate) fn check_epoch(claimed: i32, current: i32) -> Result<(), ErrorCode> {
     match claimed {
         -1 => Ok(()),
         _ if claimed < current => Err(ErrorCode::FencedLeaderEpoch),

@@ -14,8 +14,8 @@ use runtime::event::Event;
 use runtime::tasks::{self, Elapsed};
 use runtime::watermark::Watermark;
 
-use super::Partition;
 use super::followers::{FollowerFetch, Followers, Isr, LeaderSnapshot};
+use super::{Access, Partition, ReplicaState};
 
 /// Neither the fencing of a follower nor the deletion of the log wakes a waiting `DeleteRecords`, so it checks this often.
 const RECHECK_INTERVAL: Duration = Duration::from_millis(250);
@@ -25,6 +25,8 @@ const RECHECK_INTERVAL: Duration = Duration::from_millis(250);
 pub(super) struct ReplicaRole {
     leader_epoch: Cell<i32>,
     is_leader: Cell<bool>,
+    /// According to the metadata.
+    is_in_isr: Cell<bool>,
     /// `None` on a follower and for a single replica, which is the usual case on a standalone broker.
     followers: RefCell<Option<Box<Followers>>>,
     /// Arguments for [`Followers::was_idle`], at most one for each follower, that are applied before the next use of
@@ -40,6 +42,7 @@ impl ReplicaRole {
         Self {
             leader_epoch: Cell::new(leader_epoch),
             is_leader: Cell::new(true),
+            is_in_isr: Cell::new(true),
             followers: RefCell::default(),
             idle_fetches: RefCell::default(),
             changed: Event::default(),
@@ -69,6 +72,19 @@ impl Partition {
         self.role.is_leader.get()
     }
 
+    /// The state of the replica, regardless of free space: only the shard that admits a produce checks that.
+    pub(crate) fn state(&self) -> ReplicaState {
+        // No new request finds a deleted log, and those in flight get `offline_error`.
+        let has_failed = self.log.has_failed() && !self.log.is_deleted();
+        match (self.is_led_here(), has_failed) {
+            (true, false) => ReplicaState::Leader,
+            (true, true) if !self.has_other_isr_member() => ReplicaState::ReadOnlyLeader,
+            (is_leader, true) => ReplicaState::offline(is_leader),
+            (false, false) if self.role.is_in_isr.get() => ReplicaState::Follower,
+            (false, false) => ReplicaState::CatchingUp,
+        }
+    }
+
     /// Applies the partition's state from the metadata, unless its leader epoch is stale. `node_id` is this broker's id.
     pub(crate) fn become_leader_or_follower(
         &self,
@@ -79,6 +95,7 @@ impl Partition {
         if assignment.leader_epoch < self.role.leader_epoch.get() {
             return;
         }
+        self.role.is_in_isr.set(assignment.isr.contains(&node_id));
         if assignment.leader == node_id {
             self.become_leader(assignment, node_id, lag_max);
         } else {
@@ -303,7 +320,7 @@ impl Partition {
         if self.log.is_deleted() {
             return Err(self.offline_error());
         }
-        self.check_is_leader()
+        self.state().check(Access::Read)
     }
 
     /// Whether the high watermark may be returned as the latest offset; see [`Followers::knows_end`].

@@ -10,7 +10,6 @@ use std::rc::Rc;
 use std::task::{Poll, Waker};
 
 use foldhash::{HashMap, HashSet};
-use protocol::error_code::ErrorCode;
 use protocol::partition_id::PartitionId;
 
 use crate::partition::Partition;
@@ -99,19 +98,15 @@ impl PartitionTable {
         )
     }
 
-    /// Waits until the partition has been opened, and returns it.
-    ///
-    /// # Errors
-    /// `KAFKA_STORAGE_ERROR`: it could not be opened; see [`OpenFailure`] for how long.
-    pub(crate) async fn opened(&self, id: PartitionId) -> Result<Rc<Partition>, ErrorCode> {
+    /// Waits while the partition is being opened. Returns `None` if that fails, or it is removed meanwhile.
+    pub(crate) async fn opened(&self, id: PartitionId) -> Option<Rc<Partition>> {
         std::future::poll_fn(|context| match self.entries.borrow_mut().get_mut(&id) {
-            Some(Entry::Open(partition)) => Poll::Ready(Ok(Rc::clone(partition))),
+            Some(Entry::Open(partition)) => Poll::Ready(Some(Rc::clone(partition))),
             Some(Entry::Opening(waiters)) => {
                 waiters.push(context.waker().clone());
                 Poll::Pending
             }
-            Some(Entry::Failed(_)) => Poll::Ready(Err(ErrorCode::KafkaStorageError)),
-            None => Poll::Ready(Err(ErrorCode::UnknownTopicOrPartition)), // deleted meanwhile
+            Some(Entry::Failed(_)) | None => Poll::Ready(None),
         })
         .await
     }

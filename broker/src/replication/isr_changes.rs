@@ -94,7 +94,7 @@ fn request(shard: &Shard, queued: &BTreeSet<PartitionId>) -> AlterPartitionReque
                 broker_epoch: if *id == node_id {
                     own_epoch
                 } else {
-                    followers.broker_epoch(*id)
+                    followers.proposed_broker_epoch(*id)
                 },
             });
             Some((members.collect(), followers.isr().partition_epoch))

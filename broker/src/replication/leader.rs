@@ -86,7 +86,9 @@ pub(crate) fn replica_in_rack(
     let image = shard.image();
     let rack = |id: i32| image.brokers.get(&id)?.rack.as_ref();
     let client_rack = rack(same_rack_as)?;
-    if rack(shard.settings.node_id) == Some(client_rack) {
+    // A follower learns of a new log start offset only with its next fetch.
+    let is_deleted = offset < partition.log().earliest_offset();
+    if is_deleted || rack(shard.settings.node_id) == Some(client_rack) {
         return None;
     }
     let is_in_rack = |id: i32| rack(id) == Some(client_rack);

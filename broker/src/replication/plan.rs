@@ -14,9 +14,8 @@ use protocol::messages::fetch_request::{
 use protocol::partition_id::PartitionId;
 
 use crate::replication::fetch_size::FetchSize;
+use crate::shard::fetch_sessions::{EPOCH_INITIAL, next_epoch};
 
-/// The session epoch of a request for a new session.
-const NEW_SESSION: i32 = 0;
 /// How long a request waits at the leader while a partition is suspended, which cannot join a request in flight.
 const WAIT_WHILE_SUSPENDED: Duration = Duration::from_millis(20);
 
@@ -190,8 +189,9 @@ impl Plan {
     }
 
     /// Makes the next request a full fetch. Call it for a new connection, or when the leader does not know the session.
+    /// The request names the previous session, so that the leader closes it.
     pub(super) fn begin_session(&mut self) {
-        (self.session_id, self.session_epoch) = (0, NEW_SESSION);
+        self.session_epoch = EPOCH_INITIAL;
         self.in_session.clear();
         self.left.clear();
         let ids = self.partitions.keys().copied();
@@ -207,8 +207,9 @@ impl Plan {
         now: Duration,
         position_of: impl Fn(PartitionId) -> Option<Position>,
     ) -> FetchRequest {
+        self.check_invariants();
         let mut ids: Vec<PartitionId> = std::mem::take(&mut self.to_send).into_iter().collect();
-        if self.session_epoch == NEW_SESSION {
+        if self.session_epoch == EPOCH_INITIAL {
             self.sort_by_last_progress(&mut ids);
         }
         let wait_max = self.wait_max(settings.fetch_wait_max, now);
@@ -278,12 +279,36 @@ impl Plan {
 
     /// Advances the session after a response has been processed. A `session_id` of 0 means that there is no session.
     pub(super) fn response_processed(&mut self, session_id: i32) {
+        self.session_id = session_id;
         if session_id == 0 {
             self.begin_session();
         } else {
-            self.session_id = session_id;
-            self.session_epoch = self.session_epoch.checked_add(1).unwrap_or(1);
+            self.session_epoch = next_epoch(self.session_epoch);
         }
+        self.check_invariants();
+    }
+
+    /// Does nothing in a release build.
+    fn check_invariants(&self) {
+        debug_assert!(
+            self.session_epoch == EPOCH_INITIAL || (self.session_epoch > 0 && self.session_id != 0),
+            "an incremental fetch has a session"
+        );
+        debug_assert!(
+            self.paused
+                .keys()
+                .all(|id| self.partitions.contains_key(id)),
+            "a removed partition is not paused"
+        );
+        debug_assert!(
+            self.to_send()
+                .all(|id| self.partitions.contains_key(&id) && !self.paused.contains_key(&id)),
+            "a removed or paused partition is not sent"
+        );
+        debug_assert!(
+            self.left.is_subset(&self.in_session),
+            "only partitions of the session are forgotten"
+        );
     }
 }
 
@@ -419,5 +444,35 @@ pub(super) mod tests {
         plan.moved(PartitionId::new(TOPIC, 1));
         plan.response_processed(0);
         assert_eq!(next_request(&mut plan).0, [0, 2, 1]);
+    }
+
+    fn next_session(plan: &mut Plan) -> (i32, i32) {
+        let (replica, size) = (ReplicaState::default(), FetchSize::new(&settings()));
+        let request = plan.request(replica, &settings(), &size, Duration::ZERO, |_| None);
+        (request.session_id, request.session_epoch)
+    }
+
+    #[test]
+    fn a_new_session_closes_the_previous_one() {
+        let mut plan = Plan::default();
+        plan.response_processed(9);
+        plan.begin_session();
+        assert_eq!(next_session(&mut plan), (9, 0));
+        plan.response_processed(13);
+        assert_eq!(next_session(&mut plan), (13, 1));
+        plan.response_processed(0);
+        assert_eq!(next_session(&mut plan), (0, 0));
+    }
+
+    #[test]
+    fn the_session_epoch_wraps_to_one() {
+        let mut plan = Plan {
+            session_epoch: i32::MAX - 1,
+            ..Plan::default()
+        };
+        for epoch in [i32::MAX, 1, 2] {
+            plan.response_processed(9);
+            assert_eq!(next_session(&mut plan), (9, epoch));
+        }
     }
 }

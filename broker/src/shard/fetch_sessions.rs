@@ -32,11 +32,16 @@ const WATCH_AGE: Duration = Duration::from_secs(20);
 /// `session_epoch` of a request outside any session.
 const EPOCH_FINAL: i32 = -1;
 /// `session_epoch` of a request for a new session.
-const EPOCH_INITIAL: i32 = 0;
+pub(crate) const EPOCH_INITIAL: i32 = 0;
 
 /// Whether a request with this `session_epoch` continues a session. Any other is a full fetch.
 pub(crate) fn is_incremental(session_epoch: i32) -> bool {
     !matches!(session_epoch, EPOCH_INITIAL | EPOCH_FINAL)
+}
+
+/// The `session_epoch` of the next request. It wraps to 1, because 0 and -1 would close the session.
+pub(crate) fn next_epoch(session_epoch: i32) -> i32 {
+    session_epoch.checked_add(1).unwrap_or(1)
 }
 
 /// The fetch parameters of one partition.
@@ -151,11 +156,62 @@ impl<S: Clone> FetchSessions<S> {
             return self.continue_session(&request, now);
         }
         self.close(request.session_id);
-        if request.session_epoch == EPOCH_INITIAL && self.make_room(&request, now) {
-            Ok(self.open(request, now, create()))
+        let session = if request.session_epoch == EPOCH_INITIAL && self.make_room(&request, now) {
+            self.open(request, now, create())
         } else {
-            Ok((0, self.of_connection(&request, now, create)))
+            (0, self.of_connection(&request, now, create))
+        };
+        self.check_invariants();
+        Ok(session)
+    }
+
+    /// The shard of the session that a request closes, if the client has since moved from there to this one.
+    pub(crate) fn other_shard_to_close(&self, request: &SessionRequest) -> Option<usize> {
+        if is_incremental(request.session_epoch) || request.session_id <= 0 {
+            return None;
         }
+        let shard = request.session_id % self.shards;
+        usize::try_from(shard).ok().filter(|_| shard != self.shard)
+    }
+
+    /// Closes a session, if it belongs to this user.
+    pub(crate) fn close_for(&mut self, id: i32, user: &str) {
+        if self
+            .sessions
+            .get(&id)
+            .is_some_and(|session| &*session.user == user)
+        {
+            self.close(id);
+        }
+    }
+
+    /// Does nothing in a release build.
+    fn check_invariants(&self) {
+        if !cfg!(debug_assertions) {
+            return;
+        }
+        let mut held_bytes = 0;
+        for (id, session) in &self.sessions {
+            held_bytes += session.held_bytes;
+            assert!(
+                *id > 0 && id % self.shards == self.shard,
+                "an id names its shard"
+            );
+            assert!(session.epoch_next > 0, "a session can be continued");
+        }
+        let connections = self.of_connections.values();
+        let connections_bytes = connections.map(|session| session.held_bytes).sum();
+        assert_eq!(
+            (self.held_bytes, self.connections_bytes),
+            (held_bytes, connections_bytes),
+            "every session is charged"
+        );
+        assert!(
+            self.sessions.len() <= self.sessions_max
+                && held_bytes <= self.bytes_max_for(true)
+                && connections_bytes <= self.bytes_max / CONNECTIONS_PART,
+            "the cache is within its limits"
+        );
     }
 
     fn open(&mut self, request: SessionRequest, now: Duration, state: S) -> (i32, S) {
@@ -205,6 +261,7 @@ impl<S: Clone> FetchSessions<S> {
     pub(crate) fn take_of_connection(&mut self, connection: ConnectionKey) -> Option<S> {
         let session = self.of_connections.remove(&connection)?;
         self.connections_bytes -= session.held_bytes;
+        self.check_invariants();
         Some(session.state)
     }
 
@@ -219,6 +276,7 @@ impl<S: Clone> FetchSessions<S> {
     fn close(&mut self, id: i32) {
         if let Some(session) = self.sessions.remove(&id) {
             self.held_bytes -= session.held_bytes;
+            self.check_invariants();
         }
     }
 
@@ -288,7 +346,7 @@ impl<S: Clone> FetchSessions<S> {
         if session.uses_topic_ids != request.uses_topic_ids {
             return Err(ErrorCode::FetchSessionTopicIdError);
         }
-        session.epoch_next = epoch.checked_add(1).unwrap_or(1);
+        session.epoch_next = next_epoch(epoch);
         session.used_at = now;
         Ok((id, session.state.clone()))
     }
@@ -313,6 +371,7 @@ impl<S: Clone> FetchSessions<S> {
             self.close(id);
             return Ok(0);
         }
+        self.check_invariants();
         Ok(id)
     }
 
@@ -508,5 +567,38 @@ mod tests {
         assert_eq!(Rc::strong_count(&of_connection), 1);
         assert_eq!(sessions.connections_bytes, 0);
         assert!(begin(&mut sessions, request(id, 1, 0)).is_ok());
+    }
+
+    #[test]
+    fn epochs_and_ids_wrap_to_positive_values() {
+        let mut sessions = Sessions::new(10, HELD_BYTES_MAX, 3, 4);
+        let first = open(&mut sessions, 1);
+        sessions.id_next = i32::MAX / 4 - 1;
+        let ids = [(); 2].map(|()| open(&mut sessions, 1));
+        assert_eq!(ids, [i32::MAX - 4, first + 4]);
+        sessions.sessions.get_mut(&first).unwrap().epoch_next = i32::MAX;
+        for (epoch, is_valid) in [(i32::MAX, true), (i32::MIN, false), (1, true), (2, true)] {
+            let continued = begin(&mut sessions, request(first, epoch, 0));
+            assert_eq!(continued.is_ok(), is_valid, "epoch {epoch}");
+        }
+    }
+
+    #[test]
+    fn only_its_user_closes_a_session_from_another_shard() {
+        let [mut old, new] = [1, 2].map(|shard| Sessions::new(10, HELD_BYTES_MAX, shard, 4));
+        let id = open(&mut old, 1);
+        assert_eq!(
+            new.other_shard_to_close(&request(id, EPOCH_INITIAL, 1)),
+            Some(1)
+        );
+        assert_eq!(
+            old.other_shard_to_close(&request(id, EPOCH_INITIAL, 1)),
+            None
+        );
+        assert_eq!(new.other_shard_to_close(&request(id, 1, 1)), None);
+        old.close_for(id, "User:b");
+        assert_eq!(old.counts(), (1, 0));
+        old.close_for(id, "User:a");
+        assert_eq!(old.counts(), (0, 0));
     }
 }

@@ -4,7 +4,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use metadata::image::TopicImage;
+use metadata::image::{PartitionImage, TopicImage};
 use protocol::error_code::ErrorCode;
 use protocol::partition_id::PartitionId;
 use storage::log::{Log, LogId, OpenError};
@@ -12,9 +12,9 @@ use storage::log::{Log, LogId, OpenError};
 use crate::disks::healing::{self, Fault};
 use crate::disks::{assignment, locate, moves};
 use crate::maintenance::high_watermarks;
-use crate::partition::Partition;
 use crate::partition::config::log_config;
 use crate::partition::table::{OpenFailure, Removed};
+use crate::partition::{Access, Partition, ReplicaState};
 use crate::replication;
 use crate::shard::Shard;
 use crate::shard::placement::Placement;
@@ -37,20 +37,37 @@ impl Shard {
     /// Returns a partition that this shard owns and this broker leads, opening it if necessary.
     ///
     /// # Errors
-    /// As [`Shard::replica`], or another broker is the leader.
-    pub(crate) async fn partition(
+    /// As [`Shard::replica_for`] with [`Access::Read`].
+    pub(crate) fn partition(
         self: &Rc<Self>,
         id: PartitionId,
-    ) -> Result<Rc<Partition>, ErrorCode> {
-        let partition = self.replica(id).await?;
-        if partition.is_led_here() {
-            Ok(partition)
-        } else {
-            Err(ErrorCode::NotLeaderOrFollower)
-        }
+    ) -> impl Future<Output = Result<Rc<Partition>, ErrorCode>> {
+        self.replica_for(id, Access::Read)
     }
 
-    /// Returns the local replica, leader or follower, of a partition that this shard owns, opening it if necessary.
+    /// Returns the replica of a partition that this shard owns for a request, opening it if necessary.
+    ///
+    /// # Errors
+    /// Its state does not allow the access: see [`ReplicaState::check`].
+    pub(crate) async fn replica_for(
+        self: &Rc<Self>,
+        id: PartitionId,
+        access: Access,
+    ) -> Result<Rc<Partition>, ErrorCode> {
+        let opened = self.open(id).await;
+        self.check_access(id, opened, access)
+    }
+
+    /// Like [`Shard::replica_for`], for a caller that cannot wait for the log to open.
+    pub(crate) fn open_replica_for(
+        &self,
+        id: PartitionId,
+        access: Access,
+    ) -> Result<Rc<Partition>, ErrorCode> {
+        self.check_access(id, self.partitions.get(id), access)
+    }
+
+    /// Returns the replica of a partition that this shard owns in any state, opening it if necessary.
     ///
     /// # Errors
     /// The partition is not in the image, has no replica on this shard, or cannot be opened.
@@ -58,23 +75,61 @@ impl Shard {
         self: &Rc<Self>,
         id: PartitionId,
     ) -> Result<Rc<Partition>, ErrorCode> {
+        let opened = self.open(id).await;
+        opened.ok_or_else(|| self.closed_error(id, Access::Inspect))
+    }
+
+    fn check_access(
+        &self,
+        id: PartitionId,
+        open: Option<Rc<Partition>>,
+        access: Access,
+    ) -> Result<Rc<Partition>, ErrorCode> {
+        let partition = open.ok_or_else(|| self.closed_error(id, access))?;
+        partition.state().check(access)?;
+        Ok(partition)
+    }
+
+    fn closed_error(&self, id: PartitionId, access: Access) -> ErrorCode {
+        let Err(error) = self.closed_state(id).check(access) else {
+            unreachable!("a replica that is not open serves no request");
+        };
+        error
+    }
+
+    /// The state of a replica that is not open.
+    fn closed_state(&self, id: PartitionId) -> ReplicaState {
+        let image = self.image();
+        let topic = image.topic_by_id(id.topic_id);
+        match topic.and_then(|topic| topic.partition(id.index)) {
+            None => ReplicaState::Deleted,
+            Some(assignment) if !self.has_replica(id, assignment) => ReplicaState::Removed,
+            Some(assignment)
+                if self.partitions.is_offline(id) || self.partitions.may_open_later(id) =>
+            {
+                ReplicaState::offline(assignment.leader == self.settings.node_id)
+            }
+            Some(_) => ReplicaState::Opening,
+        }
+    }
+
+    fn has_replica(&self, id: PartitionId, assignment: &PartitionImage) -> bool {
+        // The caller may have routed the request before its shard knew of the replica.
+        assignment.replicas.contains(&self.settings.node_id)
+            && self.owner_of(id) == self.index
+            && !self.replication.removals.contains(id)
+    }
+
+    async fn open(self: &Rc<Self>, id: PartitionId) -> Option<Rc<Partition>> {
         if let Some(partition) = self.partitions.get(id) {
-            return Ok(partition);
+            return Some(partition);
         }
         let PartitionId { topic_id, index } = id;
         let image = self.image();
-        let topic = image
-            .topic_by_id(topic_id)
-            .ok_or(ErrorCode::UnknownTopicOrPartition)?; // deleted since the request was resolved
-        let partition_state = topic
-            .partition(index)
-            .ok_or(ErrorCode::UnknownTopicOrPartition)?;
-        let is_being_removed = self.replication.removals.contains(id);
-        // The caller may have routed the request before its shard knew of the replica.
-        let is_here = partition_state.replicas.contains(&self.settings.node_id)
-            && self.owner_of(id) == self.index;
-        if is_being_removed || !is_here {
-            return Err(ErrorCode::NotLeaderOrFollower);
+        let topic = image.topic_by_id(topic_id)?;
+        let partition_state = topic.partition(index)?;
+        if !self.has_replica(id, partition_state) {
+            return None;
         }
         if self.partitions.begin_opening(id) {
             let leader_epoch = partition_state.leader_epoch;
@@ -82,7 +137,10 @@ impl Shard {
             let (shard, topic) = (Rc::clone(self), Arc::clone(topic));
             // Open it in a separate task, because the first caller may be cancelled before it is open.
             runtime::tasks::spawn(async move {
-                let log = shard.open_log(&topic, index).await;
+                let log = match shard.open_log(&topic, index).await {
+                    Ok(log) if is_replicated => high_watermarks::verify(&shard, log).await,
+                    opened => opened,
+                };
                 let partition = log.map(|log| {
                     if is_replicated {
                         high_watermarks::restore(&shard, id, &log);
@@ -132,8 +190,8 @@ impl Shard {
                 source,
             }),
         };
-        if opened.as_ref().is_ok_and(|log| log.is_marked_corrupt()) {
-            healing::report(self, &id, Fault::Corrupt);
+        if let Ok(log) = &opened {
+            healing::log_opened(self, log);
         }
         opened.map_err(|error| {
             if error.is_shortage() {

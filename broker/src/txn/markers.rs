@@ -16,7 +16,7 @@ use storage::log::Appended;
 use storage::log::transactions::Marker;
 
 use crate::coordinator_runtime;
-use crate::partition::{IndexedResults, Partition, PendingAppend, Until, wait_for_all};
+use crate::partition::{Access, IndexedResults, Partition, PendingAppend, Until, wait_for_all};
 use crate::shard::owners::{by_owner, in_order, on_owners};
 use crate::shard::{Shard, append_order};
 
@@ -53,7 +53,7 @@ async fn write_on_owner(
     let mut pieces = shard.long_work.pieces();
     for (index, id, marker) in markers {
         pieces.spend(1).await;
-        match shard.partition(id).await {
+        match shard.replica_for(id, Access::Write).await {
             Ok(partition) => ready.push((index, partition, marker)),
             Err(error) => written.push((index, Err(error))),
         }

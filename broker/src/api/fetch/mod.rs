@@ -38,7 +38,7 @@ use crate::api::{Call, CloseReason, HandlerResult, Outcome};
 use crate::metrics::timing::RequestInfo;
 use crate::net::broker_memory::Decoded;
 use crate::net::memory_limits::FETCH_ENTRY_BYTES;
-use crate::partition::Isolation;
+use crate::partition::{Access, Isolation};
 use crate::replication::leader::Follower;
 use crate::shard::Shard;
 use crate::shard::fetch_sessions::{PartitionFetch, SessionRequest, is_incremental};
@@ -47,6 +47,8 @@ use crate::shard::request_memory::Charge;
 const TOPIC_IDS_FROM_VERSION: i16 = 13;
 /// From this version on a consumer may fetch from a follower (KIP-392).
 const FOLLOWERS_FROM_VERSION: i16 = 11;
+/// The replica id of a fetch that reads one particular replica, to verify it or to repair another.
+pub(crate) const DEBUGGING_REPLICA_ID: i32 = -2;
 /// The memory that a queued fetch holds for each partition that it lists.
 const PARTITION_BYTES: usize = 192;
 /// A fetch of more partitions stays charged to the request memory while it waits for the memory to read them.
@@ -205,6 +207,7 @@ impl Fetch {
                 Some(partitions.replace(self.listed))
             };
             session.remove_unneeded_watches(shard, &mut partitions);
+            partitions.check_invariants();
             (all, partitions.len(), partitions.held_bytes())
         };
         let mut session_id = self.session_id;
@@ -261,6 +264,12 @@ fn find_session(
     };
     let create = || Session::new(&connection.shard);
     let mut sessions = connection.shard.fetches.sessions.borrow_mut();
+    if let Some(other) = sessions.other_shard_to_close(&request) {
+        let (id, user) = (request.session_id, Arc::clone(&request.user));
+        push::post(&connection.shard, other, move |shard| {
+            shard.fetches.sessions.borrow_mut().close_for(id, &user);
+        });
+    }
     sessions.begin(request, clock::monotonic(), create)
 }
 
@@ -295,10 +304,15 @@ fn fetch_params(
         Some(_) => Ok(Isolation::LogEnd),
         None => Isolation::from_level(request.isolation_level),
     };
+    let access = match request.replica_id {
+        DEBUGGING_REPLICA_ID => Access::Inspect,
+        ..0 if version >= FOLLOWERS_FROM_VERSION => Access::Consume,
+        _ => Access::Read,
+    };
     let params = FetchParams {
         isolation: isolation.unwrap_or(Isolation::ReadUncommitted),
         follower,
-        may_fetch_from_follower: follower.is_none() && version >= FOLLOWERS_FROM_VERSION,
+        access,
         broker_in_client_rack: broker_in_rack(shard, &request.rack_id),
     };
     (params, isolation.err())

@@ -19,6 +19,8 @@ const PARTITION_BYTES: usize = 512;
 /// A session keeps room for this many partitions, or for `SLOTS_PER_PARTITION_MAX` times as many as it has.
 const SLOTS_KEPT: usize = 16;
 const SLOTS_PER_PARTITION_MAX: usize = 4;
+/// The invariants of larger sessions are not checked, so that a fetch does not visit their idle partitions.
+const CHECKED_PARTITIONS_MAX: usize = 64;
 
 /// The offsets that are returned with an error.
 pub(super) const NO_BOUNDS: Bounds = Bounds {
@@ -118,6 +120,48 @@ impl SessionPartitions {
 
     pub(super) fn get(&self, slot: usize) -> &Entry {
         &self.entries[slot]
+    }
+
+    /// Does nothing in a release build.
+    pub(super) fn check_invariants(&self) {
+        if !cfg!(debug_assertions) || self.len() > CHECKED_PARTITIONS_MAX {
+            return;
+        }
+        let (mut held_bytes, mut listed) = (0, 0);
+        for (slot, entry) in &self.entries {
+            held_bytes += entry.key.held_bytes();
+            listed += usize::from(entry.is_listed);
+            assert_eq!(
+                self.slots.get(&entry.key),
+                Some(&slot),
+                "its key finds a partition"
+            );
+            assert!(
+                entry.is_listed || entry.idle_offset == Some(entry.params.fetch_offset),
+                "a partition that is due is listed"
+            );
+            assert!(
+                entry.idle_offset.is_none() || (entry.read.is_some() && entry.target.is_ok()),
+                "an idle partition has a watch"
+            );
+            if let Ok(target) = entry.target {
+                assert!(
+                    self.has_topic(&target.id.topic_id),
+                    "a change of its topic is noticed"
+                );
+            }
+        }
+        assert_eq!(
+            self.slots.len(),
+            self.len(),
+            "no key outlasts its partition"
+        );
+        assert_eq!(self.held_bytes, held_bytes, "every partition is charged");
+        assert!(
+            self.maybe_due.len() == listed
+                && self.maybe_due.iter().all(|slot| self.get(*slot).is_listed),
+            "the list has exactly the listed partitions"
+        );
     }
 
     /// Applies an incremental fetch request.

@@ -3,6 +3,7 @@
 
 use std::rc::Rc;
 
+use metadata::image::NO_LEADER;
 use protocol::error_code::ErrorCode;
 use protocol::fetch::EpochEndOffset;
 use protocol::partition_id::PartitionId;
@@ -16,7 +17,7 @@ use super::partitions::{NO_BOUNDS, ReadId};
 use super::watches::SessionWatches;
 use crate::maintenance::tombstones;
 use crate::partition::followers::FollowerFetch;
-use crate::partition::{Bounds, Isolation, Partition};
+use crate::partition::{Access, Bounds, Isolation, Partition, check_epoch};
 use crate::replication::leader::{self, Follower};
 use crate::replication::throttle::Reservation;
 use crate::shard::Shard;
@@ -35,8 +36,7 @@ pub(super) struct FetchParams {
     pub(super) isolation: Isolation,
     /// `None` for a consumer.
     pub(super) follower: Option<Follower>,
-    /// Whether it may fetch from a follower.
-    pub(super) may_fetch_from_follower: bool,
+    pub(super) access: Access,
     /// A broker in the consumer's rack, if the consumer should read from that rack.
     pub(super) broker_in_client_rack: Option<i32>,
 }
@@ -220,25 +220,23 @@ pub(super) async fn read_and_watch(
     pass: Pass,
 ) -> ReadResult {
     let params = watches.params;
-    let opened = if params.may_fetch_from_follower {
-        shard.replica(read.partition).await
-    } else {
-        shard.partition(read.partition).await
-    };
-    let partition = match opened {
+    let partition = match shard.replica_for(read.partition, params.access).await {
         Ok(partition) => partition,
-        Err(error) => return ReadResult::failed(read.id, read.params, error),
+        Err(error) => return rejected(shard, &read, params, error),
     };
     let interruptions = partition.log().watchers().interruptions();
     let records = match params.follower {
         Some(follower) => read_for_follower(shard, &partition, &read, limit, pass, follower).await,
         None => read_for_consumer(shard, &partition, &read, limit, pass, params).await,
     };
-    // Errors carry no offsets, except this one: the follower needs the log start offset.
-    if let Err(error) = records
-        && error != ErrorCode::OffsetMovedToTieredStorage
-    {
-        return ReadResult::failed(read.id, read.params, error);
+    match records {
+        // Errors carry no offsets, except this one: the follower needs the log start offset.
+        Ok(_) | Err(ErrorCode::OffsetMovedToTieredStorage) => {}
+        Err(ErrorCode::OffsetOutOfRange) => {
+            let error = partition.state().out_of_range(params.access);
+            return rejected(shard, &read, params, error);
+        }
+        Err(error) => return ReadResult::failed(read.id, read.params, error),
     }
     let mut result = ReadResult {
         read: read.id,
@@ -267,6 +265,30 @@ pub(super) async fn read_and_watch(
         if partition.log().watchers().interruptions() != interruptions {
             watch.fire();
         }
+    }
+    result
+}
+
+/// The result of a read that the state of the replica does not allow. A consumer with a rack is sent back to the leader,
+/// because older clients stay with their preferred replica for minutes after an error.
+fn rejected(
+    shard: &Shard,
+    read: &PartitionRead,
+    params: FetchParams,
+    error: ErrorCode,
+) -> ReadResult {
+    let mut result = ReadResult::failed(read.id, read.params, error);
+    let image = shard.image();
+    if params.access == Access::Consume
+        && params.broker_in_client_rack.is_some()
+        && let Some(topic) = image.topic_by_id(read.partition.topic_id)
+        && let Some(assignment) = topic.partition(read.partition.index)
+        && ![NO_LEADER, shard.settings.node_id].contains(&assignment.leader)
+        // After a reassignment the consumer needs new metadata: it may not know the leader's address.
+        && assignment.replicas.contains(&shard.settings.node_id)
+        && check_epoch(read.params.current_leader_epoch, assignment.leader_epoch).is_ok()
+    {
+        result.records = Ok(Records::PreferredReplica(assignment.leader));
     }
     result
 }

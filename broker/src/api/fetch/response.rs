@@ -21,6 +21,8 @@ use crate::replication::leader;
 /// The approximate size of a partition in a response, without its records.
 const PARTITION_RESPONSE_BYTES: usize = 40;
 const LEADER_HINTS_FROM_VERSION: i16 = 16;
+/// Earlier clients do not know `KAFKA_STORAGE_ERROR`, and would not retry.
+const STORAGE_ERROR_FROM_VERSION: i16 = 6;
 
 /// A response that is being built.
 struct Builder<'a> {
@@ -72,6 +74,7 @@ pub(super) fn respond(
     for idle in all {
         builder.push_idle(partitions.get(idle));
     }
+    partitions.check_invariants();
     if !builder.hints.is_empty() {
         let image = call.connection.shard.image();
         let listener = call.describe_context().listener;
@@ -111,6 +114,11 @@ impl Builder<'_> {
             self.hints.extend(outcome.current_leader);
         }
         self.count(entry, &outcome);
+        if outcome.error_code == ErrorCode::KafkaStorageError
+            && self.call.header.api_version < STORAGE_ERROR_FROM_VERSION
+        {
+            outcome.error_code = ErrorCode::NotLeaderOrFollower;
+        }
         if self.topic.as_ref() != Some(&entry.key.topic) {
             self.response.begin_topic(entry.key.topic.clone());
             self.topic = Some(entry.key.topic.clone());

@@ -22,6 +22,7 @@ use super::push;
 use super::read::FetchParams;
 use super::watches::Watches;
 use crate::api::Call;
+use crate::partition::Access;
 use crate::shard::Shard;
 
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(10);
@@ -121,6 +122,7 @@ impl Session {
         if is_follower {
             self.inbox.shared.set_fetched_at(clock::monotonic());
         }
+        partitions.check_invariants();
         self.inbox.keep_records();
         due
     }
@@ -221,8 +223,13 @@ fn resolve(
 ) {
     let shard = &call.connection.shard;
     let image = shard.image();
+    let is_node = is_follower
+        || (params.access == Access::Inspect
+            && call
+                .authorizer()
+                .is_allowed_on_cluster(Operation::ClusterAction));
     let resolve_topic = |named: &TopicRef| match params.follower {
-        Some(_) if is_follower => image.resolve(named).map(|topic| &**topic),
+        _ if is_node => image.resolve(named).map(|topic| &**topic),
         Some(_) => Err(ErrorCode::TopicAuthorizationFailed),
         None => call.authorizer().resolve_topic(
             &call.connection.authorized_topics,
@@ -239,7 +246,7 @@ fn resolve(
             Some(_) | None => resolve_topic(&key.topic),
         };
         previous = Some((slot, topic));
-        let id = topic.and_then(|topic| id_in(topic, key.partition));
+        let id = topic.and_then(|topic| id_in(topic, key.partition, params.access));
         let target = id.map(|id| Target {
             id,
             owner: shard.owner_of(id),
@@ -248,12 +255,12 @@ fn resolve(
     }
 }
 
-/// Returns the id of the partition, or an error if it does not exist or has no leader.
-fn id_in(topic: &TopicImage, partition: i32) -> Result<PartitionId, ErrorCode> {
+/// Returns the id of the partition, or an error if it does not exist or lacks the leader that the fetch needs.
+fn id_in(topic: &TopicImage, partition: i32, access: Access) -> Result<PartitionId, ErrorCode> {
     let partition_state = topic
         .partition(partition)
         .ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    if partition_state.leader < 0 {
+    if partition_state.leader < 0 && access != Access::Inspect {
         return Err(ErrorCode::NotLeaderOrFollower);
     }
     Ok(PartitionId::new(topic.id, partition))

@@ -1,0 +1,47 @@
+//! Takes offline replicas out of the ISR at a `metadata.version` without directory assignments. Shell.
+//!
+//! There a leader can resign only by having its whole broker fenced. The broker is unfenced as soon as these replicas have
+//! left the ISR, and its other replicas join again.
+
+use metadata::records::DIRECTORIES;
+use protocol::partition_id::PartitionId;
+
+use super::{Fault, partition_in, successor};
+use crate::shard::Shard;
+
+/// Whether one shard needs the broker to be fenced.
+#[derive(Default)]
+pub(super) struct Fencing {
+    is_requested: bool,
+}
+
+impl Fencing {
+    pub(super) fn update(&mut self, shard: &Shard) {
+        let replicas = shard.healing.replicas.borrow();
+        let is_needed =
+            (replicas.keys()).any(|id| excludes(shard, *id) && can_leave_isr(shard, *id));
+        if std::mem::replace(&mut self.is_requested, is_needed) == is_needed {
+            return;
+        }
+        // These metadata versions use only the first directory.
+        shard.disks.all[0].dir.note_needs_fencing(is_needed);
+        if is_needed {
+            tracing::warn!(
+                "requesting to be fenced until the offline replicas have left the ISR; \
+                 upgrade metadata.version to 3.7-IV2 or later, so that the other partitions keep their leaders"
+            );
+        }
+    }
+}
+
+/// Whether a replica must stay out of the ISR although the metadata cannot record that.
+pub(super) fn excludes(shard: &Shard, id: PartitionId) -> bool {
+    shard.healing.fault(id) > Some(Fault::Corrupt) && shard.image().metadata_version() < DIRECTORIES
+}
+
+fn can_leave_isr(shard: &Shard, id: PartitionId) -> bool {
+    let (image, node_id) = (shard.image(), shard.settings.node_id);
+    partition_in(&image, id).is_some_and(|partition| {
+        partition.isr.contains(&node_id) && successor(&image, partition, node_id).is_some()
+    })
+}
