@@ -199,7 +199,9 @@ def corrupt_follower_is_needed(lab: Lab) -> None:
     two.settings["millrace.scrub.bytes.per.second"] = 0
     lab.start(two, three)
     wait_until_healed(two, brokers)
-    stop_and_compare(brokers, "t-0")
+    lab.reassign(one, "t", [2, 1, 3])
+    lead(two)
+    assert consume(two, "t") == [*LARGE[700:], *SMALL]
 
 
 def start_with_corrupt_replicas(lab: Lab) -> tuple[Node, Node]:

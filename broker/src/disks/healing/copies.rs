@@ -22,9 +22,9 @@ pub(super) fn is_ahead(former: StoredLog, end_offset: i64, latest_epoch: Option<
 #[derive(Clone, Copy, Debug)]
 pub(super) enum NewCopy {
     Incomplete,
-    /// `has_only_followed`: the partition has had another leader all the time, so no election was unclean.
+    /// `has_all_records`: no unclean election can have dropped a committed record of the former copy.
     InSync {
-        has_only_followed: bool,
+        has_all_records: bool,
     },
     /// The partition has no replica on this broker any more.
     Reassigned {
@@ -44,7 +44,7 @@ pub(super) struct FormerCopy {
 pub(super) fn may_delete(former: &FormerCopy) -> bool {
     let is_replaced = match former.new_copy {
         NewCopy::Incomplete => false,
-        NewCopy::InSync { has_only_followed } => has_only_followed || former.is_old,
+        NewCopy::InSync { has_all_records } => has_all_records || former.is_old,
         NewCopy::Reassigned { in_sync_count } => {
             former.is_old || (former.is_disk_full && in_sync_count >= 2)
         }
@@ -86,7 +86,7 @@ mod tests {
         };
         assert!(!may_delete(&former));
         former.new_copy = NewCopy::InSync {
-            has_only_followed: false,
+            has_all_records: false,
         };
         assert!(may_delete(&former));
         former.is_old = false;

@@ -35,6 +35,7 @@ struct Leftover {
     topic_id: Option<Uuid>,
     directory: SetAside,
     log: StoredLog,
+    high_watermark: Option<i64>,
     /// The partition has a longer and a newer one, so this was a partial copy of the leader.
     is_superseded: bool,
     /// The new replica has led, the partition has had no leader, or a restart hides either. If some replica won an unclean
@@ -57,7 +58,7 @@ impl Leftovers {
                     shard.owner_of(PartitionId::new(topic_id, directory.partition))
                 });
                 if owner.unwrap_or(UNKNOWN_OWNER) == shard.index {
-                    self.add(store, disk, topic_id, directory);
+                    self.add(store, disk, topic_id, directory, None);
                 }
             }
         }
@@ -75,6 +76,7 @@ impl Leftovers {
         disk: usize,
         topic_id: Option<Uuid>,
         directory: SetAside,
+        high_watermark: Option<i64>,
     ) {
         let mut all = self.all.borrow_mut();
         let earlier = all.iter_mut().filter(|other| {
@@ -94,6 +96,7 @@ impl Leftovers {
             topic_id,
             directory,
             log: log.unwrap_or_default(),
+            high_watermark,
             is_superseded: false,
             may_be_last_copy: false,
         });
@@ -163,6 +166,16 @@ impl Leftover {
         super::partition_in(image, self.id()?)
     }
 
+    /// Whether a log has the committed offsets of this one, from the same leader epochs.
+    fn is_within(&self, log: &Log) -> bool {
+        let common = self
+            .log
+            .latest_epoch
+            .and_then(|epoch| log.end_offset_for_epoch(epoch));
+        let common_end = common.map_or_else(|| log.end_offset(), |(_, end_offset)| end_offset);
+        common_end >= self.high_watermark.unwrap_or(self.log.end_offset)
+    }
+
     fn is_obsolete(&self, shard: &Shard, image: &ClusterImage) -> bool {
         let is_old = clock::now_ms().saturating_sub(self.directory.since_ms) > RETENTION_MS;
         let Some(id) = self.id() else {
@@ -183,7 +196,11 @@ impl Leftover {
                 }
             } else if assignment.isr.contains(&node_id) && is_healthy {
                 NewCopy::InSync {
-                    has_only_followed: !self.may_be_last_copy,
+                    has_all_records: !self.may_be_last_copy
+                        && shard
+                            .partitions
+                            .get(id)
+                            .is_some_and(|new| self.is_within(new.log())),
                 }
             } else {
                 NewCopy::Incomplete

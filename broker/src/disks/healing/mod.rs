@@ -222,16 +222,19 @@ fn is_listed(shard: &Shard, id: &LogId) -> bool {
     shard.disks.stores().any(|store| store.is_listed(id))
 }
 
-/// A replica that has left the ISR for a fault must not fetch, or its leader would add it again.
+/// A replica that has left the ISR for a fault must not fetch, or its leader would add it again, or truncate it before it
+/// is set aside. One that has no room for a copy goes back into service instead.
 pub(crate) fn may_follow(shard: &Shard, id: PartitionId, partition: &PartitionImage) -> bool {
     if fencing::excludes(shard, id) {
         return false;
     }
     let is_online = |directory| classify(&shard.disks, directory) == Some(Directory::Online);
-    shard.healing.fault(id) <= Some(Fault::Degraded)
-        || partition
-            .directory(shard.settings.node_id)
-            .is_some_and(is_online)
+    let node_id = shard.settings.node_id;
+    let lacks_room =
+        (shard.healing.replicas.borrow().get(&id)).is_some_and(|replica| replica.lacks_room);
+    let is_in_service = partition.directory(node_id).is_some_and(is_online)
+        && (partition.isr.contains(&node_id) || lacks_room);
+    shard.healing.fault(id) <= Some(Fault::Degraded) || is_in_service
 }
 
 /// `None`: the replica is, or may be, in a directory that is offline as a whole. Heartbeats report those.

@@ -90,6 +90,9 @@ async fn set_aside(shard: &Shard, id: &LogId) -> io::Result<()> {
     let (fault, former) = shard
         .healing
         .update(id, |replica| (replica.fault, replica.to_put_back.take()));
+    let high_watermark = shard
+        .healing
+        .update(id, |replica| replica.former_high_watermark());
     let cause = match (&former, fault) {
         (Some(_), _) => "the former copy has more records",
         (None, Some(fault)) => fault.description(),
@@ -102,7 +105,7 @@ async fn set_aside(shard: &Shard, id: &LogId) -> io::Result<()> {
             shard
                 .healing
                 .leftovers
-                .add(store, disk, Some(id.topic_id), directory);
+                .add(store, disk, Some(id.topic_id), directory, high_watermark);
         }
     }
     if let Some((disk, directory)) = former

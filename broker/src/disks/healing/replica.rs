@@ -23,6 +23,7 @@ use crate::shard::Shard;
 use crate::shard::stalls::{Activity, StallDetail};
 
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(super) struct Replica {
     id: LogId,
     pub(super) fault: Option<Fault>,
@@ -33,6 +34,9 @@ pub(super) struct Replica {
     pub(super) answered: Option<(Probe, Duration)>,
     /// The space for its new copy.
     pub(super) room: Option<Room>,
+    pub(super) lacks_room: bool,
+    /// Its high watermark is that of the partial copy.
+    was_put_back: bool,
     /// The former copy that replaces the log which is being set aside, with the index of its disk.
     pub(super) to_put_back: Option<(usize, SetAside)>,
     former_log: Option<FormerLog>,
@@ -65,9 +69,17 @@ impl Replica {
             is_busy: false,
             answered: None,
             room: None,
+            lacks_room: false,
+            was_put_back: false,
             to_put_back: None,
             former_log: None,
         }
+    }
+
+    /// The high watermark of the log that is being set aside, if that is known.
+    pub(super) fn former_high_watermark(&self) -> Option<i64> {
+        let former = self.former_log.filter(|_| !self.was_put_back);
+        former.map(|log| log.high_watermark)
     }
 
     /// Adds the replica's next step to the plan. Returns whether it still needs attention.
@@ -99,6 +111,10 @@ impl Replica {
         if self.fault.is_some_and(Fault::needs_copy) && step == Step::Wait {
             self.room = None;
         }
+        if std::mem::replace(&mut self.lacks_room, !facts.has_room) != self.lacks_room {
+            // decides again whether it follows
+            tasks::spawn(replication::open(Rc::clone(shard), id)).detach();
+        }
         let actual = actual_directory(shard, id, assigned);
         self.has_volunteered = matches!(step, Step::Volunteer | Step::Accept);
         self.report_stall(shard, assignment, &facts, step);
@@ -119,6 +135,7 @@ impl Replica {
                 None
             }
             Step::PutBack => {
+                self.was_put_back = true;
                 self.to_put_back = self.former_copy_ahead(shard);
                 plan.to_set_aside.push(self.id.clone());
                 None
