@@ -1,9 +1,9 @@
 """The packages in a fresh Debian. TEST_OLD_BINARY may name the version that writes the data before the upgrade, TEST_COMPOSE a directory
 with the examples that come with Apache Kafka's image."""
+import functools
 import os
 import pathlib
 import re
-import shlex
 import shutil
 import socket
 from collections.abc import Iterator
@@ -16,27 +16,11 @@ import yaml
 from caller import PATIENCE
 from containers import Container, Service
 from node_access import http, output
-from node_check import CheckedProcess
+from package_procedures import cluster_procedures, standalone_procedures
+from packaged_node import INSTALL, Unit
 from servers import Servers, main, until
 
 DEPLOY = paths.ROOT / "deploy"
-INSTALL = "dpkg --ignore-depends=ca-certificates -i"  # the root file system is minimal and has no network
-
-
-class Unit(CheckedProcess):
-    """Starts what the installed unit says, as its user; systemd's sandbox is left out."""
-
-    def __init__(self, root: pathlib.Path) -> None:
-        super().__init__("unit", root.with_name("unit.log"))
-        self.root = root
-
-    def command(self) -> list[str]:
-        unit = dict(re.findall(r"(?m)^(\w+)=\+?(.*)$", (self.root / "usr/lib/systemd/system/millrace.service").read_text()))
-        assert unit["Type"] == "notify"
-        assert (unit["StateDirectoryMode"], unit["UMask"]) == ("0750", "0027")
-        output("chroot", self.root, *shlex.split(unit["ExecStartPre"]))
-        user = f"--userspec={unit['User']}:{unit['Group']}"
-        return ["chroot", user, str(self.root), "env", "-i", "NOTIFY_SOCKET=/run/notify", *unit["ExecStart"].split()]
 
 
 def check_load_generator(root: pathlib.Path) -> None:
@@ -89,10 +73,12 @@ def debian(servers: Servers) -> str:
     assert "consume" in inside("zcat /usr/share/man/man1/millrace.1.gz")
     inside("grep num.partitions /etc/millrace/*; source /usr/share/bash-completion/completions/millrace; complete -p millrace")
     assert unit.stop()[0] == 0
+    standalone_procedures(unit)
+    assert unit.stop()[0] == 0
     inside("mkdir -p /etc/systemd/system/multi-user.target.wants; ln -s /usr/lib/systemd/system/millrace.service $_")
     inside("dpkg --purge millrace; test ! -e /usr/bin/millrace; test ! -e /etc/millrace; test -f /var/lib/millrace/meta.properties")
     inside("test ! -L /etc/systemd/system/multi-user.target.wants/millrace.service")
-    return "installed, started, upgraded with its data and settings, and purged without its data; the tarball's scripts and `headline` work"
+    return "installed, upgraded, repaired and restored as root, and purged without its data; the tarball's scripts and `headline` work"
 
 
 def scenes() -> Iterator[list[Service]]:
@@ -145,4 +131,5 @@ def image(servers: Servers) -> str:
 
 
 network.Network(list(range(1, 7)))
-main(__doc__, {"debian": debian, "image": image})
+PROCEDURES = {f"as-{user}": functools.partial(cluster_procedures, operator=user) for user in ("root", "millrace")}
+main(__doc__, {"debian": debian, "image": image, **PROCEDURES})

@@ -12,6 +12,7 @@ pub mod interfaces;
 pub mod log_dir;
 pub mod logging;
 pub mod memory;
+pub mod owner;
 pub mod ports;
 pub mod process_metrics;
 pub mod random;

@@ -15,6 +15,7 @@ pub mod cluster;
 mod commands;
 pub mod consumers;
 pub mod health;
+mod package;
 pub mod partial;
 pub mod records;
 mod scripts;

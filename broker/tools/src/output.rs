@@ -4,9 +4,16 @@ use std::io;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+use std::time::Duration;
 
 use anyhow::Result;
 use signal_hook::consts::{SIGINT, SIGTERM};
+use signal_hook::iterator::Signals;
+use signal_hook::low_level::emulate_default_handler;
+
+/// How long a command may clean up after SIGTERM. Unlike a person, a supervisor sends no second signal.
+pub(crate) const SIGTERM_GRACE: Duration = Duration::from_secs(10);
 
 /// Prints a line, or returns the error. Line breaks and tabs are not escaped, so pass text from the cluster through
 /// `host::escape::escaped` first.
@@ -42,13 +49,43 @@ pub(crate) fn exit_code(
     }
 }
 
-/// Installs signal handlers, and returns a function that reports whether a signal has arrived. A second signal
-/// terminates the process immediately.
-pub(crate) fn interruption() -> Result<impl Fn() -> bool> {
-    let is_interrupted = Arc::new(AtomicBool::new(false));
-    for signal in [SIGINT, SIGTERM] {
-        signal_hook::flag::register_conditional_default(signal, Arc::clone(&is_interrupted))?;
-        signal_hook::flag::register(signal, Arc::clone(&is_interrupted))?;
+/// Catches the first SIGINT or SIGTERM, so that a command can clean up. The process ends at a second signal, or
+/// [`SIGTERM_GRACE`] after SIGTERM.
+pub(crate) struct Interruption {
+    is_next_signal_fatal: Arc<AtomicBool>,
+}
+
+impl Interruption {
+    pub(crate) fn catch() -> Result<Self> {
+        let terminations = Signals::new([SIGTERM])?;
+        thread::Builder::new().spawn(|| terminate_after_grace(terminations))?;
+        let is_next_signal_fatal = Arc::new(AtomicBool::new(false));
+        for signal in [SIGINT, SIGTERM] {
+            signal_hook::flag::register_conditional_default(
+                signal,
+                Arc::clone(&is_next_signal_fatal),
+            )?;
+            signal_hook::flag::register(signal, Arc::clone(&is_next_signal_fatal))?;
+        }
+        Ok(Self {
+            is_next_signal_fatal,
+        })
     }
-    Ok(move || is_interrupted.load(Ordering::Relaxed))
+
+    pub(crate) fn has_arrived(&self) -> bool {
+        self.is_next_signal_fatal.load(Ordering::Relaxed)
+    }
+
+    /// From now on a signal ends the process at once. Returns whether one has been caught.
+    pub(crate) fn release(self) -> bool {
+        self.is_next_signal_fatal.swap(true, Ordering::Relaxed)
+    }
+}
+
+fn terminate_after_grace(mut terminations: Signals) {
+    if let Some(signal) = terminations.forever().next() {
+        #[expect(clippy::disallowed_methods, reason = "this thread runs no task")]
+        thread::sleep(SIGTERM_GRACE);
+        drop(emulate_default_handler(signal)); // it fails only for an unknown signal
+    }
 }

@@ -12,7 +12,7 @@ use protocol::api_key::ApiKey;
 use protocol::error_code::ErrorCode;
 use protocol::messages::describe_quorum_response::PartitionData;
 use runtime::{clock, tasks};
-use tools::health::{Obstacle, Quorum, QuorumCheck, obstacles_to_stopping};
+use tools::health::{Obstacle, Quorum, QuorumCheck, Removal, obstacles_to};
 
 use super::evidence::evidence_of;
 use crate::replication::peers;
@@ -51,7 +51,7 @@ impl Findings {
             }
         };
         let evidence = evidence_of(&self.image, &self.settings, &self.responding, quorum);
-        obstacles_to_stopping(&evidence, self.settings.node_id)
+        obstacles_to(&evidence, &Removal::Process(self.settings.node_id))
     }
 }
 

@@ -30,9 +30,11 @@ use config::effective::Machine;
 use config::load::{Inputs, MOUNTED_FILE, load, process_environment};
 use config::problem::{ConfigError, Notice, Severity};
 use host::logging;
+use host::owner::Owner;
 use host::{cores, host_name, memory};
 
 pub use self::cluster::auto_balance::balance_automatically;
+use crate::package;
 use crate::scripts::{SCRIPTS, server};
 use crate::text::with_causes;
 
@@ -126,6 +128,13 @@ fn run_broker(
             Severity::Warning => tracing::warn!(target: "millrace::config", "{notice}"),
         }
     }
+    if let Some(owner) = Owner::other_than_root(&settings.data_dir) {
+        tracing::warn!(
+            directory = %settings.data_dir.display(),
+            owner = owner.user,
+            "running as root in the data directory of another user; run chown -R on it before that user starts the node"
+        );
+    }
     let _marker = server::mark_as_node(&settings);
     let result = start(settings);
     drop(log);
@@ -167,11 +176,27 @@ fn configure(
     )
 }
 
+/// For the commands that work on a node's files: with the service's file, they get the default that its unit passes.
+fn configure_like_service(
+    mut arguments: StartArguments,
+) -> Result<(Settings, Vec<Notice>), ConfigError> {
+    if arguments
+        .file
+        .as_deref()
+        .is_some_and(package::is_config_file)
+        && let Some(directory) = package::data_dir()
+    {
+        let default = (String::from("log.dir"), directory.to_owned());
+        arguments.defaults.insert(0, default);
+    }
+    configure(&arguments, Environment::Included)
+}
+
 fn print_config(arguments: &ConfigArguments) -> ExitCode {
     if arguments.doc {
         return print(&show::documentation());
     }
-    let (settings, notices) = match configure(&arguments.start, Environment::Included) {
+    let (settings, notices) = match configure_like_service(arguments.start.clone()) {
         Ok(configured) => configured,
         Err(error) => return fail_invalid_config(&error),
     };

@@ -10,6 +10,7 @@ use protocol::types::Uuid;
 
 use crate::cluster::error::check_with_message;
 use crate::cluster::{ANY, Cluster};
+use crate::package;
 use crate::text::{address, join, number};
 
 /// How long the active controller waits for the new one to catch up.
@@ -94,9 +95,12 @@ pub(crate) fn parse_directory_id(text: &str) -> Result<Uuid> {
 
 /// From `meta.properties` beside the controller's metadata log.
 fn directory_id(properties: &Properties) -> Result<Uuid> {
-    let first_log_dir = || list(property(properties, "log.dirs")?).next();
+    let first_of = |name| list(property(properties, name)?).next();
+    let of_service = package::data_dir();
     let directory = property(properties, "metadata.log.dir")
-        .or_else(first_log_dir)
+        .or_else(|| first_of("log.dirs"))
+        .or_else(|| first_of("log.dir"))
+        .or(of_service)
         .context("neither metadata.log.dir nor log.dirs is set")?;
     let path = Path::new(directory).join("meta.properties");
     let meta_properties = read_properties(&path)?;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, ensure};
 use clap::{Args, Subcommand};
 use config::client_properties::read_properties;
 use protocol::messages::add_raft_voter_request::Listener;
@@ -14,7 +14,7 @@ use crate::cluster::voters::{NewVoter, parse_directory_id};
 use crate::cluster::{ANY, Cluster};
 use crate::commands::Action;
 use crate::commands::report::{Output, warn};
-use crate::health::{Controller, ControllerState, Quorum, check_quorum};
+use crate::health::{Controller, ControllerState, Quorum, Removal, check_quorum, check_removal};
 use crate::text::{address, join};
 use crate::views::Table;
 
@@ -85,7 +85,8 @@ impl Action for ControllerAction {
                 ))
             }
             Self::Remove { id, unregister } => {
-                let voter = removable(&quorum, id)?;
+                let voter = find_voter(&quorum, id)?;
+                check_removal(cluster, &Removal::Voter(id))?;
                 cluster.remove_voter(id, parse_directory_id(&voter.directory_id)?)?;
                 if unregister {
                     let was_unregistered = cluster.unregister_controller_if_possible(id).with_context(|| {
@@ -139,30 +140,15 @@ fn check_is_no_voter(quorum: &Quorum, id: i32) -> Result<()> {
     Ok(())
 }
 
-/// The removal takes effect before it is committed, so without a majority among the others the quorum would be lost.
-fn removable(quorum: &Quorum, id: i32) -> Result<&Controller> {
-    let Some(voter) = voters(quorum).find(|voter| voter.id == id) else {
-        bail!(
-            "node {id} is not a voter; the voters are {}",
-            join(voters(quorum).map(|voter| voter.id), ", ")
-        );
-    };
-    let others: Vec<_> = voters(quorum).filter(|voter| voter.id != id).collect();
-    ensure!(
-        !others.is_empty(),
-        "node {id} is the only voter: add another controller first"
-    );
-    let behind: Vec<_> = others
-        .iter()
-        .filter(|voter| !voter.is_caught_up)
-        .map(|voter| voter.id)
-        .collect();
-    ensure!(
-        2 * behind.len() < others.len(),
-        "without node {id} the voters would have no majority; these are stopped or behind: {}",
-        join(behind, ", ")
-    );
-    Ok(voter)
+fn find_voter(quorum: &Quorum, id: i32) -> Result<&Controller> {
+    voters(quorum)
+        .find(|voter| voter.id == id)
+        .with_context(|| {
+            format!(
+                "node {id} is not a voter; the voters are {}",
+                join(voters(quorum).map(|voter| voter.id), ", ")
+            )
+        })
 }
 
 fn parse_listener(text: &str) -> Result<Listener> {
@@ -175,39 +161,4 @@ fn parse_listener(text: &str) -> Result<Listener> {
         host,
         port,
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_voter_is_removed_only_if_the_others_have_a_majority() {
-        let node = |id, state| Controller {
-            id,
-            state,
-            is_caught_up: state != ControllerState::Missing,
-            lag: None,
-            silent_ms: None,
-            directory_id: String::new(),
-        };
-        let states = [
-            ControllerState::Leader,
-            ControllerState::Follower,
-            ControllerState::Missing,
-            ControllerState::Observer,
-        ];
-        let controllers = (1..)
-            .zip(states)
-            .map(|(id, state)| node(id, state))
-            .collect();
-        let quorum = Quorum {
-            leader: 1,
-            controllers,
-        };
-        assert_eq!(
-            [1, 2, 3, 4].map(|id| removable(&quorum, id).is_ok()),
-            [false, false, true, false]
-        );
-    }
 }

@@ -7,7 +7,8 @@ mod gather;
 mod problem;
 mod quorum;
 mod report;
-mod stop;
+mod safety;
+mod safety_check;
 #[cfg(test)]
 mod tests;
 
@@ -20,4 +21,5 @@ pub use self::gather::{gather, is_not_authorized, report};
 pub use self::problem::{Problem, ProblemKind, Severity};
 pub use self::quorum::{Controller, ControllerState, Quorum, QuorumCheck};
 pub use self::report::{BrokerReport, Counts, Move, PartitionReport, Report, TopicReport};
-pub use self::stop::{Obstacle, obstacles_to_stopping};
+pub use self::safety::{Obstacle, Removal, obstacles_to};
+pub(crate) use self::safety_check::{UnsafeRemoval, check_removal};

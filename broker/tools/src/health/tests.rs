@@ -8,8 +8,8 @@ use protocol::messages::describe_quorum_response::{PartitionData, ReplicaState};
 use protocol::types::Uuid;
 
 use super::{
-    Broker, BrokerState, ControllerState, Evidence, ProblemKind, QuorumCheck, Report, Throttle,
-    Topic, obstacles_to_stopping,
+    Broker, BrokerState, ControllerState, Evidence, ProblemKind, QuorumCheck, Removal, Report,
+    Throttle, Topic, obstacles_to,
 };
 
 const BEGAN_MS: i64 = 50_000;
@@ -93,7 +93,7 @@ fn problem_kinds(evidence: &Evidence) -> Vec<ProblemKind> {
 
 /// For each obstacle, whether it is unavoidable.
 fn obstacles(evidence: &Evidence, node: i32) -> Vec<bool> {
-    let obstacles = obstacles_to_stopping(evidence, node);
+    let obstacles = obstacles_to(evidence, &Removal::Process(node));
     obstacles
         .iter()
         .map(|obstacle| obstacle.is_unavoidable)
@@ -290,4 +290,51 @@ fn a_move_is_healthy_and_a_throttle_without_one_is_a_notice() {
     evidence.topics.clear();
     assert_eq!(problem_kinds(&evidence), [ProblemKind::IdleThrottle]);
     assert!(Report::new(&evidence).is_healthy);
+}
+
+#[test]
+fn a_voter_is_removed_only_if_the_others_have_a_majority() {
+    let removable = |voters: &[Fetch]| {
+        let evidence = Evidence {
+            quorum: check_after(voters).finish(),
+            ..Evidence::default()
+        };
+        let ids = (1..).take(voters.len());
+        Vec::from_iter(ids.filter(|id| obstacles_to(&evidence, &Removal::Voter(*id)).is_empty()))
+    };
+    let (up, down, lagging) = (CAUGHT_UP, STOPPED_JUST_BEFORE, (COMMITTED - 1, 900));
+    assert!(removable(&[up]).is_empty() && removable(&[up, down]).is_empty());
+    assert_eq!(removable(&[up, up]), [1, 2]);
+    assert_eq!(removable(&[up, up, down]), [3]);
+    assert_eq!(removable(&[up, up, lagging]), [3]);
+    assert_eq!(removable(&[up, up, up, down]), [1, 2, 3, 4]);
+    assert_eq!(removable(&[up, up, up, down, down]), [4, 5]);
+}
+
+#[test]
+fn a_broker_is_unregistered_only_if_it_is_down_or_not_needed() {
+    let mut evidence = cluster(vec![topic("t", 2, vec![partition(&[1, 2], &[1, 2])])]);
+    let is_safe = |evidence: &Evidence, id| obstacles_to(evidence, &Removal::Broker(id)).is_empty();
+    assert!(!is_safe(&evidence, 2) && is_safe(&evidence, 3));
+    evidence.brokers.get_mut(&2).unwrap().state = BrokerState::Unreachable;
+    assert!(is_safe(&evidence, 2) && !is_safe(&evidence, 1));
+}
+
+#[test]
+fn replicas_are_removed_only_if_enough_of_the_others_serve() {
+    // Broker 3 is dead.
+    let is_safe = |min_isr, isr: &[i32], target: &[i32]| {
+        let mut evidence = cluster(vec![topic("t", 1, vec![partition(&[1, 2, 3], isr)])]);
+        evidence.topics[0].min_isr = min_isr;
+        evidence.brokers.get_mut(&3).unwrap().state = BrokerState::Unreachable;
+        let targets = [((String::from("t"), 0), target.to_vec())];
+        obstacles_to(&evidence, &Removal::Replicas(targets.into())).is_empty()
+    };
+    let all = &[1, 2, 3];
+    assert!(!is_safe(Some(1), all, &[3]) && is_safe(Some(1), all, &[1, 3]));
+    assert!(!is_safe(Some(2), all, &[1, 3]) && is_safe(Some(2), all, &[1]));
+    assert!(!is_safe(None, all, &[1, 3]) && is_safe(None, all, &[1, 2]));
+    assert!(is_safe(Some(2), all, &[1, 3, 4]));
+    assert!(is_safe(Some(2), &[1], &[1, 2]) && !is_safe(Some(1), &[1], &[2, 3]));
+    assert!(!is_safe(Some(1), &[3], &[3]));
 }

@@ -9,7 +9,7 @@ use runtime::clock;
 
 use crate::cluster::offsets::{Offsets, Position};
 use crate::cluster::{Cluster, TopicPartition};
-use crate::output::interruption;
+use crate::output::Interruption;
 use crate::records::membership::{Membership, is_rebalance};
 use crate::records::reader::{Consumed, Reader};
 use crate::text::some_of;
@@ -110,11 +110,11 @@ impl Consumer {
     }
 
     fn read(&mut self, cluster: &mut Cluster, listener: Listener<'_>) -> Result<()> {
-        let is_interrupted = interruption()?;
+        let interruption = Interruption::catch()?;
         let mut next_heartbeat_at = Duration::ZERO;
         let mut last_record_at = clock::monotonic();
         let mut notice_at = self.until.map(|_| last_record_at + ASSIGNMENT_NOTICE_DELAY);
-        while self.count_max != Some(self.count) && !is_interrupted() {
+        while self.count_max != Some(self.count) && !interruption.has_arrived() {
             if clock::monotonic() >= next_heartbeat_at || self.reader.positions.is_empty() {
                 self.poll_membership(cluster, listener)?;
                 next_heartbeat_at = clock::monotonic() + HEARTBEAT_INTERVAL;

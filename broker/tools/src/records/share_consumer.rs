@@ -18,7 +18,7 @@ use runtime::clock;
 
 use crate::cluster::Cluster;
 use crate::cluster::error::{BrokerError, check, check_with_message, is_refusal};
-use crate::output::interruption;
+use crate::output::Interruption;
 use crate::records::acquired::{Acknowledgement, acknowledge_acquired};
 use crate::records::reader::Consumed;
 
@@ -94,11 +94,11 @@ impl ShareConsumer {
     }
 
     fn read(&mut self, cluster: &mut Cluster, sink: &mut dyn Sink) -> Result<()> {
-        let is_interrupted = interruption()?;
+        let interruption = Interruption::catch()?;
         let mut next_heartbeat_at = Duration::ZERO;
         let mut last_record_at = clock::monotonic();
         let mut wait = WAIT;
-        while self.count_max != Some(self.count) && !is_interrupted() {
+        while self.count_max != Some(self.count) && !interruption.has_arrived() {
             if clock::monotonic() >= next_heartbeat_at || self.assigned.is_empty() {
                 next_heartbeat_at = clock::monotonic() + self.heartbeat(cluster)?;
             }

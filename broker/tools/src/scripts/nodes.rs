@@ -16,6 +16,7 @@ use super::features::api_versions;
 use super::voters::{AddController, RemoveController};
 use crate::cluster::error::{BrokerError, check_with_message};
 use crate::cluster::{ANY, Cluster};
+use crate::health::{Removal, check_removal};
 use crate::scripts::Script;
 use crate::text::{columns, join};
 
@@ -124,6 +125,10 @@ impl Script for ClusterTool {
         match self.action {
             ClusterAction::ClusterId => outln!("Cluster ID: {}", cluster_id(cluster)?),
             ClusterAction::Unregister { id } => {
+                // A controller does not describe partitions.
+                if !cluster.uses_controllers {
+                    check_removal(cluster, &Removal::Broker(id))?;
+                }
                 let response = cluster.call(ANY, &UnregisterBrokerRequest { broker_id: id })?;
                 check_with_message(response.error_code, response.error_message)?;
                 outln!("Broker {id} is no longer registered.");

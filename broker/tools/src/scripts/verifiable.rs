@@ -13,7 +13,7 @@ use super::console::reset_position;
 use super::performance::until_due;
 use crate::cluster::Cluster;
 use crate::cluster::offsets::{Offsets, Position};
-use crate::output::interruption;
+use crate::output::Interruption;
 use crate::records::consumer::{Consumer, Event, Source};
 use crate::records::producer::Producer;
 use crate::scripts::Script;
@@ -77,7 +77,7 @@ impl Script for VerifiableProducer {
     fn run(self, cluster: &mut Cluster) -> Result<()> {
         cluster.set_property("acks", self.acks.as_deref());
         let mut producer = Producer::new(cluster, &self.topic)?;
-        let is_interrupted = interruption()?;
+        let interruption = Interruption::catch()?;
         let started = clock::monotonic();
         let timestamp_shift = match self.message_create_time {
             ..0 => 0,
@@ -85,7 +85,7 @@ impl Script for VerifiableProducer {
         };
         print_event("startup_complete", json!({}))?;
         let mut sent = 0;
-        while u64::try_from(self.max_messages) != Ok(sent) && !is_interrupted() {
+        while u64::try_from(self.max_messages) != Ok(sent) && !interruption.has_arrived() {
             let key = self
                 .repeating_keys
                 .and_then(|count| sent.checked_rem(count))

@@ -5,6 +5,7 @@ use clap::Args;
 
 use crate::cluster::Cluster;
 use crate::cluster::voters::{NewVoter, parse_directory_id};
+use crate::health::{Removal, check_removal};
 
 /// `--command-config` is the `server.properties` of the new controller.
 #[derive(Args, Debug)]
@@ -50,6 +51,7 @@ impl RemoveController {
     pub(super) fn run(self, cluster: &mut Cluster) -> Result<()> {
         let voter_id = self.controller_id;
         let voter_directory_id = parse_directory_id(&self.controller_directory_id)?;
+        check_removal(cluster, &Removal::Voter(voter_id))?;
         if !self.dry_run {
             cluster.remove_voter(voter_id, voter_directory_id)?;
         }

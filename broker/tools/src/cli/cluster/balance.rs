@@ -8,7 +8,7 @@ use planner::Goal;
 use super::describe::{check_topics_visible, describe_assignments, describe_sizes};
 use super::reassign::arguments::{BalanceArguments, PlanArguments, ReplicationFactorArguments};
 use super::reassign::min_isr::{min_isrs, refused_writes};
-use super::reassign::plan::plan;
+use super::reassign::plan::{plan, removal_by_starting};
 use super::reassign::preview::Preview;
 use super::reassign::printer::{INTERRUPTED, Printer};
 use super::reassign::task::{Task, Topics, matches_pattern};
@@ -17,6 +17,7 @@ use super::sizes::Sizes;
 use super::state::ClusterState;
 use crate::cli::row::Row;
 use crate::cluster::{ANY, Cluster};
+use crate::health::check_removal;
 
 pub(super) fn balance(cluster: &mut Cluster, arguments: &BalanceArguments) -> Result<()> {
     let task = Task {
@@ -96,6 +97,9 @@ fn show(
     }
     if let Some(warning) = refused_writes(cluster, &plan.pending)? {
         printer.warning(&warning);
+    }
+    if let Some(removal) = removal_by_starting(&plan.pending) {
+        check_removal(cluster, &removal)?;
     }
     let mut notes = Vec::from_iter(task.reason_to_wait(state, sizes));
     notes.extend(explain::unmet(state, &plan.unmet));

@@ -22,6 +22,7 @@ use super::state::ClusterState;
 use crate::cli::print_error;
 use crate::cluster::Cluster;
 use crate::cluster::error::check_with_message;
+use crate::health::{Removal, check_removal};
 use crate::text::{join, some_of};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -36,7 +37,7 @@ const ATTEMPTS_MAX: u32 = 30;
 pub(super) fn run(cluster: &mut Cluster, arguments: &DecommissionArguments) -> anyhow::Result<()> {
     let id = arguments.id;
     let state = describe_cluster(cluster)?;
-    check(&state, id)?;
+    check_voter(cluster, &state, id)?;
     let broker = state.brokers.get(&id);
     let is_running = broker.is_some_and(|broker| !broker.is_fenced);
     let nodes = listed_nodes(&state);
@@ -48,6 +49,8 @@ pub(super) fn run(cluster: &mut Cluster, arguments: &DecommissionArguments) -> a
         ));
     }
     move_partitions(cluster, arguments)?;
+    // Checked before the voter is removed, after which a Kafka broker on this node could not describe the cluster.
+    check_removal(cluster, &Removal::Broker(id))?;
     let is_voter = state
         .quorum
         .is_some_and(|quorum| quorum.voter(id).is_some());
@@ -75,20 +78,14 @@ pub(super) fn run(cluster: &mut Cluster, arguments: &DecommissionArguments) -> a
     )
 }
 
-fn check(state: &ClusterState, id: i32) -> anyhow::Result<()> {
+fn check_voter(cluster: &mut Cluster, state: &ClusterState, id: i32) -> anyhow::Result<()> {
     let Some(quorum) = &state.quorum else {
         bail!("no controller leads the cluster");
     };
-    let voters = quorum
-        .controllers
-        .iter()
-        .filter(|controller| controller.is_voter);
     if quorum.voter(id).is_none() {
         return Ok(());
     }
-    if voters.count() == 1 {
-        bail!("node {id} is the only controller: add another controller first");
-    }
+    check_removal(cluster, &Removal::Voter(id))?;
     if quorum
         .voter(quorum.leader)
         .is_some_and(|leader| leader.directory_id.is_zero())
@@ -175,6 +172,7 @@ fn remove_voter(cluster: &mut Cluster, id: i32) -> anyhow::Result<bool> {
             let Some(voter) = quorum.voter(id) else {
                 return Ok(false);
             };
+            check_removal(cluster, &Removal::Voter(id))?;
             let request = RemoveRaftVoterRequest {
                 voter_id: id,
                 voter_directory_id: voter.directory_id,

@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 
 use anyhow::bail;
 use host::directory::DirectoryLock;
+use host::owner::as_owner_of;
 use quorum::driver::quorum_recovery::SurvivingVoter;
 use quorum::format::data_dirs;
 use quorum::node_options::control_options;
@@ -12,7 +13,7 @@ use runtime::clock;
 
 use super::arguments::RecoverQuorumArguments;
 use crate::cli::arguments::StartArguments;
-use crate::cli::{Environment, configure, print};
+use crate::cli::{configure_like_service, print};
 
 const DATA_LOSS_WARNING: &str = "What the others have decided after that is lost: topics, settings, users, who leads a partition and who is in \
                     sync.\nTheir brokers count as dead: replicas lead that are in sync here.\n";
@@ -27,7 +28,7 @@ pub(super) fn run(arguments: &RecoverQuorumArguments) -> anyhow::Result<()> {
         data: arguments.data.clone(),
         ..StartArguments::default()
     };
-    let (settings, _) = configure(&start, Environment::Included)?;
+    let (settings, _) = configure_like_service(start)?;
     let options = control_options(&settings);
     if !settings.cluster.has_controller || options.controllers.is_empty() {
         bail!(
@@ -35,8 +36,13 @@ pub(super) fn run(arguments: &RecoverQuorumArguments) -> anyhow::Result<()> {
         );
     }
     data_dirs::check(&settings.data_dir, &settings.metadata_dir)?;
-    let _lock = DirectoryLock::take(&settings.metadata_dir)?;
-    let survivor = SurvivingVoter::find(options)?;
+    as_owner_of(&settings.metadata_dir, || {
+        let _lock = DirectoryLock::take(&settings.metadata_dir)?;
+        recover(SurvivingVoter::find(options)?, arguments)
+    })
+}
+
+fn recover(survivor: SurvivingVoter, arguments: &RecoverQuorumArguments) -> anyhow::Result<()> {
     print(&describe_survivor(&survivor));
     if survivor.is_sole_voter() {
         print("It decides alone already: nothing to recover.\n");

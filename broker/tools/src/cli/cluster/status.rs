@@ -15,7 +15,7 @@ use crate::cli::{print, print_error};
 use crate::cluster::Cluster;
 use crate::cluster::error::{check_with_message, is_refusal};
 use crate::cluster::probe::PROBE_TIMEOUT;
-use crate::health::{Evidence, Report, gather, obstacles_to_stopping};
+use crate::health::{Evidence, Removal, Report, gather, obstacles_to};
 use crate::text::{join, some_of};
 
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
@@ -116,7 +116,7 @@ fn may_stop(
         );
         check_with_message(ErrorCode::TopicAuthorizationFailed.code(), Some(message))?;
     }
-    let obstacles = obstacles_to_stopping(evidence, id);
+    let obstacles = obstacles_to(evidence, &Removal::Process(id));
     let temporary = obstacles.iter().find(|obstacle| !obstacle.is_unavoidable);
     let is_yes = obstacles.is_empty() || (arguments.ignore_unavoidable && temporary.is_none());
     Ok(Answer {

@@ -3,6 +3,7 @@
 
 use anyhow::Context as _;
 use host::directory::DirectoryLock;
+use host::owner::as_owner_of;
 use protocol::types::Uuid;
 use runtime::clock;
 use storage::offline::{
@@ -24,6 +25,10 @@ const INCOMPLETE: &str = "in a cluster the broker replicates an incomplete repli
 pub(super) fn run(arguments: &RepairArguments) -> anyhow::Result<u8> {
     let mut target = Target::lock_for_reading(&arguments.what)?;
     target.unlock();
+    as_owner_of(&target.data_dir, || repair(&target, arguments))
+}
+
+fn repair(target: &Target, arguments: &RepairArguments) -> anyhow::Result<u8> {
     let data_dir = &target.data_dir;
     // Take the same lock as a broker, which records this process's id.
     let _lock = DirectoryLock::take(data_dir)?;

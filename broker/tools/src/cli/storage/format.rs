@@ -10,6 +10,7 @@ use anyhow::{Context as _, anyhow, bail};
 use bytes::Bytes;
 use config::Settings;
 use controller::initial_features::{FeatureOptions, initial_levels};
+use host::owner::as_owner_of;
 use host::random::random_source;
 use metadata::records::MetadataRecord;
 use protocol::releases::name_of;
@@ -73,7 +74,9 @@ pub(crate) fn format(settings: &Settings, arguments: &FormatArguments) -> anyhow
     };
     let mut text = String::new();
     for directory in unformatted {
-        let kind = bootstrap.write(&directory, settings, &cluster_id)?;
+        let kind = as_owner_of(&directory, || {
+            bootstrap.write(&directory, settings, &cluster_id)
+        })?;
         let name = directory.display();
         let version = bootstrap.version;
         writeln!(

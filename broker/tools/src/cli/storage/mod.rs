@@ -18,7 +18,7 @@ use quorum::format::meta_properties::MetaProperties;
 
 pub(super) use self::format::format;
 use super::arguments::{StartArguments, StorageCommand};
-use super::{Environment, FAILED, configure, fail, fail_invalid_config, print};
+use super::{FAILED, configure_like_service, fail, fail_invalid_config, print};
 use crate::text::with_causes;
 
 /// Scripts written for Kafka run `format` at every startup, some before they write the
@@ -52,7 +52,7 @@ pub(super) fn run(command: &StorageCommand) -> ExitCode {
         file: config.clone(),
         ..StartArguments::default()
     };
-    let settings = match configure(&start, Environment::Included) {
+    let settings = match configure_like_service(start) {
         Ok((settings, _)) => settings,
         Err(error) => return fail_invalid_config(&error),
     };

@@ -25,7 +25,9 @@ use protocol::error_code::ErrorCode;
 use runtime::clock;
 
 use self::min_isr::refused_writes;
-use self::plan::{Blocked, Move, Plan, plan, running_moves};
+use self::plan::{
+    Blocked, Move, Plan, plan, removal_by_cancelling, removal_by_starting, running_moves,
+};
 use self::progress::{Progress, Tracker};
 use self::requests::{alter_reassignments, elect_preferred_leaders};
 use self::schedule::Schedule;
@@ -36,7 +38,8 @@ use super::sizes::Sizes;
 use super::state::ClusterState;
 use crate::cluster::error::{BrokerError, is_denial, is_refusal};
 use crate::cluster::{Cluster, TopicPartition};
-use crate::output::interruption;
+use crate::health::{UnsafeRemoval, check_removal};
+use crate::output::Interruption;
 use crate::text::{join, some_of, with_causes};
 
 /// The default time after which a reassignment that does not advance is reported.
@@ -134,15 +137,22 @@ impl Executor {
         cluster: &mut Cluster,
         report: &mut dyn FnMut(Event),
     ) -> Result<Outcome> {
-        let is_interrupted = interruption()?;
+        let interruption = Interruption::catch()?;
         let mut steer = || {
-            if is_interrupted() {
+            if interruption.has_arrived() {
                 Steering::Stop
             } else {
                 Steering::Continue
             }
         };
-        self.run(cluster, &mut steer, report)
+        let has_next_step = matches!(self.task.goal, Goal::Drain { .. });
+        let outcome = self.run(cluster, &mut steer, report)?;
+        let has_arrived = interruption.release();
+        Ok(if has_arrived && has_next_step {
+            Outcome::Interrupted
+        } else {
+            outcome
+        })
     }
 
     pub(crate) fn run(
@@ -165,7 +175,7 @@ impl Executor {
             match self.poll(cluster, report) {
                 Ok(Some(outcome)) => return self.check_rates_removed(report).map(|()| outcome),
                 Ok(None) => failing_since = None,
-                Err(error) if is_refusal(&error) => {
+                Err(error) if is_refusal(&error) || error.is::<UnsafeRemoval>() => {
                     // The refusal is the error to report, also if it prevents this.
                     drop(self.throttle_only_running(cluster, report));
                     return Err(error);
@@ -204,6 +214,9 @@ impl Executor {
         );
         let (kept, cancelled): (Vec<_>, Vec<_>) =
             cancelled.into_iter().partition(Move::is_unsafe_to_cancel);
+        if let Some(removal) = removal_by_cancelling(&cancelled) {
+            check_removal(cluster, &removal)?;
+        }
         let cancellations = cancelled.iter().map(|running| (running.partition, None));
         alter_reassignments(cluster, cancellations, true)?;
         if !kept.is_empty() {
@@ -254,6 +267,11 @@ impl Executor {
         let may_start = !must_wait && !is_blocked && self.steering == Steering::Continue;
         let mut starting = self.schedule.next(&state, &sizes, &plan);
         starting.retain(|_| may_start);
+        if !starting.is_empty()
+            && let Some(removal) = removal_by_starting(&plan.pending)
+        {
+            check_removal(cluster, &removal)?;
+        }
         for planned in &starting {
             self.own
                 .insert(planned.partition.id(), planned.replicas.clone());

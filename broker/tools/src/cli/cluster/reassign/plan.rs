@@ -7,6 +7,7 @@ use planner::{Disk, Obstacle, Status, Unmet};
 use super::task::Task;
 use crate::cli::cluster::sizes::Sizes;
 use crate::cli::cluster::state::{ClusterState, Partition};
+use crate::health::Removal;
 
 /// A reassignment, planned or in progress.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,6 +51,32 @@ impl Move<'_> {
     pub(crate) fn is_reordering(&self) -> bool {
         !self.copies() && self.leavers().next().is_none()
     }
+}
+
+/// What starting these moves removes. `None` if each adds a replica for every one that it removes: the controller waits
+/// until those are in the ISR.
+pub(crate) fn removal_by_starting(moves: &[Move<'_>]) -> Option<Removal> {
+    let shrinking = moves
+        .iter()
+        .filter(|planned| planned.leavers().count() > planned.destinations().count());
+    let targets: BTreeMap<_, _> = shrinking
+        .map(|planned| (planned.partition.id(), planned.replicas.clone()))
+        .collect();
+    (!targets.is_empty()).then_some(Removal::Replicas(targets))
+}
+
+/// What cancelling these moves removes. `None` if no new replica is in the ISR.
+pub(super) fn removal_by_cancelling(moves: &[Move<'_>]) -> Option<Removal> {
+    let has_new_copy = |running: &&Move<'_>| {
+        running
+            .destinations()
+            .any(|id| running.partition.isr.contains(&id))
+    };
+    let copied = moves.iter().filter(has_new_copy);
+    let targets: BTreeMap<_, _> = copied
+        .map(|running| (running.partition.id(), running.sources().collect()))
+        .collect();
+    (!targets.is_empty()).then_some(Removal::Replicas(targets))
 }
 
 /// A partition that cannot reach the goal.

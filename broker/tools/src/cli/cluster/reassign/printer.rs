@@ -8,6 +8,7 @@ use super::Event;
 use super::progress::Progress;
 use crate::cli::row::{Row, table};
 use crate::cli::{print, print_error};
+use crate::output::SIGTERM_GRACE;
 use crate::text::size;
 
 /// The error of a command that a signal has stopped.
@@ -65,9 +66,10 @@ impl Printer {
         match event {
             Event::Progress(progress) => self.progress(&progress),
             Event::Warning(text) => self.warning(&text),
-            Event::Stopping => self.warning(
-                "interrupted: waiting for the running reassignments; a second signal exits at once and leaves them running",
-            ),
+            Event::Stopping => self.warning(&format!(
+                "interrupted: waiting for the running reassignments; a second signal exits at once and leaves them running, as SIGTERM does after {} s",
+                SIGTERM_GRACE.as_secs()
+            )),
         }
     }
 
