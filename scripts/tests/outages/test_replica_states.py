@@ -2,7 +2,6 @@
 
 import contextlib
 import resource
-import shutil
 import subprocess
 
 import pytest
@@ -121,14 +120,14 @@ def test_a_healing_replica_serves_no_consumer(cluster, shards):
     cluster.admin.alter_brokers({"follower.replication.throttled.rate": 1})
     cluster.fill("t", 8 * MIB)
     end = cluster.admin.end_offsets("t")[0]
-    with healing.paused():
-        shutil.rmtree(healing.data / "t-0")
+    (healing.data / "t-0").rename(cluster.directory / "lost")
 
     def is_copying() -> bool:
         assert fetch(healing, end, max_wait_ms=0)["error_code"] != OUT_OF_RANGE
         return 0 <= fetch(healing, 0, replica_id=DEBUGGING_REPLICA_ID)["high_watermark"] < end
 
-    wait_until(is_copying, "the replica is replicated again")
+    # A response whose segment is gone closes its connection.
+    wait_until(is_copying, "the replica is replicated again", retry_on=(ConnectionError,))
     assert fetch(healing, end)["error_code"] == NOT_LEADER
     wait_for_responses(healing, NOT_LEADER, inspect=SERVED, producers=SERVED)
 
