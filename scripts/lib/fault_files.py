@@ -3,7 +3,7 @@ import json
 import os
 
 import error_lines
-from faults import CLIENT_FINDS, SCRUB, Case, Failure, Row, flip, need, segments, span
+from faults import SCRUB, Case, Failure, Row, flip, need, segments, span
 
 BATCHES = 80  # in three segments
 FLIP = "one bit of it changed while the broker is stopped"
@@ -30,7 +30,7 @@ def damages(topic_id):
                scrubbed=True),
         Damage("bit rot in a batch's length", lambda directory: flip(segments(directory)[0], second_batch(directory) + 10), "CORRUPT_MESSAGE",
                scrubbed=True),
-        Damage("bit rot in the active segment", lambda directory: flip(segments(directory)[-1], 9000), CLIENT_FINDS),
+        Damage("bit rot in the active segment", lambda directory: flip(segments(directory)[-1], 9000), "CORRUPT_MESSAGE"),
         Damage("bit rot in an index", lambda directory: flip_last(directory, "*0.index", 20), ""),
         Damage("bit rot in a producer snapshot", lambda directory: flip_last(directory, "*.snapshot", 12), ""),
         Damage("bit rot in the leader epochs", lambda directory: flip(directory / "leader-epoch-checkpoint", 4), ""),
@@ -94,7 +94,7 @@ def check(case, partition, damage):
     reading = case.read("damaged", partition)
     need(set(reading.refused) <= {damage.code}, f"{damage.fault}: {reading}")
     need(bool(reading.refused) == bool(damage.code), f"{damage.fault}: {reading}")
-    if damage.code not in ("", CLIENT_FINDS):
+    if damage.code:
         case.logged(f"damaged-{partition}")
     return reading
 

@@ -106,6 +106,14 @@ class Case:
         seen = self.produce(topic, partition, count, size)
         need(set(seen) == {"NONE"}, f"produce to {topic}-{partition}: {dict(seen)}")
 
+    def fetch(self, topic, partition, offset):
+        """The first response that reaches a corrupt batch of a segment closes the connection."""
+        try:
+            return self.wire.fetch(topic, partition, offset)
+        except OSError:
+            self.connection = None
+            return self.wire.fetch(topic, partition, offset)
+
     def read(self, topic, partition=0):
         reading = Reading()
         found = {}
@@ -113,7 +121,7 @@ class Case:
             error = 0
             if offset not in found:
                 try:
-                    error, _, found = self.wire.fetch(topic, partition, offset)
+                    error, _, found = self.fetch(topic, partition, offset)
                 except OSError:
                     reading.refused[CLOSED].append(offset)
                     self.connection = None

@@ -32,6 +32,8 @@ use super::world::World;
 /// How long the tasks of a stopped process may take to end.
 const DRAIN_TIME: Duration = Duration::from_secs(600);
 const PRODUCERS: u64 = 3;
+/// The offsets that one segment can have.
+const RELATIVE_OFFSETS: u64 = 1 << 31;
 
 /// The state that is kept from one process to the next.
 #[derive(Debug, Default)]
@@ -324,7 +326,14 @@ impl Engine {
         log: &Rc<Log>,
         random: &mut Random,
     ) -> Result<(), Violation> {
-        let gap = if random.chance(150) {
+        let is_empty = log.start_offset() == log.end_offset();
+        let gap = if random.chance(if is_empty { 300 } else { 10 }) {
+            // The next batches reach the last relative offset of the segment.
+            let used = log
+                .end_offset()
+                .abs_diff(log.segment_base(log.end_offset()));
+            (RELATIVE_OFFSETS - used).saturating_sub(random.below(8))
+        } else if random.chance(150) {
             random.between((1, 60))
         } else {
             0

@@ -1,5 +1,6 @@
 //! Detects corruption in sealed segments before a reader hits it. Reads every batch of a segment
-//! from disk at a given rate, bypassing the page cache, and verifies its checksum. Shell.
+//! from disk at a given rate, bypassing the page cache, and verifies its checksum, offsets and
+//! leader epoch. Shell.
 //!
 //! The caller runs this on its own thread and ring. A log hands out [`ScrubJob`]s and receives the
 //! results (`log::corruption`). Corrupt ranges are located by the same scan that `millrace log verify`
@@ -10,6 +11,8 @@ use std::path::PathBuf;
 
 use crate::budget::Budget;
 use crate::log::Hole;
+use crate::log::batch_rules::{EpochCheck, Misplaced};
+use crate::log::leader_epochs::LeaderEpochs;
 use crate::log::scan::{ScanError, SegmentScan};
 use crate::log::tail_scan::EndReason;
 use crate::offline::{Piece, SegmentBytes, SegmentWalk};
@@ -25,6 +28,8 @@ pub struct ScrubJob {
     pub(crate) bytes: u64,
     /// How many times the log's segments had been replaced when the job was created.
     pub(crate) swaps: u64,
+    pub(crate) gaps_below: i64,
+    pub(crate) epochs: LeaderEpochs,
 }
 
 /// The result of scrubbing a segment.
@@ -34,6 +39,8 @@ pub enum ScrubResult {
     /// The segment no longer exists.
     Gone,
     Corrupt(Vec<Hole>),
+    /// All records are intact, but a batch has a wrong leader epoch.
+    WrongEpoch(Misplaced),
     /// The segment cannot be read from `position` on.
     Unreadable {
         position: u64,
@@ -58,32 +65,35 @@ pub async fn scrub(
 ) -> ScrubResult {
     let opened = SegmentScan::open(ring, pool, &job.path, job.base_offset, job.bytes).await;
     let mut scan = match opened {
-        Ok(scan) => scan,
+        Ok(scan) => scan.with_offsets(job.end_offset, job.gaps_below),
         Err(error) => return failed(job, 0, error),
     };
-    let mut next_offset = job.base_offset;
+    let mut epochs = EpochCheck::default();
     loop {
         let position = scan.position();
         match scan.next().await {
-            Ok(None) => return ScrubResult::Intact,
+            Ok(None) => break,
             Ok(Some((header, batch))) => {
-                if header.base_offset < next_offset {
-                    return locate_corruption(job, position);
-                }
-                next_offset = header.next_offset();
+                epochs.note(&job.epochs, &header);
                 budget.spend(batch.len()).await;
             }
             Err(error) => return failed(job, position, error),
         }
     }
+    if scan.check_complete().is_err() {
+        return locate_corruption(job, job.bytes);
+    }
+    epochs
+        .finish()
+        .map_or(ScrubResult::Intact, ScrubResult::WrongEpoch)
 }
 
 /// Handles a scan that failed at `position`. Unreadable pages also count as a corrupt range, so the
 /// data around them is still served.
 fn failed(job: &ScrubJob, position: u64, error: ScanError) -> ScrubResult {
     match error {
-        ScanError::Io(error) if error.kind() == io::ErrorKind::NotFound => ScrubResult::Gone,
-        ScanError::Io(error) => match holes_of(job) {
+        ScanError::Io { error, .. } if error.kind() == io::ErrorKind::NotFound => ScrubResult::Gone,
+        ScanError::Io { error, .. } => match holes_of(job) {
             Ok(holes) if !holes.is_empty() => ScrubResult::Corrupt(holes),
             Ok(_) | Err(_) => ScrubResult::Unreadable { position, error },
         },
@@ -102,7 +112,7 @@ fn locate_corruption(job: &ScrubJob, position: u64) -> ScrubResult {
 fn holes_of(job: &ScrubJob) -> io::Result<Vec<Hole>> {
     let bytes = SegmentBytes::open(&job.path)?;
     let file_bytes = bytes.bytes();
-    let mut walk = SegmentWalk::new(bytes, job.base_offset, i64::MAX, job.end_offset);
+    let mut walk = SegmentWalk::new(bytes, job.base_offset, job.gaps_below, job.end_offset);
     let mut holes = Vec::new();
     while let Some(piece) = walk.next_piece()? {
         if let Piece::Hole(hole) = piece {
@@ -110,9 +120,10 @@ fn holes_of(job: &ScrubJob) -> io::Result<Vec<Hole>> {
         }
     }
     let missing = job.bytes.saturating_sub(file_bytes);
+    let ends_early = walk.next_offset().max(job.gaps_below) < job.end_offset;
     match holes.last_mut() {
         Some(last) if last.next_offset.is_none() => last.bytes += missing,
-        _ if missing > 0 => holes.push(Hole {
+        _ if missing > 0 || ends_early => holes.push(Hole {
             position: file_bytes,
             bytes: missing,
             first_offset: walk.next_offset(),

@@ -7,8 +7,10 @@ use protocol::records::{BatchHeader, RecordIter, check_crc, records_of};
 use protocol::types::Uuid;
 use storage::high_watermarks::Checkpoint;
 use storage::journal::format::{CommitHeader, PAGE_BYTES, Superblock, entries};
-use storage::log::aborted::AbortedIndex;
+use storage::log::aborted::{AbortedIndex, Digest};
+use storage::log::derived::{AbortedFile, DerivedFiles};
 use storage::log::index::Index;
+use storage::log::leader_epochs::LeaderEpochs;
 use storage::log::partition_offsets::PartitionOffsets;
 use storage::log::snapshot;
 use storage::offline::Listed;
@@ -115,6 +117,26 @@ fn the_snapshot_has_its_producer() {
     assert_eq!((producer_id, producer.epoch), (77, 0));
     let mark = producer.marks()[0];
     assert_eq!((mark.last_sequence, mark.last_offset), (0, 1010));
+}
+
+#[test]
+fn the_snapshot_ends_with_the_epochs_and_transaction_indexes() {
+    let (point, producers) = snapshot::decode(&bytes("snapshot")).unwrap();
+    let digest = Digest {
+        bytes: 34,
+        crc: Some(crc32c::crc32c(&bytes("txnindex"))),
+    };
+    let derived = DerivedFiles {
+        epochs: LeaderEpochs::from_text("0\n1\n3 1000\n").unwrap(),
+        aborted: vec![AbortedFile {
+            base_offset: 1000,
+            segment_bytes: 8300,
+            digest,
+        }],
+    };
+    let encoded = snapshot::encode(&point, &producers, Some(&derived));
+    assert_eq!(encoded[bytes("snapshot").len()..], bytes("snapshot-end"));
+    assert_eq!(snapshot::decode_all(&encoded).unwrap().2, Some(derived));
 }
 
 #[test]

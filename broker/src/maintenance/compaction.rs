@@ -2,7 +2,7 @@
 //! `storage::compaction` has the rules.
 //!
 //! One scan of the topics queues all logs that are due. They are cleaned one at a time, the dirtiest first. If a round fails on a
-//! corrupt segment, the error is logged and the log is uncleanable until it is reopened.
+//! corrupt segment, the error is logged and the log is uncleanable until it is reopened or the segment is replaced.
 
 use std::rc::{Rc, Weak};
 
@@ -21,7 +21,32 @@ use crate::shard::Shard;
 
 /// The replicas whose round has failed. A replica that is replicated again, or reassigned away and back, counts as a
 /// new one.
-type Uncleanable = HashMap<PartitionId, Weak<Partition>>;
+type Uncleanable = HashMap<PartitionId, Failed>;
+
+struct Failed {
+    partition: Weak<Partition>,
+    was_corrupt: bool,
+}
+
+impl Failed {
+    fn of(partition: &Rc<Partition>) -> Self {
+        Self {
+            partition: Rc::downgrade(partition),
+            was_corrupt: is_corrupt(partition),
+        }
+    }
+
+    fn applies_to(&self, open: &Rc<Partition>) -> bool {
+        Rc::as_ptr(open) == self.partition.as_ptr() && (!self.was_corrupt || is_corrupt(open))
+    }
+}
+
+fn is_corrupt(partition: &Partition) -> bool {
+    partition
+        .log()
+        .corrupt_segments()
+        .is_none_or(|bases| !bases.is_empty())
+}
 
 /// Compacts until the shard stops.
 pub(crate) async fn run(shard: Rc<Shard>, cleaner: Cleaner) {
@@ -30,7 +55,7 @@ pub(crate) async fn run(shard: Rc<Shard>, cleaner: Cleaner) {
     while !shard.stop.is_requested() {
         uncleanable.retain(|id, failed| {
             let open = shard.partitions.get(*id);
-            open.is_some_and(|open| Rc::as_ptr(&open) == failed.as_ptr())
+            open.is_some_and(|open| failed.applies_to(&open))
         });
         if !compact_all(&shard, &cleaner, &mut uncleanable).await {
             let backoff = shard.current_settings.borrow().cleaner.backoff;
@@ -52,7 +77,7 @@ async fn compact_all(shard: &Rc<Shard>, cleaner: &Cleaner, uncleanable: &mut Unc
             Next::Continue => {}
             // A smaller log may still fit, and free space for this one.
             Next::BackOff => continues = false,
-            Next::Uncleanable => drop(uncleanable.insert(id, Rc::downgrade(&due.partition))),
+            Next::Uncleanable => drop(uncleanable.insert(id, Failed::of(&due.partition))),
         }
     }
     continues
@@ -124,7 +149,11 @@ enum Next {
 async fn compact(shard: &Rc<Shard>, cleaner: &Cleaner, due: &Due) -> Next {
     let log = due.partition.log();
     let begun = clock::monotonic();
-    match round(shard, cleaner, due).await {
+    let round = Box::pin(round(shard, cleaner, due));
+    match log
+        .reporting_corruption(round, CleanError::corrupt_segment)
+        .await
+    {
         Ok(round) => {
             let took_ms = (clock::monotonic() - begun).as_millis();
             tracing::info!(

@@ -3,22 +3,28 @@
 //!
 //! Without a checkpoint a leader that restarts with too few in-sync replicas could serve nothing: its high watermark would be
 //! at the log start offset and could not advance. One file has all partitions of the shard, and is written only after a change.
+//!
+//! A checkpoint is lowered before its log is truncated. So a log that opens below it has lost committed records.
 
 use std::cell::{Cell, RefCell, RefMut};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
 use metadata::image::{ClusterImage, PartitionImage};
 use protocol::partition_id::PartitionId;
 use runtime::event::Event;
-use storage::high_watermarks::{self, Checkpoint, Checkpoints};
+use storage::high_watermarks::{self, Checkpoint, Checkpoints, Committed};
 use storage::log::Log;
 
+use crate::disks::healing;
 use crate::maintenance::tombstones::{self, rules};
+use crate::partition::table::OpenFailure;
 use crate::shard::Shard;
 
 const INTERVAL_MIN: Duration = Duration::from_millis(100);
+/// The disk of the checkpoints may hang, and must not stop the replicas on other disks.
+const LOWERING_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The checkpoints of one shard.
 #[derive(Debug, Default)]
@@ -29,6 +35,10 @@ pub(crate) struct HighWatermarks {
     last_sequence: Cell<u64>,
     /// Replicas that have discarded their logs since the last checkpoint.
     emptied: RefCell<BTreeSet<PartitionId>>,
+    /// The highest checkpoints of the logs that are being truncated.
+    limits: RefCell<BTreeMap<PartitionId, Committed>>,
+    /// Incomplete replicas that an unclean election has chosen, until they are open.
+    accepted: RefCell<BTreeSet<PartitionId>>,
     is_saving: Cell<bool>,
     saving_ended: Event,
     /// The last write has failed, and that has been logged.
@@ -39,6 +49,11 @@ impl HighWatermarks {
     /// The offset below which this replica's log may lack tombstones and transaction markers.
     pub(super) fn purge_offset(&self, id: PartitionId) -> Option<i64> {
         self.saved.borrow().as_ref()?.get(&id)?.purge_offset
+    }
+
+    /// The replica is served although its log may end below its checkpoint.
+    pub(crate) fn accept_loss(&self, id: PartitionId) {
+        self.accepted.borrow_mut().insert(id);
     }
 
     /// A follower has discarded its whole log. It gets its purge offset as a new replica does.
@@ -74,6 +89,78 @@ fn replicated<'a>(
     let assignment = image.topic_by_id(topic_id)?.partition(index)?;
     let has_replica = assignment.replicas.contains(&shard.settings.node_id);
     (has_replica && assignment.replicas.len() > 1).then_some(assignment)
+}
+
+/// Keeps the checkpoint of a log low until it is dropped.
+pub(crate) struct Lowered<'a>(&'a Shard, PartitionId);
+
+impl Drop for Lowered<'_> {
+    fn drop(&mut self) {
+        self.0.high_watermarks.limits.borrow_mut().remove(&self.1);
+    }
+}
+
+/// Durably lowers the checkpoint of a log to at most `offset`. If that fails, a crash may make the replica count as
+/// incomplete.
+pub(crate) async fn lower<'a>(shard: &'a Rc<Shard>, log: &Log, offset: i64) -> Lowered<'a> {
+    let (id, limit) = (log.id().partition_id(), log.checkpoint_at(offset));
+    shard.high_watermarks.limits.borrow_mut().insert(id, limit);
+    let lowered = Lowered(shard, id);
+    // A save must not be cancelled. One serves all callers that have waited for it.
+    let (owner, (done, is_done)) = (Rc::clone(shard), async_channel::bounded::<()>(1));
+    runtime::tasks::spawn(async move {
+        let state = &owner.high_watermarks;
+        state.saving_ended.until(|| !state.is_saving.get()).await;
+        let is_above = saved(&owner)
+            .get(&id)
+            .is_some_and(|line| line.committed.exceeds(limit));
+        if is_above {
+            save(&owner).await;
+        }
+        drop(done);
+    })
+    .detach();
+    let _closed_or_late = runtime::tasks::timeout(LOWERING_TIMEOUT, is_done.recv()).await;
+    lowered
+}
+
+/// Compares a replicated partition's log that has just been opened with its checkpoint.
+///
+/// # Errors
+/// The log has lost committed records, and is replicated again.
+pub(crate) async fn verify(shard: &Rc<Shard>, log: Rc<Log>) -> Result<Rc<Log>, OpenFailure> {
+    let (id, end_offset) = (log.id().partition_id(), log.end_offset());
+    let is_accepted = shard.high_watermarks.accepted.borrow_mut().remove(&id);
+    let checkpoint = saved(shard).get(&id).map(|line| line.committed);
+    let Some(checkpoint) = checkpoint.filter(|checkpoint| log.ends_before(*checkpoint)) else {
+        return Ok(log);
+    };
+    if end_offset == 0 {
+        // The line describes a former replica. The inventory shows if a whole log is lost.
+        shard.high_watermarks.mark_emptied(id);
+    } else if !is_accepted && !log.store().is_relaxed() {
+        // With relaxed durability, a crash may take committed records from every replica.
+        let (partition, high_watermark) = (log.id(), checkpoint.high_watermark);
+        tracing::warn!(%partition, end_offset, high_watermark, "log ends below its high watermark checkpoint; committed records are missing");
+        let may_open = async {
+            log.mark_incomplete(&format!("the high watermark was {high_watermark}\n"))
+                .await?;
+            healing::check_marker(shard, log.store(), partition).await
+        };
+        let may_open = may_open.await.unwrap_or_else(|error| {
+            tracing::warn!(%partition, %error, "failed to mark the replica as incomplete");
+            healing::report(shard, partition, healing::Fault::Incomplete);
+            false
+        });
+        if !may_open {
+            return Err(OpenFailure::Offline);
+        }
+    }
+    // Only the records up to the end of the checkpoint's epoch are known to be committed.
+    log.forget_high_watermark();
+    log.restore_high_watermark(checkpoint);
+    drop(lower(shard, &log, log.high_watermark().get()).await);
+    Ok(log)
 }
 
 /// Sets the high watermark of a replicated partition's log that has just been opened.
@@ -165,6 +252,17 @@ async fn changed_checkpoints(shard: &Shard) -> Checkpoints {
         let next = next_checkpoint(shard, purge_offset, assignment, partition.log());
         if !before.is_some_and(|before| before.has_same_offsets(&next)) {
             changed.insert(id, next);
+        }
+    }
+    for (id, limit) in shard.high_watermarks.limits.borrow().iter() {
+        let line = changed
+            .get(id)
+            .copied()
+            .or_else(|| saved(shard).get(id).copied());
+        if let Some(mut line) = line.filter(|line| line.committed.exceeds(*limit)) {
+            line.committed = *limit;
+            line.sequence = shard.high_watermarks.last_sequence.get() + 1;
+            changed.insert(*id, line);
         }
     }
     changed

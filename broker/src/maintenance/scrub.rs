@@ -2,7 +2,7 @@
 //! Shell.
 //!
 //! Corrupt data is logged with its file, position and offsets, and is no longer served: a fetch of it fails with
-//! `CORRUPT_MESSAGE`. If the partition has other replicas, this one is replicated again (`disks::healing`). A single
+//! `CORRUPT_MESSAGE`. If the partition has other replicas, this one is repaired from them (`disks::healing`). A single
 //! replica needs `millrace log repair`.
 
 use std::rc::Rc;
@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use runtime::clock;
 use runtime::ring::is_shortage;
-use storage::log::Hole;
+use storage::log::{Hole, Log};
 use storage::scrub::{ScrubJob, ScrubResult};
 
 use crate::maintenance::retention;
@@ -66,7 +66,9 @@ async fn check_all(shard: &Rc<Shard>, scrubber: &Scrubber) -> Totals {
 }
 
 async fn check(shard: &Shard, scrubber: &Scrubber, partition: &Partition, totals: &mut Totals) {
-    for job in partition.log().scrub_jobs() {
+    let jobs = partition.log().scrub_jobs();
+    check_files(partition.log(), &jobs).await;
+    for job in jobs {
         if shard.stop.is_requested() {
             return;
         }
@@ -84,35 +86,58 @@ async fn check(shard: &Shard, scrubber: &Scrubber, partition: &Partition, totals
         };
         totals.segments += 1;
         totals.bytes += job.bytes();
-        match found {
-            ScrubResult::Gone
-                if is_in_log(partition, &job) && partition.log().mark_corrupt_ranges(&job, &[]) =>
-            {
-                let (segment, log) = (job.path.display(), partition.log());
-                tracing::error!(partition = %log.id(), %segment, "segment file is missing");
-                log.report_corruption();
+        record(partition, &job, found, totals);
+    }
+}
+
+/// These checks are cheap, so they do not wait for the scans.
+async fn check_files(log: &Log, jobs: &[ScrubJob]) {
+    for job in jobs {
+        runtime::tasks::yield_now().await;
+        if let Err(error) = log.check_segment_files(job.base_offset).await
+            && error.is_corruption()
+            && !log.has_failed()
+        {
+            tracing::error!(partition = %log.id(), "read failed: {error}");
+        }
+    }
+}
+
+fn record(partition: &Partition, job: &ScrubJob, found: ScrubResult, totals: &mut Totals) {
+    match found {
+        ScrubResult::Gone
+            if is_in_log(partition, job) && partition.log().mark_corrupt_ranges(job, &[]) =>
+        {
+            let (segment, log) = (job.path.display(), partition.log());
+            tracing::error!(partition = %log.id(), %segment, "segment file is missing");
+            log.report_corruption(Some(job.base_offset));
+        }
+        ScrubResult::Gone => {}
+        // a range that was unreadable before may be readable again
+        ScrubResult::Intact => {
+            let _counts = partition.log().mark_corrupt_ranges(job, &[]);
+        }
+        ScrubResult::Corrupt(holes) if partition.log().mark_corrupt_ranges(job, &holes) => {
+            totals.corrupt_ranges += holes.len();
+            log_corruption(partition, job, &holes);
+            if !holes.is_empty() {
+                partition.log().report_corruption(Some(job.base_offset));
             }
-            ScrubResult::Gone => {}
-            // a range that was unreadable before may be readable again
-            ScrubResult::Intact => {
-                let _counts = partition.log().mark_corrupt_ranges(&job, &[]);
+        }
+        ScrubResult::WrongEpoch(error) if partition.log().mark_corrupt_ranges(job, &[]) => {
+            totals.corrupt_ranges += 1;
+            let (path, log) = (job.path.display(), partition.log());
+            tracing::error!(partition = %log.id(), "{path} is damaged: {error}; `millrace log repair` corrects it");
+            log.report_corruption(Some(job.base_offset));
+        }
+        ScrubResult::Corrupt(_) | ScrubResult::WrongEpoch(_) => {}
+        ScrubResult::Unreadable { position, error } => {
+            totals.unreadable_segments += 1;
+            if is_in_log(partition, job) {
+                partition.log().report_corruption(Some(job.base_offset));
             }
-            ScrubResult::Corrupt(holes) if partition.log().mark_corrupt_ranges(&job, &holes) => {
-                totals.corrupt_ranges += holes.len();
-                log_corruption(partition, &job, &holes);
-                if !holes.is_empty() {
-                    partition.log().report_corruption();
-                }
-            }
-            ScrubResult::Corrupt(_) => {}
-            ScrubResult::Unreadable { position, error } => {
-                totals.unreadable_segments += 1;
-                if is_in_log(partition, &job) {
-                    partition.log().report_corruption();
-                }
-                let (path, partition) = (job.path.display(), partition.log().id());
-                tracing::error!(%partition, position, "{path} cannot be read: {error}");
-            }
+            let (path, partition) = (job.path.display(), partition.log().id());
+            tracing::error!(%partition, position, "{path} cannot be read: {error}");
         }
     }
 }

@@ -11,8 +11,9 @@ use protocol::records::{
     BatchHeader, BatchIter, ReplicaRules, convert_replicated, starts_with_message,
 };
 use runtime::{clock, tasks};
-use storage::log::{AppendError, Log, Origin, gap};
+use storage::log::{AppendError, Log, Origin, batch_rules, gap};
 
+use crate::maintenance::high_watermarks;
 use crate::partition::Partition;
 use crate::replication::fetch_size::Grant;
 use crate::replication::plan::Position;
@@ -109,13 +110,17 @@ impl Update {
     }
 
     /// `step_bytes` counts the bytes appended since the task last yielded.
-    async fn append(&self, shard: &Shard, step_bytes: &mut usize) -> anyhow::Result<()> {
+    async fn append(&self, shard: &Rc<Shard>, step_bytes: &mut usize) -> anyhow::Result<()> {
         let Change::Append(fetched) = &self.change else {
             return Ok(());
         };
         let mut rest = &fetched.records[..];
         loop {
-            rest = self.append_batches(rest, step_bytes).await?;
+            let bytes = batch_rules::appendable_bytes(rest, self.before.leader_epoch);
+            let bytes = bytes.context("the leader's records are corrupt")?;
+            rest = self
+                .append_batches(shard, &rest[..bytes], step_bytes)
+                .await?;
             if !starts_with_message(rest) || !self.is_current() {
                 return Ok(());
             }
@@ -130,7 +135,7 @@ impl Update {
     /// Converts and appends the first of these entries of message format v0 or v1, and returns their size.
     async fn append_messages(
         &self,
-        shard: &Shard,
+        shard: &Rc<Shard>,
         entries: Bytes,
         first_epoch: i32,
         step_bytes: &mut usize,
@@ -150,7 +155,8 @@ impl Update {
                 "cannot convert the leader's message of format v0 or v1 at offset {from_offset}"
             )
         })?;
-        self.append_batches(&converted.batches, step_bytes).await?;
+        self.append_batches(shard, &converted.batches, step_bytes)
+            .await?;
         ProcessMetric::ReplicaConversions.add(converted.records);
         Ok(converted.entry_bytes)
     }
@@ -158,6 +164,7 @@ impl Update {
     /// Appends the whole batches at the start of `records`, and returns the bytes after them.
     async fn append_batches<'a>(
         &self,
+        shard: &Rc<Shard>,
         records: &'a [u8],
         step_bytes: &mut usize,
     ) -> anyhow::Result<&'a [u8]> {
@@ -176,7 +183,7 @@ impl Update {
             if header.base_offset >= end_offset {
                 self.append_batch(batch, now_ms).await?;
             } else if header.next_offset() > end_offset {
-                Box::pin(self.append_overlapping(&header, batch, now_ms)).await?;
+                Box::pin(self.append_overlapping(shard, &header, batch, now_ms)).await?;
             }
         }
         Ok(&records[batches.position()..])
@@ -185,6 +192,7 @@ impl Update {
     /// A batch that begins before the log end offset and ends after it.
     async fn append_overlapping(
         &self,
+        shard: &Rc<Shard>,
         header: &BatchHeader,
         batch: &[u8],
         now_ms: i64,
@@ -195,7 +203,10 @@ impl Update {
         }
         if log.earliest_offset() == log.end_offset() {
             // The leader's log starts inside this batch. The log start offset is restored after the append.
-            log.restart_at(header.base_offset).await?;
+            let _lowered = high_watermarks::lower(shard, log, 0).await;
+            if self.is_current() {
+                log.restart_at(header.base_offset).await?;
+            }
         }
         self.append_batch(batch, now_ms).await
     }
@@ -226,6 +237,10 @@ impl Update {
         if log.store().is_relaxed() {
             log.store().wait_for_backlog().await;
         }
+        let _lowered = match self.lowest_end() {
+            Some(offset) => Some(Box::pin(high_watermarks::lower(shard, log, offset)).await),
+            None => None,
+        };
         if !self.is_current() {
             return Ok(Outcome::Obsolete);
         }
@@ -263,6 +278,20 @@ impl Update {
             shard.high_watermarks.mark_emptied(self.id);
         }
         Ok(Outcome::Applied { has_moved, lag })
+    }
+
+    /// The lowest offset at which the change, or a crash during it, can leave the log, if that may remove committed records.
+    fn lowest_end(&self) -> Option<i64> {
+        let log = self.partition.log();
+        match self.change {
+            Change::Append(_) | Change::Settle => None,
+            Change::Truncate(offset) if offset >= log.start_offset() => {
+                // Batches and compacted segments are removed whole.
+                let is_committed = offset < log.high_watermark().get().max(log.compacted_below());
+                is_committed.then(|| log.segment_base(offset))
+            }
+            Change::Truncate(_) | Change::Restart(_) | Change::RestartFromTier(_) => Some(0),
+        }
     }
 
     /// Adopts the leader's high watermark and log start offset.

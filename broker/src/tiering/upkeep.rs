@@ -177,6 +177,11 @@ async fn apply_local_retention(
     Ok(!log.is_truncating() && log.delete_copied(before).await? > 0)
 }
 
+fn is_corruption(error: &anyhow::Error) -> bool {
+    error.is::<tier::UnreadableSegment>()
+        && !error.downcast_ref().is_some_and(runtime::ring::is_shortage)
+}
+
 /// Copies the next segment to the remote store, if it is due. Returns whether a copy was completed.
 async fn copy_next(shard: &Rc<Shard>, log: &Log, lag: CopyLag, now_ms: i64) -> Result<bool> {
     let (tiering, id) = (&shard.tiering, log.id().partition_id());
@@ -225,9 +230,9 @@ async fn copy_next(shard: &Rc<Shard>, log: &Log, lag: CopyLag, now_ms: i64) -> R
         now_ms: clock::now_ms(),
         expiration_ms: log.config().producer_expiration_ms,
     };
-    tiering
-        .remote()?
-        .copy(segment, local, before, expiry, producers_max)
+    let (remote, base) = (tiering.remote()?, local.base_offset);
+    let copy = remote.copy(segment, local, before, expiry, producers_max);
+    log.reporting_corruption(copy, |error| is_corruption(error).then_some(base))
         .await?;
     records::write(shard, &segments, State::CopyFinished).await?;
     ProcessMetric::RemoteCopies.add(1);

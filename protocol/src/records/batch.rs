@@ -18,7 +18,7 @@ pub const LOG_OVERHEAD_BYTES: usize = offset_of!(RawHeader, partition_leader_epo
 /// The position of the magic byte in a batch. It is the same in every record format.
 pub const MAGIC_POSITION: usize = offset_of!(RawHeader, magic);
 /// The first byte of a batch that its CRC covers.
-const CRC_COVERS_FROM: usize = offset_of!(RawHeader, attributes);
+pub const CRC_COVERS_FROM: usize = offset_of!(RawHeader, attributes);
 /// The record format of batches, and the only one in a log.
 pub const MAGIC: i8 = 2;
 /// The timestamp of a record that carries none.

@@ -22,9 +22,9 @@ mod validate;
 mod varint;
 
 pub use batch::{
-    BATCH_HEADER_BYTES, BatchHeader, BatchIter, LOG_OVERHEAD_BYTES, MAGIC, MAGIC_POSITION,
-    NO_PRODUCER_ID, NO_SEQUENCE, NO_TIMESTAMP, TimestampType, check_crc, patch_base_offset,
-    set_max_timestamp,
+    BATCH_HEADER_BYTES, BatchHeader, BatchIter, CRC_COVERS_FROM, LOG_OVERHEAD_BYTES, MAGIC,
+    MAGIC_POSITION, NO_PRODUCER_ID, NO_SEQUENCE, NO_TIMESTAMP, TimestampType, check_crc,
+    patch_base_offset, set_max_timestamp,
 };
 pub use builder::{BatchBuilder, BatchOptions};
 pub use compacted::{write_compacted, write_emptied};

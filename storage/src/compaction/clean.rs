@@ -19,7 +19,7 @@ use super::plan::{Candidate, OutputSegment};
 use super::remains::{Parts, Remains};
 use super::retain::{LastWritten, Left, RetainRules};
 use crate::budget::Budget;
-use crate::log::aborted::AbortedTransaction;
+use crate::log::aborted::{AbortedTransaction, Digest};
 use crate::log::scan::{ScanError, SegmentScan};
 use crate::log::transactions::TransactionEnd;
 use crate::log::{ReadError, directory, is_full};
@@ -35,6 +35,7 @@ pub struct CleanJob {
     /// How often the log had been truncated.
     pub(crate) truncations: u64,
     pub(crate) first_dirty: i64,
+    pub(crate) gaps_below: i64,
     /// Every aborted transaction that these segments list.
     pub(crate) aborted: Vec<AbortedTransaction>,
     pub(crate) last_written: HashMap<i64, LastWritten>,
@@ -80,6 +81,7 @@ pub struct CleanedGroup {
     /// The size of the new segment.
     pub(crate) bytes: u64,
     pub(crate) max_timestamp: Option<i64>,
+    pub(crate) aborted: Digest,
 }
 
 /// What a round did.
@@ -116,12 +118,24 @@ pub enum CleanError {
 }
 
 impl CleanError {
+    /// The base offset of the segment that the round could not read.
+    #[must_use]
+    pub fn corrupt_segment(&self) -> Option<i64> {
+        let Self::Scan(
+            ScanError::Corrupt { segment_base, .. } | ScanError::Io { segment_base, .. },
+        ) = self
+        else {
+            return None;
+        };
+        (!self.is_shortage()).then_some(*segment_base)
+    }
+
     /// Whether the error is retriable: a lack of space, file descriptors or memory.
     #[must_use]
     pub fn is_shortage(&self) -> bool {
         match self {
             Self::Io(error)
-            | Self::Scan(ScanError::Io(error))
+            | Self::Scan(ScanError::Io { error, .. })
             | Self::Read(ReadError::Io(error)) => is_shortage(error) || is_full(error),
             Self::Scan(_)
             | Self::Unreadable { .. }
@@ -190,7 +204,8 @@ impl Cleaner<'_> {
         let path = directory::segment_path(&self.job.dir, segment.base_offset);
         let base_offset = segment.base_offset;
         let bytes = segment.bytes;
-        SegmentScan::open(self.ring, self.pool, &path, base_offset, bytes).await
+        let scan = SegmentScan::open(self.ring, self.pool, &path, base_offset, bytes).await?;
+        Ok(scan.with_offsets(segment.end_offset, self.job.gaps_below))
     }
 
     /// Maps each key of the dirty range to its last offset, until the map is full, and finds the
@@ -234,6 +249,7 @@ impl Cleaner<'_> {
                 remains.note(segment.base_offset, position, &header, stays);
                 self.budget.spend(self.job.cost_of(batch.len())).await;
             }
+            scan.check_complete()?;
             keys.note_seen(segment.end_offset - 1);
         }
         let last_written = job.last_written.values();
@@ -276,6 +292,7 @@ impl Cleaner<'_> {
         }
         let bytes = output.bytes();
         let max_timestamp = output.max_timestamp();
+        let aborted = output.aborted_digest();
         output.finish(end_offset).await?;
         Ok(CleanedGroup {
             bases,
@@ -283,6 +300,7 @@ impl Cleaner<'_> {
             end_offset,
             bytes,
             max_timestamp,
+            aborted,
         })
     }
 

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use protocol::records::BatchHeader;
 
-use crate::log::aborted::{AbortedIndex, AbortedTransaction};
+use crate::log::aborted::{AbortedIndex, AbortedTransaction, Digest};
 use crate::log::directory;
 use crate::log::index::{BatchLocation, Index};
 use crate::units::{page_ceil, to_usize};
@@ -64,6 +64,10 @@ impl Output {
 
     pub(super) fn max_timestamp(&self) -> Option<i64> {
         self.index.max_timestamp()
+    }
+
+    pub(super) fn aborted_digest(&self) -> Digest {
+        self.aborted.digest()
     }
 
     /// Where a batch is to be appended.

@@ -17,6 +17,14 @@ pub struct Committed {
     pub high_watermark: i64,
 }
 
+impl Committed {
+    /// Whether it has a higher offset, or the same offset in a later epoch.
+    #[must_use]
+    pub fn exceeds(self, limit: Self) -> bool {
+        (self.high_watermark, self.leader_epoch) > (limit.high_watermark, limit.leader_epoch)
+    }
+}
+
 /// What is checkpointed of one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Checkpoint {

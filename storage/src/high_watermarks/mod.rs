@@ -2,7 +2,7 @@
 //! the lines.
 //!
 //! A checkpoint is checked against the log when it is used ([`crate::log::Log::restore_high_watermark`]). A missing, corrupt or
-//! stale line therefore only lowers the high watermark, and a truncation does not have to rewrite the file.
+//! stale line therefore only lowers the high watermark, unless it is above the log: that log has lost committed records.
 
 mod format;
 

@@ -4,7 +4,14 @@
 //! offset stays in memory when the entries are dropped, so a reader can skip indexes that cannot
 //! affect it.
 
+use std::collections::BTreeSet;
+
+use foldhash::HashMap;
+use protocol::records::BatchHeader;
+
 use super::producers::Ended;
+use super::transactions::TransactionEnd;
+use crate::units::to_usize;
 
 /// Kafka's format: a version, then four numbers.
 pub const ENTRY_BYTES: usize = 34;
@@ -21,12 +28,103 @@ pub struct AbortedTransaction {
     pub last_stable_offset: i64,
 }
 
+impl AbortedTransaction {
+    fn encode(&self, bytes: &mut Vec<u8>) {
+        bytes.extend_from_slice(&VERSION.to_be_bytes());
+        for field in [
+            self.producer_id,
+            self.first_offset,
+            self.last_offset,
+            self.last_stable_offset,
+        ] {
+            bytes.extend_from_slice(&field.to_be_bytes());
+        }
+    }
+}
+
+/// The size and the checksum of a transaction index file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Digest {
+    pub bytes: u64,
+    /// `None` until a file that no snapshot describes has been read.
+    pub crc: Option<u32>,
+}
+
+impl Default for Digest {
+    fn default() -> Self {
+        Self {
+            bytes: 0,
+            crc: Some(0),
+        }
+    }
+}
+
+impl Digest {
+    pub(crate) fn of(file: &[u8]) -> Self {
+        Self::default().followed_by(file)
+    }
+
+    pub(super) fn of_size(bytes: u64) -> Self {
+        Self { bytes, crc: None }
+    }
+
+    pub(super) fn followed_by(self, more: &[u8]) -> Self {
+        Self {
+            bytes: self.bytes + more.len() as u64,
+            crc: self.crc.map(|crc| crc32c::crc32c_append(crc, more)),
+        }
+    }
+
+    pub(crate) fn matches(self, found: Self) -> bool {
+        self.bytes == found.bytes && (self.crc.is_none() || self.crc == found.crc)
+    }
+}
+
+/// Finds the aborted transactions in a scan of a log.
+#[derive(Debug, Default)]
+pub(super) struct OpenTransactions {
+    by_producer: HashMap<i64, i64>,
+    first_offsets: BTreeSet<i64>,
+}
+
+impl OpenTransactions {
+    /// Adds the transaction that this batch aborts, if any, to `aborted`.
+    pub(super) fn note(&mut self, header: &BatchHeader, batch: &[u8], aborted: &mut AbortedIndex) {
+        let producer_id = header.producer_id;
+        if !header.is_control() {
+            if header.is_transactional() {
+                let first_offset = self
+                    .by_producer
+                    .entry(producer_id)
+                    .or_insert(header.base_offset);
+                self.first_offsets.insert(*first_offset);
+            }
+            return;
+        }
+        let Some(first_offset) = self.by_producer.remove(&producer_id) else {
+            return;
+        };
+        self.first_offsets.remove(&first_offset);
+        if TransactionEnd::of_batch(batch, header).is_some_and(|end| !end.committed) {
+            let open = self.first_offsets.first().copied();
+            aborted.push(AbortedTransaction {
+                producer_id,
+                first_offset,
+                last_offset: header.last_offset(),
+                last_stable_offset: open.unwrap_or_else(|| header.next_offset()),
+            });
+        }
+    }
+}
+
 /// The transaction index of one segment.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AbortedIndex {
     /// The number of entries before `entries`, which are only in the file.
     evicted: usize,
-    /// That number is not known yet.
+    /// Of all entries.
+    digest: Digest,
+    /// The file has not been compared with the digest yet.
     is_unread: bool,
     entries: Vec<AbortedTransaction>,
     /// The lowest first offset of any entry; `None` if there are no entries.
@@ -35,29 +133,41 @@ pub struct AbortedIndex {
 
 impl AbortedIndex {
     /// An index that is in a file and has not been read.
-    #[must_use]
-    pub fn unread() -> Self {
+    pub(super) fn unread(digest: Digest) -> Self {
+        if digest.bytes == 0 {
+            return Self::default();
+        }
         Self {
+            evicted: to_usize(digest.bytes) / ENTRY_BYTES,
+            digest,
             is_unread: true,
+            entries: Vec::new(),
             lowest_first_offset: Some(i64::MIN),
-            ..Self::default()
         }
     }
 
-    /// Records the size of the file of an unread index.
-    pub(super) fn set_file_entries(&mut self, count: usize) {
-        self.is_unread = false;
-        self.evicted = count;
-        self.lowest_first_offset.take_if(|_| count == 0);
+    pub(crate) fn digest(&self) -> Digest {
+        self.digest
     }
 
-    /// How many entries of the file a read from this offset has to search; `None` for all.
+    /// Whether the file has what was written to it. If not, the next read compares it again.
+    pub(super) fn verify(&mut self, file: Digest) -> bool {
+        let is_intact = self.digest.matches(file) && file.bytes.is_multiple_of(ENTRY_BYTES as u64);
+        if is_intact {
+            self.digest = file;
+        }
+        self.is_unread = !is_intact;
+        is_intact
+    }
+
+    /// How many entries of the file a read from this offset has to search; `None` if the file has to
+    /// be verified first.
     pub(super) fn entries_to_search(&self, from: i64) -> Option<usize> {
         let first = self.entries.first();
         if first.is_some_and(|first| first.last_offset <= from) {
             return Some(0);
         }
-        (!self.is_unread).then_some(self.evicted)
+        (!self.is_unread || self.evicted == 0).then_some(self.evicted)
     }
 
     /// Adds an aborted transaction; ignores a committed one.
@@ -74,6 +184,13 @@ impl AbortedIndex {
     }
 
     pub(crate) fn push(&mut self, entry: AbortedTransaction) {
+        let mut encoded = Vec::with_capacity(ENTRY_BYTES);
+        entry.encode(&mut encoded);
+        self.digest = self.digest.followed_by(&encoded);
+        self.push_decoded(entry);
+    }
+
+    fn push_decoded(&mut self, entry: AbortedTransaction) {
         let lowest = self.lowest_first_offset.unwrap_or(i64::MAX);
         self.lowest_first_offset = Some(lowest.min(entry.first_offset));
         self.entries.push(entry);
@@ -135,11 +252,7 @@ impl AbortedIndex {
         let entries = self.entries.get(entry - self.evicted..).unwrap_or_default();
         let mut bytes = Vec::with_capacity(entries.len() * ENTRY_BYTES);
         for entry in entries {
-            bytes.extend_from_slice(&VERSION.to_be_bytes());
-            bytes.extend_from_slice(&entry.producer_id.to_be_bytes());
-            bytes.extend_from_slice(&entry.first_offset.to_be_bytes());
-            bytes.extend_from_slice(&entry.last_offset.to_be_bytes());
-            bytes.extend_from_slice(&entry.last_stable_offset.to_be_bytes());
+            entry.encode(&mut bytes);
         }
         bytes
     }
@@ -165,8 +278,9 @@ impl AbortedIndex {
             });
             let Some(entry) = known else { break };
             last_marker = entry.last_offset;
-            index.push(entry);
+            index.push_decoded(entry);
         }
+        index.digest = Digest::of(&bytes[..index.entries.len() * ENTRY_BYTES]);
         index
     }
 }

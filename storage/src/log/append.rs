@@ -279,6 +279,7 @@ impl Log {
         if self.store.is_relaxed() {
             self.advance_durable(stored_header.next_offset());
         }
+        self.check_invariants();
         Appended {
             base_offset: stored_header.base_offset,
             last_offset: stored_header.last_offset(),

@@ -389,7 +389,7 @@ impl Log {
 
 impl PointFiles {
     fn capture(point: &RecoveryPoint, state: &mut State) -> Self {
-        let snapshot = snapshot::encode(point, &state.producers);
+        let snapshot = state.encode_snapshot(point);
         let active = state.active();
         Self {
             snapshot,

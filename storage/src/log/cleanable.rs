@@ -55,12 +55,18 @@ impl Log {
         if last.end_offset != cleanable.end_offset {
             return Err(CleanError::Superseded);
         }
+        let truncations = self.truncations.get();
+        for segment in &segments {
+            // The round would make a loss look like one of its own gaps.
+            self.check_segment_files(segment.base_offset).await?;
+        }
         let aborted = self.aborted_transactions(first.base_offset, last.end_offset);
         Ok(CleanJob {
             dir: self.dir.path.clone(),
             aborted: aborted.await?,
             segments,
-            truncations: self.truncations.get(),
+            truncations,
+            gaps_below: self.offsets().gaps_below,
             first_dirty: cleanable.first_dirty,
             last_written: self.last_written_by_producers(),
             limits,

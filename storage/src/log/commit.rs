@@ -159,6 +159,7 @@ impl Log {
         state.committed_offset = end_offset;
         drop(state);
         self.advance_durable(end_offset);
+        self.check_invariants();
         self.changed.notify();
     }
 
@@ -275,6 +276,7 @@ impl Log {
         self.durable.fail();
         self.high_watermark.fail();
         self.stable.fail();
+        self.watchers.interrupt();
         self.changed.notify();
     }
 

@@ -7,9 +7,12 @@ use std::io;
 use std::ops::Range;
 
 use protocol::records::{BatchIter, check_crc};
-use runtime::ring::{FileOptions, is_shortage};
+use runtime::ring::is_shortage;
 
 use crate::log::Hole;
+use crate::log::index_files::{SegmentRef, is_invalid};
+use crate::log::read_range::Bounds;
+use crate::log::segment_end::{self, Loss};
 use crate::log::shared_file::Superseded;
 use crate::log::{Log, ReadError, directory};
 use crate::scrub::ScrubJob;
@@ -38,34 +41,37 @@ pub(crate) struct CorruptRange {
 }
 
 impl Log {
-    /// Records that some of the log cannot be read, for [`crate::store::Store::take_corrupt`].
-    pub fn report_corruption(&self) {
-        if !self.has_failed() {
-            let mut corrupt = self.store.corrupt.borrow_mut();
-            corrupt.insert(self.id.partition_id());
+    /// Reports the segments in which reads for responses have failed. Those run on any shard.
+    pub(crate) fn report_failed_files(&self) {
+        for segment in &self.state.borrow().segments {
+            if segment
+                .files
+                .records()
+                .is_some_and(|file| file.take_failure())
+            {
+                self.report_corruption(Some(segment.base_offset));
+            }
         }
     }
 
-    /// Leaves an empty marker file, so that a restart does not forget the corruption.
+    /// Runs work that opens segment files by their paths. If it fails, reports the segment that
+    /// `corrupt_base` finds in the error, unless the log was truncated or moved meanwhile.
     ///
     /// # Errors
-    /// The file cannot be created, or the log was shut down.
-    pub async fn mark_corrupt(&self) -> io::Result<()> {
-        let _using = self.dir.enter()?;
-        let options = FileOptions {
-            write: true,
-            create: true,
-            ..Default::default()
-        };
-        let marker = self.dir.path.join(directory::CORRUPT_FILE);
-        self.store.ring.open(&marker, options).await?;
-        self.store.ring.sync_dir(&self.dir.path).await
-    }
-
-    /// Whether the marker file of [`Self::mark_corrupt`] exists.
-    pub fn is_marked_corrupt(&self) -> bool {
-        let marker = self.dir.path.join(directory::CORRUPT_FILE);
-        self.dir.exists() && self.store.ring.file_info(&marker).is_ok()
+    /// That of the work.
+    pub async fn reporting_corruption<T, E>(
+        &self,
+        work: impl Future<Output = Result<T, E>>,
+        corrupt_base: impl FnOnce(&E) -> Option<i64>,
+    ) -> Result<T, E> {
+        let truncations = self.truncations.get();
+        work.await.inspect_err(|error| {
+            if self.truncations.get() == truncations
+                && let Some(base) = corrupt_base(error)
+            {
+                self.report_corruption(Some(base));
+            }
+        })
     }
 
     /// Whether the log's directory was deleted or renamed from outside, while the data directory is still there.
@@ -78,7 +84,7 @@ impl Log {
             && self.store.is_data_dir_present()
     }
 
-    /// Whether a read from this offset returns a corrupt batch. Reads do not verify checksums themselves.
+    /// Whether a read from this offset finds a corrupt batch, in a file or in the tail.
     pub async fn is_corrupt_at(&self, offset: i64) -> bool {
         let truncations = self.truncations.get();
         let read = async {
@@ -113,6 +119,8 @@ impl Log {
                 end_offset: state.end_of(at),
                 bytes: segment.appended,
                 swaps: self.swaps.get(),
+                gaps_below: state.gaps_below,
+                epochs: state.epochs.within(segment.base_offset..state.end_of(at)),
             })
             .collect()
     }
@@ -156,19 +164,76 @@ impl Log {
 
     /// Checks that a gap between a segment's last batch and the next segment is allowed. Only
     /// compaction and repair leave gaps; any other gap means that a segment is missing.
-    pub(super) fn check_gap(
+    pub(super) async fn check_gap(
         &self,
-        base: i64,
-        bytes: u64,
-        end_offset: i64,
+        segment: SegmentRef,
+        bounds: Bounds,
     ) -> Result<(), ReadError> {
-        if end_offset <= self.state.borrow().gaps_below {
+        self.check_segment_end(segment).await?;
+        if bounds.end_offset <= self.state.borrow().gaps_below {
             return Ok(());
+        }
+        Err(ReadError::Corrupt {
+            segment_base: segment.base,
+            position: bounds.bytes,
+        })
+    }
+
+    /// Verifies what the batches of a sealed segment cannot show: its size, that the next segment is
+    /// there, and its transaction index.
+    ///
+    /// # Errors
+    /// One of them is wrong, which has been reported, or a file cannot be read.
+    pub async fn check_segment_files(&self, base: i64) -> Result<(), ReadError> {
+        let check = async |segment| {
+            self.check_segment_end(segment).await?;
+            if self.with_segment(segment, |segment| segment.is_sealed())? {
+                self.verify_aborted(segment).await?;
+            }
+            Ok(())
+        };
+        Box::pin(self.read_consistently(base, check))
+            .await
+            .map(drop)
+    }
+
+    pub(super) async fn check_segment_end(&self, segment: SegmentRef) -> Result<(), ReadError> {
+        if !self.with_segment(segment, |segment| segment.is_sealed())? {
+            return Ok(());
+        }
+        let (_, index_end) = match self.read_last_entry(segment).await {
+            Err(error) if is_invalid(&error) => return Ok(()),
+            read => read?,
+        };
+        let (base, bytes) = (
+            segment.base,
+            self.with_segment(segment, |segment| segment.appended)?,
+        );
+        let path = |base| directory::segment_path(&self.dir.path, base);
+        match segment_end::loss(
+            &index_end,
+            base..self.end_of_segment(base),
+            bytes,
+            self.offsets(),
+        ) {
+            None => return Ok(()),
+            Some(Loss::Size(expected)) => {
+                tracing::error!(partition = %self.id, bytes, expected, "{} is damaged: its index has another size for it", path(base).display());
+            }
+            Some(Loss::Segment(missing)) => {
+                tracing::error!(partition = %self.id, segment = %path(missing).display(), "segment file is missing");
+                self.report_corruption(None);
+            }
         }
         Err(ReadError::Corrupt {
             segment_base: base,
             position: bytes,
         })
+    }
+
+    pub(super) fn end_of_segment(&self, base: i64) -> i64 {
+        let state = self.state.borrow();
+        state.end_of(state.segment_of(base))
     }
 }
 

@@ -28,6 +28,8 @@ pub(crate) const MOVED_SUFFIX: &str = "-moved";
 pub(crate) const DAMAGED_FILE: &str = "damaged.txt";
 /// The broker has found this replica corrupt, and has not yet replicated it again.
 pub(crate) const CORRUPT_FILE: &str = "corrupt-replica";
+/// The unfinished copy of a corrupt segment. Its suffix makes an open remove it, and a move skip it.
+pub(crate) const SEGMENT_COPY_FILE: &str = "segment.copy.deleted";
 /// The temporary name of the metadata file.
 pub(crate) const UNFINISHED_METADATA: &str = "partition.tmp";
 
@@ -79,11 +81,13 @@ pub(crate) fn is_own_file(name: &str) -> bool {
         SPARE_SNAPSHOT,
         DAMAGED_FILE,
         CORRUPT_FILE,
+        "corrupt-replica.tmp",
+        "incomplete-replica.tmp",
         super::incomplete::FILE,
     ];
     let extensions = ["log", "index", "txnindex", "snapshot", "staged", "tmp"];
     let is_of_offset = |extension: &&str| offset_in(whole, extension).is_some();
-    small.contains(&whole) || extensions.iter().any(is_of_offset)
+    name == SEGMENT_COPY_FILE || small.contains(&whole) || extensions.iter().any(is_of_offset)
 }
 
 pub(crate) fn segment_path(dir: &Path, base_offset: i64) -> PathBuf {

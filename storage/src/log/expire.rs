@@ -213,6 +213,7 @@ impl Log {
         }
         let held = dropped.iter().map(|segment| segment.tail.memory_bytes());
         self.store.memory_freed(held.sum());
+        self.check_invariants();
         let mut files = Vec::new();
         let Ok(_using) = self.dir.enter() else {
             return dropped.len();

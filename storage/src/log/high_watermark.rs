@@ -42,11 +42,23 @@ impl Log {
 
     /// The high watermark as a checkpoint records it.
     pub fn high_watermark_checkpoint(&self) -> Committed {
-        let high_watermark = self.high_watermark.get();
+        self.checkpoint_at(self.high_watermark.get())
+    }
+
+    /// The checkpoint for a high watermark at this offset.
+    pub fn checkpoint_at(&self, high_watermark: i64) -> Committed {
         Committed {
             leader_epoch: self.epoch_of(high_watermark - 1).unwrap_or(-1),
             high_watermark,
         }
+    }
+
+    /// Whether the log ends before the offset or the leader epoch of a checkpoint.
+    pub fn ends_before(&self, checkpoint: Committed) -> bool {
+        self.end_offset() < checkpoint.high_watermark
+            || self
+                .latest_epoch()
+                .is_some_and(|latest| latest < checkpoint.leader_epoch)
     }
 
     /// After [`Self::forget_high_watermark`]: raises the high watermark to a checkpoint, as far as the log still has the records

@@ -6,6 +6,8 @@
 //!
 //! Only the newest entries stay in memory. The others are read from the file (`index_files`).
 
+use protocol::records::BatchHeader;
+
 /// Bytes of an entry on disk: offset delta 4, position 4, timestamp 8, checksum 4.
 pub const ENTRY_BYTES: usize = 20;
 /// The timestamp before any batch.
@@ -280,11 +282,16 @@ impl Index {
 }
 
 impl Index {
+    /// The entry that these bytes of an index file end with, if it is valid.
+    pub(super) fn last_entry(bytes: &[u8], base_offset: i64) -> Option<IndexEntry> {
+        let at = bytes.len().checked_sub(ENTRY_BYTES)?;
+        IndexEntry::decode(&bytes[at..], seed(base_offset))
+    }
+
     /// The end offset of a sealed segment, according to the last entry of its index file.
     #[must_use]
     pub fn sealed_end(bytes: &[u8], base_offset: i64, segment_bytes: u64) -> Option<i64> {
-        let at = bytes.len().checked_sub(ENTRY_BYTES)?;
-        let end = IndexEntry::decode(&bytes[at..], seed(base_offset))?;
+        let end = Self::last_entry(bytes, base_offset)?;
         let is_end = u64::from(end.position) == segment_bytes;
         is_end.then(|| base_offset + i64::from(end.offset_delta))
     }
@@ -298,6 +305,17 @@ pub struct BatchLocation {
     pub position: u64,
     pub bytes: u64,
     pub max_timestamp: i64,
+}
+
+impl BatchLocation {
+    pub(crate) fn of(header: &BatchHeader, segment_base: i64, position: u64) -> Self {
+        Self {
+            offset_delta: header.base_offset.abs_diff(segment_base),
+            position,
+            bytes: header.size_bytes() as u64,
+            max_timestamp: header.max_timestamp,
+        }
+    }
 }
 
 #[cfg(test)]

@@ -8,14 +8,14 @@ use std::sync::Arc;
 
 use runtime::ring::FileOptions;
 
-use crate::log::aborted::{self, AbortedIndex, AbortedTransaction};
+use crate::log::aborted::{self, AbortedIndex, AbortedTransaction, Digest};
 use crate::log::bisection::{Bisection, PAGE_ENTRIES};
 use crate::log::index::{self, BatchLocation, Index, IndexEntry, IndexKey};
 use crate::log::scan::SegmentScan;
 use crate::log::segment::{Segment, Stage};
 use crate::log::segment_files::FileKind;
 use crate::log::shared_file::{FileReader, SharedFile, Superseded};
-use crate::log::{Log, ReadError, directory};
+use crate::log::{Log, PIECE_BYTES, ReadError, directory};
 use crate::store::Store;
 use crate::units::to_usize;
 
@@ -32,7 +32,7 @@ pub(super) struct SegmentRef {
 
 impl Log {
     /// Runs `read` on a segment, and again if segments were replaced meanwhile. Returns `None` if
-    /// the log no longer has the segment.
+    /// the log no longer has the segment. Reports any corruption that it finds.
     pub(super) async fn read_consistently<T>(
         &self,
         base: i64,
@@ -47,6 +47,9 @@ impl Log {
             let segment = SegmentRef { base, swaps };
             let result = read(segment).await;
             if self.with_segment(segment, |_| ()).is_ok() {
+                if result.as_ref().is_err_and(ReadError::is_corruption) {
+                    self.report_corruption(Some(base));
+                }
                 return result.map(Some);
             }
         }
@@ -121,12 +124,21 @@ impl Log {
 
     async fn read_index_end(&self, segment: SegmentRef) -> io::Result<Index> {
         let segment_bytes = self.with_segment(segment, |segment| segment.appended)?;
+        let (last, end) = self.read_last_entry(segment).await?;
+        let index = Index::decode_sealed(&end, segment.base, segment_bytes);
+        Ok(index.ok_or(io::ErrorKind::InvalidData)?.after(last))
+    }
+
+    /// The number and the bytes of the last entry of an index file.
+    pub(super) async fn read_last_entry(
+        &self,
+        segment: SegmentRef,
+    ) -> io::Result<(usize, Vec<u8>)> {
         let file = self.shared_file(segment, FileKind::Index)?;
         let mut reader = file.reader(&self.store.ring, &self.store.pool);
         let last = (to_usize(reader.file_bytes().await?) / index::ENTRY_BYTES).saturating_sub(1);
         let end = reader.read(positions_of(last..last + 1, index::ENTRY_BYTES));
-        let index = Index::decode_sealed(&end.await?, segment.base, segment_bytes);
-        Ok(index.ok_or(io::ErrorKind::InvalidData)?.after(last))
+        Ok((last, end.await?.to_vec()))
     }
 
     /// Replaces a corrupt or missing index file with a coarse index in memory.
@@ -141,6 +153,10 @@ impl Log {
             return Ok(());
         }
         let base = segment.base;
+        if base < self.offsets().first_dirty {
+            // A scan would also accept the segment as it was before compaction.
+            self.check_segment_end(segment).await?;
+        }
         let _using = self.dir.enter()?;
         tracing::error!(
             "{}: the index of segment {base} is damaged, so the segment is scanned; `millrace log repair` rewrites the index",
@@ -148,15 +164,11 @@ impl Log {
         );
         let path = directory::segment_path(&self.dir.path, base);
         let (ring, pool) = (&self.store.ring, &self.store.pool);
-        let mut scan = SegmentScan::open(ring, pool, &path, base, bytes).await?;
+        let scan = SegmentScan::open(ring, pool, &path, base, bytes).await?;
+        let mut scan = scan.with_offsets(self.end_of_segment(base), self.offsets().gaps_below);
         let mut coarse = Index::default();
         while let Some((header, _)) = scan.next().await? {
-            let location = BatchLocation {
-                offset_delta: (header.base_offset - base).unsigned_abs(),
-                position: coarse.end_position(),
-                bytes: header.size_bytes() as u64,
-                max_timestamp: header.max_timestamp,
-            };
+            let location = BatchLocation::of(&header, base, coarse.end_position());
             coarse.note(location, index::REBUILT_INTERVAL_BYTES);
         }
         Ok(self.with_segment(segment, |segment| {
@@ -172,8 +184,53 @@ impl Log {
         &self,
         segment: SegmentRef,
         offsets: Range<i64>,
+    ) -> Result<(Vec<AbortedTransaction>, bool), ReadError> {
+        let to_search = |segment: &mut Segment| segment.aborted.entries_to_search(offsets.start);
+        if self.with_segment(segment, to_search)?.is_none() {
+            self.verify_aborted(segment).await?;
+        }
+        let found = self.search_aborted(segment, offsets).await;
+        found.map_err(|error| self.aborted_unreadable(segment, error))
+    }
+
+    /// Compares the transaction index file of a sealed segment with what was written to it.
+    pub(super) async fn verify_aborted(&self, segment: SegmentRef) -> Result<(), ReadError> {
+        let verify = async {
+            let bytes = self.with_segment(segment, |segment| segment.aborted.digest().bytes)?;
+            let mut found = Digest::default();
+            while found.bytes < bytes {
+                let file = self.shared_file(segment, FileKind::Aborted)?;
+                let mut reader = file.reader(&self.store.ring, &self.store.pool);
+                let piece = reader.read(found.bytes..bytes.min(found.bytes + PIECE_BYTES as u64));
+                found = found.followed_by(&piece.await?);
+                drop(reader);
+                runtime::tasks::yield_now().await;
+            }
+            let is_intact = self.with_segment(segment, |segment| segment.aborted.verify(found))?;
+            is_intact.then_some(()).ok_or_else(corrupt_aborted)
+        };
+        verify
+            .await
+            .map_err(|error| self.aborted_unreadable(segment, error))
+    }
+
+    /// Names the file. A copy of the segment would not replace it.
+    fn aborted_unreadable(&self, segment: SegmentRef, error: io::Error) -> ReadError {
+        let path = directory::txn_index_path(&self.dir.path, segment.base);
+        let named = io::Error::new(error.kind(), format!("{}: {error}", path.display()));
+        let error = ReadError::Io(error);
+        if !error.is_corruption() || self.with_segment(segment, |_| ()).is_err() {
+            return error;
+        }
+        self.report_corruption(None);
+        named.into()
+    }
+
+    async fn search_aborted(
+        &self,
+        segment: SegmentRef,
+        Range { start, end }: Range<i64>,
     ) -> io::Result<(Vec<AbortedTransaction>, bool)> {
-        let Range { start, end } = offsets;
         let mut newest = Vec::new();
         let (is_complete, in_file) = self.with_segment(segment, |segment| {
             let is_complete = segment.aborted.collect(start, end, &mut newest);
@@ -184,14 +241,7 @@ impl Log {
         }
         let file = self.shared_file(segment, FileKind::Aborted)?;
         let mut reader = file.reader(&self.store.ring, &self.store.pool);
-        let count = match in_file {
-            Some(count) => count,
-            None => {
-                let count = to_usize(reader.file_bytes().await?) / aborted::ENTRY_BYTES;
-                self.with_segment(segment, |segment| segment.aborted.set_file_entries(count))?;
-                count
-            }
-        };
+        let count = in_file.ok_or_else(corrupt_aborted)?;
         let mut search = Bisection::new(count);
         while !search.next_read().is_empty() {
             let page = read_aborted(&mut reader, search.next_read()).await?;
@@ -261,9 +311,12 @@ async fn read_aborted(
     entries: Range<usize>,
 ) -> io::Result<AbortedIndex> {
     let stored = reader.read(positions_of(entries, aborted::ENTRY_BYTES));
-    let reason = "damaged list of aborted transactions";
-    AbortedIndex::decode(&stored.await?)
-        .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, reason))
+    AbortedIndex::decode(&stored.await?).ok_or_else(corrupt_aborted)
+}
+
+fn corrupt_aborted() -> io::Error {
+    let reason = "damaged list of aborted transactions; `millrace log repair` rebuilds it";
+    io::Error::new(io::ErrorKind::InvalidData, reason)
 }
 
 fn positions_of(entries: Range<usize>, entry_bytes: usize) -> Range<u64> {
@@ -271,7 +324,7 @@ fn positions_of(entries: Range<usize>, entry_bytes: usize) -> Range<u64> {
 }
 
 /// Whether the error means that an index file is missing, too short or corrupt.
-fn is_invalid(error: &io::Error) -> bool {
+pub(super) fn is_invalid(error: &io::Error) -> bool {
     use io::ErrorKind::{InvalidData, NotFound, UnexpectedEof};
     matches!(error.kind(), InvalidData | NotFound | UnexpectedEof)
 }

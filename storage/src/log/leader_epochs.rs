@@ -2,6 +2,7 @@
 //! Entries increase strictly in both epoch and start offset.
 
 use std::fmt::Write as _;
+use std::ops::Range;
 
 use thiserror::Error;
 
@@ -20,6 +21,8 @@ pub enum EpochFileError {
     UnknownVersion,
     #[error("leader epoch checkpoint is damaged at line {line}")]
     Corrupt { line: usize },
+    #[error("leader epoch checkpoint is missing, or differs from the snapshot")]
+    Outdated,
 }
 
 /// The epochs of one partition.
@@ -74,6 +77,21 @@ impl LeaderEpochs {
             .starts
             .partition_point(|start| start.start_offset <= offset);
         above.checked_sub(1).map(|at| self.starts[at].epoch)
+    }
+
+    /// The epochs of these offsets alone.
+    pub(crate) fn within(&self, offsets: Range<i64>) -> Self {
+        let after = |offset| {
+            self.starts
+                .partition_point(|start| start.start_offset <= offset)
+        };
+        let first = after(offsets.start).saturating_sub(1);
+        let mut within = Self {
+            starts: self.starts[first..after(offsets.end).max(first)].to_vec(),
+        };
+        within.truncate_from_start(offsets.start);
+        within.truncate_from_end(offsets.end);
+        within
     }
 
     /// Removes the epochs that begin at or after `end_offset`.

@@ -6,13 +6,17 @@
 
 pub mod aborted;
 mod append;
+pub mod batch_rules;
 mod bisection;
 mod checkpoint;
 mod cleanable;
 mod commit;
 mod config;
+mod copy_rules;
+mod corrupt_segments;
 mod corruption;
 mod delete;
+pub mod derived;
 pub(crate) mod directory;
 pub(crate) mod disk;
 mod expire;
@@ -24,6 +28,7 @@ mod idle_producers;
 pub mod incomplete;
 pub mod index;
 mod index_files;
+mod invariants;
 mod last_batch;
 mod latest_timestamps;
 pub mod leader_epochs;
@@ -36,15 +41,19 @@ pub mod partition_offsets;
 mod preallocation;
 pub mod producer;
 pub mod producers;
+mod range_check;
 mod read_committed;
 mod read_range;
 mod reader;
+mod rebuild;
 mod replaceable;
 pub mod retention;
 pub mod roll;
 pub(crate) mod scan;
 mod seal;
 mod segment;
+mod segment_copy;
+pub(crate) mod segment_end;
 mod segment_files;
 mod settle;
 mod shared_file;
@@ -86,6 +95,7 @@ pub(crate) use self::partition_dir::{Covered, adopt_dir, covered};
 pub use self::producers::SequenceError;
 pub use self::read_committed::ProducerState;
 pub use self::reader::OnDisk;
+pub use self::segment_copy::{CopyError, SegmentCopy};
 pub(crate) use self::shared_file::SharedFiles;
 pub use self::slice::{LogPart, LogSlice, PIECE_BYTES, Piece, SegmentRange};
 pub use self::start_offset::StartOffsetError;
@@ -163,6 +173,7 @@ pub struct Log {
     /// A task is waiting for the log to become idle, to complete the last batch in its file.
     completing: Cell<bool>,
     deleted: Cell<bool>,
+    corrupt_segments: RefCell<corrupt_segments::CorruptSegments>,
 }
 
 impl fmt::Debug for Log {
@@ -232,7 +243,9 @@ impl Log {
             capture: RefCell::default(),
             completing: Cell::default(),
             deleted: Cell::new(false),
+            corrupt_segments: RefCell::default(),
         });
+        log.check_invariants();
         store.register(&log);
         log
     }

@@ -10,11 +10,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use runtime::clock;
-use runtime::ring::{FileOptions, WriteSync};
+use runtime::ring::{FileOptions, WriteSync, is_shortage};
 
 use crate::log::delete::remove_in_background;
 use crate::log::directory::{self, FUTURE_SUFFIX};
@@ -273,10 +273,11 @@ impl Move {
                     PIECE_BYTES,
                     position,
                 )
-                .await?;
+                .await
+                .map_err(|error| self.unreadable(&file, error))?;
             let read = piece.len();
             if read < PIECE_BYTES.min(to_usize(bytes - position)) {
-                return Err(io::ErrorKind::UnexpectedEof.into());
+                return Err(self.unreadable(&file, io::ErrorKind::UnexpectedEof.into()));
             }
             piece.zero_page_tail();
             ring.write_at(
@@ -290,6 +291,18 @@ impl Move {
         }
         ring.truncate(&to, bytes).await?;
         ring.sync_all(&to).await
+    }
+
+    /// Reports a file of the log that cannot be read, unless it has been replaced meanwhile.
+    fn unreadable(&self, file: &Path, error: io::Error) -> io::Error {
+        let log = &self.log;
+        let name = file.file_name().unwrap_or_default().to_string_lossy();
+        let is_current =
+            log.swaps.get() == self.swaps && !log.swapping.get() && log.store.ring.exists(file);
+        if is_current && !is_shortage(&error) {
+            log.report_corruption(directory::offset_in(&name, "log"));
+        }
+        error
     }
 
     /// Switches the log to the target store.

@@ -10,6 +10,7 @@ use async_lock::SemaphoreGuardArc;
 use protocol::records::{BATCH_HEADER_BYTES, BatchHeader};
 
 use crate::log::aborted::{self, AbortedIndex};
+use crate::log::derived::{AbortedFile, DerivedFiles};
 use crate::log::disk::write_file;
 use crate::log::index::{self, BatchLocation, Index, IndexEntry};
 use crate::log::index_files::read_last_entries;
@@ -20,6 +21,7 @@ use crate::log::partition_dir::{
 };
 use crate::log::partition_offsets::PartitionOffsets;
 use crate::log::producers::Producers;
+use crate::log::rebuild::Rebuild;
 use crate::log::segment::Segment;
 use crate::log::settle::{make_durable, settle_aborted, settle_index, settle_segment};
 use crate::log::snapshot::{self, RecoveryPoint};
@@ -40,7 +42,8 @@ use runtime::ring::{File, FileOptions, Ring};
 /// What the files of a partition hold.
 #[derive(Debug)]
 pub(crate) struct Loaded {
-    sealed: Vec<Sealed>,
+    /// The segments that were not scanned.
+    sealed: Vec<AbortedFile>,
     scanned: Vec<Scanned>,
     end_offset: i64,
     producers: Producers,
@@ -59,14 +62,6 @@ pub(crate) struct Loaded {
     /// Transactions whose markers were scanned.
     unsettled: Unsettled,
     _turn: Option<SemaphoreGuardArc>,
-}
-
-/// A segment that was not scanned.
-#[derive(Debug)]
-struct Sealed {
-    base_offset: i64,
-    bytes: u64,
-    has_aborted: bool,
 }
 
 /// A segment that was scanned.
@@ -172,11 +167,8 @@ async fn load(store: &Store, dir: &Path, rules: &LoadRules) -> Result<Loaded, Op
     let turn = store
         .turn_to_load(snapshot_bytes(ring, dir, &snapshots))
         .await;
-    let Snapshots {
-        point,
-        producers,
-        durable: synced,
-    } = Snapshots::of(ring, dir, &bases, &snapshots).map_err(io)?;
+    let mut recovered = Snapshots::of(ring, dir, &bases, &snapshots).map_err(io)?;
+    let point = recovered.point;
     let from = match point {
         Some(point) => point.segment_base,
         None => bases.first().copied().unwrap_or_default(),
@@ -184,21 +176,34 @@ async fn load(store: &Store, dir: &Path, rules: &LoadRules) -> Result<Loaded, Op
     // Deleted segments are still needed to rebuild producer state that no recovery point covers.
     let needed = |base: &i64| *base >= from || Some(*base) >= first_kept;
     let surplus = bases.extract_if(.., |base| !needed(base)).collect();
-    let first = bases.partition_point(|base| *base < from);
-    let epochs = read_epochs(ring, dir).map_err(io)?;
     let mut durable = rules.durable;
-    durable.note_offset(synced);
+    durable.note_offset(recovered.durable);
     check_log_start(first_kept, offsets, durable).map_err(|source| OpenError::Corrupt {
         path: dir.to_owned(),
         source,
     })?;
+    let sealed = match point {
+        Some(point) => {
+            let rebuild = Rebuild {
+                store,
+                dir,
+                offsets,
+                index_interval_bytes: rules.index_interval_bytes,
+                point,
+            };
+            rebuild.run(&bases, &mut recovered).await.map_err(io)?
+        }
+        None => Vec::new(),
+    };
+    let unscanned = &bases[sealed.len()..];
+    let stored_epochs = read_epochs(ring, dir).map_err(io)?;
     let mut loaded = Loaded {
-        sealed: Vec::new(),
+        sealed,
         scanned: Vec::new(),
         end_offset: from,
-        producers,
-        stored_epochs: epochs.clone(),
-        epochs,
+        epochs: trusted_epochs(dir, &stored_epochs, &recovered, offsets),
+        producers: recovered.producers,
+        stored_epochs,
         offsets,
         surplus,
         snapshots,
@@ -208,19 +213,31 @@ async fn load(store: &Store, dir: &Path, rules: &LoadRules) -> Result<Loaded, Op
         unsettled: Unsettled::default(),
         _turn: turn,
     };
-    for base in &bases[..first] {
-        let path = directory::segment_path(dir, *base);
-        loaded.sealed.push(Sealed {
-            base_offset: *base,
-            bytes: ring.file_info(&path).map_err(io)?.bytes,
-            has_aborted: has_bytes(ring, &directory::txn_index_path(dir, *base)),
-        });
-    }
-    loaded.scan_from(store, dir, &bases[first..], rules).await?;
+    loaded.scan_from(store, dir, unscanned, rules).await?;
     loaded.epochs.truncate_from_end(loaded.end_offset);
     loaded.drop_deleted();
     loaded.epochs.truncate_from_start(offsets.earliest());
     Ok(loaded)
+}
+
+/// The leader epochs from which the scan continues. Those of the snapshot have a checksum.
+fn trusted_epochs(
+    dir: &Path,
+    stored: &LeaderEpochs,
+    recovered: &Snapshots,
+    offsets: PartitionOffsets,
+) -> LeaderEpochs {
+    let (Some(point), Some(derived)) = (recovered.point, &recovered.derived) else {
+        return stored.clone();
+    };
+    let covered = offsets.earliest()..point.end_offset;
+    if stored.within(covered.clone()) != derived.epochs.within(covered) {
+        let file = dir.join(directory::EPOCHS_FILE);
+        tracing::warn!(file = %file.display(), "rebuilding a missing or corrupt leader epoch checkpoint");
+    }
+    let mut epochs = derived.epochs.clone();
+    epochs.truncate_from_end(point.end_offset);
+    epochs
 }
 
 impl Loaded {
@@ -247,6 +264,9 @@ impl Loaded {
             }
             if base == self.end_offset || gap.contains(&base) {
                 let (scan, reason) = self.scan_segment(store, dir, base, rules).await?;
+                if rules.end_offset == i64::MAX {
+                    self.note_synced_segment();
+                }
                 end = (base, scan, reason);
             } else {
                 self.surplus.push(base);
@@ -263,6 +283,18 @@ impl Loaded {
             })?;
         }
         Ok(())
+    }
+
+    /// A segment is synced before its index gets the last entry. So corruption in it is not taken for the
+    /// end of the log, even if all snapshots are lost.
+    fn note_synced_segment(&mut self) {
+        if let Some(last) = self.scanned.last()
+            && last.bytes < last.file_bytes
+            && let Some(end) =
+                Index::sealed_end(&last.index_file, last.base_offset, last.file_bytes)
+        {
+            self.durable.note_offset(end);
+        }
     }
 
     /// Skips a gap among deleted segments whose files are partly gone, and continues at `base`.
@@ -341,7 +373,7 @@ impl Loaded {
                 }
                 Found::Batch(header) => {
                     index.note(
-                        location_of(&header, base, position),
+                        BatchLocation::of(&header, base, position),
                         rules.index_interval_bytes,
                     );
                     if position >= covered {
@@ -405,6 +437,15 @@ impl Loaded {
             segment_base: last.base_offset,
             position: last.bytes,
         }
+    }
+
+    fn derived_files(&self) -> DerivedFiles {
+        let scanned = self.scanned.iter().map(|segment| AbortedFile {
+            base_offset: segment.base_offset,
+            segment_bytes: segment.bytes,
+            digest: segment.aborted.digest(),
+        });
+        DerivedFiles::new(&self.epochs, self.sealed.iter().copied().chain(scanned))
     }
 
     /// Whether the log can continue without a new recovery point, as after a checkpoint that wrote
@@ -477,7 +518,7 @@ impl Loaded {
             ring.sync_dir(dir).await?;
         }
         if changed || new_names || !is_covered {
-            let snapshot = snapshot::encode(&point, &self.producers);
+            let snapshot = snapshot::encode(&point, &self.producers, Some(&self.derived_files()));
             let path = directory::snapshot_path(dir, point.end_offset);
             write_file(ring, pool, &path, &snapshot).await?;
             ring.sync_dir(dir).await?;
@@ -500,10 +541,8 @@ impl Loaded {
             .sealed
             .iter()
             .map(|sealed| {
-                let mut segment = Segment::sealed(sealed.base_offset, sealed.bytes);
-                if sealed.has_aborted {
-                    segment.aborted = AbortedIndex::unread();
-                }
+                let mut segment = Segment::sealed(sealed.base_offset, sealed.segment_bytes);
+                segment.aborted = AbortedIndex::unread(sealed.digest);
                 segment
             })
             .collect();
@@ -553,10 +592,6 @@ impl Loaded {
 fn snapshot_bytes(ring: &Ring, dir: &Path, snapshots: &[i64]) -> u64 {
     let info = |offset: &i64| ring.file_info(&directory::snapshot_path(dir, *offset)).ok();
     snapshots.last().and_then(info).map_or(0, |file| file.bytes)
-}
-
-fn has_bytes(ring: &Ring, path: &Path) -> bool {
-    ring.file_info(path).is_ok_and(|file| file.bytes > 0)
 }
 
 impl Scanned {
@@ -620,15 +655,6 @@ async fn read_ends(store: &Store, dir: &Path, segment: &mut Segment) -> io::Resu
         segment.tail = Tail::from_page(page, block);
     }
     Ok(())
-}
-
-fn location_of(header: &BatchHeader, base: i64, position: u64) -> BatchLocation {
-    BatchLocation {
-        offset_delta: (header.base_offset - base).unsigned_abs(),
-        position,
-        bytes: header.size_bytes() as u64,
-        max_timestamp: header.max_timestamp,
-    }
 }
 
 async fn open_direct(ring: &Ring, dir: &Path, base: i64) -> io::Result<File> {

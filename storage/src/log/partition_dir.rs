@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use protocol::types::Uuid;
 
+use crate::log::derived::DerivedFiles;
 use crate::log::directory::{DAMAGED_FILE, SWAP_SUFFIX};
 use crate::log::disk::write_file;
 use crate::log::leader_epochs::LeaderEpochs;
@@ -259,6 +260,7 @@ pub(crate) struct Snapshots {
     /// The newest recovery point that matches the existing segments.
     pub(crate) point: Option<RecoveryPoint>,
     pub(crate) producers: Producers,
+    pub(crate) derived: Option<DerivedFiles>,
     /// Everything before this offset was synced once, whether the segments still have it or not.
     pub(crate) durable: i64,
 }
@@ -280,12 +282,13 @@ impl Snapshots {
         let mut found = Self::default();
         for offset in snapshots.iter().rev() {
             let path = directory::snapshot_path(dir, *offset);
-            match snapshot::decode(&read(&path)?) {
-                Ok((point, producers)) => {
+            match snapshot::decode_all(&read(&path)?) {
+                Ok((point, producers, derived)) => {
                     found.durable = found.durable.max(point.end_offset);
                     if is_usable(dir, bases, point, &bytes_of) {
                         found.point = Some(point);
                         found.producers = producers;
+                        found.derived = derived;
                         return Ok(found);
                     }
                 }

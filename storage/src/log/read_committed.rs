@@ -73,7 +73,7 @@ impl Log {
         let mut found = Vec::new();
         let mut next = self.next_aborted(None, from, upto);
         while let Some(base) = next {
-            let search = async |segment| Ok(self.aborted_in(segment, from..upto).await?);
+            let search = async |segment| self.aborted_in(segment, from..upto).await;
             let searched = Box::pin(self.read_consistently(base, search)).await?;
             let (mut listed, complete) = searched.unwrap_or_default();
             found.append(&mut listed);

@@ -9,11 +9,14 @@ use protocol::records::{BATCH_HEADER_BYTES, BatchHeader};
 use runtime::extent::PAGE_BYTES;
 use runtime::tasks;
 
+use crate::log::batch_rules::OffsetOrder;
 use crate::log::index::{IndexEntry, IndexKey};
 use crate::log::index_files::SegmentRef;
+use crate::log::range_check::{CorruptBatch, RangeCheck};
 use crate::log::read_range::{Bounds, ReadRange, ReadRequest};
 use crate::log::segment::Segment;
 use crate::log::segment_files::FileKind;
+use crate::log::shared_file::SharedCheck;
 use crate::log::slice::{LogPart, LogSlice, PIECE_BYTES, SegmentRange};
 use crate::log::state::State;
 use crate::log::{Log, ReadError};
@@ -177,8 +180,8 @@ impl Log {
             start: 0,
             window: Vec::new(),
         };
-        let Some((start, first)) = headers.find(request.offset).await? else {
-            self.check_gap(segment.base, bounds.bytes, bounds.end_offset)?;
+        let Some((start, first, mut order)) = headers.find(request.offset).await? else {
+            Box::pin(self.check_gap(segment, bounds)).await?;
             return Ok(Found::NothingBefore(bounds.end_offset));
         };
         let mut range = ReadRange::new(start, &first, request, bounds);
@@ -192,18 +195,59 @@ impl Log {
             Some(corrupt) => (corrupt.positions.start, corrupt.first_offset),
             None => (range.end, range.end_offset),
         };
-        let slice = self.with_segment(segment, |segment| {
-            self.slice_of(segment, start..end, end_offset)
-        })?;
-        // An error in the middle of a response can only close the connection. The client's next
-        // fetch finds it here, and gets an error code.
-        if let Some(LogPart::Segment(in_file)) = slice.parts.first()
-            && in_file.has_file_failed()
+        if segment.base < order.gaps_below
+            && end == range.end
+            && end < bounds.bytes
+            && let Some(next) = headers.at(end).await?
         {
-            let (ring, pool) = (&self.store.ring, &self.store.pool);
-            in_file.read_all(ring, pool, |_| ()).await?;
+            // Among gaps, only the next batch confirms the offset of the last one.
+            order.end_offset = order.end_offset.min(next.base_offset);
         }
-        Ok(Found::Batches(slice))
+        let slice = self.verified_slice(segment, start..end, end_offset, order);
+        Ok(Found::Batches(slice.await?))
+    }
+
+    async fn verified_slice(
+        &self,
+        segment: SegmentRef,
+        positions: Range<u64>,
+        end_offset: i64,
+        order: OffsetOrder,
+    ) -> Result<LogSlice, ReadError> {
+        let start = positions.start;
+        let (mut slice, is_from_file) = self.with_segment(segment, |segment| {
+            let slice = self.slice_of(segment, positions.clone(), end_offset);
+            (slice, start < segment.tail_start().max(segment.loaded))
+        })?;
+        if is_from_file {
+            let epochs = self
+                .state
+                .borrow()
+                .epochs
+                .within(order.next_offset..order.end_offset);
+            slice.verify_with(&SharedCheck::new(RangeCheck::new(positions, order, epochs)));
+        }
+        // An error in the middle of a response can only close the connection. The client's next
+        // fetch finds it here, and gets the batches before it or an error code.
+        if !slice.has_file_failed() {
+            return Ok(slice);
+        }
+        let Err(error) = slice
+            .read_all(&self.store.ring, &self.store.pool, |_| ())
+            .await
+        else {
+            return Ok(slice);
+        };
+        let corrupt = error.downcast::<CorruptBatch>()?;
+        if corrupt.position == start {
+            return Err(ReadError::Corrupt {
+                segment_base: segment.base,
+                position: start,
+            });
+        }
+        Ok(self.with_segment(segment, |segment| {
+            self.slice_of(segment, start..corrupt.position, corrupt.offset)
+        })?)
     }
 }
 
@@ -217,37 +261,39 @@ struct Headers<'a> {
 }
 
 impl Headers<'_> {
-    /// Returns the batch that contains `offset`, or the first one after it, with its position. A
-    /// batch outside the segment's bounds, or a gap that compaction did not make, is corruption.
-    async fn find(&mut self, offset: i64) -> Result<Option<(u64, BatchHeader)>, ReadError> {
+    /// Returns the batch that contains `offset`, or the first one after it, with its position and the
+    /// offsets that it may have. A batch outside the segment's bounds or out of order is corruption.
+    async fn find(
+        &mut self,
+        offset: i64,
+    ) -> Result<Option<(u64, BatchHeader, OffsetOrder)>, ReadError> {
         let bounds = self.bounds;
         let corrupt = |position| ReadError::Corrupt {
             segment_base: bounds.base_offset,
             position,
         };
-        let may_be_missing = offset < self.log.state.borrow().gaps_below;
         let entry = self
             .log
             .look_up(self.segment, bounds.key_of(offset))
             .await?;
         let mut position = u64::from(entry.position);
+        let mut order = OffsetOrder {
+            next_offset: bounds.base_offset + i64::from(entry.offset_delta),
+            end_offset: bounds.end_offset,
+            gaps_below: self.log.state.borrow().gaps_below,
+        };
         while position < bounds.bytes {
             let header = self.at(position).await?;
             let header = header.filter(|header| bounds.holds(position, header));
             let header = header.ok_or_else(|| corrupt(position))?;
-            if header.base_offset > offset && !may_be_missing {
-                break;
-            }
+            let before = order;
+            order.advance(&header).map_err(|_| corrupt(position))?;
             if header.last_offset() >= offset {
-                return Ok(Some((position, header)));
+                return Ok(Some((position, header, before)));
             }
             position += header.size_bytes() as u64;
         }
-        if may_be_missing {
-            Ok(None)
-        } else {
-            Err(corrupt(position))
-        }
+        Ok(None)
     }
 
     /// Returns `None` if there is no valid header at `position`. Positions must not decrease.

@@ -1,4 +1,4 @@
-//! Iterates over the batches of a sealed segment and verifies their checksums. Shell.
+//! Iterates over the batches of a sealed segment and verifies their checksums and offsets. Shell.
 
 use std::io;
 use std::path::Path;
@@ -6,6 +6,7 @@ use std::path::Path;
 use protocol::records::{BATCH_HEADER_BYTES, BatchHeader, check_crc};
 
 use crate::log::ReadError;
+use crate::log::batch_rules::OffsetOrder;
 use crate::log::window::Window;
 use runtime::extent::ExtentPool;
 use runtime::ring::{File, FileOptions, Ring};
@@ -20,8 +21,8 @@ pub enum ScanError {
         position: u64,
         reason: String,
     },
-    #[error(transparent)]
-    Io(#[from] io::Error),
+    #[error("segment {segment_base} cannot be read: {error}")]
+    Io { segment_base: i64, error: io::Error },
 }
 
 impl From<ScanError> for ReadError {
@@ -35,7 +36,7 @@ impl From<ScanError> for ReadError {
                 segment_base,
                 position,
             },
-            ScanError::Io(error) => Self::Io(error),
+            ScanError::Io { error, .. } => Self::Io(error),
         }
     }
 }
@@ -46,6 +47,8 @@ pub(crate) struct SegmentScan {
     base_offset: i64,
     position: u64,
     bytes: u64,
+    /// `None` if the caller verifies the offsets.
+    order: Option<OffsetOrder>,
 }
 
 impl SegmentScan {
@@ -61,13 +64,42 @@ impl SegmentScan {
             direct: true,
             ..Default::default()
         };
-        let file: File = ring.open(path, options).await?;
+        let file: File = ring
+            .open(path, options)
+            .await
+            .map_err(unreadable(base_offset))?;
         Ok(Self {
             window: Window::new(ring, pool, &file, 0),
             base_offset,
             position: 0,
             bytes,
+            order: None,
         })
+    }
+
+    /// Also verifies that the offsets rise from the base offset to at most `end_offset`.
+    pub(crate) fn with_offsets(mut self, end_offset: i64, gaps_below: i64) -> Self {
+        self.order = Some(OffsetOrder {
+            next_offset: self.base_offset,
+            end_offset,
+            gaps_below,
+        });
+        self
+    }
+
+    /// After the last batch: checks that no offsets are missing before the next segment.
+    pub(crate) fn check_complete(&self) -> Result<(), ScanError> {
+        match self.order {
+            Some(order) if !order.is_complete() => Err(ScanError::Corrupt {
+                segment_base: self.base_offset,
+                position: self.position,
+                reason: format!(
+                    "it ends at offset {} instead of {}",
+                    order.next_offset, order.end_offset
+                ),
+            }),
+            Some(_) | None => Ok(()),
+        }
     }
 
     /// Where the next batch begins.
@@ -77,6 +109,11 @@ impl SegmentScan {
 
     /// Skips to the batch that begins at `position`.
     pub(crate) fn skip_to(&mut self, position: u64) {
+        if position != self.position
+            && let Some(order) = &mut self.order
+        {
+            order.gaps_below = i64::MAX;
+        }
         self.position = position;
     }
 
@@ -91,18 +128,32 @@ impl SegmentScan {
             position,
             reason,
         };
-        let front = self.window.at(position, BATCH_HEADER_BYTES).await?;
+        let front = self.window.at(position, BATCH_HEADER_BYTES).await;
+        let front = front.map_err(unreadable(self.base_offset))?;
         let header = BatchHeader::parse(front).map_err(|error| corrupt(error.to_string()))?;
         let bytes = header.size_bytes();
         if position + bytes as u64 > self.bytes {
             return Err(corrupt("the batch is longer than the segment".into()));
         }
-        let batch = self.window.at(position, bytes).await?;
+        let batch = self.window.at(position, bytes).await;
         let batch = batch
+            .map_err(unreadable(self.base_offset))?
             .get(..bytes)
             .ok_or_else(|| corrupt("the file is shorter than the segment".into()))?;
         check_crc(batch, &header).map_err(|error| corrupt(error.to_string()))?;
+        if let Some(order) = &mut self.order {
+            order
+                .advance(&header)
+                .map_err(|error| corrupt(error.to_string()))?;
+        }
         self.position += bytes as u64;
         Ok(Some((header, batch)))
+    }
+}
+
+fn unreadable(segment_base: i64) -> impl Fn(io::Error) -> ScanError {
+    move |error| ScanError::Io {
+        segment_base,
+        error,
     }
 }

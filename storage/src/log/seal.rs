@@ -103,6 +103,7 @@ impl Log {
             segment.evict_indexes();
         }
         self.retry_block_eviction();
+        self.check_invariants();
         Ok(())
     }
 

@@ -41,6 +41,8 @@ pub(crate) struct Segment {
     writes: VecDeque<(u64, bool)>,
     /// Bytes that are in the file, synced or not.
     pub(crate) flushed: u64,
+    /// Bytes that were in the file when the log was opened. The tail may have an unverified page of them.
+    pub(super) loaded: u64,
     pub(crate) index: Index,
     /// Entries that the index file has already.
     pub(crate) index_saved: usize,
@@ -93,6 +95,7 @@ impl Segment {
             issued: 0,
             writes: VecDeque::new(),
             flushed: 0,
+            loaded: 0,
             index: Index::default(),
             index_saved: 0,
             aborted: AbortedIndex::default(),
@@ -122,6 +125,7 @@ impl Segment {
 
         self.issued = page_floor(bytes);
         self.flushed = bytes;
+        self.loaded = bytes;
     }
 
     pub(crate) fn has_memory(&self) -> bool {

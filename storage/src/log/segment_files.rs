@@ -48,7 +48,7 @@ impl SegmentFiles {
         }
     }
 
-    fn records(&self) -> Option<&Arc<SharedFile>> {
+    pub(super) fn records(&self) -> Option<&Arc<SharedFile>> {
         self.by_kind[FileKind::Records as usize].get()
     }
 }

@@ -13,15 +13,16 @@ use std::collections::VecDeque;
 use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 use async_lock::{Semaphore, SemaphoreGuard};
 use runtime::extent::{ExtentPool, ExtentSlice};
-use runtime::ring::{File, FileOptions, Ring, descriptors_max};
+use runtime::ring::{File, FileOptions, Ring, descriptors_max, is_shortage};
 use thiserror::Error;
 
 use crate::log::page_cache;
+use crate::log::range_check::RangeCheck;
 use crate::units::to_usize;
 
 /// The reads that one store has in flight, and likewise its readaheads. The next journal write
@@ -51,6 +52,8 @@ pub(crate) struct SharedFiles {
     readaheads: Semaphore,
     /// In the order in which they were opened.
     open: Mutex<VecDeque<Weak<SharedFile>>>,
+    /// Some file has a failure that its log has not reported.
+    has_new_failure: AtomicBool,
 }
 
 impl Default for SharedFiles {
@@ -59,11 +62,17 @@ impl Default for SharedFiles {
             reads: Semaphore::new(READS_MAX),
             readaheads: Semaphore::new(READS_MAX),
             open: Mutex::default(),
+            has_new_failure: AtomicBool::default(),
         }
     }
 }
 
 impl SharedFiles {
+    /// Whether a read of any file has failed since the last call, on any shard.
+    pub(crate) fn take_failure(&self) -> bool {
+        self.has_new_failure.swap(false, Ordering::AcqRel)
+    }
+
     /// Closes the file that was opened first. Returns whether there was one.
     pub(crate) fn close_oldest(&self) -> bool {
         let oldest = {
@@ -126,8 +135,14 @@ struct FileState {
     was_used: bool,
     /// The path may name another file now, so only a descriptor that is open already can be read.
     is_retired: bool,
-    has_failed: bool,
+    failure: Option<Failure>,
     written: Written,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Failure {
+    New,
+    Handled,
 }
 
 /// Where the bytes are that have left a segment's tail.
@@ -171,11 +186,23 @@ impl SharedFile {
 
     /// Whether a read for a response has ever failed.
     pub(super) fn has_failed(&self) -> bool {
-        self.state().has_failed
+        self.state().failure.is_some()
     }
 
-    pub(super) fn note_failure(&self) {
-        self.state().has_failed = true;
+    /// A lack of descriptors or memory is no corruption.
+    pub(super) fn note_failure(&self, error: &io::Error) {
+        if is_shortage(error) {
+            self.state().failure.get_or_insert(Failure::Handled);
+        } else {
+            self.state().failure = Some(Failure::New);
+            self.limits.has_new_failure.store(true, Ordering::Release);
+        }
+    }
+
+    /// Whether a read has found corruption since the last call.
+    pub(super) fn take_failure(&self) -> bool {
+        let mut state = self.state();
+        state.failure.is_some() && state.failure.replace(Failure::Handled) == Some(Failure::New)
     }
 
     /// Begins a few reads. The caller must not hold another reader.
@@ -309,6 +336,22 @@ impl FileReader<'_> {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
         Ok(block.freeze())
+    }
+}
+
+/// The verification of one read, which its ranges share.
+#[derive(Debug, Clone)]
+pub(super) struct SharedCheck(Arc<Mutex<RangeCheck>>);
+
+impl SharedCheck {
+    pub(super) fn new(check: RangeCheck) -> Self {
+        Self(Arc::new(Mutex::new(check)))
+    }
+
+    /// As [`RangeCheck::take`].
+    pub(super) fn take(&self, position: u64, piece: &[u8]) -> io::Result<()> {
+        let taken = lock(&self.0).take(position, piece);
+        taken.map_err(|corrupt| io::Error::new(io::ErrorKind::InvalidData, corrupt))
     }
 }
 

@@ -1,7 +1,8 @@
 //! The result of a read: ranges of a segment, which another thread may send. Shell: it reads files.
 //!
 //! A range keeps neither memory nor a descriptor alive. Its bytes are taken from the tail when they
-//! are sent, or from the file if they have been evicted by then.
+//! are sent, or from the file if they have been evicted by then. A read that begins in a file is
+//! verified on the way, and fails before the last byte of a corrupt batch.
 
 use std::io;
 use std::ops::Range;
@@ -11,7 +12,7 @@ use bytes::Bytes;
 use runtime::extent::{ExtentPool, ExtentSlice, WeakSlice};
 use runtime::ring::{Ring, Socket};
 
-use crate::log::shared_file::{FileReader, SharedFile, Superseded};
+use crate::log::shared_file::{FileReader, SharedCheck, SharedFile, Superseded};
 use crate::units::to_usize;
 
 /// The size of one file read. It is limited because the next journal write queues behind it.
@@ -24,6 +25,7 @@ pub struct SegmentRange {
     positions: Range<u64>,
     /// The same bytes in the tail.
     memory: Option<WeakSlice>,
+    check: Option<SharedCheck>,
 }
 
 /// The first bytes of a range. It may hold the file open, so it must be dropped before any wait.
@@ -44,6 +46,7 @@ impl SegmentRange {
             file: Arc::clone(file),
             positions,
             memory,
+            check: None,
         }
     }
 
@@ -62,20 +65,41 @@ impl SegmentRange {
         let start = self.positions.start;
         let positions = start + part.start as u64..start + part.end as u64;
         let memory = self.memory.as_ref().map(|memory| memory.slice(part));
-        Self::new(&self.file, positions, memory)
+        Self {
+            check: self.check.clone(),
+            ..Self::new(&self.file, positions, memory)
+        }
     }
 
-    /// The whole range, if it is still in the tail.
+    /// The whole range, if it is still in the tail and needs no verification.
     #[must_use]
     pub fn in_memory(&self) -> Option<ExtentSlice> {
-        self.memory.as_ref()?.upgrade()
+        self.memory
+            .as_ref()
+            .filter(|_| self.check.is_none())?
+            .upgrade()
     }
 
     /// Reads the first bytes of the range, at most `bytes_max`.
     ///
     /// # Errors
-    /// As pread(2), or the log no longer has these bytes. The broker's log names the file.
+    /// As pread(2), a batch is corrupt, or the log no longer has these bytes.
+    /// The broker's log names the file.
     pub async fn read<'a>(
+        &'a self,
+        ring: &'a Ring,
+        pool: &'a ExtentPool,
+        bytes_max: usize,
+    ) -> io::Result<Piece<'a>> {
+        let piece = self.read_unverified(ring, pool, bytes_max).await?;
+        if let Some(check) = &self.check {
+            let verified = check.take(self.positions.start, &piece.bytes);
+            verified.inspect_err(|error| self.report_unreadable(error))?;
+        }
+        Ok(piece)
+    }
+
+    async fn read_unverified<'a>(
         &'a self,
         ring: &'a Ring,
         pool: &'a ExtentPool,
@@ -87,7 +111,7 @@ impl SegmentRange {
             reader,
         };
         let bytes = self.bytes().min(bytes_max);
-        if let Some(memory) = self.in_memory() {
+        if let Some(memory) = self.memory.as_ref().and_then(WeakSlice::upgrade) {
             return Ok(piece(memory.slice(0..bytes), None));
         }
         let (start, written) = (self.positions.start, self.file.written());
@@ -116,7 +140,7 @@ impl SegmentRange {
     }
 
     /// Reads the whole range, piece by piece.
-    pub(super) async fn read_all(
+    async fn read_all(
         &self,
         ring: &Ring,
         pool: &ExtentPool,
@@ -132,10 +156,6 @@ impl SegmentRange {
         Ok(())
     }
 
-    pub(super) fn has_file_failed(&self) -> bool {
-        self.file.has_failed()
-    }
-
     fn check_not_truncated(&self) -> io::Result<()> {
         if self.file.written().end <= self.positions.start {
             return Err(io::Error::other(Superseded));
@@ -147,7 +167,7 @@ impl SegmentRange {
         if Superseded::is_cause_of(error) {
             return;
         }
-        self.file.note_failure();
+        self.file.note_failure(error);
         tracing::error!(
             position = self.positions.start,
             bytes = self.bytes(),
@@ -212,6 +232,18 @@ pub struct LogSlice {
 }
 
 impl LogSlice {
+    pub(super) fn verify_with(&mut self, check: &SharedCheck) {
+        for part in &mut self.parts {
+            if let LogPart::Segment(range) = part {
+                range.check = Some(check.clone());
+            }
+        }
+    }
+
+    pub(super) fn has_file_failed(&self) -> bool {
+        matches!(self.parts.first(), Some(LogPart::Segment(range)) if range.file.has_failed())
+    }
+
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.bytes == 0
@@ -244,13 +276,23 @@ impl LogSlice {
     /// As [`SegmentRange::read`].
     pub async fn to_vec(&self, ring: &Ring, pool: &ExtentPool) -> io::Result<Vec<u8>> {
         let mut all = Vec::with_capacity(self.bytes);
-        let mut take = |bytes: &[u8]| all.extend_from_slice(bytes);
+        self.read_all(ring, pool, |bytes| all.extend_from_slice(bytes))
+            .await?;
+        Ok(all)
+    }
+
+    pub(super) async fn read_all(
+        &self,
+        ring: &Ring,
+        pool: &ExtentPool,
+        mut take: impl FnMut(&[u8]),
+    ) -> io::Result<()> {
         for part in &self.parts {
             match part {
                 LogPart::Segment(range) => range.read_all(ring, pool, &mut take).await?,
                 LogPart::Remote(bytes) => take(bytes),
             }
         }
-        Ok(all)
+        Ok(())
     }
 }

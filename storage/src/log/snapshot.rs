@@ -8,6 +8,8 @@
 use protocol::types::Uuid;
 use thiserror::Error;
 
+use super::aborted::Digest;
+use super::derived::{AbortedFile, DerivedFiles};
 use super::producer::{BATCHES_PER_PRODUCER, BatchMark, Producer};
 use super::producers::Producers;
 use crate::journal::format::EntryHeader;
@@ -22,6 +24,7 @@ const MARK_BYTES: usize = 32;
 const KEPT: usize = 2;
 /// Stands for no open transaction.
 const NO_OFFSET: i64 = -1;
+const NO_CRC: i64 = -1;
 
 /// Why a snapshot file is invalid. Recovery then uses an older one, or scans the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
@@ -86,7 +89,11 @@ pub(crate) fn take_surplus(end_offsets: &mut Vec<i64>, high_watermark: i64) -> V
 
 /// The bytes of a snapshot file.
 #[must_use]
-pub fn encode(point: &RecoveryPoint, producers: &Producers) -> Vec<u8> {
+pub fn encode(
+    point: &RecoveryPoint,
+    producers: &Producers,
+    derived: Option<&DerivedFiles>,
+) -> Vec<u8> {
     let mut bytes =
         Vec::with_capacity(HEADER_BYTES + producers.len() * (PRODUCER_BYTES + MARK_BYTES));
     bytes.extend_from_slice(&MAGIC.to_be_bytes());
@@ -118,9 +125,49 @@ pub fn encode(point: &RecoveryPoint, producers: &Producers) -> Vec<u8> {
             bytes.extend_from_slice(&mark.timestamp.to_be_bytes());
         }
     }
+    if let Some(derived) = derived {
+        encode_derived(derived, &mut bytes);
+    }
     let crc = crc32c::crc32c(&bytes[CRC_COVERS_FROM..]);
     bytes[4..8].copy_from_slice(&crc.to_be_bytes());
     bytes
+}
+
+fn encode_derived(derived: &DerivedFiles, bytes: &mut Vec<u8>) {
+    let count = |count: usize| u32::try_from(count).unwrap_or(u32::MAX).to_be_bytes();
+    bytes.extend(count(derived.epochs.starts().len()));
+    for start in derived.epochs.starts() {
+        bytes.extend(start.epoch.to_be_bytes());
+        bytes.extend(start.start_offset.to_be_bytes());
+    }
+    bytes.extend(count(derived.aborted.len()));
+    for file in &derived.aborted {
+        bytes.extend(file.base_offset.to_be_bytes());
+        bytes.extend(file.segment_bytes.to_be_bytes());
+        bytes.extend(file.digest.bytes.to_be_bytes());
+        bytes.extend(file.digest.crc.map_or(NO_CRC, i64::from).to_be_bytes());
+    }
+}
+
+fn decode_derived(fields: &mut Fields<'_>) -> Result<DerivedFiles, SnapshotError> {
+    let mut derived = DerivedFiles::default();
+    for _ in 0..u32::from_be_bytes(fields.take()?) {
+        let epoch = i32::from_be_bytes(fields.take()?);
+        derived
+            .epochs
+            .assign(epoch, i64::from_be_bytes(fields.take()?));
+    }
+    for _ in 0..u32::from_be_bytes(fields.take()?) {
+        derived.aborted.push(AbortedFile {
+            base_offset: i64::from_be_bytes(fields.take()?),
+            segment_bytes: u64::from_be_bytes(fields.take()?),
+            digest: Digest {
+                bytes: u64::from_be_bytes(fields.take()?),
+                crc: i64::from_be_bytes(fields.take()?).try_into().ok(),
+            },
+        });
+    }
+    Ok(derived)
 }
 
 /// Reads a snapshot file.
@@ -128,6 +175,16 @@ pub fn encode(point: &RecoveryPoint, producers: &Producers) -> Vec<u8> {
 /// # Errors
 /// The checksum is wrong or the format unknown.
 pub fn decode(bytes: &[u8]) -> Result<(RecoveryPoint, Producers), SnapshotError> {
+    decode_all(bytes).map(|(point, producers, _)| (point, producers))
+}
+
+/// Like [`decode`], with the part that earlier versions neither write nor read.
+///
+/// # Errors
+/// As [`decode`].
+pub fn decode_all(
+    bytes: &[u8],
+) -> Result<(RecoveryPoint, Producers, Option<DerivedFiles>), SnapshotError> {
     let mut fields = Fields { rest: bytes };
     let magic = u32::from_be_bytes(fields.take()?);
     let crc = u32::from_be_bytes(fields.take()?);
@@ -171,7 +228,8 @@ pub fn decode(bytes: &[u8]) -> Result<(RecoveryPoint, Producers), SnapshotError>
     if point.end_offset < point.segment_base || point.segment_base < 0 {
         return Err(SnapshotError::Corrupt);
     }
-    Ok((point, producers))
+    let derived = (!fields.rest.is_empty()).then(|| decode_derived(&mut fields));
+    Ok((point, producers, derived.transpose()?))
 }
 
 struct Fields<'a> {
@@ -235,7 +293,7 @@ mod tests {
         fn snapshots_round_trip(marks in prop::collection::vec((0..1_000_i64, 0..=5_usize), 0..20), end_offset in 0..i64::MAX, position: u64) {
             let point = RecoveryPoint { end_offset, segment_base: end_offset / 2, position };
             let written = producers(&marks);
-            let (read_point, read) = decode(&encode(&point, &written)).unwrap();
+            let (read_point, read) = decode(&encode(&point, &written, None)).unwrap();
             prop_assert_eq!(read_point, point);
             prop_assert_eq!(read.len(), written.len());
             for (producer_id, producer) in written.iter() {
@@ -247,7 +305,7 @@ mod tests {
         #[test]
         fn a_corrupt_snapshot_does_not_count(marks in prop::collection::vec((0..1_000_i64, 0..=5_usize), 0..5), at: prop::sample::Index, flip in 1..=255_u8) {
             let point = RecoveryPoint { end_offset: 10, segment_base: 0, position: 700 };
-            let mut bytes = encode(&point, &producers(&marks));
+            let mut bytes = encode(&point, &producers(&marks), Some(&DerivedFiles::default()));
             let at = at.index(bytes.len());
             bytes[at] ^= flip;
             prop_assert!(decode(&bytes).is_err());

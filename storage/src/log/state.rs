@@ -5,13 +5,15 @@ use std::collections::VecDeque;
 
 use protocol::records::BatchHeader;
 
+use crate::log::derived::{AbortedFile, DerivedFiles};
 use crate::log::leader_epochs::LeaderEpochs;
 use crate::log::producers::Producers;
 use crate::log::segment::{Segment, Stage};
 use crate::log::segment_files::SegmentFiles;
-use crate::log::snapshot::RecoveryPoint;
+use crate::log::snapshot::{self, RecoveryPoint};
 use crate::log::transactions::{TransactionEnd, Unsettled};
 
+/// `tier_start <= start_offset <= end_offset`, and `committed_offset <= gathered_offset <= end_offset`.
 #[derive(Debug)]
 pub(crate) struct State {
     /// Oldest first; the last one is written to. Never empty.
@@ -214,6 +216,17 @@ impl State {
             segment_base: self.active_base(),
             position: active.map_or(0, |segment| segment.appended),
         }
+    }
+
+    /// The snapshot file for a point at the end of the log.
+    pub(crate) fn encode_snapshot(&self, point: &RecoveryPoint) -> Vec<u8> {
+        let files = self.segments.iter().map(|segment| AbortedFile {
+            base_offset: segment.base_offset,
+            segment_bytes: segment.appended,
+            digest: segment.aborted.digest(),
+        });
+        let derived = DerivedFiles::new(&self.epochs, files);
+        snapshot::encode(point, &self.producers, Some(&derived))
     }
 
     /// Bytes of the active segment that recovery would have to scan.

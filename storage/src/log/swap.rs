@@ -64,6 +64,7 @@ impl Log {
         self.changed.notify();
         let retired = completed.map_err(|error| self.swap_failed(error))?;
         self.remove_later(retired);
+        self.check_invariants();
         Ok(())
     }
 
@@ -229,7 +230,7 @@ async fn remove_unfinished(ring: &Ring, dir: &Path) -> io::Result<()> {
 fn replace(state: &mut State, group: &CleanedGroup) -> Vec<Segment> {
     let first = state.segment_of(group.bases[0]);
     let mut cleaned = Segment::sealed(group.bases[0], group.bytes);
-    cleaned.aborted = AbortedIndex::unread();
+    cleaned.aborted = AbortedIndex::unread(group.aborted);
     if let Stage::Sealed { max_timestamp, .. } = &mut cleaned.stage {
         *max_timestamp = group.max_timestamp;
     }

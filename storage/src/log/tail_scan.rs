@@ -9,6 +9,7 @@ use thiserror::Error;
 
 use crate::journal::format::EntryHeader;
 use crate::log::partition_offsets::PartitionOffsets;
+use crate::log::segment_end;
 
 /// Follows the last batch of an active segment, and is followed by zeros. It has base offset 0 and
 /// the maximum batch length. Kafka's tools treat it as an incomplete batch and stop there, whereas
@@ -175,7 +176,7 @@ pub struct DurableDataLost {
 }
 
 /// Checks that the log may begin with its first segment. The log start offset is saved before
-/// segments are deleted, so if neither it nor compaction explains a later beginning, a segment is
+/// segments are deleted, so if neither it nor a repair explains a later beginning, a segment is
 /// missing.
 ///
 /// # Errors
@@ -186,8 +187,8 @@ pub fn check_log_start(
     durable: DurableEnd,
 ) -> Result<(), DurableDataLost> {
     let log_start = offsets.log_start;
-    let explained = log_start.max(offsets.gaps_below);
-    if durable.offset() <= log_start || first_segment.is_none_or(|first| first <= explained) {
+    let is_missing = |first| segment_end::is_missing(log_start..first, offsets);
+    if durable.offset() <= log_start || !first_segment.is_some_and(is_missing) {
         return Ok(());
     }
     Err(DurableDataLost {

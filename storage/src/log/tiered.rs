@@ -89,6 +89,7 @@ impl Log {
             (state.end_of(at), state.segments[at].appended)
         };
         let max_timestamp = self.newest_record_ms(base_offset).await?;
+        self.check_segment_files(base_offset).await?;
         if self.swaps.get() != swaps || self.swapping.get() || self.start_offset() >= end_offset {
             return Ok(None);
         }
@@ -135,7 +136,7 @@ impl Log {
             ring,
             pool,
             &directory::staged_path(dir, end_offset),
-            &snapshot::encode(&point, &tier.producers),
+            &snapshot::encode(&point, &tier.producers, None),
         )
         .await?;
         write_file(

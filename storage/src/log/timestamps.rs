@@ -32,6 +32,9 @@ impl Log {
             let found = self.search(timestamp).await;
             // Retry if segments were replaced meanwhile, because some may have been skipped.
             if self.swaps.get() == swaps {
+                if let Err(ReadError::Corrupt { segment_base, .. }) = found {
+                    self.report_corruption(Some(segment_base));
+                }
                 return found;
             }
         }

@@ -292,7 +292,7 @@ impl Log {
         let pool = &self.store.pool;
         let dir = &self.dir.path;
         let path = directory::snapshot_path(dir, start_offset);
-        let snapshot = snapshot::encode(&point, &Producers::default());
+        let snapshot = snapshot::encode(&point, &Producers::default(), None);
         write_file(ring, pool, &path, &snapshot).await?;
         ring.sync_dir(dir).await?;
         for empty in list(ring, dir)?.0 {
@@ -332,5 +332,6 @@ impl Log {
         self.store.memory_taken(self, memory);
         self.store.producers_added(self.producers_count());
         self.reset_watermarks();
+        self.check_invariants();
     }
 }

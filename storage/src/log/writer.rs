@@ -9,7 +9,7 @@ use crate::log::config::LogConfig;
 use crate::log::index::BatchLocation;
 use crate::log::roll::{Arrival, RollLimits, SegmentAge, must_roll};
 use crate::log::segment::{Segment, Stage};
-use crate::log::snapshot::{self, RecoveryPoint};
+use crate::log::snapshot::RecoveryPoint;
 use crate::log::state::State;
 use runtime::extent::ExtentPool;
 
@@ -104,7 +104,9 @@ pub(crate) fn roll_if_due(
 
 /// Completes the active segment and begins a new one.
 pub(crate) fn roll(state: &mut State, base_offset: i64, now_ms: i64) {
-    let snapshot = snapshot::encode(&RecoveryPoint::at_roll(base_offset), &state.producers).into();
+    let snapshot = state
+        .encode_snapshot(&RecoveryPoint::at_roll(base_offset))
+        .into();
     let active = state.active();
     let writer = active.writer().cloned();
     active.stage = Stage::Closing { writer, snapshot };

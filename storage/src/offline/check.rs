@@ -2,6 +2,7 @@
 //! `classify` decides.
 
 use std::io;
+use std::ops::Range;
 use std::path::Path;
 
 use protocol::types::Uuid;
@@ -13,12 +14,16 @@ use super::partition_files::PartitionFiles;
 use super::segment_bytes::SegmentBytes;
 use super::segment_walk::{Piece, SegmentWalk};
 use crate::log::Hole;
-use crate::log::aborted::AbortedIndex;
+use crate::log::aborted::{AbortedIndex, Digest};
+use crate::log::batch_rules::{EpochCheck, Misplaced};
+use crate::log::derived::DerivedFiles;
 use crate::log::directory::{self, DAMAGED_FILE};
 use crate::log::incomplete;
 use crate::log::index::Index;
+use crate::log::leader_epochs::{EpochFileError, LeaderEpochs};
 use crate::log::partition_dir::{DirectoryTopic, Snapshots};
 use crate::log::partition_offsets::PartitionOffsets;
+use crate::log::segment_end::{self, Loss};
 use crate::log::snapshot::{self, RecoveryPoint};
 use crate::log::transactions::TransactionEnd;
 
@@ -28,6 +33,8 @@ pub struct PartitionReport {
     pub files: PartitionFiles,
     pub segments: Vec<SegmentReport>,
     pub point: Option<RecoveryPoint>,
+    /// What the snapshot of that point records.
+    pub(super) derived: Option<DerivedFiles>,
     /// Everything before this offset is known to have been durable.
     pub durable: i64,
     pub start_offset: i64,
@@ -46,6 +53,8 @@ pub struct SegmentReport {
     /// The offset after the last batch.
     pub end_offset: i64,
     pub holes: Vec<Hole>,
+    /// A batch whose leader epoch must be corrected.
+    pub(super) wrong_epoch: Option<Misplaced>,
     /// Whether its index must be rebuilt.
     pub index_corrupt: bool,
     /// Whether its transaction index must be rebuilt.
@@ -55,6 +64,12 @@ pub struct SegmentReport {
 }
 
 impl PartitionReport {
+    /// The leader epochs of the snapshot, if it covers this offset.
+    pub(super) fn epochs_for(&self, offset: i64) -> Option<&LeaderEpochs> {
+        let derived = self.derived.as_ref()?;
+        (offset < self.point?.end_offset).then_some(&derived.epochs)
+    }
+
     #[must_use]
     pub fn has_corruption(&self) -> bool {
         self.findings
@@ -99,6 +114,7 @@ pub fn check_partition(
     let mut report = PartitionReport {
         segments: Vec::new(),
         point: snapshots.point,
+        derived: snapshots.derived,
         durable: snapshots.durable,
         start_offset: offsets.log_start,
         end_offset: offsets.log_start,
@@ -139,6 +155,14 @@ fn check_small_files(report: &mut PartitionReport) {
         let what = format!("{error}: where the log starts is not known");
         let path = dir.join(directory::OFFSETS_FILE);
         report.note(&path, None, what, Effect::Offline);
+    }
+    if let (Some(point), Some(derived)) = (report.point, &report.derived)
+        && let (Ok(offsets), Ok(stored)) = (report.files.offsets, &report.files.epochs)
+    {
+        let covered = offsets.earliest()..point.end_offset;
+        if stored.within(covered.clone()) != derived.epochs.within(covered) {
+            report.files.epochs = Err(EpochFileError::Outdated);
+        }
     }
     if let Err(error) = &report.files.epochs {
         let what = error.to_string();
@@ -214,6 +238,9 @@ impl<'a> Segments<'a> {
         let mut end = first;
         if first > self.offsets.log_start && self.report.durable > self.offsets.log_start {
             self.check_between(self.offsets.log_start, first);
+            if segment_end::is_missing(self.offsets.log_start..first, self.offsets) {
+                self.note_missing_compacted(self.offsets.log_start..first);
+            }
         }
         for (at, (base, patches)) in segments.into_iter().enumerate() {
             self.check_between(end, base);
@@ -223,6 +250,9 @@ impl<'a> Segments<'a> {
                 is_sealed: self.is_sealed(base),
             };
             end = self.check_segment(base, patches, context, progress)?;
+            if let Some(point) = self.report.point.filter(|_| context.is_sealed) {
+                self.check_end(context.next_base.unwrap_or(point.segment_base), base);
+            }
         }
         self.check_between(end, self.report.durable.max(end));
         self.report.end_offset = end.max(self.offsets.log_start);
@@ -244,6 +274,38 @@ impl<'a> Segments<'a> {
         } else if end > next {
             let what = format!("begins at offset {next}, but the segment before ends at {end}");
             self.report.note(&path, None, what, Effect::Offline);
+        }
+    }
+
+    /// Compares a compacted segment that has just been checked with the last entry of its index.
+    fn check_end(&mut self, next_base: i64, base: i64) {
+        let is_whole =
+            |segment: &&SegmentReport| segment.base_offset == base && segment.holes.is_empty();
+        let Some(segment) = self.report.segments.last().filter(is_whole) else {
+            return;
+        };
+        let [path, index, _] = directory::segment_files(&self.report.files.dir, base);
+        let stored = std::fs::read(index).unwrap_or_default();
+        let (bytes, rest) = (segment.bytes, segment.end_offset..next_base);
+        match segment_end::loss(&stored, base..next_base, bytes, self.offsets) {
+            Some(Loss::Segment(missing)) => self.note_missing_compacted(missing..next_base),
+            Some(Loss::Size(expected))
+                if !rest.is_empty() && next_base <= self.offsets.gaps_below =>
+            {
+                let what = format!("has {bytes} bytes, but its index says {expected}");
+                self.report
+                    .note(&path, Some(bytes), what, Effect::Lost(rest));
+            }
+            Some(Loss::Size(_)) | None => {}
+        }
+    }
+
+    /// [`Self::check_between`] finds the other missing segments.
+    fn note_missing_compacted(&mut self, offsets: Range<i64>) {
+        if offsets.end <= self.offsets.gaps_below {
+            let path = directory::segment_path(&self.report.files.dir, offsets.start);
+            self.report
+                .note(&path, None, "is missing".to_owned(), Effect::Lost(offsets));
         }
     }
 
@@ -282,10 +344,34 @@ impl<'a> Segments<'a> {
             bytes: walk.segment().bytes(),
             end_offset: base,
             holes: Vec::new(),
+            wrong_epoch: None,
             index_corrupt,
             aborted_corrupt: false,
             in_journal,
         };
+        self.check_batches(&mut walk, (&mut segment, context), &mut index, progress)?;
+        segment.end_offset = walk.next_offset();
+        for page in walk.segment().unreadable() {
+            let what = "cannot be read".to_owned();
+            self.report
+                .note(&path, Some(*page), what, Effect::Lost(0..0));
+        }
+        segment.index_corrupt |= self.check_index(base, index);
+        segment.aborted_corrupt = self.check_aborted(base, segment.bytes);
+        let end_offset = segment.end_offset;
+        self.report.segments.push(segment);
+        Ok(end_offset)
+    }
+
+    fn check_batches(
+        &mut self,
+        walk: &mut SegmentWalk<'_>,
+        (segment, context): (&mut SegmentReport, SegmentContext),
+        index: &mut IndexCheck,
+        progress: &mut dyn FnMut(u64),
+    ) -> io::Result<()> {
+        let path = directory::segment_path(&self.report.files.dir, segment.base_offset);
+        let mut epochs = EpochCheck::default();
         loop {
             let expected = walk.next_offset();
             let Some(piece) = walk.next_piece()? else {
@@ -296,6 +382,9 @@ impl<'a> Segments<'a> {
                     self.note_gap(expected, header.base_offset);
                     progress(header.size_bytes() as u64);
                     index.note_batch(position, &header);
+                    if let Some(recorded) = self.report.epochs_for(header.base_offset) {
+                        epochs.note(recorded, &header);
+                    }
                     self.aborted.note_data(&header);
                     if header.is_control() {
                         let batch = walk.bytes_of(position..walk.position())?;
@@ -311,17 +400,12 @@ impl<'a> Segments<'a> {
                 }
             }
         }
-        segment.end_offset = walk.next_offset();
-        for page in walk.segment().unreadable() {
-            let what = "cannot be read".to_owned();
+        segment.wrong_epoch = epochs.finish();
+        if let Some(error) = segment.wrong_epoch {
             self.report
-                .note(&path, Some(*page), what, Effect::Lost(0..0));
+                .note(&path, None, error.to_string(), Effect::Rebuildable);
         }
-        segment.index_corrupt |= self.check_index(base, index);
-        segment.aborted_corrupt = self.check_aborted(base);
-        let end_offset = segment.end_offset;
-        self.report.segments.push(segment);
-        Ok(end_offset)
+        Ok(())
     }
 
     fn note_hole(&mut self, path: &Path, hole: &Hole, context: SegmentContext) {
@@ -371,7 +455,7 @@ impl<'a> Segments<'a> {
         true
     }
 
-    fn check_aborted(&mut self, base: i64) -> bool {
+    fn check_aborted(&mut self, base: i64, segment_bytes: u64) -> bool {
         let path = directory::txn_index_path(&self.report.files.dir, base);
         let stored = std::fs::read(&path).unwrap_or_default();
         let listed = AbortedIndex::decode(&stored);
@@ -382,9 +466,17 @@ impl<'a> Segments<'a> {
         if !self.is_sealed(base) {
             return false;
         }
+        let recorded = self
+            .report
+            .derived
+            .as_ref()
+            .and_then(|files| files.digest_of(base, segment_bytes));
+        let is_intact = recorded.is_none_or(|digest| digest.matches(Digest::of(&stored)));
         let what = match listed {
-            Some(_) if whole && missing == 0 => return false,
-            Some(_) if whole => format!("lacks {missing} aborted transactions of its segment"),
+            Some(_) if whole && missing == 0 && is_intact => return false,
+            Some(_) if whole && missing > 0 => {
+                format!("lacks {missing} aborted transactions of its segment")
+            }
             Some(_) | None => "is damaged".to_owned(),
         };
         self.report.note(&path, None, what, Effect::Rebuildable);

@@ -181,7 +181,9 @@ impl RepairPlan {
         };
         // The journal is not replayed into segments below `gaps_below`, so write its data in now.
         let rewritten = |segment: &&SegmentReport| {
-            has_corruption(segment) || (segment.in_journal && segment.base_offset < gaps_below)
+            has_corruption(segment)
+                || segment.wrong_epoch.is_some()
+                || (segment.in_journal && segment.base_offset < gaps_below)
         };
         let rewritten: Vec<&SegmentReport> = report.segments.iter().filter(rewritten).collect();
         let from_log = !rewritten.is_empty()
@@ -211,7 +213,10 @@ impl RepairPlan {
             let offset = report.durable;
             self.steps.push(RepairStep::EndAt { offset });
         }
+        let lost_from = self.lost.iter().map(|lost| lost.start);
         let offsets = PartitionOffsets {
+            // No segment may be missing below it.
+            first_dirty: lost_from.fold(offsets.first_dirty, i64::min),
             gaps_below: offsets.gaps_below.max(gaps_below),
             ..offsets
         };
@@ -318,7 +323,21 @@ impl RepairPlan {
         match step {
             RepairStep::Finish => Ok(()),
             RepairStep::Rewrite { base, .. } => {
-                write_segment(&self.dir, *base, &mut walk(report, journals, *base)?)
+                let mut segments = report.segments.iter();
+                let has_wrong_epoch = segments
+                    .any(|segment| segment.base_offset == *base && segment.wrong_epoch.is_some());
+                let epoch_of = |offset| {
+                    report
+                        .epochs_for(offset)
+                        .filter(|_| has_wrong_epoch)?
+                        .epoch_of(offset)
+                };
+                write_segment(
+                    &self.dir,
+                    *base,
+                    &mut walk(report, journals, *base)?,
+                    epoch_of,
+                )
             }
             RepairStep::EndAt { offset } => {
                 write_small(&directory::segment_path(&self.dir, *offset), &[])

@@ -6,6 +6,8 @@ use std::fs::File;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
+use protocol::records::patch_base_offset;
+
 use super::segment_walk::{Piece, SegmentWalk};
 use crate::log::directory::{self, REPAIRED_SUFFIX};
 use crate::log::index::{BatchLocation, Index};
@@ -24,13 +26,21 @@ pub(super) fn final_path(repaired: &Path) -> Option<PathBuf> {
     Some(PathBuf::from(name))
 }
 
-/// Copies the valid batches of a segment.
-pub(super) fn write_segment(dir: &Path, base: i64, walk: &mut SegmentWalk<'_>) -> io::Result<()> {
+/// Copies the valid batches of a segment. `epoch_of` returns the leader epoch to set at an offset, if any.
+pub(super) fn write_segment(
+    dir: &Path,
+    base: i64,
+    walk: &mut SegmentWalk<'_>,
+    epoch_of: impl Fn(i64) -> Option<i32>,
+) -> io::Result<()> {
     let file = File::create(repaired(&directory::segment_path(dir, base)))?;
     let mut file = io::BufWriter::with_capacity(1 << 20, file);
     while let Some(piece) = walk.next_piece()? {
-        if let Piece::Batch { position, .. } = piece {
-            let batch = walk.bytes_of(position..walk.position())?;
+        if let Piece::Batch { position, header } = piece {
+            let mut batch = walk.bytes_of(position..walk.position())?;
+            if let Some(epoch) = epoch_of(header.base_offset) {
+                patch_base_offset(&mut batch, header.base_offset, epoch);
+            }
             file.write_all(&batch)?;
         }
     }
@@ -49,12 +59,7 @@ pub(super) fn write_index(
         let Piece::Batch { position, header } = piece else {
             continue;
         };
-        let location = BatchLocation {
-            offset_delta: (header.base_offset - base).unsigned_abs(),
-            position,
-            bytes: header.size_bytes() as u64,
-            max_timestamp: header.max_timestamp,
-        };
+        let location = BatchLocation::of(&header, base, position);
         index.note(location, INDEX_INTERVAL_BYTES);
     }
     let mut bytes = index.encode_from(0, base);

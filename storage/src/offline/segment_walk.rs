@@ -73,13 +73,36 @@ impl<'a> SegmentWalk<'a> {
             let end = self.end;
             self.load(position, needed)?;
             let window = self.window.get(to_usize(position - self.window_start)..);
+            let before = self.scan;
             let found = self.scan.step(window.unwrap_or_default(), end);
             match found {
+                Found::Batch(header) if self.is_too_high(before.next_offset(), &header)? => {
+                    self.scan = before;
+                    let (expected, got) = (before.next_offset(), header.base_offset);
+                    return self
+                        .hole(position, EndReason::Discontinuous { expected, got })
+                        .map(Some);
+                }
                 Found::Batch(header) => return Ok(Some(Piece::Batch { position, header })),
                 Found::NeedsBytes(more) => needed = more,
                 Found::End(reason) => return self.hole(position, reason).map(Some),
             }
         }
+    }
+
+    /// Whether the batch that was just passed follows a gap, and only fits before what comes next if it
+    /// begins earlier.
+    fn is_too_high(&mut self, expected: i64, header: &BatchHeader) -> io::Result<bool> {
+        if header.base_offset == expected {
+            return Ok(false);
+        }
+        let position = self.scan.position();
+        let next =
+            BatchHeader::parse(&self.bytes_of(position..position + BATCH_HEADER_BYTES as u64)?);
+        let lowest_end = expected.saturating_add(i64::from(header.last_offset_delta) + 1);
+        let overlaps =
+            |next: BatchHeader| (lowest_end..header.next_offset()).contains(&next.base_offset);
+        Ok(header.last_offset() >= self.offsets_below || next.is_ok_and(overlaps))
     }
 
     /// The bytes of a piece.

@@ -137,6 +137,7 @@ impl Store {
 
     /// Performs one commit, if anything is pending.
     async fn commit(&self) {
+        self.check_invariants();
         let Some(gathered) = self.gather() else {
             return;
         };
@@ -169,6 +170,32 @@ impl Store {
         }
         // Committed bytes take less room in the journal than was reserved for them.
         self.events.room.notify();
+    }
+
+    /// Debug builds check these before every commit, in a time that depends only on its number of logs.
+    fn check_invariants(&self) {
+        if !cfg!(debug_assertions) || self.failed.get() {
+            return;
+        }
+        let mut bytes = 0;
+        for log in self.pending.borrow().iter() {
+            let (id, pending) = (log.id(), log.pending_journal_bytes());
+            assert!(
+                std::ptr::eq(self, &raw const **log.store()),
+                "{id} is in another store"
+            );
+            assert!(pending.is_some(), "{id} is listed without its flag");
+            bytes += pending.unwrap_or(0);
+        }
+        assert_eq!(
+            bytes,
+            self.pending_bytes.get(),
+            "journal space of pending appends"
+        );
+        assert!(
+            self.journal.written_sequence() <= self.journal.mark().sequence,
+            "a commit was written before it was allocated"
+        );
     }
 
     /// Writes a commit, retrying while the disk is full: a copy-on-write file system needs space

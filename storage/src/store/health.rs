@@ -27,6 +27,11 @@ impl Store {
 
     /// The partitions for which [`crate::log::Log::report_corruption`] was called since the last call.
     pub fn take_corrupt(&self) -> BTreeSet<PartitionId> {
+        if self.shared_files().take_failure() {
+            for log in self.open_logs() {
+                log.report_failed_files();
+            }
+        }
         self.corrupt.take()
     }
 

@@ -15,6 +15,7 @@ use protocol::records::{
 use runtime::tasks;
 use storage::compaction::clean::{CleanError, CleanLimits, Round, clean};
 use storage::compaction::plan::Lags;
+use storage::log::index::Index;
 use storage::log::partition_offsets::PartitionOffsets;
 use storage::log::transactions::{Marker, TransactionEnd};
 use storage::log::{Log, LogConfig};
@@ -531,7 +532,10 @@ fn names(partition: &Path, ending: &str) -> Vec<String> {
 fn steps_of_swap(partition: &Path) -> Vec<(String, String)> {
     let kinds = ["index", "txnindex", "log"];
     let segments = names(partition, ".log");
-    let [first, second] = [0, 1].map(|at| segments[at].trim_end_matches(".log").to_owned());
+    let first = segments[0].trim_end_matches(".log");
+    let cleaned = |kind| std::fs::read(partition.join(format!("{first}.{kind}.cleaned"))).unwrap();
+    let end_offset = Index::sealed_end(&cleaned("index"), 0, cleaned("log").len() as u64).unwrap();
+    let end = format!("{end_offset:020}.log");
     let renamed = |from: &str, to: &str| {
         let pair = |kind| {
             (
@@ -541,8 +545,9 @@ fn steps_of_swap(partition: &Path) -> Vec<(String, String)> {
         };
         kinds.map(pair)
     };
-    let old = ["log", "index"].map(|kind| format!("{second}.{kind}"));
-    let old = old.into_iter().chain([format!("{first}.log")]);
+    let merged = segments[1..].iter().filter(|name| **name < end);
+    let old = merged.flat_map(|name| [name.clone(), name.replace("log", "index")]);
+    let old = old.chain([format!("{first}.log")]);
     let retired = old.map(|name| (name.clone(), format!("{name}.deleted")));
     let mut steps = renamed(".cleaned", ".swap").to_vec();
     steps.extend(retired);

@@ -342,6 +342,9 @@ fn long_lists_of_aborted_transactions_are_searched_in_their_files() {
         store.close().await.unwrap();
     });
     run(dir.path(), setup, async |Broker { store, .. }| {
-        check(&store, &Log::open(&store, id(0), config).await.unwrap()).await;
+        let log = Log::open(&store, id(0), config).await.unwrap();
+        // The first search verifies the whole file.
+        log.aborted_transactions(0, 1).await.unwrap();
+        check(&store, &log).await;
     });
 }

@@ -1,8 +1,8 @@
 //! Uploads a segment to the store: its log file, then its indexes, and its manifest last. Shell.
 
-use std::fs;
 use std::ops::Range;
 use std::sync::Arc;
+use std::{fmt, fs};
 
 use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
@@ -21,6 +21,16 @@ use crate::{is_missing, layout, snapshot};
 const PART_BYTES: usize = 8 << 20;
 const PARTS_IN_FLIGHT_MAX: usize = 2;
 
+/// The context of an upload's error if the local segment is the cause.
+#[derive(Debug)]
+pub struct UnreadableSegment;
+
+impl fmt::Display for UnreadableSegment {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("the local segment is corrupt; run `millrace log verify` to find where")
+    }
+}
+
 impl Bucket {
     pub(crate) async fn copy(
         &self,
@@ -37,7 +47,7 @@ impl Bucket {
             expiry,
             producers_max,
         );
-        let file = DirectFile::new(fs::File::open(&local.path)?);
+        let file = DirectFile::new(fs::File::open(&local.path).context(UnreadableSegment)?);
         let key = self.key(segment, LOG)?;
         let bytes = segment.bytes as usize;
         if bytes <= PART_BYTES {
@@ -51,7 +61,7 @@ impl Bucket {
                 return Err(error);
             }
         }
-        let indexes = scan.finish(local)?;
+        let indexes = scan.finish(local).context(UnreadableSegment)?;
         self.store
             .put(&self.key(segment, INDEXES)?, indexes.concat().into())
             .await?;
@@ -130,9 +140,9 @@ impl Bucket {
         scan: &mut Scan<'_>,
     ) -> Result<Bytes> {
         self.uploads.admit(range.len()).await;
-        let part = file.read(range.start as u64, range.len()).await?;
-        scan.take(&part)
-            .context("the local segment is corrupt; run `millrace log verify` to find where")?;
+        let part = file.read(range.start as u64, range.len()).await;
+        let part = part.context(UnreadableSegment)?;
+        scan.take(&part).context(UnreadableSegment)?;
         Ok(part)
     }
 }

@@ -21,4 +21,5 @@ mod settings;
 mod snapshot;
 mod spill;
 
+pub use self::copy::UnreadableSegment;
 pub use self::remote::{Remote, RemoteOptions, is_missing};

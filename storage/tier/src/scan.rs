@@ -89,6 +89,13 @@ impl<'a> Scan<'a> {
             "a batch at byte {} has a wrong offset",
             self.position
         );
+        let mut epochs = self.segment.epochs.iter();
+        let epoch = epochs.rfind(|epoch| epoch.start_offset <= header.base_offset);
+        ensure!(
+            epoch.is_none_or(|start| header.partition_leader_epoch <= start.epoch),
+            "a batch at byte {} has a wrong leader epoch",
+            self.position
+        );
         self.last = (header.last_offset(), header.partition_leader_epoch);
         let relative = u32::try_from(self.last.0 - self.segment.offsets.start)?;
         if self
