@@ -4,6 +4,7 @@
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::{Rc, Weak};
+use std::time::Duration;
 
 use foldhash::HashMap;
 use protocol::partition_id::PartitionId;
@@ -23,6 +24,8 @@ use crate::partition::Partition;
 use crate::shard::Shard;
 
 const BYTES_MAX: usize = 1 << 20;
+/// How often the corrupt replica is read again until it has healed.
+const HEALING_POLL: Duration = Duration::from_millis(500);
 
 /// A replica that is being audited.
 struct AuditedReplica {
@@ -242,11 +245,14 @@ impl AuditedReplica {
                 return;
             }
             let Some((bytes, end)) = read_committed(&shard, &log, next).await else {
-                // records before it were deleted, or the log is closed, or its disk has failed
-                if log.start_offset() <= next {
-                    return;
+                if log.start_offset() > next {
+                    self.next.set(log.start_offset());
+                } else if self.env.checker.was_corrupted(self.broker, self.id) && !log.has_failed()
+                {
+                    tasks::sleep(HEALING_POLL).await;
+                } else {
+                    return; // the log is closed, or its disk has failed
                 }
-                self.next.set(log.start_offset());
                 continue;
             };
             for (_, header, batch) in BatchIter::new(&bytes) {

@@ -1,7 +1,7 @@
 //! Checks the safety invariants against the history of each partition: the batches that were committed, the records that
 //! were acknowledged, and the records that were consumed.
 
-use std::cell::RefCell;
+use std::cell::{OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::Range;
@@ -13,6 +13,7 @@ use protocol::records::BatchHeader;
 use super::clients::consumer::{ConsumedRecord, Positions};
 use super::clients::transform::TxnOutcome;
 use super::clients::values::{Key, Source, Value};
+use super::corruption::CorruptReplica;
 use super::electable::ElectableReplicas;
 use super::group_offsets::GroupOffsets;
 use super::world::{MachineId, World};
@@ -60,6 +61,7 @@ pub(crate) struct Checker {
     /// The final positions of each group.
     transformed: RefCell<Vec<(Group, Positions)>>,
     pub(crate) group_offsets: GroupOffsets,
+    pub(crate) corrupt_replica: OnceCell<CorruptReplica>,
 }
 
 /// Transformers of one name, one after the other.
@@ -84,6 +86,7 @@ impl Checker {
             groups: RefCell::default(),
             transformed: RefCell::default(),
             group_offsets: GroupOffsets::default(),
+            corrupt_replica: OnceCell::new(),
         })
     }
 
@@ -152,6 +155,12 @@ impl Checker {
         let partitions = self.partitions.borrow();
         let mut partitions = partitions.values();
         partitions.any(|partition| partition.electable.has_damaged())
+    }
+
+    /// Whether a broker's replica is the one that was corrupted.
+    pub(crate) fn was_corrupted(&self, broker: MachineId, id: PartitionId) -> bool {
+        let corrupt = self.corrupt_replica.get();
+        corrupt.is_some_and(|replica| (replica.broker, replica.id) == (broker, id))
     }
 
     /// A broker leads a partition with a log of these offsets.

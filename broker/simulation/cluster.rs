@@ -67,6 +67,12 @@ impl<'a> Cluster<'a> {
         nodes.rfind(|node| node.broker_id == broker).unwrap()
     }
 
+    /// The same, read-only.
+    pub(crate) fn current_node(&self, broker: MachineId) -> &Node {
+        let mut nodes = self.nodes.iter();
+        nodes.rfind(|node| node.broker_id == broker).unwrap()
+    }
+
     /// Starts a task on the clients' machine.
     pub(crate) fn spawn_client(&mut self, task: impl Future<Output = ()> + 'static) {
         self.clients.run(move || tasks::spawn(task).detach());

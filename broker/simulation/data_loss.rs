@@ -77,19 +77,24 @@ impl Cluster<'_> {
     /// loss, the broker is fenced, another replica may lead each partition, and the broker is not the last known leader,
     /// which is elected when all others have shut down uncleanly.
     fn can_spare(&self, broker: i32, image: &ClusterImage) -> bool {
-        let is_known = |node: &Node| {
-            let registered = image.brokers.get(&node.broker_id.into());
-            registered.is_some_and(|registered| Some(registered.epoch) > node.lost_in_epoch)
-        };
         let is_spared = |partition: &PartitionImage| {
             let mut electable = partition.isr.iter().chain(&partition.elr);
             electable.any(|id| *id != broker) && !partition.last_known_elr.contains(&broker)
         };
         let mut partitions = image.topics.iter().flat_map(|topic| &topic.partitions);
+        self.are_losses_settled(image) && !image.is_active(broker) && partitions.all(is_spared)
+    }
+
+    /// Whether the controllers know of every loss so far, and no replica is damaged or has been corrupted.
+    pub(crate) fn are_losses_settled(&self, image: &ClusterImage) -> bool {
+        let is_known = |node: &Node| {
+            let registered = image.brokers.get(&node.broker_id.into());
+            registered.is_some_and(|registered| Some(registered.epoch) > node.lost_in_epoch)
+        };
+        let checker = &self.env.checker;
         self.nodes.iter().all(is_known)
-            && !self.env.checker.has_damaged_replica()
-            && !image.is_active(broker)
-            && partitions.all(is_spared)
+            && !checker.has_damaged_replica()
+            && checker.corrupt_replica.get().is_none()
     }
 
     fn replace(&mut self, at: usize) {
@@ -136,7 +141,7 @@ fn replicas_on(disk: &Disk, broker: i32, image: &ClusterImage) -> Vec<(Partition
             let name = format!("{}-{index}", topic.name);
             let directories = LOG_DIRS.map(|log_dir| Path::new(log_dir).join(&name));
             let mut directories = directories.into_iter();
-            let found = directories.find(|directory| !segments_in(disk, directory).is_empty());
+            let found = directories.find(|directory| !files_in(disk, directory, "log").is_empty());
             // Elected after its clean shutdown, it would become the last known leader: see `can_spare`.
             let is_eligible = partition.elr.contains(&broker);
             let found = found.filter(|_| partition.replicas.contains(&broker) && !is_eligible);
@@ -146,11 +151,11 @@ fn replicas_on(disk: &Disk, broker: i32, image: &ClusterImage) -> Vec<(Partition
     replicas
 }
 
-fn segments_in(disk: &Disk, directory: &Path) -> Vec<PathBuf> {
+pub(crate) fn files_in(disk: &Disk, directory: &Path, extension: &str) -> Vec<PathBuf> {
     let names = disk.list(directory).unwrap_or_default().into_iter();
     let paths = names.map(|(name, _)| directory.join(name));
-    let is_segment = |path: &PathBuf| path.extension().is_some_and(|ending| ending == "log");
-    paths.filter(is_segment).collect()
+    let matches = |path: &PathBuf| path.extension().is_some_and(|ending| ending == extension);
+    paths.filter(matches).collect()
 }
 
 fn damage_directory(disk: &mut Disk, directory: &Path, damage: ReplicaDamage, random: &mut Random) {
@@ -164,7 +169,7 @@ fn damage_directory(disk: &mut Disk, directory: &Path, damage: ReplicaDamage, ra
             repair::run(disk, directory);
         }
         ReplicaDamage::CorruptAndRepaired => {
-            let segments = segments_in(disk, directory);
+            let segments = files_in(disk, directory, "log");
             let chosen = usize::try_from(random.below(segments.len() as u64)).unwrap();
             flip_bit(disk, &segments[chosen], random);
             repair::run(disk, directory);

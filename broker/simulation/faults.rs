@@ -3,6 +3,7 @@
 use std::rc::Rc;
 use std::time::Duration;
 
+use super::clients::{Client, admin};
 use super::cluster::{CLIENTS, Cluster};
 use super::controller::CONTROLLERS;
 use super::data_loss::Loss;
@@ -74,6 +75,14 @@ impl Cluster<'_> {
                 directory,
                 fault,
             } => self.break_disk(broker, directory, fault),
+            Fault::AddReplicas { id } => {
+                let client = Client::new(&self.context, "reassigner");
+                self.spawn_client(admin::add_replicas(client, id));
+            }
+            Fault::SkipEpochs {
+                ref transactional_id,
+                epoch,
+            } => self.skip_epochs(transactional_id, epoch),
         }
     }
 
@@ -108,6 +117,8 @@ impl Cluster<'_> {
             | Fault::DamageReplica { .. }
             | Fault::ControlledShutdown { .. }
             | Fault::Pause { .. }
+            | Fault::AddReplicas { .. }
+            | Fault::SkipEpochs { .. }
             | Fault::MoveController { .. } => {}
         }
     }

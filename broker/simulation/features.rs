@@ -4,9 +4,16 @@
 use std::num::NonZeroU32;
 use std::time::Duration;
 
+use super::clients::consumer::ConsumerConfig;
+use super::clients::transaction::LAST_EPOCH;
+use super::clients::transactional_producer;
+use super::corruption::{Corruption, CorruptionKind};
 use super::host::{DiskFault, Stop};
-use super::plan::{Fault, OUTPUT, Plan, Planned, ReplicaDamage, START, TABLE, TopicPlan, millis};
+use super::plan::{
+    AFTERMATH, Fault, OUTPUT, Plan, Planned, ReplicaDamage, START, TABLE, TopicPlan, millis,
+};
 use super::random::Random;
+use super::second_fault::{FaultKind, HealingStep, SecondFault, Target};
 use super::settings::Timeouts;
 use super::world::MachineId;
 
@@ -26,12 +33,17 @@ const FEATURES: &[(&str, u64, Feature)] = &[
     ("damaged-replica", 250, damaged_replica),
     ("bad-disk", 200, bad_disk),
     ("outage", 200, outage),
+    ("consumer-with-rack", 150, consumer_with_rack),
+    ("consumer-without-epochs", 150, consumer_without_epochs),
+    ("last-sequences", 300, last_sequences),
+    ("last-epochs", 70, last_epochs),
+    ("corruption", 300, corruption),
 ];
 
 /// Longer than a coordinator waits for its followers, and shorter than [`Timeouts::Long`].
 const COORDINATOR_STALL: Duration = Duration::from_millis(6_500);
-/// How long the clients keep running after a fault has ended.
-const AFTERMATH: Duration = Duration::from_secs(1);
+/// So small that sealed segments are read from their files.
+const SMALL_TAIL_BYTES: usize = 4 << 10;
 
 /// Adds the features that the seed draws, or else exactly those that are named.
 pub(crate) fn add(plan: &mut Plan, named: Option<&[&str]>) {
@@ -66,6 +78,23 @@ fn any_duration(random: &mut Random, choices_ms: &[u64]) -> Duration {
     Duration::from_millis(random.choose(choices_ms))
 }
 
+/// The index of the topic that transactions write to, which is added if the plan lacks it.
+fn output_topic(plan: &mut Plan) -> usize {
+    let found = plan.topics.iter().position(|topic| topic.name == OUTPUT);
+    found.unwrap_or_else(|| {
+        plan.topics.push(TopicPlan::output());
+        plan.topics.len() - 1
+    })
+}
+
+/// Makes sure that each partition of that topic has a transactional producer, and returns its index.
+fn add_transactions(plan: &mut Plan, random: &mut Random) -> usize {
+    if plan.workload.transactional.is_empty() {
+        plan.workload.transactional = vec![true, random.chance(500)];
+    }
+    output_topic(plan)
+}
+
 fn several_shards(plan: &mut Plan, random: &mut Random) {
     plan.tuning.shards = random.choose(&[2, 2, 3, 4]);
     plan.tuning.disk_writes_per_second = NonZeroU32::new(random.choose(&[0, 0, 200, 1_000]));
@@ -87,9 +116,7 @@ fn two_directories(plan: &mut Plan, _: &mut Random) {
 fn stalled_transactions(plan: &mut Plan, random: &mut Random) {
     plan.tuning.timeouts = Timeouts::Long;
     plan.workload.transactional = (0..4).map(|_| random.chance(250)).collect();
-    if !plan.topics.iter().any(|topic| topic.name == OUTPUT) {
-        plan.topics.push(TopicPlan::output());
-    }
+    output_topic(plan);
     // with these timeouts most other faults would keep a partition without a leader until the end
     plan.faults.truncate(usize::from(random.chance(300)));
     let broker = any_broker(plan, random);
@@ -173,4 +200,101 @@ fn outage(plan: &mut Plan, random: &mut Random) {
         _ => disk_fault(plan, random, broker),
     };
     plan.outage = Some((broker, fault));
+}
+
+fn consumer_with_rack(plan: &mut Plan, random: &mut Random) {
+    plan.tuning.has_racks = true;
+    let config = ConsumerConfig {
+        rack_of: Some(any_broker(plan, random)),
+        lacks_epochs: random.chance(300),
+    };
+    plan.workload.replica_consumers.push(config);
+}
+
+fn consumer_without_epochs(plan: &mut Plan, _: &mut Random) {
+    plan.workload.replica_consumers.push(ConsumerConfig {
+        rack_of: None,
+        lacks_epochs: true,
+    });
+}
+
+/// For a plan that has the idempotent producer.
+fn last_sequences(plan: &mut Plan, random: &mut Random) {
+    plan.workload.first_sequence = i32::MAX - i32::try_from(random.below(12)).unwrap();
+}
+
+fn last_epochs(plan: &mut Plan, random: &mut Random) {
+    add_transactions(plan, random);
+    plan.tuning.abort_interval = Some(Duration::from_millis(200));
+    for number in 0..plan.workload.transactional.len() {
+        let fault = Fault::SkipEpochs {
+            transactional_id: transactional_producer::name(number),
+            epoch: LAST_EPOCH - random.choose(&[0, 1, 1, 1, 2, 3]),
+        };
+        add_fault(plan, random, plan.end / 2, fault);
+    }
+}
+
+/// A running broker has to heal a replica, mostly with a second fault at one of its steps.
+fn corruption(plan: &mut Plan, random: &mut Random) {
+    let kind = random.choose(&[
+        CorruptionKind::RecordBit,
+        CorruptionKind::BaseOffsetBit,
+        CorruptionKind::DeletedIndexes,
+        CorruptionKind::WholeReplica,
+        CorruptionKind::WholeReplica,
+    ]);
+    let table = plan.topics.iter().position(|topic| topic.name == TABLE);
+    let topic = match kind {
+        CorruptionKind::DeletedIndexes => add_transactions(plan, random),
+        CorruptionKind::RecordBit | CorruptionKind::WholeReplica => table.unwrap_or(0),
+        // among the gaps of a compacted segment, a wrong offset can look right
+        CorruptionKind::BaseOffsetBit => 0,
+    };
+    if kind == CorruptionKind::WholeReplica {
+        consumer_without_epochs(plan, random);
+    } else {
+        plan.tuning.scrub_interval = Some(any_duration(random, &[1_500, 3_000]));
+        plan.tuning.tail_bytes = SMALL_TAIL_BYTES;
+    }
+    let second_fault = second_fault(kind, random);
+    let topic = &mut plan.topics[topic];
+    topic.has_short_segments = true;
+    if matches!(second_fault.kind, FaultKind::AddReplicas) {
+        topic.replicas = 2;
+    }
+    let corruption = Corruption {
+        topic: topic.name.clone(),
+        kind,
+        is_on_leader: random.chance(700),
+        second_fault: random.chance(900).then_some(second_fault),
+    };
+    let at = START + Duration::from_millis(random.below(millis(plan.end - START) / 2));
+    plan.corruption = Some((at, corruption));
+}
+
+/// Half of them are what the kind of corruption is most exposed to.
+fn second_fault(kind: CorruptionKind, random: &mut Random) -> SecondFault {
+    use HealingStep::{DeclaredLost, Detected, SettingAside, Undetected};
+    let before_detection = |kind, random: &mut Random| SecondFault {
+        kind,
+        target: Target::CorruptReplica,
+        ..SecondFault::draw(random, &[Undetected])
+    };
+    match (kind, random.chance(500)) {
+        (CorruptionKind::RecordBit | CorruptionKind::BaseOffsetBit, true) => {
+            before_detection(FaultKind::AddReplicas, random)
+        }
+        (CorruptionKind::RecordBit | CorruptionKind::BaseOffsetBit, false) => {
+            SecondFault::draw(random, &[Undetected, Detected, Detected])
+        }
+        (CorruptionKind::DeletedIndexes, true) => {
+            before_detection(FaultKind::ControlledShutdown, random)
+        }
+        (CorruptionKind::DeletedIndexes, false) => SecondFault::draw(random, &[Undetected]),
+        (CorruptionKind::WholeReplica, true) => SecondFault::draw(random, &[SettingAside]),
+        (CorruptionKind::WholeReplica, false) => {
+            SecondFault::draw(random, &[Undetected, Undetected, Detected, DeclaredLost])
+        }
+    }
 }

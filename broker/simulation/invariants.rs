@@ -20,6 +20,9 @@
 //! | `TransactionsAreAtomic` | a `read_committed` consumer sees all of a committed transaction, and nothing of an aborted one |
 //! | `TransformedOnce` | each record that was consumed and transformed has one result that is committed |
 //! | `OffsetsAreSequential` | a consumer gets records in the order of their offsets, and none twice |
+//! | `ValidOffsetIsInRange` | no consumer gets `OFFSET_OUT_OF_RANGE` for an offset that it has reached and that was not deleted, also from a follower or a former leader |
+//! | `HealingKeepsRecords` | a broker sets an open log aside only if it has heard from the leader within a second; until the new log has as many committed records, the former one stays on the disk and no election, clean or unclean, can choose the new one |
+//! | `CorruptionHeals` | within 60 s after the faults stop, no segment has the flipped bit, and a consumer reads the whole replica that was corrupted |
 //! | `NothingPanics` | no assertion fails, in a broker or in a client |
 //! | `NoStallWithoutFault` | before the first fault no write of a burst with `acks=all` times out (1.5 s), however scarce the resources |
 //! | `HealthyReplicasServe` | while one broker is down, hung, cut off or has a bad disk, each partition with enough other replicas accepts a write, with all of them in the ISR, within the session timeout, the replica lag time and 10 s |

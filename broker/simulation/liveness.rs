@@ -82,6 +82,33 @@ async fn read_everything(
     }
 }
 
+/// Reads the replica that was corrupted, whether it leads or follows, up to an offset.
+pub(crate) async fn read_healed(context: Rc<ClientContext>, end: i64, progress: Rc<Progress>) {
+    let (client, checker) = (Client::new(&context, "healed"), &context.env.checker);
+    let replica = checker.corrupt_replica.get().unwrap();
+    let mut positions = Positions::from([(replica.id, checker.deleted_before(replica.id))]);
+    let is_subscribed = |topic: &str| topic == replica.topic;
+    while positions[&replica.id] < end {
+        progress.wait_for(format!(
+            "the records of broker {} behind {positions:?}",
+            replica.broker
+        ));
+        client
+            .read_replicas
+            .borrow_mut()
+            .insert(replica.id, replica.broker);
+        let fetched = client
+            .fetch(&mut positions, Isolation::Committed, 100, &is_subscribed)
+            .await;
+        checker.read_committed(&fetched.records);
+        if !fetched.is_complete {
+            client.refresh().await;
+            client.pause((1, 100)).await;
+        }
+    }
+    progress.finish();
+}
+
 async fn wait_until_in_sync(client: &Client, progress: &Progress) {
     while let Err(missing) = all_in_sync(client).await {
         progress.wait_for(missing);

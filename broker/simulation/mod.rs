@@ -7,6 +7,7 @@ mod checker;
 mod clients;
 mod cluster;
 mod controller;
+mod corruption;
 mod coverage;
 mod data_loss;
 #[expect(dead_code, reason = "the simulation of the storage needs more of it")]
@@ -16,8 +17,10 @@ mod electable;
 mod faults;
 mod features;
 mod group_offsets;
+mod healing;
 mod host;
 mod invariants;
+mod last_epochs;
 mod liveness;
 mod machine;
 mod network;
@@ -28,6 +31,7 @@ mod plan;
 #[path = "../../raft/simulation/random.rs"]
 mod random;
 mod repair;
+mod second_fault;
 #[path = "../../raft/simulation/seeds.rs"]
 mod seeds;
 mod settings;

@@ -89,9 +89,9 @@ impl Listeners {
         self.moved.borrow_mut().insert(address, to);
     }
 
-    fn machine_at(&self, address: SocketAddr) -> Option<MachineId> {
-        let moved = self.moved.borrow().get(&address.ip()).copied();
-        match address.ip() {
+    pub(crate) fn machine_at(&self, address: IpAddr) -> Option<MachineId> {
+        let moved = self.moved.borrow().get(&address).copied();
+        match address {
             IpAddr::V4(ip) => moved.or_else(|| Some(ip.octets()[3])),
             IpAddr::V6(_) => None,
         }
@@ -221,6 +221,7 @@ fn arrive(world: &Rc<World>, pipe: &Rc<Pipe>, back: &Rc<Pipe>) {
             }
         }
         Segment::Bytes(bytes) => {
+            world.record_arrival(pipe.link);
             pipe.arrived.borrow_mut().extend(bytes);
             pipe.wake();
         }
@@ -297,7 +298,7 @@ pub(crate) fn connect(
     from: MachineId,
     address: SocketAddr,
 ) -> Connecting {
-    let Some(to) = listeners.machine_at(address) else {
+    let Some(to) = listeners.machine_at(address.ip()) else {
         return Box::pin(std::future::ready(Err(
             io::ErrorKind::AddrNotAvailable.into()
         )));

@@ -8,6 +8,7 @@ use super::broker::{Broker, Environment, Exit};
 use super::clients::consumer::Positions;
 use super::data_loss::Loss;
 use super::disk::Disk;
+use super::healing::HealingAudit;
 use super::host::Stop;
 use super::machine::Machine;
 use super::observer::Identity;
@@ -33,6 +34,8 @@ pub(crate) struct Node {
     pub(crate) is_replaced: bool,
     /// Those of its last process, if that has shut down cleanly: the next one has to start with them.
     pub(crate) high_watermarks: Positions,
+    /// From when one of its replicas is corrupted.
+    pub(crate) healing: Option<HealingAudit>,
     env: Environment,
 }
 
@@ -50,6 +53,7 @@ impl Node {
             snapshot: None,
             is_replaced: false,
             high_watermarks: Positions::default(),
+            healing: None,
             env: env.clone(),
         }
     }
@@ -84,6 +88,9 @@ impl Node {
             while shards.have_mail() {
                 self.machine.run(|| {});
             }
+            if let Some(healing) = &mut self.healing {
+                healing.check(&self.env, &self.machine, &shards);
+            }
             for shard in shards.iter() {
                 let machine = &mut self.machine;
                 broker.audit.check_shard(machine, shard, self.is_replaced);
@@ -115,6 +122,9 @@ impl Node {
     pub(crate) fn stop(&mut self, stop: Stop) {
         let broker = self.broker.take();
         self.machine.stop(stop);
+        if let Some(healing) = &mut self.healing {
+            healing.process_stopped();
+        }
         let shards = broker.map(|broker| broker.forget()).unwrap_or_default();
         let is_left = shards.iter().any(|shard| shard.strong_count() > 0);
         assert!(!is_left, "a shard outlives its process");

@@ -225,6 +225,7 @@ impl Observer {
                 security_protocol: 0,
             }],
             features: features::SUPPORTED.iter().map(feature).collect(),
+            rack: self.settings.rack.clone(),
             log_dirs: ids(&self.dirs, |_| true),
             previous_broker_epoch: self.identity.get().clean_shutdown.unwrap_or(NO_EPOCH),
             ..Default::default()

@@ -1,7 +1,7 @@
 //! The course of a seed: a burst without any fault, the faults under load, recovery, an outage of one broker, and the last
 //! checks. The time limits of the liveness invariants are here.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -10,10 +10,11 @@ use runtime::extent::ExtentPool;
 
 use super::clients::{burst, workload};
 use super::cluster::Cluster;
+use super::corruption::Corruption;
 use super::host::DiskFault;
 use super::invariants::Violation;
 use super::liveness::{self, Progress};
-use super::plan::{Fault, Plan, Planned, TABLE};
+use super::plan::{AFTERMATH, Fault, Plan, Planned, TABLE};
 use super::random::Random;
 use super::world::{MachineId, World};
 
@@ -21,6 +22,10 @@ use super::world::{MachineId, World};
 const RECOVERY_MAX: Duration = Duration::from_secs(60);
 /// How long the other replicas may take to serve, beyond the timeouts that detect an outage.
 const FAILOVER_MARGIN: Duration = Duration::from_secs(10);
+/// How often a corruption that the cluster cannot tolerate is tried again.
+const CORRUPTION_RETRY: Duration = Duration::from_millis(200);
+/// How long the faults go on after a corruption, so that its healing is among them.
+const DETECTION_TIME: Duration = Duration::from_secs(2);
 
 /// The result of running a plan.
 #[derive(Debug, PartialEq, Eq)]
@@ -34,8 +39,37 @@ pub(crate) struct Report {
 
 #[derive(Debug)]
 enum Event<'a> {
-    Begin(&'a Planned),
-    End(&'a Fault),
+    /// With how long it lasts.
+    Begin(Fault, Duration),
+    End(Fault),
+    Corrupt(&'a Corruption),
+}
+
+/// The coming events by their time, and when the faults stop.
+struct Schedule<'a> {
+    events: VecDeque<(Duration, Event<'a>)>,
+    end: Duration,
+}
+
+impl<'a> Schedule<'a> {
+    fn new(plan: &'a Plan, began: Duration) -> Self {
+        let mut schedule = Self {
+            events: VecDeque::new(),
+            end: began + plan.end,
+        };
+        for Planned { at, lasts, fault } in &plan.faults {
+            schedule.add(began + *at, Event::Begin(fault.clone(), *lasts));
+        }
+        if let Some((at, corruption)) = &plan.corruption {
+            schedule.add(began + *at, Event::Corrupt(corruption));
+        }
+        schedule
+    }
+
+    fn add(&mut self, at: Duration, event: Event<'a>) {
+        let index = self.events.partition_point(|(other, _)| *other <= at);
+        self.events.insert(index, (at, event));
+    }
 }
 
 /// Runs a plan to its end, or to the first broken invariant.
@@ -48,6 +82,7 @@ pub(crate) fn run(plan: &Plan, pool: &ExtentPool) -> Report {
     }
     cluster.run_faults();
     cluster.recover();
+    cluster.check_healed();
     if let Some((broker, fault)) = &plan.outage {
         cluster.run_outage(*broker, fault);
         cluster.recover();
@@ -97,23 +132,38 @@ impl Cluster<'_> {
         let began = world.now();
         self.context.began.set(began);
         self.spawn_client(workload::run(Rc::clone(&self.context), plan.clone()));
-        let planned = plan.faults.iter().enumerate();
-        let mut events: BTreeMap<(Duration, usize), Event<'_>> = planned
-            .map(|(number, planned)| ((began + planned.at, number), Event::Begin(planned)))
-            .collect();
-        let end = began + plan.end;
-        while world.violation().is_none() && world.now() < end {
-            let next = events.first_key_value().map_or(end, |((at, _), _)| *at);
+        let mut schedule = Schedule::new(plan, began);
+        let mut second_fault = plan
+            .corruption
+            .as_ref()
+            .and_then(|(_, first)| first.second_fault);
+        while world.violation().is_none() && world.now() < schedule.end {
+            if let Some(second) = second_fault
+                && let Some(faults) = self.second_faults(second)
+            {
+                second_fault = None;
+                let at = world.now() + second.delay;
+                schedule.end = schedule.end.max(at + second.lasts + AFTERMATH);
+                for fault in faults {
+                    schedule.add(at, Event::Begin(fault, second.lasts));
+                }
+            }
+            let end = schedule.end;
+            let next = schedule.events.front().map_or(end, |(at, _)| *at);
             if self.step_before(next.min(end)) {
                 continue;
             }
             world.advance(next.min(end));
-            match events.pop_first().filter(|_| next < end) {
-                Some(((_, number), Event::Begin(Planned { lasts, fault, .. }))) => {
-                    self.begin_fault(fault, *lasts);
-                    events.insert((next + *lasts, number), Event::End(fault));
+            match schedule.events.pop_front().filter(|_| next < end) {
+                Some((_, Event::Begin(fault, lasts))) => {
+                    self.begin_fault(&fault, lasts);
+                    schedule.add(next + lasts, Event::End(fault));
                 }
-                Some((_, Event::End(fault))) => self.end_fault(fault),
+                Some((_, Event::End(fault))) => self.end_fault(&fault),
+                Some((_, Event::Corrupt(corruption))) => match self.corrupt(corruption) {
+                    Some(()) => schedule.end = end.max(next + DETECTION_TIME),
+                    None => schedule.add(next + CORRUPTION_RETRY, Event::Corrupt(corruption)),
+                },
                 None => {}
             }
         }
@@ -123,6 +173,7 @@ impl Cluster<'_> {
     fn recover(&mut self) {
         self.heal();
         self.context.is_over.set(true);
+        self.wait_for("CorruptionHeals", RECOVERY_MAX, Self::unhealed);
         let progress = Rc::new(Progress::default());
         self.spawn_client(liveness::check_recovery(
             Rc::clone(&self.context),
@@ -131,6 +182,38 @@ impl Cluster<'_> {
         self.wait_for("ClusterRecovers", RECOVERY_MAX, |cluster| {
             progress.missing().or_else(|| cluster.difference())
         });
+    }
+
+    /// What is left of the corruption.
+    fn unhealed(&self) -> Option<String> {
+        let replica = self.env.checker.corrupt_replica.get()?;
+        let node = self.current_node(replica.broker);
+        let segment = replica.corrupt_segment(&node.machine.host)?;
+        Some(format!(
+            "broker {} has {}",
+            replica.broker,
+            segment.display()
+        ))
+    }
+
+    /// Consumes the replica that was corrupted. `check_tables` reads those of the compacted topic.
+    fn check_healed(&mut self) {
+        let replica = self.env.checker.corrupt_replica.get();
+        let end = replica
+            .filter(|replica| replica.topic != TABLE)
+            .and_then(|replica| {
+                let shards = self
+                    .current_node(replica.broker)
+                    .broker
+                    .as_ref()?
+                    .shards()?;
+                Some(shards.replica(replica.id)?.1.high_watermark().get())
+            });
+        if let Some(end) = end {
+            let (context, progress) = (Rc::clone(&self.context), Rc::new(Progress::default()));
+            self.spawn_client(liveness::read_healed(context, end, Rc::clone(&progress)));
+            self.wait_for("CorruptionHeals", RECOVERY_MAX, |_| progress.missing());
+        }
     }
 
     /// One broker of a healthy cluster has a fault until the others have taken over.
@@ -169,8 +252,7 @@ impl Cluster<'_> {
         partitions.find_map(|(topic, index)| {
             let replicas = &topic.partition(index)?.replicas;
             let ends = replicas.iter().map(|replica| {
-                let mut nodes = self.nodes.iter();
-                let node = nodes.rfind(|node| i32::from(node.broker_id) == *replica)?;
+                let node = self.current_node(MachineId::try_from(*replica).unwrap());
                 let (_, partition) = node
                     .broker
                     .as_ref()?

@@ -2,6 +2,10 @@
 
 use std::time::Duration;
 
+use protocol::partition_id::PartitionId;
+
+use super::clients::consumer::ConsumerConfig;
+use super::corruption::Corruption;
 use super::features;
 use super::host::{DiskFault, Stop};
 use super::network::NetworkLatency;
@@ -111,6 +115,15 @@ pub(crate) enum Fault {
         broker: MachineId,
         damage: ReplicaDamage,
     },
+    /// A partition is reassigned to all brokers.
+    AddReplicas {
+        id: PartitionId,
+    },
+    /// Another producer takes over a transactional id, and leaves it at this epoch.
+    SkipEpochs {
+        transactional_id: String,
+        epoch: i16,
+    },
 }
 
 /// What happens to a partition directory.
@@ -134,6 +147,10 @@ pub(crate) struct Workload {
     pub(crate) group_members: u64,
     /// Producers of back-to-back transactions: of each whether it uses transaction version 2.
     pub(crate) transactional: Vec<bool>,
+    /// Consumers that may fetch from a broker which is not the leader.
+    pub(crate) replica_consumers: Vec<ConsumerConfig>,
+    /// Of the idempotent producer, in every partition.
+    pub(crate) first_sequence: i32,
 }
 
 #[derive(Clone, Debug)]
@@ -166,10 +183,14 @@ pub(crate) struct Plan {
     pub(crate) workload: Workload,
     /// A fault of one broker that comes when the cluster has recovered, and lasts until the others have taken over.
     pub(crate) outage: Option<(MachineId, Fault)>,
+    /// With its earliest time.
+    pub(crate) corruption: Option<(Duration, Corruption)>,
 }
 
 /// The first moments, in which the cluster comes up.
 pub(crate) const START: Duration = Duration::from_secs(1);
+/// How long the clients keep running after a fault has ended.
+pub(crate) const AFTERMATH: Duration = Duration::from_secs(1);
 
 impl Plan {
     /// With the features that the seed draws, unless some are named.
@@ -224,6 +245,7 @@ impl Plan {
             tuning: Tuning::default(),
             workload: Workload::default(),
             outage: None,
+            corruption: None,
         }
     }
 }

@@ -23,6 +23,7 @@ pub(crate) const LISTENER: &str = "PLAINTEXT";
 /// Of the response to a follower where fetch sessions are scarce: a few batches are a backlog.
 const SMALL_FETCH_BYTES: i32 = 400;
 const MAINTENANCE_INTERVAL: Duration = Duration::from_millis(700);
+const SCRUB_BYTES_PER_SECOND: f64 = 1e8;
 
 /// How soon a silent broker leaves the ISR and is fenced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -63,6 +64,14 @@ pub(crate) struct Tuning {
     pub(crate) disk_writes_per_second: Option<NonZeroU32>,
     /// Retention and compaction run.
     pub(crate) has_maintenance: bool,
+    /// `None`: there is no scrubber.
+    pub(crate) scrub_interval: Option<Duration>,
+    /// Of each store.
+    pub(crate) tail_bytes: usize,
+    /// Each broker has its own rack, and leaders redirect consumers to it.
+    pub(crate) has_racks: bool,
+    /// How often coordinators abort the transactions that have timed out; `None` leaves the default.
+    pub(crate) abort_interval: Option<Duration>,
 }
 
 impl Default for Tuning {
@@ -76,6 +85,10 @@ impl Default for Tuning {
             fetch_sessions: None,
             disk_writes_per_second: None,
             has_maintenance: false,
+            scrub_interval: None,
+            tail_bytes: 1 << 20,
+            has_racks: false,
+            abort_interval: None,
         }
     }
 }
@@ -163,7 +176,21 @@ pub(crate) fn of_broker(id: MachineId, tuning: &Tuning) -> Arc<Settings> {
         settings.initial_task_delay = MAINTENANCE_INTERVAL;
         settings.retention_check_interval = MAINTENANCE_INTERVAL;
     }
+    if let Some(interval) = tuning.scrub_interval {
+        settings.scrub.bytes_per_second = SCRUB_BYTES_PER_SECOND;
+        settings.scrub.interval = interval;
+        settings.initial_task_delay = MAINTENANCE_INTERVAL;
+    }
+    if let Some(interval) = tuning.abort_interval {
+        settings.transactions.abort_interval = interval;
+    }
+    settings.rack = tuning.has_racks.then(|| rack_of(id));
+    settings.replication.has_rack_aware_selector = tuning.has_racks;
     Arc::new(settings)
+}
+
+pub(crate) fn rack_of(broker: MachineId) -> String {
+    format!("rack-{broker}")
 }
 
 fn read_for_broker(id: MachineId, tuning: &Tuning) -> Settings {

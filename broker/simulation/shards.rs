@@ -25,7 +25,8 @@ use super::clients::consumer::Positions;
 use super::world::World;
 use crate::disks::assignment;
 use crate::maintenance::cleaner::{self, Cleaner, Worker};
-use crate::maintenance::compaction;
+use crate::maintenance::scrubber::{self, Scrubber};
+use crate::maintenance::{compaction, scrub};
 use crate::net::connection;
 use crate::partition::Partition;
 use crate::shard::mailbox::{Lanes, Mailbox};
@@ -104,8 +105,8 @@ impl Assembly<'_> {
             let options = StoreOptions {
                 data_dir: dir.path.clone(),
                 journal_bytes: JOURNAL_BYTES_MIN + (64 << 10),
-                tail_bytes_max: 1 << 20,
-                late_tail_bytes_max: 2 << 20,
+                tail_bytes_max: self.env.tuning.tail_bytes,
+                late_tail_bytes_max: 2 * self.env.tuning.tail_bytes,
                 durability: Durability::Durable,
                 shard,
                 write_budget: budget.clone(),
@@ -172,6 +173,10 @@ impl Shards {
             .find_map(|shard| Some((Rc::clone(shard), shard.partitions.get(id)?)))
     }
 
+    pub(crate) fn owner_of(&self, id: PartitionId) -> Option<&Rc<Shard>> {
+        self.iter().find(|shard| shard.owner_of(id) == shard.index)
+    }
+
     pub(crate) fn high_watermarks(&self) -> Positions {
         let open = self.iter().flat_map(|shard| shard.partitions.all_open());
         open.map(|(id, partition)| (id, partition.high_watermark().get()))
@@ -191,6 +196,7 @@ impl Shards {
             cleaner::serve(&ring, &rounds, start).await;
         };
         tasks::spawn(cleaning).detach();
+        self.start_scrubber();
         let serve = |shard: &Rc<Shard>| {
             if shard.settings.cleaner.enabled {
                 tasks::spawn(compaction::run(Rc::clone(shard), cleaner.clone())).detach();
@@ -200,6 +206,20 @@ impl Shards {
             tasks::spawn(run::serve(Rc::clone(shard), reports))
         };
         self.all.iter().map(serve).collect()
+    }
+
+    fn start_scrubber(&self) {
+        let (ring, rate) = (
+            self.all[0].ring.clone(),
+            self.all[0].settings.scrub.bytes_per_second,
+        );
+        if rate > 0.0 {
+            let (scrubber, queue) = Scrubber::channel();
+            tasks::spawn(async move { scrubber::serve(&ring, &queue, rate).await }).detach();
+            for shard in &self.all {
+                tasks::spawn(scrub::run(Rc::clone(shard), scrubber.clone())).detach();
+            }
+        }
     }
 
     /// Gives a connection to the shard that the acceptor chooses.

@@ -35,8 +35,9 @@ pub(crate) fn shrink(plan: &Plan, name: &str, pool: &ExtentPool, runs_max: usize
         }
         piece /= 2;
     }
-    let simplifications: [fn(&mut Plan); 10] = [
+    let simplifications: [fn(&mut Plan); 11] = [
         |plan| plan.outage = None,
+        |plan| plan.corruption = None,
         |plan| plan.workload = Workload::default(),
         |plan| plan.transforms.clear(),
         |plan| plan.tuning.shards = 1,

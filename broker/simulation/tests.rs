@@ -122,6 +122,8 @@ fn every_destructive_fault_is_carried_out() {
         ("restored-snapshot", "snapshots restored"),
         ("damaged-replica", "replicas damaged"),
         ("bad-disk", "disks failed"),
+        ("corruption", "second faults during healing"),
+        ("last-epochs", "timeouts at the last epoch"),
     ] {
         let is_reached = (0..SAMPLE).any(|seed| {
             let report = run(&Plan::from_seed(seed, Some(&[feature])), &pool);
@@ -154,10 +156,21 @@ fn a_seed_replays_exactly() {
 /// being opened.
 #[test]
 fn rare_orders_of_events_keep_every_invariant() {
-    let pool = pool();
-    for seed in [536, 3181] {
-        assert_eq!(run(&Plan::from_seed(seed, None), &pool).violation, None);
-    }
+    seed_passes(
+        536,
+        "deleted-records,compacted-topic,damaged-replica,bad-disk",
+    );
+    seed_passes(
+        3181,
+        "several-shards,scarce-resources,compacted-topic,replaced-process,bad-disk",
+    );
+}
+
+/// The features are named, so that a new one leaves the plan as it is.
+fn seed_passes(seed: u64, features: &str) {
+    let features: Vec<_> = features.split(',').collect();
+    let plan = Plan::from_seed(seed, Some(&features));
+    assert_eq!(run(&plan, &pool()).violation, None);
 }
 
 /// Runs a few seeds with these faults in the place of their own: each with its beginning and its length, in milliseconds.
@@ -219,19 +232,28 @@ fn a_late_response_leaves_no_gap_in_a_replica_that_came_back() {
 /// A former leader has uncommitted records below the new leader's log start offset.
 #[test]
 fn a_diverging_follower_keeps_no_deleted_records() {
-    assert_eq!(run(&Plan::from_seed(1933, None), &pool()).violation, None);
+    seed_passes(
+        1933,
+        "scarce-resources,deleted-records,compacted-topic,outage",
+    );
 }
 
 /// A broker restarts twice with another number of shards, and a partition does not change in between.
 #[test]
 fn a_high_watermark_survives_changes_of_the_shard_count() {
-    assert_eq!(run(&Plan::from_seed(8488, None), &pool()).violation, None);
+    seed_passes(
+        8488,
+        "several-shards,compacted-topic,restored-snapshot,damaged-replica",
+    );
 }
 
 /// The last in-sync replica loses power while it moves a partition without records to another log directory.
 #[test]
 fn an_empty_partition_survives_an_interrupted_move() {
-    assert_eq!(run(&Plan::from_seed(3347, None), &pool()).violation, None);
+    seed_passes(
+        3347,
+        "scarce-resources,two-directories,replaced-process,bad-disk",
+    );
 }
 
 /// Broker 2 falls behind and catches up, and has left when the controller receives the ISR change.

@@ -33,6 +33,8 @@ pub(crate) struct World {
     queue: RefCell<MessageQueue>,
     /// The links that are down, as sender and receiver.
     down_links: RefCell<BTreeSet<(MachineId, MachineId)>>,
+    /// When bytes of a connection last arrived, by sender and receiver.
+    arrivals: RefCell<BTreeMap<(MachineId, MachineId), Duration>>,
     /// Machines without power.
     powered_off: RefCell<BTreeSet<MachineId>>,
     pub(crate) coverage: Coverage,
@@ -57,6 +59,7 @@ impl World {
             network_latency: RefCell::new(network_latency),
             queue: RefCell::default(),
             down_links: RefCell::default(),
+            arrivals: RefCell::default(),
             powered_off: RefCell::default(),
             coverage: Coverage::default(),
             violation: RefCell::default(),
@@ -132,6 +135,21 @@ impl World {
             return None;
         }
         Some((to, message))
+    }
+
+    pub(crate) fn record_arrival(&self, link: (MachineId, MachineId)) {
+        self.arrivals.borrow_mut().insert(link, self.now());
+    }
+
+    /// For how long no bytes have arrived from a sender at a receiver.
+    pub(crate) fn silence(&self, link: (MachineId, MachineId)) -> Duration {
+        self.now()
+            - self
+                .arrivals
+                .borrow()
+                .get(&link)
+                .copied()
+                .unwrap_or_default()
     }
 
     /// Drops the messages in flight from a machine.

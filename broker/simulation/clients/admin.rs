@@ -79,17 +79,31 @@ pub(crate) async fn move_replicas(client: &Client, moves: u64) {
             .collect();
         replicas.sort_by_cached_key(|_| client.draw((0, 1_000)));
         replicas.truncate(client.random.borrow_mut().choose(&[2, 3]));
-        let partitions = vec![ReassignablePartition {
-            partition_index,
-            replicas: Some(replicas),
-        }];
-        let request = AlterPartitionReassignmentsRequest {
-            timeout_ms: 3_000,
-            allow_replication_factor_change: true,
-            topics: vec![ReassignableTopic { name, partitions }],
-        };
-        client.call(client.any_broker(), &request).await;
+        reassign(client, name, partition_index, replicas).await;
     }
+}
+
+async fn reassign(client: &Client, name: String, partition_index: i32, replicas: Vec<i32>) {
+    let partitions = vec![ReassignablePartition {
+        partition_index,
+        replicas: Some(replicas),
+    }];
+    let request = AlterPartitionReassignmentsRequest {
+        timeout_ms: 3_000,
+        allow_replication_factor_change: true,
+        topics: vec![ReassignableTopic { name, partitions }],
+    };
+    client.call(client.any_broker(), &request).await;
+}
+
+/// Reassigns a partition to all brokers, and keeps its preferred leader.
+pub(crate) async fn add_replicas(client: Rc<Client>, id: PartitionId) {
+    let image = client.context.env.controller.image();
+    let topic = image.topic_by_id(id.topic_id).unwrap();
+    let preferred = topic.partition(id.index).unwrap().replicas[0];
+    let mut replicas = Vec::from_iter(client.context.brokers.iter().copied().map(i32::from));
+    replicas.sort_by_key(|broker| *broker != preferred);
+    reassign(&client, topic.name.to_string(), id.index, replicas).await;
 }
 
 /// Periodically moves a random replica to a random log directory of its broker.

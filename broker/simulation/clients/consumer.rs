@@ -7,11 +7,25 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
 use protocol::messages::fetch_response::{FetchResponse, PartitionData};
 use protocol::partition_id::PartitionId;
-use protocol::records::{BatchIter, ControlRecord, ControlType, RecordIter, records_of};
+use protocol::records::{BatchIter, ControlRecord, ControlType, RecordIter, check_crc, records_of};
 
 use super::values::{Source, Value};
 use super::{Client, Leader, RETRY_BACKOFF};
 use crate::simulation::plan::TABLE;
+use crate::simulation::settings::rack_of;
+use crate::simulation::world::MachineId;
+
+/// How often a consumer of replicas seeks to the beginning before a fetch.
+const REWIND_PERMILLE: u64 = 100;
+
+/// How a consumer chooses the broker to fetch from.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct ConsumerConfig {
+    /// The broker whose rack is its `client.rack`.
+    pub(crate) rack_of: Option<MachineId>,
+    /// It sends no leader epoch, so it stays with a former leader for as long as that returns no error.
+    pub(crate) lacks_epochs: bool,
+}
 
 /// `isolation.level`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,7 +57,7 @@ pub(crate) struct Fetched {
     pub(crate) has_more: bool,
 }
 
-/// The partitions of one leader, as one fetch names them.
+/// The partitions of one leader or read replica, as one fetch names them.
 type ByLeader = BTreeMap<u8, Vec<(PartitionId, String, Leader)>>;
 
 impl Client {
@@ -52,13 +66,13 @@ impl Client {
         let topics = self.topics.borrow();
         for topic in topics.iter().filter(|topic| is_subscribed(&topic.name)) {
             for (index, leader) in (0..).zip(&topic.leaders) {
+                let id = PartitionId::new(topic.id, index);
                 if let Some(leader) = leader {
-                    let led = by_leader.entry(leader.broker).or_default();
-                    led.push((
-                        PartitionId::new(topic.id, index),
-                        topic.name.clone(),
-                        *leader,
-                    ));
+                    let read_replica = self.read_replicas.borrow().get(&id).copied();
+                    let led = by_leader
+                        .entry(read_replica.unwrap_or(leader.broker))
+                        .or_default();
+                    led.push((id, topic.name.clone(), *leader));
                 } else {
                     is_complete = false;
                 }
@@ -81,13 +95,18 @@ impl Client {
             is_complete,
             ..Fetched::default()
         };
+        let config = self.consumer_config.get();
         for (broker, led) in by_leader {
             let topics = led.into_iter().map(|(id, topic, leader)| FetchTopic {
                 topic,
                 topic_id: id.topic_id,
                 partitions: vec![FetchPartition {
                     partition: id.index,
-                    current_leader_epoch: leader.epoch,
+                    current_leader_epoch: if config.lacks_epochs {
+                        -1
+                    } else {
+                        leader.epoch
+                    },
                     fetch_offset: positions.get(&id).copied().unwrap_or(0),
                     last_fetched_epoch: -1,
                     log_start_offset: -1,
@@ -102,14 +121,20 @@ impl Client {
                 max_bytes: 1 << 20,
                 isolation_level: isolation as i8,
                 session_epoch: -1,
+                rack_id: config.rack_of.map(rack_of).unwrap_or_default(),
                 topics: topics.collect(),
                 ..Default::default()
             };
             match self.call(broker, &request).await {
                 Some(response) => {
-                    self.process_response(positions, isolation, response, &mut fetched)
+                    self.process_response(positions, isolation, (broker, response), &mut fetched)
                 }
-                None => fetched.is_complete = false,
+                None => {
+                    fetched.is_complete = false;
+                    self.read_replicas
+                        .borrow_mut()
+                        .retain(|_, replica| *replica != broker);
+                }
             }
         }
         fetched
@@ -119,7 +144,7 @@ impl Client {
         &self,
         positions: &mut Positions,
         isolation: Isolation,
-        response: FetchResponse,
+        (broker, response): (MachineId, FetchResponse),
         fetched: &mut Fetched,
     ) {
         fetched.is_complete &= response.error_code == ErrorCode::None.code();
@@ -128,7 +153,18 @@ impl Client {
                 let id = PartitionId::new(topic.topic_id, data.partition_index);
                 let next = positions.entry(id).or_insert(0);
                 let deleted_before = self.context.env.checker.deleted_before(id);
-                match ErrorCode::from_code(data.error_code) {
+                let code = ErrorCode::from_code(data.error_code);
+                let leaves_replica = code != Some(ErrorCode::None)
+                    && self.read_replicas.borrow_mut().remove(&id).is_some();
+                fetched.is_complete &= !leaves_replica;
+                match code {
+                    Some(ErrorCode::None) if data.preferred_read_replica >= 0 => {
+                        self.redirect(
+                            id,
+                            MachineId::try_from(data.preferred_read_replica).unwrap(),
+                        );
+                        fetched.has_more = true;
+                    }
                     Some(ErrorCode::None) => {
                         let before = *next;
                         self.read(id, next, &data, &mut fetched.records);
@@ -138,22 +174,41 @@ impl Client {
                         }
                     }
                     Some(ErrorCode::OffsetOutOfRange) if *next < deleted_before => {
-                        *next = deleted_before;
+                        // only the leader makes it reset its offset
+                        if !leaves_replica {
+                            *next = deleted_before;
+                        }
                         fetched.has_more = true;
                     }
                     Some(ErrorCode::OffsetOutOfRange) => {
                         let detail = format!(
-                            "{id:?}: {next}, to which {} has read, is no offset",
+                            "{id:?}: {next}, to which {} has read, is out of range on broker {broker}",
                             self.name
                         );
                         self.context
                             .env
                             .world
-                            .report("OffsetsAreSequential", detail);
+                            .report("ValidOffsetIsInRange", detail);
                     }
                     _ => fetched.is_complete = false,
                 }
             }
+        }
+    }
+
+    fn redirect(&self, id: PartitionId, to: MachineId) {
+        if self
+            .leader_of(id)
+            .is_some_and(|(_, leader)| leader.broker == to)
+        {
+            self.read_replicas.borrow_mut().remove(&id);
+        } else {
+            self.read_replicas.borrow_mut().insert(id, to);
+            self.context
+                .env
+                .world
+                .coverage
+                .count("consumers redirected");
         }
     }
 
@@ -168,6 +223,15 @@ impl Client {
         let mut aborted = Aborted::new(data);
         let records = data.records.as_deref().unwrap_or_default();
         for (_, header, batch) in BatchIter::new(records) {
+            if let Err(error) = check_crc(batch, &header) {
+                return env
+                    .world
+                    .report("ReadsAgree", format!("{id:?} at {next}: {error}"));
+            }
+            // A deposed leader cannot know that later offsets are valid, so no consumer goes back to one.
+            let mut leader_epochs = self.leader_epochs.borrow_mut();
+            let latest = leader_epochs.entry(id).or_default();
+            *latest = header.partition_leader_epoch.max(*latest);
             let is_aborted = aborted.has(header.producer_id, header.base_offset);
             let payload = records_of(batch, &header, 1 << 20).unwrap();
             for record in RecordIter::new(&payload) {
@@ -243,15 +307,38 @@ pub(crate) async fn run(client: Rc<Client>, isolation: Isolation) {
     let mut positions = Positions::default();
     while !client.context.is_over.get() {
         client.idle().await;
-        let fetched = client
-            .fetch(&mut positions, isolation, 100, &|topic| topic != TABLE)
-            .await;
-        if isolation == Isolation::Committed {
-            client.context.env.checker.read_committed(&fetched.records);
-        }
-        if !fetched.is_complete {
-            runtime::tasks::sleep(RETRY_BACKOFF).await;
-            client.refresh().await;
-        }
+        poll(&client, &mut positions, isolation).await;
     }
+}
+
+/// The same, but it sometimes starts again. In the end it has to get from offset 0 to the end of every partition.
+pub(crate) async fn run_on_replicas(client: Rc<Client>, config: ConsumerConfig) {
+    client.consumer_config.set(config);
+    let mut positions = Positions::default();
+    while !client.context.is_over.get() {
+        client.idle().await;
+        if client.random.borrow_mut().chance(REWIND_PERMILLE) {
+            positions.clear();
+        }
+        poll(&client, &mut positions, Isolation::Committed).await;
+    }
+    positions.clear();
+    while !poll(&client, &mut positions, Isolation::Uncommitted).await {
+        client.pause((1, 50)).await;
+    }
+}
+
+/// Fetches once, and refreshes the metadata only after an error. Returns whether it has read everything.
+async fn poll(client: &Client, positions: &mut Positions, isolation: Isolation) -> bool {
+    let fetched = client
+        .fetch(positions, isolation, 100, &|topic| topic != TABLE)
+        .await;
+    if isolation == Isolation::Committed {
+        client.context.env.checker.read_committed(&fetched.records);
+    }
+    if !fetched.is_complete {
+        runtime::tasks::sleep(RETRY_BACKOFF).await;
+        client.refresh().await;
+    }
+    fetched.is_complete && !fetched.has_more
 }

@@ -74,8 +74,8 @@ impl Client {
     }
 }
 
-/// Writes records until the faults are over.
-pub(crate) async fn run(client: Rc<Client>) {
+/// Writes records until the faults are over. A partition accepts any first sequence from a producer that it does not know.
+pub(crate) async fn run(client: Rc<Client>, first_sequence: i32) {
     client.context.env.checker.expect_exact(client.writer);
     let producer = client.producer_id().await;
     let mut sequences: BTreeMap<PartitionId, i32> = BTreeMap::new();
@@ -87,7 +87,7 @@ pub(crate) async fn run(client: Rc<Client>) {
             continue;
         };
         let values = client.next_values(client.draw((1, 4)));
-        let sequence = sequences.entry(id).or_insert(0);
+        let sequence = sequences.entry(id).or_insert(first_sequence);
         let options = BatchOptions {
             producer_id: producer.id,
             producer_epoch: producer.epoch,
@@ -95,7 +95,11 @@ pub(crate) async fn run(client: Rc<Client>) {
             ..BatchOptions::default()
         };
         let records = batch(options, &values);
-        *sequence += i32::try_from(values.len()).unwrap();
+        let (next, has_wrapped) = sequence.overflowing_add(i32::try_from(values.len()).unwrap());
+        *sequence = next & i32::MAX;
+        if has_wrapped {
+            client.context.env.world.coverage.count("sequences wrapped");
+        }
         let offset = client.produce_once(id, &records).await;
         if let Some(first) = offset.filter(|offset| *offset >= 0) {
             for (offset, value) in (first..).zip(values) {

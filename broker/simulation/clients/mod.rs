@@ -29,6 +29,7 @@ use protocol::types::Uuid;
 use runtime::ring::Ring;
 use runtime::tasks;
 
+use self::consumer::ConsumerConfig;
 use self::values::Value;
 use super::broker::Environment;
 use super::network::{PORT, address_of};
@@ -119,6 +120,9 @@ pub(crate) struct Client {
     pub(crate) topics: RefCell<Vec<Topic>>,
     /// The highest leader epoch seen of each partition. Like Kafka's clients, it ignores a leader of an older one (KIP-320).
     leader_epochs: RefCell<BTreeMap<PartitionId, i32>>,
+    consumer_config: Cell<ConsumerConfig>,
+    /// The brokers that it fetches from instead of the leaders, until they return an error.
+    pub(crate) read_replicas: RefCell<BTreeMap<PartitionId, MachineId>>,
     /// Identifies this client in the values of its records.
     pub(crate) writer: u16,
     numbers: Cell<u64>,
@@ -143,6 +147,8 @@ impl Client {
             connections: RefCell::default(),
             topics: RefCell::default(),
             leader_epochs: RefCell::default(),
+            consumer_config: Cell::default(),
+            read_replicas: RefCell::default(),
             writer: context.writers.get(),
             numbers: Cell::default(),
             coordinators: Default::default(),

@@ -150,3 +150,19 @@ pub(crate) async fn run(client: Rc<Client>, acks: Acks) {
         }
     }
 }
+
+/// Gives the first partition of a topic a few short segments with several batches each.
+pub(crate) async fn fill_segments(client: Rc<Client>, topic: String) {
+    const BATCHES_BY_SEGMENT: [usize; 3] = [6, 4, 1];
+    client.discover(&topic).await;
+    let image = client.context.env.controller.image();
+    let id = PartitionId::new(image.topic(&topic).unwrap().id, 0);
+    for batches in BATCHES_BY_SEGMENT {
+        for _ in 0..batches {
+            if client.write(id, 1).await.is_none() {
+                client.refresh().await;
+            }
+        }
+        client.pause((350, 700)).await;
+    }
+}

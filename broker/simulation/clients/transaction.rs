@@ -26,6 +26,11 @@ use super::values::{Source, Value};
 use super::{Client, RETRY_BACKOFF};
 use crate::simulation::world::MachineId;
 
+/// `transaction.timeout.ms`.
+pub(crate) const TIMEOUT_MS: i32 = 3_000;
+/// The highest epoch that a producer is given. The next one is reserved for markers.
+pub(crate) const LAST_EPOCH: i16 = i16::MAX - 1;
+
 /// The key type of `FindCoordinator`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum CoordinatorType {
@@ -131,7 +136,7 @@ impl Transactional {
     pub(crate) async fn begin(client: &Rc<Client>, id: &str, uses_v2: bool) -> Self {
         let request = InitProducerIdRequest {
             transactional_id: Some(id.to_owned()),
-            transaction_timeout_ms: 3_000,
+            transaction_timeout_ms: TIMEOUT_MS,
             producer_id: -1,
             producer_epoch: -1,
             ..Default::default()
@@ -152,6 +157,10 @@ impl Transactional {
             sequences: RefCell::default(),
             added: RefCell::default(),
         }
+    }
+
+    pub(crate) fn is_at_last_epoch(&self) -> bool {
+        self.producer.get().epoch == LAST_EPOCH
     }
 
     fn versions(&self) -> Versions {
@@ -213,6 +222,8 @@ impl Transactional {
     fn txn_error(&self, code: ErrorCode) -> TxnError {
         match code {
             ErrorCode::InvalidProducerEpoch | ErrorCode::ProducerFenced => TxnError::Fenced,
+            // fencing has rotated the producer id
+            ErrorCode::InvalidProducerIdMapping if self.is_at_last_epoch() => TxnError::Fenced,
             ErrorCode::InvalidTxnState | ErrorCode::TransactionAbortable => TxnError::Abort,
             _ => {
                 let detail = format!("{} received {}", self.client.name, code.name());

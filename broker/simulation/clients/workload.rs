@@ -35,7 +35,9 @@ fn start_basic(context: &Rc<ClientContext>, plan: &Plan) {
         let name = &format!("producer-{number}");
         match number {
             0 => start(context, name, |client| producer::run(client, Acks::All)),
-            1 => start(context, name, idempotent::run),
+            1 => start(context, name, |client| {
+                idempotent::run(client, plan.workload.first_sequence)
+            }),
             _ => start(context, name, |client| producer::run(client, Acks::Leader)),
         }
     }
@@ -72,12 +74,24 @@ fn start_optional(context: &Rc<ClientContext>, plan: &Plan) {
     if plan.topics.iter().any(|topic| topic.name == TABLE) {
         start(context, "table", table::run);
     }
+    if let Some((_, corruption)) = &plan.corruption {
+        let topic = corruption.topic.clone();
+        start(context, "filler", |client| {
+            producer::fill_segments(client, topic)
+        });
+    }
+    for (number, config) in workload.replica_consumers.iter().enumerate() {
+        let name = &format!("replica-consumer-{number}");
+        start(context, name, |client| {
+            consumer::run_on_replicas(client, *config)
+        });
+    }
     for number in 0..workload.group_members {
         let (name, topic) = (&format!("member-{number}"), first_topic.clone());
         start(context, name, |client| group::run(client, topic));
     }
     for (number, uses_v2) in workload.transactional.iter().enumerate() {
-        let name = &format!("transactional-{number}");
+        let name = &transactional_producer::name(number);
         start(context, name, |client| {
             transactional_producer::run(client, *uses_v2)
         });

@@ -15,7 +15,7 @@ use crate::maintenance::background;
 const IDLE_BYTES_MAX: usize = 2 << 20;
 
 /// A segment to check.
-struct Request {
+pub(crate) struct Request {
     job: ScrubJob,
     done: Sender<ScrubResult>,
 }
@@ -34,11 +34,17 @@ impl Scrubber {
         lock: File,
         bytes_per_second: f64,
     ) -> anyhow::Result<Self> {
-        let (requests, queue) = async_channel::unbounded();
+        let (scrubber, queue) = Self::channel();
         background::start("scrubber", ring, lock, move |ring| {
-            run(ring, &queue, bytes_per_second);
+            runtime::tasks::block_on(ring, serve(ring, &queue, bytes_per_second));
         })?;
-        Ok(Self { requests })
+        Ok(scrubber)
+    }
+
+    /// A handle, and its queue for [`serve`].
+    pub(crate) fn channel() -> (Self, Receiver<Request>) {
+        let (requests, queue) = async_channel::unbounded();
+        (Self { requests }, queue)
     }
 
     /// Queues a segment and waits for the result. Returns `None` if the thread has exited.
@@ -49,17 +55,16 @@ impl Scrubber {
     }
 }
 
-fn run(ring: &Ring, requests: &Receiver<Request>, bytes_per_second: f64) {
+/// Checks segments until all handles are dropped.
+pub(crate) async fn serve(ring: &Ring, requests: &Receiver<Request>, bytes_per_second: f64) {
     let pool = ExtentPool::new(PoolOptions {
         idle_bytes_max: IDLE_BYTES_MAX,
     });
-    runtime::tasks::block_on(ring, async {
-        while let Ok(request) = requests.recv().await {
-            // A new budget for each segment, so that idle time does not accumulate credit.
-            let mut budget = Budget::new(bytes_per_second);
-            let result = scrub(ring, &pool, &request.job, &mut budget).await;
-            // a stopping shard does not wait for the result
-            drop(request.done.send(result).await);
-        }
-    });
+    while let Ok(request) = requests.recv().await {
+        // A new budget for each segment, so that idle time does not accumulate credit.
+        let mut budget = Budget::new(bytes_per_second);
+        let result = scrub(ring, &pool, &request.job, &mut budget).await;
+        // a stopping shard does not wait for the result
+        drop(request.done.send(result).await);
+    }
 }
