@@ -113,7 +113,7 @@ class Fault(NamedTuple):
 
 def faults_of(kinds: Mapping[str, Kind]) -> Iterator[Fault]:
     for name, kind in kinds.items():
-        for change in (DELETED, TRUNCATED, OLDER, *kind.fields):
+        for change in (DELETED, *kind.fields, TRUNCATED, OLDER):
             yield Fault(name, change)
 
 

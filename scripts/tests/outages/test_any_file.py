@@ -222,17 +222,11 @@ class Logs:
         return wait_until(lambda: final & {self.consume(self.node, topic, index)}, f"{topic}-{index} responds").pop()
 
     def wait_until_served(self, nodes: list[Node]) -> None:
-        pending = {(node, *partition) for node in nodes for partition in self.partitions}
-
-        def are_served() -> bool:
-            pending.difference_update([replica for replica in pending if self.consume(*replica) == 0])
-            if pending:
-                raise LookupError(
-                    [(node.id, topic, index, self.partitions[topic, index]) for node, topic, index in pending]
-                )
-            return True
-
-        wait_until(are_served, "the replicas return all committed records", retry_on=(LookupError,))
+        # The first pass starts all repairs.
+        replicas = [(node, *partition) for node in nodes for partition in self.partitions]
+        for replica in [replica for replica in replicas if self.consume(*replica) != 0]:
+            what = f"{replica[0].name} serves {replica[1:]} after {self.partitions[replica[1:]]}"
+            wait_until(lambda replica=replica: self.consume(*replica) == 0, what)
 
     def stored(self, node: Node, index: int) -> bytes:
         return b"".join(file.read_bytes() for file in sorted((node.data / f"{PLAIN}-{index}").glob("*.log")))
@@ -298,6 +292,8 @@ def test_the_only_replica_rebuilds_the_file_or_names_it(cluster, faults, shards)
             ]
             if fault == ("first segment", DELETED):  # only the log start offset is known of it
                 names = [rf"segment {START_OFFSET} .there is no such segment"]
+            if fault.kind == "active segment" and fault.change == DELETED:
+                names = [f"valid batches end at offset {int(files[0].stem)},"]
             verified = log_tool("verify", files[0].parent)
             assert verified.returncode != 0, (topic, fault)
             errors = "\n".join(node.log_lines(rf"ERROR.*\b{topic}-{index}\b"))
