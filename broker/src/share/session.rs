@@ -87,3 +87,21 @@ impl Sessions {
         self.0.into_values()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_epoch_after_the_largest_is_one() {
+        let key = ("group".to_owned(), "member".to_owned());
+        let mut sessions = Sessions::default();
+        let opened = sessions.get_or_open(&key, INITIAL_EPOCH, usize::MAX);
+        opened.unwrap().next_epoch = i32::MAX;
+        let invalid = Some(ErrorCode::InvalidShareSessionEpoch);
+        for (epoch, error) in [(i32::MAX, None), (i32::MIN, invalid), (1, None), (2, None)] {
+            assert_eq!(sessions.get_or_open(&key, epoch, usize::MAX).err(), error);
+            assert!(sessions.remove_closed(&key).is_none());
+        }
+    }
+}

@@ -6,6 +6,13 @@ pub const BATCHES_PER_PRODUCER: usize = 5;
 /// The coordinator epoch of a producer that has no transaction marker yet.
 pub const NO_COORDINATOR_EPOCH: i32 = -1;
 
+/// Whether this is the largest epoch, which cannot be bumped. It is reserved for the markers that
+/// fence the last producer of a producer id.
+#[must_use]
+pub fn is_reserved_epoch(epoch: i16) -> bool {
+    epoch == i16::MAX
+}
+
 /// The metadata of a recent batch, kept to detect duplicates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct BatchMark {

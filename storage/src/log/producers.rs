@@ -12,7 +12,7 @@ use foldhash::HashMap;
 use protocol::records::{BatchHeader, NO_SEQUENCE};
 use thiserror::Error;
 
-use super::producer::{BatchMark, Producer};
+use super::producer::{BatchMark, Producer, is_reserved_epoch};
 use super::transactions::{Marker, TransactionEnd};
 
 /// The memory of one producer in one partition, with its share of a table that is a quarter full.
@@ -156,8 +156,10 @@ impl Producers {
         };
         let current = producer.epoch;
         let got = marker.producer_epoch;
-        // With no open transaction, the same epoch means that the marker is a retry.
-        let same_is_stale = marker.bumps_epoch && producer.txn_first_offset.is_some();
+        // With no open transaction, the same epoch means that the marker is a retry. Older
+        // coordinators let a transaction begin at the reserved epoch, and no higher one can end it.
+        let same_is_stale =
+            marker.bumps_epoch && producer.txn_first_offset.is_some() && !is_reserved_epoch(got);
         if got < current || (got == current && same_is_stale) {
             return Err(SequenceError::StaleEpoch {
                 producer_id,

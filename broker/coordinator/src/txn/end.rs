@@ -5,6 +5,7 @@
 //! Without it, a retry is recognized by the state alone.
 
 use protocol::error_code::ErrorCode;
+use storage::log::producer::is_reserved_epoch;
 
 use crate::machine::{Decision, Now};
 use crate::txn::transaction::{
@@ -150,15 +151,14 @@ fn epoch_bump_action(metadata: &TransactionMetadata, request: &EndRequest) -> Ac
     let (current, claimed) = (metadata.producer, request.producer);
     let is_current = claimed.epoch == current.epoch;
     let before_bump = claimed.epoch.checked_add(1) == Some(current.epoch);
-    let before_rotation = metadata.previous_producer_id == Some(claimed.id)
-        && claimed.epoch == i16::MAX - 1
-        && current.epoch == 0;
+    let before_rotation = metadata.was_rotated_from(claimed);
     if current.id != claimed.id && !before_rotation {
         return Action::Reject(ErrorCode::InvalidProducerIdMapping);
     }
     let is_repeated = match metadata.state {
         TransactionState::CompleteCommit | TransactionState::CompleteAbort => {
-            before_bump || before_rotation
+            // If the transaction kept its epoch, the previous one belongs to a fenced producer.
+            metadata.version == TransactionVersion::EpochBump && (before_bump || before_rotation)
         }
         TransactionState::Empty
         | TransactionState::Ongoing
@@ -170,6 +170,10 @@ fn epoch_bump_action(metadata: &TransactionMetadata, request: &EndRequest) -> Ac
     }
     match (metadata.state, request.committed) {
         (TransactionState::Ongoing, _) => Action::Decide,
+        // The producer was fenced at its last epoch. An empty transaction rotates the producer id.
+        (TransactionState::CompleteAbort, false) if is_reserved_epoch(current.epoch) => {
+            Action::DecideEmpty
+        }
         (TransactionState::CompleteCommit, true) | (TransactionState::CompleteAbort, false)
             if is_repeated =>
         {
@@ -205,12 +209,10 @@ impl TransactionMetadata {
     }
 
     /// Returns the metadata after the coordinator aborts an ongoing transaction and fences its
-    /// producer.
+    /// producer. If that reaches the reserved epoch, the next `EndTxn` or `InitProducerId` rotates
+    /// the producer id, so a timeout never waits for the controller to allocate one.
     pub(crate) fn fenced(&self, now_ms: i64) -> Self {
-        Self {
-            last_epoch: None,
-            ..self.decided(false, TransactionVersion::EpochBump, now_ms)
-        }
+        self.decided(false, TransactionVersion::EpochBump, now_ms)
     }
 
     fn completed(&self, committed: bool, now_ms: i64) -> Self {

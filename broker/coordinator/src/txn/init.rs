@@ -2,11 +2,10 @@
 //! the previous producer. Pure.
 
 use protocol::error_code::ErrorCode;
+use storage::log::producer::is_reserved_epoch;
 
 use crate::machine::{Decision, Now, OUT_OF_MEMORY};
-use crate::txn::transaction::{
-    ProducerIdentity, Topics, TransactionMetadata, TransactionState, is_epoch_exhausted,
-};
+use crate::txn::transaction::{ProducerIdentity, Topics, TransactionMetadata, TransactionState};
 use crate::txn::transactions::Transactions;
 
 /// A producer's request for a producer id and an epoch.
@@ -64,7 +63,10 @@ impl Transactions {
             }
             TransactionState::Ongoing => {
                 // The new producer retries until the old producer's transaction is aborted.
-                let aborted = metadata.fenced(now.wall_ms);
+                let mut aborted = metadata.fenced(now.wall_ms);
+                if request.expected.is_none() {
+                    aborted.last_epoch = None;
+                }
                 let retry = InitOutcome::Rejected(ErrorCode::ConcurrentTransactions);
                 Self::record(id, aborted, retry)
             }
@@ -95,11 +97,11 @@ impl Transactions {
     }
 }
 
-/// Whether `expected` has the current producer id, or the previous one with an exhausted epoch.
+/// Whether `expected` has the current producer id, or the other id of a rotation.
 fn is_known(metadata: &TransactionMetadata, expected: ProducerIdentity) -> bool {
     expected.id == metadata.producer.id
-        || (metadata.previous_producer_id == Some(expected.id)
-            && is_epoch_exhausted(expected.epoch))
+        || metadata.was_rotated_from(expected)
+        || metadata.is_rotating_to(expected)
 }
 
 /// The producer's new id and epoch, and its previous epoch.
@@ -116,7 +118,16 @@ fn next_identity(
 ) -> Result<Next, InitOutcome> {
     let current = metadata.producer;
     let is_current = expected.is_none_or(|expected| expected.epoch == current.epoch);
-    if metadata.is_epoch_exhausted() && is_current {
+    // The producer has missed the last bump, because its transaction timed out or a response was
+    // lost, and no other producer has initialized since.
+    let is_behind = expected
+        .zip(metadata.last_epoch)
+        .is_some_and(|(expected, last_epoch)| {
+            expected.epoch == last_epoch || metadata.was_rotated_from(expected)
+        });
+    if (is_current && metadata.is_epoch_exhausted())
+        || (is_behind && is_reserved_epoch(current.epoch))
+    {
         let id = fresh_id.ok_or(InitOutcome::NeedsProducerId)?;
         return Ok(Next {
             producer: ProducerIdentity { id, epoch: 0 },
@@ -129,10 +140,7 @@ fn next_identity(
             last_epoch: expected.map(|_| current.epoch),
         });
     }
-    // The response to an earlier bump was lost, and no other producer has initialized since.
-    if metadata.last_epoch.is_some()
-        && expected.map(|expected| expected.epoch) == metadata.last_epoch
-    {
+    if is_behind {
         return Ok(Next {
             producer: current,
             last_epoch: metadata.last_epoch,
@@ -147,8 +155,15 @@ fn initialized(
     timeout_ms: i32,
     now_ms: i64,
 ) -> TransactionMetadata {
+    // A request that repeats a rotation may itself be retried.
+    let previous_producer_id = if next.producer == metadata.producer {
+        metadata.previous_producer_id
+    } else {
+        Some(metadata.producer.id)
+    };
     TransactionMetadata {
         producer: next.producer,
+        previous_producer_id,
         last_epoch: next.last_epoch,
         timeout_ms,
         topics: Topics::new(),

@@ -2,6 +2,7 @@
 //! the first write (KIP-890), and can be verified before a write. Pure.
 
 use protocol::error_code::ErrorCode;
+use storage::log::producer::is_reserved_epoch;
 
 use crate::machine::{Decision, Now};
 use crate::txn::transaction::{
@@ -43,6 +44,10 @@ impl Transactions {
         if is_ongoing && metadata.contains_all(&request.topics) {
             return Decision::only(Ok(Added::Before));
         }
+        if !is_ongoing && is_reserved_epoch(metadata.producer.epoch) {
+            // Older coordinators assigned this epoch. A timeout could not fence its producer.
+            return Decision::only(Err(ErrorCode::ProducerFenced));
+        }
         let mut next = metadata.transition_to(TransactionState::Ongoing, now.wall_ms);
         if !is_ongoing {
             next.started_ms = Some(now.wall_ms);
@@ -75,6 +80,10 @@ impl Transactions {
     /// Returns the producer's transaction, or an error if it is prepared and its markers are in
     /// flight.
     fn undecided(&self, request: &PartitionsRequest) -> Result<&TransactionMetadata, ErrorCode> {
+        let known = self.by_id.get(&request.transactional_id);
+        if known.is_some_and(|metadata| metadata.is_rotating_to(request.producer)) {
+            return Err(ErrorCode::ConcurrentTransactions);
+        }
         let metadata = self.of_producer(&request.transactional_id, request.producer)?;
         if metadata.state.prepared().is_some() {
             return Err(ErrorCode::ConcurrentTransactions);

@@ -7,14 +7,20 @@
 //! * STABLE: the last stable offset never passes an open transaction, and never goes back.
 //! * LISTED: the index of aborted transactions makes a consumer skip exactly the aborted records.
 //! * NO-HANG: no transaction is open once the system is idle.
+//! * KNOWN: the coordinator knows the producer id that it gave to the current producer.
+//! * SEQUENCE: a partition accepts the next sequence, and recognizes its retry.
+//!
+//! Transactional ids start near the last epoch, and the first batch of an epoch uses all sequences
+//! but one, so that producer ids rotate and sequences wrap.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use metadata::image::ClusterImage;
+use protocol::error_code::ErrorCode;
 use protocol::records::{BatchHeader, NO_SEQUENCE};
 use storage::log::aborted::AbortedIndex;
-use storage::log::producers::{Expiry, Producers};
+use storage::log::producers::{Expiry, Producers, Sequence, SequenceError};
 use storage::log::transactions::{Marker, TransactionEnd};
 
 use crate::machine::{Decision, Machine as _, Now, Replay};
@@ -22,7 +28,7 @@ use crate::txn::end::{EndOutcome, EndRequest};
 use crate::txn::init::{InitOutcome, InitRequest};
 use crate::txn::partitions::PartitionsRequest;
 use crate::txn::record::TransactionRecord;
-use crate::txn::transaction::{ProducerIdentity, Topics, TransactionVersion};
+use crate::txn::transaction::{ProducerIdentity, Topics, TransactionMetadata, TransactionVersion};
 use crate::txn::transactions::{Effect, Prepared, TransactionSettings, Transactions};
 
 const PARTITIONS: i32 = 3;
@@ -30,6 +36,11 @@ const PRODUCERS: usize = 4;
 const STEPS: usize = 600;
 const SEEDS: u64 = 500;
 const TOPIC: &str = "topic";
+/// The most epochs that a transactional id has left at the start.
+const EPOCHS_LEFT_MAX: u64 = 12;
+const SEQUENCE_RANGE: i64 = 1 << 31;
+/// Transactions often exceed the first, and rarely the second.
+const TIMEOUTS_MS: [i32; 2] = [300, 5_000];
 
 /// A small local random generator, so that a seed always reproduces the same run.
 struct Random(u64);
@@ -64,6 +75,8 @@ struct Partition {
     producers: Producers,
     aborted: AbortedIndex,
     stable: i64,
+    /// The sequences that each producer id and epoch has used, without wrapping.
+    sequences: BTreeMap<(i64, i16), i64>,
 }
 
 const EXPIRY: Expiry = Expiry {
@@ -106,18 +119,29 @@ impl Partition {
     }
 
     fn append(&mut self, producer: ProducerIdentity, transaction: u64) -> bool {
-        let sequence = match self.producers.get(producer.id) {
-            Some(known) if known.epoch == producer.epoch => known
-                .marks()
-                .last()
-                .map_or(0, |mark| mark.last_sequence + 1),
-            Some(_) | None => 0,
+        let key = (producer.id, producer.epoch);
+        let used = self.sequences.get(&key).copied().unwrap_or(0);
+        let count = if used == 0 {
+            SEQUENCE_RANGE - 1
+        } else {
+            1 + self.end() % 2
         };
-        let header = self.header(producer, sequence, 1 << 4);
-        if self.producers.check(&header, EXPIRY).is_err() {
-            return false;
+        let header = BatchHeader {
+            last_offset_delta: i32::try_from(count - 1).unwrap(),
+            ..self.header(
+                producer,
+                i32::try_from(used % SEQUENCE_RANGE).unwrap(),
+                1 << 4,
+            )
+        };
+        match self.producers.check(&header, EXPIRY) {
+            Err(SequenceError::StaleEpoch { .. }) => return false,
+            checked => assert_eq!(checked, Ok(Sequence::New), "SEQUENCE"),
         }
         self.producers.record(&header, 0, 1000);
+        self.sequences.insert(key, used + count);
+        let retried = self.producers.check(&header, EXPIRY);
+        assert!(matches!(retried, Ok(Sequence::Duplicate(_))), "SEQUENCE");
         self.entries.push(Entry::Record {
             producer,
             transaction,
@@ -252,6 +276,20 @@ impl Simulation {
         }
     }
 
+    fn start_near_last_epoch(&mut self) {
+        for producer in self.producers.iter().step_by(2) {
+            self.next_producer_id += 1;
+            let mut metadata = TransactionMetadata::new(self.next_producer_id, 0, 0);
+            let epochs_left = i16::try_from(self.random.below(EPOCHS_LEFT_MAX)).unwrap();
+            metadata.producer.epoch = i16::MAX - epochs_left;
+            self.log.push(TransactionRecord {
+                transactional_id: producer.transactional_id.clone(),
+                metadata: Some(metadata),
+            });
+        }
+        self.crash();
+    }
+
     /// Makes a decision durable. Returns `None` if a crash precedes the response.
     fn apply<R>(&mut self, decision: Decision<Transactions, R>) -> Option<R> {
         for record in decision.records {
@@ -337,7 +375,11 @@ impl Simulation {
 
     fn produce(&mut self, number: usize) {
         let Some(identity) = self.producers[number].identity else {
-            return self.init(number);
+            // A producer that restarts at once would fence the other before it can time out.
+            if self.random.chance(25) {
+                self.init(number);
+            }
+            return;
         };
         if let Some((partition, before)) = self.producers[number].admitted.take() {
             return self.write(number, identity, partition, before);
@@ -346,6 +388,7 @@ impl Simulation {
             0 => self.end(number, identity, false),
             1 | 2 => self.end(number, identity, true),
             3 if self.random.chance(20) => self.abandon(number),
+            4 if self.random.chance(30) => self.init(number),
             _ => self.verify(number, identity),
         }
     }
@@ -356,11 +399,13 @@ impl Simulation {
         self.producers[number].identity = None;
     }
 
+    /// Starts the producer, or lets a running one give up its transaction and recover (KIP-360).
     fn init(&mut self, number: usize) {
+        let expected = self.producers[number].identity;
         let request = InitRequest {
             transactional_id: self.producers[number].transactional_id.clone(),
-            timeout_ms: 5_000,
-            expected: None,
+            timeout_ms: TIMEOUTS_MS[usize::from(self.random.chance(50))],
+            expected,
         };
         self.next_producer_id += 1;
         let fresh_id = Some(self.next_producer_id);
@@ -368,7 +413,9 @@ impl Simulation {
         let id = request.transactional_id;
         if matches!(decision.response, InitOutcome::Ready(_)) {
             // This also applies if the response is lost, in which case no producer has the id.
-            self.owners.remove(&id);
+            let owner = self.owners.remove(&id);
+            assert!(expected.is_none() || owner == Some(number), "FENCED");
+            self.abandon(number);
         }
         if let Some(InitOutcome::Ready(identity)) = self.apply(decision) {
             self.owners.insert(id, number);
@@ -417,6 +464,9 @@ impl Simulation {
             }
             Err(before) => {
                 let decision = self.coordinator.add_partitions(&request, self.now);
+                let is_owner = self.owners.get(&request.transactional_id) == Some(&number);
+                let is_unknown = decision.response == Err(ErrorCode::InvalidProducerIdMapping);
+                assert!(!(is_owner && is_unknown), "KNOWN");
                 let added = self.apply(decision);
                 matches!(added, Some(Ok(_))).then_some((partition, before))
             }
@@ -471,8 +521,13 @@ impl Simulation {
                 }
                 self.begin(number);
             }
-            Some(EndOutcome::Rejected(protocol::error_code::ErrorCode::ConcurrentTransactions)) => {
+            // The coordinator has aborted the transaction, and the producer continues.
+            Some(EndOutcome::DecidedBefore(next)) if !committed => {
+                self.record_outcome(number, Outcome::Aborted);
+                self.producers[number].identity = Some(next);
+                self.begin(number);
             }
+            Some(EndOutcome::Rejected(ErrorCode::ConcurrentTransactions)) => {}
             Some(
                 EndOutcome::Rejected(_)
                 | EndOutcome::DecidedBefore(_)
@@ -554,6 +609,7 @@ fn transactions_are_atomic_whatever_happens() {
     let mut committed = 0;
     for seed in 1..=SEEDS {
         let mut simulation = Simulation::new(seed);
+        simulation.start_near_last_epoch();
         for _ in 0..STEPS {
             simulation.step();
         }

@@ -145,6 +145,21 @@ impl Coordinator {
         self.transactions.by_id.get_mut(ID).unwrap().producer.epoch = epoch;
     }
 
+    /// Returns a coordinator with an ongoing transaction at this epoch, and its producer.
+    fn ongoing_at(epoch: i16) -> (Self, ProducerIdentity) {
+        let mut coordinator = Self::new();
+        let first = coordinator.init();
+        coordinator.add(first, EpochBump).unwrap();
+        coordinator.set_epoch(epoch);
+        (coordinator, at(first.id, epoch))
+    }
+
+    fn time_out(&mut self) {
+        self.advance(70);
+        self.sweep();
+        assert_eq!(self.complete().len(), 1);
+    }
+
     fn advance(&mut self, seconds: u64) {
         self.now.wall_ms += i64::try_from(seconds * 1000).unwrap();
         self.now.monotonic += Duration::from_secs(seconds);
@@ -301,6 +316,83 @@ fn the_last_epoch_leads_to_another_producer_id() {
     let next = coordinator.init();
     assert_eq!(next.epoch, 0);
     assert_ne!(next.id, first.id);
+}
+
+#[test]
+fn the_next_producer_id_is_retriable_until_the_markers_are_written() {
+    let (mut coordinator, producer) = Coordinator::ongoing_at(i16::MAX - 1);
+    let next = coordinator.end(producer, true, EpochBump).unwrap();
+    let retriable = Some(ErrorCode::ConcurrentTransactions);
+    assert_eq!(coordinator.add(next, EpochBump).err(), retriable);
+    assert_eq!(coordinator.init_as(Some(next)).err(), retriable);
+    assert_eq!(coordinator.end(next, false, EpochBump).err(), retriable);
+}
+
+#[test]
+fn an_abort_after_a_timeout_at_the_last_epoch_rotates_the_producer_id() {
+    for epoch in [i16::MAX - 1, i16::MAX] {
+        let (mut coordinator, producer) = Coordinator::ongoing_at(epoch);
+        coordinator.time_out();
+        assert_eq!(
+            coordinator.add(producer, EpochBump),
+            Err(ErrorCode::ProducerFenced)
+        );
+        assert_eq!(
+            coordinator.end(producer, true, EpochBump),
+            Err(ErrorCode::InvalidTxnState)
+        );
+        let next = at(producer.id + 1, 0);
+        for _ in 0..2 {
+            assert_eq!(coordinator.end(producer, false, EpochBump), Ok(next));
+            coordinator.complete();
+        }
+        assert_eq!(coordinator.init_as(Some(producer)), Ok(next));
+    }
+}
+
+#[test]
+fn a_producer_recovers_from_a_timeout_until_it_is_replaced() {
+    for (epoch, next) in [
+        (5, at(101, 6)),
+        (i16::MAX - 2, at(101, i16::MAX - 1)),
+        (i16::MAX - 1, at(102, 0)),
+        (i16::MAX, at(102, 0)),
+    ] {
+        let (mut coordinator, producer) = Coordinator::ongoing_at(epoch);
+        coordinator.time_out();
+        for _ in 0..3 {
+            assert_eq!(coordinator.init_as(Some(producer)), Ok(next));
+        }
+        coordinator.init();
+        assert_eq!(
+            coordinator.init_as(Some(producer)),
+            Err(ErrorCode::ProducerFenced)
+        );
+    }
+}
+
+#[test]
+fn a_producer_recovers_from_its_own_init_but_not_from_that_of_a_new_producer() {
+    for is_own in [true, false] {
+        let (mut coordinator, producer) = Coordinator::ongoing_at(5);
+        let aborting = coordinator.init_as(is_own.then_some(producer));
+        assert_eq!(aborting, Err(ErrorCode::ConcurrentTransactions));
+        coordinator.complete();
+        assert_eq!(coordinator.init_as(Some(producer)).is_ok(), is_own);
+    }
+}
+
+#[test]
+fn a_fenced_producer_does_not_get_the_epoch_of_a_classic_successor() {
+    for committed in [true, false] {
+        let mut coordinator = Coordinator::new();
+        let (old, new) = (coordinator.init(), coordinator.init());
+        coordinator.add(new, Classic).unwrap();
+        coordinator.end(new, committed, Classic).unwrap();
+        coordinator.complete();
+        let ended = coordinator.end(old, committed, EpochBump);
+        assert_eq!(ended, Err(ErrorCode::ProducerFenced));
+    }
 }
 
 #[test]

@@ -146,7 +146,8 @@ pub struct TransactionMetadata {
     pub(crate) previous_producer_id: Option<i64>,
     /// The producer id to use after this transaction, when the current id's epoch is exhausted.
     pub(crate) next_producer_id: Option<i64>,
-    /// The epoch before the producer's own bump, used to recognize its retry. Not persisted.
+    /// The epoch before the last bump, with which its producer may still recover. `None` if another
+    /// producer caused the bump. Not persisted.
     pub last_epoch: Option<i16>,
     pub timeout_ms: i32,
     pub state: TransactionState,
@@ -190,6 +191,18 @@ impl TransactionMetadata {
         is_epoch_exhausted(self.producer.epoch)
     }
 
+    /// Whether `producer` has exhausted the producer id that the last change of state replaced.
+    pub(crate) fn was_rotated_from(&self, producer: ProducerIdentity) -> bool {
+        self.previous_producer_id == Some(producer.id)
+            && self.producer.id != producer.id
+            && is_epoch_exhausted(producer.epoch)
+    }
+
+    /// Whether `producer` has the producer id that takes effect when the markers are written.
+    pub(crate) fn is_rotating_to(&self, producer: ProducerIdentity) -> bool {
+        self.state.prepared().is_some() && self.next_producer_id == Some(producer.id)
+    }
+
     pub(crate) fn contains_all(&self, topics: &Topics) -> bool {
         topics.iter().all(|(topic, partitions)| {
             let known = self.topics.get(topic);
@@ -198,7 +211,7 @@ impl TransactionMetadata {
     }
 }
 
-pub(crate) fn is_epoch_exhausted(epoch: i16) -> bool {
+fn is_epoch_exhausted(epoch: i16) -> bool {
     epoch >= LAST_EPOCH_FOR_PRODUCERS
 }
 
