@@ -57,7 +57,8 @@ async fn describe(call: &Call, group_id: String) -> Result<DescribedGroup, Error
     let describe = move |shard: Rc<Shard>| async move {
         let groups = coordinator_runtime::active::<Groups>(&shard, location.index).await?;
         let image = shard.image();
-        let described = groups.read(&shard, |groups| groups.describe_consumer(&group_id, &image));
+        let described =
+            groups.inspect(&shard, |groups| groups.describe_consumer(&group_id, &image));
         described.await
     };
     let described = shard.call(location.owner, describe).await?;

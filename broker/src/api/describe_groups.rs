@@ -48,7 +48,8 @@ async fn describe(call: &Call, group_id: String) -> Result<DescribedGroup, Error
     let location = coordinator_runtime::locate::<Groups>(shard, &group_id)?;
     let describe = move |shard: Rc<Shard>| async move {
         let groups = coordinator_runtime::active::<Groups>(&shard, location.index).await?;
-        let described = groups.read(&shard, |groups| groups.describe_classic(&group_id, version));
+        let described =
+            groups.inspect(&shard, |groups| groups.describe_classic(&group_id, version));
         described.await
     };
     shard.call(location.owner, describe).await

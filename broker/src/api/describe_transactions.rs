@@ -45,7 +45,7 @@ async fn describe(call: &Call, transactional_id: &str) -> Result<TransactionStat
     let transactional_id = transactional_id.to_owned();
     let describe_on_owner = move |owner: Rc<Shard>| async move {
         let running = active::<Transactions>(&owner, location.index).await?;
-        let described = running.read(&owner, |transactions| {
+        let described = running.inspect(&owner, |transactions| {
             transactions.describe(&transactional_id)
         });
         described.await

@@ -51,7 +51,11 @@ async fn list(
         match coordinator_runtime::active::<Groups>(&shard, index).await {
             Ok(groups) => {
                 pieces.spend(groups.peek(Groups::len)).await;
-                listed.extend(groups.read(&shard, |groups| groups.list(&filter)).await?);
+                listed.extend(
+                    groups
+                        .inspect(&shard, |groups| groups.list(&filter))
+                        .await?,
+                );
             }
             // This broker does not coordinate the partition at present.
             Err(ErrorCode::NotCoordinator) => {}

@@ -69,7 +69,7 @@ async fn list_here(
     let mut listed = Vec::new();
     for index in indexes {
         let running = active::<Transactions>(&owner, index).await?;
-        let here = running.read(&owner, |transactions| {
+        let here = running.inspect(&owner, |transactions| {
             transactions.list(&filter, clock::now_ms())
         });
         listed.append(&mut here.await?);

@@ -304,6 +304,27 @@ impl<M: Coordinated> Running<M> {
         }
     }
 
+    /// Like [`Self::read`], but when replication is stalled, returns a result that may include
+    /// uncommitted changes. For lists and descriptions, which operators need during an outage;
+    /// never for offsets.
+    ///
+    /// # Errors
+    /// The coordinator is unloaded, or its log is offline.
+    pub(crate) async fn inspect<R>(
+        &self,
+        shard: &Rc<Shard>,
+        query: impl FnOnce(&M) -> R,
+    ) -> Result<R, ErrorCode> {
+        let result = self.peek(query);
+        if self.is_loaded() && self.overdue_writes.get() > 0 {
+            return Ok(result);
+        }
+        match self.read(shard, |_| ()).await {
+            Ok(()) | Err(TIMED_OUT) => Ok(result),
+            Err(error) => Err(error),
+        }
+    }
+
     /// Appends a marker and ends its transaction in the state. Rejects the marker while records of
     /// its producer are replayed but not yet appended, because they would follow it in the log.
     pub(super) fn append_marker(

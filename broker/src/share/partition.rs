@@ -34,6 +34,8 @@ use crate::tiering::read;
 
 /// How long an unused read-ahead buffer is kept.
 const READ_AHEAD_TIME: Duration = Duration::from_secs(1);
+/// How long the error of a failed load waits for a fetch to return it.
+const LOAD_ERROR_TIME: Duration = Duration::from_secs(1);
 /// The maximum number of log chunks that one fetch scans.
 const CHUNKS_MAX: usize = 64;
 
@@ -43,6 +45,7 @@ pub(crate) struct SharePartition {
     leader_epoch: i32,
     /// `None` until the state is loaded.
     state_epoch: Cell<Option<i32>>,
+    load_error: Cell<Option<ErrorCode>>,
     /// The error with which it was closed. The next fetch creates a new instance.
     closed_with: Cell<Option<ErrorCode>>,
     /// The group's configuration as of the latest request or config change.
@@ -63,8 +66,6 @@ pub(crate) struct SharePartition {
     /// deleted.
     may_be_stale: Cell<bool>,
     changed: Event,
-    /// Notified when the load has completed or the share partition is closed.
-    loaded: Event,
 }
 
 impl SharePartition {
@@ -83,6 +84,7 @@ impl SharePartition {
             leader_epoch: log.leader_epoch(),
             log,
             state_epoch: Cell::default(),
+            load_error: Cell::default(),
             closed_with: Cell::default(),
             rules: Cell::new(rules),
             window: RefCell::default(),
@@ -95,7 +97,6 @@ impl SharePartition {
             is_writing_dead_letters: Cell::default(),
             may_be_stale: Cell::default(),
             changed: Event::default(),
-            loaded: Event::default(),
         });
         shard
             .shares
@@ -112,6 +113,7 @@ impl SharePartition {
     }
 
     /// Acquires records for a fetch. If none are available, registers the fetch to be woken later.
+    /// Never waits for the share coordinator, because the fetch may have other partitions.
     pub(crate) async fn acquire(
         &self,
         shard: &Rc<Shard>,
@@ -121,17 +123,17 @@ impl SharePartition {
         self.sessions
             .borrow_mut()
             .insert(fetch_pass.acquire_limits.holder.session);
-        self.loaded
-            .until(|| self.state_epoch.get().is_some() || self.closed_with.get().is_some())
-            .await;
-        let _reading = self.reading.acquire(1).await;
-        if self.may_be_stale.get() {
-            Box::pin(self.close_if_stale(shard)).await?;
-            self.may_be_stale.set(false);
+        if let Some(error) = self.load_error.get() {
+            self.close(shard, error);
+            return Err(error);
         }
+        let _reading = self.reading.acquire(1).await;
         let mut delivery = Delivery::default();
         for _ in 0..CHUNKS_MAX {
             self.check(shard)?;
+            if self.state_epoch.get().is_none() || self.may_be_stale.get() {
+                break;
+            }
             self.window
                 .borrow_mut()
                 .archive_gap(&(0..self.log.log().earliest_offset()));
@@ -299,7 +301,6 @@ impl SharePartition {
             );
             notify_all(self.waiting_fetches.take(), ());
             notify_all(self.unwritten.take(), error);
-            self.loaded.notify();
             self.notify_changed();
         }
     }
@@ -319,11 +320,21 @@ impl SharePartition {
     }
 
     async fn run(self: Rc<Self>, shard: Rc<Shard>) {
-        if let Err(error) = self.load(&shard).await {
-            return self.close(&shard, to_client_error(error));
+        if let Err(error) = self.load(&shard).await.map_err(to_client_error) {
+            self.load_error.set(Some(error));
+            notify_all(self.waiting_fetches.take(), ());
+            tasks::sleep(LOAD_ERROR_TIME).await;
+            return self.close(&shard, error);
         }
-        self.loaded.notify();
         while self.check(&shard).is_ok() {
+            if self.may_be_stale.get() && !self.sessions.borrow().is_empty() {
+                match Box::pin(self.close_if_stale(&shard)).await {
+                    Ok(()) => self.may_be_stale.set(false),
+                    Err(error) if shard.stop.is_requested() => self.close(&shard, error),
+                    Err(_) => {}
+                }
+                continue;
+            }
             let now = clock::monotonic();
             self.window
                 .borrow_mut()

@@ -63,7 +63,7 @@ where
     shard.call(location.owner, on_owner).await
 }
 
-/// Reads the group's durable state.
+/// Reads the group's state for a description. See [`Running::inspect`].
 pub(crate) async fn read<G: ShareOrStreamsGroup + 'static, R: Send + 'static>(
     shard: &Rc<Shard>,
     group_id: &str,
@@ -72,7 +72,7 @@ pub(crate) async fn read<G: ShareOrStreamsGroup + 'static, R: Send + 'static>(
     run(shard, group_id, move |coordinator| async move {
         coordinator
             .groups
-            .read(&coordinator.shard, |groups| {
+            .inspect(&coordinator.shard, |groups| {
                 Ok(query(
                     groups.find(&coordinator.group_id)?,
                     &coordinator.shard.image(),
