@@ -92,7 +92,11 @@ class Connection:
         return response["responses"][0]["partition_responses"][0]
 
     def fetch(
-        self, topic: str, offsets: Mapping[int, int], partition_max_bytes: int | Mapping[int, int] = MIB, **fields: object
+        self,
+        topic: str,
+        offsets: Mapping[int, int],
+        partition_max_bytes: int | Mapping[int, int] = MIB,
+        **fields: object,
     ) -> dict[int, Fields]:
         """The parts of the response, by partition."""
         response = self.call("Fetch", FETCH_VERSION, fetch_request(topic, offsets, partition_max_bytes, **fields))

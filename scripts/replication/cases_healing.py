@@ -205,9 +205,9 @@ def corrupt_follower_is_needed(lab: Lab) -> None:
 
 
 def start_with_corrupt_replicas(lab: Lab) -> tuple[Node, Node]:
-    """Two replicas are corrupt in different places, and marked to be copied whole. Returns the leader, and the broker that has set its
+    """Two replicas are marked to be copied whole, and do not know where they are corrupt. Returns the leader, and the broker that has set its
     replica aside."""
-    brokers = start_with_records(lab, 2, LARGE, **SCRUB_OFTEN)
+    brokers = start_with_records(lab, 2, LARGE, millrace_scrub_bytes_per_second=0)
     # This tells the follower that LARGE is committed. Below `min.insync.replicas` a new leader's high watermark does not advance.
     produce(brokers[0], "t", ["last"])
     for node in brokers:
@@ -244,7 +244,10 @@ def last_copy_is_set_aside(lab: Lab) -> None:
     wait_for("the former copy is put back", lambda: other.said("put replica directory back"), other)
     lead(other, election_type=1)
     end = {"replica_id": -1, "topics": [{"topic": "t", "partitions": [{"partition": 0, "leader_epoch": 0}]}]}
-    wait_for("it has all offsets", lambda: request(other, "OffsetForLeaderEpoch", 3, end)["topics"][0]["partitions"][0]["end_offset"] > len(LARGE), other)
+
+    def has_all_offsets() -> bool:
+        return request(other, "OffsetForLeaderEpoch", 3, end)["topics"][0]["partitions"][0]["end_offset"] > len(LARGE)
+    wait_for("it has all offsets", has_all_offsets, other)
 
 
 @case

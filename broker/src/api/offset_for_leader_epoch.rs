@@ -15,6 +15,7 @@ use protocol::messages::offset_for_leader_epoch_response::{
 use protocol::partition_id::PartitionId;
 
 use crate::api::{Call, CloseReason, Outcome};
+use crate::disks::healing::INTACT_LOG_EPOCH;
 use crate::partition::Access;
 use crate::shard::Shard;
 use crate::shard::owners::query_owners;
@@ -70,6 +71,15 @@ async fn lookup(
     requested: OffsetForLeaderPartition,
     access: Access,
 ) -> Result<EpochEnd, ErrorCode> {
+    let is_corrupt = || {
+        shard
+            .partitions
+            .get(id)
+            .is_some_and(|replica| replica.log().has_corrupt_segment())
+    };
+    if access == Access::Probe && requested.leader_epoch == INTACT_LOG_EPOCH && is_corrupt() {
+        return Err(ErrorCode::CorruptMessage);
+    }
     let partition = shard.replica_for(id, access).await?;
     partition.check_leader_epoch(requested.current_leader_epoch)?;
     Ok(partition.end_offset_for_epoch(requested.leader_epoch))

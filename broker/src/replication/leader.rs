@@ -92,8 +92,11 @@ pub(crate) fn replica_in_rack(
         return None;
     }
     let is_in_rack = |id: i32| rack(id) == Some(client_rack);
-    let most_caught_up =
-        partition.with_followers(|followers, _| followers.most_caught_up(offset, is_in_rack));
+    let most_caught_up = partition.with_followers(|followers, _| {
+        // Without a controller, a failed follower stays in the ISR and would send the consumer back.
+        let stays_in_sync = |id| followers.proposed_isr().is_none_or(|isr| isr.contains(&id));
+        followers.most_caught_up(offset, |id| is_in_rack(id) && stays_in_sync(id))
+    });
     most_caught_up.flatten()
 }
 

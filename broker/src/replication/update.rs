@@ -331,7 +331,7 @@ impl Update {
             position(&self.partition) != self.before,
             "the leader reports a divergence at offset {offset}, but there is nothing to truncate"
         );
-        if offset < high_watermark {
+        if to < high_watermark {
             tracing::warn!(
                 partition = %log.id(), from, to, high_watermark,
                 "truncated committed records at the leader's request; expected after an unclean leader election, or when a compacted partition is replicated again"

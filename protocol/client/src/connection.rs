@@ -245,6 +245,10 @@ impl Connection {
         if let Some(credentials) = security.credentials.clone() {
             connection.reauthentication =
                 Box::pin(authenticate(&mut connection, credentials)).await?;
+            if connection.is_verified {
+                // Apache Kafka compares the ids only after authentication.
+                Box::pin(versions::negotiate(&mut connection, expected)).await?;
+            }
         }
         Ok(connection)
     }

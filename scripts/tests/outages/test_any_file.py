@@ -396,6 +396,10 @@ def test_a_node_serves_all_records_or_names_the_file_of_its_directory(cluster, r
         node.expect_errors(file.name)
         fault.apply(file, logs.backups)
         node.spawn()
+        if replicas == 1 and fault == Fault("identity", DELETED):
+            wait_until(lambda: node.log_lines("meta.properties is missing"), "the log names the file")
+            wait_until(file.exists, "the directory has a new id")
+            node.kill()
         wait_until(lambda: not node.alive() or logs.consume(node, PLAIN, 0) == 0, f"it serves or exits after {fault}")
         if not node.alive():
             assert len(node.log_lines(file.name)) > mentions, fault

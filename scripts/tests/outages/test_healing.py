@@ -7,7 +7,20 @@ from pathlib import Path
 import pytest
 
 import error_lines
-from harness import BROKER, KIB, MIB, Cluster, Disk, Limits, Node, batches, error_codes, record_batch, wait_until
+from harness import (
+    BROKER,
+    KIB,
+    MIB,
+    Cluster,
+    Disk,
+    Limits,
+    Node,
+    batches,
+    error_codes,
+    produce_request,
+    record_batch,
+    wait_until,
+)
 
 pytestmark = pytest.mark.parametrize("shards", [4, pytest.param(1, marks=pytest.mark.long)])
 
@@ -139,3 +152,64 @@ def test_no_copy_starts_that_does_not_fit(cluster, shards):
         assert not error_codes(connection.produce("other", 0, record_batch([b"value"])))
     ballast.unlink()
     wait_until(lambda: node.log_lines("deleted a directory that was set aside"), "the replica is copied")
+
+
+def start_compacted(cluster: Cluster, shards: int) -> tuple[Node, Node]:
+    """Like `start`, but all sealed segments are compacted, and both brokers are stopped. No key repeats."""
+    cluster.expect_errors(*error_lines.CORRUPT_REPLICA)
+    cluster.add()
+    nodes = cluster.add(BROKER), cluster.add(BROKER)
+    cluster.start(shards=shards, settings=SETTINGS | {"log.cleaner.backoff.ms": 100})
+    configs = {"segment.bytes": MIB, "cleanup.policy": "compact", "min.cleanable.dirty.ratio": 0}
+    cluster.admin.create_topic("t", assignment=[[2, 3]], configs=configs)
+    with nodes[0].connect() as connection:
+        for key in range(RECORDS):
+            assert not error_codes(connection.produce("t", 0, record_batch([bytes(RECORD_BYTES)], [b"%d" % key])))
+    files = [node.data / "t-0" / "partition.offsets" for node in nodes]
+    wait_until(lambda: all("dirty_offset: 60" in file.read_text() for file in files), "compacted", retry_on=(OSError,))
+    for node in reversed(nodes):
+        node.stop()
+    return nodes
+
+
+def test_a_rescan_does_not_take_corruption_for_a_gap(cluster, shards):
+    corrupt, other = start_compacted(cluster, shards)
+    flip(segments(corrupt)[0], 2 * BATCH_BYTES + 500)
+    for snapshot in corrupt.data.glob("t-0/*.snapshot"):
+        snapshot.unlink()
+    cluster.admin.alter_topic("t", UNCLEAN)
+    other.start()
+    corrupt.spawn()
+    wait_until(lambda: corrupt.log_lines(SET_ASIDE), "the replica is replicated again")
+
+
+@pytest.mark.long
+def test_no_replica_is_set_aside_for_a_corrupt_leader(cluster, shards):
+    leader, follower = start_compacted(cluster, shards)
+    flip(segments(leader)[0], 500)
+    flip(segments(follower)[2], 500)
+    leader.spawn()
+    wait_until(lambda: leader.log_lines("replica cannot serve"), "the leader knows")
+    follower.spawn()
+    wait_until(lambda: follower.log_lines(f"is corrupt too|{SET_ASIDE}"), "the follower decides")
+    assert not leader.log_lines(SET_ASIDE) + follower.log_lines(SET_ASIDE)
+    wait_until(lambda: cluster.admin.isr("t") == {2, 3}, "both are in sync")
+
+
+def test_a_truncation_keeps_the_records_after_a_corrupt_batch(cluster, shards):
+    """The other replica has lost one of them."""
+    records = RECORDS + 8
+    former, successor = start(cluster, shards, {"min.insync.replicas": 2}, records=records)
+    wait_until(lambda: read_end(successor) == records, "the follower knows the high watermark")
+    successor.stop()
+    with former.connect() as connection:
+        diverging = produce_request("t", {0: record_batch([b"value"])}, acks=1)
+        assert not error_codes(connection.call("Produce", 11, diverging))
+    former.stop()
+    flip(segments(former)[-1], 500)
+    flip(segments(successor)[-1], 5 * BATCH_BYTES + 500)
+    successor.start()
+    wait_until(lambda: cluster.admin.leader("t") is successor, "the other replica leads")
+    former.spawn()
+    wait_until(lambda: cluster.admin.isr("t") == {2, 3}, "the former leader has truncated")
+    wait_until(lambda: read_end(successor) == records, "all records are served", retry_on=(ConnectionError,))

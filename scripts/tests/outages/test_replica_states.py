@@ -10,6 +10,7 @@ import error_lines
 import paths
 from harness import (
     BROKER,
+    CONTROLLER,
     MIB,
     TIMEOUT,
     Cluster,
@@ -227,3 +228,30 @@ def test_cluster_action_authorizes_only_the_debugging_replica_id(cluster, shards
     assert error_of(node, *REQUESTS["inspect"]) == SERVED
     deny(CLUSTER_RESOURCE, "kafka-cluster", CLUSTER_ACTION)
     wait_until(lambda: error_of(node, *REQUESTS["inspect"]) == TOPIC_DENIED, "the debugging replica id is denied")
+
+
+@pytest.mark.long
+def test_a_broker_is_not_fenced_while_its_successor_is_silent(cluster, shards):
+    _, two = start(cluster, shards, [1, 2], release="3.6")
+    [silent] = cluster.start(1, roles=BROKER, shards=shards)
+    cluster.admin.create_topic("healthy", assignment=[[2, 3]])
+    two.expect_errors(*error_lines.DELETED_REPLICA)
+    cluster.fill("t", MIB)
+    with silent.paused():
+        (two.data / "t-0").rename(cluster.directory / "lost")
+        wait_until(lambda: two.log_lines("requesting to be fenced"), "the broker resigns")
+        wait_until(lambda: cluster.admin.isr("healthy") == {2}, "the live replica leads")
+
+
+@pytest.mark.long
+def test_without_a_controller_no_consumer_stays_with_a_failed_follower(cluster, shards):
+    controller = cluster.add(CONTROLLER)
+    leader, follower = (cluster.add(BROKER, settings={"broker.rack": rack}) for rack in ("r1", "r2"))
+    follower.launcher = lambda: SURVIVES_FILE_LIMIT
+    cluster.start(shards=shards, settings=RACK_AWARE | {"replica.lag.time.max.ms": 5000})
+    cluster.admin.create_topic("t", assignment=[[2, 3]])
+    assert error_of(leader, *REQUESTS["produce"]) == SERVED
+    with controller.paused():
+        fail_writes(follower)
+        assert error_of(leader, "Produce", 12, produce_request("t", {0: BATCH}, acks=1)) == SERVED
+        wait_until(lambda: fetch(leader, 0, rack_id="r2")["records"], "the leader serves the consumer")

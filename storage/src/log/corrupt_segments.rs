@@ -13,6 +13,8 @@ pub(super) struct CorruptSegments {
     pub(super) bases: BTreeSet<i64>,
     /// The reported segments in which a copy found nothing wrong.
     pub(super) found_intact: BTreeSet<i64>,
+    /// The segment in which a truncation last found corruption.
+    pub(super) blocks_truncation: Option<i64>,
     /// Replacing segments would not help.
     is_whole_log: bool,
 }
@@ -44,6 +46,21 @@ impl Log {
         segments.bases.retain(has_records);
         segments.found_intact.retain(has_records);
         (!segments.is_whole_log).then(|| segments.bases.iter().copied().collect())
+    }
+
+    /// Whether a copy of this log would stop at a segment that is known to be corrupt.
+    pub fn has_corrupt_segment(&self) -> bool {
+        let segments = self.corrupt_segments.borrow();
+        (segments.bases.iter()).any(|base| self.state.borrow().by_base(*base).is_some())
+    }
+
+    /// The segment that has to be replaced before the log can be truncated.
+    pub(super) fn truncation_blocker(&self) -> Option<i64> {
+        let segments = self.corrupt_segments.borrow();
+        let is_corrupt = |base: &i64| {
+            segments.bases.contains(base) && self.state.borrow().by_base(*base).is_some()
+        };
+        segments.blocks_truncation.filter(is_corrupt)
     }
 
     /// Writes [`Self::corrupt_segments`] to the marker file, or removes that if there are none.

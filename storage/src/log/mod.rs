@@ -68,6 +68,7 @@ mod tiered;
 mod timestamps;
 pub mod transactions;
 mod truncate;
+mod truncation_check;
 pub mod watchers;
 pub(crate) mod window;
 mod writer;

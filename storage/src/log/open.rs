@@ -28,12 +28,12 @@ use crate::log::snapshot::{self, RecoveryPoint};
 use crate::log::state::State;
 use crate::log::tail::Tail;
 use crate::log::tail_scan::{
-    DurableEnd, EndReason, Found, TailScan, check_log_start, check_truncation,
+    DurableDataLost, DurableEnd, EndReason, Found, TailScan, check_log_start, check_truncation,
 };
 use crate::log::tiered;
 use crate::log::transactions::{TransactionEnd, Unsettled};
 use crate::log::window::Window;
-use crate::log::{Log, LogConfig, LogId, OpenError, directory, swap};
+use crate::log::{Log, LogConfig, LogId, OpenError, directory, segment_end, swap};
 use crate::store::Store;
 use crate::units::{page_floor, to_usize};
 use runtime::extent::PAGE_BYTES;
@@ -255,6 +255,10 @@ impl Loaded {
             self.scanned.push(Scanned::empty(from));
         }
         let gaps_below = self.offsets.gaps_below;
+        let corrupt = |source| OpenError::Corrupt {
+            path: dir.to_owned(),
+            source,
+        };
         let mut end = (from, TailScan::new(0, from, 0), EndReason::EndOfFile);
         for base in bases.iter().copied() {
             let gap = self.end_offset..=gaps_below;
@@ -263,6 +267,7 @@ impl Loaded {
                 self.skip_deleted(base);
             }
             if base == self.end_offset || gap.contains(&base) {
+                self.check_gap_before(base, end.2).map_err(corrupt)?;
                 let (scan, reason) = self.scan_segment(store, dir, base, rules).await?;
                 if rules.end_offset == i64::MAX {
                     self.note_synced_segment();
@@ -275,14 +280,28 @@ impl Loaded {
         let (base, scan, reason) = end;
         // Records before the log start offset need not exist.
         if self.durable.offset() > self.offsets.log_start {
-            check_truncation(base, &scan, self.durable, reason).map_err(|source| {
-                OpenError::Corrupt {
-                    path: dir.to_owned(),
-                    source,
-                }
-            })?;
+            check_truncation(base, &scan, self.durable, reason).map_err(corrupt)?;
         }
         Ok(())
+    }
+
+    /// Checks that compaction has left the gap after the last scanned batch, and not corruption.
+    fn check_gap_before(&self, base: i64, reason: EndReason) -> Result<(), DurableDataLost> {
+        let has_gap = base > self.end_offset.max(self.offsets.log_start);
+        let Some(last) = self.scanned.last().filter(|_| has_gap) else {
+            return Ok(());
+        };
+        let offsets = last.base_offset..base;
+        if segment_end::loss(&last.index_file, offsets, last.bytes, self.offsets).is_none() {
+            return Ok(());
+        }
+        Err(DurableDataLost {
+            segment_base: last.base_offset,
+            position: last.bytes,
+            end_offset: self.end_offset,
+            durable_offset: base,
+            reason,
+        })
     }
 
     /// A segment is synced before its index gets the last entry. So corruption in it is not taken for the

@@ -36,6 +36,9 @@ pub enum TruncateError {
     /// The log is unchanged, and the error is retriable.
     #[error("the log cannot be flushed: {0}")]
     Io(#[from] io::Error),
+    /// The log is unchanged.
+    #[error("segment {0} is corrupt, and has to be replaced first")]
+    Corrupt(i64),
     #[error("a write or sync failed, a restart is needed")]
     StorageFailed,
 }
@@ -65,6 +68,9 @@ impl Log {
         if end_offset >= self.end_offset() {
             self.forget_epochs_without_records();
             return Ok(self.end_offset());
+        }
+        if let Some(base) = self.truncation_blocker().filter(|base| *base < end_offset) {
+            return Err(TruncateError::Corrupt(base));
         }
         self.run_truncation(Truncation::EndBefore(end_offset.max(0)))
             .await?;
@@ -138,6 +144,12 @@ impl Log {
         let _using = self.dir.enter()?;
         if self.state.borrow().failed {
             return Err(TruncateError::StorageFailed);
+        }
+        if let Truncation::EndBefore(end_offset) = truncation
+            && end_offset > self.start_offset()
+        {
+            self.verify_before(self.truncation_offset(end_offset))
+                .await?;
         }
         self.swapping.set(true);
         for segment in &mut self.state.borrow_mut().segments {

@@ -176,6 +176,14 @@ pub fn check_broker_only(data: &Path) -> Result<(), DataDirsError> {
         Ok(found) if found.has_kafka_files && !found.has_served => {
             Err(DataDirsError::Kafka { path })
         }
+        Ok(found) if found.partition.is_some() && matches!(identity(data), Ok(None)) => {
+            tracing::warn!(
+                directory = %path.display(),
+                "meta.properties is missing, so the directory gets a new id and its replicas count as lost; \
+                 restore the file if a partition has no other replica"
+            );
+            Ok(())
+        }
         Ok(_) => Ok(()),
         Err(source) => Err(DataDirsError::Io { path, source }),
     }

@@ -6,7 +6,7 @@
 use metadata::records::DIRECTORIES;
 use protocol::partition_id::PartitionId;
 
-use super::{Fault, partition_in, successor};
+use super::{Fault, partition_in, probes, successor};
 use crate::shard::Shard;
 
 /// Whether one shard needs the broker to be fenced.
@@ -16,10 +16,12 @@ pub(super) struct Fencing {
 }
 
 impl Fencing {
-    pub(super) fn update(&mut self, shard: &Shard) {
-        let replicas = shard.healing.replicas.borrow();
-        let is_needed =
-            (replicas.keys()).any(|id| excludes(shard, *id) && can_leave_isr(shard, *id));
+    pub(super) async fn update(&mut self, shard: &Shard) {
+        let has_offline_member = (shard.healing.replicas.borrow().keys())
+            .any(|id| excludes(shard, *id) && can_leave_isr(shard, *id));
+        // Every partition that this broker leads goes to another one, so none of those may be dead.
+        let is_needed = has_offline_member
+            && (self.is_requested || probes::do_all_brokers_respond(shard).await);
         if std::mem::replace(&mut self.is_requested, is_needed) == is_needed {
             return;
         }

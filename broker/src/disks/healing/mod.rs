@@ -34,6 +34,7 @@ use storage::log::{Log, LogId};
 use storage::store::Store;
 
 use self::leftovers::Leftovers;
+pub(crate) use self::probes::INTACT_LOG_EPOCH;
 use self::replica::{Plan, Replica};
 use self::rules::Directory;
 pub(crate) use self::rules::Fault;
@@ -223,17 +224,17 @@ fn is_listed(shard: &Shard, id: &LogId) -> bool {
 }
 
 /// A replica that has left the ISR for a fault must not fetch, or its leader would add it again, or truncate it before it
-/// is set aside. One that has no room for a copy goes back into service instead.
+/// is set aside. One that cannot be copied goes back into service instead.
 pub(crate) fn may_follow(shard: &Shard, id: PartitionId, partition: &PartitionImage) -> bool {
     if fencing::excludes(shard, id) {
         return false;
     }
     let is_online = |directory| classify(&shard.disks, directory) == Some(Directory::Online);
     let node_id = shard.settings.node_id;
-    let lacks_room =
-        (shard.healing.replicas.borrow().get(&id)).is_some_and(|replica| replica.lacks_room);
+    let cannot_copy =
+        (shard.healing.replicas.borrow().get(&id)).is_some_and(|replica| replica.cannot_copy);
     let is_in_service = partition.directory(node_id).is_some_and(is_online)
-        && (partition.isr.contains(&node_id) || lacks_room);
+        && (partition.isr.contains(&node_id) || cannot_copy);
     shard.healing.fault(id) <= Some(Fault::Degraded) || is_in_service
 }
 
@@ -266,7 +267,6 @@ pub(crate) async fn run(shard: Rc<Shard>) {
     while !shard.stop.is_requested() {
         healing.is_due.set(false);
         let plan = plan(&shard);
-        fencing.update(&shard);
         healing.leftovers.sweep(&shard);
         if !plan.to_set_aside.is_empty() {
             replacement::begin(&shard, plan.to_set_aside);
@@ -279,6 +279,7 @@ pub(crate) async fn run(shard: Rc<Shard>) {
             assignment::send(&shard, &plan.repeated).await;
             tasks::sleep(REQUEST_PAUSE).await;
         }
+        fencing.update(&shard).await;
         let due = healing.changed.until(|| healing.is_due.get());
         let (Ok(()) | Err(tasks::Elapsed)) = tasks::timeout(INTERVAL, due).await;
     }

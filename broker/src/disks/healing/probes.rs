@@ -19,6 +19,18 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 /// For how long a response shows that the peer is alive.
 pub(super) const VALID_FOR: Duration = Duration::from_secs(1);
 
+/// A broker that asks for the end of this epoch gets `CORRUPT_MESSAGE` from a replica with a corrupt segment. Apache Kafka
+/// responds as for any unknown epoch.
+pub(crate) const INTACT_LOG_EPOCH: i32 = i32::MAX;
+
+/// The response of a live peer.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Answer {
+    pub(super) probe: Probe,
+    pub(super) at: Duration,
+    pub(super) is_corrupt: bool,
+}
+
 /// A question to the leader of a partition, or to the follower that would succeed this broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Probe {
@@ -66,13 +78,33 @@ async fn send(shard: Rc<Shard>, peer: i32, probes: Vec<(LogId, Probe)>) {
     }
     let mut replicas = shard.healing.replicas.borrow_mut();
     for (id, probe) in &probes {
-        if errors.get(&(&*id.topic, id.partition)) == Some(&probe.expected().code())
+        let error = errors.get(&(&*id.topic, id.partition)).copied();
+        let is_corrupt = error == Some(ErrorCode::CorruptMessage.code());
+        if (is_corrupt || error == Some(probe.expected().code()))
             && let Some(replica) = replicas.get_mut(&id.partition_id())
         {
-            replica.answered = Some((*probe, clock::monotonic()));
+            replica.answered = Some(Answer {
+                probe: *probe,
+                at: clock::monotonic(),
+                is_corrupt,
+            });
             shard.healing.wake();
         }
     }
+}
+
+/// Whether every other broker that is not fenced responds.
+pub(super) async fn do_all_brokers_respond(shard: &Shard) -> bool {
+    let (image, node_id) = (shard.image(), shard.settings.node_id);
+    let request = request(node_id, &[]);
+    let is_peer = |id: &i32| *id != node_id && image.is_active(*id);
+    for peer in image.brokers.keys().copied().filter(is_peer) {
+        let response = tasks::timeout(TIMEOUT, peers::send(shard, peer, &request)).await;
+        if !matches!(response, Ok(Ok(_))) {
+            return false;
+        }
+    }
+    true
 }
 
 /// The partitions of a topic must be adjacent.
@@ -80,7 +112,7 @@ fn request(replica_id: i32, probes: &[(LogId, Probe)]) -> OffsetForLeaderEpochRe
     let partition = |(id, probe): &(LogId, Probe)| OffsetForLeaderPartition {
         partition: id.partition,
         current_leader_epoch: probe.leader_epoch,
-        leader_epoch: probe.leader_epoch,
+        leader_epoch: INTACT_LOG_EPOCH,
     };
     let topics = probes
         .chunk_by(|(one, _), (next, _)| one.topic_id == next.topic_id)

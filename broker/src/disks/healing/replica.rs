@@ -1,7 +1,6 @@
 //! One replica that needs attention: gathers the facts for `rules`, and carries out its step. Shell.
 
 use std::rc::Rc;
-use std::time::Duration;
 
 use controller::features::ELR;
 use host::log_dir::withdrawn_id;
@@ -14,7 +13,7 @@ use runtime::{clock, tasks};
 use storage::log::LogId;
 use storage::store::SetAside;
 
-use super::probes::{self, Probe};
+use super::probes::{self, Answer, Probe};
 use super::room::Room;
 use super::rules::{self, Absence, Directory, Facts, Fault, Leader, Membership, Step};
 use super::{classify, is_listed, partition_in, replacement, successor};
@@ -30,11 +29,11 @@ pub(super) struct Replica {
     has_volunteered: bool,
     /// A task works on its files.
     pub(super) is_busy: bool,
-    /// The last probe that got the expected response, and when.
-    pub(super) answered: Option<(Probe, Duration)>,
+    /// The last response to a probe.
+    pub(super) answered: Option<Answer>,
     /// The space for its new copy.
     pub(super) room: Option<Room>,
-    pub(super) lacks_room: bool,
+    pub(super) cannot_copy: bool,
     /// Its high watermark is that of the partial copy.
     was_put_back: bool,
     /// The former copy that replaces the log which is being set aside, with the index of its disk.
@@ -69,7 +68,7 @@ impl Replica {
             is_busy: false,
             answered: None,
             room: None,
-            lacks_room: false,
+            cannot_copy: false,
             was_put_back: false,
             to_put_back: None,
             former_log: None,
@@ -111,7 +110,7 @@ impl Replica {
         if self.fault.is_some_and(Fault::needs_copy) && step == Step::Wait {
             self.room = None;
         }
-        if std::mem::replace(&mut self.lacks_room, !facts.has_room) != self.lacks_room {
+        if std::mem::replace(&mut self.cannot_copy, !facts.can_copy) != self.cannot_copy {
             // decides again whether it follows
             tasks::spawn(replication::open(Rc::clone(shard), id)).detach();
         }
@@ -207,7 +206,8 @@ impl Replica {
                 .is_none_or(|log| log.leader_epoch < assignment.leader_epoch),
             has_passed_former_log: former.is_none_or(|log| log.high_watermark <= durable),
             is_former_copy_ahead,
-            has_room: !self.fault.is_some_and(Fault::needs_copy) || self.reserve_room(shard),
+            can_copy: !self.fault.is_some_and(Fault::needs_copy)
+                || (!self.is_peer_no_better(shard, assignment) && self.reserve_room(shard)),
         }
     }
 
@@ -252,8 +252,9 @@ impl Replica {
         let node_id = shard.settings.node_id;
         if assignment.leader == node_id {
             let successor = successor(image, assignment, node_id);
-            let has_successor =
-                successor.is_some_and(|peer| self.has_responded(peer, assignment, plan));
+            let has_successor = successor
+                .is_some_and(|peer| self.has_responded(peer, assignment, plan))
+                && !self.is_peer_no_better(shard, assignment);
             return Leader::Local { has_successor };
         }
         if assignment.leader == NO_LEADER {
@@ -270,6 +271,18 @@ impl Replica {
         Leader::Remote { is_alive }
     }
 
+    /// Whether both this replica and its leader or successor are corrupt, and no third one is in the ISR.
+    fn is_peer_no_better(&self, shard: &Shard, assignment: &PartitionImage) -> bool {
+        let is_corrupt = |answer: Answer| {
+            answer.is_corrupt && answer.probe.leader_epoch == assignment.leader_epoch
+        };
+        let node_id = shard.settings.node_id;
+        let others_in_sync = assignment.isr.iter().filter(|id| **id != node_id).count();
+        self.fault == Some(Fault::Corrupt)
+            && others_in_sync < 2
+            && self.answered.is_some_and(is_corrupt)
+    }
+
     /// Whether a peer has just responded in this leader epoch. If not, it is asked.
     fn has_responded(&self, peer: i32, assignment: &PartitionImage, plan: &mut Plan) -> bool {
         let probe = Probe {
@@ -277,8 +290,9 @@ impl Replica {
             is_leader: peer == assignment.leader,
             leader_epoch: assignment.leader_epoch,
         };
-        let is_valid =
-            |(answered, at)| answered == probe && clock::monotonic() < at + probes::VALID_FOR;
+        let is_valid = |answer: Answer| {
+            answer.probe == probe && clock::monotonic() < answer.at + probes::VALID_FOR
+        };
         let has_responded = self.answered.is_some_and(is_valid);
         if !has_responded {
             plan.probes.push((self.id.clone(), probe));
@@ -296,13 +310,16 @@ impl Replica {
             (Step::Wait | Step::Volunteer, Leader::None { .. }) => {
                 "no complete replica is online; start its broker, or accept the loss with an unclean leader election"
             }
+            (Step::Wait, _) if self.is_peer_no_better(shard, assignment) => {
+                "the replica that it would copy is corrupt too"
+            }
             (Step::Wait | Step::Volunteer, Leader::Local { .. }) => {
                 "no other replica is in sync and responds"
             }
             (Step::Wait, Leader::Remote { .. }) if rules::is_postponed(facts) => {
                 "min.insync.replicas needs it until another replica is in sync"
             }
-            (Step::Wait, Leader::Remote { .. }) if !facts.has_room => {
+            (Step::Wait, Leader::Remote { .. }) if !facts.can_copy => {
                 "no disk has room for a second copy of it; free space, or reassign the replica"
             }
             (Step::Wait, Leader::Remote { .. }) if self.fault.is_some_and(Fault::needs_copy) => {

@@ -102,8 +102,8 @@ pub(super) struct Facts {
     pub(super) has_passed_former_log: bool,
     /// A directory that was set aside has more records than the log.
     pub(super) is_former_copy_ahead: bool,
-    /// A second copy of the replica fits on a disk.
-    pub(super) has_room: bool,
+    /// A second copy of the replica fits on a disk, and the peer that it would come from is not known to be corrupt too.
+    pub(super) can_copy: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -164,7 +164,7 @@ pub(super) fn next_step(facts: &Facts) -> Step {
             Step::Withdraw
         }
         (Fault::Incomplete | Fault::Failed | Fault::Unusable, Leader::None { .. }) => withdraw,
-        (Fault::Corrupt, Leader::Remote { .. }) if !facts.has_room => rejoin(facts),
+        (Fault::Corrupt, Leader::Remote { .. }) if !facts.can_copy => rejoin(facts),
         (Fault::Corrupt, Leader::Remote { is_alive: false }) => Step::Wait,
         (_, Leader::Remote { .. }) if is_postponed(facts) => Step::Wait,
         (_, Leader::Remote { .. }) if is_online || facts.membership == Membership::InSync => {
@@ -173,7 +173,7 @@ pub(super) fn next_step(facts: &Facts) -> Step {
         (Fault::Failed, Leader::Remote { .. }) | (_, Leader::Remote { is_alive: false }) => {
             Step::Wait
         }
-        (_, Leader::Remote { .. }) if !facts.has_room => Step::Wait,
+        (_, Leader::Remote { .. }) if !facts.can_copy => Step::Wait,
         (_, Leader::Remote { .. }) if facts.directory == Directory::Lost => Step::SetAside,
         (_, Leader::Remote { .. }) => Step::DeclareLost,
     }
@@ -228,7 +228,7 @@ mod tests {
             is_former_log_fenced: true,
             has_passed_former_log: true,
             is_former_copy_ahead: false,
-            has_room: true,
+            can_copy: true,
         }
     }
 
@@ -298,7 +298,7 @@ mod tests {
     #[test]
     fn no_copy_starts_without_room_and_a_corrupt_follower_stays_in_service() {
         for mut facts in all_facts() {
-            facts.has_room = false;
+            facts.can_copy = false;
             let step = next_step(&facts);
             assert!(
                 ![Step::DeclareLost, Step::SetAside].contains(&step),

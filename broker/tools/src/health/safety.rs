@@ -38,6 +38,8 @@ impl fmt::Display for Removal {
     }
 }
 
+const NOT_FENCED: &str = "it does not respond at its advertised address, but is not fenced";
+
 /// A reason against a [`Removal`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Obstacle {
@@ -55,7 +57,7 @@ impl Obstacle {
     }
 
     pub(super) fn is_lack_of_evidence(&self) -> bool {
-        [NO_QUORUM, STALE_METADATA].contains(&self.message.as_str())
+        [NO_QUORUM, NOT_FENCED, STALE_METADATA].contains(&self.message.as_str())
     }
 }
 
@@ -67,6 +69,9 @@ pub fn obstacles_to(evidence: &Evidence, removal: &Removal) -> Vec<Obstacle> {
     let mut obstacles = match removal {
         Removal::Process(node) => process_obstacles(evidence, quorum, *node),
         Removal::Voter(node) => return Vec::from_iter(voter_obstacle(quorum, *node)),
+        Removal::Broker(node) if may_serve_unseen(evidence, *node) => {
+            return vec![Obstacle::temporary(NOT_FENCED)];
+        }
         Removal::Broker(node) if !evidence.state_of(*node).is_up() => return Vec::new(),
         Removal::Broker(node) => broker_obstacles(evidence, *node),
         Removal::Replicas(targets) => partition_obstacles(evidence, |topic, index, partition| {
@@ -78,6 +83,16 @@ pub fn obstacles_to(evidence: &Evidence, removal: &Removal) -> Vec<Obstacle> {
         obstacles.push(Obstacle::temporary(STALE_METADATA));
     }
     obstacles
+}
+
+/// A broker that the caller cannot reach, as through a port forward, may still serve its partitions.
+fn may_serve_unseen(evidence: &Evidence, node: i32) -> bool {
+    let mut partitions = evidence
+        .topics
+        .iter()
+        .flat_map(|topic| &topic.image.partitions);
+    evidence.state_of(node) == BrokerState::Unreachable
+        && partitions.any(|partition| partition.isr.contains(&node))
 }
 
 fn process_obstacles(evidence: &Evidence, quorum: &Quorum, node: i32) -> Vec<Obstacle> {

@@ -317,6 +317,8 @@ fn a_broker_is_unregistered_only_if_it_is_down_or_not_needed() {
     let is_safe = |evidence: &Evidence, id| obstacles_to(evidence, &Removal::Broker(id)).is_empty();
     assert!(!is_safe(&evidence, 2) && is_safe(&evidence, 3));
     evidence.brokers.get_mut(&2).unwrap().state = BrokerState::Unreachable;
+    assert!(!is_safe(&evidence, 2), "others may still reach it");
+    evidence.brokers.get_mut(&2).unwrap().state = BrokerState::Fenced;
     assert!(is_safe(&evidence, 2) && !is_safe(&evidence, 1));
 }
 

@@ -17,7 +17,7 @@ use super::sizes::Sizes;
 use super::state::ClusterState;
 use crate::cli::row::Row;
 use crate::cluster::{ANY, Cluster};
-use crate::health::check_removal;
+use crate::health::{UnsafeRemoval, check_removal};
 
 pub(super) fn balance(cluster: &mut Cluster, arguments: &BalanceArguments) -> Result<()> {
     let task = Task {
@@ -99,7 +99,12 @@ fn show(
         printer.warning(&warning);
     }
     if let Some(removal) = removal_by_starting(&plan.pending) {
-        check_removal(cluster, &removal)?;
+        match check_removal(cluster, &removal) {
+            Err(error) if !error.is::<UnsafeRemoval>() => {
+                printer.warning(&format!("the safety check did not complete; it needs the advertised address of each broker: {error}"));
+            }
+            checked => checked?,
+        }
     }
     let mut notes = Vec::from_iter(task.reason_to_wait(state, sizes));
     notes.extend(explain::unmet(state, &plan.unmet));
