@@ -19,7 +19,7 @@ const ALIVE_FOR: Duration = Duration::from_millis(1_050);
 
 #[derive(Debug, Default)]
 pub(crate) struct HealingAudit {
-    /// The high watermark of the log, while it is open.
+    /// The end of the log's committed records, while it is open; 0 if it has none.
     committed: Option<i64>,
     /// The same of a log that was set aside, until the new one has reached it.
     given_up: Option<i64>,
@@ -52,7 +52,12 @@ impl HealingAudit {
                 env.checker
                     .update_electable(id, |electable| electable.damage(broker));
             }
-            self.committed = Some(partition.high_watermark().get());
+            let committed = partition.log().start_offset()..partition.high_watermark().get();
+            self.committed = Some(if committed.is_empty() {
+                0
+            } else {
+                committed.end
+            });
             let durable = partition.log().durable().get();
             // A disk that has failed may have taken the former copy with it.
             self.given_up
