@@ -205,8 +205,8 @@ def corrupt_follower_is_needed(lab: Lab) -> None:
 
 
 def start_with_corrupt_replicas(lab: Lab) -> tuple[Node, Node]:
-    """Two replicas are marked to be copied whole, and do not know where they are corrupt. Returns the leader, and the broker that has set its
-    replica aside."""
+    """Two replicas are marked to be copied whole, and do not know where they are corrupt. Returns the leader, and the broker that has
+    set its replica aside."""
     brokers = start_with_records(lab, 2, LARGE, millrace_scrub_bytes_per_second=0)
     # This tells the follower that LARGE is committed. Below `min.insync.replicas` a new leader's high watermark does not advance.
     produce(brokers[0], "t", ["last"])

@@ -154,14 +154,14 @@ def test_no_copy_starts_that_does_not_fit(cluster, shards):
     wait_until(lambda: node.log_lines("deleted a directory that was set aside"), "the replica is copied")
 
 
-def start_compacted(cluster: Cluster, shards: int) -> tuple[Node, Node]:
-    """Like `start`, but all sealed segments are compacted, and both brokers are stopped. No key repeats."""
+def start_compacted(cluster: Cluster, shards: int, replicas: int = 2) -> list[Node]:
+    """Like `start`, but all sealed segments are compacted, and the brokers are stopped. No key repeats."""
     cluster.expect_errors(*error_lines.CORRUPT_REPLICA)
     cluster.add()
-    nodes = cluster.add(BROKER), cluster.add(BROKER)
+    nodes = [cluster.add(BROKER) for _ in range(replicas)]
     cluster.start(shards=shards, settings=SETTINGS | {"log.cleaner.backoff.ms": 100})
     configs = {"segment.bytes": MIB, "cleanup.policy": "compact", "min.cleanable.dirty.ratio": 0}
-    cluster.admin.create_topic("t", assignment=[[2, 3]], configs=configs)
+    cluster.admin.create_topic("t", assignment=[[node.id for node in nodes]], configs=configs)
     with nodes[0].connect() as connection:
         for key in range(RECORDS):
             assert not error_codes(connection.produce("t", 0, record_batch([bytes(RECORD_BYTES)], [b"%d" % key])))
@@ -190,6 +190,9 @@ def test_no_replica_is_set_aside_for_a_corrupt_leader(cluster, shards):
     flip(segments(follower)[2], 500)
     leader.spawn()
     wait_until(lambda: leader.log_lines("replica cannot serve"), "the leader knows")
+    wait_until(lambda: "all" in (leader.data / "t-0" / "corrupt-replica").read_text(), "it has recorded that")
+    leader.settings["millrace.scrub.bytes.per.second"] = 0
+    leader.restart()
     follower.spawn()
     wait_until(lambda: follower.log_lines(f"is corrupt too|{SET_ASIDE}"), "the follower decides")
     assert not leader.log_lines(SET_ASIDE) + follower.log_lines(SET_ASIDE)
@@ -213,3 +216,21 @@ def test_a_truncation_keeps_the_records_after_a_corrupt_batch(cluster, shards):
     former.spawn()
     wait_until(lambda: cluster.admin.isr("t") == {2, 3}, "the former leader has truncated")
     wait_until(lambda: read_end(successor) == records, "all records are served", retry_on=(ConnectionError,))
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("corrupt_count", [2, 3])
+def test_several_of_three_compacted_replicas_are_corrupt(cluster, shards, corrupt_count):
+    nodes = start_compacted(cluster, shards, replicas=3)
+    for node in nodes:
+        node.start()
+    corrupt = nodes[:corrupt_count]
+    for index, node in enumerate(corrupt):
+        flip(segments(node)[index], 500)
+    if corrupt == nodes:
+        wait_until(lambda: all(node.log_lines(f"is corrupt too|{SET_ASIDE}") for node in nodes), "all decide")
+        assert not any(node.log_lines(SET_ASIDE) for node in nodes)
+        assert len(cluster.admin.isr("t")) >= 2
+    else:
+        wait_until(lambda: all(node.log_lines("deleted a directory") for node in corrupt), "both are copied")
+        assert read_end(cluster.admin.leader("t")) == RECORDS

@@ -77,16 +77,23 @@ impl Log {
                 ring.unlink_if_there(&marker).await?;
             }
             bases => {
-                let lines = bases.iter().flatten().map(|base| base.to_string() + "\n");
-                let (text, unfinished) =
-                    (lines.collect::<String>(), directory::deleted_file(&marker));
+                let line = |base: &i64| base.to_string() + "\n";
+                let mut text: String = self
+                    .corrupt_segments
+                    .borrow()
+                    .bases
+                    .iter()
+                    .map(line)
+                    .collect();
+                text.extend(bases.is_none().then_some("all\n"));
+                let unfinished = directory::deleted_file(&marker);
                 write_file_over(ring, pool, &unfinished, &marker, text.as_bytes()).await?;
             }
         }
         ring.sync_dir(&self.dir.path).await
     }
 
-    /// Reports what the marker file says. One that names no segment stands for the whole replica.
+    /// Reports what the marker file says. A line that is no offset stands for the whole replica.
     pub fn restore_corruption(&self) {
         let marker = self.dir.path.join(directory::CORRUPT_FILE);
         if !self.dir.exists() || self.store.ring.file_info(&marker).is_err() {

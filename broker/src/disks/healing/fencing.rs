@@ -3,25 +3,41 @@
 //! There a leader can resign only by having its whole broker fenced. The broker is unfenced as soon as these replicas have
 //! left the ISR, and its other replicas join again.
 
+use std::time::Duration;
+
 use metadata::records::DIRECTORIES;
 use protocol::partition_id::PartitionId;
+use runtime::clock;
 
 use super::{Fault, partition_in, probes, successor};
 use crate::shard::Shard;
+
+/// Asking a silent broker delays the other steps of healing.
+const PROBE_BACKOFF: Duration = Duration::from_secs(2);
 
 /// Whether one shard needs the broker to be fenced.
 #[derive(Default)]
 pub(super) struct Fencing {
     is_requested: bool,
+    next_probe_at: Duration,
 }
 
 impl Fencing {
+    async fn are_peers_alive(&mut self, shard: &Shard) -> bool {
+        if clock::monotonic() < self.next_probe_at {
+            return false;
+        }
+        let are_alive = probes::do_all_brokers_respond(shard).await;
+        self.next_probe_at = clock::monotonic() + PROBE_BACKOFF;
+        are_alive
+    }
+
     pub(super) async fn update(&mut self, shard: &Shard) {
         let has_offline_member = (shard.healing.replicas.borrow().keys())
             .any(|id| excludes(shard, *id) && can_leave_isr(shard, *id));
         // Every partition that this broker leads goes to another one, so none of those may be dead.
-        let is_needed = has_offline_member
-            && (self.is_requested || probes::do_all_brokers_respond(shard).await);
+        let is_needed =
+            has_offline_member && (self.is_requested || self.are_peers_alive(shard).await);
         if std::mem::replace(&mut self.is_requested, is_needed) == is_needed {
             return;
         }

@@ -265,22 +265,25 @@ impl Replica {
                 allows_unclean_election,
             };
         }
-        let is_alive = self.fault.is_some_and(Fault::needs_copy)
+        let is_usable = self.fault.is_some_and(Fault::needs_copy)
             && image.is_replica_online(assignment, assignment.leader)
-            && self.has_responded(assignment.leader, assignment, plan);
-        Leader::Remote { is_alive }
+            && self.has_responded(assignment.leader, assignment, plan)
+            && !self.is_peer_corrupt_too(assignment);
+        Leader::Remote { is_usable }
     }
 
     /// Whether both this replica and its leader or successor are corrupt, and no third one is in the ISR.
     fn is_peer_no_better(&self, shard: &Shard, assignment: &PartitionImage) -> bool {
+        let node_id = shard.settings.node_id;
+        let others_in_sync = assignment.isr.iter().filter(|id| **id != node_id).count();
+        others_in_sync < 2 && self.is_peer_corrupt_too(assignment)
+    }
+
+    fn is_peer_corrupt_too(&self, assignment: &PartitionImage) -> bool {
         let is_corrupt = |answer: Answer| {
             answer.is_corrupt && answer.probe.leader_epoch == assignment.leader_epoch
         };
-        let node_id = shard.settings.node_id;
-        let others_in_sync = assignment.isr.iter().filter(|id| **id != node_id).count();
-        self.fault == Some(Fault::Corrupt)
-            && others_in_sync < 2
-            && self.answered.is_some_and(is_corrupt)
+        self.fault == Some(Fault::Corrupt) && self.answered.is_some_and(is_corrupt)
     }
 
     /// Whether a peer has just responded in this leader epoch. If not, it is asked.
@@ -310,7 +313,7 @@ impl Replica {
             (Step::Wait | Step::Volunteer, Leader::None { .. }) => {
                 "no complete replica is online; start its broker, or accept the loss with an unclean leader election"
             }
-            (Step::Wait, _) if self.is_peer_no_better(shard, assignment) => {
+            (Step::Wait, _) if self.is_peer_corrupt_too(assignment) => {
                 "the replica that it would copy is corrupt too"
             }
             (Step::Wait | Step::Volunteer, Leader::Local { .. }) => {

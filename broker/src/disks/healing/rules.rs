@@ -62,9 +62,9 @@ pub(super) enum Leader {
     Local {
         has_successor: bool,
     },
-    /// `is_alive`: it has just responded as the leader.
+    /// `is_usable`: it has just responded as the leader, and is not corrupt too.
     Remote {
-        is_alive: bool,
+        is_usable: bool,
     },
 }
 
@@ -165,12 +165,12 @@ pub(super) fn next_step(facts: &Facts) -> Step {
         }
         (Fault::Incomplete | Fault::Failed | Fault::Unusable, Leader::None { .. }) => withdraw,
         (Fault::Corrupt, Leader::Remote { .. }) if !facts.can_copy => rejoin(facts),
-        (Fault::Corrupt, Leader::Remote { is_alive: false }) => Step::Wait,
+        (Fault::Corrupt, Leader::Remote { is_usable: false }) => Step::Wait,
         (_, Leader::Remote { .. }) if is_postponed(facts) => Step::Wait,
         (_, Leader::Remote { .. }) if is_online || facts.membership == Membership::InSync => {
             Step::Withdraw
         }
-        (Fault::Failed, Leader::Remote { .. }) | (_, Leader::Remote { is_alive: false }) => {
+        (Fault::Failed, Leader::Remote { .. }) | (_, Leader::Remote { is_usable: false }) => {
             Step::Wait
         }
         (_, Leader::Remote { .. }) if !facts.can_copy => Step::Wait,
@@ -207,7 +207,7 @@ fn rejoin(facts: &Facts) -> Step {
 mod tests {
     use super::*;
 
-    const ALIVE: Leader = Leader::Remote { is_alive: true };
+    const USABLE: Leader = Leader::Remote { is_usable: true };
     const NO_LEADER: Leader = Leader::None {
         allows_unclean_election: false,
     };
@@ -243,7 +243,7 @@ mod tests {
                 Leader::Local {
                     has_successor: flag,
                 },
-                Leader::Remote { is_alive: flag },
+                Leader::Remote { is_usable: flag },
             ]
         });
         let mut all = Vec::new();
@@ -269,7 +269,7 @@ mod tests {
             .iter()
             .filter(|facts| next_step(facts) == Step::SetAside)
         {
-            assert_eq!((facts.directory, facts.leader), (Directory::Lost, ALIVE));
+            assert_eq!((facts.directory, facts.leader), (Directory::Lost, USABLE));
             assert_ne!(facts.membership, Membership::InSync);
             assert!(![None, Some(Fault::Degraded), Some(Fault::Failed)].contains(&facts.fault));
             count += 1;
@@ -284,7 +284,7 @@ mod tests {
                 || matches!(facts.fault, Some(Fault::Incomplete | Fault::Unusable));
             if lacks_records
                 && facts.membership == Membership::Eligible
-                && [ALIVE, NO_LEADER].contains(&facts.leader)
+                && [USABLE, NO_LEADER].contains(&facts.leader)
             {
                 let step = next_step(&facts);
                 assert!(
@@ -304,7 +304,7 @@ mod tests {
                 ![Step::DeclareLost, Step::SetAside].contains(&step),
                 "{facts:?}"
             );
-            if (facts.fault, facts.leader) == (Some(Fault::Corrupt), ALIVE) {
+            if (facts.fault, facts.leader) == (Some(Fault::Corrupt), USABLE) {
                 assert_ne!(step, Step::Withdraw, "{facts:?}");
             }
         }
@@ -312,7 +312,7 @@ mod tests {
 
     #[test]
     fn a_corrupt_follower_of_a_silent_leader_stays_in_the_isr() {
-        let silent = Leader::Remote { is_alive: false };
+        let silent = Leader::Remote { is_usable: false };
         let facts = facts(
             Some(Fault::Corrupt),
             Directory::Online,
@@ -324,7 +324,7 @@ mod tests {
 
     #[test]
     fn a_partial_copy_is_not_electable_and_yields_to_the_former_one() {
-        let mut facts = facts(None, Directory::Lost, ALIVE, Membership::Excluded);
+        let mut facts = facts(None, Directory::Lost, USABLE, Membership::Excluded);
         facts.is_former_copy_ahead = true;
         assert_eq!(next_step(&facts), Step::Wait);
         for allows_unclean_election in [false, true] {
@@ -351,7 +351,7 @@ mod tests {
     #[test]
     fn a_delayed_fetch_of_the_former_log_does_not_make_the_new_one_electable() {
         for membership in [Membership::InSync, Membership::Excluded] {
-            let mut facts = facts(None, Directory::Lost, ALIVE, membership);
+            let mut facts = facts(None, Directory::Lost, USABLE, membership);
             assert_eq!(next_step(&facts), Step::Restore);
             facts.is_former_log_fenced = false;
             facts.has_passed_former_log = false;
