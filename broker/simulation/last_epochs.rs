@@ -5,8 +5,10 @@ use std::rc::Rc;
 use coordinator::machine::Now;
 use coordinator::txn::init::{InitOutcome, InitRequest};
 use coordinator::txn::transactions::Transactions;
+use protocol::error_code::ErrorCode;
 use runtime::tasks;
 
+use super::clients::RETRY_BACKOFF;
 use super::clients::transaction::TIMEOUT_MS;
 use super::cluster::Cluster;
 use crate::shard::Shard;
@@ -53,7 +55,11 @@ async fn initialize(shard: Rc<Shard>, transactional_id: String, epoch: i16) {
         decision
     };
     for running in shard.transactions.coordinators.all_active() {
-        let outcome = running.write(&shard, decide).await;
-        tracing::info!("skipping to epoch {epoch}: {request:?} -> {outcome:?}");
+        // The first attempt aborts an ongoing transaction.
+        while running.write(&shard, decide).await
+            == Ok(InitOutcome::Rejected(ErrorCode::ConcurrentTransactions))
+        {
+            tasks::sleep(RETRY_BACKOFF).await;
+        }
     }
 }
