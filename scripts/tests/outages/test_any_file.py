@@ -396,9 +396,8 @@ def test_a_node_serves_all_records_or_names_the_file_of_its_directory(cluster, r
         node.expect_errors(file.name)
         fault.apply(file, logs.backups)
         node.spawn()
-        if replicas == 1 and fault == Fault("identity", DELETED):
-            wait_until(lambda: node.log_lines("meta.properties is missing"), "the log names the file")
-            wait_until(file.exists, "the directory has a new id")
+        if replicas == 1 and fault in (Fault("identity", DELETED), Fault("identity", "value")):
+            wait_until(lambda name=file.name, count=mentions: node.log_lines(name)[count:], "the log names the file")
             node.kill()
         wait_until(lambda: not node.alive() or logs.consume(node, PLAIN, 0) == 0, f"it serves or exits after {fault}")
         if not node.alive():

@@ -334,7 +334,8 @@ impl Replica {
                 return shard.stalls.clear(Activity::Recovery, id);
             }
         };
-        let fault = self.fault.map_or("its log was lost", Fault::description);
+        let lost = "its log was lost or directory.id in meta.properties has changed";
+        let fault = self.fault.map_or(lost, Fault::description);
         let detail = StallDetail {
             partition: &self.id,
             peer: matches!(facts.leader, Leader::Remote { .. }).then_some(assignment.leader),
