@@ -98,6 +98,11 @@ def wait_until_replaced(node: Node, brokers: list[Node]) -> None:
     assert not node.said(SET_ASIDE)
 
 
+def wait_until_served(leader: Node, values: list[str]) -> None:
+    """After a kill, a new leader's high watermark may be behind until its followers have fetched."""
+    wait_for(f"broker {leader.node_id} serves all records", lambda: consume(leader, "t") == values, leader)
+
+
 def lead(node: Node, election_type: int = 0) -> None:
     """Repeats an election, the preferred one by default, until this broker leads `t-0`."""
     def is_elected() -> bool:
@@ -119,7 +124,7 @@ def lost_directory(lab: Lab) -> None:
     one.kill()
     lab.start(one)
     lead(one)
-    assert consume(one, "t") == LARGE
+    wait_until_served(one, LARGE)
     stop_and_compare(brokers, "t-0")
 
 
@@ -332,7 +337,7 @@ def failed_only_disk(lab: Lab) -> None:
     lab.start(one)
     lead(one)
     assert not one.said(SET_ASIDE)
-    assert consume(one, "t") == written
+    wait_until_served(one, written)
     wait_for_isr(one, "t", {1, 2, 3})
     stop_and_compare(brokers, "t-0")
 
