@@ -221,23 +221,19 @@ def start_with_corrupt_replicas(lab: Lab) -> tuple[Node, Node]:
         (node.data / "t-0" / "corrupt-replica").touch()
     lab.start(*brokers)
     wait_for("a replica is set aside", lambda: any(set_aside(node) for node in brokers), *brokers)
-    wait_for("the last replica says that it is alone", lambda: any(node.said("no other replica is in sync") for node in brokers), *brokers)
-    leader = lab.node(partition_state(brokers[0], "t").leader)
-    return leader, next(node for node in brokers if node is not leader)
+    other = next(node for node in brokers if set_aside(node))
+    return next(node for node in brokers if node is not other), other
 
 
 @case
 def every_replica_corrupt(lab: Lab) -> None:
-    """One replica stays in place and leads. The other keeps its files, because it cannot copy the leader's whole log."""
+    """The copy stops at the leader's corrupt batch. The former copy returns, and the two replicas repair each other."""
     leader, other = start_with_corrupt_replicas(lab)
-    assert not leader.said(SET_ASIDE)
-    assert len(set_aside(other)) == 1
-    assert consume(leader, "t", "-o", "2000")[:1000] == LARGE[2000:]
-    corrupt_part = {"name": "t", "partitions": [{"partition_index": 0, "offset": 2000}]}
-    request(leader, "DeleteRecords", 1, {"topics": [corrupt_part], "timeout_ms": 0})
-    produce(leader, "t", SMALL, *IDEMPOTENT)
-    wait_until_healed(leader, [leader, other])
-    assert consume(leader, "t") == [*LARGE[2000:], "last", *SMALL]
+    wait_for("the former copy is put back", lambda: other.said("put replica directory back"), other)
+    markers = [node.data / "t-0" / "corrupt-replica" for node in (leader, other)]
+    wait_for("both are replicated again", lambda: not any(marker.exists() for marker in markers), leader, other)
+    wait_for_isr(leader, "t", {1, 2})
+    assert consume(leader, "t") == [*LARGE, "last"]
 
 
 @case

@@ -87,6 +87,28 @@ fn report_unrecorded(shard: &Shard, log: &Log) {
     shard.stalls.report(Activity::Move, id, detail);
 }
 
+fn is_lost(shard: &Shard, log: &Log) -> bool {
+    let assigned = locate::assigned_directory(shard, &shard.image(), log.id().partition_id());
+    assigned.is_some_and(|directory| shard.disks.with_id(directory).is_none())
+}
+
+/// Ends early if `check` fails.
+async fn wait_for_throttle(
+    shard: &Shard,
+    bytes: usize,
+    check: impl Fn() -> io::Result<()>,
+) -> io::Result<()> {
+    let throttle = || throttle::of(shard, Traffic::Move);
+    if let Some(throttle) = throttle() {
+        throttle.record(bytes, false);
+    }
+    while let Some(delay) = throttle().and_then(|throttle| throttle.delay()) {
+        tasks::sleep(delay).await;
+        check()?;
+    }
+    Ok(())
+}
+
 async fn attempt(
     shard: &Rc<Shard>,
     log: &Rc<Log>,
@@ -113,15 +135,7 @@ async fn attempt(
     let pace = async |bytes, offset| {
         moving.copied_until.set(offset);
         check()?;
-        let throttle = || throttle::of(shard, Traffic::Move);
-        if let Some(throttle) = throttle() {
-            throttle.record(bytes, false);
-        }
-        while let Some(delay) = throttle().and_then(|throttle| throttle.delay()) {
-            tasks::sleep(delay).await;
-            check()?;
-        }
-        Ok(())
+        wait_for_throttle(shard, bytes, &check).await
     };
     let is_recorded = || {
         locate::assigned_directory(shard, &shard.image(), id).as_ref()
@@ -129,8 +143,11 @@ async fn attempt(
     };
     let mut copy = Move::begin(Rc::clone(log), Rc::clone(store)).await?;
     let moved: io::Result<()> = async {
-        let _turn = disks.copying.acquire(1).await;
+        let mut turn = None;
         loop {
+            if turn.is_none() {
+                turn = Some(disks.copying.acquire(1).await);
+            }
             check()?;
             copy.catch_up(&pace).await?;
             moving.announced.set(Some(target));
@@ -143,6 +160,8 @@ async fn attempt(
                 }
             } else {
                 report_unrecorded(shard, log);
+                // The directory of a lost replica is not recorded until it has been replicated again.
+                turn.take_if(|_| is_lost(shard, log));
             }
             tasks::sleep(STEP).await;
         }

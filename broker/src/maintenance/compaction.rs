@@ -32,20 +32,14 @@ impl Failed {
     fn of(partition: &Rc<Partition>) -> Self {
         Self {
             partition: Rc::downgrade(partition),
-            was_corrupt: is_corrupt(partition),
+            was_corrupt: partition.log().is_corrupt(),
         }
     }
 
     fn applies_to(&self, open: &Rc<Partition>) -> bool {
-        Rc::as_ptr(open) == self.partition.as_ptr() && (!self.was_corrupt || is_corrupt(open))
+        Rc::as_ptr(open) == self.partition.as_ptr()
+            && (!self.was_corrupt || open.log().is_corrupt())
     }
-}
-
-fn is_corrupt(partition: &Partition) -> bool {
-    partition
-        .log()
-        .corrupt_segments()
-        .is_none_or(|bases| !bases.is_empty())
 }
 
 /// Compacts until the shard stops.

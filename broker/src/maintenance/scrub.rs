@@ -127,7 +127,7 @@ fn record(partition: &Partition, job: &ScrubJob, found: ScrubResult, totals: &mu
         ScrubResult::WrongEpoch(error) if partition.log().mark_corrupt_ranges(job, &[]) => {
             totals.corrupt_ranges += 1;
             let (path, log) = (job.path.display(), partition.log());
-            tracing::error!(partition = %log.id(), "{path} is damaged: {error}; `millrace log repair` corrects it");
+            tracing::error!(partition = %log.id(), "{path} is damaged: {error}; the broker repairs it from another replica; if there is none, `millrace log repair` corrects it");
             log.report_corruption(Some(job.base_offset));
         }
         ScrubResult::Corrupt(_) | ScrubResult::WrongEpoch(_) => {}
@@ -153,7 +153,7 @@ fn log_corruption(partition: &Partition, job: &ScrubJob, holes: &[Hole]) {
         tracing::error!(
             partition = %partition.log().id(), position = hole.position, bytes = hole.bytes,
             first_offset = hole.first_offset, next_offset = hole.next_offset,
-            "{} is damaged: {}; reads of it fail. `millrace log verify` says what is lost, `millrace log repair` drops it",
+            "{} is damaged: {}; reads of it fail. The broker repairs it from another replica; only if none has the records, `millrace log verify` says what is lost, `millrace log repair` drops it",
             job.path.display(), hole.reason
         );
     }

@@ -31,12 +31,14 @@ MAGIC = 16
 REPLACED, SET_ASIDE = "replaced corrupt segment", "set replica directory aside"
 SETTINGS = {
     "log.initial.task.delay.ms": 0,
+    "log.retention.check.interval.ms": 200,
     "millrace.scrub.interval.ms": 500,
     "millrace.scrub.bytes.per.second": 1 << 30,
     "millrace.disk.reserve.bytes": 8 * MIB,
     "replica.high.watermark.checkpoint.interval.ms": 100,
 }
 UNCLEAN = {"unclean.leader.election.enable": True}
+THROTTLED = {"follower.replication.throttled.replicas": "*"}
 
 
 def start(cluster: Cluster, shards: int, configs=None, disk=None, records=RECORDS) -> tuple[Node, Node]:
@@ -78,6 +80,25 @@ def read_end(node: Node, offset: int = 0) -> int:
 
 def leader_epoch(cluster: Cluster) -> int:
     return cluster.admin.partitions("t")[0]["leader_epoch"]
+
+
+def fill_disk(node: Node, free_bytes: int) -> Path:
+    ballast, space = node.data.parent / "ballast", os.statvfs(node.data)
+    with ballast.open("wb") as file:
+        os.posix_fallocate(file.fileno(), 0, space.f_bavail * space.f_frsize - free_bytes)
+    return ballast
+
+
+def delete_records(cluster: Cluster, offset: int) -> None:
+    topics = [{"name": "t", "partitions": [{"partition_index": 0, "offset": offset}]}]
+    with cluster.admin.leader("t").connect() as connection:
+        assert not error_codes(connection.call("DeleteRecords", 2, {"topics": topics, "timeout_ms": 30_000}))
+
+
+def start_slow_copy(cluster: Cluster, node: Node) -> None:
+    cluster.admin.alter_brokers({"follower.replication.throttled.rate": 1000})
+    restart_as_corrupt(node)
+    wait_until(lambda: node.log_lines("replica is back in service"), "the copy begins")
 
 
 def test_two_corrupt_replicas_heal_each_other(cluster, shards):
@@ -122,7 +143,7 @@ def test_no_replica_is_set_aside_behind_a_silent_leader(cluster, shards):
 
 @pytest.mark.parametrize("restarts", [True, pytest.param(False, marks=pytest.mark.long)])
 def test_the_former_copy_returns_if_the_leader_dies_during_the_copy(cluster, shards, restarts):
-    corrupt, other = start(cluster, shards, UNCLEAN | {"follower.replication.throttled.replicas": "*"})
+    corrupt, other = start(cluster, shards, UNCLEAN | THROTTLED)
     cluster.admin.alter_brokers({"follower.replication.throttled.rate": 1000})
     restart_as_corrupt(corrupt)
     wait_until(lambda: corrupt.log_lines(SET_ASIDE), "the replica is set aside")
@@ -139,9 +160,7 @@ def test_the_former_copy_returns_if_the_leader_dies_during_the_copy(cluster, sha
 def test_no_copy_starts_that_does_not_fit(cluster, shards):
     node, _ = start(cluster, shards, disk=Disk(size=512 * MIB), records=10 * RECORDS)
     cluster.admin.create_topic("other", assignment=[[2]])
-    ballast, space = node.data.parent / "ballast", os.statvfs(node.data)
-    with ballast.open("wb") as file:
-        os.posix_fallocate(file.fileno(), 0, space.f_bavail * space.f_frsize - 30 * MIB)
+    ballast = fill_disk(node, 30 * MIB)
     flip(segments(node)[0], 500)
     wait_until(lambda: node.log_lines(f"{REPLACED}|{SET_ASIDE}"), "one segment fits")
     restart_as_corrupt(node)
@@ -234,3 +253,85 @@ def test_several_of_three_compacted_replicas_are_corrupt(cluster, shards, corrup
     else:
         wait_until(lambda: all(node.log_lines("deleted a directory") for node in corrupt), "both are copied")
         assert read_end(cluster.admin.leader("t")) == RECORDS
+
+
+@pytest.mark.long
+def test_the_former_copy_returns_if_the_leader_cannot_read_the_next_batch(cluster, shards):
+    leader, follower = start(cluster, shards, {"min.insync.replicas": 2})
+    follower.stop()
+    leader.stop()
+    flip(segments(leader)[2], 500)
+    leader.settings["millrace.scrub.bytes.per.second"] = 0
+    leader.start()
+    (follower.data / "t-0" / "corrupt-replica").touch()
+    follower.spawn()
+    wait_until(lambda: follower.log_lines("put replica directory back"), "the former copy returns")
+    wait_until(lambda: leader.log_lines(REPLACED), "the leader gets the batch from it")
+    wait_until(lambda: not list(follower.data.glob("t-0.*-aside")), "the second copy is complete")
+    assert len(follower.log_lines("put replica directory back")) == 1
+    cluster.fill("t", RECORD_BYTES)
+    wait_until(lambda: read_end(leader) == read_end(follower) == RECORDS + 1, "both have all records")
+
+
+def test_a_segment_that_cannot_be_replaced_affects_no_other_and_is_forgotten_when_deleted(cluster, shards):
+    node, _ = start(cluster, shards, disk=Disk(size=512 * MIB), records=10 * RECORDS)
+    marker, third = node.data / "t-0" / "corrupt-replica", segments(node)[2]
+    original = third.read_bytes()
+    fill_disk(node, 30 * MIB)
+    delete_records(cluster, 5)
+    flip(segments(node)[0], 500)
+    wait_until(lambda: "all" in marker.read_text(), "it needs a copy, which does not fit", retry_on=(OSError,))
+    node.stop()
+    flip(third, 500)
+    node.spawn()
+    wait_until(lambda: third.read_bytes() == original, "the other segment is replaced")
+    wait_until(lambda: cluster.admin.isr("t") == {2, 3}, "it follows")
+    delete_records(cluster, int(third.stem))
+    wait_until(lambda: not marker.exists() and node.log_lines("back in service"), "the fault is gone")
+    assert not node.log_lines(SET_ASIDE)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("has_election", [False, True])
+def test_after_a_restart_the_former_copy_is_kept_only_if_there_was_an_election(cluster, shards, has_election):
+    node, other = start(cluster, shards, THROTTLED, disk=Disk(size=512 * MIB))
+    start_slow_copy(cluster, node)
+    node.stop()
+    [former] = node.data.glob("t-0.*-aside")
+    if has_election:
+        other.restart()
+    cluster.admin.alter_brokers({"follower.replication.throttled.rate": 1 << 30})
+    node.start()
+    wait_until(lambda: cluster.admin.isr("t") == {2, 3}, "the copy is complete")
+    if has_election:
+        cluster.expect_errors(*error_lines.FULL_DISK)
+        fill_disk(node, 4 * MIB)
+        wait_until(lambda: node.log_lines(f"ERROR.*{former.name}"), "an error names the directory")
+        assert former.exists()
+    else:
+        wait_until(lambda: not former.exists(), "the directory is deleted")
+
+
+@pytest.mark.long
+def test_the_move_of_a_replica_that_is_being_copied_delays_no_other_move(cluster, shards):
+    cluster.add()
+    node, _ = cluster.add(BROKER), cluster.add(BROKER)
+    cluster.start(shards=shards, settings=SETTINGS)
+    cluster.admin.create_topic("t", assignment=[[2, 3]], configs=THROTTLED)
+    cluster.admin.create_topic("other", assignment=[[2]] * shards)
+    cluster.fill("t", RECORDS * RECORD_BYTES)
+    cluster.fill("other", RECORD_BYTES)
+    target = node.data.with_name("target")
+    node.settings["log.dirs"] = f"{node.data},{target}"
+    start_slow_copy(cluster, node)
+
+    def move(topic: str, partitions: int) -> bool:
+        dirs = [{"path": str(target), "topics": [{"name": topic, "partitions": list(range(partitions))}]}]
+        with node.connect() as connection:
+            return not error_codes(connection.call("AlterReplicaLogDirs", 2, {"dirs": dirs}))
+
+    wait_until(lambda: move("t", 1), "the first move begins", retry_on=(OSError,))
+    wait_until(lambda: node.log_lines("has not recorded the new directory"), "it waits")
+    assert move("other", shards)
+    wait_until(lambda: len(list(target.glob("other-?"))) == shards, "the other replicas have moved", timeout=20)
+    assert not (target / "t-0").exists()

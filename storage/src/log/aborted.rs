@@ -9,7 +9,8 @@ use std::collections::BTreeSet;
 use foldhash::HashMap;
 use protocol::records::BatchHeader;
 
-use super::producers::Ended;
+use super::producer::Producer;
+use super::producers::{Ended, Producers};
 use super::transactions::TransactionEnd;
 use crate::units::to_usize;
 
@@ -282,6 +283,18 @@ impl AbortedIndex {
         }
         index.digest = Digest::of(&bytes[..index.entries.len() * ENTRY_BYTES]);
         index
+    }
+}
+
+/// Adds the transactions of an index file that begin before `offset` to the producer state, so that
+/// a scan from there finds the same entries. Their batches and markers supply the producer epochs.
+pub(crate) fn restore_open_at(offset: i64, file: &[u8], producers: &mut Producers) {
+    for entry in AbortedIndex::decode_before(file, i64::MAX).entries {
+        if entry.first_offset < offset && producers.get(entry.producer_id).is_none() {
+            let mut producer = Producer::new(0, 0);
+            producer.txn_first_offset = Some(entry.first_offset);
+            producers.restore(entry.producer_id, producer);
+        }
     }
 }
 

@@ -1,11 +1,15 @@
 //! The one handler of failed reads: remembers where a log is corrupt, also across a restart, until
 //! the broker has replaced those segments or the whole replica. Shell.
 
+use std::cell::RefMut;
 use std::collections::BTreeSet;
 use std::io;
 
 use crate::log::disk::write_file_over;
 use crate::log::{Log, directory};
+
+/// In the marker file, alone or after a base offset: the whole replica has to be copied.
+const WHOLE_LOG: &str = "all";
 
 #[derive(Debug, Default)]
 pub(super) struct CorruptSegments {
@@ -15,7 +19,9 @@ pub(super) struct CorruptSegments {
     pub(super) found_intact: BTreeSet<i64>,
     /// The segment in which a truncation last found corruption.
     pub(super) blocks_truncation: Option<i64>,
-    /// Replacing segments would not help.
+    /// The segments with a fault that only their deletion or a copy of the whole replica removes.
+    irreplaceable: BTreeSet<i64>,
+    /// Such a fault in an unknown place.
     is_whole_log: bool,
 }
 
@@ -38,14 +44,61 @@ impl Log {
         corrupt.insert(self.id.partition_id());
     }
 
-    /// The base offsets of the corrupt segments, or `None` if the whole replica has to be copied.
-    pub fn corrupt_segments(&self) -> Option<Vec<i64>> {
+    /// Records that the whole replica has to be copied, for as long as it has this segment.
+    pub fn report_irreplaceable(&self, base: i64) {
+        if !self.has_failed() {
+            self.corrupt_segments
+                .borrow_mut()
+                .irreplaceable
+                .insert(base);
+            self.store
+                .corrupt
+                .borrow_mut()
+                .insert(self.id.partition_id());
+        }
+    }
+
+    /// Forgets the segments that are gone.
+    fn current_corruption(&self) -> RefMut<'_, CorruptSegments> {
         let state = self.state.borrow();
         let has_records = |base: &i64| *base < state.end_offset && state.by_base(*base).is_some();
         let mut segments = self.corrupt_segments.borrow_mut();
         segments.bases.retain(has_records);
         segments.found_intact.retain(has_records);
-        (!segments.is_whole_log).then(|| segments.bases.iter().copied().collect())
+        segments.irreplaceable.retain(has_records);
+        segments
+    }
+
+    /// The base offsets of the corrupt segments that a [`super::SegmentCopy`] may repair.
+    pub fn replaceable_segments(&self) -> Vec<i64> {
+        let segments = self.current_corruption();
+        segments
+            .bases
+            .difference(&segments.irreplaceable)
+            .copied()
+            .collect()
+    }
+
+    /// Whether the log has corruption that replacing segments does not remove.
+    pub fn needs_whole_copy(&self) -> bool {
+        let segments = self.current_corruption();
+        segments.is_whole_log || !segments.irreplaceable.is_empty()
+    }
+
+    /// Whether any corruption is known.
+    pub fn is_corrupt(&self) -> bool {
+        self.needs_whole_copy() || !self.current_corruption().bases.is_empty()
+    }
+
+    /// The text that the marker file should have.
+    pub fn corruption_marker(&self) -> String {
+        let segments = self.current_corruption();
+        let irreplaceable = segments.irreplaceable.iter();
+        (segments.bases.iter().map(i64::to_string))
+            .chain(irreplaceable.map(|base| format!("{base} {WHOLE_LOG}")))
+            .chain(segments.is_whole_log.then(|| WHOLE_LOG.to_owned()))
+            .map(|line| line + "\n")
+            .collect()
     }
 
     /// Whether a copy of this log would stop at a segment that is known to be corrupt.
@@ -63,7 +116,7 @@ impl Log {
         segments.blocks_truncation.filter(is_corrupt)
     }
 
-    /// Writes [`Self::corrupt_segments`] to the marker file, or removes that if there are none.
+    /// Writes the marker file, or removes it if the log is not corrupt.
     ///
     /// # Errors
     /// The file cannot be written, or the log was shut down.
@@ -72,28 +125,17 @@ impl Log {
         let _using = self.dir.enter()?;
         let (ring, pool) = (&self.store.ring, &self.store.pool);
         let marker = self.dir.path.join(directory::CORRUPT_FILE);
-        match self.corrupt_segments() {
-            Some(bases) if bases.is_empty() => {
-                ring.unlink_if_there(&marker).await?;
-            }
-            bases => {
-                let line = |base: &i64| base.to_string() + "\n";
-                let mut text: String = self
-                    .corrupt_segments
-                    .borrow()
-                    .bases
-                    .iter()
-                    .map(line)
-                    .collect();
-                text.extend(bases.is_none().then_some("all\n"));
-                let unfinished = directory::deleted_file(&marker);
-                write_file_over(ring, pool, &unfinished, &marker, text.as_bytes()).await?;
-            }
+        let text = self.corruption_marker();
+        if text.is_empty() {
+            ring.unlink_if_there(&marker).await?;
+        } else {
+            let unfinished = directory::deleted_file(&marker);
+            write_file_over(ring, pool, &unfinished, &marker, text.as_bytes()).await?;
         }
         ring.sync_dir(&self.dir.path).await
     }
 
-    /// Reports what the marker file says. A line that is no offset stands for the whole replica.
+    /// Reports what the marker file says. A line without an offset stands for the whole replica.
     pub fn restore_corruption(&self) {
         let marker = self.dir.path.join(directory::CORRUPT_FILE);
         if !self.dir.exists() || self.store.ring.file_info(&marker).is_err() {
@@ -101,7 +143,10 @@ impl Log {
         }
         let text = self.store.ring.read_file(&marker).unwrap_or_default();
         for line in String::from_utf8_lossy(&text).trim_end().split('\n') {
-            self.report_corruption(line.parse().ok());
+            match line.strip_suffix(WHOLE_LOG).map(|base| base.trim().parse()) {
+                Some(Ok(base)) => self.report_irreplaceable(base),
+                Some(Err(_)) | None => self.report_corruption(line.parse().ok()),
+            }
         }
     }
 }

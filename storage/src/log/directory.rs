@@ -28,6 +28,8 @@ pub(crate) const MOVED_SUFFIX: &str = "-moved";
 pub(crate) const DAMAGED_FILE: &str = "damaged.txt";
 /// The broker has found this replica corrupt, and has not yet replicated it again.
 pub(crate) const CORRUPT_FILE: &str = "corrupt-replica";
+/// In a directory that was set aside: the epoch of the leader from which the new copy began.
+pub(crate) const ASIDE_EPOCH_FILE: &str = "aside-epoch";
 /// The unfinished copy of a corrupt segment. Its suffix makes an open remove it, and a move skip it.
 pub(crate) const SEGMENT_COPY_FILE: &str = "segment.copy.deleted";
 /// The temporary name of the metadata file.
@@ -82,6 +84,8 @@ pub(crate) fn is_own_file(name: &str) -> bool {
         DAMAGED_FILE,
         CORRUPT_FILE,
         "corrupt-replica.tmp",
+        ASIDE_EPOCH_FILE,
+        "aside-epoch.tmp",
         "incomplete-replica.tmp",
         super::incomplete::FILE,
     ];

@@ -222,7 +222,7 @@ impl Log {
         if !error.is_corruption() || self.with_segment(segment, |_| ()).is_err() {
             return error;
         }
-        self.report_corruption(None);
+        self.report_irreplaceable(segment.base);
         named.into()
     }
 

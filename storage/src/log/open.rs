@@ -168,6 +168,7 @@ async fn load(store: &Store, dir: &Path, rules: &LoadRules) -> Result<Loaded, Op
         .turn_to_load(snapshot_bytes(ring, dir, &snapshots))
         .await;
     let mut recovered = Snapshots::of(ring, dir, &bases, &snapshots).map_err(io)?;
+    recover_remote_state(ring, dir, &bases, offsets, rules, &mut recovered).map_err(io)?;
     let point = recovered.point;
     let from = match point {
         Some(point) => point.segment_base,
@@ -218,6 +219,45 @@ async fn load(store: &Store, dir: &Path, rules: &LoadRules) -> Result<Loaded, Op
     loaded.drop_deleted();
     loaded.epochs.truncate_from_start(offsets.earliest());
     Ok(loaded)
+}
+
+/// Makes sure that a scan starts with the state of the records that only the remote tier has.
+fn recover_remote_state(
+    ring: &Ring,
+    dir: &Path,
+    bases: &[i64],
+    offsets: PartitionOffsets,
+    rules: &LoadRules,
+    recovered: &mut Snapshots,
+) -> io::Result<()> {
+    if !offsets.has_remote_before(bases.first().copied()) {
+        return Ok(());
+    }
+    let lost = |file: &str| {
+        let reason = format!(
+            "{file} is missing or corrupt, and the log begins in the remote tier; if no other replica has the partition, restore the file or run `millrace log repair`"
+        );
+        Err(io::Error::new(io::ErrorKind::InvalidData, reason))
+    };
+    if recovered.derived.is_none() && read_epochs(ring, dir)?.latest().is_none() {
+        return lost(directory::EPOCHS_FILE);
+    }
+    if recovered.point.is_some() {
+        return Ok(());
+    }
+    if rules.end_offset == i64::MAX {
+        return lost("every .snapshot file");
+    }
+    // A truncation has removed the snapshots, after it completed the transaction indexes.
+    for base in bases {
+        let file = ring.read_file_if_there(&directory::txn_index_path(dir, *base))?;
+        aborted::restore_open_at(
+            bases[0],
+            &file.unwrap_or_default(),
+            &mut recovered.producers,
+        );
+    }
+    Ok(())
 }
 
 /// The leader epochs from which the scan continues. Those of the snapshot have a checksum.

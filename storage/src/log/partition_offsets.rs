@@ -38,6 +38,13 @@ impl PartitionOffsets {
         self.tier_start.unwrap_or(self.log_start)
     }
 
+    /// Whether the remote tier has records before the first local segment, if there is one. A scan of
+    /// the segments then finds neither all transactions nor all leader epochs.
+    pub(crate) fn has_remote_before(self, first_base: Option<i64>) -> bool {
+        self.tier_start
+            .is_some_and(|start| first_base.is_none_or(|base| start < base))
+    }
+
     /// The text of the file.
     #[must_use]
     pub fn to_text(self) -> String {

@@ -197,7 +197,7 @@ impl Rebuild<'_> {
         let path = directory::txn_index_path(self.dir, segment.offsets.start);
         if self.offsets.tier_start.is_some() && before.bytes > 0 && !before.matches(rebuilt) {
             let reason = format!(
-                "{} is lost, and had transactions that begin in the remote tier",
+                "{} is lost, and had transactions that begin in the remote tier; if no other replica has the partition, restore the file, or remove the .snapshot files and run `millrace log repair`, after which those count as committed",
                 path.display()
             );
             return Err(io::Error::new(io::ErrorKind::InvalidData, reason));

@@ -25,9 +25,13 @@ use super::rewrite::{final_path, write_index, write_segment, write_small};
 use super::segment_bytes::SegmentBytes;
 use super::segment_walk::SegmentWalk;
 use crate::durable_file::{self, sync_directory};
+use crate::log::aborted;
 use crate::log::directory::{self, DAMAGED_FILE};
+use crate::log::leader_epochs::LeaderEpochs;
 use crate::log::partition_dir::DirectoryTopic;
 use crate::log::partition_offsets::PartitionOffsets;
+use crate::log::producers::Producers;
+use crate::log::snapshot::{self, RecoveryPoint};
 
 /// Where replaced files are kept, in the data directory.
 pub(super) const KEPT_DIR: &str = "repaired";
@@ -37,7 +41,8 @@ const NOTE_REMOVE: &str = "remove ";
 /// Values that only the operator can supply.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct RepairOptions {
-    /// Needed if `partition.offsets` is corrupt or the directory is missing.
+    /// Needed if `partition.offsets` is corrupt, the directory is missing, or the leader epochs of
+    /// the remote tier are lost.
     pub log_start_offset: Option<i64>,
     /// Needed if `partition.metadata` is corrupt.
     pub topic_id: Option<Uuid>,
@@ -62,6 +67,10 @@ pub enum RepairError {
         "the log had acknowledged records up to offset {least}: give --log-start-offset {least} or more, or offsets are given out again"
     )]
     OffsetAlreadyUsed { least: i64 },
+    #[error(
+        "the leader epochs of the records in the remote tier are lost: restore leader-epoch-checkpoint, or delete those records with --log-start-offset {local_start}. If the partition has a healthy replica on another broker, only start this broker: it replicates the partition again"
+    )]
+    NeedsRemoteEpochs { local_start: i64 },
     #[error("a compaction was interrupted here: a start of the broker completes it")]
     InCompaction,
     #[error("partition.offsets is of a newer version of Millrace: use that one")]
@@ -93,6 +102,11 @@ pub enum RepairStep {
     },
     WriteOffsets(PartitionOffsets),
     WriteTopicId(Uuid),
+    WriteEpochs(LeaderEpochs),
+    /// Write the snapshot from which the local segments of a tiered log are scanned.
+    WriteSnapshot {
+        base: i64,
+    },
 }
 
 /// The steps that repair one partition, and the records that are lost.
@@ -141,6 +155,7 @@ impl RepairPlan {
             plan.steps.push(RepairStep::WriteTopicId(topic_id));
         }
         let offsets = offsets_of(report, options)?;
+        plan.leaves_incomplete |= files.offsets != Ok(offsets);
         plan.plan_segments(report, offsets);
         Ok(plan)
     }
@@ -209,6 +224,9 @@ impl RepairPlan {
             }
         }
         self.plan_other_files(report, from_log);
+        if begins_in_tier(report, offsets) && (from_log || report.point.is_none()) {
+            self.plan_remote_state(report);
+        }
         if ends_early {
             let offset = report.durable;
             self.steps.push(RepairStep::EndAt { offset });
@@ -262,6 +280,34 @@ impl RepairPlan {
                 self.remove(finding.file.clone());
             }
         }
+    }
+
+    /// Keeps what a scan of the local segments would not find.
+    fn plan_remote_state(&mut self, report: &PartitionReport) {
+        let base = report
+            .segments
+            .first()
+            .map_or(report.start_offset, |first| first.base_offset);
+        self.replace(
+            directory::snapshot_path(&self.dir, base),
+            RepairStep::WriteSnapshot { base },
+        );
+        if let (Err(_), Some(derived)) = (&report.files.epochs, &report.derived) {
+            let step = RepairStep::WriteEpochs(derived.epochs.clone());
+            self.replace(self.dir.join(directory::EPOCHS_FILE), step);
+        }
+        self.leaves_incomplete |= report.point.is_none()
+            || report
+                .segments
+                .iter()
+                .any(|segment| segment.aborted_corrupt);
+    }
+
+    /// Cancels the removal of a file that a step writes. A resumed repair would remove the new one.
+    fn replace(&mut self, file: PathBuf, step: RepairStep) {
+        let removal = RepairStep::Remove { file };
+        self.steps.retain(|other| *other != removal);
+        self.steps.push(step);
     }
 
     fn remove(&mut self, file: PathBuf) {
@@ -357,6 +403,10 @@ impl RepairPlan {
             RepairStep::WriteOffsets(offsets) => {
                 write_small(&path(directory::OFFSETS_FILE), offsets.to_text().as_bytes())
             }
+            RepairStep::WriteEpochs(epochs) => {
+                write_small(&path(directory::EPOCHS_FILE), epochs.to_text().as_bytes())
+            }
+            RepairStep::WriteSnapshot { base } => write_first_snapshot(report, *base),
             RepairStep::WriteTopicId(topic_id) => {
                 let text = directory::metadata_text(*topic_id);
                 write_small(&path(directory::METADATA_FILE), text.as_bytes())
@@ -385,6 +435,23 @@ impl RepairPlan {
         remove_if_there(&self.dir.join(DAMAGED_FILE))?;
         sync_directory(&self.dir)
     }
+}
+
+/// The snapshot has the aborted transactions that begin before `base`, from the transaction indexes.
+fn write_first_snapshot(report: &PartitionReport, base: i64) -> io::Result<()> {
+    let (dir, mut producers) = (&report.files.dir, Producers::default());
+    for segment in &report.segments {
+        let path = directory::txn_index_path(dir, segment.base_offset);
+        if !segment.aborted_corrupt && path.try_exists()? {
+            aborted::restore_open_at(base, &std::fs::read(path)?, &mut producers);
+        }
+    }
+    let bytes = snapshot::encode(&RecoveryPoint::at_roll(base), &producers, None);
+    write_small(&directory::snapshot_path(dir, base), &bytes)
+}
+
+fn begins_in_tier(report: &PartitionReport, offsets: PartitionOffsets) -> bool {
+    offsets.has_remote_before(report.files.bases.first().copied())
 }
 
 /// The batches of a segment, with what the journals carry.
@@ -426,7 +493,19 @@ fn offsets_of(
     options: RepairOptions,
 ) -> Result<PartitionOffsets, RepairError> {
     use crate::log::partition_offsets::OffsetsFileError;
+    let has_epochs = report.derived.is_some()
+        || (report.files.epochs.as_ref()).is_ok_and(|epochs| epochs.latest().is_some());
     match report.files.offsets {
+        Ok(offsets) if begins_in_tier(report, offsets) && !has_epochs => {
+            let local_start = offsets.log_start;
+            if options.log_start_offset != Some(local_start) {
+                return Err(RepairError::NeedsRemoteEpochs { local_start });
+            }
+            Ok(PartitionOffsets {
+                tier_start: None,
+                ..offsets
+            })
+        }
         Ok(offsets) => Ok(offsets),
         Err(OffsetsFileError::UnknownVersion) => Err(RepairError::NewerOffsets),
         Err(OffsetsFileError::Corrupt) => {
@@ -486,6 +565,11 @@ impl fmt::Display for RepairStep {
                 f,
                 "note that the log starts at offset {} and may leave out others before {}",
                 offsets.log_start, offsets.gaps_below
+            ),
+            Self::WriteEpochs(_) => write!(f, "write leader-epoch-checkpoint from the snapshot"),
+            Self::WriteSnapshot { base } => write!(
+                f,
+                "write a snapshot at offset {base}; a transaction that begins in the remote tier counts as aborted only if an intact .txnindex lists it"
             ),
             Self::WriteTopicId(topic_id) => {
                 write!(f, "note that the directory belongs to topic {topic_id}")

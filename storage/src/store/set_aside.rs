@@ -8,7 +8,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::Store;
-use crate::log::directory::{self, ASIDE_SUFFIX};
+use crate::log::directory::{self, ASIDE_EPOCH_FILE, ASIDE_SUFFIX};
+use crate::log::disk::write_file;
 use crate::log::partition_dir::{displace, list, read_epochs, topic_of};
 use crate::log::{DirectoryTopic, Log, LogId, incomplete};
 use crate::recovery::salvage;
@@ -137,11 +138,35 @@ impl Store {
         Ok(renamed)
     }
 
+    /// Records the epoch of the leader from which the new copy begins. A crash may lose the file.
+    ///
+    /// # Errors
+    /// The file cannot be written.
+    pub async fn save_aside_epoch(&self, directory: &SetAside, epoch: i32) -> io::Result<()> {
+        let (path, text) = (directory.path.join(ASIDE_EPOCH_FILE), format!("{epoch}\n"));
+        write_file(&self.ring, &self.pool, &path, text.as_bytes()).await
+    }
+
+    /// What [`Self::save_aside_epoch`] has recorded, if that is readable.
+    pub fn aside_epoch(&self, directory: &SetAside) -> Option<i32> {
+        let text = self
+            .ring
+            .read_file(&directory.path.join(ASIDE_EPOCH_FILE))
+            .ok()?;
+        String::from_utf8_lossy(&text)
+            .strip_suffix('\n')?
+            .parse()
+            .ok()
+    }
+
     /// Makes a former directory the partition's again, after the current one has been set aside.
     ///
     /// # Errors
     /// The directory cannot be renamed, or the inventory cannot be written.
     pub async fn put_back(&self, id: &LogId, directory: &SetAside) -> io::Result<()> {
+        self.ring
+            .unlink_if_there(&directory.path.join(ASIDE_EPOCH_FILE))
+            .await?;
         self.ring.rename(&directory.path, &self.path_of(id)).await?;
         self.ring.sync_dir(&self.options.data_dir).await?;
         self.list(id).await

@@ -7,8 +7,9 @@ use protocol::partition_id::PartitionId;
 use runtime::tasks;
 use storage::log::Log;
 
-use super::{Fault, INTERVAL, is_replicated, report, save_corruption, segments};
+use super::{Fault, INTERVAL, is_replicated, report, segments};
 use crate::partition::Partition;
+use crate::replication;
 use crate::shard::Shard;
 
 /// The approximate number of partition directories whose existence is checked in one round.
@@ -39,15 +40,17 @@ pub(super) async fn run(shard: Rc<Shard>) {
 }
 
 fn handle_corruption(shard: &Rc<Shard>, log: &Rc<Log>) {
-    if log.corrupt_segments().is_some() {
-        segments::begin(shard, log);
-    } else if shard.healing.fault(log.id().partition_id()) < Some(Fault::Corrupt) {
+    segments::begin(shard, log);
+    if log.needs_whole_copy() {
         report(shard, log.id(), Fault::Corrupt);
-        tasks::spawn(save_corruption(Rc::clone(log))).detach();
     }
 }
 
-async fn check_all(shard: &Shard, round: u128, before: &FollowerPositions) -> FollowerPositions {
+async fn check_all(
+    shard: &Rc<Shard>,
+    round: u128,
+    before: &FollowerPositions,
+) -> FollowerPositions {
     let open = shard.partitions.all_open();
     let rounds = (open.len() / DIRECTORIES_PER_ROUND + 1) as u128;
     let mut pieces = shard.long_work.pieces();
@@ -71,7 +74,7 @@ async fn check_all(shard: &Shard, round: u128, before: &FollowerPositions) -> Fo
     positions
 }
 
-fn check_log(shard: &Shard, log: &Log, is_directory_due: bool) {
+fn check_log(shard: &Rc<Shard>, log: &Log, is_directory_due: bool) {
     let id = log.id().partition_id();
     let disk = &shard.disks.all[shard.disks.of(log)];
     if log.is_deleted() || disk.dir.is_offline() {
@@ -89,14 +92,23 @@ fn check_log(shard: &Shard, log: &Log, is_directory_due: bool) {
         report(shard, log.id(), Fault::Unusable);
     } else if has_just_failed {
         report(shard, log.id(), Fault::Failed);
+    } else if known == Some(Fault::Corrupt) && !log.needs_whole_copy() {
+        tracing::info!(partition = %log.id(), "replica is back in service, because its corrupt segments were deleted");
+        clear_fault(shard, log);
+        // decides again whether it follows
+        tasks::spawn(replication::open(Rc::clone(shard), id)).detach();
     } else if disk.is_full() || shard.disks.is_any_hung() || lacks_room {
         report(shard, log.id(), Fault::Degraded);
     } else if known == Some(Fault::Degraded) {
-        shard
-            .healing
-            .update(log.id(), |replica| replica.fault = None);
-        shard.healing.wake();
+        clear_fault(shard, log);
     }
+}
+
+fn clear_fault(shard: &Shard, log: &Log) {
+    shard
+        .healing
+        .update(log.id(), |replica| replica.fault = None);
+    shard.healing.wake();
 }
 
 fn lagging_followers(partition: &Partition) -> Vec<i64> {

@@ -7,6 +7,7 @@ use std::cell::RefCell;
 use std::cmp::Reverse;
 use std::rc::Rc;
 
+use metadata::image::directories::LOST;
 use metadata::image::{ClusterImage, NO_LEADER, PartitionImage};
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
@@ -15,6 +16,7 @@ use storage::log::Log;
 use storage::store::{SetAside, Store, StoredLog};
 
 use super::copies::{self, FormerCopy, NewCopy};
+use super::rules::Fault;
 use crate::shard::Shard;
 
 /// How long a directory is kept if the broker cannot prove that its records exist elsewhere.
@@ -41,6 +43,10 @@ struct Leftover {
     /// The new replica has led, the partition has had no leader, or a restart hides either. If some replica won an unclean
     /// election with a part of the log, being in sync later proves nothing.
     may_be_last_copy: bool,
+    /// The epoch of the leader from which the new copy began. While it lasts, there has been no election.
+    leader_epoch: Option<i32>,
+    /// An error has named it since its disk became full.
+    is_reported: bool,
 }
 
 impl Leftovers {
@@ -92,6 +98,8 @@ impl Leftovers {
             .for_each(|other| other.is_superseded = true);
         let log = topic_id.map(|topic_id| store.stored_log(&directory.path, topic_id));
         all.push(Leftover {
+            leader_epoch: store.aside_epoch(&directory),
+            is_reported: false,
             disk,
             topic_id,
             directory,
@@ -154,6 +162,9 @@ impl Leftovers {
                 tasks::spawn(remove(Rc::clone(store), leftover.directory)).detach();
             }
         }
+        for leftover in all.iter_mut() {
+            leftover.report_if_disk_is_full(shard);
+        }
     }
 }
 
@@ -176,6 +187,16 @@ impl Leftover {
         common_end >= self.high_watermark.unwrap_or(self.log.end_offset)
     }
 
+    fn report_if_disk_is_full(&mut self, shard: &Shard) {
+        let is_full = shard.disks.all[self.disk].space.is_short();
+        if !std::mem::replace(&mut self.is_reported, is_full) && is_full {
+            tracing::error!(
+                path = %self.directory.path.display(), bytes = self.log.bytes,
+                "a directory that was set aside is kept on a full disk, because it may have records that no replica has; move or delete it to free space"
+            );
+        }
+    }
+
     fn is_obsolete(&self, shard: &Shard, image: &ClusterImage) -> bool {
         let is_old = clock::now_ms().saturating_sub(self.directory.since_ms) > RETENTION_MS;
         let Some(id) = self.id() else {
@@ -185,9 +206,12 @@ impl Leftover {
             return true;
         };
         let node_id = shard.settings.node_id;
+        let is_only_degraded = shard.healing.fault(id) == Some(Fault::Degraded)
+            && assignment.directory(node_id) != Some(LOST);
+        let is_same_leader = self.leader_epoch == Some(assignment.leader_epoch);
         // A replica that was assigned after startup may be on another shard, which alone knows its faults.
         let is_healthy = shard.owner_of(id) == shard.index
-            && !shard.healing.replicas.borrow().contains_key(&id)
+            && (is_only_degraded || !shard.healing.replicas.borrow().contains_key(&id))
             && !shard.healing.segments.contains(id);
         copies::may_delete(&FormerCopy {
             new_copy: if !assignment.replicas.contains(&node_id) {
@@ -196,7 +220,7 @@ impl Leftover {
                 }
             } else if assignment.isr.contains(&node_id) && is_healthy {
                 NewCopy::InSync {
-                    has_all_records: !self.may_be_last_copy
+                    has_all_records: (is_same_leader || !self.may_be_last_copy)
                         && shard
                             .partitions
                             .get(id)

@@ -7,6 +7,7 @@
 //! The only replica of a partition is left to the operator.
 
 mod copies;
+mod copy_source;
 mod detection;
 mod fencing;
 mod leftovers;
@@ -148,16 +149,8 @@ pub(crate) fn has_data_fault(shard: &Shard, id: PartitionId) -> bool {
 /// Called for a log that has just been opened, with the corruption that was found before a restart.
 pub(crate) fn log_opened(shard: &Shard, log: &Log) {
     log.restore_corruption();
-    if log.corrupt_segments().is_none() {
+    if log.needs_whole_copy() {
         report(shard, log.id(), Fault::Corrupt);
-    }
-}
-
-async fn save_corruption(log: Rc<Log>) {
-    if let Err(error) = log.save_corruption().await
-        && !log.is_deleted()
-    {
-        tracing::warn!(partition = %log.id(), %error, "failed to record the corruption of the replica; a restart forgets it");
     }
 }
 

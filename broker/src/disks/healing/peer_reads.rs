@@ -23,6 +23,11 @@ const FINAL_ERRORS: [ErrorCode; 2] = [
     ErrorCode::OffsetOutOfRange,
     ErrorCode::TopicAuthorizationFailed,
 ];
+const READ_ERRORS: [ErrorCode; 3] = [
+    ErrorCode::CorruptMessage,
+    ErrorCode::KafkaStorageError,
+    ErrorCode::UnknownServerError,
+];
 
 pub(super) struct Peer {
     pub(super) id: i32,
@@ -34,6 +39,8 @@ pub(super) enum PeerRead {
     Records(Bytes),
     /// The peer does not have the batch, or does not let this broker read it.
     Refused,
+    /// The peer cannot read the batch, or returns a corrupt one.
+    Failed,
     /// It may return the batch later.
     Unavailable,
 }
@@ -75,6 +82,12 @@ pub(super) async fn read(shard: &Shard, peer: i32, id: &LogId, offset: i64) -> P
     let first = BatchIter::new(&records).next();
     if first.is_some_and(|(_, header, batch)| check_crc(batch, &header).is_ok()) {
         PeerRead::Records(records)
+    } else if !records.is_empty()
+        || READ_ERRORS
+            .map(ErrorCode::code)
+            .contains(&partition.error_code)
+    {
+        PeerRead::Failed
     } else {
         PeerRead::Unavailable
     }

@@ -5,11 +5,12 @@ use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use metadata::image::NO_LEADER;
 use protocol::partition_id::PartitionId;
 use runtime::tasks;
 use storage::log::{Log, LogId};
 
-use super::{Fault, INTERVAL, is_replicated, report_stall};
+use super::{Fault, INTERVAL, is_replicated, partition_in, report_stall};
 use crate::replication;
 use crate::shard::Shard;
 
@@ -98,10 +99,18 @@ async fn set_aside(shard: &Shard, id: &LogId) -> io::Result<()> {
         (None, Some(fault)) => fault.description(),
         (None, None) => "it was reassigned to other brokers",
     };
+    let leader_epoch = partition_in(&shard.image(), id.partition_id())
+        .filter(|assignment| ![NO_LEADER, shard.settings.node_id].contains(&assignment.leader))
+        .map(|assignment| assignment.leader_epoch);
     for (disk, store) in shard.disks.online() {
         if let Some(directory) = store.set_aside(id).await? {
             let path = directory.path.display();
             tracing::warn!(partition = %id, cause, %path, "set replica directory aside");
+            if let Some(epoch) = leader_epoch
+                && let Err(error) = store.save_aside_epoch(&directory, epoch).await
+            {
+                tracing::warn!(%path, %error, "failed to record the leader epoch; after a restart the directory is kept for seven days");
+            }
             shard
                 .healing
                 .leftovers
@@ -114,7 +123,7 @@ async fn set_aside(shard: &Shard, id: &LogId) -> io::Result<()> {
         store.put_back(id, &directory).await?;
         shard.healing.leftovers.forget(&directory);
         let path = directory.path.display();
-        tracing::warn!(partition = %id, %path, "put replica directory back, because the partition has no leader to copy from");
+        tracing::warn!(partition = %id, %path, "put replica directory back, because no leader returns the rest of the log");
     }
     Ok(())
 }

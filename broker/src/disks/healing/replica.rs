@@ -13,9 +13,10 @@ use runtime::{clock, tasks};
 use storage::log::LogId;
 use storage::store::SetAside;
 
+use super::copy_source::NeededBatch;
 use super::probes::{self, Answer, Probe};
 use super::room::Room;
-use super::rules::{self, Absence, Directory, Facts, Fault, Leader, Membership, Step};
+use super::rules::{self, Absence, Directory, Facts, Fault, Leader, Membership, Source, Step};
 use super::{classify, is_listed, partition_in, replacement, successor};
 use crate::replication;
 use crate::shard::Shard;
@@ -39,6 +40,8 @@ pub(super) struct Replica {
     /// The former copy that replaces the log which is being set aside, with the index of its disk.
     pub(super) to_put_back: Option<(usize, SetAside)>,
     former_log: Option<FormerLog>,
+    /// Where its last copy has stopped.
+    needed_batch: Option<Rc<NeededBatch>>,
 }
 
 /// A log that was open when its replica was declared lost.
@@ -72,6 +75,7 @@ impl Replica {
             was_put_back: false,
             to_put_back: None,
             former_log: None,
+            needed_batch: None,
         }
     }
 
@@ -105,12 +109,13 @@ impl Replica {
             return !shard.partitions.is_offline(id);
         }
         let leader = self.leader(shard, image, assignment, plan);
+        self.watch_copy(shard, assignment, leader);
         let facts = self.facts(shard, image, assignment, directory, leader);
         let step = rules::next_step(&facts);
         if self.fault.is_some_and(Fault::needs_copy) && step == Step::Wait {
             self.room = None;
         }
-        if std::mem::replace(&mut self.cannot_copy, !facts.can_copy) != self.cannot_copy {
+        if std::mem::replace(&mut self.cannot_copy, !facts.can_copy()) != self.cannot_copy {
             // decides again whether it follows
             tasks::spawn(replication::open(Rc::clone(shard), id)).detach();
         }
@@ -195,6 +200,7 @@ impl Replica {
                 .take_if(|log| log.leader_epoch < assignment.leader_epoch);
         }
         let former = self.former_log;
+        let source = self.source(shard, assignment);
         Facts {
             fault: self.fault,
             directory,
@@ -206,8 +212,32 @@ impl Replica {
                 .is_none_or(|log| log.leader_epoch < assignment.leader_epoch),
             has_passed_former_log: former.is_none_or(|log| log.high_watermark <= durable),
             is_former_copy_ahead,
-            can_copy: !self.fault.is_some_and(Fault::needs_copy)
-                || (!self.is_peer_no_better(shard, assignment) && self.reserve_room(shard)),
+            source,
+            has_room: self.fault.is_some_and(Fault::needs_copy)
+                && source.allows_copy()
+                && self.reserve_room(shard),
+        }
+    }
+
+    /// Asks the leader for the batch at which the copy has stopped, also after the former copy has been put back.
+    fn watch_copy(&mut self, shard: &Rc<Shard>, assignment: &PartitionImage, leader: Leader) {
+        let id = self.id.partition_id();
+        if self.fault.is_some_and(Fault::needs_copy) {
+            self.needed_batch
+                .take_if(|batch| batch.failed_reads.get() == 0);
+        } else if let Some(partition) = shard.partitions.get(id) {
+            let offset = partition.log().end_offset();
+            let is_stopped =
+                shard.stalls.is_failing(Activity::Replication, id) && self.fault.is_none();
+            let known = self
+                .needed_batch
+                .take()
+                .filter(|batch| batch.offset == offset);
+            self.needed_batch =
+                is_stopped.then(|| known.unwrap_or_else(|| NeededBatch::at(offset)));
+        }
+        if let (Some(batch), Leader::Remote { .. }) = (&self.needed_batch, leader) {
+            batch.read(shard, &self.id, assignment);
         }
     }
 
@@ -254,7 +284,7 @@ impl Replica {
             let successor = successor(image, assignment, node_id);
             let has_successor = successor
                 .is_some_and(|peer| self.has_responded(peer, assignment, plan))
-                && !self.is_peer_no_better(shard, assignment);
+                && !self.source(shard, assignment).is_no_better();
             return Leader::Local { has_successor };
         }
         if assignment.leader == NO_LEADER {
@@ -272,11 +302,14 @@ impl Replica {
         Leader::Remote { is_usable }
     }
 
-    /// Whether both this replica and its leader or successor are corrupt, and no third one is in the ISR.
-    fn is_peer_no_better(&self, shard: &Shard, assignment: &PartitionImage) -> bool {
+    fn source(&self, shard: &Shard, assignment: &PartitionImage) -> Source {
         let node_id = shard.settings.node_id;
         let others_in_sync = assignment.isr.iter().filter(|id| **id != node_id).count();
-        others_in_sync < 2 && self.is_peer_corrupt_too(assignment)
+        Source {
+            is_corrupt_too: self.is_peer_corrupt_too(assignment),
+            has_third_in_sync: others_in_sync >= 2,
+            failed_reads: (self.needed_batch.as_ref()).map_or(0, |batch| batch.failed_reads.get()),
+        }
     }
 
     fn is_peer_corrupt_too(&self, assignment: &PartitionImage) -> bool {
@@ -313,7 +346,7 @@ impl Replica {
             (Step::Wait | Step::Volunteer, Leader::None { .. }) => {
                 "no complete replica is online; start its broker, or accept the loss with an unclean leader election"
             }
-            (Step::Wait, _) if self.is_peer_corrupt_too(assignment) => {
+            (Step::Wait, _) if facts.source.is_corrupt_too || facts.source.failed_reads > 0 => {
                 "the replica that it would copy is corrupt too"
             }
             (Step::Wait | Step::Volunteer, Leader::Local { .. }) => {
@@ -322,7 +355,7 @@ impl Replica {
             (Step::Wait, Leader::Remote { .. }) if rules::is_postponed(facts) => {
                 "min.insync.replicas needs it until another replica is in sync"
             }
-            (Step::Wait, Leader::Remote { .. }) if !facts.can_copy => {
+            (Step::Wait, Leader::Remote { .. }) if !facts.can_copy() => {
                 "no disk has room for a second copy of it; free space, or reassign the replica"
             }
             (Step::Wait, Leader::Remote { .. }) if self.fault.is_some_and(Fault::needs_copy) => {

@@ -10,7 +10,13 @@
 //! ```
 //!
 //! Files are set aside only in `Lost`. So a `Withdrawn` replica whose log opens is as complete as it was, also after a restart.
-//! It stays `Lost` while its former copy has more records, and gets that back if the partition loses its leader.
+//! It stays `Lost` while its former copy has more records, and gets that back if the partition loses its leader,
+//! or the leader cannot read them.
+
+/// A copy is given up when its leader has failed this many reads of the next batch, a second apart.
+const FAILED_READS_MAX: u32 = 5;
+/// The same while a third replica is in sync, from which the leader may repair its segment.
+const FAILED_READS_MAX_WITH_THIRD: u32 = 60;
 
 /// What is wrong with a replica. A later variant overrides an earlier one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -86,6 +92,35 @@ pub(super) enum Absence {
     StopsWrites,
 }
 
+/// What is known of the replica that this one would copy: its leader, or its successor.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Source {
+    /// Both replicas are corrupt.
+    pub(super) is_corrupt_too: bool,
+    /// The ISR has a replica other than these two.
+    pub(super) has_third_in_sync: bool,
+    /// How often in a row the leader has failed to return the batch at which the last copy stopped.
+    pub(super) failed_reads: u32,
+}
+
+impl Source {
+    pub(super) fn is_no_better(self) -> bool {
+        self.is_corrupt_too && !self.has_third_in_sync
+    }
+
+    pub(super) fn allows_copy(self) -> bool {
+        !self.is_no_better() && self.failed_reads == 0
+    }
+
+    fn keeps_failing(self) -> bool {
+        if self.has_third_in_sync {
+            self.failed_reads >= FAILED_READS_MAX_WITH_THIRD
+        } else {
+            self.failed_reads >= FAILED_READS_MAX
+        }
+    }
+}
+
 #[derive(Clone, Copy, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(super) struct Facts {
@@ -102,8 +137,16 @@ pub(super) struct Facts {
     pub(super) has_passed_former_log: bool,
     /// A directory that was set aside has more records than the log.
     pub(super) is_former_copy_ahead: bool,
-    /// A second copy of the replica fits on a disk, and the peer that it would come from is not known to be corrupt too.
-    pub(super) can_copy: bool,
+    pub(super) source: Source,
+    /// A second copy of the replica fits on a disk.
+    pub(super) has_room: bool,
+}
+
+impl Facts {
+    /// False if the replica needs a copy that cannot be made.
+    pub(super) fn can_copy(&self) -> bool {
+        !self.fault.is_some_and(Fault::needs_copy) || (self.source.allows_copy() && self.has_room)
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -164,7 +207,7 @@ pub(super) fn next_step(facts: &Facts) -> Step {
             Step::Withdraw
         }
         (Fault::Incomplete | Fault::Failed | Fault::Unusable, Leader::None { .. }) => withdraw,
-        (Fault::Corrupt, Leader::Remote { .. }) if !facts.can_copy => rejoin(facts),
+        (Fault::Corrupt, Leader::Remote { .. }) if !facts.can_copy() => rejoin(facts),
         (Fault::Corrupt, Leader::Remote { is_usable: false }) => Step::Wait,
         (_, Leader::Remote { .. }) if is_postponed(facts) => Step::Wait,
         (_, Leader::Remote { .. }) if is_online || facts.membership == Membership::InSync => {
@@ -173,7 +216,7 @@ pub(super) fn next_step(facts: &Facts) -> Step {
         (Fault::Failed, Leader::Remote { .. }) | (_, Leader::Remote { is_usable: false }) => {
             Step::Wait
         }
-        (_, Leader::Remote { .. }) if !facts.can_copy => Step::Wait,
+        (_, Leader::Remote { .. }) if !facts.can_copy() => Step::Wait,
         (_, Leader::Remote { .. }) if facts.directory == Directory::Lost => Step::SetAside,
         (_, Leader::Remote { .. }) => Step::DeclareLost,
     }
@@ -194,10 +237,16 @@ fn rejoin(facts: &Facts) -> Step {
         Membership::Eligible => false,
         Membership::Excluded => facts.is_former_log_fenced && !facts.is_former_copy_ahead,
     };
-    let has_leader = !matches!(facts.leader, Leader::None { .. });
+    let is_copy_stuck = match facts.leader {
+        Leader::None { .. } => true,
+        Leader::Local { .. } => false,
+        Leader::Remote { .. } => {
+            facts.source.keeps_failing() && facts.membership != Membership::InSync
+        }
+    };
     match facts.directory {
         Directory::Withdrawn => Step::Restore,
-        Directory::Lost if facts.is_former_copy_ahead && !has_leader => Step::PutBack,
+        Directory::Lost if facts.is_former_copy_ahead && is_copy_stuck => Step::PutBack,
         Directory::Lost if is_unclean_leader_allowed || is_new_log_authoritative => Step::Restore,
         Directory::Lost | Directory::Online => Step::Wait,
     }
@@ -228,7 +277,8 @@ mod tests {
             is_former_log_fenced: true,
             has_passed_former_log: true,
             is_former_copy_ahead: false,
-            can_copy: true,
+            source: Source::default(),
+            has_room: true,
         }
     }
 
@@ -298,7 +348,7 @@ mod tests {
     #[test]
     fn no_copy_starts_without_room_and_a_corrupt_follower_stays_in_service() {
         for mut facts in all_facts() {
-            facts.can_copy = false;
+            facts.has_room = false;
             let step = next_step(&facts);
             assert!(
                 ![Step::DeclareLost, Step::SetAside].contains(&step),
@@ -333,6 +383,28 @@ mod tests {
             };
             assert_eq!(next_step(&facts), Step::PutBack);
         }
+    }
+
+    #[test]
+    fn the_former_copy_serves_until_the_leader_returns_the_next_batch() {
+        let mut facts = facts(None, Directory::Lost, USABLE, Membership::Excluded);
+        facts.is_former_copy_ahead = true;
+        for (has_third, limit) in [
+            (true, FAILED_READS_MAX_WITH_THIRD),
+            (false, FAILED_READS_MAX),
+        ] {
+            facts.source.has_third_in_sync = has_third;
+            facts.source.failed_reads = limit - 1;
+            assert_eq!(next_step(&facts), Step::Wait);
+            facts.source.failed_reads = limit;
+            assert_eq!(next_step(&facts), Step::PutBack);
+        }
+        (facts.fault, facts.is_former_copy_ahead) = (Some(Fault::Corrupt), false);
+        assert_eq!(next_step(&facts), Step::Restore);
+        facts.directory = Directory::Online;
+        assert_eq!(next_step(&facts), Step::Wait);
+        facts.source.failed_reads = 0;
+        assert_eq!(next_step(&facts), Step::Withdraw);
     }
 
     #[test]

@@ -14,7 +14,7 @@ use storage::log::{CopyError, Log, SegmentCopy};
 
 use super::peer_reads::{self, PeerRead};
 use super::room::Room;
-use super::{INTERVAL, is_replicated, partition_in, report_stall, save_corruption};
+use super::{INTERVAL, is_replicated, partition_in, report_stall};
 use crate::shard::Shard;
 use crate::shard::budget::Budget;
 use crate::shard::stalls::Activity;
@@ -61,7 +61,8 @@ impl SegmentRepairs {
     }
 }
 
-/// Starts to replace the corrupt segments of a log, unless that is in progress.
+/// Starts to replace the corrupt segments of a log, unless that is in progress. The task also keeps the marker file current,
+/// so it runs for as long as the log is corrupt.
 pub(super) fn begin(shard: &Rc<Shard>, log: &Rc<Log>) {
     let (repairs, id) = (&shard.healing.segments, log.id().partition_id());
     if !repairs.contains(id) {
@@ -75,17 +76,18 @@ async fn run(shard: Rc<Shard>, log: Rc<Log>) {
     let (mut saved, mut obstacles) = (None, BTreeMap::new());
     let (mut backoff, mut retry_at) = (INTERVAL, Duration::ZERO);
     while !shard.stop.is_requested() && !log.has_failed() && is_replicated(&shard, id) {
-        let Some(bases) = log.corrupt_segments() else {
-            break;
-        };
-        if saved.as_ref() != Some(&bases) {
-            saved = Some(bases);
-            save_corruption(Rc::clone(&log)).await;
+        let marker = Some(log.corruption_marker());
+        if saved != marker {
+            saved = marker;
+            save_corruption(&log).await;
             continue;
         }
-        if bases.is_empty() {
+        if !log.is_corrupt() {
             break;
         }
+        let bases = log.replaceable_segments();
+        let is_idle = bases.is_empty();
+        obstacles.retain(|base, _| bases.contains(base));
         if clock::monotonic() >= retry_at {
             obstacles = replace_all(&shard, &log, bases, &obstacles).await;
             if obstacles
@@ -106,11 +108,28 @@ async fn run(shard: Rc<Shard>, log: Rc<Log>) {
                 log.id(),
                 &format!("corrupt segment {base} cannot be replaced: {obstacle}"),
             );
+        }
+        if is_idle || !obstacles.is_empty() {
             tasks::sleep(INTERVAL).await;
         }
     }
     repairs.replicas.borrow_mut().remove(&id);
     shard.stalls.clear(Activity::Recovery, id);
+    // A former copy may have been put back meanwhile.
+    if let Some(partition) = shard.partitions.get(id)
+        && !Rc::ptr_eq(partition.log(), &log)
+        && partition.log().is_corrupt()
+    {
+        begin(&shard, partition.log());
+    }
+}
+
+async fn save_corruption(log: &Log) {
+    if let Err(error) = log.save_corruption().await
+        && !log.is_deleted()
+    {
+        tracing::warn!(partition = %log.id(), %error, "failed to record the corruption of the replica; a restart forgets it");
+    }
 }
 
 /// Returns the obstacles by base offset. A copy that lacked a batch `before` starts again only when a peer has it.
@@ -134,8 +153,7 @@ async fn replace_all(
             }
             Err(Obstacle::Copy(CopyError::NotReplaceable(cause))) => {
                 tracing::warn!(partition = %log.id(), segment, cause, "corrupt segment cannot be replaced alone");
-                log.report_corruption(None);
-                return BTreeMap::new();
+                log.report_irreplaceable(segment);
             }
             Err(obstacle) => drop(obstacles.insert(segment, obstacle)),
         }
@@ -148,7 +166,7 @@ async fn is_still_missing(shard: &Shard, log: &Log, offset: i64) -> bool {
         match peer_reads::read(shard, peer.id, log.id(), offset).await {
             PeerRead::Records(_) => return false,
             PeerRead::Refused if peer.is_in_sync => return false,
-            PeerRead::Refused | PeerRead::Unavailable => {}
+            PeerRead::Refused | PeerRead::Failed | PeerRead::Unavailable => {}
         }
     }
     offset < log.end_offset() && !blocks_followers(shard, log, offset)
@@ -185,7 +203,7 @@ async fn fill_hole(
             PeerRead::Records(records) if copy.copy_from_peer(&records).await? => return Ok(()),
             PeerRead::Records(_) => true,
             PeerRead::Refused => peer.is_in_sync,
-            PeerRead::Unavailable => false,
+            PeerRead::Failed | PeerRead::Unavailable => false,
         };
     }
     if is_futile {

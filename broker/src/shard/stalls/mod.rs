@@ -124,6 +124,13 @@ impl Stalls {
         }
     }
 
+    /// Whether the last attempt of the activity made no progress.
+    pub(crate) fn is_failing(&self, activity: Activity, id: PartitionId) -> bool {
+        let failing = self.failing.borrow();
+        let history = failing.get(&(activity, id));
+        history.is_some_and(|history| !history.is_abandoned(clock::monotonic()))
+    }
+
     /// The number of stalled partitions for each of [`Activity::ALL`].
     pub(crate) fn counts(&self) -> [usize; Activity::ALL.len()] {
         let now = clock::monotonic();
