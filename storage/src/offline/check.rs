@@ -181,6 +181,12 @@ fn check_small_files(report: &mut PartitionReport) {
 }
 
 fn check_snapshots(report: &mut PartitionReport) {
+    let (offsets, first_base) = (report.files.offsets, report.files.bases.first().copied());
+    let is_tiered = offsets.is_ok_and(|offsets| offsets.has_remote_before(first_base));
+    if is_tiered && report.point.is_none() {
+        let what = "has no usable snapshot, and begins in the remote tier".to_owned();
+        report.note(&report.files.dir.clone(), None, what, Effect::Offline);
+    }
     for offset in report.files.snapshots.clone() {
         let path = directory::snapshot_path(&report.files.dir, offset);
         let decoded = std::fs::read(&path).map(|bytes| snapshot::decode(&bytes));
@@ -248,15 +254,38 @@ impl<'a> Segments<'a> {
                 next_base: bases.get(at + 1).copied(),
                 durable: self.report.durable,
                 is_sealed: self.is_sealed(base),
+                in_journal: !patches.is_empty(),
             };
             end = self.check_segment(base, patches, context, progress)?;
             if let Some(point) = self.report.point.filter(|_| context.is_sealed) {
                 self.check_end(context.next_base.unwrap_or(point.segment_base), base);
             }
+            if let Some(torn) = self.torn_offset(base, context) {
+                end = torn;
+                self.note_beyond_end(&bases[at + 1..]);
+                break;
+            }
         }
         self.check_between(end, self.report.durable.max(end));
         self.report.end_offset = end.max(self.offsets.log_start);
         Ok(())
+    }
+
+    /// Where an interrupted direct write ends the log, in the segment that has just been checked.
+    fn torn_offset(&self, base: i64, context: SegmentContext) -> Option<i64> {
+        let last = self.report.segments.last();
+        let segment = last.filter(|segment| segment.base_offset == base)?;
+        let holes = segment.holes.iter().map(|hole| hole.first_offset);
+        let mut ends = holes.chain([segment.end_offset]);
+        ends.find(|offset| context.is_torn_at(*offset))
+    }
+
+    fn note_beyond_end(&mut self, bases: &[i64]) {
+        for base in bases {
+            let path = directory::segment_path(&self.report.files.dir, *base);
+            let what = "follows an incomplete write; recovery removes it".to_owned();
+            self.report.note(&path, None, what, Effect::Harmless);
+        }
     }
 
     /// Checks that each segment begins where the previous one ends, and that the last one reaches

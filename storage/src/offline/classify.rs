@@ -21,6 +21,17 @@ pub(super) struct SegmentContext {
     pub(super) durable: i64,
     /// Whether recovery leaves its files unchanged.
     pub(super) is_sealed: bool,
+    /// Whether a journal has entries for it, so that it was being written at the crash.
+    pub(super) in_journal: bool,
+}
+
+impl SegmentContext {
+    /// Whether the batches from `offset` on were in a direct write that a crash interrupted after
+    /// the log had rolled. Recovery ends the log there, and removes the later segments.
+    pub(super) fn is_torn_at(self, offset: i64) -> bool {
+        let unconfirmed = self.next_base.map(|next_base| self.durable..next_base);
+        self.in_journal && unconfirmed.is_some_and(|offsets| offsets.contains(&offset))
+    }
 }
 
 /// Classifies a hole. A crash may leave anything after the durable end of the log, or at the end of
@@ -32,7 +43,7 @@ pub(super) fn cost_of(hole: &Hole, context: SegmentContext) -> Effect {
         None => hole.first_offset >= context.durable,
         Some(_) => !context.is_sealed && hole.next_offset.is_none() && hole.first_offset >= end,
     };
-    if is_truncated {
+    if is_truncated || context.is_torn_at(hole.first_offset) {
         return Effect::Harmless;
     }
     Effect::Lost(hole.first_offset..end.max(hole.first_offset))
@@ -157,6 +168,7 @@ mod tests {
             next_base: None,
             durable,
             is_sealed: false,
+            in_journal: false,
         };
         assert_eq!(cost_of(&hole(10, None), last(10)), Effect::Harmless);
         assert_eq!(cost_of(&hole(10, Some(12)), last(10)), Effect::Harmless);
@@ -166,6 +178,7 @@ mod tests {
             next_base: Some(20),
             durable: 0,
             is_sealed: true,
+            in_journal: false,
         };
         assert_eq!(cost_of(&hole(10, None), middle), Effect::Lost(10..20));
         assert_eq!(cost_of(&hole(20, None), middle), Effect::Lost(20..20));
@@ -176,6 +189,20 @@ mod tests {
         let lost = Effect::Lost(10..20);
         assert_eq!(cost_of(&hole(10, None), being_completed), lost);
         assert_eq!(cost_of(&hole(20, None), being_completed), Effect::Harmless);
+    }
+
+    #[test]
+    fn a_torn_direct_write_before_a_roll_is_harmless() {
+        let rolled = SegmentContext {
+            next_base: Some(20),
+            durable: 10,
+            is_sealed: false,
+            in_journal: true,
+        };
+        assert_eq!(cost_of(&hole(10, None), rolled), Effect::Harmless);
+        assert_eq!(cost_of(&hole(10, Some(12)), rolled), Effect::Harmless);
+        assert_eq!(cost_of(&hole(9, Some(12)), rolled), Effect::Lost(9..12));
+        assert!(!rolled.is_torn_at(20), "the segment is complete");
     }
 
     #[test]

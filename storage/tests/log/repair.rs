@@ -10,7 +10,7 @@ use storage::offline::{
 };
 
 use crate::faults::{commits, corrupt_byte, journal};
-use crate::harness::{Setup, append_durably, batch, id, numbers, run, small_segments};
+use crate::harness::{Setup, append, append_durably, batch, id, numbers, run, small_segments};
 
 const RECORDS: u64 = 60;
 
@@ -104,6 +104,39 @@ fn an_intact_partition_has_no_findings() {
         let plan = RepairPlan::new(&report, RepairOptions::default()).unwrap();
         assert!(plan.steps.is_empty(), "{:?}", plan.steps);
     }
+}
+
+#[test]
+fn a_torn_direct_write_before_a_roll_needs_no_repair() {
+    let dir = tempfile::tempdir().unwrap();
+    run(dir.path(), Setup::default(), async |broker| {
+        let store = &broker.store;
+        let log = Log::open(store, id(0), small_segments(72_000))
+            .await
+            .unwrap();
+        append_durably(store, &log, &batch(0, 1, 500)).await;
+        // One commit takes both, so no entry confirms the direct write.
+        append(store, &log, &batch(1, 1, 70_000)).await;
+        append_durably(store, &log, &batch(2, 1, 2_000)).await;
+    });
+    // The power failed before the write was complete, and so before the segment was sealed.
+    corrupt_byte(&segment(dir.path(), 0), 30_000);
+    for entry in std::fs::read_dir(partition(dir.path())).unwrap() {
+        let path = entry.unwrap().path();
+        if path
+            .extension()
+            .is_some_and(|end| end != "log" && end != "metadata")
+        {
+            std::fs::remove_file(path).unwrap();
+        }
+    }
+    let (_, report) = check(dir.path());
+    assert!(!report.has_corruption(), "{:?}", report.findings);
+    assert_eq!(report.findings.last().unwrap().file, segment(dir.path(), 2));
+    assert_eq!(report.end_offset, 1);
+    let plan = RepairPlan::new(&report, RepairOptions::default()).unwrap();
+    assert!(plan.steps.is_empty(), "{:?}", plan.steps);
+    assert_eq!(records(dir.path()), (vec![0], 1));
 }
 
 #[test]
