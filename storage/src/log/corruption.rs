@@ -222,7 +222,7 @@ impl Log {
             }
             Some(Loss::Segment(missing)) => {
                 tracing::error!(partition = %self.id, segment = %path(missing).display(), "segment file is missing");
-                self.report_corruption(None);
+                self.report_irreplaceable(base);
             }
         }
         Err(ReadError::Corrupt {
