@@ -59,6 +59,8 @@ pub(crate) struct FollowerPlan {
 pub(crate) enum Step {
     /// So many batches, as in one fetch response.
     Take(u64),
+    /// So many small batches, each after a gap.
+    TakeSparse(u64),
     /// To this part of the log, in thousandths.
     Truncate(i64),
     /// So far behind the end of the log, or before it.
@@ -71,7 +73,8 @@ pub(crate) enum Step {
 impl Step {
     fn draw(random: &mut Random) -> Self {
         match random.below(100) {
-            0..50 => Self::Take(random.between((1, 25))),
+            0..3 => Self::TakeSparse(random.between((1, 25))),
+            3..50 => Self::Take(random.between((1, 25))),
             50..70 => Self::Truncate(i64::try_from(random.below(1_001)).unwrap()),
             70..75 => Self::RestartAt(i64::try_from(random.below(400)).unwrap() - 200),
             75..82 => Self::MoveStart,
@@ -266,9 +269,10 @@ impl Engine {
         let failed = |what: String| Violation::new("FollowersGoOn", what);
         let (start, end) = (log.start_offset(), log.end_offset());
         match step {
-            Step::Take(count) => {
+            Step::Take(count) | Step::TakeSparse(count) => {
+                let is_sparse = matches!(step, Step::TakeSparse(_));
                 for _ in 0..count {
-                    self.take(store, log, random).await?;
+                    self.take(store, log, is_sparse, random).await?;
                 }
                 if random.chance(800) {
                     let durable = log.durable().wait_for(log.end_offset()).await;
@@ -324,10 +328,13 @@ impl Engine {
         &self,
         store: &Store,
         log: &Rc<Log>,
+        is_sparse: bool,
         random: &mut Random,
     ) -> Result<(), Violation> {
         let is_empty = log.start_offset() == log.end_offset();
-        let gap = if random.chance(if is_empty { 300 } else { 10 }) {
+        let gap = if is_sparse {
+            1
+        } else if random.chance(if is_empty { 300 } else { 10 }) {
             // The next batches reach the last relative offset of the segment.
             let used = log
                 .end_offset()
@@ -357,7 +364,11 @@ impl Engine {
             options.producer_epoch = 0;
             options.base_sequence = sequence;
         }
-        let value_bytes = random.choose(&[8, 200, 900, 30_000]);
+        let value_bytes = if is_sparse {
+            900
+        } else {
+            random.choose(&[8, 200, 900, 30_000])
+        };
         let mut builder = BatchBuilder::new(options);
         for number in number..number + count {
             let mut value = number.to_be_bytes().to_vec();

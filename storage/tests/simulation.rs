@@ -113,6 +113,24 @@ fn an_append_that_waits_for_room_continues_when_the_journal_grows() {
 /// Truncates a log that has records in its journal, in notes of the last startup, and in several segments.
 #[test]
 fn a_log_opens_after_a_stop_at_any_operation_of_a_truncation() {
+    let truncations = [
+        Step::Truncate(900),
+        Step::Truncate(300),
+        Step::Truncate(0),
+        Step::RestartAt(50),
+        Step::RestartAt(-20),
+    ];
+    stop_at_every_operation(&[Step::Take(8), Step::Take(4), Step::Take(2)], &truncations);
+}
+
+#[test]
+fn a_compacted_log_opens_after_a_stop_at_any_operation_of_a_truncation() {
+    // A round compacts only the segments that have been sealed by then.
+    let round = [Step::TakeSparse(4), Step::Idle, Step::Compact];
+    stop_at_every_operation(&round.repeat(3), &[Step::Truncate(0)]);
+}
+
+fn stop_at_every_operation(before: &[Step], truncations: &[Step]) {
     let pool = pool();
     let process = |steps: &[Step], operations, stop| FollowerPlan {
         operations,
@@ -121,18 +139,10 @@ fn a_log_opens_after_a_stop_at_any_operation_of_a_truncation() {
         has_neighbour: false,
         closes: false,
     };
-    let truncations = [
-        Step::Truncate(900),
-        Step::Truncate(300),
-        Step::Truncate(0),
-        Step::RestartAt(50),
-        Step::RestartAt(-20),
-    ];
-    for truncation in truncations {
+    for &truncation in truncations {
         let run = |steps: &[Step], operations, stop| {
-            let before = [Step::Take(8), Step::Take(4), Step::Take(2)];
             let processes = [
-                process(&before, None, Stop::Process),
+                process(before, None, Stop::Process),
                 process(steps, operations, stop),
             ];
             let run = follower::run(&processes, 7, &pool);

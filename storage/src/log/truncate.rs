@@ -6,7 +6,7 @@
 //! 1. Everything is written to the segments, and the journal releases it.
 //! 2. The partition is listed again in the inventory, which invalidates the notes of the last
 //!    startup.
-//! 3. Recovery points after the new end are removed.
+//! 3. Recovery points after the new end are removed, and the indexes of compacted segments there.
 //! 4. The partition's compaction offsets are lowered to the new end.
 //! 5. The log is loaded as on open, but only up to the new end. That truncates the files and writes
 //!    a recovery point.
@@ -14,6 +14,7 @@
 //! A crash during or between any steps leaves the old log or a prefix of it.
 
 use std::io;
+use std::ops::Range;
 use std::rc::Rc;
 
 use runtime::tasks;
@@ -267,6 +268,9 @@ impl Log {
         // segments.
         let stays = |point: i64| (before.gaps_below..=end_offset).contains(&point);
         self.remove_points(stays).await.map_err(io)?;
+        self.remove_indexes(offsets.gaps_below..before.gaps_below)
+            .await
+            .map_err(io)?;
         if offsets != before || end_offset < before.log_start {
             self.save_offsets(offsets).await.map_err(io)?;
         }
@@ -280,6 +284,21 @@ impl Log {
         let (_, points) = list(ring, dir)?;
         for point in points.into_iter().filter(|point| !stays(*point)) {
             ring.unlink(&directory::snapshot_path(dir, point)).await?;
+        }
+        ring.sync_dir(dir).await
+    }
+
+    /// Durably removes the indexes of the segments that begin in a range. After step 4 the log ends
+    /// at their first gap, which recovery takes for corruption if the segment has a complete index.
+    async fn remove_indexes(&self, range: Range<i64>) -> io::Result<()> {
+        if range.is_empty() {
+            return Ok(());
+        }
+        let (ring, dir) = (&self.store.ring, &self.dir.path);
+        let (bases, _) = list(ring, dir)?;
+        for base in bases.into_iter().filter(|base| range.contains(base)) {
+            ring.unlink_if_there(&directory::index_path(dir, base))
+                .await?;
         }
         ring.sync_dir(dir).await
     }
