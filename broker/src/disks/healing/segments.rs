@@ -88,7 +88,7 @@ async fn run(shard: Rc<Shard>, log: Rc<Log>) {
         let bases = log.replaceable_segments();
         let is_idle = bases.is_empty();
         obstacles.retain(|base, _| bases.contains(base));
-        if clock::monotonic() >= retry_at {
+        if obstacles.is_empty() || clock::monotonic() >= retry_at {
             obstacles = replace_all(&shard, &log, bases, &obstacles).await;
             if obstacles
                 .values()
