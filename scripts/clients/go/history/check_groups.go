@@ -74,7 +74,9 @@ func mayBeSaved(commits []*Operation, partition string, offset int64, asked *Ope
 		return !superseded(-1)
 	}
 	return slices.ContainsFunc(commits, func(o *Operation) bool {
-		return o.Offsets[partition] == offset && o.Start < asked.End && !superseded(o.End)
+		// A commit that timed out may still wait in its connection, and take effect after one that was sent on a new connection.
+		mayBeLast := o.Phase == Unknown || !superseded(o.End)
+		return o.Offsets[partition] == offset && o.Start < asked.End && mayBeLast
 	})
 }
 

@@ -206,6 +206,8 @@ func TestAGroupIsGivenWhatItCommittedLast(t *testing.T) {
 	assertFinding(t, "", with(before, with([]Operation{offsets(LoadOffsets, -1), offsets(SaveOffsets, 1), offsets(LoadOffsets, 1)}, last...)...)...)
 	assertFinding(t, Forgotten, with(before, with([]Operation{offsets(SaveOffsets, 1), offsets(SaveOffsets, 2), offsets(LoadOffsets, 1)}, last...)...)...)
 	assertFinding(t, Forgotten, with(before, with([]Operation{offsets(SaveOffsets, 1), offsets(LoadOffsets, -1)}, last...)...)...)
+	timedOut := ended(offsets(SaveOffsets, 1), Unknown)
+	assertFinding(t, "", with(before, with([]Operation{timedOut, offsets(SaveOffsets, 2), offsets(LoadOffsets, 1)}, last...)...)...)
 	unsure := ended(offsets(SaveOffsets, 2), Unknown)
 	unsure.Start, unsure.End = 60, forever
 	for _, offset := range []int64{1, 2} {
