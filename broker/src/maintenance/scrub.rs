@@ -105,17 +105,16 @@ async fn check_files(log: &Log, jobs: &[ScrubJob]) {
 
 fn record(partition: &Partition, job: &ScrubJob, found: ScrubResult, totals: &mut Totals) {
     match found {
-        ScrubResult::Gone
-            if is_in_log(partition, job) && partition.log().mark_corrupt_ranges(job, &[]) =>
-        {
-            let (segment, log) = (job.path.display(), partition.log());
-            tracing::error!(partition = %log.id(), %segment, "segment file is missing");
-            log.report_corruption(Some(job.base_offset));
-        }
-        ScrubResult::Gone => {}
         // a range that was unreadable before may be readable again
         ScrubResult::Intact => {
             let _counts = partition.log().mark_corrupt_ranges(job, &[]);
+        }
+        // A file that is deleted during its scan ends early, or cannot be opened again.
+        _ if !is_in_log(partition, job) => {}
+        ScrubResult::Gone if partition.log().mark_corrupt_ranges(job, &[]) => {
+            let (segment, log) = (job.path.display(), partition.log());
+            tracing::error!(partition = %log.id(), %segment, "segment file is missing");
+            log.report_corruption(Some(job.base_offset));
         }
         ScrubResult::Corrupt(holes) if partition.log().mark_corrupt_ranges(job, &holes) => {
             totals.corrupt_ranges += holes.len();
@@ -130,12 +129,10 @@ fn record(partition: &Partition, job: &ScrubJob, found: ScrubResult, totals: &mu
             tracing::error!(partition = %log.id(), "{path} is damaged: {error}; the broker repairs it from another replica; if there is none, `millrace log repair` corrects it");
             log.report_corruption(Some(job.base_offset));
         }
-        ScrubResult::Corrupt(_) | ScrubResult::WrongEpoch(_) => {}
+        ScrubResult::Gone | ScrubResult::Corrupt(_) | ScrubResult::WrongEpoch(_) => {}
         ScrubResult::Unreadable { position, error } => {
             totals.unreadable_segments += 1;
-            if is_in_log(partition, job) {
-                partition.log().report_corruption(Some(job.base_offset));
-            }
+            partition.log().report_corruption(Some(job.base_offset));
             let (path, partition) = (job.path.display(), partition.log().id());
             tracing::error!(%partition, position, "{path} cannot be read: {error}");
         }
