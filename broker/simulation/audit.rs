@@ -231,7 +231,9 @@ impl AuditedReplica {
             let topic = &*partition.log().id().topic;
             let is_compacted = topic == TABLE || topic.starts_with("__");
             let starts_over = is_compacted && end <= state.start;
-            if next > checker.deleted_before(id) && !starts_over {
+            // a leader that was copied after a compaction lacks the epochs that have no record left, as in Kafka
+            let is_superseded = topic == TABLE && checker.is_superseded(id, &(end..next));
+            if next > checker.deleted_before(id) && !starts_over && !is_superseded {
                 checker.report_truncation(self.broker, id, (end, next));
             }
         }

@@ -125,7 +125,7 @@ impl Broker {
         self.listen(&shards);
         tracing::info!("broker {} serves", self.settings.node_id);
         let exit = self.observer.stopping().await;
-        let high_watermarks = shards.high_watermarks();
+        let mut high_watermarks = shards.high_watermarks();
         shards.iter().for_each(|shard| shard.stop.request());
         let mut is_flushed = true;
         for shard in served {
@@ -133,6 +133,7 @@ impl Broker {
         }
         if is_flushed {
             self.observer.record_clean_shutdown();
+            high_watermarks.retain(|id, _| shards.is_assigned(*id));
             self.last_high_watermarks.replace(high_watermarks);
         }
         exit

@@ -129,6 +129,14 @@ impl Checker {
         });
     }
 
+    /// Whether every key at these offsets of the compacted topic has a later committed record.
+    pub(crate) fn is_superseded(&self, id: PartitionId, offsets: &Range<i64>) -> bool {
+        self.with(id, |partition| {
+            let mut latest = partition.latest.values();
+            !latest.any(|(offset, _)| offsets.contains(offset))
+        })
+    }
+
     /// What a consumer of the compacted topic ends up with.
     pub(crate) fn table(&self, id: PartitionId) -> BTreeMap<Key, Value> {
         self.with(id, |partition| {

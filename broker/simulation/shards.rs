@@ -183,6 +183,16 @@ impl Shards {
             .collect()
     }
 
+    /// Whether all shards know of a replica on this broker.
+    pub(crate) fn is_assigned(&self, id: PartitionId) -> bool {
+        self.iter().all(|shard| {
+            let image = shard.image();
+            let topic = image.topic_by_id(id.topic_id);
+            let assignment = topic.and_then(|topic| topic.partition(id.index));
+            assignment.is_some_and(|found| found.replicas.contains(&shard.settings.node_id))
+        })
+    }
+
     /// Starts the shards' tasks; each of those returned ends with its shard, and says whether that was flushed.
     pub(crate) fn serve(&self) -> Vec<Task<bool>> {
         let (cleaner, rounds) = Cleaner::channel();
