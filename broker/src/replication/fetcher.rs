@@ -30,7 +30,8 @@ use crate::replication::peers;
 use crate::replication::plan::Plan;
 use crate::replication::progress::Retry;
 use crate::replication::response::{
-    FetchAction, classify, has_unverified_end, keeps_only_deleted, truncation_offset,
+    FetchAction, classify, commits_despite_error, has_unverified_end, keeps_only_deleted,
+    truncation_offset,
 };
 use crate::replication::throttle::{self, Reservation, Traffic};
 use crate::replication::update::{Change, Fetched, Update, is_settled, position};
@@ -388,10 +389,14 @@ impl Fetcher {
             log: log.id(),
             position: before,
         };
-        let change = match classify(&data) {
+        let high_watermark = log.high_watermark().get();
+        let action = if commits_despite_error(before, high_watermark, &data) {
             FetchAction::Append
-                if has_unverified_end(before, log.high_watermark().get(), &data) =>
-            {
+        } else {
+            classify(&data)
+        };
+        let change = match action {
+            FetchAction::Append if has_unverified_end(before, high_watermark, &data) => {
                 Ok(Change::Restart(data.log_start_offset))
             }
             FetchAction::Append => {

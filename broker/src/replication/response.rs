@@ -79,6 +79,17 @@ pub(super) fn has_unverified_end(
         && keeps_only_deleted(own.end_offset, own.start_offset, leader)
 }
 
+/// Whether a leader that cannot read its log has still shown that more of the follower's records are committed. It checks
+/// for divergence before it reads, and can repair its segment only from records that the follower knows to be committed.
+pub(super) fn commits_despite_error(
+    own: Position,
+    own_high_watermark: i64,
+    leader: &PartitionData,
+) -> bool {
+    leader.error_code == ErrorCode::CorruptMessage.code()
+        && own_high_watermark < own.end_offset.min(leader.high_watermark)
+}
+
 /// The offset before which a follower deletes its records because the leader has. A leader deletes only committed records, so
 /// a log start offset above its own high watermark is wrong, and nothing is deleted for it.
 pub(super) fn deleted_before(

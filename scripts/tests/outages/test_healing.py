@@ -115,6 +115,24 @@ def test_two_corrupt_replicas_heal_each_other(cluster, shards):
     assert not any(node.log_lines(SET_ASIDE) for node in nodes)
 
 
+def test_a_follower_without_a_high_watermark_returns_the_batch_that_its_leader_has_lost(cluster, shards):
+    leader, follower = start(cluster, shards)
+    follower.stop()
+    cluster.fill("t", RECORDS * RECORD_BYTES, RECORD_BYTES)
+    [checkpoint] = follower.data.rglob("high-watermarks.*")
+    checkpoint.unlink()
+    leader.stop()
+    segment = leader.data / "t-0" / segments(follower)[-1].name
+    flip(segment, (RECORDS - int(segment.stem)) * BATCH_BYTES + MAGIC)
+    first = segments(leader)[0]
+    original = first.read_bytes()
+    flip(first, MAGIC)
+    leader.spawn()
+    wait_until(lambda: leader.log_lines(f"{segment.name} is damaged"), "the follower's next batch is corrupt")
+    follower.spawn()
+    wait_until(lambda: first.read_bytes() == original, "the first segment is intact")
+
+
 def test_a_leader_keeps_its_role_and_its_log_while_its_follower_is_silent(cluster, shards):
     leader, follower = start(cluster, shards, UNCLEAN)
     original, epoch = segments(leader)[0].read_bytes(), leader_epoch(cluster)

@@ -230,8 +230,9 @@ pub(super) async fn read_and_watch(
         None => read_for_consumer(shard, &partition, &read, limit, pass, params).await,
     };
     match records {
-        // Errors carry no offsets, except this one: the follower needs the log start offset.
+        // Errors carry no offsets, except these two: a follower needs the log start offset, or the high watermark.
         Ok(_) | Err(ErrorCode::OffsetMovedToTieredStorage) => {}
+        Err(ErrorCode::CorruptMessage) if params.follower.is_some() => {}
         Err(ErrorCode::OffsetOutOfRange) => {
             let error = partition.state().out_of_range(params.access);
             return rejected(shard, &read, params, error);
