@@ -55,9 +55,7 @@ pub(crate) struct CorruptReplica {
 
 impl CorruptReplica {
     pub(crate) fn assignment<'a>(&self, image: &'a ClusterImage) -> Option<&'a PartitionImage> {
-        image
-            .topic_by_id(self.id.topic_id)?
-            .partition(self.id.index)
+        image.partition(self.id)
     }
 
     pub(crate) fn directory_name(&self) -> String {

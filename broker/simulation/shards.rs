@@ -187,8 +187,7 @@ impl Shards {
     pub(crate) fn is_assigned(&self, id: PartitionId) -> bool {
         self.iter().all(|shard| {
             let image = shard.image();
-            let topic = image.topic_by_id(id.topic_id);
-            let assignment = topic.and_then(|topic| topic.partition(id.index));
+            let assignment = image.partition(id);
             assignment.is_some_and(|found| found.replicas.contains(&shard.settings.node_id))
         })
     }

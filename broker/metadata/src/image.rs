@@ -11,6 +11,7 @@ use protocol::addressing::TopicRef;
 use protocol::error_code::ErrorCode;
 use protocol::messages::metadata::delegation_token_record::DelegationTokenRecord;
 use protocol::messages::metadata::register_controller_record::RegisterControllerRecord;
+use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 
 use crate::acls::AclsImage;
@@ -125,6 +126,10 @@ impl ClusterImage {
 
     pub fn topic_by_id(&self, id: Uuid) -> Option<&Arc<TopicImage>> {
         self.topics.by_id(id)
+    }
+
+    pub fn partition(&self, id: PartitionId) -> Option<&PartitionImage> {
+        self.topic_by_id(id.topic_id)?.partition(id.index)
     }
 
     /// The topic of a request that names it by name or by id.

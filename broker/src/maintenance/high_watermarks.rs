@@ -84,9 +84,9 @@ fn read(shard: &Shard) -> Checkpoints {
 fn replicated<'a>(
     shard: &Shard,
     image: &'a ClusterImage,
-    PartitionId { topic_id, index }: PartitionId,
+    id: PartitionId,
 ) -> Option<&'a PartitionImage> {
-    let assignment = image.topic_by_id(topic_id)?.partition(index)?;
+    let assignment = image.partition(id)?;
     let has_replica = assignment.replicas.contains(&shard.settings.node_id);
     (has_replica && assignment.replicas.len() > 1).then_some(assignment)
 }

@@ -11,13 +11,13 @@ use protocol::partition_id::PartitionId;
 pub(crate) fn leader_hint(
     image: &ClusterImage,
     listener: &str,
-    PartitionId { topic_id, index }: PartitionId,
+    id: PartitionId,
     error: ErrorCode,
 ) -> Option<LeaderHint> {
     if ![ErrorCode::NotLeaderOrFollower, ErrorCode::FencedLeaderEpoch].contains(&error) {
         return None;
     }
-    let partition = image.topic_by_id(topic_id)?.partition(index)?;
+    let partition = image.partition(id)?;
     let leader = image.brokers.get(&partition.leader)?;
     let is_reachable = !leader.fenced && leader.endpoint(listener).is_some();
     is_reachable.then_some(LeaderHint {

@@ -282,8 +282,7 @@ fn rejected(
     let image = shard.image();
     if params.access == Access::Consume
         && params.broker_in_client_rack.is_some()
-        && let Some(topic) = image.topic_by_id(read.partition.topic_id)
-        && let Some(assignment) = topic.partition(read.partition.index)
+        && let Some(assignment) = image.partition(read.partition)
         && ![NO_LEADER, shard.settings.node_id].contains(&assignment.leader)
         // After a reassignment the consumer needs new metadata: it may not know the leader's address.
         && assignment.replicas.contains(&shard.settings.node_id)

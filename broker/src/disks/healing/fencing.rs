@@ -9,7 +9,7 @@ use metadata::records::DIRECTORIES;
 use protocol::partition_id::PartitionId;
 use runtime::clock;
 
-use super::{Fault, partition_in, probes, successor};
+use super::{Fault, probes, successor};
 use crate::shard::Shard;
 
 /// Asking a silent broker delays the other steps of healing.
@@ -59,7 +59,7 @@ pub(super) fn excludes(shard: &Shard, id: PartitionId) -> bool {
 
 fn can_leave_isr(shard: &Shard, id: PartitionId) -> bool {
     let (image, node_id) = (shard.image(), shard.settings.node_id);
-    partition_in(&image, id).is_some_and(|partition| {
+    image.partition(id).is_some_and(|partition| {
         partition.isr.contains(&node_id) && successor(&image, partition, node_id).is_some()
     })
 }

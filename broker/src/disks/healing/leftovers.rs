@@ -174,7 +174,7 @@ impl Leftover {
     }
 
     fn assignment<'a>(&self, image: &'a ClusterImage) -> Option<&'a PartitionImage> {
-        super::partition_in(image, self.id()?)
+        image.partition(self.id()?)
     }
 
     /// Whether a log has the committed offsets of this one, from the same leader epochs.

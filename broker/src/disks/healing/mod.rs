@@ -105,21 +105,11 @@ impl Healing {
     }
 }
 
-fn partition_in(
-    image: &ClusterImage,
-    PartitionId {
-        topic_id: topic,
-        index,
-    }: PartitionId,
-) -> Option<&PartitionImage> {
-    image.topic_by_id(topic)?.partition(index)
-}
-
 /// Whether this broker has a replica of the partition, and there is another one that a reassignment is not still
 /// adding.
 fn is_replicated(shard: &Shard, id: PartitionId) -> bool {
     let node_id = shard.settings.node_id;
-    partition_in(&shard.image(), id).is_some_and(|partition| {
+    shard.image().partition(id).is_some_and(|partition| {
         let is_peer = |other: &i32| *other != node_id && !partition.adding_replicas.contains(other);
         partition.replicas.contains(&node_id) && partition.replicas.iter().any(is_peer)
     })

@@ -12,7 +12,6 @@ use protocol::records::{BatchIter, check_crc, starts_with_message};
 use runtime::tasks;
 use storage::log::LogId;
 
-use super::partition_in;
 use crate::api::fetch::DEBUGGING_REPLICA_ID;
 use crate::replication::peers;
 use crate::shard::Shard;
@@ -48,7 +47,7 @@ pub(super) enum PeerRead {
 /// The other replicas whose brokers are not fenced, those in the ISR first.
 pub(super) fn peers_of(shard: &Shard, id: PartitionId) -> Vec<Peer> {
     let image = shard.image();
-    let Some(partition) = partition_in(&image, id) else {
+    let Some(partition) = image.partition(id) else {
         return Vec::new();
     };
     let mut peers: Vec<Peer> = (partition.replicas.iter().copied())

@@ -10,7 +10,7 @@ use protocol::partition_id::PartitionId;
 use runtime::tasks;
 use storage::log::{Log, LogId};
 
-use super::{Fault, INTERVAL, is_replicated, partition_in, report_stall};
+use super::{Fault, INTERVAL, is_replicated, report_stall};
 use crate::replication;
 use crate::shard::Shard;
 
@@ -99,7 +99,7 @@ async fn set_aside(shard: &Shard, id: &LogId) -> io::Result<()> {
         (None, Some(fault)) => fault.description(),
         (None, None) => "it was reassigned to other brokers",
     };
-    let leader_epoch = partition_in(&shard.image(), id.partition_id())
+    let leader_epoch = shard.image().partition(id.partition_id())
         .filter(|assignment| ![NO_LEADER, shard.settings.node_id].contains(&assignment.leader))
         .map(|assignment| assignment.leader_epoch);
     for (disk, store) in shard.disks.online() {

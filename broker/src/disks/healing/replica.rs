@@ -17,7 +17,7 @@ use super::copy_source::NeededBatch;
 use super::probes::{self, Answer, Probe};
 use super::room::Room;
 use super::rules::{self, Absence, Directory, Facts, Fault, Leader, Membership, Source, Step};
-use super::{classify, is_listed, partition_in, replacement, successor};
+use super::{classify, is_listed, replacement, successor};
 use crate::replication;
 use crate::shard::Shard;
 use crate::shard::stalls::{Activity, StallDetail};
@@ -93,7 +93,7 @@ impl Replica {
         plan: &mut Plan,
     ) -> bool {
         let id = self.id.partition_id();
-        let Some(assignment) = partition_in(image, id) else {
+        let Some(assignment) = image.partition(id) else {
             return false;
         };
         let Some(assigned) = assignment.directory(shard.settings.node_id) else {

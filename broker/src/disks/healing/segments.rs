@@ -14,7 +14,7 @@ use storage::log::{CopyError, Log, SegmentCopy};
 
 use super::peer_reads::{self, PeerRead};
 use super::room::Room;
-use super::{INTERVAL, is_replicated, partition_in, report_stall};
+use super::{INTERVAL, is_replicated, report_stall};
 use crate::shard::Shard;
 use crate::shard::budget::Budget;
 use crate::shard::stalls::Activity;
@@ -216,6 +216,6 @@ async fn fill_hole(
 
 /// Whether this broker leads and the batch is not committed. Its followers cannot get it, so one of them has to lead.
 fn blocks_followers(shard: &Shard, log: &Log, offset: i64) -> bool {
-    let leader = partition_in(&shard.image(), log.id().partition_id()).map(|found| found.leader);
+    let leader = shard.image().partition(log.id().partition_id()).map(|found| found.leader);
     leader == Some(shard.settings.node_id) && offset >= log.high_watermark().get()
 }

@@ -58,11 +58,7 @@ impl Tombstones {
 /// The offset below which the cleaner may remove expired tombstones and markers of a partition now.
 pub(super) fn removable_below(shard: &Shard, id: PartitionId) -> i64 {
     let image = shard.image();
-    let PartitionId { topic_id, index } = id;
-    let assignment = image
-        .topic_by_id(topic_id)
-        .and_then(|topic| topic.partition(index));
-    assignment.map_or(0, |assignment| {
+    image.partition(id).map_or(0, |assignment| {
         rules::removable_below(assignment, shard.high_watermarks.purge_offset(id))
     })
 }

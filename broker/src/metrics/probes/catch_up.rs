@@ -21,7 +21,7 @@ impl CatchUp {
         node_id: i32,
         has_failed_directory: bool,
     ) -> usize {
-        let lookup = |id: &PartitionId| image.topic_by_id(id.topic_id)?.partition(id.index);
+        let lookup = |id: &PartitionId| image.partition(*id);
         let can_catch_up = |partition: &&PartitionImage| {
             // The replicas of a replaced disk are offline too, until they are assigned to the new one.
             let has_failed = has_failed_directory && !image.is_replica_online(partition, node_id);
