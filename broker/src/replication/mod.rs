@@ -13,7 +13,7 @@ pub(crate) mod peers;
 mod plan;
 mod progress;
 mod removal;
-mod response;
+pub(crate) mod response;
 pub(crate) mod throttle;
 mod update;
 

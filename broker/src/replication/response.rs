@@ -79,6 +79,14 @@ pub(super) fn has_unverified_end(
         && keeps_only_deleted(own.end_offset, own.start_offset, leader)
 }
 
+/// Whether a leader may have sent its offsets with this error code, because it has failed only to read the records.
+pub(crate) fn is_failed_read(error_code: i16) -> bool {
+    matches!(
+        ErrorCode::from_code(error_code),
+        Some(ErrorCode::CorruptMessage | ErrorCode::KafkaStorageError)
+    )
+}
+
 /// Whether a leader that cannot read its log has still shown that more of the follower's records are committed. It checks
 /// for divergence before it reads, and can repair its segment only from records that the follower knows to be committed.
 pub(super) fn commits_despite_error(
@@ -86,7 +94,7 @@ pub(super) fn commits_despite_error(
     own_high_watermark: i64,
     leader: &PartitionData,
 ) -> bool {
-    leader.error_code == ErrorCode::CorruptMessage.code()
+    is_failed_read(leader.error_code)
         && own_high_watermark < own.end_offset.min(leader.high_watermark)
 }
 
@@ -175,6 +183,29 @@ mod tests {
         assert!(!has_unverified_end(own(0), 35, &leader(35)));
         assert!(!has_unverified_end(own(0), 32, &leader(34)));
         assert!(!has_unverified_end(own(4), 32, &leader(35)));
+    }
+
+    #[test]
+    fn a_failed_read_commits_only_with_the_leaders_high_watermark() {
+        let own = Position {
+            leader_epoch: 4,
+            end_offset: 35,
+            last_epoch: 4,
+            start_offset: 0,
+        };
+        let commits = |error: ErrorCode, high_watermark| {
+            let leader = PartitionData {
+                error_code: error.code(),
+                high_watermark,
+                ..PartitionData::default()
+            };
+            commits_despite_error(own, 20, &leader)
+        };
+        for error in [ErrorCode::CorruptMessage, ErrorCode::KafkaStorageError] {
+            assert!(commits(error, 30) && commits(error, 40));
+            assert!(!commits(error, 20) && !commits(error, -1));
+        }
+        assert!(!commits(ErrorCode::FencedLeaderEpoch, 30));
     }
 
     #[test]

@@ -19,6 +19,7 @@ use crate::maintenance::tombstones;
 use crate::partition::followers::FollowerFetch;
 use crate::partition::{Access, Bounds, Isolation, Partition, check_epoch};
 use crate::replication::leader::{self, Follower};
+use crate::replication::response::is_failed_read;
 use crate::replication::throttle::Reservation;
 use crate::shard::Shard;
 use crate::shard::fetch_sessions::PartitionFetch;
@@ -230,9 +231,9 @@ pub(super) async fn read_and_watch(
         None => read_for_consumer(shard, &partition, &read, limit, pass, params).await,
     };
     match records {
-        // Errors carry no offsets, except these two: a follower needs the log start offset, or the high watermark.
+        // Errors carry no offsets, except these: a follower needs the log start offset, or the high watermark.
         Ok(_) | Err(ErrorCode::OffsetMovedToTieredStorage) => {}
-        Err(ErrorCode::CorruptMessage) if params.follower.is_some() => {}
+        Err(error) if params.follower.is_some() && is_failed_read(error.code()) => {}
         Err(ErrorCode::OffsetOutOfRange) => {
             let error = partition.state().out_of_range(params.access);
             return rejected(shard, &read, params, error);
@@ -332,8 +333,13 @@ async fn read_for_follower(
     // throttle and reserved their quota when they were found.
     let is_throttled = pass != Pass::Disk && leader::is_throttled(shard, id, follower);
     let limit = if is_throttled { Limit::NOTHING } else { limit };
-    let mut found =
-        read_partition(shard, partition, params, limit, pass, Isolation::LogEnd).await?;
+    let found = read_partition(shard, partition, params, limit, pass, Isolation::LogEnd).await;
+    // The reads may wait for the disk. What was validated before them proves nothing in a later leader or broker epoch.
+    let check_epochs = || {
+        partition.check_leader_epoch(params.current_leader_epoch)?;
+        leader::check(shard, id, follower)
+    };
+    let mut found = found.or_else(|error| check_epochs().and(Err(error)))?;
     match &mut found {
         Records::Diverging(_) => return Ok(found),
         Records::OnDisk(_) if is_throttled => found = Records::Slice(LogSlice::default()),
@@ -349,9 +355,7 @@ async fn read_for_follower(
         | Records::OnDisk(_)
         | Records::RemotePending => {}
     }
-    // The reads may have waited for the disk. What was validated before them proves nothing in a later leader or broker epoch.
-    partition.check_leader_epoch(params.current_leader_epoch)?;
-    leader::check(shard, id, follower)?;
+    check_epochs()?;
     if let Some(start) = tombstones::check_follower(shard, id, partition, follower.id, params)? {
         return Ok(Records::Diverging(start));
     }

@@ -99,7 +99,9 @@ async fn set_aside(shard: &Shard, id: &LogId) -> io::Result<()> {
         (None, Some(fault)) => fault.description(),
         (None, None) => "it was reassigned to other brokers",
     };
-    let leader_epoch = shard.image().partition(id.partition_id())
+    let leader_epoch = shard
+        .image()
+        .partition(id.partition_id())
         .filter(|assignment| ![NO_LEADER, shard.settings.node_id].contains(&assignment.leader))
         .map(|assignment| assignment.leader_epoch);
     for (disk, store) in shard.disks.online() {

@@ -216,6 +216,9 @@ async fn fill_hole(
 
 /// Whether this broker leads and the batch is not committed. Its followers cannot get it, so one of them has to lead.
 fn blocks_followers(shard: &Shard, log: &Log, offset: i64) -> bool {
-    let leader = shard.image().partition(log.id().partition_id()).map(|found| found.leader);
+    let leader = shard
+        .image()
+        .partition(log.id().partition_id())
+        .map(|found| found.leader);
     leader == Some(shard.settings.node_id) && offset >= log.high_watermark().get()
 }
