@@ -45,6 +45,7 @@ pub(crate) enum FaultKind {
     Isolate,
     Crash(Stop),
     ControlledShutdown,
+    SlowDisk,
     /// All brokers become replicas, and the new ones copy the leader's log.
     AddReplicas,
 }
@@ -63,6 +64,7 @@ impl SecondFault {
                 FaultKind::Crash(Stop::Process),
                 FaultKind::Crash(Stop::Power),
                 FaultKind::ControlledShutdown,
+                FaultKind::SlowDisk,
             ]),
         }
     }
@@ -97,6 +99,7 @@ impl Cluster<'_> {
             FaultKind::Isolate => Fault::Isolate { broker },
             FaultKind::Crash(stop) => Fault::Crash { broker, stop },
             FaultKind::ControlledShutdown => Fault::ControlledShutdown { broker },
+            FaultKind::SlowDisk => Fault::SlowDisk { broker },
             FaultKind::AddReplicas => Fault::AddReplicas { id: replica.id },
         });
         Some(faults.collect())
