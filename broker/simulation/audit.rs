@@ -45,6 +45,7 @@ struct ReplicaState {
     end: i64,
     durable: i64,
     high_watermark: i64,
+    compacted_below: i64,
     /// The epoch that it leads.
     leading_in: Option<i32>,
 }
@@ -204,6 +205,7 @@ impl AuditedReplica {
             end,
             durable: partition.log().durable().get(),
             high_watermark: partition.high_watermark().get(),
+            compacted_below: partition.log().compacted_below(),
             leading_in: partition.is_led_here().then(|| partition.leader_epoch()),
         };
         let before = self.state.replace(Some(state));
@@ -219,6 +221,7 @@ impl AuditedReplica {
         if state.leading_in.is_some() {
             checker.check_leader_log(broker, id, &(state.start..end));
         }
+        checker.record_compaction(id, state.compacted_below);
         checker.update_electable(id, |electable| {
             electable.record_offsets(broker, state.durable, state.high_watermark);
         });

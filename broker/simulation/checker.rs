@@ -41,6 +41,8 @@ struct PartitionHistory {
     deleted_before: i64,
     /// Of the compacted topic: the last committed record of each key, with its offset; `None` is a tombstone.
     latest: BTreeMap<Key, (i64, Option<Value>)>,
+    /// The highest offset up to which any replica has been compacted.
+    compacted_below: i64,
 }
 
 pub(crate) struct Checker {
@@ -129,11 +131,19 @@ impl Checker {
         });
     }
 
-    /// Whether every key at these offsets of the compacted topic has a later committed record.
+    pub(crate) fn record_compaction(&self, id: PartitionId, below: i64) {
+        self.with(id, |partition| {
+            partition.compacted_below = partition.compacted_below.max(below);
+        });
+    }
+
+    /// Whether some replica of the compacted topic was cleaned beyond these offsets, and every key at them has a later
+    /// committed record.
     pub(crate) fn is_superseded(&self, id: PartitionId, offsets: &Range<i64>) -> bool {
         self.with(id, |partition| {
             let mut latest = partition.latest.values();
-            !latest.any(|(offset, _)| offsets.contains(offset))
+            offsets.end <= partition.compacted_below
+                && !latest.any(|(offset, _)| offsets.contains(offset))
         })
     }
 
