@@ -175,6 +175,39 @@ def test_the_former_copy_returns_if_the_leader_dies_during_the_copy(cluster, sha
     assert read_end(corrupt) == RECORDS
 
 
+def test_the_current_former_copy_returns_although_an_older_one_is_longer(cluster, shards):
+    def produce(node: Node, value: bytes, count: int, acks: int) -> None:
+        with node.connect() as connection:
+            request = produce_request("t", {0: record_batch([value] * count)}, acks=acks)
+            wait_until(lambda: not error_codes(connection.call("Produce", 11, request)), "the batch is written")
+
+    def files_with(value: bytes) -> list[str]:
+        return [file.parent.name for file in corrupt.data.glob("t-0*/*.log") if value in file.read_bytes()]
+
+    corrupt, other = start(cluster, shards, THROTTLED | {"min.insync.replicas": 2})
+    other.stop()
+    produce(corrupt, b"uncommitted", 10, acks=1)
+    corrupt.stop()
+    other.start()
+    wait_until(lambda: cluster.admin.leader("t") is other, "the other replica leads")
+    (corrupt.data / "t-0" / "corrupt-replica").touch()
+    corrupt.spawn()
+    wait_until(lambda: corrupt.log_lines(SET_ASIDE), "the longer log is set aside")
+    corrupt.restart()
+    wait_until(lambda: cluster.admin.isr("t") == {2, 3}, "the first copy is complete")
+    produce(other, b"acknowledged", 3, acks=-1)
+    cluster.admin.alter_brokers({"follower.replication.throttled.rate": 1000})
+    corrupt.stop()
+    (corrupt.data / "t-0" / "corrupt-replica").touch()
+    corrupt.spawn()
+    wait_until(lambda: len(corrupt.log_lines(SET_ASIDE)) == 2, "the current log is set aside")
+    assert len(files_with(b"uncommitted")) == 1
+    other.kill()
+    wait_until(lambda: corrupt.log_lines("put replica directory back"), "a former copy returns")
+    assert files_with(b"acknowledged") == ["t-0"]
+    assert len(files_with(b"uncommitted")) == 1
+
+
 def test_no_copy_starts_that_does_not_fit(cluster, shards):
     node, _ = start(cluster, shards, disk=Disk(size=512 * MIB), records=10 * RECORDS)
     cluster.admin.create_topic("other", assignment=[[2]])

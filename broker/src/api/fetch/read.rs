@@ -339,6 +339,7 @@ async fn read_for_follower(
         partition.check_leader_epoch(params.current_leader_epoch)?;
         leader::check(shard, id, follower)
     };
+    // After a failed read, no follower is told to discard its log: it may have the only intact copy.
     let mut found = found.or_else(|error| check_epochs().and(Err(error)))?;
     match &mut found {
         Records::Diverging(_) => return Ok(found),

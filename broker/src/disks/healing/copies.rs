@@ -19,6 +19,12 @@ pub(super) fn is_ahead(former: StoredLog, end_offset: i64, latest_epoch: Option<
     former.bytes > 0 && former.end_offset > end_offset && !has_diverged
 }
 
+/// Orders the copies of a replica by how far they have followed the partition. An old one may be the longest, with records
+/// that no later leader has.
+pub(super) fn progress(copy: StoredLog) -> (Option<i32>, i64) {
+    (copy.latest_epoch, copy.end_offset)
+}
+
 #[derive(Clone, Copy, Debug)]
 pub(super) enum NewCopy {
     Incomplete,
@@ -74,6 +80,18 @@ mod tests {
         assert!(is_ahead(former, 0, None) && is_ahead(former, 99, Some(3)));
         assert!(!is_ahead(former, 100, Some(3)) && !is_ahead(former, 99, Some(4)));
         assert!(!is_ahead(StoredLog { bytes: 0, ..former }, 0, None));
+    }
+
+    #[test]
+    fn a_later_epoch_counts_more_than_a_longer_log() {
+        let of = |epoch, end_offset| {
+            progress(StoredLog {
+                bytes: 1,
+                end_offset,
+                latest_epoch: Some(epoch),
+            })
+        };
+        assert!(of(2, 67) > of(0, 74) && of(0, 74) > of(0, 64));
     }
 
     #[test]

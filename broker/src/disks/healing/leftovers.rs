@@ -4,7 +4,6 @@
 //! once the new replica has fetched and verified the leader's whole log.
 
 use std::cell::RefCell;
-use std::cmp::Reverse;
 use std::rc::Rc;
 
 use metadata::image::directories::LOST;
@@ -31,6 +30,7 @@ pub(super) struct Leftovers {
 }
 
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 struct Leftover {
     disk: usize,
     /// `None`: the metadata had no topic of this name at startup.
@@ -38,7 +38,9 @@ struct Leftover {
     directory: SetAside,
     log: StoredLog,
     high_watermark: Option<i64>,
-    /// The partition has a longer and a newer one, so this was a partial copy of the leader.
+    /// An earlier directory was ahead of it when it was set aside.
+    is_partial: bool,
+    /// It is partial, and so is another one that has come further.
     is_superseded: bool,
     /// The new replica has led, the partition has had no leader, or a restart hides either. If some replica won an unclean
     /// election with a part of the log, being in sync later proves nothing.
@@ -47,6 +49,8 @@ struct Leftover {
     leader_epoch: Option<i32>,
     /// An error has named it since its disk became full.
     is_reported: bool,
+    /// A warning has said that the new copy lacks some of its records.
+    is_loss_reported: bool,
 }
 
 impl Leftovers {
@@ -85,29 +89,35 @@ impl Leftovers {
         high_watermark: Option<i64>,
     ) {
         let mut all = self.all.borrow_mut();
-        let earlier = all.iter_mut().filter(|other| {
-            topic_id.is_some()
-                && (other.disk, other.topic_id) == (disk, topic_id)
-                && other.directory.partition == directory.partition
-        });
-        let mut earlier: Vec<_> = earlier.collect();
-        earlier.sort_by_key(|other| Reverse(other.log.end_offset));
-        earlier
-            .into_iter()
-            .skip(1)
-            .for_each(|other| other.is_superseded = true);
+        let id = topic_id.map(|topic_id| PartitionId::new(topic_id, directory.partition));
+        let is_of_partition = |other: &Leftover| id.is_some() && other.id() == id;
         let log = topic_id.map(|topic_id| store.stored_log(&directory.path, topic_id));
+        let log = log.unwrap_or_default();
+        let is_partial = all.iter().any(|earlier| {
+            is_of_partition(earlier)
+                && copies::is_ahead(earlier.log, log.end_offset, log.latest_epoch)
+        });
         all.push(Leftover {
             leader_epoch: store.aside_epoch(&directory),
             is_reported: false,
+            is_loss_reported: false,
             disk,
             topic_id,
             directory,
-            log: log.unwrap_or_default(),
+            log,
             high_watermark,
+            is_partial,
             is_superseded: false,
             may_be_last_copy: false,
         });
+        // A copy that fails again and again must not fill the disk.
+        let mut partial: Vec<_> = (all.iter_mut())
+            .filter(|leftover| leftover.is_partial && is_of_partition(leftover))
+            .collect();
+        partial.sort_by_key(|leftover| copies::progress(leftover.log));
+        for leftover in partial.into_iter().rev().skip(1) {
+            leftover.is_superseded = true;
+        }
     }
 
     /// The former copy that is furthest ahead of a replica's log, if any is, with the index of its disk.
@@ -123,7 +133,7 @@ impl Leftovers {
             .filter(|leftover| leftover.id() == Some(log.id().partition_id()))
             .filter(|leftover| copies::is_ahead(leftover.log, end_offset, latest_epoch))
             .filter(is_usable)
-            .max_by_key(|leftover| leftover.log.end_offset)
+            .max_by_key(|leftover| copies::progress(leftover.log))
             .map(|leftover| (leftover.disk, leftover.directory.clone()))
     }
 
@@ -134,18 +144,13 @@ impl Leftovers {
             .retain(|leftover| leftover.directory != *directory);
     }
 
-    /// After a sweep, a partition has at most two on each disk.
+    /// After a sweep, a partition has at most one partial copy.
     pub(super) fn check_invariants(&self) {
         let all = self.all.borrow();
-        let mut keys: Vec<_> = all
-            .iter()
-            .filter_map(|one| Some((one.id()?, one.disk)))
-            .collect();
-        keys.sort_unstable();
-        assert!(
-            keys.chunk_by(PartialEq::eq).all(|same| same.len() <= 2),
-            "{all:?}"
-        );
+        let partial = all.iter().filter(|leftover| leftover.is_partial);
+        let mut ids: Vec<_> = partial.filter_map(Leftover::id).collect();
+        ids.sort_unstable();
+        assert!(ids.is_sorted_by(|one, next| one < next), "{all:?}");
     }
 
     /// Starts deleting the directories that are no longer needed.
@@ -166,6 +171,7 @@ impl Leftovers {
         }
         for leftover in all.iter_mut() {
             leftover.report_if_disk_is_full(shard);
+            leftover.report_if_records_are_lost(shard, &image);
         }
     }
 }
@@ -195,6 +201,23 @@ impl Leftover {
             tracing::error!(
                 path = %self.directory.path.display(), bytes = self.log.bytes,
                 "a directory that was set aside is kept on a full disk, because it may have records that no replica has; move or delete it to free space"
+            );
+        }
+    }
+
+    /// An unclean election may have chosen a shorter replica, while this one was not electable.
+    fn report_if_records_are_lost(&mut self, shard: &Shard, image: &ClusterImage) {
+        let is_in_sync = (self.assignment(image))
+            .is_some_and(|assignment| assignment.isr.contains(&shard.settings.node_id));
+        let new_copy = self.id().and_then(|id| shard.partitions.get(id));
+        if !self.is_loss_reported
+            && is_in_sync
+            && new_copy.is_some_and(|new_copy| !self.is_within(new_copy.log()))
+        {
+            self.is_loss_reported = true;
+            tracing::warn!(
+                path = %self.directory.path.display(),
+                "a directory that was set aside has records that the partition lacks; if an unclean leader election has dropped them, save it within seven days"
             );
         }
     }
