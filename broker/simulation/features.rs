@@ -275,7 +275,7 @@ fn corruption(plan: &mut Plan, random: &mut Random) {
 
 /// Half of them are what the kind of corruption is most exposed to.
 fn second_fault(kind: CorruptionKind, random: &mut Random) -> SecondFault {
-    use HealingStep::{DeclaredLost, Detected, SettingAside, Undetected};
+    use HealingStep::{Copying, DeclaredLost, Detected, SettingAside, Undetected};
     let before_detection = |kind, random: &mut Random| SecondFault {
         kind,
         target: Target::CorruptReplica,
@@ -292,7 +292,7 @@ fn second_fault(kind: CorruptionKind, random: &mut Random) -> SecondFault {
             before_detection(FaultKind::ControlledShutdown, random)
         }
         (CorruptionKind::DeletedIndexes, false) => SecondFault::draw(random, &[Undetected]),
-        (CorruptionKind::WholeReplica, true) => SecondFault::draw(random, &[SettingAside]),
+        (CorruptionKind::WholeReplica, true) => SecondFault::draw(random, &[SettingAside, Copying]),
         (CorruptionKind::WholeReplica, false) => {
             SecondFault::draw(random, &[Undetected, Undetected, Detected, DeclaredLost])
         }

@@ -29,6 +29,8 @@ pub(crate) enum HealingStep {
     Detected,
     DeclaredLost,
     SettingAside,
+    /// The new log is open, and not electable yet.
+    Copying,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -113,16 +115,18 @@ impl Cluster<'_> {
             .as_ref()?
             .shards()?;
         let shard = shards.owner_of(replica.id)?;
+        let is_lost = replica
+            .assignment(&shard.image())
+            .is_some_and(|assignment| assignment.directory(replica.broker.into()) == Some(LOST));
+        let has_fault = has_data_fault(shard, replica.id);
         Some(match step {
             HealingStep::Undetected => true,
-            HealingStep::Detected => has_data_fault(shard, replica.id),
-            HealingStep::DeclaredLost => {
-                replica
-                    .assignment(&shard.image())?
-                    .directory(replica.broker.into())
-                    == Some(LOST)
-            }
+            HealingStep::Detected => has_fault,
+            HealingStep::DeclaredLost => is_lost,
             HealingStep::SettingAside => shard.healing.is_closed(replica.id),
+            HealingStep::Copying => {
+                is_lost && !has_fault && shard.partitions.get(replica.id).is_some()
+            }
         })
     }
 }

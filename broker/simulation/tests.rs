@@ -229,14 +229,17 @@ fn a_replica_that_has_caught_up_on_a_new_disk_can_lead() {
 #[test]
 fn a_copy_on_a_slow_disk_is_not_electable_before_it_is_durable() {
     let pool = pool();
-    for seed in 0..8 {
-        let mut plan = Plan::from_seed(seed, Some(&[]));
-        plan.faults.clear();
+    for seed in seeds_or(0..8) {
+        let mut plan = Plan {
+            faults: Vec::new(),
+            moves: 0,
+            ..Plan::basic(seed)
+        };
         plan.topics[0].has_short_segments = true;
         let slow_disk = SecondFault {
             step: HealingStep::SettingAside,
             delay: Duration::ZERO,
-            lasts: Duration::from_secs(10),
+            lasts: Duration::from_secs(20),
             target: Target::CorruptReplica,
             kind: FaultKind::SlowDisk,
         };
@@ -246,7 +249,7 @@ fn a_copy_on_a_slow_disk_is_not_electable_before_it_is_durable() {
             is_on_leader: true,
             second_fault: Some(slow_disk),
         };
-        plan.corruption = Some((START, corruption));
+        plan.corruption = Some((3 * START, corruption));
         assert_eq!(run(&plan, &pool).violation, None);
     }
 }
