@@ -232,7 +232,8 @@ fn a_copy_on_a_slow_disk_is_not_electable_before_it_is_durable() {
     for seed in seeds_or(0..8) {
         let mut plan = Plan {
             faults: Vec::new(),
-            moves: 0,
+            // Each change of the metadata makes healing look at the copy.
+            moves: 30,
             ..Plan::basic(seed)
         };
         plan.topics[0].has_short_segments = true;

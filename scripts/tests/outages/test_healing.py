@@ -29,6 +29,7 @@ RECORDS = 64
 BATCH_BYTES = len(record_batch([bytes(RECORD_BYTES)]))
 MAGIC = 16
 REPLACED, SET_ASIDE = "replaced corrupt segment", "set replica directory aside"
+PUT_BACK = "put replica directory back"
 SETTINGS = {
     "log.initial.task.delay.ms": 0,
     "log.retention.check.interval.ms": 200,
@@ -201,11 +202,56 @@ def test_the_current_former_copy_returns_although_an_older_one_is_longer(cluster
     (corrupt.data / "t-0" / "corrupt-replica").touch()
     corrupt.spawn()
     wait_until(lambda: len(corrupt.log_lines(SET_ASIDE)) == 2, "the current log is set aside")
-    assert len(files_with(b"uncommitted")) == 1
-    other.kill()
-    wait_until(lambda: corrupt.log_lines("put replica directory back"), "a former copy returns")
+    other.stop()
+    wait_until(lambda: corrupt.log_lines(PUT_BACK), "a former copy returns")
+    corrupt.stop()
     assert files_with(b"acknowledged") == ["t-0"]
     assert len(files_with(b"uncommitted")) == 1
+
+
+def test_a_directory_that_is_put_back_has_the_records_that_only_the_journal_had(cluster, shards):
+    cluster.expect_errors(*error_lines.OFFLINE_REPLICA)
+    leader, follower = start(cluster, shards, UNCLEAN | THROTTLED)
+    with leader.connect() as connection:
+        assert not error_codes(connection.produce("t", 0, record_batch([b"value"] * 3)))
+    cluster.admin.alter_brokers({"follower.replication.throttled.rate": 1000})
+    follower.kill()
+    metadata = follower.data / "t-0" / "partition.metadata"
+    original = metadata.read_bytes()
+    flip(metadata, 25)
+    follower.spawn()
+    wait_until(lambda: follower.log_lines("replica is back in service"), "the copy begins")
+    leader.stop()
+    wait_until(lambda: follower.log_lines(PUT_BACK), "the former copy returns")
+    follower.stop()
+    metadata.write_bytes(original)
+    follower.start()
+    wait_until(lambda: cluster.admin.leader("t") is follower, "the repaired replica is elected")
+    assert cluster.admin.end_offsets("t") == {0: RECORDS + 3}
+
+
+def test_unfinished_copies_do_not_pile_up(cluster, shards):
+    corrupt, other = start(cluster, shards, THROTTLED)
+    start_slow_copy(cluster, corrupt)
+    for copies in range(1, 4):
+        other.stop()
+        wait_until(lambda count=copies: len(corrupt.log_lines(PUT_BACK)) == count, "the former copy returns")
+        corrupt.stop()
+        other.start()
+        wait_until(lambda: cluster.admin.leader("t") is other, "the other replica leads")
+        corrupt.spawn()
+        wait_until(lambda count=copies: len(corrupt.log_lines(f"{SET_ASIDE}.*corrupt")) > count, "a new copy begins")
+    wait_until(lambda: len(list(corrupt.data.glob("t-0.*-aside"))) == 2, "the former copy and one other are kept")
+
+
+def test_an_emptied_directory_is_not_put_back(cluster, shards):
+    corrupt, other = start(cluster, shards, UNCLEAN | THROTTLED)
+    start_slow_copy(cluster, corrupt)
+    for file in corrupt.data.glob("t-0.*-aside/*"):
+        file.unlink()
+    other.stop()
+    wait_until(lambda: cluster.admin.leader("t") is corrupt, "the unfinished copy is elected")
+    assert not corrupt.log_lines(PUT_BACK)
 
 
 def test_no_copy_starts_that_does_not_fit(cluster, shards):
@@ -316,10 +362,10 @@ def test_the_former_copy_returns_if_the_leader_cannot_read_the_next_batch(cluste
     leader.start()
     (follower.data / "t-0" / "corrupt-replica").touch()
     follower.spawn()
-    wait_until(lambda: follower.log_lines("put replica directory back"), "the former copy returns")
+    wait_until(lambda: follower.log_lines(PUT_BACK), "the former copy returns")
     wait_until(lambda: leader.log_lines(REPLACED), "the leader gets the batch from it")
     wait_until(lambda: not list(follower.data.glob("t-0.*-aside")), "the second copy is complete")
-    assert len(follower.log_lines("put replica directory back")) == 1
+    assert len(follower.log_lines(PUT_BACK)) == 1
     cluster.fill("t", RECORD_BYTES)
     wait_until(lambda: read_end(leader) == read_end(follower) == RECORDS + 1, "both have all records")
 

@@ -32,6 +32,8 @@ pub(crate) const CORRUPT_FILE: &str = "corrupt-replica";
 pub(crate) const ASIDE_EPOCH_FILE: &str = "aside-epoch";
 /// The unfinished copy of a corrupt segment. Its suffix makes an open remove it, and a move skip it.
 pub(crate) const SEGMENT_COPY_FILE: &str = "segment.copy.deleted";
+/// Of the file in which a directory that is set aside keeps the journal entries that recovery could not replay.
+pub(crate) const SALVAGE_EXTENSION: &str = "salvage";
 /// The temporary name of the metadata file.
 pub(crate) const UNFINISHED_METADATA: &str = "partition.tmp";
 
@@ -89,7 +91,16 @@ pub(crate) fn is_own_file(name: &str) -> bool {
         "incomplete-replica.tmp",
         super::incomplete::FILE,
     ];
-    let extensions = ["log", "index", "txnindex", "snapshot", "staged", "tmp"];
+    let extensions = [
+        "log",
+        "index",
+        "txnindex",
+        "snapshot",
+        "staged",
+        SALVAGE_EXTENSION,
+        "new",
+        "tmp",
+    ];
     let is_of_offset = |extension: &&str| offset_in(whole, extension).is_some();
     name == SEGMENT_COPY_FILE || small.contains(&whole) || extensions.iter().any(is_of_offset)
 }
@@ -114,6 +125,11 @@ pub(crate) fn snapshot_path(dir: &Path, end_offset: i64) -> PathBuf {
 /// A snapshot that takes effect once the log starts at its offset.
 pub(crate) fn staged_path(dir: &Path, end_offset: i64) -> PathBuf {
     dir.join(format!("{end_offset:020}.staged"))
+}
+
+/// The journal entries of a log that is set aside, up to an offset.
+pub(crate) fn salvage_path(dir: &Path, end_offset: i64) -> PathBuf {
+    dir.join(format!("{end_offset:020}.{SALVAGE_EXTENSION}"))
 }
 
 /// Every file that a segment may have.

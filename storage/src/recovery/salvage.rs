@@ -5,6 +5,7 @@
 //! its segments lack data that only the journal has.
 
 use std::path::{Path, PathBuf};
+use std::slice;
 
 use super::RecoveryError;
 use super::journal_scan::JournalScan;
@@ -73,12 +74,9 @@ pub(crate) async fn copy(
     before: u64,
     wanted: impl Fn(&EntryHeader) -> bool,
 ) -> Result<u64, RecoveryError> {
-    let io = |source| RecoveryError::Io {
-        path: to.to_owned(),
-        source,
-    };
+    let io = io_error(to);
     let mut scan = JournalScan::open(ring, pool, journal).await?;
-    let mut copy = Copy::create(ring, pool, to).await.map_err(io)?;
+    let mut copy = Copy::create(ring, pool, to).await.map_err(&io)?;
     while scan.sequence() < before {
         let sequence = scan.sequence();
         let Some(commit) = scan.next().await? else {
@@ -93,45 +91,84 @@ pub(crate) async fn copy(
             source,
         })?;
         let entries = entries.filter(|(header, _)| wanted(header));
-        copy.commit(entries).await.map_err(io)?;
+        copy.commit(entries).await.map_err(&io)?;
     }
     copy.finish(to, scan.is_relaxed()).await.map_err(io)
 }
 
-/// Rewrites the copies of a data directory without the entries of these partitions, durably.
+/// The salvage files of a data directory, in replay order.
+pub(crate) fn list(ring: &Ring, data_dir: &Path) -> Result<Vec<PathBuf>, RecoveryError> {
+    let entries = ring.list_dir(data_dir).map_err(io_error(data_dir))?;
+    let files = entries.iter().filter(|file| is_copy(file.name()));
+    let mut paths: Vec<_> = files.map(|file| data_dir.join(&file.name)).collect();
+    paths.sort_unstable();
+    Ok(paths)
+}
+
+/// Durably writes the wanted entries of salvage files to one file, and returns whether there were any. `to` gives its path
+/// for the highest end offset of an entry.
+pub(crate) async fn filter(
+    ring: &Ring,
+    pool: &ExtentPool,
+    sources: &[PathBuf],
+    to: impl Fn(i64) -> PathBuf,
+    wanted: impl Fn(&EntryHeader) -> bool,
+) -> Result<bool, RecoveryError> {
+    let first_name = to(0);
+    let io = io_error(&first_name);
+    let mut copy = Copy::create(ring, pool, &first_name).await.map_err(&io)?;
+    let (mut end_offset, mut is_relaxed) = (0, false);
+    for source in sources {
+        let mut scan = JournalScan::open(ring, pool, source).await?;
+        while let Some(commit) = scan.next().await? {
+            let entries = commit.entries().map_err(|error| RecoveryError::Format {
+                path: source.clone(),
+                source: error,
+            })?;
+            let kept = entries
+                .filter(|(header, _)| wanted(header))
+                .inspect(|(header, _)| end_offset = end_offset.max(header.end_offset));
+            copy.commit(kept).await.map_err(&io)?;
+        }
+        scan.check_end().await?;
+        is_relaxed |= scan.is_relaxed();
+    }
+    let entries = copy.finish(&to(end_offset), is_relaxed).await.map_err(io)?;
+    Ok(entries > 0)
+}
+
+/// Rewrites the salvage files of a data directory without the entries of these partitions, durably.
 pub(crate) async fn drop_entries(
     ring: &Ring,
     pool: &ExtentPool,
     data_dir: &Path,
     partitions: &[PartitionId],
 ) -> Result<(), RecoveryError> {
-    let io = |source| RecoveryError::Io {
-        path: data_dir.to_owned(),
-        source,
-    };
     let is_kept = |entry: &EntryHeader| {
         !partitions.contains(&PartitionId::new(entry.topic_id, entry.partition))
     };
-    let files = ring.list_dir(data_dir).map_err(io)?;
-    for file in files.iter().filter(|file| is_copy(file.name())) {
-        let path = data_dir.join(&file.name);
-        let mut scan = JournalScan::open(ring, pool, &path).await?;
-        let mut copy = Copy::create(ring, pool, &path).await.map_err(io)?;
-        while let Some(commit) = scan.next().await? {
-            let entries = commit.entries().map_err(|source| RecoveryError::Format {
-                path: path.clone(),
-                source,
-            })?;
-            let kept = entries.filter(|(header, _)| is_kept(header));
-            copy.commit(kept).await.map_err(io)?;
-        }
-        scan.check_end().await?;
-        if copy.finish(&path, scan.is_relaxed()).await.map_err(io)? == 0 {
-            ring.unlink(&path).await.map_err(io)?;
-            ring.sync_dir(data_dir).await.map_err(io)?;
+    for path in list(ring, data_dir)? {
+        if !filter(
+            ring,
+            pool,
+            slice::from_ref(&path),
+            |_| path.clone(),
+            is_kept,
+        )
+        .await?
+        {
+            ring.unlink(&path).await.map_err(io_error(&path))?;
+            ring.sync_dir(data_dir).await.map_err(io_error(data_dir))?;
         }
     }
     Ok(())
+}
+
+fn io_error(path: &Path) -> impl Fn(std::io::Error) -> RecoveryError {
+    |source| RecoveryError::Io {
+        path: path.to_owned(),
+        source,
+    }
 }
 
 /// Durably replaces the notes file with the notes of partitions whose files do not record their

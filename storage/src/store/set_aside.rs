@@ -1,19 +1,20 @@
 //! Takes a partition's files out of use without deleting them, so that its log can start again from another replica. Shell.
 //!
 //! A restart must not replay entries of the old log into the new one, so the order is fixed: [`Log::shut_down`],
-//! [`Store::release_entries`], [`Store::drop_salvaged_entries`], [`Store::set_aside`]. A crash in between leaves the old
+//! [`Store::release_entries`], [`Store::detach_salvaged_entries`], [`Store::set_aside`]. A crash in between leaves the old
 //! directory, or none.
 
 use std::io;
 use std::path::{Path, PathBuf};
 
 use super::Store;
-use crate::log::directory::{self, ASIDE_EPOCH_FILE, ASIDE_SUFFIX};
+use crate::journal::format::EntryHeader;
+use crate::log::directory::{self, ASIDE_EPOCH_FILE, ASIDE_SUFFIX, SALVAGE_EXTENSION};
 use crate::log::disk::write_file;
+use crate::log::leader_epochs::LeaderEpochs;
 use crate::log::partition_dir::{displace, list, read_epochs, topic_of};
 use crate::log::{DirectoryTopic, Log, LogId, incomplete};
-use crate::recovery::salvage;
-use protocol::partition_id::PartitionId;
+use crate::recovery::{RecoveryError, salvage};
 use protocol::types::Uuid;
 
 /// A partition's former directory.
@@ -27,12 +28,21 @@ pub struct SetAside {
 }
 
 /// How far the files of a log that is not open reach, by their names and sizes.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct StoredLog {
     pub bytes: u64,
-    /// That of the last recovery point.
+    /// That of the last recovery point, or of the journal entries that the directory keeps.
     pub end_offset: i64,
-    pub latest_epoch: Option<i32>,
+    /// Empty if their file is unreadable.
+    pub epochs: LeaderEpochs,
+}
+
+/// When a log whose directory was put back may be opened.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Opening {
+    Now,
+    /// A salvage file has records that its segments lack.
+    AfterRecovery,
 }
 
 impl SetAside {
@@ -82,18 +92,26 @@ impl Store {
             return StoredLog::default();
         }
         let (bases, snapshots) = list(&self.ring, dir).unwrap_or_default();
-        let file = |base: &i64| {
-            self.ring
-                .file_info(&directory::segment_path(dir, *base))
-                .ok()
-        };
+        let salvaged_end = self.salvaged_end(dir);
+        let segments = bases.iter().map(|base| directory::segment_path(dir, *base));
+        let files = segments.chain(salvaged_end.map(|end| directory::salvage_path(dir, end)));
+        let sizes = files.filter_map(|path| Some(self.ring.file_info(&path).ok()?.bytes));
+        let end_offset = bases
+            .last()
+            .max(snapshots.last())
+            .copied()
+            .max(salvaged_end);
         StoredLog {
-            bytes: bases.iter().filter_map(file).map(|file| file.bytes).sum(),
-            end_offset: bases.last().max(snapshots.last()).copied().unwrap_or(0),
-            latest_epoch: read_epochs(&self.ring, dir)
-                .ok()
-                .and_then(|epochs| epochs.latest()),
+            bytes: sizes.sum(),
+            end_offset: end_offset.unwrap_or(0),
+            epochs: read_epochs(&self.ring, dir).unwrap_or_default(),
         }
+    }
+
+    /// The end offset of the journal entries that a partition's directory keeps, if it has any.
+    fn salvaged_end(&self, dir: &Path) -> Option<i64> {
+        let files = self.ring.list_dir(dir).ok()?;
+        (files.iter()).find_map(|file| directory::offset_in(file.name(), SALVAGE_EXTENSION))
     }
 
     fn is_of_other_topic(&self, dir: &Path, topic_id: Uuid) -> bool {
@@ -111,16 +129,34 @@ impl Store {
         self.checkpoint().await
     }
 
-    /// Removes the entries of these partitions from the salvage files. All shards share those files, so callers must use
-    /// the same shard's store.
+    /// Moves the entries of these partitions from the salvage files into their directories, where no startup replays them.
+    /// All shards share the salvage files, so callers must use the same shard's store.
     ///
     /// # Errors
     /// A file cannot be read or replaced.
-    pub async fn drop_salvaged_entries(&self, partitions: &[PartitionId]) -> io::Result<()> {
+    pub async fn detach_salvaged_entries(&self, ids: &[LogId]) -> Result<(), RecoveryError> {
         let _turn = self.rewriting_salvage.acquire().await;
-        let data_dir = &self.options.data_dir;
-        let dropped = salvage::drop_entries(&self.ring, &self.pool, data_dir, partitions).await;
-        dropped.map_err(io::Error::other)
+        let (ring, pool, data_dir) = (&self.ring, &self.pool, &self.options.data_dir);
+        let sources = salvage::list(ring, data_dir)?;
+        if sources.is_empty() {
+            return Ok(());
+        }
+        for id in ids {
+            let dir = self.path_of(id);
+            // An attempt that was interrupted has left a complete file, and may have dropped some of the entries since.
+            if self.has_directory(id) && self.salvaged_end(&dir).is_none() {
+                let to = |end_offset| directory::salvage_path(&dir, end_offset);
+                let is_own = |entry: &EntryHeader| entry.is_of(id.topic_id, id.partition);
+                salvage::filter(ring, pool, &sources, to, is_own).await?;
+            }
+        }
+        let partitions: Vec<_> = ids.iter().map(LogId::partition_id).collect();
+        salvage::drop_entries(ring, pool, data_dir, &partitions).await
+    }
+
+    fn has_directory(&self, id: &LogId) -> bool {
+        let path = self.path_of(id);
+        self.ring.exists(&path) && !self.is_of_other_topic(&path, id.topic_id)
     }
 
     /// Renames a partition's directory durably, if there is one, and removes the partition from the inventory. Its log opens
@@ -131,7 +167,7 @@ impl Store {
     pub async fn set_aside(&self, id: &LogId) -> io::Result<Option<SetAside>> {
         let path = self.path_of(id);
         let mut renamed = None;
-        if self.ring.exists(&path) && !self.is_of_other_topic(&path, id.topic_id) {
+        if self.has_directory(id) {
             renamed = SetAside::parse(displace(&self.ring, &path, ASIDE_SUFFIX).await?);
         }
         self.unlist(id).await;
@@ -162,14 +198,30 @@ impl Store {
     /// Makes a former directory the partition's again, after the current one has been set aside.
     ///
     /// # Errors
-    /// The directory cannot be renamed, or the inventory cannot be written.
-    pub async fn put_back(&self, id: &LogId, directory: &SetAside) -> io::Result<()> {
+    /// The directory cannot be renamed, or the inventory or a salvage file cannot be written.
+    pub async fn put_back(&self, id: &LogId, directory: &SetAside) -> io::Result<Opening> {
         self.ring
             .unlink_if_there(&directory.path.join(ASIDE_EPOCH_FILE))
             .await?;
         self.ring.rename(&directory.path, &self.path_of(id)).await?;
         self.ring.sync_dir(&self.options.data_dir).await?;
-        self.list(id).await
+        self.list(id).await?;
+        self.attach_salvaged_entries(&self.path_of(id)).await
+    }
+
+    /// Turns the journal entries that a directory keeps into a salvage file again.
+    async fn attach_salvaged_entries(&self, dir: &Path) -> io::Result<Opening> {
+        let Some(end_offset) = self.salvaged_end(dir) else {
+            return Ok(Opening::Now);
+        };
+        let _numbering = self.checkpointing.acquire().await;
+        let number = self.salvaged.replace(self.salvaged.get() + 1);
+        let to = |_| salvage::path(&self.options.data_dir, self.options.shard, number);
+        let kept = [directory::salvage_path(dir, end_offset)];
+        let copied = salvage::filter(&self.ring, &self.pool, &kept, to, |_| true).await;
+        copied.map_err(io::Error::other)?;
+        self.ring.unlink(&kept[0]).await?;
+        Ok(Opening::AfterRecovery)
     }
 
     /// The directories that any shard has set aside here, sorted by name.

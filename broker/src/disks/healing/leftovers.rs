@@ -38,9 +38,7 @@ struct Leftover {
     directory: SetAside,
     log: StoredLog,
     high_watermark: Option<i64>,
-    /// An earlier directory was ahead of it when it was set aside.
-    is_partial: bool,
-    /// It is partial, and so is another one that has come further.
+    /// Two other directories on its disk have all its records.
     is_superseded: bool,
     /// The new replica has led, the partition has had no leader, or a restart hides either. If some replica won an unclean
     /// election with a part of the log, being in sync later proves nothing.
@@ -68,7 +66,7 @@ impl Leftovers {
                     shard.owner_of(PartitionId::new(topic_id, directory.partition))
                 });
                 if owner.unwrap_or(UNKNOWN_OWNER) == shard.index {
-                    self.add(store, disk, topic_id, directory, None);
+                    self.add(shard, (disk, store), topic_id, directory, None);
                 }
             }
         }
@@ -82,41 +80,46 @@ impl Leftovers {
 
     pub(super) fn add(
         &self,
-        store: &Store,
-        disk: usize,
+        shard: &Shard,
+        (disk, store): (usize, &Store),
         topic_id: Option<Uuid>,
         directory: SetAside,
         high_watermark: Option<i64>,
     ) {
-        let mut all = self.all.borrow_mut();
-        let id = topic_id.map(|topic_id| PartitionId::new(topic_id, directory.partition));
-        let is_of_partition = |other: &Leftover| id.is_some() && other.id() == id;
-        let log = topic_id.map(|topic_id| store.stored_log(&directory.path, topic_id));
-        let log = log.unwrap_or_default();
-        let is_partial = all.iter().any(|earlier| {
-            is_of_partition(earlier)
-                && copies::is_ahead(earlier.log, log.end_offset, log.latest_epoch)
-        });
-        all.push(Leftover {
+        let leftover = Leftover {
             leader_epoch: store.aside_epoch(&directory),
             is_reported: false,
             is_loss_reported: false,
             disk,
             topic_id,
             directory,
-            log,
+            log: StoredLog::default(),
             high_watermark,
-            is_partial,
             is_superseded: false,
             may_be_last_copy: false,
-        });
-        // A copy that fails again and again must not fill the disk.
-        let mut partial: Vec<_> = (all.iter_mut())
-            .filter(|leftover| leftover.is_partial && is_of_partition(leftover))
-            .collect();
-        partial.sort_by_key(|leftover| copies::progress(leftover.log));
-        for leftover in partial.into_iter().rev().skip(1) {
-            leftover.is_superseded = true;
+        };
+        let id = leftover.id();
+        self.all.borrow_mut().push(leftover);
+        if let Some(id) = id {
+            self.refresh(shard, id);
+        }
+    }
+
+    /// Reads the directories of a partition again, because an operator may have changed them, and finds the superseded ones.
+    /// So a copy that fails again and again does not fill the disk.
+    pub(super) fn refresh(&self, shard: &Shard, id: PartitionId) {
+        let mut all = self.all.borrow_mut();
+        let of_partition = all.iter_mut().filter(|leftover| leftover.id() == Some(id));
+        let mut of_partition: Vec<_> = of_partition.collect();
+        for leftover in &mut of_partition {
+            leftover.is_superseded = false;
+            if let Some(store) = shard.disks.all[leftover.disk].store() {
+                leftover.log = store.stored_log(&leftover.directory.path, id.topic_id);
+            }
+        }
+        for at in 0..of_partition.len() {
+            let others = of_partition.iter().map(|other| &**other);
+            of_partition[at].is_superseded = of_partition[at].is_redundant(others);
         }
     }
 
@@ -131,9 +134,9 @@ impl Leftovers {
         };
         (self.all.borrow().iter())
             .filter(|leftover| leftover.id() == Some(log.id().partition_id()))
-            .filter(|leftover| copies::is_ahead(leftover.log, end_offset, latest_epoch))
+            .filter(|leftover| copies::is_ahead(&leftover.log, end_offset, latest_epoch))
             .filter(is_usable)
-            .max_by_key(|leftover| copies::progress(leftover.log))
+            .max_by_key(|leftover| copies::progress(&leftover.log, leftover.leader_epoch))
             .map(|leftover| (leftover.disk, leftover.directory.clone()))
     }
 
@@ -144,13 +147,12 @@ impl Leftovers {
             .retain(|leftover| leftover.directory != *directory);
     }
 
-    /// After a sweep, a partition has at most one partial copy.
+    /// After a sweep, no directory is redundant.
     pub(super) fn check_invariants(&self) {
         let all = self.all.borrow();
-        let partial = all.iter().filter(|leftover| leftover.is_partial);
-        let mut ids: Vec<_> = partial.filter_map(Leftover::id).collect();
-        ids.sort_unstable();
-        assert!(ids.is_sorted_by(|one, next| one < next), "{all:?}");
+        for leftover in all.iter().filter(|leftover| leftover.topic_id.is_some()) {
+            assert!(!leftover.is_redundant(all.iter()), "{all:?}");
+        }
     }
 
     /// Starts deleting the directories that are no longer needed.
@@ -185,11 +187,21 @@ impl Leftover {
         image.partition(self.id()?)
     }
 
+    fn is_redundant<'a>(&self, all: impl Iterator<Item = &'a Self>) -> bool {
+        let others = all.filter(|other| {
+            (other.id(), other.disk) == (self.id(), self.disk)
+                && other.directory != self.directory
+                && !other.is_superseded
+        });
+        copies::is_redundant(&self.log, others.map(|other| &other.log))
+    }
+
     /// Whether a log has the committed offsets of this one, from the same leader epochs.
     fn is_within(&self, log: &Log) -> bool {
         let common = self
             .log
-            .latest_epoch
+            .epochs
+            .latest()
             .and_then(|epoch| log.end_offset_for_epoch(epoch));
         let common_end = common.map_or_else(|| log.end_offset(), |(_, end_offset)| end_offset);
         common_end >= self.high_watermark.unwrap_or(self.log.end_offset)
@@ -211,13 +223,14 @@ impl Leftover {
             .is_some_and(|assignment| assignment.isr.contains(&shard.settings.node_id));
         let new_copy = self.id().and_then(|id| shard.partitions.get(id));
         if !self.is_loss_reported
+            && self.high_watermark.is_some()
             && is_in_sync
             && new_copy.is_some_and(|new_copy| !self.is_within(new_copy.log()))
         {
             self.is_loss_reported = true;
             tracing::warn!(
                 path = %self.directory.path.display(),
-                "a directory that was set aside has records that the partition lacks; if an unclean leader election has dropped them, save it within seven days"
+                "the partition lacks committed records of a directory that was set aside; save the directory within seven days"
             );
         }
     }

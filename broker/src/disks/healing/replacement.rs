@@ -3,12 +3,11 @@
 
 use std::io;
 use std::rc::Rc;
-use std::sync::Arc;
 
 use metadata::image::NO_LEADER;
-use protocol::partition_id::PartitionId;
 use runtime::tasks;
 use storage::log::{Log, LogId};
+use storage::store::Opening;
 
 use super::{Fault, INTERVAL, is_replicated, report_stall};
 use crate::replication;
@@ -31,8 +30,7 @@ pub(super) fn begin(shard: &Rc<Shard>, ids: Vec<LogId>) {
 }
 
 async fn replace(shard: Rc<Shard>, ids: Vec<LogId>, logs: Vec<Rc<Log>>) {
-    let partitions = ids.iter().map(LogId::partition_id).collect();
-    let released = release_journals(&shard, logs, partitions).await;
+    let released = release_journals(&shard, logs, ids.clone()).await;
     let mut failed = Vec::new();
     for id in ids {
         let result = match &released {
@@ -42,7 +40,8 @@ async fn replace(shard: Rc<Shard>, ids: Vec<LogId>, logs: Vec<Rc<Log>>) {
             Err(error) => Err(error.to_string()),
         };
         match result {
-            Ok(()) => reopen(&shard, &id),
+            Ok(Opening::Now) => reopen(&shard, &id),
+            Ok(Opening::AfterRecovery) => failed.push(id),
             Err(error) => {
                 report_stall(
                     &shard,
@@ -68,7 +67,7 @@ async fn replace(shard: Rc<Shard>, ids: Vec<LogId>, logs: Vec<Rc<Log>>) {
 async fn release_journals(
     shard: &Rc<Shard>,
     logs: Vec<Rc<Log>>,
-    partitions: Arc<[PartitionId]>,
+    ids: Vec<LogId>,
 ) -> io::Result<()> {
     for log in logs {
         // A log that cannot be written is set aside as it is.
@@ -78,16 +77,17 @@ async fn release_journals(
     for store in shard.disks.stores() {
         store.release_entries().await?;
     }
-    let drop_entries = move |owner: Rc<Shard>| async move {
+    let detach_entries = move |owner: Rc<Shard>| async move {
         for store in owner.disks.stores() {
-            store.drop_salvaged_entries(&partitions).await?;
+            let detached = store.detach_salvaged_entries(&ids).await;
+            detached.map_err(io::Error::other)?;
         }
         Ok::<(), io::Error>(())
     };
-    shard.call(SALVAGE_OWNER, drop_entries).await
+    shard.call(SALVAGE_OWNER, detach_entries).await
 }
 
-async fn set_aside(shard: &Shard, id: &LogId) -> io::Result<()> {
+async fn set_aside(shard: &Shard, id: &LogId) -> io::Result<Opening> {
     let (fault, former) = shard
         .healing
         .update(id, |replica| (replica.fault, replica.to_put_back.take()));
@@ -113,21 +113,25 @@ async fn set_aside(shard: &Shard, id: &LogId) -> io::Result<()> {
             {
                 tracing::warn!(%path, %error, "failed to record the leader epoch; after a restart the directory is kept for seven days");
             }
-            shard
-                .healing
-                .leftovers
-                .add(store, disk, Some(id.topic_id), directory, high_watermark);
+            shard.healing.leftovers.add(
+                shard,
+                (disk, store),
+                Some(id.topic_id),
+                directory,
+                high_watermark,
+            );
         }
     }
     if let Some((disk, directory)) = former
         && let Some(store) = shard.disks.all[disk].store()
     {
-        store.put_back(id, &directory).await?;
+        let opening = store.put_back(id, &directory).await?;
         shard.healing.leftovers.forget(&directory);
         let path = directory.path.display();
         tracing::warn!(partition = %id, %path, "put replica directory back, because no leader returns the rest of the log");
+        return Ok(opening);
     }
-    Ok(())
+    Ok(Opening::Now)
 }
 
 fn reopen(shard: &Rc<Shard>, id: &LogId) {

@@ -139,9 +139,12 @@ impl Replica {
                 None
             }
             Step::PutBack => {
-                self.was_put_back = true;
+                shard.healing.leftovers.refresh(shard, id);
                 self.to_put_back = self.former_copy_ahead(shard);
-                plan.to_set_aside.push(self.id.clone());
+                if self.to_put_back.is_some() {
+                    self.was_put_back = true;
+                    plan.to_set_aside.push(self.id.clone());
+                }
                 None
             }
             Step::Volunteer if directory == Directory::Online => None,

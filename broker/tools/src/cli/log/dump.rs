@@ -81,6 +81,7 @@ fn dump_file(path: &Path, arguments: &DumpArguments, output: &mut Output) -> any
         (_, "index") => dump_index(path, output),
         (_, "txnindex") => dump_aborted(path, output),
         (_, "snapshot") => dump_snapshot(path, output),
+        (_, "salvage") => dump_journal(path, arguments, output),
         (name, _) if name.starts_with("journal-") || name.starts_with("salvage-") => {
             dump_journal(path, arguments, output)
         }
