@@ -368,6 +368,7 @@ fn is_log_corrupt(error: &OpenError) -> bool {
         OpenError::Io { source, .. } => source.kind() == std::io::ErrorKind::InvalidData,
         OpenError::Corrupt { .. }
         | OpenError::Missing { .. }
+        | OpenError::NeedsRecovery { .. }
         | OpenError::RepairInProgress { .. } => true,
     }
 }

@@ -199,6 +199,9 @@ impl Shard {
                 return OpenFailure::Retriable;
             }
             tracing::error!(partition = %id, "partition stays out of service: {error}");
+            if matches!(error, OpenError::NeedsRecovery { .. }) {
+                self.healing.close(id.partition_id());
+            }
             let fault = if error.is_data_loss() {
                 Fault::Unusable
             } else {

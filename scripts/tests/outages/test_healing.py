@@ -1,6 +1,7 @@
 """Healing replaces as little as it can, and a second fault finds no less than there was before it."""
 
 import os
+import shutil
 import time
 from pathlib import Path
 
@@ -209,25 +210,39 @@ def test_the_current_former_copy_returns_although_an_older_one_is_longer(cluster
     assert len(files_with(b"uncommitted")) == 1
 
 
-def test_a_directory_that_is_put_back_has_the_records_that_only_the_journal_had(cluster, shards):
+@pytest.mark.parametrize("by_hand", [False, True])
+def test_a_directory_that_is_put_back_has_the_records_that_only_the_journal_had(cluster, shards, by_hand):
+    """Its leader epoch checkpoint lacks their epoch, which the new copy reaches."""
     cluster.expect_errors(*error_lines.OFFLINE_REPLICA)
-    leader, follower = start(cluster, shards, UNCLEAN | THROTTLED)
+    follower, leader = start(cluster, shards, UNCLEAN | THROTTLED)
+    cluster.admin.alter_topic("t", {"segment.bytes": 64 * MIB})
+    delete_records(cluster, RECORDS)
+    follower.restart()
+    wait_until(lambda: cluster.admin.isr("t") == {2, 3}, "the former leader is in sync")
     with leader.connect() as connection:
-        assert not error_codes(connection.produce("t", 0, record_batch([b"value"] * 3)))
+        for size in [RECORD_BYTES] * RECORDS + [1]:
+            assert not error_codes(connection.produce("t", 0, record_batch([bytes(size)])))
     cluster.admin.alter_brokers({"follower.replication.throttled.rate": 1000})
     follower.kill()
-    metadata = follower.data / "t-0" / "partition.metadata"
-    original = metadata.read_bytes()
-    flip(metadata, 25)
+    directory = follower.data / "t-0"
+    original = (directory / "partition.metadata").read_bytes()
+    flip(directory / "partition.metadata", 25)
     follower.spawn()
-    wait_until(lambda: follower.log_lines("replica is back in service"), "the copy begins")
-    leader.stop()
-    wait_until(lambda: follower.log_lines(PUT_BACK), "the former copy returns")
+    wait_until(lambda: follower.log_lines(SET_ASIDE) and segments(follower), "the copy has begun")
+    if by_hand:
+        follower.stop()
+        leader.stop()
+        shutil.rmtree(directory)
+        next(follower.data.glob("t-0.*-aside")).rename(directory)
+        follower.spawn()
+    else:
+        leader.stop()
+    wait_until(lambda: follower.log_lines("restart the broker to replay"), "the former copy is back")
     follower.stop()
-    metadata.write_bytes(original)
+    (directory / "partition.metadata").write_bytes(original)
     follower.start()
     wait_until(lambda: cluster.admin.leader("t") is follower, "the repaired replica is elected")
-    assert cluster.admin.end_offsets("t") == {0: RECORDS + 3}
+    assert cluster.admin.end_offsets("t") == {0: 2 * RECORDS + 1}
 
 
 def test_unfinished_copies_do_not_pile_up(cluster, shards):

@@ -106,6 +106,9 @@ impl Log {
             path: path.clone(),
             source,
         };
+        if store.attach_salvaged_entries(&id).await.map_err(io)? {
+            return Err(OpenError::NeedsRecovery { path });
+        }
         if store.is_listed(&id) && !has_log(&store.ring, &path, id.topic_id).map_err(io)? {
             return Err(OpenError::Missing { path });
         }

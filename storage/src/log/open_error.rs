@@ -30,6 +30,9 @@ pub enum OpenError {
         "{path} is gone, or empty, but had acknowledged records: restore it, or start the log without them (`millrace log repair`)"
     )]
     Missing { path: PathBuf },
+    /// A salvage file has records that the segments lack. The caller must not open the log again before recovery has run.
+    #[error("{path} lacks records that only a salvage file has: restart the broker to replay them")]
+    NeedsRecovery { path: PathBuf },
     /// A repair is in progress; the next `millrace log repair` finishes it.
     #[error("{path}: refused since {marker} was written: {reason}")]
     RepairInProgress {
@@ -48,7 +51,10 @@ impl OpenError {
             Self::Io { source, .. } => {
                 matches!(source.kind(), InvalidData | NotFound | UnexpectedEof)
             }
-            Self::Corrupt { .. } | Self::Missing { .. } | Self::RepairInProgress { .. } => true,
+            Self::Corrupt { .. }
+            | Self::Missing { .. }
+            | Self::NeedsRecovery { .. }
+            | Self::RepairInProgress { .. } => true,
         }
     }
 
@@ -57,7 +63,10 @@ impl OpenError {
     pub fn is_shortage(&self) -> bool {
         match self {
             Self::Io { source, .. } => is_shortage(source) || is_full(source),
-            Self::Corrupt { .. } | Self::Missing { .. } | Self::RepairInProgress { .. } => false,
+            Self::Corrupt { .. }
+            | Self::Missing { .. }
+            | Self::NeedsRecovery { .. }
+            | Self::RepairInProgress { .. } => false,
         }
     }
 }

@@ -84,14 +84,11 @@ pub(crate) fn repair_in_progress(ring: &Ring, dir: &Path) -> io::Result<Option<O
     }))
 }
 
-/// Removes the files that were renamed for deletion, and journal entries that an interrupted healing has left.
+/// Removes the files that were renamed for deletion.
 pub(crate) async fn remove_deleted(ring: &Ring, dir: &Path) -> io::Result<()> {
     for entry in ring.list_dir(dir)? {
         let name = entry.name();
-        // A later replay of old journal entries would undo what the log does from now on.
-        let is_obsolete = name.ends_with(directory::DELETED_FILE_SUFFIX)
-            || name.ends_with(directory::SALVAGE_EXTENSION);
-        if is_obsolete && directory::is_own_file(name) {
+        if name.ends_with(directory::DELETED_FILE_SUFFIX) && directory::is_own_file(name) {
             ring.unlink(&dir.join(&entry.name)).await?;
         }
     }

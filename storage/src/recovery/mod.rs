@@ -258,6 +258,7 @@ impl RecoveryReport {
             OpenError::Io { path, .. }
             | OpenError::Corrupt { path, .. }
             | OpenError::Missing { path }
+            | OpenError::NeedsRecovery { path }
             | OpenError::RepairInProgress { path, .. } => path,
         };
         self.errors.push((name.display().to_string(), error));

@@ -36,7 +36,7 @@ use protocol::types::Uuid;
 use thiserror::Error;
 
 pub(crate) use self::open_files::OpenFile;
-pub use self::set_aside::{Opening, SetAside, StoredLog};
+pub use self::set_aside::{SetAside, StoredLog};
 pub use self::write_budget::WriteBudget;
 pub(crate) use self::write_budget::{OPERATION_BYTES, operations_of};
 pub use self::writes::WriteCounts;

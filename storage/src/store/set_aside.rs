@@ -33,16 +33,8 @@ pub struct StoredLog {
     pub bytes: u64,
     /// That of the last recovery point, or of the journal entries that the directory keeps.
     pub end_offset: i64,
-    /// Empty if their file is unreadable.
+    /// Empty if their file is unreadable, or may lack the epochs of those entries.
     pub epochs: LeaderEpochs,
-}
-
-/// When a log whose directory was put back may be opened.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Opening {
-    Now,
-    /// A salvage file has records that its segments lack.
-    AfterRecovery,
 }
 
 impl SetAside {
@@ -101,10 +93,12 @@ impl Store {
             .max(snapshots.last())
             .copied()
             .max(salvaged_end);
+        let epochs = read_epochs(&self.ring, dir).ok();
+        let epochs = epochs.filter(|_| salvaged_end.is_none());
         StoredLog {
             bytes: sizes.sum(),
             end_offset: end_offset.unwrap_or(0),
-            epochs: read_epochs(&self.ring, dir).unwrap_or_default(),
+            epochs: epochs.unwrap_or_default(),
         }
     }
 
@@ -198,30 +192,34 @@ impl Store {
     /// Makes a former directory the partition's again, after the current one has been set aside.
     ///
     /// # Errors
-    /// The directory cannot be renamed, or the inventory or a salvage file cannot be written.
-    pub async fn put_back(&self, id: &LogId, directory: &SetAside) -> io::Result<Opening> {
+    /// The directory cannot be renamed, or the inventory cannot be written.
+    pub async fn put_back(&self, id: &LogId, directory: &SetAside) -> io::Result<()> {
         self.ring
             .unlink_if_there(&directory.path.join(ASIDE_EPOCH_FILE))
             .await?;
         self.ring.rename(&directory.path, &self.path_of(id)).await?;
         self.ring.sync_dir(&self.options.data_dir).await?;
-        self.list(id).await?;
-        self.attach_salvaged_entries(&self.path_of(id)).await
+        self.list(id).await
     }
 
-    /// Turns the journal entries that a directory keeps into a salvage file again.
-    async fn attach_salvaged_entries(&self, dir: &Path) -> io::Result<Opening> {
-        let Some(end_offset) = self.salvaged_end(dir) else {
-            return Ok(Opening::Now);
+    /// Turns the journal entries that a partition's directory keeps into a salvage file again, and returns whether it had any.
+    pub(crate) async fn attach_salvaged_entries(&self, id: &LogId) -> io::Result<bool> {
+        let dir = self.path_of(id);
+        let Some(end_offset) = self.salvaged_end(&dir).filter(|_| self.has_directory(id)) else {
+            return Ok(false);
         };
         let _numbering = self.checkpointing.acquire().await;
         let number = self.salvaged.replace(self.salvaged.get() + 1);
         let to = |_| salvage::path(&self.options.data_dir, self.options.shard, number);
-        let kept = [directory::salvage_path(dir, end_offset)];
-        let copied = salvage::filter(&self.ring, &self.pool, &kept, to, |_| true).await;
-        copied.map_err(io::Error::other)?;
+        let kept = [directory::salvage_path(&dir, end_offset)];
+        match salvage::filter(&self.ring, &self.pool, &kept, to, |_| true).await {
+            Ok(_) => {}
+            Err(RecoveryError::Io { source, .. }) => return Err(source),
+            Err(corrupt) => return Err(io::Error::new(io::ErrorKind::InvalidData, corrupt)),
+        }
         self.ring.unlink(&kept[0]).await?;
-        Ok(Opening::AfterRecovery)
+        self.ring.sync_dir(&dir).await?;
+        Ok(true)
     }
 
     /// The directories that any shard has set aside here, sorted by name.

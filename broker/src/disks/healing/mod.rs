@@ -54,7 +54,7 @@ const REQUEST_PAUSE: Duration = Duration::from_millis(20);
 #[derive(Debug)]
 pub(crate) struct Healing {
     replicas: RefCell<BTreeMap<PartitionId, Replica>>,
-    /// Logs that must not be opened: recovery has failed for them, or they are being set aside.
+    /// Logs that must not be opened: recovery has failed or is needed for them, or they are being set aside.
     closed: RefCell<BTreeSet<PartitionId>>,
     leftovers: Leftovers,
     segments: SegmentRepairs,
@@ -75,6 +75,11 @@ impl Healing {
             is_due: Cell::default(),
             changed: Event::default(),
         }
+    }
+
+    /// Keeps a log from being opened until its files have been set aside, or the broker restarts.
+    pub(crate) fn close(&self, id: PartitionId) {
+        self.closed.borrow_mut().insert(id);
     }
 
     pub(crate) fn is_closed(&self, id: PartitionId) -> bool {

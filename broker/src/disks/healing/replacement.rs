@@ -7,7 +7,6 @@ use std::rc::Rc;
 use metadata::image::NO_LEADER;
 use runtime::tasks;
 use storage::log::{Log, LogId};
-use storage::store::Opening;
 
 use super::{Fault, INTERVAL, is_replicated, report_stall};
 use crate::replication;
@@ -21,7 +20,7 @@ pub(super) fn begin(shard: &Rc<Shard>, ids: Vec<LogId>) {
     let mut logs = Vec::new();
     for id in &ids {
         shard.healing.update(id, |replica| replica.is_busy = true);
-        shard.healing.closed.borrow_mut().insert(id.partition_id());
+        shard.healing.close(id.partition_id());
         shard.replication.fetchers.forget(id.partition_id());
         let partition = shard.partitions.take_offline(id.partition_id());
         logs.extend(partition.map(|partition| Rc::clone(partition.log())));
@@ -40,8 +39,7 @@ async fn replace(shard: Rc<Shard>, ids: Vec<LogId>, logs: Vec<Rc<Log>>) {
             Err(error) => Err(error.to_string()),
         };
         match result {
-            Ok(Opening::Now) => reopen(&shard, &id),
-            Ok(Opening::AfterRecovery) => failed.push(id),
+            Ok(()) => reopen(&shard, &id),
             Err(error) => {
                 report_stall(
                     &shard,
@@ -87,7 +85,7 @@ async fn release_journals(
     shard.call(SALVAGE_OWNER, detach_entries).await
 }
 
-async fn set_aside(shard: &Shard, id: &LogId) -> io::Result<Opening> {
+async fn set_aside(shard: &Shard, id: &LogId) -> io::Result<()> {
     let (fault, former) = shard
         .healing
         .update(id, |replica| (replica.fault, replica.to_put_back.take()));
@@ -125,13 +123,12 @@ async fn set_aside(shard: &Shard, id: &LogId) -> io::Result<Opening> {
     if let Some((disk, directory)) = former
         && let Some(store) = shard.disks.all[disk].store()
     {
-        let opening = store.put_back(id, &directory).await?;
+        store.put_back(id, &directory).await?;
         shard.healing.leftovers.forget(&directory);
         let path = directory.path.display();
         tracing::warn!(partition = %id, %path, "put replica directory back, because no leader returns the rest of the log");
-        return Ok(opening);
     }
-    Ok(Opening::Now)
+    Ok(())
 }
 
 fn reopen(shard: &Rc<Shard>, id: &LogId) {
