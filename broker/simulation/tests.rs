@@ -15,12 +15,10 @@ use std::time::Duration;
 use runtime::extent::{ExtentPool, PoolOptions};
 
 use super::controller::CONTROLLERS;
-use super::corruption::{Corruption, CorruptionKind};
 use super::host::Stop;
 use super::invariants::Violation;
 use super::phases::{self, Report};
-use super::plan::{Fault, Plan, Planned, START};
-use super::second_fault::{FaultKind, HealingStep, SecondFault, Target};
+use super::plan::{Fault, Plan, Planned};
 use super::seeds;
 use super::shrink::shrink;
 
@@ -223,36 +221,6 @@ fn a_replica_that_has_caught_up_on_a_new_disk_can_lead() {
         (8_500, 2_000, Fault::ControlledShutdown { broker: 2 }),
         (8_500, 2_000, Fault::ControlledShutdown { broker: 3 }),
     ]);
-}
-
-/// The copy of a former leader has appended a batch of the next epoch long before its disk has the earlier ones.
-#[test]
-fn a_copy_on_a_slow_disk_is_not_electable_before_it_is_durable() {
-    let pool = pool();
-    for seed in seeds_or(0..8) {
-        let mut plan = Plan {
-            faults: Vec::new(),
-            // Each change of the metadata makes healing look at the copy.
-            moves: 30,
-            ..Plan::basic(seed)
-        };
-        plan.topics[0].has_short_segments = true;
-        let slow_disk = SecondFault {
-            step: HealingStep::SettingAside,
-            delay: Duration::ZERO,
-            lasts: Duration::from_secs(20),
-            target: Target::CorruptReplica,
-            kind: FaultKind::SlowDisk,
-        };
-        let corruption = Corruption {
-            topic: plan.topics[0].name.clone(),
-            kind: CorruptionKind::WholeReplica,
-            is_on_leader: true,
-            second_fault: Some(slow_disk),
-        };
-        plan.corruption = Some((3 * START, corruption));
-        assert_eq!(run(&plan, &pool).violation, None);
-    }
 }
 
 /// A replica moves away and comes back empty while the response to its last fetch is delayed.

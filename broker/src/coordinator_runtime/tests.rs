@@ -1,14 +1,10 @@
 //! Tests a coordinator on its own shard, with a journal that the test can fill.
 
-use std::path::{Path, PathBuf};
 use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use config::Settings;
-use config::effective;
-use config::load::{Inputs, Override, load};
 use controller::fixtures;
 use controller::topics::create_topics;
 use coordinator::group::Groups;
@@ -16,7 +12,6 @@ use coordinator::group::offset_commit::{Committer, OffsetToCommit};
 use coordinator::machine::Transaction;
 use coordinator::txn::init::{InitOutcome, InitRequest};
 use coordinator::txn::transactions::Transactions;
-use host::log_dir::LogDir;
 use metadata::delta::ImageChange;
 use metadata::image::{ClusterImage, PartitionImage};
 use metadata::records::MetadataRecord;
@@ -25,21 +20,18 @@ use protocol::messages::create_topics_request::CreateTopicsRequest;
 use protocol::messages::metadata::partition_change_record::PartitionChangeRecord;
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
-use runtime::extent::{ExtentPool, PoolOptions};
-use runtime::ring::{Ring, RingOptions};
 use runtime::tasks;
 use storage::log::transactions::{Marker, TransactionEnd};
 use storage::log::{Log, LogId};
-use storage::store::{Durability, Store, StoreOptions};
 
 use super::Coordinated;
 use super::running::Running;
 use crate::api::offset_commit::commit_in_parts;
 use crate::partition::Partition;
 use crate::partition::config::log_config;
-use crate::shard::mailbox::{Lanes, Mailbox};
+use crate::shard::fixtures::with_shard;
 use crate::shard::placement::Placement;
-use crate::shard::{Parts, Shard, append_order};
+use crate::shard::{Shard, append_order};
 use crate::txn::markers;
 
 /// Longer than any operation here takes unless it is blocked.
@@ -54,30 +46,6 @@ const COMMIT: Marker = Marker {
     },
     bumps_epoch: false,
 };
-
-fn settings(dir: &Path) -> Arc<Settings> {
-    let set = |name: &str, value: &str| Override {
-        name: name.to_owned(),
-        value: value.to_owned(),
-        flag: "--override",
-    };
-    let inputs = Inputs {
-        file: None,
-        mounted_file: PathBuf::from("/nonexistent/server.properties"),
-        environment: Vec::new(),
-        overrides: vec![
-            set("log.dirs", &dir.to_string_lossy()),
-            set("millrace.shards", "1"),
-        ],
-        ..Inputs::default()
-    };
-    let machine = effective::Machine {
-        cores: 1,
-        memory_bytes: None,
-        host_name: || "box".to_owned(),
-    };
-    Arc::new(load(&inputs, &machine).unwrap().0)
-}
 
 /// A cluster with one topic, which has a replica on each broker.
 fn cluster_with(topic: &str, partitions: i32, brokers: i16) -> Arc<ClusterImage> {
@@ -94,38 +62,7 @@ fn cluster_with(topic: &str, partitions: i32, brokers: i16) -> Arc<ClusterImage>
 fn with_coordinator<M: Coordinated, Fut: Future<Output = ()>>(
     body: impl FnOnce(Rc<Shard>, Rc<Running<M>>) -> Fut,
 ) {
-    let dir = tempfile::tempdir().unwrap();
-    let settings = settings(dir.path());
-    let ring = Ring::new(&RingOptions::default()).unwrap();
-    let handle = ring.clone();
-    tasks::block_on(&handle, async move {
-        let pool = ExtentPool::new(PoolOptions {
-            idle_bytes_max: 1 << 20,
-        });
-        let options = StoreOptions {
-            data_dir: settings.data_dir.clone(),
-            journal_bytes: 8 << 20,
-            tail_bytes_max: 8 << 20,
-            late_tail_bytes_max: 8 << 20,
-            durability: Durability::Durable,
-            shard: 0,
-            write_budget: None,
-        };
-        let store = Store::open(ring.clone(), pool.clone(), options, Arc::default());
-        let store = store.await.unwrap();
-        let lanes = Lanes::new(vec![ring.notifier()], 16);
-        let parts = Parts {
-            mailbox: Mailbox::new(0, lanes, ring.clone()),
-            ring,
-            pool,
-            stores: vec![(LogDir::new(&settings.data_dir), Some(Rc::clone(&store)))],
-            control: quorum::channel().0,
-            own_controller: None,
-            broker_epoch: 0,
-            unrecovered: Arc::default(),
-            security: security::load(&[], &Default::default()).unwrap(),
-        };
-        let shard = Rc::new(Shard::new(0, settings, parts));
+    with_shard(async |shard, store| {
         let id = LogId {
             topic_id: Uuid::from_bytes([7; 16]),
             topic: M::TOPIC.into(),
@@ -144,7 +81,6 @@ fn with_coordinator<M: Coordinated, Fut: Future<Output = ()>>(
         let running = Running::start(&shard, 0, partition, machine);
         body(Rc::clone(&shard), Rc::clone(&running)).await;
         running.end(&shard);
-        store.close().await.unwrap();
     });
 }
 

@@ -11,6 +11,8 @@ pub(crate) mod connection_counts;
 pub(crate) mod disk_space;
 pub(crate) mod fetch_sessions;
 pub(crate) mod fetches;
+#[cfg(test)]
+pub(crate) mod fixtures;
 pub(crate) mod image;
 pub(crate) mod long_work;
 pub(crate) mod mailbox;

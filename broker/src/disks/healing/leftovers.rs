@@ -283,3 +283,51 @@ async fn remove(store: Rc<Store>, directory: SetAside) {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use protocol::records::{BATCH_HEADER_BYTES, BatchBuilder, BatchHeader, BatchOptions};
+    use storage::log::{LogConfig, LogId, Origin};
+
+    use super::*;
+    use crate::shard::fixtures::with_shard;
+
+    fn append(log: &Rc<Log>, leader_epoch: i32) {
+        let mut builder = BatchBuilder::new(BatchOptions::default());
+        builder.append(0, None, Some(b"value"), &[]);
+        let built = builder.build();
+        let header = BatchHeader {
+            base_offset: log.end_offset(),
+            partition_leader_epoch: leader_epoch,
+            ..BatchHeader::parse(&built).unwrap()
+        };
+        let batch = [&header.to_bytes()[..], &built[BATCH_HEADER_BYTES..]].concat();
+        log.append(Origin::Leader { batch: &batch }, 0).unwrap();
+    }
+
+    #[test]
+    fn a_former_copy_stays_ahead_until_the_records_before_a_later_epoch_are_durable() {
+        with_shard(async |shard, store| {
+            let id = LogId {
+                topic_id: Uuid::from_bytes([7; 16]),
+                topic: "t".into(),
+                partition: 0,
+            };
+            let former = Log::create(&store, id.clone(), LogConfig::default());
+            append(&former, 0);
+            append(&former, 0);
+            former.complete_files().await.unwrap();
+            former.shut_down().await;
+            let directory = store.set_aside(&id).await.unwrap().unwrap();
+            let leftovers = Leftovers::default();
+            leftovers.add(&shard, (0, &store), Some(id.topic_id), directory, None);
+
+            let copy = Log::create(&store, id, LogConfig::default());
+            append(&copy, 0);
+            append(&copy, 1);
+            assert!(leftovers.ahead_of(&shard, &copy).is_some());
+            copy.durable().wait_for(2).await.unwrap();
+            assert!(leftovers.ahead_of(&shard, &copy).is_none());
+        });
+    }
+}

@@ -1,0 +1,80 @@
+//! A single shard on a temporary directory, for unit tests. Shell.
+
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+use std::sync::Arc;
+
+use config::Settings;
+use config::effective;
+use config::load::{Inputs, Override, load};
+use host::log_dir::LogDir;
+use runtime::extent::{ExtentPool, PoolOptions};
+use runtime::ring::{Ring, RingOptions};
+use runtime::tasks;
+use storage::store::{Durability, Store, StoreOptions};
+
+use super::mailbox::{Lanes, Mailbox};
+use super::{Parts, Shard};
+
+fn settings(dir: &Path) -> Arc<Settings> {
+    let set = |name: &str, value: &str| Override {
+        name: name.to_owned(),
+        value: value.to_owned(),
+        flag: "--override",
+    };
+    let inputs = Inputs {
+        file: None,
+        mounted_file: PathBuf::from("/nonexistent/server.properties"),
+        environment: Vec::new(),
+        overrides: vec![
+            set("log.dirs", &dir.to_string_lossy()),
+            set("millrace.shards", "1"),
+        ],
+        ..Inputs::default()
+    };
+    let machine = effective::Machine {
+        cores: 1,
+        memory_bytes: None,
+        host_name: || "box".to_owned(),
+    };
+    Arc::new(load(&inputs, &machine).unwrap().0)
+}
+
+/// Runs `body` with the shard and its store.
+pub(crate) fn with_shard(body: impl AsyncFnOnce(Rc<Shard>, Rc<Store>)) {
+    let dir = tempfile::tempdir().unwrap();
+    let settings = settings(dir.path());
+    let ring = Ring::new(&RingOptions::default()).unwrap();
+    let handle = ring.clone();
+    tasks::block_on(&handle, async move {
+        let pool = ExtentPool::new(PoolOptions {
+            idle_bytes_max: 1 << 20,
+        });
+        let options = StoreOptions {
+            data_dir: settings.data_dir.clone(),
+            journal_bytes: 8 << 20,
+            tail_bytes_max: 8 << 20,
+            late_tail_bytes_max: 8 << 20,
+            durability: Durability::Durable,
+            shard: 0,
+            write_budget: None,
+        };
+        let store = Store::open(ring.clone(), pool.clone(), options, Arc::default());
+        let store = store.await.unwrap();
+        let lanes = Lanes::new(vec![ring.notifier()], 16);
+        let parts = Parts {
+            mailbox: Mailbox::new(0, lanes, ring.clone()),
+            ring,
+            pool,
+            stores: vec![(LogDir::new(&settings.data_dir), Some(Rc::clone(&store)))],
+            control: quorum::channel().0,
+            own_controller: None,
+            broker_epoch: 0,
+            unrecovered: Arc::default(),
+            security: security::load(&[], &Default::default()).unwrap(),
+        };
+        let shard = Rc::new(Shard::new(0, settings, parts));
+        body(shard, Rc::clone(&store)).await;
+        store.close().await.unwrap();
+    });
+}
