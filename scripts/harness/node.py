@@ -19,6 +19,7 @@ from harness.metrics import Metrics
 from harness.units import KIB
 from harness.waiting import TIMEOUT, Background, wait_until
 from node_check import CheckedProcess, Expectations
+from pausing import pause
 
 BROKER, CONTROLLER, COMBINED = "broker", "controller", "broker,controller"
 PORTS_PER_NODE = 3
@@ -92,7 +93,7 @@ class Node(CheckedProcess):
 
     @contextlib.contextmanager
     def paused(self) -> Iterator[None]:
-        os.kill(self.pid, signal.SIGSTOP)
+        pause(self.pid)
         try:
             yield
         finally:

@@ -17,6 +17,7 @@ import paths
 import releases
 import wire
 from node_check import CheckedProcess, Expectations, check_after_block
+from pausing import pause
 from servers import until
 
 CLUSTER_ID = "MkU3OEVBNTcwNTJENDM2Qg"
@@ -87,7 +88,7 @@ class Node(CheckedProcess):
     @contextlib.contextmanager
     def frozen(self) -> Iterator[None]:
         """The process does nothing inside of the block, and has not noticed."""
-        os.kill(self.pid, signal.SIGSTOP)
+        pause(self.pid)
         try:
             yield
         finally:

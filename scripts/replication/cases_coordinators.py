@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from caller import Caller, Fields
 from cluster import ONE_REPLICA, Node
 from harness import Lab, case, consume, live_brokers, partition_state, produce, request, wait_for, wait_for_isr
+from pausing import pause
 from transaction_wire import batch
 
 COORDINATOR_NOT_AVAILABLE = 15
@@ -91,11 +92,11 @@ def stale_marker(lab: Lab) -> None:
     producer, other = Producer(coordinator, "producer"), Producer(coordinator, "other")
     producer.write(hanging, "t", "aborted")
     other.add("t")
-    os.kill(successor.pid, signal.SIGSTOP)  # keeps the marker's request from completing
+    pause(successor.pid)  # keeps the marker's request from completing
     time.sleep(1)  # its last fetch returns without the marker
     until_accepted("the abort is accepted", lambda: producer.end(committed=False))
     wait_for("the leader has appended the marker", lambda: not producer.is_open_at(hanging, "t"))
-    os.kill(hanging.pid, signal.SIGSTOP)
+    pause(hanging.pid)
     os.kill(successor.pid, signal.SIGCONT)
     other.end(committed=False)  # times out, because the coordinator's follower hangs
     wait_for_isr(coordinator, "t", {3})
@@ -122,7 +123,7 @@ def coordinator_stalls(lab: Lab) -> None:
     blocked.add("offline")
     stopped.stop()
     until_accepted("the commit is accepted", lambda: blocked.end(committed=True))
-    os.kill(follower.pid, signal.SIGSTOP)
+    pause(follower.pid)
     assert late.end(committed=True)["error_code"] == COORDINATOR_NOT_AVAILABLE
     for activity in ("coordinator", "transaction_marker"):
         wait_for_stalls(lab, coordinator, activity, 1)
