@@ -84,7 +84,7 @@ impl Store {
             return StoredLog::default();
         }
         let (bases, snapshots) = list(&self.ring, dir).unwrap_or_default();
-        let salvaged_end = self.salvaged_end(dir);
+        let salvaged_end = self.salvaged_end(dir).unwrap_or_default();
         let segments = bases.iter().map(|base| directory::segment_path(dir, *base));
         let files = segments.chain(salvaged_end.map(|end| directory::salvage_path(dir, end)));
         let sizes = files.filter_map(|path| Some(self.ring.file_info(&path).ok()?.bytes));
@@ -103,9 +103,12 @@ impl Store {
     }
 
     /// The end offset of the journal entries that a partition's directory keeps, if it has any.
-    fn salvaged_end(&self, dir: &Path) -> Option<i64> {
-        let files = self.ring.list_dir(dir).ok()?;
-        (files.iter()).find_map(|file| directory::offset_in(file.name(), SALVAGE_EXTENSION))
+    fn salvaged_end(&self, dir: &Path) -> io::Result<Option<i64>> {
+        let files = match self.ring.list_dir(dir) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            listed => listed?,
+        };
+        Ok((files.iter()).find_map(|file| directory::offset_in(file.name(), SALVAGE_EXTENSION)))
     }
 
     fn is_of_other_topic(&self, dir: &Path, topic_id: Uuid) -> bool {
@@ -137,8 +140,12 @@ impl Store {
         }
         for id in ids {
             let dir = self.path_of(id);
+            let io = |source| RecoveryError::Io {
+                path: dir.clone(),
+                source,
+            };
             // An attempt that was interrupted has left a complete file, and may have dropped some of the entries since.
-            if self.has_directory(id) && self.salvaged_end(&dir).is_none() {
+            if self.has_directory(id) && self.salvaged_end(&dir).map_err(io)?.is_none() {
                 let to = |end_offset| directory::salvage_path(&dir, end_offset);
                 let is_own = |entry: &EntryHeader| entry.is_of(id.topic_id, id.partition);
                 salvage::filter(ring, pool, &sources, to, is_own).await?;
@@ -205,7 +212,7 @@ impl Store {
     /// Turns the journal entries that a partition's directory keeps into a salvage file again, and returns whether it had any.
     pub(crate) async fn attach_salvaged_entries(&self, id: &LogId) -> io::Result<bool> {
         let dir = self.path_of(id);
-        let Some(end_offset) = self.salvaged_end(&dir).filter(|_| self.has_directory(id)) else {
+        let Some(end_offset) = self.salvaged_end(&dir)?.filter(|_| self.has_directory(id)) else {
             return Ok(false);
         };
         let _numbering = self.checkpointing.acquire().await;
