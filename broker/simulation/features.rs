@@ -38,6 +38,7 @@ const FEATURES: &[(&str, u64, Feature)] = &[
     ("last-sequences", 300, last_sequences),
     ("last-epochs", 70, last_epochs),
     ("corruption", 300, corruption),
+    ("random-direct-writes", 750, random_direct_writes),
 ];
 
 /// Longer than a coordinator waits for its followers, and shorter than [`Timeouts::Long`].
@@ -98,6 +99,10 @@ fn add_transactions(plan: &mut Plan, random: &mut Random) -> usize {
 fn several_shards(plan: &mut Plan, random: &mut Random) {
     plan.tuning.shards = random.choose(&[2, 2, 3, 4]);
     plan.tuning.disk_writes_per_second = NonZeroU32::new(random.choose(&[0, 0, 200, 1_000]));
+}
+
+fn random_direct_writes(plan: &mut Plan, _: &mut Random) {
+    plan.tuning.direct_writes_seed = Some(plan.seed);
 }
 
 fn scarce_resources(plan: &mut Plan, random: &mut Random) {

@@ -62,6 +62,8 @@ pub(crate) struct Tuning {
     pub(crate) request_memory_bytes: Option<u64>,
     pub(crate) fetch_sessions: Option<u32>,
     pub(crate) disk_writes_per_second: Option<NonZeroU32>,
+    /// Commits choose between journal and segment at random.
+    pub(crate) direct_writes_seed: Option<u64>,
     /// Retention and compaction run.
     pub(crate) has_maintenance: bool,
     /// `None`: there is no scrubber.
@@ -84,6 +86,7 @@ impl Default for Tuning {
             request_memory_bytes: None,
             fetch_sessions: None,
             disk_writes_per_second: None,
+            direct_writes_seed: None,
             has_maintenance: false,
             scrub_interval: None,
             tail_bytes: 1 << 20,

@@ -18,7 +18,7 @@ use runtime::ring::{Ring, SimulatedSocket, Socket};
 use runtime::tasks::{self, Scheduler, Task};
 use storage::journal::JOURNAL_BYTES_MIN;
 use storage::recovery::{RecoveryReport, Topics, recover};
-use storage::store::{Durability, Store, StoreOptions};
+use storage::store::{Store, StoreOptions};
 
 use super::broker::Environment;
 use super::clients::consumer::Positions;
@@ -67,9 +67,13 @@ impl Assembly<'_> {
             recovered.push(self.recover(dir).await);
         }
         let mut stores = Vec::new();
-        let budgets = run::write_budgets(self.settings, self.dirs.len());
+        let pacers = run::pacers(
+            self.settings,
+            self.dirs.len(),
+            self.env.tuning.direct_writes_seed,
+        );
         for shard in 0..self.settings.shards {
-            stores.push(self.open_stores(shard, &recovered, &budgets).await);
+            stores.push(self.open_stores(shard, &recovered, &pacers).await);
         }
         if self.dirs[0].is_offline() {
             let opened = stores.iter().flatten();
@@ -98,18 +102,17 @@ impl Assembly<'_> {
         &self,
         shard: u32,
         recovered: &[RecoveryReport],
-        budgets: &run::WriteBudgets,
+        pacers: &run::Pacers,
     ) -> Stores {
         let mut stores = Vec::new();
-        for ((dir, recovered), budget) in self.dirs.iter().zip(recovered).zip(budgets) {
+        for ((dir, recovered), pacer) in self.dirs.iter().zip(recovered).zip(pacers) {
             let options = StoreOptions {
                 data_dir: dir.path.clone(),
                 journal_bytes: JOURNAL_BYTES_MIN + (64 << 10),
                 tail_bytes_max: self.env.tuning.tail_bytes,
                 late_tail_bytes_max: 2 * self.env.tuning.tail_bytes,
-                durability: Durability::Durable,
                 shard,
-                write_budget: budget.clone(),
+                pacer: Arc::clone(pacer),
             };
             let mut store = None;
             if !dir.is_offline() {
@@ -144,6 +147,7 @@ impl Assembly<'_> {
                 control: self.control.clone(),
                 own_controller: None,
                 broker_epoch: self.broker_epoch,
+                relaxed_topics: Arc::default(),
                 unrecovered: Arc::clone(&fenced),
                 security: Arc::clone(&security),
             };

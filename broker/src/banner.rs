@@ -5,9 +5,9 @@ use std::io::{self, Write};
 use std::time::Duration;
 
 use config::Settings;
-use config::effective::Durability;
 use config::exposure;
 use config::listeners::{HostPort, SecurityProtocol};
+use config::topic::Durability;
 use host::logging::LogFormat;
 
 /// Uses `--bootstrap-server`, because Millrace's script has no `--bootstrap-controller`.

@@ -13,7 +13,7 @@ use std::thread::JoinHandle;
 
 use anyhow::{Context, bail};
 use config::Settings;
-use config::effective::{Durability, Listener};
+use config::effective::Listener;
 use config::listeners::SecurityProtocol;
 use controller::configs::MIN_ISR;
 use host::directory::DirectoryLock;
@@ -38,10 +38,11 @@ use security::SharedSecurity;
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 use storage::recovery::{RecoveryOptions, RecoveryReport, Topics};
-use storage::store::{self, StoreOptions};
+use storage::store::StoreOptions;
 use tier::Remote;
 
 use crate::banner::{self, Started};
+use crate::disks::relaxed_topics::RelaxedTopics;
 use crate::maintenance::cleaner::Cleaner;
 use crate::maintenance::scrubber::Scrubber;
 use crate::metrics::http;
@@ -106,6 +107,7 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
     let recovered = recover_all(&settings, &link, &shards.dirs)?;
     let (io, lanes) = (shards.io.clone(), Arc::clone(&shards.lanes));
     let background = Background::start(&settings, &locks[0], remote)?;
+    let relaxed_topics = Arc::clone(&shards.relaxed_topics);
     let threads = shards.serve(&link, &security, &background, &recovered)?;
     drop(background); // the shards have it: its threads end with them
     balancer::start(&settings, &security, &link, &lanes);
@@ -131,8 +133,7 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
     if !fatal.is_raised() {
         link.controlled_shutdown(settings.shutdown_timeout.mul_f64(HANDOVER_FRACTION));
     }
-    let is_clean = stop(&lanes, threads);
-    link.stop(is_clean);
+    link.stop(stop(&lanes, threads, &relaxed_topics));
     tracing::info!("stopped");
     fatal.check()
 }
@@ -327,6 +328,7 @@ impl Background {
 /// The shards' threads with their rings, before they serve.
 struct Shards {
     dirs: LogDirs,
+    relaxed_topics: Arc<RelaxedTopics>,
     startup_logs: StartupLogs,
     lanes: Arc<Lanes<Shard>>,
     /// A description of the I/O backend, for the banner.
@@ -347,7 +349,7 @@ impl Shards {
             .context("cannot start the thread that monitors memory")?;
         let (report, reports) = mpsc::sync_channel(settings.shards as usize * 2);
         let (mut threads, mut assemblies) = (Vec::new(), Vec::new());
-        let write_budgets = run::write_budgets(settings, dirs.len());
+        let pacers = run::pacers(settings, dirs.len(), crash_test_seed());
         // If this fails, each store tries again and logs why.
         let sync_thread = SyncThread::start(&settings.data_dir).ok();
         for shard in 0..settings.shards {
@@ -359,7 +361,7 @@ impl Shards {
                 settings: Arc::clone(settings),
                 ring: ring_options(settings),
                 store: store_options(settings, shard),
-                write_budgets: write_budgets.clone(),
+                pacers: pacers.clone(),
                 sync_thread: sync_thread.clone(),
                 lock: lock.file().try_clone()?,
                 reports: report.clone(),
@@ -370,6 +372,7 @@ impl Shards {
         let (notifiers, io) = wait_for_rings(&reports, threads.len())?;
         let lanes = Lanes::new(notifiers, settings.limits.mailbox_messages as usize);
         Ok(Self {
+            relaxed_topics: Arc::new(RelaxedTopics::open(&settings.data_dir)),
             dirs,
             startup_logs: StartupLogs::default(),
             lanes,
@@ -412,6 +415,7 @@ impl Shards {
                 control: link.metadata().handle(),
                 own_controller: link.local_controller(),
                 broker_epoch: link.lifecycle.broker_epoch(),
+                relaxed_topics: Arc::clone(&self.relaxed_topics),
                 cleaner: background.cleaner.clone(),
                 scrubber: background.scrubber.clone(),
                 unrecovered: Arc::clone(&fenced),
@@ -461,18 +465,20 @@ fn spawn(index: usize, core: Option<usize>, start: ShardStart) -> anyhow::Result
     thread.with_context(|| format!("cannot start the thread of shard {index}"))
 }
 
+/// The crash tests make a debug build choose between journal and segment at random.
+fn crash_test_seed() -> Option<u64> {
+    let seed = std::env::var("TEST_DIRECT_WRITES_SEED").ok()?;
+    seed.parse().ok().filter(|_| cfg!(debug_assertions))
+}
+
 fn store_options(settings: &Settings, shard: u32) -> StoreOptions {
     StoreOptions {
         data_dir: settings.data_dir.clone(),
         journal_bytes: settings.limits.journal_bytes,
         tail_bytes_max: settings.per_shard(settings.limits.tail_bytes),
         late_tail_bytes_max: settings.per_shard(settings.limits.tail_bytes_max),
-        durability: match settings.durability {
-            Durability::Durable => store::Durability::Durable,
-            Durability::Relaxed => store::Durability::Relaxed,
-        },
         shard,
-        write_budget: None, // that of each directory is set when its store is opened
+        pacer: Arc::default(), // that of each directory is set when its store is opened
     }
 }
 
@@ -513,8 +519,10 @@ fn link_to_cluster(
     let startup_logs = Arc::clone(&shards.startup_logs);
     let placer = RefCell::new(Placer::new(settings.node_id, lanes.shards(), startup_logs));
     let format = disks::format::FormatUpdater::new(settings.data_dir.clone());
+    let (relaxed_topics, durability) = (Arc::clone(&shards.relaxed_topics), settings.durability);
     let publish = move |image: Arc<ClusterImage>, change: Arc<ImageChange>| {
         format.update(&image);
+        relaxed_topics.update(&image, &change, durability);
         let placement = placer.borrow_mut().place(&image, &change);
         for shard in 0..lanes.shards() {
             let (image, change) = (Arc::clone(&image), Arc::clone(&change));
@@ -643,7 +651,11 @@ fn wait_for_signal(mut signals: Signals) {
 }
 
 /// Stops the shards, and returns whether all acknowledged data is on disk.
-fn stop(lanes: &Arc<Lanes<Shard>>, threads: Vec<JoinHandle<bool>>) -> bool {
+fn stop(
+    lanes: &Arc<Lanes<Shard>>,
+    threads: Vec<JoinHandle<bool>>,
+    relaxed_topics: &RelaxedTopics,
+) -> bool {
     for shard in 0..lanes.shards() {
         lanes.send(shard, |shard| shard.stop.request());
     }
@@ -654,6 +666,9 @@ fn stop(lanes: &Arc<Lanes<Shard>>, threads: Vec<JoinHandle<bool>>) -> bool {
             tracing::error!("{name} ended by a panic");
             false
         });
+    }
+    if is_clean {
+        relaxed_topics.close();
     }
     is_clean
 }

@@ -17,7 +17,7 @@ use runtime::ring::{Ring, RingOptions};
 use runtime::tasks::{block_on, spawn};
 use storage::log::{AppendError, Log, LogConfig, LogId, Origin};
 use storage::recovery::{Topics, recover};
-use storage::store::{Durability, Store, StoreOptions};
+use storage::store::{Store, StoreOptions};
 
 const PARTITIONS: i32 = 16;
 const IN_FLIGHT: usize = 5;
@@ -54,9 +54,8 @@ fn bench() -> Result<(), Failure> {
             journal_bytes: 256 << 20,
             tail_bytes_max: 256 << 20,
             late_tail_bytes_max: 256 << 20,
-            durability: Durability::Durable,
             shard: 0,
-            write_budget: None,
+            pacer: Default::default(),
         };
         let store = Store::open(ring, pool, options, report.listed).await?;
         let batches = (mib << 20) / batch_bytes / usize::try_from(PARTITIONS)?;

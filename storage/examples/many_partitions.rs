@@ -18,7 +18,7 @@ use runtime::ring::{Ring, RingOptions};
 use runtime::tasks::block_on;
 use storage::journal::format::Superblock;
 use storage::log::{Log, LogConfig, LogId, Origin};
-use storage::store::{Durability, Store, StoreOptions};
+use storage::store::{Store, StoreOptions};
 
 const JOURNAL_BYTES: u64 = 32 << 20;
 
@@ -48,9 +48,8 @@ fn bench() -> Result<(), Failure> {
             journal_bytes: JOURNAL_BYTES,
             tail_bytes_max: 256 << 20,
             late_tail_bytes_max: 256 << 20,
-            durability: Durability::Durable,
             shard: 0,
-            write_budget: None,
+            pacer: Default::default(),
         };
         let store = Store::open(ring, pool.clone(), options, Arc::default()).await?;
         let mut out = std::io::stdout();

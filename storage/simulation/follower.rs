@@ -17,8 +17,9 @@ use runtime::ring::Ring;
 use runtime::tasks::{self, Scheduler};
 use storage::journal::JOURNAL_BYTES_MIN;
 use storage::log::{AppendError, Log, LogConfig, LogId, Origin};
+use storage::pacing::DiskPacer;
 use storage::recovery::{Topics, recover};
-use storage::store::{Durability, Store, StoreOptions};
+use storage::store::{Store, StoreOptions};
 
 use super::client::round;
 use super::faults::{Class, Faults};
@@ -228,9 +229,8 @@ impl Engine {
             journal_bytes: JOURNAL_BYTES_MIN,
             tail_bytes_max: 256 << 10,
             late_tail_bytes_max: 256 << 10,
-            durability: Durability::Durable,
             shard: 0,
-            write_budget: None,
+            pacer: Arc::new(DiskPacer::default().with_random_direct_writes(Some(0))),
         };
         let listed = Arc::clone(&report.listed);
         let store = Store::open(self.ring.clone(), self.pool.clone(), options, listed).await;

@@ -118,6 +118,7 @@ pub(crate) fn run(plan: &Plan, pool: &ExtentPool) -> Report {
         journal_bytes: plan.journal_bytes,
         tail_bytes_max: plan.tail_bytes_max,
         writes_per_second: plan.writes_per_second,
+        direct_writes_seed: plan.direct_writes_seed,
         counts: RefCell::default(),
     });
     for process in &plan.processes {

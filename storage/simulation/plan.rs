@@ -67,6 +67,8 @@ pub(crate) struct Plan {
     pub(crate) tail_bytes_max: usize,
     pub(crate) random: Random,
     pub(crate) writes_per_second: Option<NonZeroU32>,
+    /// Without one, the pacer chooses the direct writes.
+    pub(crate) direct_writes_seed: Option<u64>,
 }
 
 impl Plan {
@@ -86,6 +88,7 @@ impl Plan {
             tail_bytes_max: random.choose(&[64 << 10, 256 << 10, 4 << 20]),
             random: random.fork(),
             writes_per_second: NonZeroU32::new(random.choose(&[0, 0, 0, 200, 2_000])),
+            direct_writes_seed: random.chance(750).then_some(seed),
         }
     }
 }
@@ -107,6 +110,7 @@ fn draw_log(random: &mut Random) -> (LogConfig, bool) {
             retention
         },
         file_delete_delay_ms: random.choose(&[0, 100, 2_000]),
+        is_relaxed: random.chance(200),
         ..LogConfig::default()
     };
     (config, compacted)

@@ -18,8 +18,9 @@ use runtime::extent::ExtentPool;
 use runtime::ring::Ring;
 use runtime::tasks::{self, Scheduler};
 use storage::log::{Log, LogConfig, OpenError};
+use storage::pacing::DiskPacer;
 use storage::recovery::{ListedPartition, RecoveryError, Topics, recover};
-use storage::store::{Durability, Store, StoreError, StoreOptions, WriteBudget};
+use storage::store::{Store, StoreError, StoreOptions};
 
 use super::Counts;
 use super::check;
@@ -44,6 +45,7 @@ pub(crate) struct History {
     pub(crate) journal_bytes: u64,
     pub(crate) tail_bytes_max: usize,
     pub(crate) writes_per_second: Option<NonZeroU32>,
+    pub(crate) direct_writes_seed: Option<u64>,
     pub(crate) counts: RefCell<Counts>,
 }
 
@@ -206,16 +208,17 @@ impl Process {
             }
         }
         let rate = self.history.writes_per_second;
-        let write_budget = rate.map(|rate| Arc::new(WriteBudget::new(rate)));
+        let pacer = Arc::new(
+            DiskPacer::new(rate).with_random_direct_writes(self.history.direct_writes_seed),
+        );
         for shard in 0..plan.shards {
             let options = StoreOptions {
                 data_dir: data_dir(),
                 journal_bytes: self.history.journal_bytes,
                 tail_bytes_max: self.history.tail_bytes_max,
                 late_tail_bytes_max: 2 * self.history.tail_bytes_max,
-                durability: Durability::Durable,
                 shard,
-                write_budget: write_budget.clone(),
+                pacer: Arc::clone(&pacer),
             };
             let listed = self.listed.borrow().clone();
             let store = Store::open(self.ring.clone(), self.pool.clone(), options, listed).await;
@@ -352,7 +355,12 @@ impl Process {
         let mut models = self.history.models.borrow_mut();
         for (model, log) in models.iter_mut().zip(self.logs.borrow().iter()) {
             if let Some(log) = log {
-                model.acknowledge(log.durable().get());
+                let is_relaxed = log.config().is_relaxed;
+                model.acknowledge(if is_relaxed {
+                    log.synced_offset()
+                } else {
+                    log.durable().get()
+                });
             }
         }
     }

@@ -8,6 +8,7 @@ mod inventory;
 pub mod journal;
 pub mod log;
 pub mod offline;
+pub mod pacing;
 pub mod recovery;
 pub mod scrub;
 pub mod store;

@@ -8,6 +8,7 @@
 
 use std::io;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use crate::budget::Budget;
 use crate::log::Hole;
@@ -16,6 +17,7 @@ use crate::log::leader_epochs::LeaderEpochs;
 use crate::log::scan::{ScanError, SegmentScan};
 use crate::log::tail_scan::EndReason;
 use crate::offline::{Piece, SegmentBytes, SegmentWalk};
+use crate::pacing::DiskPacer;
 use runtime::extent::ExtentPool;
 use runtime::ring::Ring;
 
@@ -23,6 +25,7 @@ use runtime::ring::Ring;
 #[derive(Debug, Clone)]
 pub struct ScrubJob {
     pub path: PathBuf,
+    pub(crate) pacer: Arc<DiskPacer>,
     pub base_offset: i64,
     pub(crate) end_offset: i64,
     pub(crate) bytes: u64,
@@ -75,7 +78,7 @@ pub async fn scrub(
             Ok(None) => break,
             Ok(Some((header, batch))) => {
                 epochs.note(&job.epochs, &header);
-                budget.spend(batch.len()).await;
+                budget.spend(&job.pacer, batch.len(), 1).await;
             }
             Err(error) => return failed(job, position, error),
         }

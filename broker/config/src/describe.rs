@@ -344,7 +344,8 @@ mod tests {
             named(topic(&own, &layers), name).source,
             Source::DynamicTopic
         );
-        assert_eq!(topic(&own, &layers).count(), table::topic().count());
+        let without = topic(&BTreeMap::new(), &layers).count();
+        assert_eq!(topic(&own, &layers).count(), without + 1);
     }
 
     #[test]

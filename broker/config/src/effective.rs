@@ -28,6 +28,7 @@ use super::setting::parse_integer;
 use super::table;
 use super::tiering::TieringSettings;
 use super::topic::TopicConfig;
+use super::topic::{DURABILITY, Durability};
 use super::transactions::TransactionSettings;
 
 /// What the configuration has to know about the machine.
@@ -40,23 +41,6 @@ pub struct Machine {
     /// Returns the host name to advertise for a wildcard listener without an advertised host. It is
     /// called only then, because the DNS lookup may be slow.
     pub host_name: fn() -> String,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Durability {
-    /// On disk before the acknowledgement.
-    Durable,
-    /// In memory only.
-    Relaxed,
-}
-
-impl Durability {
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Durable => "durable",
-            Self::Relaxed => "relaxed",
-        }
-    }
 }
 
 /// A listener to open.
@@ -335,10 +319,7 @@ impl Settings {
             tiering: TieringSettings::read(&read),
             shards,
             pin_cores: read.bool("millrace.pin.cores"),
-            durability: match read.text("millrace.durability") {
-                "relaxed" => Durability::Relaxed,
-                _ => Durability::Durable,
-            },
+            durability: Durability::from_name(read.text(DURABILITY)),
             limits: read.limits(),
             access: AccessSettings::read(&layers),
             sockets: SocketSettings {

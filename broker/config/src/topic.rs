@@ -41,6 +41,33 @@ pub enum CompressionType {
 /// The name of the setting that selects a [`CompressedBatchValidation`].
 const COMPRESSED_BATCH_VALIDATION: &str = "millrace.compressed.batch.validation";
 
+pub const DURABILITY: &str = "millrace.durability";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Durability {
+    /// On disk before the acknowledgement.
+    Durable,
+    /// In memory only.
+    Relaxed,
+}
+
+impl Durability {
+    pub fn from_name(name: &str) -> Self {
+        if name.trim() == Self::Relaxed.name() {
+            Self::Relaxed
+        } else {
+            Self::Durable
+        }
+    }
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Durable => "durable",
+            Self::Relaxed => "relaxed",
+        }
+    }
+}
+
 /// What is checked of a compressed batch that a producer sends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CompressedBatchValidation {
@@ -60,6 +87,7 @@ pub struct TopicConfig {
     /// Always `Full` for a compacted topic.
     pub compressed_batch_validation: CompressedBatchValidation,
     pub delete_retention_ms: u64,
+    pub durability: Durability,
     pub file_delete_delay_ms: u64,
     pub index_interval_bytes: u32,
     pub index_bytes_max: u32,
@@ -116,6 +144,7 @@ impl TopicConfig {
                 _ => CompressedBatchValidation::Full,
             },
             delete_retention_ms: read.u64("delete.retention.ms"),
+            durability: Durability::from_name(&read.text(DURABILITY)),
             file_delete_delay_ms: read.u64("file.delete.delay.ms"),
             index_interval_bytes: read.u32("index.interval.bytes"),
             index_bytes_max: read.u32("segment.index.bytes"),

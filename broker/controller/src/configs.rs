@@ -8,7 +8,7 @@ use std::sync::Arc;
 use config::dynamic::ConfigMap;
 use config::setting::{Kind, Setting, Update};
 use config::tiering;
-use metadata::config_catalog::{ConfigCatalog, check_value, check_values};
+use metadata::config_catalog::{ConfigCatalog, check_durability, check_value, check_values};
 use metadata::image::{ClusterImage, ConfigResource, ResourceType};
 use metadata::records::MetadataRecord;
 use metadata::topic_names;
@@ -348,6 +348,7 @@ pub(crate) fn check_changes(
     let mut checked = values.clone();
     checked.retain(|name, value| !is_left_by_another_release(image, resource, name, value));
     check_values(resource.kind, &checked).map_err(invalid)?;
+    check_durability(&resource.name, &checked).map_err(invalid)?;
     if resource.kind == ResourceType::Topic {
         let layers = || settings.catalog.layers(image, settings.node_id);
         tiering::check_topic(image.configs.of(resource).map(Arc::as_ref), &values, layers)

@@ -7,7 +7,7 @@ use config::dynamic::ConfigMap;
 use config::internal_topics::REMOTE_LOG_METADATA_TOPIC;
 use config::layers::Layers;
 use config::tiering;
-use metadata::config_catalog::{check_values, effective_topic};
+use metadata::config_catalog::{check_durability, check_values, effective_topic};
 use metadata::image::{ClusterImage, METADATA_TOPIC, ResourceType, is_internal_topic};
 use metadata::records::MetadataRecord;
 use metadata::topic_names;
@@ -211,6 +211,7 @@ fn check_configs(topic: &CreatableTopic) -> Result<ConfigMap, ApiError> {
         return Err(ApiError::new(ErrorCode::InvalidConfig, text));
     }
     check_values(ResourceType::Topic, &configs)
+        .and_then(|()| check_durability(&topic.name, &configs))
         .map_err(|text| ApiError::new(ErrorCode::InvalidConfig, text))?;
     Ok(configs)
 }

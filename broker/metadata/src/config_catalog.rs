@@ -4,11 +4,12 @@
 
 use config::describe::{self, Entry};
 use config::dynamic::ConfigMap;
+use config::internal_topics::REMOTE_LOG_METADATA_TOPIC;
 use config::layers::Layers;
 use config::setting::{Kind, Range, Setting, Treatment};
 use config::table;
 use config::throttled::ThrottledReplicas;
-use config::topic::check_batch_validation;
+use config::topic::{DURABILITY, Durability, check_batch_validation};
 
 use crate::image::{ClusterImage, ConfigResource, ResourceType};
 
@@ -84,6 +85,25 @@ pub fn check_values(kind: ResourceType, values: &ConfigMap) -> Result<(), String
         }
     }
     check_relations(kind, values)
+}
+
+/// Whether the brokers keep their own state in this topic.
+pub fn is_always_durable(topic: &str) -> bool {
+    crate::image::is_internal_topic(topic) || topic == REMOTE_LOG_METADATA_TOPIC
+}
+
+/// # Errors
+/// The text for the client, if these values would relax the durability of an internal topic.
+pub fn check_durability(topic: &str, values: &ConfigMap) -> Result<(), String> {
+    let durability = values
+        .get(DURABILITY)
+        .map(|name| Durability::from_name(name));
+    if durability == Some(Durability::Relaxed) && is_always_durable(topic) {
+        return Err(format!(
+            "Invalid value relaxed for configuration {DURABILITY}: internal topics are always durable"
+        ));
+    }
+    Ok(())
 }
 
 /// Rejects topic configs that contradict each other.

@@ -74,6 +74,7 @@ fn with_coordinator<M: Coordinated, Fut: Future<Output = ()>>(
             &shard.settings,
             PartitionId::new(id.topic_id, id.partition),
             true,
+            false,
         );
         let log = Log::open(&store, id, config).await.unwrap();
         let partition = Rc::new(Partition::new(log, 0));

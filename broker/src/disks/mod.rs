@@ -11,6 +11,7 @@ mod hang;
 pub(crate) mod healing;
 pub(crate) mod locate;
 pub(crate) mod moves;
+pub(crate) mod relaxed_topics;
 pub(crate) mod start;
 
 use std::cell::{Cell, RefCell};
@@ -92,7 +93,10 @@ impl Disk {
         let Ok(volume) = volume(&self.dir.path) else {
             return;
         };
-        let free = volume.usable_bytes;
+        let deferred = self
+            .store()
+            .map_or(0, |store| store.deferred_directory_bytes());
+        let free = volume.usable_bytes.saturating_sub(deferred);
         match self.space.record_free_bytes(free) {
             Some(SpaceChange::Short) => tracing::error!(
                 "shard {}: only {free} bytes are free below {}, less than millrace.disk.reserve.bytes = {}; \

@@ -7,6 +7,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use runtime::tasks;
+use storage::budget::yield_to_producers;
 use storage::log::{Log, Move};
 
 use super::locate;
@@ -132,9 +133,16 @@ async fn attempt(
         }
         Ok(())
     };
-    let pace = async |bytes, offset| {
+    // The move has to outrun the producers, so their new records are not background work.
+    let old_bytes = Cell::new(log.size_bytes());
+    let pace = async |bytes: usize, offset| {
         moving.copied_until.set(offset);
         check()?;
+        if old_bytes.replace(old_bytes.get().saturating_sub(bytes as u64)) > 0 {
+            for store in [log.store(), store] {
+                yield_to_producers(store.pacer(), bytes).await;
+            }
+        }
         wait_for_throttle(shard, bytes, &check).await
     };
     let is_recorded = || {

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
+use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -16,6 +17,8 @@ use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use runtime::ring::RingCounters;
 use runtime::tasks;
+use storage::pacing::PacingStatus;
+use storage::store::WriteCounts;
 
 use crate::api::describe_share_group_offsets;
 use crate::api::list_offsets::high_watermarks;
@@ -39,6 +42,15 @@ pub(super) struct LogStats {
     pub(super) size_bytes: u64,
 }
 
+/// The writes of one shard to a log directory.
+#[derive(Debug)]
+pub(super) struct DirectoryWork {
+    pub(super) path: PathBuf,
+    pub(super) counts: WriteCounts,
+    /// The same for all shards.
+    pub(super) pacing: PacingStatus,
+}
+
 /// What one shard has done, and what it owns.
 #[derive(Debug, Default)]
 pub(super) struct ShardWork {
@@ -46,6 +58,8 @@ pub(super) struct ShardWork {
     pub(super) ring: RingCounters,
     pub(super) commits: u64,
     pub(super) write_budget_wait: Duration,
+    pub(super) pace_wait: Duration,
+    pub(super) directories: Vec<DirectoryWork>,
     pub(super) request_bytes: usize,
     pub(super) producer_bytes: usize,
     pub(super) evicted_producers: u64,
@@ -212,8 +226,15 @@ async fn work_of(shard: &Shard, pieces: &mut Pieces<'_>) -> ShardWork {
         ring: shard.ring.counters(),
         ..ShardWork::default()
     };
-    for counts in shard.disks.stores().map(|store| store.write_counts()) {
-        work.commits += counts.commits;
+    for store in shard.disks.stores() {
+        let counts = store.write_counts();
+        work.directories.push(DirectoryWork {
+            path: store.data_dir().to_owned(),
+            counts,
+            pacing: store.pacer().status(),
+        });
+        work.pace_wait += counts.pace_wait;
+        work.commits += counts.commits();
         work.write_budget_wait += counts.budget_wait;
     }
     work.request_bytes = shard.clients.used_bytes();

@@ -5,7 +5,7 @@ use std::hash::BuildHasher;
 use config::Settings;
 use config::internal_topics::REMOTE_LOG_METADATA_TOPIC;
 use config::tiering::RemoteStorageMode;
-use config::topic::{self, CompressedBatchValidation, CompressionType, TopicConfig};
+use config::topic::{self, CompressedBatchValidation, CompressionType, Durability, TopicConfig};
 use foldhash::fast::FixedState;
 use metadata::image::TopicImage;
 use protocol::partition_id::PartitionId;
@@ -19,6 +19,7 @@ pub(crate) fn log_config(
     settings: &Settings,
     id: PartitionId,
     is_internal: bool,
+    may_relax: bool,
 ) -> LogConfig {
     LogConfig {
         segment_bytes: u64::from(topic.segment_bytes),
@@ -40,6 +41,18 @@ pub(crate) fn log_config(
         },
         file_delete_delay_ms: topic.file_delete_delay_ms,
         uses_reserve: is_internal,
+        is_relaxed: may_relax && topic.durability == Durability::Relaxed,
+        background_passes: background_passes(topic),
+    }
+}
+
+/// At a dirty ratio of a half, compaction reads the dirty part twice, reads as much that is clean, and writes one of them.
+fn background_passes(topic: &TopicConfig) -> u8 {
+    const COMPACTION_PASSES: u8 = 4;
+    if topic.cleanup_policy.compact {
+        COMPACTION_PASSES
+    } else {
+        u8::from(topic.tier == RemoteStorageMode::Copies)
     }
 }
 

@@ -24,6 +24,7 @@ use runtime::clock;
 use runtime::event::Event;
 
 use crate::partition::Partition;
+use crate::replication::catch_up::CatchUp;
 use crate::replication::fetch_size::{FetchMemory, FetchSize, Round};
 use crate::replication::out_of_range::OffsetLookup;
 use crate::replication::peers;
@@ -54,6 +55,7 @@ pub(super) struct Fetcher {
     shard: Weak<Shard>,
     pub(super) leader: i32,
     pub(super) plan: RefCell<Plan>,
+    pub(super) catch_up: RefCell<CatchUp>,
     followed: RefCell<HashMap<PartitionId, Rc<Partition>>>,
     /// Partitions removed since the last request. If one is added again, the response in flight does not apply to its
     /// current log.
@@ -91,6 +93,7 @@ impl Fetchers {
                 shard: Rc::downgrade(shard),
                 leader,
                 plan: RefCell::default(),
+                catch_up: RefCell::default(),
                 followed: RefCell::default(),
                 forgotten: RefCell::default(),
                 needs_full_fetch: Cell::default(),
@@ -141,6 +144,7 @@ impl Fetcher {
             return;
         }
         self.plan.borrow_mut().remove(id);
+        self.catch_up.borrow_mut().forget(id);
         self.forgotten.borrow_mut().insert(id);
         if let Some(shard) = self.shard.upgrade() {
             shard.stalls.clear(Activity::Replication, id);
@@ -267,6 +271,7 @@ impl Fetcher {
             return None;
         }
         let reservations = self.throttle(shard);
+        self.pause_background_fetches(shard);
         self.plan.borrow().has_fetchable().then_some(reservations)
     }
 
@@ -354,7 +359,9 @@ impl Fetcher {
                 {
                     throttle.record(received, is_in_isr(shard, id));
                 }
-                let is_throttled = may_grow && throttle::may_delay(shard, id, self.leader);
+                let is_background = self.count_background_fetch(id, &partition, &data);
+                let is_throttled =
+                    is_background || (may_grow && throttle::may_delay(shard, id, self.leader));
                 has_throttled |= is_throttled;
                 size.received(id, received, is_throttled, sent_at);
                 let update = self.update_for(shard, connection, (id, partition), data, size);

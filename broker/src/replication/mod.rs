@@ -4,11 +4,15 @@
 //! of its followers (`leader`) and sends ISR changes to the controller (`isr_changes`). A partition with a single replica
 //! bypasses all of this.
 
+mod background_fetches;
+mod catch_up;
 mod fetch_size;
 pub(crate) mod fetcher;
 pub(crate) mod isr_changes;
 pub(crate) mod leader;
+pub(crate) mod lost_records;
 mod out_of_range;
+pub(crate) mod peer_fetch;
 pub(crate) mod peers;
 mod plan;
 mod progress;
@@ -28,6 +32,7 @@ use crate::disks::healing;
 use crate::partition::Partition;
 use crate::replication::fetcher::Fetchers;
 use crate::replication::isr_changes::IsrChanges;
+use crate::replication::lost_records::LostRecords;
 use crate::replication::peers::Peers;
 use crate::replication::removal::Removals;
 use crate::replication::throttle::Throttles;
@@ -41,10 +46,14 @@ pub(crate) struct Replication {
     pub(crate) removals: Removals,
     pub(crate) peers: Peers,
     throttles: Throttles,
+    lost_records: LostRecords,
 }
 
 /// Applies a new metadata image to the partitions that this shard owns and that are or were replicated.
 pub(crate) fn image_changed(shard: &Rc<Shard>, before: &ClusterImage, change: &ImageChange) {
+    if change.initial {
+        lost_records::find(shard);
+    }
     for topic in &change.topics_deleted {
         shard.replication.removals.topic_deleted(topic);
     }
@@ -126,8 +135,7 @@ pub(crate) async fn open(shard: Rc<Shard>, id: PartitionId) {
 /// Makes an open partition leader or follower, according to the current metadata image.
 pub(crate) fn apply_assignment(shard: &Rc<Shard>, id: PartitionId, partition: &Rc<Partition>) {
     let image = shard.image();
-    let topic = image.topic_by_id(id.topic_id);
-    let Some(assignment) = topic.and_then(|topic| topic.partition(id.index)) else {
+    let Some(assignment) = image.partition(id) else {
         return;
     };
     let node_id = shard.settings.node_id;
@@ -139,6 +147,11 @@ pub(crate) fn apply_assignment(shard: &Rc<Shard>, id: PartitionId, partition: &R
     if assignment.leader == node_id && partition.log().is_truncating() {
         shard.replication.fetchers.forget(id);
         runtime::tasks::spawn(apply_after_truncation(Rc::clone(shard), id)).detach();
+        return;
+    }
+    if assignment.leader == node_id && lost_records::delays_leader(shard, id) {
+        shard.replication.fetchers.forget(id);
+        partition.become_follower(assignment.leader_epoch);
         return;
     }
     partition.become_leader_or_follower(assignment, node_id, shard.settings.replication.lag_max);

@@ -136,6 +136,7 @@ impl Fetcher {
                     self.plan.borrow_mut().moved(id);
                 }
                 if let Some(lag) = lag {
+                    shard.replication.lost_records.forget(id);
                     self.plan.borrow_mut().set_caught_up(id, lag <= 0);
                     let lags = &mut shard.meters.borrow_mut().replica_lags;
                     if lag > 0 {

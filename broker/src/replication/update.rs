@@ -14,7 +14,7 @@ use runtime::{clock, tasks};
 use storage::log::{AppendError, Log, Origin, batch_rules, gap};
 
 use crate::maintenance::high_watermarks;
-use crate::partition::Partition;
+use crate::partition::{Partition, ReplicaState};
 use crate::replication::fetch_size::Grant;
 use crate::replication::plan::Position;
 use crate::replication::response::deleted_before;
@@ -91,6 +91,9 @@ pub(super) async fn apply_all(shard: Rc<Shard>, updates: Vec<Update>) -> Outcome
     let mut step_bytes = 0;
     for update in &updates {
         appended.push(update.append(&shard, &mut step_bytes).await);
+        if !update.is_in_isr() {
+            update.partition.log().commit_deferred();
+        }
     }
     let mut outcomes = Vec::with_capacity(updates.len());
     for (update, appended) in updates.iter().zip(appended) {
@@ -109,12 +112,19 @@ impl Update {
         self.partition.leader_epoch() == self.before.leader_epoch && !self.partition.is_led_here()
     }
 
+    fn is_in_isr(&self) -> bool {
+        self.partition.state() == ReplicaState::Follower
+    }
+
     /// `step_bytes` counts the bytes appended since the task last yielded.
     async fn append(&self, shard: &Rc<Shard>, step_bytes: &mut usize) -> anyhow::Result<()> {
         let Change::Append(fetched) = &self.change else {
             return Ok(());
         };
         let mut rest = &fetched.records[..];
+        if !rest.is_empty() && self.is_in_isr() {
+            self.partition.log().store().pacer().note_producer();
+        }
         loop {
             let bytes = batch_rules::appendable_bytes(rest, self.before.leader_epoch);
             let bytes = bytes.context("the leader's records are corrupt")?;
@@ -234,7 +244,10 @@ impl Update {
         log.until_truncated().await;
         let durable = log.durable().wait_for(log.end_offset()).await;
         durable.map_err(|_| AppendError::StorageFailed)?;
-        if log.store().is_relaxed() {
+        if !self.is_in_isr() {
+            // Also in a relaxed log, because the replica that this one replaces may be deleted next.
+            ensure!(log.sync().await, AppendError::StorageFailed);
+        } else if log.config().is_relaxed {
             log.store().wait_for_backlog().await;
         }
         let _lowered = match self.lowest_end() {

@@ -11,7 +11,7 @@ use host::log_dir::LogDir;
 use runtime::extent::{ExtentPool, PoolOptions};
 use runtime::ring::{Ring, RingOptions};
 use runtime::tasks;
-use storage::store::{Durability, Store, StoreOptions};
+use storage::store::{Store, StoreOptions};
 
 use super::mailbox::{Lanes, Mailbox};
 use super::{Parts, Shard};
@@ -55,9 +55,8 @@ pub(crate) fn with_shard(body: impl AsyncFnOnce(Rc<Shard>, Rc<Store>)) {
             journal_bytes: 8 << 20,
             tail_bytes_max: 8 << 20,
             late_tail_bytes_max: 8 << 20,
-            durability: Durability::Durable,
             shard: 0,
-            write_budget: None,
+            pacer: Default::default(),
         };
         let store = Store::open(ring.clone(), pool.clone(), options, Arc::default());
         let store = store.await.unwrap();
@@ -70,6 +69,7 @@ pub(crate) fn with_shard(body: impl AsyncFnOnce(Rc<Shard>, Rc<Store>)) {
             control: quorum::channel().0,
             own_controller: None,
             broker_epoch: 0,
+            relaxed_topics: Arc::default(),
             unrecovered: Arc::default(),
             security: security::load(&[], &Default::default()).unwrap(),
         };

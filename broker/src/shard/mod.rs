@@ -55,6 +55,7 @@ use crate::coordinator_runtime;
 use crate::coordinator_runtime::group::GroupCoordination;
 use crate::disks::Disks;
 use crate::disks::healing::Healing;
+use crate::disks::relaxed_topics::RelaxedTopics;
 use crate::maintenance::high_watermarks::HighWatermarks;
 use crate::maintenance::tombstones::Tombstones;
 use crate::metrics::meters::Meters;
@@ -121,6 +122,7 @@ pub(crate) struct Shard {
     /// The epoch of this process's own registration, used in every request. The image may hold a successor's
     /// (KIP-903).
     pub(crate) broker_epoch: i64,
+    pub(crate) relaxed_topics: Arc<RelaxedTopics>,
     pub(crate) catalog: ConfigCatalog,
     pub(crate) image: RefCell<Rc<ShardImage>>,
     /// The owners of the partitions of `image`.
@@ -156,6 +158,7 @@ pub(crate) struct Parts {
     pub(crate) control: ControlHandle,
     pub(crate) own_controller: Option<ControlHandle>,
     pub(crate) broker_epoch: i64,
+    pub(crate) relaxed_topics: Arc<RelaxedTopics>,
     pub(crate) unrecovered: Arc<[PartitionId]>,
     pub(crate) security: SharedSecurity,
 }
@@ -181,6 +184,7 @@ impl Shard {
             shares: Default::default(),
             partitions: Default::default(),
             replication: Default::default(),
+            relaxed_topics: parts.relaxed_topics,
             high_watermarks: Default::default(),
             tombstones: Default::default(),
             healing: Healing::new(&parts.unrecovered),
@@ -409,7 +413,13 @@ impl Shard {
         {
             let config = self.topic_config(&image, topic);
             let settings = self.current_settings.borrow();
-            let config = log_config(&config, &settings, id, topic.internal);
+            let config = log_config(
+                &config,
+                &settings,
+                id,
+                topic.internal,
+                self.relaxed_topics.is_listed(topic.id),
+            );
             partition.log().set_config(config);
         }
     }

@@ -179,7 +179,13 @@ impl Shard {
         let config = self.topic_config(&self.image(), topic);
         let config = {
             let settings = self.current_settings.borrow();
-            log_config(&config, &settings, id.partition_id(), topic.internal)
+            log_config(
+                &config,
+                &settings,
+                id.partition_id(),
+                topic.internal,
+                self.relaxed_topics.is_listed(topic.id),
+            )
         };
         let store = locate::store_of(self, &id).await?;
         let opened = match healing::check_marker(self, &store, &id).await {

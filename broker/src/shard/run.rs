@@ -26,10 +26,12 @@ use runtime::ring::{Notifier, Ring, RingOptions, SyncThread};
 use runtime::tasks::{Elapsed, Scheduler};
 use security::SharedSecurity;
 use security::audit;
+use storage::pacing::DiskPacer;
 use storage::recovery::ListedPartition;
-use storage::store::{Store, StoreOptions, WriteBudget};
+use storage::store::{Store, StoreOptions};
 use tier::Remote;
 
+use crate::disks::relaxed_topics::RelaxedTopics;
 use crate::disks::{self, assignment};
 use crate::maintenance::cleaner::Cleaner;
 use crate::maintenance::compaction;
@@ -40,7 +42,7 @@ use crate::maintenance::retention;
 use crate::maintenance::scrub;
 use crate::maintenance::scrubber::Scrubber;
 use crate::net::{close_log, listener, reload};
-use crate::replication::isr_changes;
+use crate::replication::{isr_changes, lost_records};
 use crate::shard::mailbox::{Lanes, Mailbox};
 use crate::shard::{Parts, Shard};
 use crate::tiering::rounds;
@@ -73,6 +75,7 @@ pub(crate) struct Assembly {
     pub(crate) control: ControlHandle,
     pub(crate) own_controller: Option<ControlHandle>,
     pub(crate) broker_epoch: i64,
+    pub(crate) relaxed_topics: Arc<RelaxedTopics>,
     /// None when compaction is switched off.
     pub(crate) cleaner: Option<Cleaner>,
     /// None when the scrub is switched off.
@@ -93,7 +96,7 @@ pub(crate) struct ShardStart {
     pub(crate) settings: Arc<Settings>,
     pub(crate) ring: RingOptions,
     pub(crate) store: StoreOptions,
-    pub(crate) write_budgets: WriteBudgets,
+    pub(crate) pacers: Pacers,
     /// Shared by all shards.
     pub(crate) sync_thread: Option<SyncThread>,
     /// The data directory's lock file, which the ring holds.
@@ -102,13 +105,14 @@ pub(crate) struct ShardStart {
     pub(crate) assembly: Receiver<Assembly>,
 }
 
-/// The write budget of each log directory, shared by all shards.
-pub(crate) type WriteBudgets = Vec<Option<Arc<WriteBudget>>>;
+/// The pacer of each log directory, shared by all shards.
+pub(crate) type Pacers = Vec<Arc<DiskPacer>>;
 
-pub(crate) fn write_budgets(settings: &Settings, dirs: usize) -> WriteBudgets {
+/// With a seed, commits choose their direct writes at random.
+pub(crate) fn pacers(settings: &Settings, dirs: usize, random_seed: Option<u64>) -> Pacers {
     let rate = settings.limits.disk_writes_per_second;
-    let budget = |_| rate.map(|rate| Arc::new(WriteBudget::new(rate)));
-    (0..dirs).map(budget).collect()
+    let pacer = |_| Arc::new(DiskPacer::new(rate).with_random_direct_writes(random_seed));
+    (0..dirs).map(pacer).collect()
 }
 
 /// The body of a shard's thread. Returns at shutdown, with whether all data was flushed.
@@ -141,13 +145,7 @@ fn run_shard(start: ShardStart) -> anyhow::Result<bool> {
     let pool = ExtentPool::new(PoolOptions {
         idle_bytes_max: start.settings.per_shard(start.settings.limits.tail_bytes),
     });
-    let opening = open_stores(
-        &ring,
-        &pool,
-        start.store,
-        assembly.listed,
-        start.write_budgets,
-    );
+    let opening = open_stores(&ring, &pool, start.store, assembly.listed, start.pacers);
     let stores = scheduler.run_until(opening)?;
     let mailbox = Mailbox::new(start.index, Arc::clone(&assembly.lanes), ring.clone());
     let parts = Parts {
@@ -158,6 +156,7 @@ fn run_shard(start: ShardStart) -> anyhow::Result<bool> {
         control: assembly.control,
         own_controller: assembly.own_controller,
         broker_epoch: assembly.broker_epoch,
+        relaxed_topics: assembly.relaxed_topics,
         unrecovered: assembly.unrecovered,
         security: assembly.security,
     };
@@ -209,13 +208,13 @@ async fn open_stores(
     pool: &ExtentPool,
     mut options: StoreOptions,
     listed: Vec<(Arc<LogDir>, Arc<[ListedPartition]>)>,
-    write_budgets: WriteBudgets,
+    pacers: Pacers,
 ) -> anyhow::Result<Vec<(Arc<LogDir>, Option<Rc<Store>>)>> {
     options.tail_bytes_max /= listed.len();
     options.late_tail_bytes_max /= listed.len();
     let mut stores = Vec::new();
-    for ((dir, listed), write_budget) in listed.into_iter().zip(write_budgets) {
-        options.write_budget = write_budget;
+    for ((dir, listed), pacer) in listed.into_iter().zip(pacers) {
+        options.pacer = pacer;
         let open = |options| Store::open(ring.clone(), pool.clone(), options, listed);
         let is_first = stores.is_empty();
         let store = if is_first {
@@ -269,7 +268,11 @@ pub(crate) async fn serve(shard: Rc<Shard>, reports: SyncSender<StartReport>) ->
     let begun = clock::monotonic();
     drain(&shard, time.mul_f64(DRAIN_PART)).await;
     let left = (begun + time).saturating_sub(clock::monotonic());
-    let closing = futures_lite::future::zip(shard.disks.close(), high_watermarks::save(&shard));
+    let checkpointing = async {
+        sync_relaxed_logs(&shard).await;
+        high_watermarks::save(&shard).await;
+    };
+    let closing = futures_lite::future::zip(shard.disks.close(), checkpointing);
     let closed = runtime::tasks::timeout(left, async { closing.await.0 }).await;
     match &closed {
         Ok(Ok(())) => {}
@@ -278,7 +281,20 @@ pub(crate) async fn serve(shard: Rc<Shard>, reports: SyncSender<StartReport>) ->
             "shard {index}: not flushed within millrace.shutdown.timeout.ms; recovery will run at the next startup"
         ),
     }
+    shard
+        .relaxed_topics
+        .keep(&lost_records::pending_topics(&shard));
     matches!(closed, Ok(Ok(())))
+}
+
+/// A high watermark checkpoint covers only what is on disk.
+async fn sync_relaxed_logs(shard: &Shard) {
+    for (_, partition) in shard.partitions.all_open() {
+        let log = partition.log();
+        if log.synced_offset() < log.high_watermark().get() {
+            log.sync().await;
+        }
+    }
 }
 
 /// Closes idle connections and, when request memory is stuck, those that hold it and send too slowly.

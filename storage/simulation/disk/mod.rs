@@ -3,6 +3,9 @@
 //!
 //! What a power failure may leave: of unsynced pages any sectors, of a changed length the old or the
 //! new one, of unsynced names (made, renamed, removed) any part. What was synced is there.
+//!
+//! A durable write has FUA: it flushes nothing else. A sync covers only its own file. So preallocated space (an unwritten
+//! extent) may read as zeros again until that very write or file has been synced.
 
 pub(crate) mod content;
 pub(crate) mod file;
@@ -301,4 +304,31 @@ fn set(names: &mut Names, name: String, node: Option<usize>) {
 fn name(path: &Path) -> Result<String, Errno> {
     let name = path.file_name().and_then(|name| name.to_str());
     name.map(str::to_owned).ok_or(libc::EINVAL)
+}
+
+#[test]
+fn no_flush_of_the_journal_makes_an_unwritten_extent_of_a_segment_durable() {
+    let is_lost = |seed, syncs_segment| {
+        let (mut disk, random) = (Disk::new(), &mut Random::new(seed));
+        let [segment, journal] =
+            ["/segment", "/journal"].map(|path| disk.open(Path::new(path), libc::O_CREAT).unwrap());
+        disk.file_mut(segment).unwrap().set_len(1 << 20, 0);
+        disk.sync(segment, disk.moment(), random);
+        disk.file_mut(segment)
+            .unwrap()
+            .write(0, &[1; content::PAGE], 0);
+        disk.file_mut(journal)
+            .unwrap()
+            .write_durably(0, &[2; content::PAGE], 0);
+        disk.sync(
+            if syncs_segment { segment } else { journal },
+            disk.moment(),
+            random,
+        );
+        disk.lose_power(random);
+        assert!(disk.file(journal).unwrap().now.page(0).is_some());
+        disk.file(segment).unwrap().now.page(0).is_none()
+    };
+    assert!((0..20).any(|seed| is_lost(seed, false)));
+    assert!((0..20).all(|seed| !is_lost(seed, true)));
 }

@@ -23,6 +23,7 @@ use crate::log::aborted::{AbortedTransaction, Digest};
 use crate::log::scan::{ScanError, SegmentScan};
 use crate::log::transactions::TransactionEnd;
 use crate::log::{ReadError, directory, is_full};
+use crate::pacing::DiskPacer;
 use runtime::extent::ExtentPool;
 use runtime::ring::{Ring, is_shortage};
 
@@ -30,6 +31,7 @@ use runtime::ring::{Ring, is_shortage};
 #[derive(Debug, Clone)]
 pub struct CleanJob {
     pub(crate) dir: PathBuf,
+    pub(crate) pacer: Arc<DiskPacer>,
     /// All segments before the end of the cleanable range, oldest first.
     pub(crate) segments: Vec<Candidate>,
     /// How often the log had been truncated.
@@ -51,9 +53,10 @@ pub struct CleanJob {
 }
 
 impl CleanJob {
-    /// What reading or writing `bytes` costs this round, so that all rounds together keep the rate.
-    fn cost_of(&self, bytes: usize) -> usize {
-        bytes.saturating_mul(self.rounds_running.load(Ordering::Relaxed).max(1))
+    /// Accounts for bytes that this round has read or written, so that all rounds together keep the rate.
+    async fn spend(&self, budget: &mut Budget, bytes: usize) {
+        let rounds = self.rounds_running.load(Ordering::Relaxed).max(1);
+        budget.spend(&self.pacer, bytes, rounds).await;
     }
 }
 
@@ -247,7 +250,7 @@ impl Cleaner<'_> {
                     || header.is_transactional()
                     || header.base_offset < first_dirty;
                 remains.note(segment.base_offset, position, &header, stays);
-                self.budget.spend(self.job.cost_of(batch.len())).await;
+                self.job.spend(&mut self.budget, batch.len()).await;
             }
             scan.check_complete()?;
             keys.note_seen(segment.end_offset - 1);
@@ -338,8 +341,8 @@ impl Cleaner<'_> {
                     output.appended(&header).await?;
                 }
                 output.list_aborted(transactions.take_kept());
-                self.budget
-                    .spend(self.job.cost_of(batch.len() + written))
+                self.job
+                    .spend(&mut self.budget, batch.len() + written)
                     .await;
             }
         }

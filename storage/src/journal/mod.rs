@@ -16,6 +16,7 @@ pub(crate) mod staging;
 use std::cell::{Cell, RefCell};
 use std::hash::{BuildHasher, RandomState};
 use std::io;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use thiserror::Error;
@@ -83,7 +84,6 @@ pub(crate) struct Journal {
     ring: Ring,
     pool: ExtentPool,
     file: File,
-    sync: WriteSync,
     superblock: Cell<Superblock>,
     space: RefCell<JournalSpace>,
     next_sequence: Cell<u64>,
@@ -99,18 +99,16 @@ impl Journal {
         ring: &Ring,
         pool: &ExtentPool,
         path: &Path,
-        options: JournalOptions,
+        bytes: u64,
     ) -> Result<Self, JournalError> {
-        if options.bytes < JOURNAL_BYTES_MIN {
-            return Err(JournalError::TooSmall {
-                bytes: options.bytes,
-            });
+        if bytes < JOURNAL_BYTES_MIN {
+            return Err(JournalError::TooSmall { bytes });
         }
         let io = |source| JournalError::Io {
             path: path.to_owned(),
             source,
         };
-        let lap_bytes = (options.bytes - SUPERBLOCKS_BYTES) / PAGE_BYTES * PAGE_BYTES;
+        let lap_bytes = (bytes - SUPERBLOCKS_BYTES) / PAGE_BYTES * PAGE_BYTES;
         let region_bytes = lap_bytes * GROWTH_MAX;
         let existing = match open_direct(ring, path).await {
             Ok(file) => Some(file),
@@ -139,11 +137,6 @@ impl Journal {
             ring: ring.clone(),
             pool: pool.clone(),
             file,
-            sync: if options.relaxed {
-                WriteSync::None
-            } else {
-                WriteSync::Data
-            },
             superblock: Cell::new(superblock),
             space: RefCell::new(JournalSpace::new(
                 region_bytes,
@@ -154,9 +147,10 @@ impl Journal {
             written_sequence: Cell::new(superblock.next_sequence),
             prewriter: Prewriter::new(&superblock, lap_bytes),
         };
-        if superblock.relaxed != options.relaxed {
+        // Earlier versions did not sync the commits of a relaxed broker.
+        if superblock.relaxed {
             let next = Superblock {
-                relaxed: options.relaxed,
+                relaxed: false,
                 ..superblock
             };
             journal.write_superblock(next).await.map_err(io)?;
@@ -194,7 +188,9 @@ impl Journal {
             .await;
         let position = SUPERBLOCKS_BYTES + commit.region_offset;
         let slices = commit.slices.iter().cloned();
-        let written = self.ring.write_at(&self.file, slices, position, self.sync);
+        let written = self
+            .ring
+            .write_at(&self.file, slices, position, WriteSync::Data);
         written.await?;
         self.written_sequence.set(self.written_sequence.get() + 1);
         Ok(())
@@ -289,12 +285,14 @@ impl Journal {
         self.space.borrow().live_bytes() == 0
     }
 
-    /// Writes the next zeros ahead of the head, if any are wanted.
-    pub(crate) async fn prewrite(&self) -> io::Result<()> {
+    /// The size and the write of the next zeros ahead of the head, if any are wanted. Commits may wait for that write.
+    pub(crate) fn prewrite(&self) -> Option<(u64, impl Future<Output = io::Result<()>>)> {
         let (head, lap_bytes) = self.head_in_lap();
-        let Some(range) = self.prewriter.next(head, lap_bytes) else {
-            return Ok(());
-        };
+        let range = self.prewriter.next(head, lap_bytes)?;
+        Some((range.end - range.start, self.write_zeros(range)))
+    }
+
+    async fn write_zeros(&self, range: Range<u64>) -> io::Result<()> {
         let bytes = to_usize(range.end - range.start);
         let mut block = self.pool.allocate(ZEROS_BYTES);
         while block.remaining() > 0 {
@@ -335,13 +333,6 @@ impl Journal {
         self.superblock.set(next);
         Ok(())
     }
-}
-
-/// What a journal is opened with.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct JournalOptions {
-    pub(crate) bytes: u64,
-    pub(crate) relaxed: bool,
 }
 
 /// Returns a random number that distinguishes this journal's commits from older content of its

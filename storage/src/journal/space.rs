@@ -7,9 +7,9 @@
 
 use super::format::{COMMIT_HEADER_BYTES, ENTRY_HEADER_BYTES, PAGE_BYTES};
 
-/// With this many pending bytes, a segment's pages are written directly to its file, and only the
-/// partial last page goes through the journal. A threshold of 16 KiB gained nothing; 256 KiB and 1
-/// MiB made batches of 16 KiB 5 % and 23 % slower.
+/// With this many pending bytes, a segment's pages are always written directly to its file, and only the partial last page
+/// goes through the journal. For fewer, `pacing` decides. Thresholds of 256 KiB and 1 MiB made batches of 16 KiB 5 % and
+/// 23 % slower.
 pub const DIRECT_BYTES_MIN: u64 = 64 * 1024;
 /// The size of a note: an entry without data that records how far a segment is synced.
 pub(crate) const NOTE_BYTES: u64 = ENTRY_HEADER_BYTES as u64;

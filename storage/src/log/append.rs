@@ -133,6 +133,7 @@ impl Log {
         }
         check_size(batch.len(), config)?;
         self.check_room(batch.len())?;
+        self.store.pacer().note_producer();
         let rewrite = writer::rewrite_of(valid, config, now_ms);
         let entry = Entry {
             batch,
@@ -261,7 +262,18 @@ impl Log {
         active.appended_ms = entry.now_ms;
         let after = active.pending();
         let blocks = active.tail.blocks() - blocks_before;
-        self.store.appended(self, &mut state.listed, before..after);
+        // A lost marker would leave its transaction open for ever, and a lost record would commit a part of one.
+        let is_relaxed = config.is_relaxed && !stored_header.is_transactional();
+        if !is_relaxed {
+            state.required_offset = state.end_offset;
+        }
+        if is_relaxed && !rolled {
+            self.store
+                .appended_relaxed(self, &mut state.listed, before..after);
+        } else {
+            self.store.appended(self, &mut state.listed, before..after);
+        }
+        let acknowledged = state.acknowledged_offset();
         if rolled && !std::mem::replace(&mut state.listed.sealing, true) {
             self.start_sealing();
         }
@@ -276,8 +288,8 @@ impl Log {
             // Each block is evicted by a ticket of its own.
             self.store.release_when_due(&self.this, blocks - 1);
         }
-        if self.store.is_relaxed() {
-            self.advance_durable(stored_header.next_offset());
+        if is_relaxed {
+            self.advance_durable(acknowledged);
         }
         self.check_invariants();
         Appended {

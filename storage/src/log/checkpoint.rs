@@ -162,6 +162,7 @@ impl Log {
 
     /// Waits until nothing is pending, and captures the state.
     async fn capture(&self) -> Option<Box<Captured>> {
+        self.commit_deferred();
         {
             let mut state = self.state.borrow_mut();
             if state.failed {

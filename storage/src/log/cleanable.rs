@@ -1,6 +1,7 @@
 //! Collects a log's input for a round of compaction. Shell; `compaction::plan` decides.
 
 use foldhash::HashMap;
+use std::sync::Arc;
 
 use crate::compaction::clean::{CleanError, CleanJob, CleanLimits};
 use crate::compaction::plan::{self, Candidate, Cleanable, Lags};
@@ -62,6 +63,7 @@ impl Log {
         }
         let aborted = self.aborted_transactions(first.base_offset, last.end_offset);
         Ok(CleanJob {
+            pacer: Arc::clone(self.store.pacer()),
             dir: self.dir.path.clone(),
             aborted: aborted.await?,
             segments,

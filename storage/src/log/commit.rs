@@ -12,7 +12,8 @@ use crate::journal::staging::Staging;
 use crate::log::segment::{PageWrite, Segment};
 use crate::log::state::{Note, State};
 use crate::log::{Log, is_full};
-use crate::store::OPERATION_BYTES;
+use crate::pacing::OPERATION_BYTES;
+use crate::store::Purpose;
 use crate::units::page_floor;
 
 /// The minimum size of a separate write of whole pages. 1 MiB showed no clear gain.
@@ -45,7 +46,11 @@ impl Gathered {
 
 impl Log {
     /// Adds everything appended since the last commit to this commit, as far as it fits.
-    pub(crate) fn gather(self: &Rc<Self>, staging: &mut Staging) -> Gathered {
+    pub(crate) fn gather(
+        self: &Rc<Self>,
+        staging: &mut Staging,
+        mut choose_direct: impl FnMut(u64) -> bool,
+    ) -> Gathered {
         let mut state = self.state.borrow_mut();
         let mut gathered = Gathered {
             complete: true,
@@ -68,7 +73,8 @@ impl Log {
             if segment.pending() == 0 {
                 continue;
             }
-            let carried = carried_range(segment);
+            let is_direct = choose_direct(segment.pending());
+            let carried = carried_range(segment, is_direct);
             if !staging.fits(carried.end - carried.start) {
                 gathered.complete = false;
                 break;
@@ -87,9 +93,12 @@ impl Log {
             staging.add(&header, segment.tail.pieces(carried));
             let bytes = segment.pending();
             gathered.released += entry_bytes(bytes);
+            self.store
+                .pacer()
+                .expect_background(bytes * u64::from(self.config.get().background_passes));
             // Whole pages of a large append go to the segment at the same time; the log counts as committed when both
             // writes are done, so a crash between them loses nothing that was acknowledged.
-            let direct = if segment.is_large() {
+            let direct = if is_direct {
                 segment.take_pages(segment.appended, 1)
             } else {
                 None
@@ -157,8 +166,9 @@ impl Log {
             return;
         };
         state.committed_offset = end_offset;
+        let acknowledged = state.acknowledged_offset();
         drop(state);
-        self.advance_durable(end_offset);
+        self.advance_durable(acknowledged);
         self.check_invariants();
         self.changed.notify();
     }
@@ -173,8 +183,7 @@ impl Log {
     ) {
         let log = Rc::clone(self);
         runtime::tasks::spawn(async move {
-            let sync = log.store.commit_sync();
-            if log.write_pages(segment_base, &write, sync).await {
+            if log.write_pages(segment_base, &write, Purpose::Direct).await {
                 log.part_done(commit);
             }
             log.store.remove_from_backlog(appended);
@@ -216,12 +225,12 @@ impl Log {
         &self,
         segment_base: i64,
         write: &PageWrite,
-        sync: runtime::ring::WriteSync,
+        purpose: Purpose,
     ) -> bool {
         let written = match self.make_files_before(segment_base).await {
             Ok(()) => {
                 let writer = self.writer(segment_base);
-                writer.write_pages(&self.store, write, sync).await
+                writer.write_pages(&self.store, write, purpose).await
             }
             Err(error) => Err(error),
         };
@@ -272,6 +281,7 @@ impl Log {
                 "partition fenced and offline after a storage error, a restart is needed: {why}"
             );
         }
+        self.commit_deferred(); // discards them
         self.appended.fail();
         self.durable.fail();
         self.high_watermark.fail();
@@ -303,8 +313,8 @@ fn discard_pending(state: &mut State, first: usize, gathered: &mut Gathered) {
 }
 
 /// The bytes that the journal carries: all pending ones, or only the partial last page.
-fn carried_range(segment: &Segment) -> Range<u64> {
-    if segment.is_large() {
+fn carried_range(segment: &Segment, is_direct: bool) -> Range<u64> {
+    if is_direct {
         page_floor(segment.appended).max(segment.gathered)..segment.appended
     } else {
         segment.gathered..segment.appended

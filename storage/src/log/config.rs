@@ -28,6 +28,10 @@ pub struct LogConfig {
     pub file_delete_delay_ms: u64,
     /// Whether appends continue on a full disk, for as long as the journal has room.
     pub uses_reserve: bool,
+    /// Whether records outside of transactions are acknowledged from memory: `millrace.durability`.
+    pub is_relaxed: bool,
+    /// How often compaction or tiering will read or write each appended byte.
+    pub background_passes: u8,
 }
 
 impl Default for LogConfig {
@@ -46,6 +50,8 @@ impl Default for LogConfig {
             retention: Retention::default(),
             file_delete_delay_ms: 60_000,
             uses_reserve: false,
+            is_relaxed: false,
+            background_passes: 0,
         }
     }
 }

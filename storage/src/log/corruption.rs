@@ -5,6 +5,7 @@
 
 use std::io;
 use std::ops::Range;
+use std::sync::Arc;
 
 use protocol::records::{BatchIter, check_crc};
 use runtime::ring::is_shortage;
@@ -114,6 +115,7 @@ impl Log {
         let sealed = segments.filter(|(_, segment)| segment.is_sealed());
         sealed
             .map(|(at, segment)| ScrubJob {
+                pacer: Arc::clone(self.store.pacer()),
                 path: directory::segment_path(&self.dir.path, segment.base_offset),
                 base_offset: segment.base_offset,
                 end_offset: state.end_of(at),

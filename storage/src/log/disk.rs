@@ -17,7 +17,8 @@ use crate::log::partition_dir::make_dir;
 use crate::log::preallocation::{SMALL_STEP_BYTES, step_bytes};
 use crate::log::segment::PageWrite;
 use crate::log::{LogId, directory};
-use crate::store::{OpenFile, Store, operations_of};
+use crate::pacing::operations_of;
+use crate::store::{OpenFile, Purpose, Store};
 use crate::units::page_floor;
 use runtime::event::Event;
 use runtime::extent::{ExtentPool, ExtentSlice, PAGE_BYTES};
@@ -232,11 +233,11 @@ impl SegmentWriter {
         &self,
         store: &Store,
         write: &PageWrite,
-        sync: WriteSync,
+        purpose: Purpose,
     ) -> io::Result<()> {
         self.idle.until(|| !self.writes_rest.get()).await;
         self.reserve(store, write.range.end).await;
-        self.write(store, write, sync).await
+        self.write(store, write, purpose).await
     }
 
     /// Blocks other writes until [`Self::write_rest`] has completed.
@@ -251,49 +252,68 @@ impl SegmentWriter {
             // Preallocate only for a log that has filled a page.
             self.reserve(store, write.range.end).await;
         }
-        let written = self.write(store, write, WriteSync::None).await;
+        let written = self.write(store, write, Purpose::Checkpoint).await;
         self.writes_rest.set(false);
         self.idle.notify();
         written
     }
 
-    async fn write(&self, store: &Store, write: &PageWrite, sync: WriteSync) -> io::Result<()> {
+    async fn write(&self, store: &Store, write: &PageWrite, purpose: Purpose) -> io::Result<()> {
         let fresh_from = self.fresh_from.get();
         let end = write.range.end.next_multiple_of(PAGE_BYTES as u64);
         self.fresh_from.set(fresh_from.max(end));
         // The kernel completes a write inline if it covers only written pages or only preallocated
         // space, but hands a mixed one to a thread, so that case is split. A synchronous write is
-        // not split, because each part would cost a disk flush.
-        let apart = write.range.start < fresh_from && sync == WriteSync::None;
+        // not split, because each part would cost a disk flush, and neither is one to a saturated disk.
+        let apart = write.range.start < fresh_from
+            && purpose != Purpose::Direct
+            && !store.pacer().is_scarce();
         let (first, others) = write.slices.split_at(usize::from(apart));
-        let others_at = write.range.start + if apart { PAGE_BYTES as u64 } else { 0 };
-        let operations = |slices: &[ExtentSlice]| {
-            operations_of(slices.iter().map(|slice| slice.disk_len() as u64).sum())
+        let operations = operations_of(disk_bytes(first)) + operations_of(disk_bytes(others));
+        store.wait_to_write(operations).await;
+        let others_at = write.range.start + disk_bytes(first);
+        let write_others = || self.write_slices(store, others, others_at, purpose);
+        if first.is_empty() {
+            return write_others().await;
+        }
+        let write_first = self.write_slices(store, first, write.range.start, purpose);
+        let (first, others) = Box::pin(zip(write_first, write_others())).await;
+        first.and(others)
+    }
+
+    /// Writes through the store's queue, in several pieces if the slices alone would fill it.
+    async fn write_slices(
+        &self,
+        store: &Store,
+        mut slices: &[ExtentSlice],
+        mut position: u64,
+        purpose: Purpose,
+    ) -> io::Result<()> {
+        // A flush of the journal makes no other file durable: it may be a single write with FUA, and it need not record
+        // that the preallocated space of a segment has been written.
+        let sync = if purpose == Purpose::Direct {
+            WriteSync::Data
+        } else {
+            WriteSync::None
         };
-        store
-            .wait_to_write(operations(first) + operations(others))
-            .await;
-        loop {
-            let written = match self.file(store).await {
-                Ok(file) => {
-                    let write_at = |slices: &[ExtentSlice], position| {
-                        let slices = slices.to_vec();
-                        store.ring.write_at(&file, slices, position, sync)
-                    };
-                    let (first, others) = zip(
-                        write_at(first, write.range.start),
-                        write_at(others, others_at),
-                    )
-                    .await;
-                    first.and(others)
-                }
-                Err(error) => Err(error),
+        while !slices.is_empty() {
+            let (piece, rest) = split_after(slices, store.write_queue.bytes_max());
+            let bytes = disk_bytes(piece);
+            let written = async {
+                let file = self.file(store).await?;
+                let _permit = store.write_queue.acquire(bytes).await;
+                let write = store
+                    .ring
+                    .write_at(&file, piece.iter().cloned(), position, sync);
+                store.timed_write(purpose, bytes, write).await
             };
-            match written {
+            match written.await {
+                Ok(()) => (slices, position) = (rest, position + bytes),
                 Err(error) if is_full(&error) => store.wait_for_space().await?,
-                Ok(()) | Err(_) => return written,
+                Err(error) => return Err(error),
             }
         }
+        Ok(())
     }
 
     /// Preallocates space beyond `end`, because writes that extend a file are handed to a kernel
@@ -339,6 +359,20 @@ impl SegmentWriter {
         store.count_writes(1);
         store.ring.sync_data(&file).await
     }
+}
+
+fn disk_bytes(slices: &[ExtentSlice]) -> u64 {
+    slices.iter().map(|slice| slice.disk_len() as u64).sum()
+}
+
+/// Splits after the slice that reaches `bytes`.
+fn split_after(slices: &[ExtentSlice], bytes: u64) -> (&[ExtentSlice], &[ExtentSlice]) {
+    let mut end = 0;
+    let last = slices.iter().position(|slice| {
+        end += slice.disk_len() as u64;
+        end >= bytes
+    });
+    slices.split_at(last.map_or(slices.len(), |last| last + 1))
 }
 
 /// Writes a small file atomically: under a temporary name, synced, then renamed. The caller syncs

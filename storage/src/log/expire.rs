@@ -184,6 +184,7 @@ impl Log {
 
     /// Rolls a new segment if the log still ends at `end_offset`.
     pub(super) fn roll_at(&self, end_offset: i64, now_ms: i64) -> bool {
+        self.commit_deferred();
         let mut state = self.state.borrow_mut();
         let rolls = state.end_offset == end_offset
             && !state.failed

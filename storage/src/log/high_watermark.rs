@@ -11,7 +11,7 @@ impl Log {
         &self.appended
     }
 
-    /// First offset that is not durable on this broker yet.
+    /// First offset that is not durable on this broker yet. In a relaxed log, records in memory count too.
     pub fn durable(&self) -> &Watermark {
         &self.durable
     }
@@ -40,9 +40,9 @@ impl Log {
         self.stable.reset(start_offset);
     }
 
-    /// The high watermark as a checkpoint records it.
+    /// The high watermark as a checkpoint records it. A crash does not leave the log below it.
     pub fn high_watermark_checkpoint(&self) -> Committed {
-        self.checkpoint_at(self.high_watermark.get())
+        self.checkpoint_at(self.high_watermark.get().min(self.synced_offset()))
     }
 
     /// The checkpoint for a high watermark at this offset.

@@ -41,11 +41,12 @@ impl Log {
         );
         assert_eq!(self.appended.get(), end, "{id}: log end offset");
         assert!(
-            self.store.is_relaxed() || self.durable.get() <= state.committed_offset,
+            state.committed_offset >= state.required_offset
+                || self.durable.get() < state.required_offset,
             "{id}: acknowledged before it is durable"
         );
         assert!(
-            state.listed.pending || !state.has_pending(),
+            state.listed.pending || state.listed.deferred || !state.has_pending(),
             "{id}: not listed for a commit"
         );
         self.check_unsealed(&state);

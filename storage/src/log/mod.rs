@@ -46,6 +46,7 @@ mod read_committed;
 mod read_range;
 mod reader;
 mod rebuild;
+mod relaxed;
 mod replaceable;
 pub mod retention;
 pub mod roll;
@@ -381,6 +382,9 @@ impl Log {
 
     pub fn set_config(&self, config: LogConfig) {
         self.config.set(config);
+        if !config.is_relaxed {
+            self.commit_deferred();
+        }
     }
 
     /// Returns the writer of an unsealed segment, creating it if necessary.

@@ -319,6 +319,7 @@ impl Move {
             let state = &mut *log.state.borrow_mut();
             state.close_files();
             state.listed.flush = false;
+            state.listed.deferred = false;
             state.blocks_waiting = 0;
             state.memory_bytes()
         };

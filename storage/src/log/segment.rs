@@ -6,7 +6,6 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::rc::Rc;
 
-use crate::journal::space::DIRECT_BYTES_MIN;
 use crate::log::aborted::{self, AbortedIndex};
 use crate::log::checkpoint::IndexPart;
 use crate::log::corruption::CorruptRange;
@@ -191,11 +190,6 @@ impl Segment {
     /// Bytes that no commit has taken yet.
     pub(crate) fn pending(&self) -> u64 {
         self.appended - self.gathered
-    }
-
-    /// Whether the pending pages go straight to the file.
-    pub(crate) fn is_large(&self) -> bool {
-        self.pending() >= DIRECT_BYTES_MIN
     }
 
     /// Takes the whole pages before `limit` that no write has taken yet, when there are at least

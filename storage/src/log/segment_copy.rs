@@ -12,6 +12,7 @@ use runtime::clock;
 use runtime::ring::{File, FileOptions};
 use thiserror::Error;
 
+use crate::budget::yield_to_producers;
 use crate::log::copy_rules::NextBatch;
 use crate::log::disk::write_at;
 use crate::log::index_files::read_last_entries;
@@ -208,6 +209,7 @@ impl SegmentCopy {
     }
 
     async fn write_pending(&mut self) -> Result<(), CopyError> {
+        yield_to_producers(self.log.store.pacer(), self.pending.len()).await;
         self.check_current()?;
         let _using = self.log.dir.enter()?;
         let (ring, pool) = (&self.log.store.ring, &self.log.store.pool);

@@ -31,6 +31,8 @@ pub(crate) struct State {
     pub(crate) gathered_offset: i64,
     /// The end of the durable records.
     pub(crate) committed_offset: i64,
+    /// The end of the last append that may not be acknowledged from memory.
+    pub(crate) required_offset: i64,
     pub(crate) producers: Producers,
     pub(crate) unsettled: Unsettled,
     pub(crate) epochs: LeaderEpochs,
@@ -77,6 +79,9 @@ pub(crate) struct QueuedFor {
     pub(crate) dirty: bool,
     pub(crate) flush: bool,
     pub(crate) sealing: bool,
+    pub(crate) deferred: bool,
+    /// The pending bytes, all of one segment, while the log is not listed for a commit.
+    pub(crate) deferred_bytes: u64,
 }
 
 impl State {
@@ -91,6 +96,7 @@ impl State {
             end_offset: base_offset,
             gathered_offset: base_offset,
             committed_offset: base_offset,
+            required_offset: 0,
             producers: Producers::default(),
             unsettled: Unsettled::default(),
             epochs: LeaderEpochs::default(),
@@ -113,6 +119,15 @@ impl State {
 
     pub(crate) fn earliest_offset(&self) -> i64 {
         self.tier_start.unwrap_or(self.start_offset)
+    }
+
+    /// The end of the records that may be acknowledged.
+    pub(crate) fn acknowledged_offset(&self) -> i64 {
+        if self.committed_offset < self.required_offset {
+            self.committed_offset
+        } else {
+            self.end_offset
+        }
     }
 
     /// Drops all file descriptors. Operations in flight hold their own.

@@ -3,6 +3,7 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use runtime::ring::Ring;
 
@@ -12,10 +13,12 @@ use crate::log::partition_offsets::PartitionOffsets;
 use crate::log::producers::Producers;
 use crate::log::snapshot::{self, RecoveryPoint};
 use crate::log::{Log, ReadError, StartOffsetError, directory};
+use crate::pacing::DiskPacer;
 
 /// A sealed segment in which every transaction is decided.
 #[derive(Debug)]
 pub struct Copyable {
+    pub pacer: Arc<DiskPacer>,
     pub path: PathBuf,
     pub base_offset: i64,
     pub end_offset: i64,
@@ -101,6 +104,7 @@ impl Log {
         epochs.truncate_from_end(end_offset);
         let path = directory::segment_path(&self.dir.path, base_offset);
         Ok(Some(Copyable {
+            pacer: Arc::clone(self.store.pacer()),
             path,
             base_offset,
             end_offset,

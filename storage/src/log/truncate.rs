@@ -177,12 +177,7 @@ impl Log {
     /// Step 1. The checkpoint writes a recovery point for a log that is being truncated, so the
     /// journal keeps no note of it.
     pub(super) async fn leave_journal(&self) -> Result<(), TruncateError> {
-        let is_committed = || {
-            let state = self.state.borrow();
-            state.failed || state.committed_offset == state.end_offset
-        };
-        self.changed.until(is_committed).await;
-        if self.state.borrow().failed {
+        if !self.sync().await {
             return Err(TruncateError::StorageFailed);
         }
         if self.dir.exists() || self.size_bytes() > 0 {

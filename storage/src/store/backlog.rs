@@ -30,12 +30,19 @@ impl Store {
     }
 
     pub(super) async fn wait_for_backlog_or(&self, is_rejected: impl Fn() -> bool) {
-        let bytes_max = self.options.tail_bytes_max.max(BYTES_MIN) as u64;
-        let due = self.backlog.appended.get().saturating_sub(bytes_max);
+        let due = self
+            .backlog
+            .appended
+            .get()
+            .saturating_sub(self.backlog_bytes_max());
         let is_over = || self.backlog.written.get() >= due || self.failed.get() || is_rejected();
         if !is_over() {
             self.events.room.until(is_over).await;
         }
+    }
+
+    pub(super) fn backlog_bytes_max(&self) -> u64 {
+        self.options.tail_bytes_max.max(BYTES_MIN) as u64
     }
 
     pub(super) fn add_to_backlog(&self, bytes: u64) {

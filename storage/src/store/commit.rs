@@ -4,10 +4,10 @@
 //!
 //! The path of an append to its acknowledgement:
 //! 1. `Log::append` puts a batch into the tail and calls [`Store::appended`], which lists the log.
-//! 2. [`run`] waits until a commit is due, at least until the end of the turn, and for the write
-//!    budget (`writes`).
-//! 3. `Store::gather` has each listed log put its pending bytes into the commit (`Log::gather`); large ones go straight to
-//!    the segment, and the journal has only their last, partial page.
+//! 2. [`run`] waits until a commit is due, at least until the end of the turn, and for the pace of
+//!    the disk (`writes`).
+//! 3. `Store::gather` has each listed log put its pending bytes into the commit (`Log::gather`); those that `pacing`
+//!    chooses go straight to the segment, and the journal has only their last, partial page.
 //! 4. `Store::write_commit` writes the journal, durably.
 //! 5. `Log::committed` records that write, and `Log::start_direct` the direct one. When both have
 //!    completed, `Log::advance_durable` advances the durable offset and the high watermark, which
@@ -20,10 +20,11 @@ use std::time::Duration;
 
 use futures_lite::future;
 
-use super::{Events, Store, operations_of, pace};
+use super::{Events, Purpose, Store, pace};
 use crate::journal::space::entry_bytes;
 use crate::journal::{AllocatedCommit, PREWRITE_BYTES_MAX};
 use crate::log::{Log, QueuedFor, is_full};
+use crate::pacing::operations_of;
 use runtime::clock;
 use runtime::tasks;
 
@@ -50,6 +51,10 @@ pub(super) async fn run(store: Weak<Store>, events: Rc<Events>) {
             return;
         };
         store.wait_for_more_appends().await;
+        // A full commit would not grow by waiting.
+        if !store.was_commit_full.get() {
+            store.wait_for_pace().await;
+        }
         store.wait_to_write(1).await;
         let taken = store.pace.borrow_mut().take();
         store.commit().await;
@@ -60,9 +65,7 @@ pub(super) async fn run(store: Weak<Store>, events: Rc<Events>) {
 /// Writes zeros ahead of the journal's head until the first lap is over.
 pub(super) async fn run_prewrite(store: Weak<Store>, events: Rc<Events>) {
     loop {
-        let wanted = |store: &Store| {
-            store.stopping.get() || (store.journal.wants_prewrite() && !store.failed.get())
-        };
+        let wanted = |store: &Store| store.stopping.get() || store.wants_prewrite();
         events
             .prewrite
             .until(|| store.upgrade().is_none_or(|store| wanted(&store)))
@@ -78,7 +81,10 @@ pub(super) async fn run_prewrite(store: Weak<Store>, events: Rc<Events>) {
         if store.stopping.get() || store.failed.get() {
             continue;
         }
-        match store.journal.prewrite().await {
+        let Some((bytes, zeros)) = store.journal.prewrite() else {
+            continue;
+        };
+        match store.timed_write(Purpose::Zeros, bytes, zeros).await {
             // Pages that were not prewritten are allocated by their commit.
             Err(error) if is_full(&error) => tasks::sleep(RETRY_AFTER).await,
             Err(error) => store.fail(&format!("journal: {error}")),
@@ -90,14 +96,19 @@ pub(super) async fn run_prewrite(store: Weak<Store>, events: Rc<Events>) {
 impl Store {
     /// Records that a segment's pending bytes grew from `growth.start` to `growth.end`.
     pub(crate) fn appended(&self, log: &Rc<Log>, listed: &mut QueuedFor, growth: Range<u64>) {
+        self.list_for_commit(log, listed);
         let pending = self.pending_bytes.get() + entry_bytes(growth.end);
         self.pending_bytes.set(pending - entry_bytes(growth.start));
         self.add_to_backlog(growth.end - growth.start);
         self.pace.borrow_mut().appended();
-        self.list_for_commit(log, listed);
         if self.is_commit_due() {
             self.events.commit.notify();
         }
+    }
+
+    /// Zeros make the commits of the first lap faster, but double their bytes.
+    fn wants_prewrite(&self) -> bool {
+        self.journal.wants_prewrite() && !self.failed.get() && !self.pacer().is_scarce()
     }
 
     /// Whether there is no reason for the next commit to wait.
@@ -121,7 +132,12 @@ impl Store {
     }
 
     /// Lists a log for the next commit and the next checkpoint.
-    pub(super) fn list_for_commit(&self, log: &Rc<Log>, listed: &mut QueuedFor) {
+    pub(crate) fn list_for_commit(&self, log: &Rc<Log>, listed: &mut QueuedFor) {
+        if listed.deferred_bytes > 0 {
+            self.pending_bytes
+                .update(|bytes| bytes + entry_bytes(listed.deferred_bytes));
+            self.set_deferred(listed, 0);
+        }
         if !std::mem::replace(&mut listed.pending, true) {
             let mut logs = self.pending.borrow_mut();
             logs.push_back(Rc::clone(log));
@@ -130,6 +146,10 @@ impl Store {
                 self.events.commit.notify();
             }
         }
+        self.list_for_checkpoint(log, listed);
+    }
+
+    pub(super) fn list_for_checkpoint(&self, log: &Rc<Log>, listed: &mut QueuedFor) {
         if !std::mem::replace(&mut listed.dirty, true) {
             self.dirty.borrow_mut().push(Rc::clone(log));
         }
@@ -150,7 +170,6 @@ impl Store {
         self.count_writes(operations_of(commit.bytes()) - 1);
         match self.write_commit(&commit).await {
             Ok(()) => {
-                self.writes.count_commit();
                 self.notes_written(notes_count);
                 self.allowance.borrow_mut().committed(commit.bytes());
                 if !self.to_flush.borrow().is_empty() {
@@ -165,7 +184,7 @@ impl Store {
         if self.journal.wants_checkpoint() {
             self.events.checkpoint.notify();
         }
-        if self.journal.wants_prewrite() {
+        if self.wants_prewrite() {
             self.events.prewrite.notify();
         }
         // Committed bytes take less room in the journal than was reserved for them.
@@ -202,7 +221,11 @@ impl Store {
     /// even to overwrite.
     async fn write_commit(&self, commit: &AllocatedCommit) -> io::Result<()> {
         loop {
-            match self.journal.write(commit).await {
+            let write = self.journal.write(commit);
+            match self
+                .timed_write(Purpose::Journal, commit.bytes(), write)
+                .await
+            {
                 Err(error) if is_full(&error) => self.wait_for_space().await?,
                 written => return written,
             }
@@ -213,11 +236,13 @@ impl Store {
         let mut staging = self.journal.staging();
         let mut covered = Vec::with_capacity(self.pending.borrow().len());
         let mut notes_count = 0;
+        let direct_writes = &mut *self.direct_writes.borrow_mut();
+        let share = self.pacer().direct_share(clock::monotonic());
         loop {
             let Some(log) = self.pending.borrow_mut().pop_front() else {
                 break;
             };
-            let gathered = log.gather(&mut staging);
+            let gathered = log.gather(&mut staging, |bytes| direct_writes.choose(bytes, share));
             self.pending_bytes
                 .set(self.pending_bytes.get() - gathered.released);
             self.remove_from_backlog(gathered.backlog_bytes);
@@ -230,6 +255,7 @@ impl Store {
                 break;
             }
         }
+        self.was_commit_full.set(!self.pending.borrow().is_empty());
         if staging.is_empty() || self.failed.get() {
             return None;
         }

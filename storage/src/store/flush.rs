@@ -3,9 +3,8 @@
 
 use std::rc::{Rc, Weak};
 
-use super::{Events, Store};
+use super::{Events, Purpose, Store};
 use crate::log::Log;
-use runtime::ring::WriteSync;
 
 /// Runs flushes until the store is dropped.
 pub(super) async fn run(store: Weak<Store>, events: Rc<Events>) {
@@ -44,7 +43,7 @@ impl Store {
         };
         let bytes = write.range.end - write.range.start;
         self.allowance.borrow_mut().take(bytes);
-        if log.write_pages(segment_base, &write, WriteSync::None).await {
+        if log.write_pages(segment_base, &write, Purpose::Flush).await {
             // The log may have more pages by now.
             self.list_for_flush(log);
         }

@@ -35,10 +35,6 @@ impl Memory {
         self.eviction.borrow_mut().retain(&is_kept);
     }
 
-    pub(super) fn is_at_twice_the_limit(&self) -> bool {
-        self.bytes.get() / 2 >= self.limit.borrow().bytes()
-    }
-
     pub(super) fn grow_to(&self, bytes: usize) {
         self.limit.borrow_mut().grow_to(bytes);
     }
@@ -94,6 +90,7 @@ impl Store {
     /// caught up.
     pub fn on_second_elapsed(&self) {
         self.memory.limit.borrow_mut().on_second_elapsed();
+        self.pacer().advance(runtime::clock::monotonic());
         self.close_idle_files();
         self.purge_tickets();
         self.release_memory();

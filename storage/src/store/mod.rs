@@ -5,6 +5,7 @@ mod allowance;
 mod backlog;
 mod checkpoint;
 mod commit;
+mod deferred;
 mod deleted;
 mod eviction;
 mod flush;
@@ -19,14 +20,14 @@ mod removal;
 mod set_aside;
 mod space;
 mod tail_limit;
-mod write_budget;
+mod write_queue;
 mod writes;
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeSet, VecDeque};
 use std::fmt;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::rc::{Rc, Weak};
 use std::sync::Arc;
 
@@ -37,12 +38,11 @@ use thiserror::Error;
 
 pub(crate) use self::open_files::OpenFile;
 pub use self::set_aside::{SetAside, StoredLog};
-pub use self::write_budget::WriteBudget;
-pub(crate) use self::write_budget::{OPERATION_BYTES, operations_of};
-pub use self::writes::WriteCounts;
+pub use self::writes::{Purpose, WriteCounts, Written};
 
 use self::allowance::Allowance;
 use self::backlog::Backlog;
+use self::deferred::Deferred;
 use self::inventory::ShardInventory;
 use self::memory::Memory;
 use self::notes::Notes;
@@ -50,26 +50,19 @@ use self::open_files::OpenFiles;
 use self::pace::Pace;
 use self::producer_limit::ProducerLimit;
 use self::space::DiskSpace;
+use self::write_queue::WriteQueue;
 use self::writes::Writes;
 use crate::inventory::ListedPartition;
 use crate::journal::space::{NOTE_BYTES, append_bytes, entry_bytes};
-use crate::journal::{self, Journal, JournalError, JournalOptions};
+use crate::journal::{self, Journal, JournalError};
 use crate::log::Log;
 use crate::log::window::ScanLimit;
+use crate::pacing::{DirectWrites, DiskPacer};
 use crate::recovery::salvage;
 use runtime::event::Event;
 use runtime::extent::ExtentPool;
-use runtime::ring::{Ring, WriteSync};
+use runtime::ring::Ring;
 use runtime::tasks;
-
-/// When a record counts as durable.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Durability {
-    /// On disk before it is acknowledged.
-    Durable,
-    /// Acknowledged from memory; written to the same files soon after.
-    Relaxed,
-}
 
 #[derive(Debug, Clone)]
 pub struct StoreOptions {
@@ -80,10 +73,9 @@ pub struct StoreOptions {
     pub tail_bytes_max: usize,
     /// The higher limit that applies while consumers are about to fall out of the tails.
     pub late_tail_bytes_max: usize,
-    pub durability: Durability,
     pub shard: u32,
-    /// Shared by all stores of the directory. `None` means no limit.
-    pub write_budget: Option<Arc<WriteBudget>>,
+    /// Shared by all stores of the directory.
+    pub pacer: Arc<DiskPacer>,
 }
 
 /// Why a store cannot be opened or closed.
@@ -113,6 +105,11 @@ pub struct Store {
     pending: RefCell<VecDeque<Rc<Log>>>,
     /// What those bytes will take in the journal.
     pending_bytes: Cell<u64>,
+    /// The last commit had no room for some of them.
+    was_commit_full: Cell<bool>,
+    deferred: Deferred,
+    direct_writes: RefCell<DirectWrites>,
+    pub(crate) write_queue: Rc<WriteQueue>,
     backlog: Backlog,
     pace: RefCell<Pace>,
     writes: Writes,
@@ -155,6 +152,7 @@ pub struct Store {
 #[derive(Debug, Default)]
 struct Events {
     commit: Event,
+    deferred: Event,
     flush: Event,
     checkpoint: Event,
     prewrite: Event,
@@ -167,6 +165,7 @@ impl Events {
     fn notify_all(&self) {
         let tasks = [
             &self.commit,
+            &self.deferred,
             &self.flush,
             &self.checkpoint,
             &self.prewrite,
@@ -203,15 +202,12 @@ impl Store {
             tracing::debug!("cannot batch syncs; syncing files individually: {error}");
         }
         let path = options.data_dir.join(journal::file_name(options.shard));
-        let journal_options = JournalOptions {
-            bytes: options.journal_bytes,
-            relaxed: options.durability == Durability::Relaxed,
-        };
-        let journal = Journal::open(&ring, &pool, &path, journal_options).await?;
+        let journal = Journal::open(&ring, &pool, &path, options.journal_bytes).await?;
         let disk_space = DiskSpace::new(&options);
         // Recovery may have left salvage files.
         let salvaged = salvage::next_number(&ring, &options.data_dir, options.shard);
         let store = Rc::new(Self {
+            direct_writes: RefCell::new(options.pacer.direct_writes()),
             scans: ScanLimit::new(options.tail_bytes_max),
             memory: Memory::new(options.tail_bytes_max, options.late_tail_bytes_max),
             open_files: OpenFiles::default(),
@@ -222,6 +218,9 @@ impl Store {
             logs: RefCell::default(),
             pending: RefCell::default(),
             pending_bytes: Cell::default(),
+            was_commit_full: Cell::default(),
+            deferred: Deferred::default(),
+            write_queue: Rc::default(),
             backlog: Backlog::default(),
             pace: RefCell::default(),
             writes: Writes::default(),
@@ -252,6 +251,7 @@ impl Store {
         let events = &store.events;
         tasks::spawn(commit::run(Weak::clone(&weak), Rc::clone(events))).detach();
         tasks::spawn(commit::run_prewrite(Weak::clone(&weak), Rc::clone(events))).detach();
+        tasks::spawn(deferred::run(Weak::clone(&weak), Rc::clone(events))).detach();
         tasks::spawn(flush::run(Weak::clone(&weak), Rc::clone(events))).detach();
         tasks::spawn(space::run(Weak::clone(&weak), Rc::clone(events))).detach();
         tasks::spawn(checkpoint::run(weak, Rc::clone(events))).detach();
@@ -319,9 +319,12 @@ impl Store {
         self.closing.get()
     }
 
-    #[must_use]
-    pub fn is_relaxed(&self) -> bool {
-        self.options.durability == Durability::Relaxed
+    pub fn pacer(&self) -> &Arc<DiskPacer> {
+        &self.options.pacer
+    }
+
+    pub fn data_dir(&self) -> &Path {
+        &self.options.data_dir
     }
 
     pub fn ring(&self) -> &Ring {
@@ -330,15 +333,6 @@ impl Store {
 
     pub fn pool(&self) -> &ExtentPool {
         &self.pool
-    }
-
-    /// The sync mode for the writes of a commit.
-    pub(crate) fn commit_sync(&self) -> WriteSync {
-        if self.is_relaxed() {
-            WriteSync::None
-        } else {
-            WriteSync::Data
-        }
     }
 
     /// Whether a log that may append on a full disk can append `bytes` now.
@@ -354,7 +348,8 @@ impl Store {
 
     fn has_room_for(&self, more: u64) -> bool {
         let notes = (self.noted_at_most() + 1) as u64 * NOTE_BYTES;
-        self.journal.fits(self.pending_bytes.get() + more + notes)
+        let reserved = self.pending_bytes.get() + self.deferred.journal_bytes.get();
+        self.journal.fits(reserved + more + notes)
     }
 
     pub(crate) fn register(&self, log: &Rc<Log>) {

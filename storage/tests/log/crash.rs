@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use runtime::tasks::spawn;
 use storage::log::Log;
-use storage::store::{Durability, Store, StoreOptions};
+use storage::store::{Store, StoreOptions};
 
 use crate::child;
 use crate::harness::{
@@ -40,9 +40,8 @@ fn append_until_killed(dir: &Path) {
                 journal_bytes: JOURNAL_BYTES,
                 tail_bytes_max: 1 << 20,
                 late_tail_bytes_max: 1 << 20,
-                durability: Durability::Durable,
                 shard,
-                write_budget: None,
+                pacer: Default::default(),
             };
             let (ring, pool) = (stores[0].ring().clone(), stores[0].pool().clone());
             let listed = Arc::clone(&report.listed);

@@ -18,8 +18,9 @@ use runtime::ring::{Ring, RingOptions};
 use runtime::tasks::{block_on, sleep};
 use storage::log::transactions::Marker;
 use storage::log::{AppendError, Appended, Log, LogConfig, LogId, Origin};
+use storage::pacing::DiskPacer;
 use storage::recovery::{RecoveryOptions, RecoveryReport, Topics, recover_on};
-use storage::store::{Durability, Store, StoreOptions, WriteBudget};
+use storage::store::{Store, StoreOptions};
 
 pub(crate) const JOURNAL_BYTES: u64 = 1 << 20;
 
@@ -38,7 +39,6 @@ pub(crate) struct Setup {
     pub(crate) shard: u32,
     /// The ring holds a lock on the directory, as a broker's does: for a process that is killed.
     pub(crate) locked: bool,
-    pub(crate) durability: Durability,
     pub(crate) recovery_threads: u32,
     pub(crate) writes_per_second: Option<NonZeroU32>,
 }
@@ -51,7 +51,6 @@ impl Default for Setup {
             late_tail_bytes_max: 0,
             shard: 0,
             locked: false,
-            durability: Durability::Durable,
             recovery_threads: 1,
             writes_per_second: None,
         }
@@ -124,11 +123,8 @@ fn run_here<T>(
             journal_bytes: setup.journal_bytes,
             tail_bytes_max: setup.tail_bytes_max,
             late_tail_bytes_max: setup.late_tail_bytes_max,
-            durability: setup.durability,
             shard: setup.shard,
-            write_budget: setup
-                .writes_per_second
-                .map(|rate| Arc::new(WriteBudget::new(rate))),
+            pacer: Arc::new(DiskPacer::new(setup.writes_per_second)),
         };
         let listed = Arc::clone(&report.listed);
         let store = Store::open(ring, pool, options, listed).await.unwrap();

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::rc::Rc;
 
 use storage::log::{Log, ReadError, StartOffsetError};
-use storage::store::{Durability, Store};
+use storage::store::Store;
 
 use crate::harness::{
     Broker, Setup, append, append_durably, batch, id, numbers, read_all, run, sent, small_segments,
@@ -175,16 +175,16 @@ fn leader_epochs_before_the_start_are_forgotten() {
 #[test]
 fn a_log_that_ends_before_its_start_begins_again() {
     let dir = tempfile::tempdir().unwrap();
-    let relaxed = Setup {
-        durability: Durability::Relaxed,
-        ..Setup::default()
-    };
-    run(dir.path(), relaxed, async |Broker { store, .. }| {
-        let log = open(&store).await;
-        fill(&store, &log, 300).await;
-        log.advance_start_offset(290).await.unwrap();
-        store.close().await.unwrap();
-    });
+    run(
+        dir.path(),
+        Setup::default(),
+        async |Broker { store, .. }| {
+            let log = open(&store).await;
+            fill(&store, &log, 300).await;
+            log.advance_start_offset(290).await.unwrap();
+            store.close().await.unwrap();
+        },
+    );
     for entry in std::fs::read_dir(dir.path().join("topic7-0")).unwrap() {
         let path = entry.unwrap().path();
         match path.extension().and_then(|extension| extension.to_str()) {

@@ -29,7 +29,7 @@ fn without_a_budget_writes_are_counted_and_nothing_waits() {
         append_durably(store, &log, &batch(1, 1, 100)).await;
         append_durably(store, &log, &batch(2, 1, 900_000)).await;
         let after = store.write_counts();
-        assert_eq!(after.commits - before.commits, 2);
+        assert_eq!(after.commits() - before.commits(), 2);
         assert_eq!(after.operations - before.operations, 2 + 4);
         assert_eq!(after.budget_wait, Duration::ZERO);
     });
@@ -49,7 +49,7 @@ fn appends_that_arrive_while_a_commit_waits_join_it() {
         assert_eq!(log.durable().get(), 0);
         store.lift_write_budget();
         log.durable().wait_for(20).await.unwrap();
-        assert_eq!(store.write_counts().commits, 1);
+        assert_eq!(store.write_counts().commits(), 1);
         assert!(store.write_counts().budget_wait > Duration::ZERO);
     });
 }

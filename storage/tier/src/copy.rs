@@ -7,8 +7,10 @@ use std::{fmt, fs};
 use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
 use object_store::{MultipartUpload, ObjectStoreExt as _};
+use storage::budget::background_delay;
 use storage::log::Copyable;
 use storage::log::producers::{Expiry, Producers};
+use storage::pacing::DiskPacer;
 use tokio::task::JoinSet;
 
 use crate::direct::DirectFile;
@@ -52,11 +54,19 @@ impl Bucket {
         let bytes = segment.bytes as usize;
         if bytes <= PART_BYTES {
             self.store
-                .put(&key, self.part(&file, 0..bytes, &mut scan).await?.into())
+                .put(
+                    &key,
+                    self.part(&file, &local.pacer, 0..bytes, &mut scan)
+                        .await?
+                        .into(),
+                )
                 .await?;
         } else {
             let mut upload = self.store.put_multipart(&key).await?;
-            if let Err(error) = self.send_parts(&mut *upload, &file, bytes, &mut scan).await {
+            if let Err(error) = self
+                .send_parts(&mut *upload, &file, &local.pacer, bytes, &mut scan)
+                .await
+            {
                 drop(upload.abort().await); // the first error says more
                 return Err(error);
             }
@@ -111,6 +121,7 @@ impl Bucket {
         &self,
         upload: &mut dyn MultipartUpload,
         file: &DirectFile,
+        pacer: &DiskPacer,
         bytes: usize,
         scan: &mut Scan<'_>,
     ) -> Result<()> {
@@ -122,7 +133,12 @@ impl Bucket {
                 sent??;
             }
             let part = self
-                .part(file, position..bytes.min(position + PART_BYTES), scan)
+                .part(
+                    file,
+                    pacer,
+                    position..bytes.min(position + PART_BYTES),
+                    scan,
+                )
                 .await?;
             in_flight.spawn(upload.put_part(part.into()));
         }
@@ -136,10 +152,12 @@ impl Bucket {
     async fn part(
         &self,
         file: &DirectFile,
+        pacer: &DiskPacer,
         range: Range<usize>,
         scan: &mut Scan<'_>,
     ) -> Result<Bytes> {
         self.uploads.admit(range.len()).await;
+        tokio::time::sleep(background_delay(pacer, range.len())).await;
         let part = file.read(range.start as u64, range.len()).await;
         let part = part.context(UnreadableSegment)?;
         scan.take(&part).context(UnreadableSegment)?;

@@ -21,7 +21,7 @@ Int "millrace.shards" = "0", Range::Between(0, 1024), ReadOnly, HONOURED,
 Bool "millrace.pin.cores" = "true", ANY, ReadOnly, HONOURED,
     "Pin each shard to its own core, if there are as many cores as shards.";
 String "millrace.durability" = "durable", Range::OneOf(&["durable", "relaxed"]), ReadOnly, HONOURED,
-    "durable: records are synced to disk (fsync) before they are acknowledged. relaxed: they are acknowledged from memory, and a machine crash loses the most recent ones.";
+    "Default of the topic setting millrace.durability. durable: records are on disk before they are acknowledged. relaxed: they are acknowledged from memory. Internal topics are always durable.";
 Long "millrace.journal.bytes" = "67108864", Range::Between(8 << 20, 1 << 40), ReadOnly, HONOURED,
     "Size of each shard's journal at startup; with many busy partitions it grows to at most sixteen times this size.";
 Long "millrace.memory.bytes" = null, Range::AtLeast(64 << 20), ReadOnly, HONOURED,

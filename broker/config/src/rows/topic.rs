@@ -57,6 +57,8 @@ String "message.timestamp.type" = "CreateTime", Range::OneOf(&["CreateTime", "Lo
     "Whether a record keeps the producer's timestamp or gets the broker's time of append.";
 String "millrace.compressed.batch.validation" = "full", Range::OneOf(&["full", "header"]), ClusterWide, HONOURED,
     "How a produced compressed batch is validated: full decompresses it and checks every record; header checks only its CRC and header, so a faulty producer can store records that consumers cannot read.";
+String "millrace.durability" = "durable", Range::OneOf(&["durable", "relaxed"]), ClusterWide, HONOURED,
+    "durable: records are on disk before they are acknowledged. relaxed: records outside of transactions are acknowledged from memory and written about a second later, so a crash of all replicas loses the most recent ones.";
 Double "min.cleanable.dirty.ratio" = "0.5", Range::Ratio(0.0, 1.0), ClusterWide, HONOURED,
     "Minimum dirty (uncompacted) fraction of a log that makes it eligible for compaction.";
 Long "min.compaction.lag.ms" = "0", ZERO, ClusterWide, HONOURED,
@@ -149,6 +151,7 @@ pub(crate) fn broker_synonyms(topic_setting: &str) -> &'static [(&'static str, U
             ("log.retention.minutes", MinutesToMs),
             ("log.retention.hours", HoursToMs),
         ],
+        "millrace.durability" => &[("millrace.durability", Same)],
         "segment.bytes" => &[("log.segment.bytes", Same)],
         "segment.index.bytes" => &[("log.index.size.max.bytes", Same)],
         "segment.jitter.ms" => &[

@@ -4,10 +4,11 @@ use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::effective::{Durability, Listener, Machine, Settings};
+use super::effective::{Listener, Machine, Settings};
 use super::layers::Source;
 use super::load::{Inputs, Override, load};
 use super::problem::{ConfigError, Notice, Origin};
+use super::topic::Durability;
 
 mod accepted;
 

@@ -49,6 +49,8 @@ const TOPIC_IDS_FROM_VERSION: i16 = 13;
 const FOLLOWERS_FROM_VERSION: i16 = 11;
 /// The replica id of a fetch that reads one particular replica, to verify it or to repair another.
 pub(crate) const DEBUGGING_REPLICA_ID: i32 = -2;
+/// The id of Kafka's future replicas. It reads any replica up to its log end offset, and counts for no ISR.
+pub(crate) const LOG_END_REPLICA_ID: i32 = -3;
 /// The memory that a queued fetch holds for each partition that it lists.
 const PARTITION_BYTES: usize = 192;
 /// A fetch of more partitions stays charged to the request memory while it waits for the memory to read them.
@@ -302,10 +304,11 @@ fn fetch_params(
     });
     let isolation = match follower {
         Some(_) => Ok(Isolation::LogEnd),
+        None if request.replica_id == LOG_END_REPLICA_ID => Ok(Isolation::LogEnd),
         None => Isolation::from_level(request.isolation_level),
     };
     let access = match request.replica_id {
-        DEBUGGING_REPLICA_ID => Access::Inspect,
+        DEBUGGING_REPLICA_ID | LOG_END_REPLICA_ID => Access::Inspect,
         ..0 if version >= FOLLOWERS_FROM_VERSION => Access::Consume,
         _ => Access::Read,
     };

@@ -254,9 +254,12 @@ pub(super) async fn read_and_watch(
         let end = result.bounds.readable_end(params.isolation);
         result.is_in_older_segment = read.params.fetch_offset < partition.log().segment_base(end);
     }
-    let mut interest = Interest::Committed;
+    let interest = if params.isolation == Isolation::LogEnd {
+        Interest::Appended
+    } else {
+        Interest::Committed
+    };
     if let Some(follower) = params.follower {
-        interest = Interest::Appended;
         result.reservation = leader::reserve(shard, read.partition, result.expected_bytes());
         let position = follower_fetch(follower, read.params);
         let is_idle = result.bytes() == 0 && partition.is_follower_settled(follower.id, position);

@@ -126,7 +126,7 @@ impl Leftovers {
     /// The former copy that is furthest ahead of a replica's log, if any is, with the index of its disk.
     pub(super) fn ahead_of(&self, shard: &Shard, log: &Log) -> Option<(usize, SetAside)> {
         // A later epoch shows nothing while the records before it are not on the disk.
-        let end_offset = log.durable().get();
+        let end_offset = log.synced_offset();
         let latest_epoch = log.epoch_of(end_offset);
         let is_usable = |leftover: &&Leftover| {
             let is_online = shard.disks.all[leftover.disk].store().is_some();

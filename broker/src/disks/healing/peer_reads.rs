@@ -2,22 +2,17 @@
 //!
 //! These fetches carry the replica id of Kafka's verification tool, so no leader takes them for a follower's position.
 
-use std::time::Duration;
-
 use bytes::Bytes;
 use protocol::error_code::ErrorCode;
-use protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic, ReplicaState};
+use protocol::messages::fetch_request::FetchPartition;
 use protocol::partition_id::PartitionId;
 use protocol::records::{BatchIter, check_crc, starts_with_message};
-use runtime::tasks;
 use storage::log::LogId;
 
 use crate::api::fetch::DEBUGGING_REPLICA_ID;
-use crate::replication::peers;
+use crate::replication::peer_fetch;
 use crate::shard::Shard;
 
-const FETCH_BYTES: i32 = 1 << 20;
-const TIMEOUT: Duration = Duration::from_secs(10);
 const FINAL_ERRORS: [ErrorCode; 2] = [
     ErrorCode::OffsetOutOfRange,
     ErrorCode::TopicAuthorizationFailed,
@@ -62,15 +57,13 @@ pub(super) fn peers_of(shard: &Shard, id: PartitionId) -> Vec<Peer> {
 }
 
 pub(super) async fn read(shard: &Shard, peer: i32, id: &LogId, offset: i64) -> PeerRead {
-    let request = request(id, offset);
-    let Ok(Ok(response)) = tasks::timeout(TIMEOUT, peers::send(shard, peer, &request)).await else {
+    let from = FetchPartition {
+        fetch_offset: offset,
+        ..Default::default()
+    };
+    let Ok(partition) = peer_fetch::fetch(shard, peer, DEBUGGING_REPLICA_ID, id, from).await else {
         return PeerRead::Unavailable;
     };
-    let mut partitions = response
-        .responses
-        .into_iter()
-        .flat_map(|topic| topic.partitions);
-    let partition = partitions.next().unwrap_or_default();
     let records = partition.records.unwrap_or_default();
     let is_final = FINAL_ERRORS
         .map(ErrorCode::code)
@@ -89,28 +82,5 @@ pub(super) async fn read(shard: &Shard, peer: i32, id: &LogId, offset: i64) -> P
         PeerRead::Failed
     } else {
         PeerRead::Unavailable
-    }
-}
-
-fn request(id: &LogId, fetch_offset: i64) -> FetchRequest {
-    let partition = FetchPartition {
-        partition: id.partition,
-        fetch_offset,
-        partition_max_bytes: FETCH_BYTES,
-        ..Default::default()
-    };
-    FetchRequest {
-        replica_id: DEBUGGING_REPLICA_ID,
-        replica_state: ReplicaState {
-            replica_id: DEBUGGING_REPLICA_ID,
-            ..Default::default()
-        },
-        max_bytes: FETCH_BYTES,
-        topics: vec![FetchTopic {
-            topic: id.topic.to_string(),
-            topic_id: id.topic_id,
-            partitions: vec![partition],
-        }],
-        ..Default::default()
     }
 }

@@ -196,7 +196,7 @@ impl Replica {
             directory = Directory::Lost;
         }
         let partition = shard.partitions.get(self.id.partition_id());
-        let durable = partition.map_or(0, |partition| partition.log().durable().get());
+        let durable = partition.map_or(0, |partition| partition.log().synced_offset());
         if self.fault.is_none() && membership == Membership::Excluded {
             // From here on, only a fetch of the new log can add the replica to the ISR.
             self.former_log

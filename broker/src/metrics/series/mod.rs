@@ -2,6 +2,7 @@
 //! Redpanda's where Kafka has none, and our own. Pure.
 
 mod dead_letters;
+mod disks;
 mod groups;
 mod health;
 mod memory;
@@ -51,6 +52,7 @@ impl Scrape<'_> {
         requests::write(self, out);
         health::write(self, out);
         if self.settings.cluster.has_broker {
+            disks::write(self, out);
             partitions::write(self, out);
             stalls::write(self, out);
             tiering::write(self, out);

@@ -29,6 +29,11 @@ const SERIES: &[Series] = &[
         |work| work.write_budget_wait.as_secs_f64(),
     ),
     (
+        "millrace_shard_commit_pace_wait_seconds_total",
+        "Time that the shard's commits have waited because a disk was saturated, in seconds.",
+        |work| work.pace_wait.as_secs_f64(),
+    ),
+    (
         "millrace_shard_disk_writes_total",
         "Write operations of the shard on journals, segments and other files.",
         |work| work.ring.writes as f64,

@@ -5,8 +5,9 @@
 //! unused budget delays nothing, one shard can use all of it, and busy shards take turns.
 
 use std::num::NonZeroU32;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
+
+use super::timeline::Timeline;
 
 /// Cloud volumes count a larger write as several operations of this size.
 pub(crate) const OPERATION_BYTES: u64 = 256 * 1024;
@@ -19,78 +20,61 @@ const NANOS_PER_SECOND: u64 = 1_000_000_000;
 
 /// The budget of one log directory, shared by the stores of all shards.
 #[derive(Debug)]
-pub struct WriteBudget {
-    slot_nanos: u64,
-    burst_nanos: u64,
-    /// The start of the first free slot, on the monotonic clock.
-    free_from_nanos: AtomicU64,
+pub(crate) struct WriteBudget {
+    slot: Duration,
+    burst: Duration,
+    slots: Timeline,
 }
 
 impl WriteBudget {
-    #[must_use]
-    pub fn new(writes_per_second: NonZeroU32) -> Self {
+    pub(crate) fn new(writes_per_second: NonZeroU32) -> Self {
         let burst = writes_per_second.get() / BURST_PART;
         let sustained = writes_per_second.get() - burst;
-        let slot_nanos = NANOS_PER_SECOND.div_ceil(u64::from(sustained));
+        let slot = Duration::from_nanos(NANOS_PER_SECOND.div_ceil(u64::from(sustained)));
         Self {
-            slot_nanos,
-            burst_nanos: slot_nanos * u64::from(burst),
-            free_from_nanos: AtomicU64::new(0),
+            slot,
+            burst: slot * burst,
+            slots: Timeline::default(),
         }
     }
 
     /// Reserves slots for a write, and returns when it may begin.
-    pub(super) fn reserve(&self, operations: u64, now: Duration) -> Duration {
-        let first_slot = self.take_slots(operations, nanos(now), u64::MAX);
-        Duration::from_nanos(first_slot.saturating_sub(self.burst_nanos))
+    pub(crate) fn reserve(&self, operations: u64, now: Duration) -> Duration {
+        let first_slot = self
+            .slots
+            .reserve(self.time_of(operations), now, Duration::MAX);
+        first_slot.saturating_sub(self.burst)
     }
 
     /// Accounts for a write that cannot wait.
-    pub(super) fn overdraw(&self, operations: u64, now: Duration) {
-        self.take_slots(operations, nanos(now), nanos(now + DEBT_MAX));
+    pub(crate) fn overdraw(&self, operations: u64, now: Duration) {
+        self.slots
+            .reserve(self.time_of(operations), now, now + DEBT_MAX);
     }
 
     /// Returns the slots of a write that has stopped waiting for them. It counts as overdrawn.
-    pub(super) fn cancel(&self, operations: u64, now: Duration) {
-        let debt_end = nanos(now + DEBT_MAX);
-        let move_back = |free_from: u64| {
-            let without = free_from.saturating_sub(operations * self.slot_nanos);
-            Some(without.max(debt_end).min(free_from))
-        };
-        let order = Ordering::Relaxed;
-        let (Ok(_) | Err(_)) = self.free_from_nanos.fetch_update(order, order, move_back);
+    pub(crate) fn cancel(&self, operations: u64, now: Duration) {
+        self.slots.release(self.time_of(operations), now + DEBT_MAX);
     }
 
     /// The end of all reserved slots. No write waits longer, even if its own slot was later.
-    pub(super) fn free_from(&self) -> Duration {
-        Duration::from_nanos(self.free_from_nanos.load(Ordering::Relaxed))
+    pub(crate) fn free_from(&self) -> Duration {
+        self.slots.free_from()
     }
 
     /// Whether a whole burst is available.
-    pub(super) fn is_unused(&self, now: Duration) -> bool {
+    pub(crate) fn is_unused(&self, now: Duration) -> bool {
         self.free_from() <= now
     }
 
-    /// Takes the next slots, but none beyond `end_max`. Returns the start of the first.
-    fn take_slots(&self, operations: u64, now: u64, end_max: u64) -> u64 {
-        let advance = |free_from: u64| {
-            let end = free_from.max(now) + operations * self.slot_nanos;
-            Some(end.min(end_max).max(free_from))
-        };
-        let order = Ordering::Relaxed;
-        let (Ok(free_from) | Err(free_from)) =
-            self.free_from_nanos.fetch_update(order, order, advance);
-        free_from.max(now)
+    fn time_of(&self, operations: u64) -> Duration {
+        self.slot * u32::try_from(operations).unwrap_or(u32::MAX)
     }
 }
 
 /// The operations that one write of `bytes` counts as.
 pub(crate) fn operations_of(bytes: u64) -> u64 {
     bytes.div_ceil(OPERATION_BYTES)
-}
-
-fn nanos(time: Duration) -> u64 {
-    u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]
