@@ -1,0 +1,123 @@
+"""A relaxed topic loses no acknowledged record that any replica still has."""
+
+import os
+import shutil
+
+import pytest
+
+from harness import (
+    BROKER,
+    KIB,
+    Cluster,
+    Node,
+    VerifiedLoad,
+    batches,
+    error_codes,
+    produce_request,
+    record_batch,
+    wait_until,
+)
+from harness.connection import PRODUCE_VERSION
+
+RELAXED = {"millrace.durability": "relaxed"}
+NOT_LEADER_OR_FOLLOWER = 6
+VALUES = [os.urandom(300 * KIB) for _ in range(9)]
+
+
+def produce(node: Node, values: list[bytes]) -> set[int]:
+    with node.connect() as connection:
+        requests = (produce_request("t", {0: record_batch([value])}) for value in values)
+        return error_codes([connection.call("Produce", PRODUCE_VERSION, request) for request in requests])
+
+
+def consume(node: Node) -> list[bytes]:
+    values = []
+    with node.connect() as connection:
+        while found := batches(connection.fetch("t", {0: len(values)}, max_wait_ms=0)[0]["records"] or b""):
+            values += [record.value for batch in found for record in batch.records()]
+    return values
+
+
+def wait_for_leader(cluster: Cluster, node: Node) -> None:
+    wait_until(lambda: cluster.admin.partitions("t")[0]["leader_id"] == node.id, f"{node.name} is elected")
+
+
+def crash_last_replica(cluster: Cluster) -> list[Node]:
+    """Returns the replicas. The first is elected with 3 records. The others are down, and have 6 and all 9."""
+    cluster.add()
+    leader, shorter, longer = (cluster.add(BROKER) for _ in range(3))
+    cluster.start(shards=4, settings={"broker.heartbeat.interval.ms": 200})
+    cluster.admin.create_topic("t", assignment=[[2, 3, 4]])
+    assert not produce(leader, VALUES[:3])
+    cluster.admin.alter_topic("t", RELAXED)
+    wait_until((leader.data / "relaxed-topics").exists, "the leader has applied the setting")
+    # The state of its disk if it writes nothing more. A real crash would have to come within a second.
+    with leader.paused():
+        crashed = shutil.copytree(leader.data, leader.data.with_name("crashed"))
+    for follower, values in ((shorter, VALUES[3:6]), (longer, VALUES[6:])):
+        assert not produce(leader, values)
+        follower.stop()
+    leader.kill()
+    shutil.rmtree(leader.data)
+    crashed.rename(leader.data)
+    leader.start()
+    wait_for_leader(cluster, leader)
+    assert produce(leader, [b"too early"]) == {NOT_LEADER_OR_FOLLOWER}
+    return [leader, shorter, longer]
+
+
+def test_a_crashed_leader_copies_what_it_has_lost(cluster: Cluster) -> None:
+    leader, shorter, longer = crash_last_replica(cluster)
+    cluster.admin.alter_topic("t", {"millrace.durability": "durable"})
+    leader.restart()
+    shorter.spawn()
+    wait_until(lambda: leader.log_lines("copied records that a crash had lost.*to=6"), "the shorter log is copied")
+    wait_until(lambda: leader.log_lines("stalled: this broker has crashed"), "the wait is logged")
+    assert produce(leader, [b"too early"]) == {NOT_LEADER_OR_FOLLOWER}
+    longer.spawn()
+    wait_until(lambda: len(cluster.admin.isr("t")) == 3, "all replicas are in the ISR")
+    wait_until(lambda: consume(leader) == VALUES, "all records are served")
+
+
+@pytest.mark.parametrize("remedy", ["unclean-election", "reassignment"])
+def test_an_operator_ends_the_wait_for_a_lost_broker(cluster: Cluster, remedy: str) -> None:
+    leader, shorter, _ = crash_last_replica(cluster)
+    shorter.spawn()
+    wait_until(lambda: leader.log_lines("copied records"), "the shorter log is copied")
+    if remedy == "reassignment":
+        topic = {"name": "t", "partitions": [{"partition_index": 0, "replicas": [leader.id, shorter.id]}]}
+        cluster.admin.checked_call("AlterPartitionReassignments", 0, {"timeout_ms": 60_000, "topics": [topic]})
+    else:
+        cluster.admin.alter_topic("t", {"unclean.leader.election.enable": True})
+    wait_until(lambda: consume(leader) == VALUES[:6], "the records of the live replicas are served")
+
+
+def test_crashes_of_single_brokers_lose_nothing(cluster: Cluster) -> None:
+    nodes = cluster.start(3, shards=4)
+    cluster.admin.create_topic("t", 6, configs=RELAXED | {"min.insync.replicas": 2})
+    with VerifiedLoad(cluster, "t") as load:
+        for node in nodes:
+            load.wait_for_progress()
+            node.restart(clean=False)
+            wait_until(lambda: all(len(cluster.admin.isr("t", index)) == 3 for index in range(6)), "the ISRs are full")
+
+
+def test_transactions_and_durable_topics_survive_a_crash_of_a_relaxed_broker(cluster: Cluster) -> None:
+    [node] = cluster.start(settings=RELAXED)
+    cluster.admin.create_topic("t", configs={"millrace.durability": "durable"})
+    cluster.admin.create_topic("transactional")
+    cluster.bench("--topic", "transactional", "--records", 20, "--producers", 1, "-P", "transactional.id=p")
+    ends = cluster.admin.end_offsets("transactional")
+    assert not produce(node, [b"kept"])
+    node.restart(clean=False)
+    assert cluster.admin.end_offsets("transactional")[0] >= ends[0] >= 20
+    assert cluster.admin.end_offsets("t") == {0: 1}
+
+
+def test_internal_topics_reject_the_setting(cluster: Cluster) -> None:
+    cluster.start()
+    with pytest.raises(AssertionError, match="always durable"):
+        cluster.admin.create_topic("__consumer_offsets", configs=RELAXED)
+    cluster.admin.coordinator("group")
+    with pytest.raises(AssertionError, match="always durable"):
+        cluster.admin.alter_topic("__consumer_offsets", RELAXED)
