@@ -372,7 +372,7 @@ impl Shards {
         let (notifiers, io) = wait_for_rings(&reports, threads.len())?;
         let lanes = Lanes::new(notifiers, settings.limits.mailbox_messages as usize);
         Ok(Self {
-            relaxed_topics: Arc::new(RelaxedTopics::open(&settings.data_dir)),
+            relaxed_topics: Arc::new(RelaxedTopics::open(&settings.data_dir, &dirs)),
             dirs,
             startup_logs: StartupLogs::default(),
             lanes,

@@ -19,12 +19,9 @@ def fill_with_distinct_keys(node: Node, topic: str) -> None:
     value = os.urandom(RECORD_BYTES)
     with node.connect() as connection:
         for key in range(GIB // 4 // RECORD_BYTES):
-            connection.call("Produce", PRODUCE_VERSION, produce_request(topic, {0: record_batch([value], [b"%d" % key])}))
-
-
-def assign_copied(cluster: Cluster, replicas: list[int]) -> None:
-    topic = {"name": "copied", "partitions": [{"partition_index": 0, "replicas": replicas}]}
-    cluster.admin.checked_call("AlterPartitionReassignments", 0, {"timeout_ms": 60_000, "topics": [topic]})
+            connection.call(
+                "Produce", PRODUCE_VERSION, produce_request(topic, {0: record_batch([value], [b"%d" % key])})
+            )
 
 
 def p99_ms(cluster: Cluster, seconds: int = SECONDS) -> float:
@@ -49,11 +46,11 @@ def test_latency_beside_background_work(cluster: Cluster) -> None:
         figures["p99 alone, ms"].append(p99_ms(cluster))
         before = node.metric("millrace_log_dir_background_bytes_total")
         admin.alter_topic(f"compacted-{run}", {"cleanup.policy": "compact"})
-        assign_copied(cluster, [source.id, node.id])
+        admin.reassign("copied", [source.id, node.id])
         figures["p99 beside, ms"].append(p99_ms(cluster))
         figures["background, MB"].append((node.metric("millrace_log_dir_background_bytes_total") - before) / 1e6)
         assert admin.isr("copied") == {source.id}, "the copy has ended before the measurement"
-        assign_copied(cluster, [source.id])
+        admin.reassign("copied", [source.id])
         admin.delete_topic(f"compacted-{run}")
     for name, runs in figures.items():
         print(f"{name}: {statistics.median(runs):.1f} ({min(runs):.1f}..{max(runs):.1f})")

@@ -55,6 +55,10 @@ class Admin:
     def alter_topic(self, topic: str, configs: Mapping[str, object]) -> None:
         self._alter_configs(TOPIC_RESOURCE, topic, configs)
 
+    def reassign(self, topic: str, replicas: list[int], partition: int = 0) -> None:
+        described = {"name": topic, "partitions": [{"partition_index": partition, "replicas": replicas}]}
+        self.checked_call("AlterPartitionReassignments", 0, {"timeout_ms": TIMEOUT_MS, "topics": [described]})
+
     def alter_brokers(self, configs: Mapping[str, object]) -> None:
         self._alter_configs(BROKER_RESOURCE, "", configs)
 

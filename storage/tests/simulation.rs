@@ -18,7 +18,8 @@ const SAMPLE: u64 = 300;
 
 /// Seeds that once found a defect. The world has drawn its chances in another order since: what shows
 /// that a defect would be found again is its mutation, not its seed.
-const FOUND: [(u64, &str); 13] = [
+const FOUND: [(u64, &str); 14] = [
+    (356, "a relaxed log starts after what it has written"),
     (845, "a swap that failed is half undone"),
     (
         2403,

@@ -9,6 +9,7 @@ use std::time::Duration;
 use runtime::tasks;
 use storage::budget::yield_to_producers;
 use storage::log::{Log, Move};
+use storage::store::Store;
 
 use super::locate;
 use crate::replication::throttle::{self, Traffic};
@@ -110,6 +111,15 @@ async fn wait_for_throttle(
     Ok(())
 }
 
+/// A move has to outrun the producers, so only the `old_bytes` that the log had at its start are background work.
+async fn wait_for_disks(stores: [&Store; 2], bytes: usize, old_bytes: &Cell<u64>) {
+    if old_bytes.replace(old_bytes.get().saturating_sub(bytes as u64)) > 0 {
+        for store in stores {
+            yield_to_producers(store.pacer(), bytes).await;
+        }
+    }
+}
+
 async fn attempt(
     shard: &Rc<Shard>,
     log: &Rc<Log>,
@@ -133,16 +143,11 @@ async fn attempt(
         }
         Ok(())
     };
-    // The move has to outrun the producers, so their new records are not background work.
     let old_bytes = Cell::new(log.size_bytes());
     let pace = async |bytes: usize, offset| {
         moving.copied_until.set(offset);
         check()?;
-        if old_bytes.replace(old_bytes.get().saturating_sub(bytes as u64)) > 0 {
-            for store in [log.store(), store] {
-                yield_to_producers(store.pacer(), bytes).await;
-            }
-        }
+        wait_for_disks([log.store(), store], bytes, &old_bytes).await;
         wait_for_throttle(shard, bytes, &check).await
     };
     let is_recorded = || {

@@ -10,6 +10,7 @@ use std::{fs, io};
 
 use arc_swap::ArcSwap;
 use config::topic::{DURABILITY, Durability};
+use host::log_dir::LogDirs;
 use metadata::config_catalog::is_always_durable;
 use metadata::delta::ImageChange;
 use metadata::image::{ClusterImage, ConfigResource, TopicImage};
@@ -23,6 +24,7 @@ type Topics = BTreeSet<Uuid>;
 #[derive(Debug, Default)]
 pub(crate) struct RelaxedTopics {
     data_dir: PathBuf,
+    dirs: LogDirs,
     /// `None` if the file was unreadable.
     at_startup: Option<Topics>,
     listed: ArcSwap<Topics>,
@@ -31,7 +33,7 @@ pub(crate) struct RelaxedTopics {
 }
 
 impl RelaxedTopics {
-    pub(crate) fn open(data_dir: &Path) -> Self {
+    pub(crate) fn open(data_dir: &Path, dirs: &LogDirs) -> Self {
         let file = data_dir.join(FILE);
         let at_startup = read(&file).inspect_err(|error| {
             tracing::warn!(file = %file.display(), %error, "unreadable file; assuming that all relaxed topics have lost records");
@@ -39,6 +41,7 @@ impl RelaxedTopics {
         let at_startup = at_startup.ok();
         Self {
             data_dir: data_dir.to_owned(),
+            dirs: Arc::clone(dirs),
             listed: ArcSwap::from_pointee(at_startup.clone().unwrap_or_default()),
             at_startup,
             kept: ArcSwap::default(),
@@ -98,9 +101,11 @@ impl RelaxedTopics {
         self.kept.rcu(|kept| &**kept | topics);
     }
 
-    /// Call this when all logs are flushed and closed.
+    /// Call this when the logs of the online directories are flushed and closed.
     pub(crate) fn close(&self) {
-        if self.data_dir.join(FILE).exists()
+        let has_written_all = !self.dirs.iter().any(|dir| dir.is_offline());
+        if has_written_all
+            && self.data_dir.join(FILE).exists()
             && let Err(error) = self.write(&self.kept.load())
         {
             tracing::warn!(%error, "cannot write {FILE}; for relaxed topics this shutdown counts as a crash");
@@ -121,4 +126,26 @@ fn read(file: &Path) -> io::Result<Topics> {
     text.lines()
         .map(|line| line.parse().map_err(io::Error::other))
         .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use host::log_dir::LogDir;
+
+    use super::*;
+
+    #[test]
+    fn a_shutdown_with_an_offline_directory_keeps_the_list() {
+        for is_offline in [true, false] {
+            let (folder, topic) = (tempfile::tempdir().unwrap(), Uuid::from_u128(7));
+            let dirs: LogDirs = [LogDir::new(folder.path())].into();
+            let open = || RelaxedTopics::open(folder.path(), &dirs);
+            open().write(&Topics::from([topic])).unwrap();
+            if is_offline {
+                dirs[0].take_offline("failed");
+            }
+            open().close();
+            assert_eq!(open().may_have_lost(topic), is_offline);
+        }
+    }
 }

@@ -11,7 +11,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
-use config::topic::Durability;
 use metadata::image::{ClusterImage, PartitionImage};
 use protocol::partition_id::PartitionId;
 use runtime::event::Event;
@@ -139,8 +138,7 @@ pub(crate) async fn verify(shard: &Rc<Shard>, log: Rc<Log>) -> Result<Rc<Log>, O
     if end_offset == 0 {
         // The line describes a former replica. The inventory shows if a whole log is lost.
         shard.high_watermarks.mark_emptied(id);
-    } else if !is_accepted && shard.settings.durability == Durability::Durable {
-        // A relaxed broker of an earlier version checkpointed records while they were only in memory.
+    } else if !is_accepted && !log.store().had_unsynced_journal() {
         let (partition, high_watermark) = (log.id(), checkpoint.high_watermark);
         tracing::warn!(%partition, end_offset, high_watermark, "log ends below its high watermark checkpoint; committed records are missing");
         let may_open = async {

@@ -5,7 +5,7 @@
 //! epoch wins. A replica that has followed a leader since the crash needs none of this: it is elected only from the ISR.
 
 use std::cell::RefCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -39,8 +39,8 @@ const FINAL_ERRORS: [ErrorCode; 2] = [
 ];
 
 pub(super) struct LostRecords {
-    /// The replicas that may lack acknowledged records.
-    pending: RefCell<BTreeSet<PartitionId>>,
+    /// The replicas that may lack acknowledged records, each with the peers that were being removed at startup.
+    pending: RefCell<BTreeMap<PartitionId, Vec<i32>>>,
     copying: RefCell<BTreeSet<PartitionId>>,
     turns: Budget,
 }
@@ -75,13 +75,13 @@ pub(super) fn find(shard: &Shard) {
         .lost_records
         .pending
         .borrow_mut()
-        .extend(replicated);
+        .extend(replicated.map(|id| (id, being_removed(shard, id))));
 }
 
 pub(crate) fn pending_topics(shard: &Shard) -> BTreeSet<Uuid> {
     let pending = shard.replication.lost_records.pending.borrow();
     let assigned = pending
-        .iter()
+        .keys()
         .filter(|id| !peers_of(shard, **id).is_empty());
     assigned.map(|id| id.topic_id).collect()
 }
@@ -89,7 +89,7 @@ pub(crate) fn pending_topics(shard: &Shard) -> BTreeSet<Uuid> {
 /// Whether a replica that was elected has to copy first. It then applies its assignment again when it is done.
 pub(super) fn delays_leader(shard: &Rc<Shard>, id: PartitionId) -> bool {
     let state = &shard.replication.lost_records;
-    let is_pending = state.pending.borrow().contains(&id);
+    let is_pending = state.pending.borrow().contains_key(&id);
     if is_pending && state.copying.borrow_mut().insert(id) {
         tasks::spawn(run(Rc::clone(shard), id)).detach();
     }
@@ -108,13 +108,21 @@ fn peers_of(shard: &Shard, id: PartitionId) -> Vec<i32> {
     replicas.filter(|replica| *replica != node_id).collect()
 }
 
-/// Whether an operator has unregistered the peer, or is reassigning its replica.
-fn is_given_up(shard: &Shard, id: PartitionId, peer: i32) -> bool {
+fn being_removed(shard: &Shard, id: PartitionId) -> Vec<i32> {
     let image = shard.image();
-    let is_removed = image
+    image
         .partition(id)
-        .is_some_and(|found| found.removing_replicas.contains(&peer));
-    is_removed || !image.brokers.contains_key(&peer)
+        .map(|found| found.removing_replicas.to_vec())
+        .unwrap_or_default()
+}
+
+/// Whether an operator has unregistered the peer, or has begun to reassign its replica since this broker started. An
+/// earlier reassignment was meant to move the records.
+fn is_given_up(shard: &Shard, id: PartitionId, peer: i32) -> bool {
+    let pending = shard.replication.lost_records.pending.borrow();
+    let was_being_removed = pending.get(&id).is_some_and(|peers| peers.contains(&peer));
+    let is_removed = !was_being_removed && being_removed(shard, id).contains(&peer);
+    is_removed || !shard.image().brokers.contains_key(&peer)
 }
 
 fn elected(shard: &Shard, id: PartitionId) -> Option<Rc<Partition>> {
@@ -139,7 +147,7 @@ async fn run(shard: Rc<Shard>, id: PartitionId) {
         if let Err((peer, error)) = Box::pin(copy_from_all(&shard, id, &partition)).await {
             if clock::monotonic() < unclean_from || !allows_unclean_election(&shard, id) {
                 let cause = format!(
-                    "this broker has crashed, and leads the relaxed partition once it has copied what the other replicas have \
+                    "this broker has crashed, and leads this partition, which is or was relaxed, once it has copied what the other replicas have \
                      ({error:#}); unclean.leader.election.enable=true on the topic ends the wait and may lose records"
                 );
                 let detail = StallDetail {
@@ -173,7 +181,8 @@ async fn copy_from_all(
     for peer in peers_of(shard, id) {
         let from = log.end_offset();
         let copied = copy_from(shard, id, partition, peer).await;
-        result = result.and(copied.map_err(|error| (peer, error)));
+        let copied = copied.map_err(|error| (peer, error));
+        result = result.and(copied);
         if log.end_offset() != from {
             tracing::info!(partition = %log.id(), peer, from, to = log.end_offset(), "copied records that a crash had lost");
         }
@@ -189,6 +198,7 @@ async fn copy_from(
 ) -> anyhow::Result<()> {
     if !shard.image().is_active(peer) {
         ensure!(is_given_up(shard, id, peer), "the broker is fenced");
+        tracing::warn!(partition = %partition.log().id(), peer, "not waiting for the records of a replica that was removed");
         return Ok(());
     }
     loop {

@@ -123,7 +123,7 @@ impl Update {
         };
         let mut rest = &fetched.records[..];
         if !rest.is_empty() && self.is_in_isr() {
-            self.partition.log().store().pacer().note_producer();
+            self.partition.log().note_produced(rest.len());
         }
         loop {
             let bytes = batch_rules::appendable_bytes(rest, self.before.leader_epoch);

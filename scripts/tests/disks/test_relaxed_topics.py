@@ -68,14 +68,15 @@ def crash_last_replica(cluster: Cluster) -> list[Node]:
 
 def test_a_crashed_leader_copies_what_it_has_lost(cluster: Cluster) -> None:
     leader, shorter, longer = crash_last_replica(cluster)
+    leader.stop()
     cluster.admin.alter_topic("t", {"millrace.durability": "durable"})
-    leader.restart()
+    cluster.admin.reassign("t", [leader.id, shorter.id])
+    leader.start()  # neither change makes the next process give a replica up
     shorter.spawn()
     wait_until(lambda: leader.log_lines("copied records that a crash had lost.*to=6"), "the shorter log is copied")
     wait_until(lambda: leader.log_lines("stalled: this broker has crashed"), "the wait is logged")
     assert produce(leader, [b"too early"]) == {NOT_LEADER_OR_FOLLOWER}
     longer.spawn()
-    wait_until(lambda: len(cluster.admin.isr("t")) == 3, "all replicas are in the ISR")
     wait_until(lambda: consume(leader) == VALUES, "all records are served")
 
 
@@ -85,8 +86,7 @@ def test_an_operator_ends_the_wait_for_a_lost_broker(cluster: Cluster, remedy: s
     shorter.spawn()
     wait_until(lambda: leader.log_lines("copied records"), "the shorter log is copied")
     if remedy == "reassignment":
-        topic = {"name": "t", "partitions": [{"partition_index": 0, "replicas": [leader.id, shorter.id]}]}
-        cluster.admin.checked_call("AlterPartitionReassignments", 0, {"timeout_ms": 60_000, "topics": [topic]})
+        cluster.admin.reassign("t", [leader.id, shorter.id])
     else:
         cluster.admin.alter_topic("t", {"unclean.leader.election.enable": True})
     wait_until(lambda: consume(leader) == VALUES[:6], "the records of the live replicas are served")

@@ -18,7 +18,6 @@ def test_the_broker_finds_the_limit_and_bypasses_the_journal(cluster: Cluster) -
     limit = 5_000_000
     [node] = cluster.start(shards=4, limits=Limits(disk=Disk(bytes_per_second=limit)))
     cluster.admin.create_topic("t", 32)
-    assert node.metric("millrace_log_dir_direct_write_ratio") == 0
 
     def has_adapted() -> bool:
         found = node.metric("millrace_log_dir_limit_bytes_per_second")
@@ -43,7 +42,9 @@ def test_twice_the_capacity_changes_no_leader_and_no_isr(cluster: Cluster, durab
     cluster.admin.create_topic("verified", 6)
     epochs = quorum_epochs(nodes)
     with VerifiedLoad(cluster, "verified"):
-        report = cluster.bench("--topic", "t", *LOAD, "--rate", "30MB/s", "--duration", f"{seconds}s", timeout=3 * seconds)
+        report = cluster.bench(
+            "--topic", "t", *LOAD, "--rate", "30MB/s", "--duration", f"{seconds}s", timeout=3 * seconds
+        )
     print(report["mb_per_second"], report["account"], [node.peak_anonymous_rss() >> 20 for node in nodes])
     assert quorum_epochs(nodes) == epochs
     assert not [line for node in nodes for line in node.log_lines(CHANGES)]

@@ -90,6 +90,7 @@ pub(crate) struct Journal {
     /// Sequence after the last commit that is written.
     written_sequence: Cell<u64>,
     prewriter: Prewriter,
+    pub(crate) was_unsynced: bool,
 }
 
 impl Journal {
@@ -115,13 +116,14 @@ impl Journal {
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
             Err(error) => return Err(io(error)),
         };
-        let mut opened = None;
+        let (mut opened, mut was_unsynced) = (None, false);
         if let Some(file) = existing {
             let superblock = read_superblock(ring, pool, &file).await.map_err(io)?;
             let superblock = superblock.map_err(|source| JournalError::Format {
                 path: path.to_owned(),
                 source,
             })?;
+            was_unsynced = superblock.relaxed;
             let file_bytes = ring.file_len(&file).map_err(io)?;
             if superblock.region_bytes == region_bytes
                 && file_bytes == SUPERBLOCKS_BYTES + lap_bytes
@@ -145,6 +147,7 @@ impl Journal {
             )),
             next_sequence: Cell::new(superblock.next_sequence),
             written_sequence: Cell::new(superblock.next_sequence),
+            was_unsynced,
             prewriter: Prewriter::new(&superblock, lap_bytes),
         };
         // Earlier versions did not sync the commits of a relaxed broker.

@@ -108,6 +108,12 @@ impl Log {
         }
     }
 
+    /// Reports records for which a producer waits, so that background work makes way for them, and keeps up with them.
+    pub fn note_produced(&self, bytes: usize) {
+        let passes = u64::from(self.config.get().background_passes);
+        self.store.pacer().note_producer(bytes as u64 * passes);
+    }
+
     fn append_from_client(
         self: &Rc<Self>,
         state: RefMut<'_, State>,
@@ -133,7 +139,7 @@ impl Log {
         }
         check_size(batch.len(), config)?;
         self.check_room(batch.len())?;
-        self.store.pacer().note_producer();
+        self.note_produced(batch.len());
         let rewrite = writer::rewrite_of(valid, config, now_ms);
         let entry = Entry {
             batch,

@@ -93,9 +93,6 @@ impl Log {
             staging.add(&header, segment.tail.pieces(carried));
             let bytes = segment.pending();
             gathered.released += entry_bytes(bytes);
-            self.store
-                .pacer()
-                .expect_background(bytes * u64::from(self.config.get().background_passes));
             // Whole pages of a large append go to the segment at the same time; the log counts as committed when both
             // writes are done, so a crash between them loses nothing that was acknowledged.
             let direct = if is_direct {

@@ -46,6 +46,10 @@ impl Log {
         earliest: i64,
         offset: i64,
     ) -> Result<i64, StartOffsetError> {
+        // A crash must not leave a relaxed log with its end inside a batch, or without the state of its producers.
+        if self.synced_offset() < offset && !self.sync().await {
+            return Err(StartOffsetError::StorageFailed);
+        }
         let _saving = self.saving_offsets.acquire().await;
         let start = self.earliest_offset();
         let end = self.high_watermark.get();

@@ -194,19 +194,15 @@ impl DiskPacer {
         self.advance(write.end);
     }
 
-    /// Records an append for which a producer waits.
-    pub fn note_producer(&self) {
-        if !self.seen.has_producers.load(Relaxed) {
-            self.seen.has_producers.store(true, Relaxed);
-        }
-    }
-
-    /// Records background work that appends have caused.
-    pub(crate) fn expect_background(&self, bytes: u64) {
-        if bytes > 0 {
+    /// Records an append for which a producer waits, and the background work that it will cause.
+    pub(crate) fn note_producer(&self, background_bytes: u64) {
+        if background_bytes > 0 {
             self.seen
                 .expected_background_bytes
-                .fetch_add(bytes, Relaxed);
+                .fetch_add(background_bytes, Relaxed);
+        }
+        if !self.seen.has_producers.load(Relaxed) {
+            self.seen.has_producers.store(true, Relaxed);
         }
     }
 

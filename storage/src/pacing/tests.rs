@@ -162,7 +162,7 @@ impl Simulation {
                     .pending
                     .push(self.now);
                 self.in_flight += 1;
-                self.pacer.note_producer();
+                self.pacer.note_producer(0);
             }
         }
         if load.has_background && self.now >= self.background_due {

@@ -18,6 +18,11 @@ impl Store {
         offline.iter().any(|log| !log.is_directory_missing())
     }
 
+    /// Whether the previous process was an earlier version with relaxed durability. Its checkpoints may be ahead of any log.
+    pub fn had_unsynced_journal(&self) -> bool {
+        self.journal.was_unsynced
+    }
+
     /// The sequence of the commit that is being written, if any. One that waits for free space does not count.
     pub fn commit_in_flight(&self) -> Option<u64> {
         let written = self.journal.written_sequence();

@@ -171,7 +171,7 @@ fn leader_epochs_before_the_start_are_forgotten() {
     );
 }
 
-/// Relaxed durability may lose the last records at a power failure, but not the start offset.
+/// An earlier version with relaxed durability could lose the last records at a power failure, but not the start offset.
 #[test]
 fn a_log_that_ends_before_its_start_begins_again() {
     let dir = tempfile::tempdir().unwrap();
