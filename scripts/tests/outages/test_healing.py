@@ -445,3 +445,19 @@ def test_the_move_of_a_replica_that_is_being_copied_delays_no_other_move(cluster
     assert move("other", shards)
     wait_until(lambda: len(list(target.glob("other-?"))) == shards, "the other replicas have moved", timeout=20)
     assert not (target / "t-0").exists()
+
+
+def test_a_copy_that_stops_above_the_high_watermark_is_given_up(cluster: Cluster, shards: int) -> None:
+    """Below `min.insync.replicas`, the high watermark of the leader stays before its corrupt batch."""
+    leader, follower = start(cluster, shards, {"min.insync.replicas": 2})
+    for node in (follower, leader):
+        node.stop()
+    flip(segments(leader)[1], RECORD_BYTES // 2)
+    for checkpoint in leader.data.glob("high-watermarks.*"):
+        checkpoint.unlink()
+    (follower.data / "t-0" / "corrupt-replica").touch()
+    leader.settings["millrace.scrub.bytes.per.second"] = 0
+    leader.start()
+    follower.spawn()
+    wait_until(lambda: follower.log_lines(PUT_BACK), "the former copy is put back")
+    wait_until(lambda: RECORDS in (read_end(leader), read_end(follower)), "all records are served")

@@ -47,7 +47,8 @@ impl NeededBatch {
             move |records: &[u8]| batch_rules::appendable_bytes(records, epoch).is_ok();
         tasks::spawn(async move {
             let before = batch.failed_reads.get();
-            let failed_reads = match peer_reads::read(&shard, leader, &id, batch.offset).await {
+            let read = peer_reads::read_uncommitted(&shard, leader, &id, batch.offset).await;
+            let failed_reads = match read {
                 PeerRead::Records(records) if is_in_order(&records) => 0,
                 PeerRead::Refused => 0,
                 PeerRead::Records(_) | PeerRead::Failed => before.saturating_add(1),

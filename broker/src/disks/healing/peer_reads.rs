@@ -1,6 +1,6 @@
-//! Reads committed batches from the other replicas of a partition, leader or follower. Shell.
+//! Reads batches from the other replicas of a partition, leader or follower. Shell.
 //!
-//! These fetches carry the replica id of Kafka's verification tool, so no leader takes them for a follower's position.
+//! These fetches carry a negative replica id, so no leader takes them for a follower's position.
 
 use bytes::Bytes;
 use protocol::error_code::ErrorCode;
@@ -9,7 +9,7 @@ use protocol::partition_id::PartitionId;
 use protocol::records::{BatchIter, check_crc, starts_with_message};
 use storage::log::LogId;
 
-use crate::api::fetch::DEBUGGING_REPLICA_ID;
+use crate::api::fetch::{DEBUGGING_REPLICA_ID, LOG_END_REPLICA_ID};
 use crate::replication::peer_fetch;
 use crate::shard::Shard;
 
@@ -56,12 +56,27 @@ pub(super) fn peers_of(shard: &Shard, id: PartitionId) -> Vec<Peer> {
     peers
 }
 
+/// Reads committed batches.
 pub(super) async fn read(shard: &Shard, peer: i32, id: &LogId, offset: i64) -> PeerRead {
+    read_as(DEBUGGING_REPLICA_ID, shard, peer, id, offset).await
+}
+
+/// Reads what a follower would get. A leader's high watermark may stay below that while its ISR is too small.
+pub(super) async fn read_uncommitted(
+    shard: &Shard,
+    peer: i32,
+    id: &LogId,
+    offset: i64,
+) -> PeerRead {
+    read_as(LOG_END_REPLICA_ID, shard, peer, id, offset).await
+}
+
+async fn read_as(replica_id: i32, shard: &Shard, peer: i32, id: &LogId, offset: i64) -> PeerRead {
     let from = FetchPartition {
         fetch_offset: offset,
         ..Default::default()
     };
-    let Ok(partition) = peer_fetch::fetch(shard, peer, DEBUGGING_REPLICA_ID, id, from).await else {
+    let Ok(partition) = peer_fetch::fetch(shard, peer, replica_id, id, from).await else {
         return PeerRead::Unavailable;
     };
     let records = partition.records.unwrap_or_default();
