@@ -291,8 +291,9 @@ pub(crate) async fn serve(shard: Rc<Shard>, reports: SyncSender<StartReport>) ->
 async fn sync_relaxed_logs(shard: &Shard) {
     for (_, partition) in shard.partitions.all_open() {
         let log = partition.log();
-        if log.synced_offset() < log.high_watermark().get() {
-            log.sync().await;
+        if log.synced_offset() < log.durable().get() && !log.sync().await && !log.is_deleted() {
+            let (from, to) = (log.synced_offset(), log.durable().get());
+            tracing::error!(partition = %log.id(), from, to, "acknowledged records of a relaxed topic could not be written; this replica loses them");
         }
     }
 }
