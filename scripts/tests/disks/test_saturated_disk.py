@@ -36,14 +36,14 @@ def test_the_broker_finds_the_limit_and_bypasses_the_journal(cluster: Cluster) -
 @pytest.mark.long
 @pytest.mark.parametrize(("durability", "seconds"), [("durable", 300), ("relaxed", 60)])
 def test_twice_the_capacity_changes_no_leader_and_no_isr(cluster: Cluster, durability: str, seconds: int) -> None:
-    disk = Disk(bytes_per_second=15_000_000, iops=3000)
+    disk = Disk(bytes_per_second=15_000_000, iops=3000, size=20 * GIB)  # the generator also sends its backlog
     nodes = cluster.start(3, shards=4, limits=Limits(memory=GIB, disk=disk))
     cluster.admin.create_topic("t", 48, configs={"millrace.durability": durability})
     cluster.admin.create_topic("verified", 6)
     epochs = quorum_epochs(nodes)
     with VerifiedLoad(cluster, "verified"):
         report = cluster.bench(
-            "--topic", "t", *LOAD, "--rate", "30MB/s", "--duration", f"{seconds}s", timeout=3 * seconds
+            "--topic", "t", *LOAD, "--rate", "30MB/s", "--duration", f"{seconds}s", timeout=5 * seconds
         )
     print(report["mb_per_second"], report["account"], [node.peak_anonymous_rss() >> 20 for node in nodes])
     assert quorum_epochs(nodes) == epochs
