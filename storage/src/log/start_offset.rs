@@ -46,17 +46,14 @@ impl Log {
         earliest: i64,
         offset: i64,
     ) -> Result<i64, StartOffsetError> {
+        self.check_new_start(offset)?;
         // A crash must not leave a relaxed log with its end inside a batch, or without the state of its producers.
         if self.synced_offset() < offset && !self.sync().await {
             return Err(StartOffsetError::StorageFailed);
         }
         let _saving = self.saving_offsets.acquire().await;
         let start = self.earliest_offset();
-        let end = self.high_watermark.get();
-        self.check_may_start_later()?;
-        if offset < 0 || offset > end {
-            return Err(StartOffsetError::OutOfRange { start, end });
-        }
+        self.check_new_start(offset)?;
         let earliest = earliest.max(start);
         let offset = offset.max(self.start_offset());
         let offsets = PartitionOffsets {
@@ -80,6 +77,15 @@ impl Log {
         self.watchers.committed_moved();
         self.advance_last_stable();
         Ok(earliest)
+    }
+
+    fn check_new_start(&self, offset: i64) -> Result<(), StartOffsetError> {
+        self.check_may_start_later()?;
+        let (start, end) = (self.earliest_offset(), self.high_watermark.get());
+        if offset < 0 || offset > end {
+            return Err(StartOffsetError::OutOfRange { start, end });
+        }
+        Ok(())
     }
 
     fn check_may_start_later(&self) -> Result<(), StartOffsetError> {
