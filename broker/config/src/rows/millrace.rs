@@ -59,7 +59,7 @@ Long "millrace.producers.max" = "1000000", ONE, ReadOnly, HONOURED,
 Long "millrace.disk.reserve.bytes" = "268435456", ZERO, ReadOnly, HONOURED,
     "Free disk space below which produce requests are rejected, so that deletion, offset commits and metadata still work; they are accepted again above 5/4 of this value.";
 Int "millrace.disk.writes.per.second" = null, Range::AtLeast(100), ReadOnly, HONOURED,
-    "Maximum write operations per second of all shards to each log directory, counted in units of 256 KiB; at the limit, commits wait and grow. Set it somewhat below the IOPS of a cloud volume. Unset means no limit.";
+    "Maximum write operations per second of all shards to each log directory, counted in units of 256 KiB; at the limit, commits wait and grow. Set it only to leave IOPS to other users of a volume: if unset, the broker finds the limit of the disk itself.";
 Long "millrace.scrub.bytes.per.second" = "2097152", ZERO, ReadOnly, HONOURED,
     "Rate at which sealed segments are read in the background to verify their checksums; 0 disables scrubbing.";
 Long "millrace.scrub.interval.ms" = "604800000", ONE, ReadOnly, HONOURED,
