@@ -173,6 +173,7 @@ impl Partition {
         );
         self.role.leader_epoch.set(leader_epoch);
         self.role.is_leader.set(is_leader);
+        self.log.set_leader_epoch(leader_epoch);
         self.role.changed.notify();
         // pending waits belong to the previous epoch
         self.log.durable().wake_all();

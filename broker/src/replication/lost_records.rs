@@ -1,34 +1,38 @@
 //! Keeps a crashed broker from leading a relaxed partition without records that another replica has. Shell.
 //!
 //! The controller elects such a broker only if no other replica is eligible. It then copies from every other replica what it
-//! lacks, and serves nothing meanwhile, so that no follower truncates. Of two diverging logs, the one with the later leader
-//! epoch wins. A replica that has followed a leader since the crash needs none of this: it is elected only from the ISR.
+//! lacks, and serves nothing meanwhile, so that no follower truncates. A replica that has followed a leader since the crash
+//! needs none of this: it is elected only from the ISR.
+//!
+//! The log is never truncated, because it was in the ISR. The committed records that it has lost were committed in their own
+//! leader epoch (`Log::set_leader_epoch`), so of the peers that continue it differently, the one with the latest epoch has them.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
 use std::rc::Rc;
 use std::time::Duration;
 
-use anyhow::{bail, ensure};
+use anyhow::{anyhow, ensure};
+use bytes::Bytes;
 use host::logging::names::error_name;
 use protocol::error_code::ErrorCode;
 use protocol::messages::fetch_request::FetchPartition;
-use protocol::messages::fetch_response::PartitionData;
 use protocol::partition_id::PartitionId;
+use protocol::records::BatchIter;
 use protocol::types::Uuid;
 use runtime::{clock, tasks};
 
 use crate::api::fetch::LOG_END_REPLICA_ID;
 use crate::partition::Partition;
 use crate::replication::plan::Position;
-use crate::replication::response::{FetchAction, classify, truncation_offset};
 use crate::replication::update::{Change, Fetched, Update, apply_all, position};
 use crate::replication::{apply_assignment, peer_fetch};
 use crate::shard::Shard;
 use crate::shard::budget::Budget;
 use crate::shard::stalls::{Activity, StallDetail};
 
-/// Each takes a connection and a response.
+/// Each takes a connection and two responses.
 const PARTITIONS_AT_ONCE: usize = 8;
 /// Where unclean elections are allowed, a peer is waited for this long, because brokers that start together are not ready together.
 const UNCLEAN_WAIT: Duration = Duration::from_secs(10);
@@ -37,6 +41,8 @@ const FINAL_ERRORS: [ErrorCode; 2] = [
     ErrorCode::OffsetOutOfRange,
     ErrorCode::OffsetMovedToTieredStorage,
 ];
+
+type PeerError = (i32, anyhow::Error);
 
 pub(super) struct LostRecords {
     /// The replicas that may lack acknowledged records, each with the peers that were being removed at startup.
@@ -116,13 +122,14 @@ fn being_removed(shard: &Shard, id: PartitionId) -> Vec<i32> {
         .unwrap_or_default()
 }
 
-/// Whether an operator has unregistered the peer, or has begun to reassign its replica since this broker started. An
-/// earlier reassignment was meant to move the records.
+/// Whether an operator has unregistered the peer, or it is down and they have begun to reassign its replica since this
+/// broker started. An earlier reassignment was meant to move the records.
 fn is_given_up(shard: &Shard, id: PartitionId, peer: i32) -> bool {
     let pending = shard.replication.lost_records.pending.borrow();
     let was_being_removed = pending.get(&id).is_some_and(|peers| peers.contains(&peer));
     let is_removed = !was_being_removed && being_removed(shard, id).contains(&peer);
-    is_removed || !shard.image().brokers.contains_key(&peer)
+    let image = shard.image();
+    (is_removed && !image.is_active(peer)) || !image.brokers.contains_key(&peer)
 }
 
 fn elected(shard: &Shard, id: PartitionId) -> Option<Rc<Partition>> {
@@ -133,32 +140,24 @@ fn elected(shard: &Shard, id: PartitionId) -> Option<Rc<Partition>> {
         .filter(|_| is_leader && !shard.stop.is_requested())
 }
 
-fn allows_unclean_election(shard: &Shard, id: PartitionId) -> bool {
-    let image = shard.image();
-    let topic = image.topic_by_id(id.topic_id);
-    topic.is_some_and(|topic| shard.topic_config(&image, topic).unclean_leader_election)
-}
-
 async fn run(shard: Rc<Shard>, id: PartitionId) {
     let state = &shard.replication.lost_records;
     let unclean_from = clock::monotonic() + UNCLEAN_WAIT;
     while let Some(partition) = elected(&shard, id) {
-        let name = partition.log().id();
-        if let Err((peer, error)) = Box::pin(copy_from_all(&shard, id, &partition)).await {
-            if clock::monotonic() < unclean_from || !allows_unclean_election(&shard, id) {
-                let cause = format!(
-                    "this broker has crashed, and leads this partition, which is or was relaxed, once it has copied what the other replicas have \
-                     ({error:#}); unclean.leader.election.enable=true on the topic ends the wait and may lose records"
-                );
-                let detail = StallDetail {
-                    partition: name,
-                    peer: Some(peer),
-                    cause: &cause,
-                };
-                tasks::sleep(shard.stalls.report(Activity::Recovery, id, detail)).await;
-                continue;
-            }
-            tracing::warn!(partition = %name, peer, "unclean leader election without the records of a replica: {error:#}");
+        let is_unclean =
+            clock::monotonic() >= unclean_from && shard.allows_unclean_election(id.topic_id);
+        if let Err((peer, error)) = Box::pin(copy(&shard, id, &partition, is_unclean)).await {
+            let cause = format!(
+                "this broker has crashed, and leads this partition, which is or was relaxed, once it has copied what the other replicas have \
+                 ({error:#}); unclean.leader.election.enable=true on the topic ends the wait and may lose records"
+            );
+            let detail = StallDetail {
+                partition: partition.log().id(),
+                peer: Some(peer),
+                cause: &cause,
+            };
+            tasks::sleep(shard.stalls.report(Activity::Recovery, id, detail)).await;
+            continue;
         }
         state.forget(id);
         if let Some(partition) = shard.partitions.get(id) {
@@ -170,97 +169,104 @@ async fn run(shard: Rc<Shard>, id: PartitionId) {
     shard.stalls.clear(Activity::Recovery, id);
 }
 
-/// Tries every peer, and returns the first that has failed.
-async fn copy_from_all(
+/// Returns the first peer that fails. An unclean election continues without it.
+async fn copy(
     shard: &Rc<Shard>,
     id: PartitionId,
     partition: &Rc<Partition>,
-) -> Result<(), (i32, anyhow::Error)> {
+    is_unclean: bool,
+) -> Result<(), PeerError> {
     let _turn = shard.replication.lost_records.turns.acquire(1).await;
-    let (log, mut result) = (partition.log(), Ok(()));
-    for peer in peers_of(shard, id) {
-        let from = log.end_offset();
-        let copied = copy_from(shard, id, partition, peer).await;
-        let copied = copied.map_err(|error| (peer, error));
-        result = result.and(copied);
-        if log.end_offset() != from {
-            tracing::info!(partition = %log.id(), peer, from, to = log.end_offset(), "copied records that a crash had lost");
+    let (log, mut peers) = (partition.log(), peers_of(shard, id));
+    let from = log.end_offset();
+    loop {
+        match copy_next(shard, id, partition, &peers).await {
+            Ok(ControlFlow::Continue(())) => {}
+            Ok(ControlFlow::Break(())) => break,
+            Err((peer, error)) => {
+                let may_skip = is_unclean || is_given_up(shard, id, peer);
+                if !may_skip || elected(shard, id).is_none() {
+                    return Err((peer, error));
+                }
+                tracing::warn!(partition = %log.id(), peer, "unclean leader election without the records of a replica: {error:#}");
+                peers.retain(|other| *other != peer);
+            }
         }
     }
-    result
+    if log.end_offset() != from {
+        tracing::info!(partition = %log.id(), from, to = log.end_offset(), "copied records that a crash had lost");
+    }
+    Ok(())
 }
 
-async fn copy_from(
+/// Appends one response, from the peer that continues the log with the latest epoch.
+async fn copy_next(
     shard: &Rc<Shard>,
     id: PartitionId,
     partition: &Rc<Partition>,
-    peer: i32,
-) -> anyhow::Result<()> {
-    if !shard.image().is_active(peer) {
-        ensure!(is_given_up(shard, id, peer), "the broker is fenced");
-        tracing::warn!(partition = %partition.log().id(), peer, "not waiting for the records of a replica that was removed");
-        return Ok(());
+    peers: &[i32],
+) -> Result<ControlFlow<()>, PeerError> {
+    if let Some(peer) = peers.iter().find(|peer| !shard.image().is_active(**peer)) {
+        return Err((*peer, anyhow!("the broker is fenced")));
     }
-    loop {
-        ensure!(elected(shard, id).is_some(), "another broker is the leader");
-        let before = position(partition);
-        let Some(change) = next_change(shard, partition, peer, before).await? else {
-            return Ok(());
-        };
-        let update = Update {
-            id,
-            partition: Rc::clone(partition),
-            before,
-            change,
-        };
-        for (_, outcome) in apply_all(Rc::clone(shard), vec![update]).await {
-            outcome?;
+    let before = position(partition);
+    let mut latest: Option<(i32, Bytes)> = None;
+    for &peer in peers {
+        let records = fetch(shard, id, partition, peer, before).await;
+        let records = records.map_err(|error| (peer, error))?;
+        let is_later = |(_, other): &(i32, Bytes)| first_epoch(&records) > first_epoch(other);
+        if !records.is_empty() && latest.as_ref().is_none_or(is_later) {
+            latest = Some((peer, records));
         }
     }
-}
-
-/// What the peer's log adds to this one, if anything.
-async fn next_change(
-    shard: &Shard,
-    partition: &Partition,
-    peer: i32,
-    own: Position,
-) -> anyhow::Result<Option<Change>> {
-    let log = partition.log();
-    let fetch = async |fetch_offset, last_fetched_epoch| -> anyhow::Result<PartitionData> {
-        let from = FetchPartition {
-            current_leader_epoch: own.leader_epoch,
-            fetch_offset,
-            last_fetched_epoch,
-            ..Default::default()
-        };
-        let mut data = peer_fetch::fetch(shard, peer, LOG_END_REPLICA_ID, log.id(), from).await?;
-        let is_final = FINAL_ERRORS.map(ErrorCode::code).contains(&data.error_code);
-        if data.error_code != ErrorCode::None.code() && !is_final {
-            bail!("the broker responds {}", error_name(data.error_code));
-        }
-        data.records.take_if(|records| records.is_empty());
-        Ok(data)
+    let Some((peer, records)) = latest else {
+        return Ok(ControlFlow::Break(()));
     };
-    let data = fetch(own.end_offset, own.last_epoch).await?;
-    if let FetchAction::Truncate { epoch, end_offset } = classify(&data) {
-        let has_later_epoch = fetch(end_offset, -1).await?.records.is_some();
-        let offset = truncation_offset(
-            log.end_offset_for_epoch(epoch),
-            epoch,
-            end_offset,
-            own.end_offset,
-        );
-        let is_uncommitted = offset >= log.high_watermark().get();
-        return Ok((has_later_epoch && is_uncommitted).then_some(Change::Truncate(offset)));
-    }
-    Ok(data.records.map(|records| {
-        Change::Append(Fetched {
+    let update = Update {
+        id,
+        partition: Rc::clone(partition),
+        before,
+        change: Change::Append(Fetched {
             records,
             high_watermark: -1,
             log_start_offset: -1,
             first_epoch: 0,
             _grant: None,
-        })
-    }))
+        }),
+    };
+    for (_, outcome) in apply_all(Rc::clone(shard), vec![update]).await {
+        outcome.map_err(|error| (peer, error))?;
+    }
+    Ok(ControlFlow::Continue(()))
+}
+
+fn first_epoch(records: &[u8]) -> Option<i32> {
+    let (_, header, _) = BatchIter::new(records).next()?;
+    Some(header.partition_leader_epoch)
+}
+
+/// The peer's records that continue this log. A diverging peer has none.
+async fn fetch(
+    shard: &Shard,
+    id: PartitionId,
+    partition: &Partition,
+    peer: i32,
+    own: Position,
+) -> anyhow::Result<Bytes> {
+    let from = FetchPartition {
+        current_leader_epoch: own.leader_epoch,
+        fetch_offset: own.end_offset,
+        last_fetched_epoch: own.last_epoch,
+        ..Default::default()
+    };
+    let log = partition.log().id();
+    let data = peer_fetch::fetch(shard, peer, LOG_END_REPLICA_ID, log, from).await?;
+    ensure!(elected(shard, id).is_some(), "another broker is the leader");
+    let is_final = FINAL_ERRORS.map(ErrorCode::code).contains(&data.error_code);
+    ensure!(
+        data.error_code == ErrorCode::None.code() || is_final,
+        "the broker responds {}",
+        error_name(data.error_code)
+    );
+    Ok(data.records.unwrap_or_default())
 }

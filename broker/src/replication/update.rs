@@ -81,7 +81,7 @@ pub(super) fn position(partition: &Partition) -> Position {
 
 /// Whether the log end offset may be reported to a leader, which counts everything before it as replicated.
 pub(super) fn is_settled(log: &Log) -> bool {
-    let is_writing = log.durable().get() < log.end_offset();
+    let is_writing = log.durable().get() < log.end_offset() || log.has_unsynced_epochs();
     !is_writing && !log.is_truncating()
 }
 
@@ -244,8 +244,8 @@ impl Update {
         log.until_truncated().await;
         let durable = log.durable().wait_for(log.end_offset()).await;
         durable.map_err(|_| AppendError::StorageFailed)?;
-        if !self.is_in_isr() {
-            // Also in a relaxed log, because the replica that this one replaces may be deleted next.
+        // Outside the ISR, the replica that this one replaces may be deleted next.
+        if !self.is_in_isr() || log.has_unsynced_epochs() {
             ensure!(log.sync().await, AppendError::StorageFailed);
         } else if log.config().is_relaxed {
             log.store().wait_for_backlog().await;

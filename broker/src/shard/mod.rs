@@ -43,6 +43,7 @@ use metadata::config_catalog::ConfigCatalog;
 use metadata::delta::ImageChange;
 use metadata::image::{ClusterImage, ConfigResource, ResourceType, TopicImage};
 use protocol::partition_id::PartitionId;
+use protocol::types::Uuid;
 use quorum::{ControlHandle, ControlRequest, ControlResponse, ControllerApi};
 use runtime::extent::ExtentPool;
 use runtime::ring::Ring;
@@ -340,6 +341,12 @@ impl Shard {
     pub(crate) fn topic_config(&self, image: &ClusterImage, topic: &TopicImage) -> Rc<TopicConfig> {
         let layers = || self.catalog.layers(image, self.settings.node_id);
         self.topic_configs.of(image, topic, layers)
+    }
+
+    pub(crate) fn allows_unclean_election(&self, topic_id: Uuid) -> bool {
+        let image = self.image();
+        let topic = image.topic_by_id(topic_id);
+        topic.is_some_and(|topic| self.topic_config(&image, topic).unclean_leader_election)
     }
 
     /// Applies the dynamic broker configs, which include the defaults of all topics.

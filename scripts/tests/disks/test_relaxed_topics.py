@@ -1,5 +1,6 @@
 """A relaxed topic loses no acknowledged record that any replica still has."""
 
+import contextlib
 import os
 import shutil
 
@@ -21,12 +22,13 @@ from harness.connection import PRODUCE_VERSION
 
 RELAXED = {"millrace.durability": "relaxed"}
 NOT_LEADER_OR_FOLLOWER = 6
+LOG_END_REPLICA_ID = -3
 VALUES = [os.urandom(300 * KIB) for _ in range(9)]
 
 
-def produce(node: Node, values: list[bytes]) -> set[int]:
+def produce(node: Node, values: list[bytes], acks: int = -1) -> set[int]:
     with node.connect() as connection:
-        requests = (produce_request("t", {0: record_batch([value])}) for value in values)
+        requests = (produce_request("t", {0: record_batch([value])}, acks) for value in values)
         return error_codes([connection.call("Produce", PRODUCE_VERSION, request) for request in requests])
 
 
@@ -38,8 +40,20 @@ def consume(node: Node) -> list[bytes]:
     return values
 
 
+def wait_for_replica(node: Node, value: bytes) -> None:
+    with node.connect() as connection:
+        wait_until(
+            lambda: value in (connection.fetch("t", {0: 0}, replica_id=LOG_END_REPLICA_ID)[0]["records"] or b""),
+            f"{node.name} has {value!r}",
+        )
+
+
 def wait_for_leader(cluster: Cluster, node: Node) -> None:
     wait_until(lambda: cluster.admin.partitions("t")[0]["leader_id"] == node.id, f"{node.name} is elected")
+
+
+def wait_until_unfenced(cluster: Cluster, node: Node) -> None:
+    wait_until(lambda: node.id not in cluster.admin.partitions("t")[0]["offline_replicas"], f"{node.name} is unfenced")
 
 
 def crash_last_replica(cluster: Cluster) -> list[Node]:
@@ -73,23 +87,48 @@ def test_a_crashed_leader_copies_what_it_has_lost(cluster: Cluster) -> None:
     cluster.admin.reassign("t", [leader.id, shorter.id])
     leader.start()  # neither change makes the next process give a replica up
     shorter.spawn()
-    wait_until(lambda: leader.log_lines("copied records that a crash had lost.*to=6"), "the shorter log is copied")
+    wait_until_unfenced(cluster, shorter)
     wait_until(lambda: leader.log_lines("stalled: this broker has crashed"), "the wait is logged")
     assert produce(leader, [b"too early"]) == {NOT_LEADER_OR_FOLLOWER}
     longer.spawn()
     wait_until(lambda: consume(leader) == VALUES, "all records are served")
+    wait_until(lambda: leader.log_lines("copied records that a crash had lost.*from=3 to=9"), "the copy is logged")
 
 
 @pytest.mark.parametrize("remedy", ["unclean-election", "reassignment"])
 def test_an_operator_ends_the_wait_for_a_lost_broker(cluster: Cluster, remedy: str) -> None:
     leader, shorter, _ = crash_last_replica(cluster)
     shorter.spawn()
-    wait_until(lambda: leader.log_lines("copied records"), "the shorter log is copied")
+    wait_until_unfenced(cluster, shorter)
     if remedy == "reassignment":
         cluster.admin.reassign("t", [leader.id, shorter.id])
     else:
         cluster.admin.alter_topic("t", {"unclean.leader.election.enable": True})
     wait_until(lambda: consume(leader) == VALUES[:6], "the records of the live replicas are served")
+
+
+def test_a_crashed_leader_keeps_what_it_has_committed_of_an_earlier_epoch(cluster: Cluster) -> None:
+    cluster.add()
+    first, second, third = replicas = [cluster.add(BROKER) for _ in range(3)]
+    settings = {"broker.session.timeout.ms": 60_000, "replica.high.watermark.checkpoint.interval.ms": 600_000}
+    cluster.start(shards=4, settings=settings | {"broker.heartbeat.interval.ms": 200})
+    cluster.admin.create_topic("t", assignment=[[2, 3, 4]], configs=RELAXED)
+    values = [b"on all replicas", b"ends the pending fetch", b"not on the second leader"]
+    assert not produce(first, values[:1])
+    with contextlib.ExitStack() as pauses:
+        with second.paused():
+            for value in values[1:]:
+                assert not produce(first, [value], acks=1)
+                wait_for_replica(third, value)
+            pauses.enter_context(third.paused())
+            first.kill()
+        wait_until(lambda: not produce(second, [b"never replicated"], acks=1), "the second replica leads")
+        second.stop()
+    wait_until(lambda: consume(third) == values, "the third leader has committed the records")
+    third.kill()
+    for node in replicas:
+        node.spawn()
+    assert wait_until(lambda: consume(third), "the third replica leads again", retry_on=(OSError,)) == values
 
 
 def test_crashes_of_single_brokers_lose_nothing(cluster: Cluster) -> None:

@@ -269,8 +269,12 @@ impl Log {
         let after = active.pending();
         let blocks = active.tail.blocks() - blocks_before;
         // A lost marker would leave its transaction open for ever, and a lost record would commit a part of one.
-        let is_relaxed = config.is_relaxed && !stored_header.is_transactional();
-        if !is_relaxed {
+        let is_relaxed = config.is_relaxed
+            && !stored_header.is_transactional()
+            && stored_header.partition_leader_epoch >= self.leader_epoch.get();
+        if is_relaxed {
+            state.relaxed_offset = state.end_offset;
+        } else {
             state.required_offset = state.end_offset;
         }
         if is_relaxed && !rolled {

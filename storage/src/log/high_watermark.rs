@@ -83,7 +83,12 @@ impl Log {
     }
 
     fn advance_high_watermark(&self) {
-        let committed = self.durable.get().min(self.replicated.get());
+        let stored = if self.has_unsynced_epochs() {
+            self.synced_offset()
+        } else {
+            self.durable.get()
+        };
+        let committed = stored.min(self.replicated.get());
         if committed > self.high_watermark.get() {
             self.watchers.committed_moved();
         }

@@ -40,10 +40,14 @@ impl Log {
             &[latest_epoch.map_or(0, |epoch| epoch.start_offset), end],
         );
         assert_eq!(self.appended.get(), end, "{id}: log end offset");
+        let durable = self.durable.get();
         assert!(
-            state.committed_offset >= state.required_offset
-                || self.durable.get() < state.required_offset,
+            durable <= state.committed_offset.max(state.relaxed_offset),
             "{id}: acknowledged before it is durable"
+        );
+        assert!(
+            state.committed_offset >= state.required_offset || durable < state.required_offset,
+            "{id}: a relaxed append has overtaken a durable one"
         );
         assert!(
             state.listed.pending || state.listed.deferred || !state.has_pending(),

@@ -147,6 +147,8 @@ pub struct Log {
     durable: Watermark,
     /// First offset that the other replicas lack.
     replicated: Cell<i64>,
+    /// See [`Self::set_leader_epoch`].
+    leader_epoch: Cell<i32>,
     /// The first uncommitted offset. Consumers, retention and compaction stay below it.
     high_watermark: Watermark,
     /// The last stable offset.
@@ -229,6 +231,7 @@ impl Log {
             appended: Watermark::new(state.end_offset),
             durable: Watermark::new(state.end_offset),
             replicated: Cell::new(i64::MAX),
+            leader_epoch: Cell::new(-1),
             high_watermark: Watermark::new(state.end_offset),
             stable: Watermark::new(stable),
             state: RefCell::new(state),

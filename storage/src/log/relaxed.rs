@@ -8,6 +8,22 @@ impl Log {
         self.state.borrow().committed_offset
     }
 
+    /// Only records of the partition's current leader epoch are committed from memory. Every later leader has those, so
+    /// after a crash they can be told from a former leader's diverging records. Records of an earlier epoch could not.
+    pub fn set_leader_epoch(&self, epoch: i32) {
+        self.leader_epoch.set(epoch);
+        let mut state = self.state.borrow_mut();
+        state.earlier_epochs_offset = state.relaxed_offset;
+        drop(state);
+        self.commit_deferred();
+    }
+
+    /// Whether records of an earlier leader epoch are only in memory. The high watermark waits for them.
+    pub fn has_unsynced_epochs(&self) -> bool {
+        let state = self.state.borrow();
+        state.committed_offset < state.earlier_epochs_offset
+    }
+
     /// Waits until all records that were appended so far are on disk, and returns false if the log has failed.
     pub async fn sync(&self) -> bool {
         self.commit_deferred();

@@ -33,6 +33,10 @@ pub(crate) struct State {
     pub(crate) committed_offset: i64,
     /// The end of the last append that may not be acknowledged from memory.
     pub(crate) required_offset: i64,
+    /// The end of the last append that may.
+    pub(crate) relaxed_offset: i64,
+    /// `relaxed_offset` when the current leader epoch began.
+    pub(crate) earlier_epochs_offset: i64,
     pub(crate) producers: Producers,
     pub(crate) unsettled: Unsettled,
     pub(crate) epochs: LeaderEpochs,
@@ -97,6 +101,8 @@ impl State {
             gathered_offset: base_offset,
             committed_offset: base_offset,
             required_offset: 0,
+            relaxed_offset: 0,
+            earlier_epochs_offset: 0,
             producers: Producers::default(),
             unsettled: Unsettled::default(),
             epochs: LeaderEpochs::default(),

@@ -11,7 +11,9 @@ use storage::log::{Log, LogConfig};
 use storage::store::Purpose;
 
 use crate::faults::{commits, corrupt_byte, journal};
-use crate::harness::{Broker, Setup, append, append_durably, batch, id, numbers, read_all, run};
+use crate::harness::{
+    Broker, Setup, append, append_durably, batch, id, numbers, read_all, run, sent, valid,
+};
 
 const HANG: Duration = Duration::from_secs(30);
 
@@ -68,6 +70,34 @@ fn records(dir: &Path) -> Vec<u64> {
         let log = Log::open(&store, id(0), LogConfig::default()).await;
         numbers(&read_all(&store, &log.unwrap(), 0, 1 << 20).await)
     })
+}
+
+#[test]
+fn records_of_an_earlier_leader_epoch_are_committed_only_from_the_disk() {
+    let dir = tempfile::tempdir().unwrap();
+    run(
+        dir.path(),
+        Setup::default(),
+        async |Broker { store, .. }| {
+            let log = Log::create(&store, id(0), relaxed());
+            let append_in = |epoch, number| {
+                let bytes = batch(number, 1, 100);
+                log.append(sent(&bytes, &valid(&bytes), epoch), 0).unwrap();
+            };
+            let offsets = || (log.high_watermark().get(), log.synced_offset());
+            log.set_replicated(0);
+            append_in(0, 0);
+            log.set_leader_epoch(2);
+            log.set_replicated(i64::MAX);
+            assert_eq!(offsets(), (0, 0));
+            log.high_watermark().wait_for(1).await.unwrap();
+            append_in(1, 1);
+            assert_eq!(offsets(), (1, 1));
+            log.high_watermark().wait_for(2).await.unwrap();
+            append_in(2, 2);
+            assert_eq!(offsets(), (3, 2));
+        },
+    );
 }
 
 #[test]

@@ -291,11 +291,8 @@ impl Replica {
             return Leader::Local { has_successor };
         }
         if assignment.leader == NO_LEADER {
-            let topic = image.topic_by_id(self.id.topic_id);
-            let allows_unclean_election =
-                topic.is_some_and(|topic| shard.topic_config(image, topic).unclean_leader_election);
             return Leader::None {
-                allows_unclean_election,
+                allows_unclean_election: shard.allows_unclean_election(self.id.topic_id),
             };
         }
         let is_usable = self.fault.is_some_and(Fault::needs_copy)
