@@ -111,6 +111,14 @@ fn an_append_that_waits_for_room_continues_when_the_journal_grows() {
     follower::run_seed(2076, &pool()).unwrap();
 }
 
+#[test]
+fn a_log_opens_after_a_power_failure_in_the_truncation_of_a_sealed_segment() {
+    // The seed decides what the disk keeps of the new length and of the zeros after it.
+    for seed in 0..40 {
+        stop_at_every_operation(seed, &[Step::TakeSparse(5)], &[Step::Truncate(300)]);
+    }
+}
+
 /// Truncates a log that has records in its journal, in notes of the last startup, and in several segments.
 #[test]
 fn a_log_opens_after_a_stop_at_any_operation_of_a_truncation() {
@@ -121,17 +129,21 @@ fn a_log_opens_after_a_stop_at_any_operation_of_a_truncation() {
         Step::RestartAt(50),
         Step::RestartAt(-20),
     ];
-    stop_at_every_operation(&[Step::Take(8), Step::Take(4), Step::Take(2)], &truncations);
+    stop_at_every_operation(
+        7,
+        &[Step::Take(8), Step::Take(4), Step::Take(2)],
+        &truncations,
+    );
 }
 
 #[test]
 fn a_compacted_log_opens_after_a_stop_at_any_operation_of_a_truncation() {
     // A round compacts only the segments that have been sealed by then.
     let round = [Step::TakeSparse(4), Step::Idle, Step::Compact];
-    stop_at_every_operation(&round.repeat(3), &[Step::Truncate(0)]);
+    stop_at_every_operation(7, &round.repeat(3), &[Step::Truncate(0)]);
 }
 
-fn stop_at_every_operation(before: &[Step], truncations: &[Step]) {
+fn stop_at_every_operation(seed: u64, before: &[Step], truncations: &[Step]) {
     let pool = pool();
     let process = |steps: &[Step], operations, stop| FollowerPlan {
         operations,
@@ -146,7 +158,7 @@ fn stop_at_every_operation(before: &[Step], truncations: &[Step]) {
                 process(before, None, Stop::Process),
                 process(steps, operations, stop),
             ];
-            let run = follower::run(&processes, 7, &pool);
+            let run = follower::run(&processes, seed, &pool);
             run.unwrap_or_else(|broken| {
                 panic!("{truncation:?}, {stop:?} at {operations:?}: {broken:?}")
             })

@@ -570,7 +570,7 @@ impl Loaded {
         for base in &beyond {
             // Empty the file first: a power failure could bring it back after the log has reached
             // this offset.
-            make_durable(ring, dir, *base, Some(0)).await?;
+            make_durable(ring, &directory::segment_path(dir, *base), Some(0)).await?;
             unlink_segment(ring, dir, *base).await?;
             new_names = true;
         }

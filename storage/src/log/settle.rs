@@ -4,7 +4,7 @@
 use crate::durable_file;
 use crate::log::directory;
 use crate::log::disk::write_file;
-use crate::log::index;
+use crate::log::index::{self, Index};
 use crate::log::open::Scanned;
 use crate::store::Store;
 use runtime::extent::ExtentPool;
@@ -25,28 +25,42 @@ pub(super) async fn settle_segment(
     if !is_truncated && (is_covered || segment.bytes == 0) {
         return Ok(false);
     }
-    let truncate_at = is_truncated.then_some(segment.bytes);
-    make_durable(ring, dir, segment.base_offset, truncate_at).await?;
+    if is_truncated {
+        unseal_index(ring, dir, segment).await?;
+    }
+    let path = directory::segment_path(dir, segment.base_offset);
+    make_durable(ring, &path, is_truncated.then_some(segment.bytes)).await?;
     Ok(is_truncated)
 }
 
-/// Syncs a segment, after truncating it to `truncate_at` if given. A hard-linked backup keeps all its
+/// Removes the index entry that marks a segment as complete, if there is one. A power failure during
+/// a truncation can leave the file with its old length and zeros after the new end, which recovery
+/// takes for corruption in a complete segment.
+async fn unseal_index(ring: &Ring, dir: &Path, segment: &Scanned) -> io::Result<()> {
+    if Index::sealed_end(&segment.index_file, segment.base_offset, segment.file_bytes).is_none() {
+        return Ok(());
+    }
+    let entries = segment.index.evicted_count() + segment.index_file.len() / index::ENTRY_BYTES;
+    let kept_bytes = (entries - 1) * index::ENTRY_BYTES;
+    let path = directory::index_path(dir, segment.base_offset);
+    make_durable(ring, &path, Some(kept_bytes as u64)).await
+}
+
+/// Syncs a file, after truncating it to `truncate_at` if given. A hard-linked backup keeps all its
 /// data.
 pub(super) async fn make_durable(
     ring: &Ring,
-    dir: &Path,
-    base_offset: i64,
+    path: &Path,
     truncate_at: Option<u64>,
 ) -> io::Result<()> {
-    let path = directory::segment_path(dir, base_offset);
     let options = FileOptions {
         write: true,
         ..Default::default()
     };
-    let file = ring.open(&path, options).await?;
+    let file = ring.open(path, options).await?;
     if let Some(bytes) = truncate_at {
         if ring.has_other_name(&file) {
-            return durable_file::replace_by_part(&path, bytes);
+            return durable_file::replace_by_part(path, bytes);
         }
         ring.truncate(&file, bytes).await?;
     }
