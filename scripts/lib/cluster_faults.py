@@ -232,8 +232,9 @@ class Power(Fault):
     def end(self) -> int:
         self.disk.unmount()
         self.disk.mount()
+        had_effect = self.disk.lost_its_end()
         self.victim.spawn()
-        return int(self.disk.lost_its_end())
+        return int(had_effect)
 
 
 class Move(Fault):

@@ -63,8 +63,16 @@ class Disk:
             raise RuntimeError("the file system was not shut down")
 
     def lost_its_end(self):
-        """Whether the power cut had an effect, once the file system is mounted again. Others may sync the whole of it at any moment, but
-        not behind the last write."""
+        """Whether a power cut discards unsynced data. Call it when the file system is mounted again, before a node uses it. A node's
+        `syncfs` can come between the file's last write and the shutdown, so a whole file is tried again with a cut of the idle disk."""
+        if self._canary_is_short():
+            return True
+        self.cut_power()
+        self.unmount()
+        self.mount()
+        return self._canary_is_short()
+
+    def _canary_is_short(self):
         lost = not self.canary.exists() or self.canary.stat().st_size < self.written
         self.canary.unlink(missing_ok=True)
         return lost

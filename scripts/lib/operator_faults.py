@@ -211,11 +211,12 @@ class Failure(Power, OperatorFault):
             return super().end()
         self.disk.unmount()
         self.disk.mount()
+        had_effect = self.disk.lost_its_end()
         if self.replaces_voter:
             self.cluster.let_vote(self.victim, votes=False)
         self.cluster.install_disk(self.victim)
         self.victim.spawn()
-        return int(self.disk.lost_its_end())
+        return int(had_effect)
 
     def recover(self) -> None:
         if self.replaces_voter:
