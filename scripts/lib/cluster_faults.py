@@ -230,9 +230,7 @@ class Power(Fault):
         self.victim.kill()
 
     def end(self) -> int:
-        self.disk.unmount()
-        self.disk.mount()
-        had_effect = self.disk.lost_its_end()
+        had_effect = self.disk.restore_power()
         self.victim.spawn()
         return int(had_effect)
 

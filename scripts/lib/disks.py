@@ -47,7 +47,7 @@ class Disk:
         return found.f_bavail * found.f_bsize
 
     def cut_power(self):
-        """Shuts the file system down, which throws away what it has not been asked to sync. Meanwhile a file grows: see `lost_its_end`."""
+        """Shuts the file system down, which throws away what it has not been asked to sync. Meanwhile a file grows: see `restore_power`."""
         self.canary = self.mount_point / "canary"
         canary = os.open(self.canary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC)
         self.written = os.write(canary, b"x" * 4096)
@@ -62,17 +62,17 @@ class Disk:
         if cut.wait() != 0:
             raise RuntimeError("the file system was not shut down")
 
-    def lost_its_end(self):
-        """Whether a power cut discards unsynced data. Call it when the file system is mounted again, before a node uses it. A node's
-        `syncfs` can come between the file's last write and the shutdown, so a whole file is tried again with a cut of the idle disk."""
-        if self._canary_is_short():
+    def restore_power(self) -> bool:
+        """Mounts the file system again, and returns whether a power cut discards unsynced data. A node's `syncfs` can come between the
+        file's last write and the shutdown, so a whole file is tried again with a cut of the idle disk."""
+        if self._is_canary_short_after_remount():
             return True
         self.cut_power()
+        return self._is_canary_short_after_remount()
+
+    def _is_canary_short_after_remount(self) -> bool:
         self.unmount()
         self.mount()
-        return self._canary_is_short()
-
-    def _canary_is_short(self):
         lost = not self.canary.exists() or self.canary.stat().st_size < self.written
         self.canary.unlink(missing_ok=True)
         return lost

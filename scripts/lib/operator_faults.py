@@ -209,9 +209,7 @@ class Failure(Power, OperatorFault):
         self.victim.kill()
         if not self.replaced:
             return super().end()
-        self.disk.unmount()
-        self.disk.mount()
-        had_effect = self.disk.lost_its_end()
+        had_effect = self.disk.restore_power()
         if self.replaces_voter:
             self.cluster.let_vote(self.victim, votes=False)
         self.cluster.install_disk(self.victim)

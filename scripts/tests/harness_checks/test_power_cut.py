@@ -30,4 +30,4 @@ def test_only_cuts_that_never_discard_data_count_as_without_effect(disk, every_c
     disk.unmount()
     disk.mount()
     assert disk.canary.stat().st_size == disk.written
-    assert disk.lost_its_end() != every_cut_syncs
+    assert disk.restore_power() != every_cut_syncs
