@@ -44,7 +44,8 @@ impl Log {
         // Unlist before the rename. The metadata log already records the topic's deletion.
         self.store.unlist(&self.id).await;
         let store = Rc::clone(&self.store);
-        let found = topic_of(&store.ring, &self.dir.path)?;
+        let read_topic = async || topic_of(&store.ring, &self.dir.path);
+        let found = store.ring.retry_on_shortage(read_topic).await?;
         if found != DirectoryTopic::Is(self.id.topic_id) {
             return Ok(()); // a new topic of this name has taken it, or it was replaced externally
         }

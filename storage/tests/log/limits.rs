@@ -1,8 +1,12 @@
 //! Resource use of a shard: few file descriptors suffice for many logs, and deleted logs free their
 //! memory.
 
+use std::fs::File;
+use std::future::poll_fn;
+use std::pin::pin;
 use std::rc::{Rc, Weak};
 
+use futures_lite::future::or;
 use storage::log::Log;
 
 use crate::child;
@@ -55,6 +59,38 @@ fn few_descriptors_are_enough_for_many_logs() {
             let read = read_all(&broker.store, &log, 0, 1 << 20).await;
             assert_eq!(numbers(&read), (0..BATCHES).collect::<Vec<_>>());
         }
+    });
+}
+
+#[test]
+fn a_deletion_waits_for_a_descriptor() {
+    let Some(dir) = &child::directory() else {
+        let test = "limits::a_deletion_waits_for_a_descriptor";
+        return child::assert_passes_with_descriptors(DESCRIPTORS, test);
+    };
+    run(dir, Setup::default(), async |broker| {
+        let log = Log::create(&broker.store, id(0), small_segments(10_000));
+        append_durably(&broker.store, &log, &batch(0, 1, 100)).await;
+        log.complete_files().await.unwrap();
+        assert!(Log::exists(&broker.store, &id(0)));
+        // Takes every descriptor, also those that the store frees meanwhile.
+        let mut taken = Vec::new();
+        let mut deletion = pin!(log.delete());
+        let starved = poll_fn(|context| {
+            while broker.store.ring().list_dir(dir).is_ok() {
+                taken.push(File::open(dir).unwrap());
+            }
+            deletion.as_mut().poll(context).map(Some)
+        });
+        let pause = async {
+            settle().await;
+            None
+        };
+        let early = or(starved, pause).await;
+        assert!(early.is_none(), "{early:?}");
+        drop(taken);
+        deletion.await.unwrap();
+        assert!(!Log::exists(&broker.store, &id(0)));
     });
 }
 

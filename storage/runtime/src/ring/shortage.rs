@@ -52,10 +52,27 @@ impl Ring {
     }
 
     /// Closes idle files, or else backs off, before an open is retried.
-    pub(super) async fn wait_out_shortage(&self, error: &io::Error) {
+    pub async fn wait_out_shortage(&self, error: &io::Error) {
         if !self.closes_idle() {
             self.warn_of_shortage(error);
             tasks::sleep(PAUSE).await;
+        }
+    }
+
+    /// Repeats an operation for as long as it lacks a descriptor or memory. This is for the blocking calls, which
+    /// cannot wait, where their caller would not try again.
+    ///
+    /// # Errors
+    /// Any other error of the operation.
+    pub async fn retry_on_shortage<T>(
+        &self,
+        operation: impl AsyncFn() -> io::Result<T>,
+    ) -> io::Result<T> {
+        loop {
+            match operation().await {
+                Err(error) if is_shortage(&error) => self.wait_out_shortage(&error).await,
+                result => return result,
+            }
         }
     }
 
