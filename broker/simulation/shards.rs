@@ -18,7 +18,7 @@ use runtime::ring::{Ring, SimulatedSocket, Socket};
 use runtime::tasks::{self, Scheduler, Task};
 use storage::journal::JOURNAL_BYTES_MIN;
 use storage::recovery::{RecoveryReport, Topics, recover};
-use storage::store::{Store, StoreOptions};
+use storage::store::{DirectoryLocks, Store, StoreOptions};
 
 use super::broker::Environment;
 use super::clients::consumer::Positions;
@@ -67,13 +67,17 @@ impl Assembly<'_> {
             recovered.push(self.recover(dir).await);
         }
         let mut stores = Vec::new();
+        let directory_locks = DirectoryLocks::default();
         let pacers = run::pacers(
             self.settings,
             self.dirs.len(),
             self.env.tuning.direct_writes_seed,
         );
         for shard in 0..self.settings.shards {
-            stores.push(self.open_stores(shard, &recovered, &pacers).await);
+            stores.push(
+                self.open_stores(shard, &recovered, &pacers, &directory_locks)
+                    .await,
+            );
         }
         if self.dirs[0].is_offline() {
             let opened = stores.iter().flatten();
@@ -103,6 +107,7 @@ impl Assembly<'_> {
         shard: u32,
         recovered: &[RecoveryReport],
         pacers: &run::Pacers,
+        directory_locks: &DirectoryLocks,
     ) -> Stores {
         let mut stores = Vec::new();
         for ((dir, recovered), pacer) in self.dirs.iter().zip(recovered).zip(pacers) {
@@ -113,6 +118,7 @@ impl Assembly<'_> {
                 late_tail_bytes_max: 2 * self.env.tuning.tail_bytes,
                 shard,
                 pacer: Arc::clone(pacer),
+                directory_locks: directory_locks.clone(),
             };
             let mut store = None;
             if !dir.is_offline() {

@@ -38,7 +38,7 @@ use security::SharedSecurity;
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 use storage::recovery::{RecoveryOptions, RecoveryReport, Topics};
-use storage::store::StoreOptions;
+use storage::store::{DirectoryLocks, StoreOptions};
 use tier::Remote;
 
 use crate::banner::{self, Started};
@@ -349,6 +349,7 @@ impl Shards {
             .context("cannot start the thread that monitors memory")?;
         let (report, reports) = mpsc::sync_channel(settings.shards as usize * 2);
         let (mut threads, mut assemblies) = (Vec::new(), Vec::new());
+        let directory_locks = DirectoryLocks::default();
         let pacers = run::pacers(settings, dirs.len(), crash_test_seed());
         // If this fails, each store tries again and logs why.
         let sync_thread = SyncThread::start(&settings.data_dir).ok();
@@ -360,7 +361,7 @@ impl Shards {
                 index,
                 settings: Arc::clone(settings),
                 ring: ring_options(settings),
-                store: store_options(settings, shard),
+                store: store_options(settings, shard, directory_locks.clone()),
                 pacers: pacers.clone(),
                 sync_thread: sync_thread.clone(),
                 lock: lock.file().try_clone()?,
@@ -471,13 +472,14 @@ fn crash_test_seed() -> Option<u64> {
     seed.parse().ok().filter(|_| cfg!(debug_assertions))
 }
 
-fn store_options(settings: &Settings, shard: u32) -> StoreOptions {
+fn store_options(settings: &Settings, shard: u32, directory_locks: DirectoryLocks) -> StoreOptions {
     StoreOptions {
         data_dir: settings.data_dir.clone(),
         journal_bytes: settings.limits.journal_bytes,
         tail_bytes_max: settings.per_shard(settings.limits.tail_bytes),
         late_tail_bytes_max: settings.per_shard(settings.limits.tail_bytes_max),
         shard,
+        directory_locks,
         pacer: Arc::default(), // that of each directory is set when its store is opened
     }
 }

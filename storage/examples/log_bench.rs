@@ -55,6 +55,7 @@ fn bench() -> Result<(), Failure> {
             tail_bytes_max: 256 << 20,
             late_tail_bytes_max: 256 << 20,
             shard: 0,
+            directory_locks: Default::default(),
             pacer: Default::default(),
         };
         let store = Store::open(ring, pool, options, report.listed).await?;

@@ -230,6 +230,7 @@ impl Engine {
             tail_bytes_max: 256 << 10,
             late_tail_bytes_max: 256 << 10,
             shard: 0,
+            directory_locks: Default::default(),
             pacer: Arc::new(DiskPacer::default().with_random_direct_writes(Some(0))),
         };
         let listed = Arc::clone(&report.listed);

@@ -20,7 +20,7 @@ use runtime::tasks::{self, Scheduler};
 use storage::log::{Log, LogConfig, OpenError};
 use storage::pacing::DiskPacer;
 use storage::recovery::{ListedPartition, RecoveryError, Topics, recover};
-use storage::store::{Store, StoreError, StoreOptions};
+use storage::store::{DirectoryLocks, Store, StoreError, StoreOptions};
 
 use super::Counts;
 use super::check;
@@ -208,6 +208,7 @@ impl Process {
             }
         }
         let rate = self.history.writes_per_second;
+        let directory_locks = DirectoryLocks::default();
         let pacer = Arc::new(
             DiskPacer::new(rate).with_random_direct_writes(self.history.direct_writes_seed),
         );
@@ -219,6 +220,7 @@ impl Process {
                 late_tail_bytes_max: 2 * self.history.tail_bytes_max,
                 shard,
                 pacer: Arc::clone(&pacer),
+                directory_locks: directory_locks.clone(),
             };
             let listed = self.listed.borrow().clone();
             let store = Store::open(self.ring.clone(), self.pool.clone(), options, listed).await;

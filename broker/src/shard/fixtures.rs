@@ -56,6 +56,7 @@ pub(crate) fn with_shard(body: impl AsyncFnOnce(Rc<Shard>, Rc<Store>)) {
             tail_bytes_max: 8 << 20,
             late_tail_bytes_max: 8 << 20,
             shard: 0,
+            directory_locks: Default::default(),
             pacer: Default::default(),
         };
         let store = Store::open(ring.clone(), pool.clone(), options, Arc::default());

@@ -44,6 +44,12 @@ impl Log {
         // Unlist before the rename. The metadata log already records the topic's deletion.
         self.store.unlist(&self.id).await;
         let store = Rc::clone(&self.store);
+        let _locked = self
+            .store
+            .options
+            .directory_locks
+            .lock(&self.dir.path)
+            .await;
         let read_topic = async || topic_of(&store.ring, &self.dir.path);
         let found = store.ring.retry_on_shortage(read_topic).await?;
         if found != DirectoryTopic::Is(self.id.topic_id) {

@@ -97,6 +97,7 @@ impl PartitionDir {
         let ring = &store.ring;
         let topic_id = self.id.topic_id;
         let is_deleted = |topic_id| store.is_deleted_topic(topic_id);
+        let _locked = store.options.directory_locks.lock(&self.path).await;
         let make = async || make_dir(ring, &store.pool, &self.path, topic_id, &is_deleted).await;
         ring.retry_on_shortage(make).await?;
         ring.sync_dir(&store.options.data_dir).await?;

@@ -7,6 +7,7 @@ mod checkpoint;
 mod commit;
 mod deferred;
 mod deleted;
+mod directory_locks;
 mod eviction;
 mod flush;
 mod health;
@@ -36,6 +37,7 @@ use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use thiserror::Error;
 
+pub use self::directory_locks::DirectoryLocks;
 pub(crate) use self::open_files::OpenFile;
 pub use self::set_aside::{SetAside, StoredLog};
 pub use self::writes::{Purpose, WriteCounts, Written};
@@ -76,6 +78,8 @@ pub struct StoreOptions {
     pub shard: u32,
     /// Shared by all stores of the directory.
     pub pacer: Arc<DiskPacer>,
+    /// Shared by all stores of the broker.
+    pub directory_locks: DirectoryLocks,
 }
 
 /// Why a store cannot be opened or closed.

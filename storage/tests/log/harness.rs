@@ -124,6 +124,7 @@ fn run_here<T>(
             tail_bytes_max: setup.tail_bytes_max,
             late_tail_bytes_max: setup.late_tail_bytes_max,
             shard: setup.shard,
+            directory_locks: Default::default(),
             pacer: Arc::new(DiskPacer::new(setup.writes_per_second)),
         };
         let listed = Arc::clone(&report.listed);
