@@ -193,7 +193,7 @@ def many(work):
         for topic in topics[2:]:
             need(case.wire.delete_topic(topic) == 0, f"{topic} is not deleted")
         for topic, partition in kept:
-            case.accept(topic, partition, 1, 500)
+            accept_after_retries(case, topic, partition)
             case.all_there(topic, partition)
         need(case.stop() == 0, "a clean stop")
         said = case.broker.log.read_text()
@@ -207,6 +207,12 @@ def many(work):
         case.end()
     return [Row("more partitions than descriptors", f"{len(topics) * partitions} partitions with records, prlimit --nofile={files}; kill -9, a start at which "
                 "most are deleted, a clean stop", "all partitions are served, and closed whole")]
+
+
+def accept_after_retries(case: Case, topic: str, partition: int) -> None:
+    """While deletions hold all descriptors, the first request for a partition gets a retriable error."""
+    seen = eventually(lambda: case.produce(topic, partition, 1, 500), lambda seen: "KAFKA_STORAGE_ERROR" not in seen)
+    need("NONE" in seen, f"produce to {topic}-{partition}: {dict(seen)}")
 
 
 def limit(case, files):

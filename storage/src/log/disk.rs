@@ -66,11 +66,17 @@ impl PartitionDir {
 
     /// Registers an access by path. Fails if the log is deleted.
     pub(crate) fn enter(&self) -> io::Result<DirUse<'_>> {
+        self.check_not_removed()?;
+        self.users.set(self.users.get() + 1);
+        Ok(DirUse(self))
+    }
+
+    /// After the log is deleted, its path may belong to a new topic.
+    pub(super) fn check_not_removed(&self) -> io::Result<()> {
         if self.removed.get() {
             return Err(io::ErrorKind::NotFound.into());
         }
-        self.users.set(self.users.get() + 1);
-        Ok(DirUse(self))
+        Ok(())
     }
 
     /// Rejects all further accesses by path.
@@ -98,7 +104,10 @@ impl PartitionDir {
         let topic_id = self.id.topic_id;
         let is_deleted = |topic_id| store.is_deleted_topic(topic_id);
         let _locked = store.options.directory_locks.lock(&self.path).await;
-        let make = async || make_dir(ring, &store.pool, &self.path, topic_id, &is_deleted).await;
+        let make = async || {
+            self.check_not_removed()?;
+            make_dir(ring, &store.pool, &self.path, topic_id, &is_deleted).await
+        };
         ring.retry_on_shortage(make).await?;
         ring.sync_dir(&store.options.data_dir).await?;
         self.exists.set(true);

@@ -8,6 +8,7 @@
 //!
 //! A crash between steps 3 and 4 leaves two identical logs, and only the new one is listed.
 
+use std::cmp::{max, min};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -167,6 +168,11 @@ impl Move {
         let ring = &source.ring;
         let target_dir = target_path(&self.target, &log.id);
         let was_listed = source.is_listed(&log.id);
+        let locks = &source.options.directory_locks;
+        // In sorted order, because a new topic of this name may move the other way.
+        let _first = locks.lock(min(&old.path, &target_dir)).await;
+        let _second = locks.lock(max(&old.path, &target_dir)).await;
+        old.check_not_removed()?;
 
         if ring.exists(&target_dir) {
             set_aside(ring, &target_dir).await?;
@@ -185,10 +191,10 @@ impl Move {
         named
             .await
             .inspect_err(|error| log.fail(&format!("move to {}: {error}", target_dir.display())))?;
-        self.switch(target_dir);
+        self.switch(target_dir.clone());
         old.note_removed();
         match displace(ring, &old.path, directory::MOVED_SUFFIX).await {
-            Ok(renamed) => remove_in_background(source, renamed),
+            Ok(renamed) => remove_in_background(Rc::clone(&source), renamed),
             Err(error) => tracing::warn!(
                 "failed to remove {} after its log moved; the next startup removes it: {error}",
                 old.path.display()
