@@ -43,6 +43,7 @@ def test_without_file_descriptors(cluster):
             time.sleep(0.15)
             resource.prlimit(node.pid, resource.RLIMIT_NOFILE, (soft, hard))
             produce_to_all(cluster)
+    assert cluster.admin.end_offsets("t") == dict.fromkeys(range(PARTITIONS), 1)
     assert_intact_after_restart(cluster, node)
 
 
