@@ -13,7 +13,7 @@ use io_uring::types;
 use super::action::{Action, FileAction, PathAction};
 use super::features::Feature;
 use super::vectors::Vectors;
-use super::{Ring, is_shortage, is_transient, sys};
+use super::{Ring, is_transient, sys};
 use crate::extent::{ExtentSlice, ExtentWriter, PAGE_BYTES};
 
 /// An open file, for any ring of the process. Closed when the last clone and operation is gone.
@@ -129,24 +129,19 @@ impl Ring {
 
     async fn open_flags(&self, path: &Path, flags: i32) -> io::Result<File> {
         let name = c_path(path)?;
-        loop {
-            let (result, completion, _) = self
-                .run(Action::Path(PathAction::Open {
-                    path: name.clone(),
-                    flags,
-                    mode: 0o644,
-                }))
-                .await;
-            match result {
-                Err(error) if is_shortage(&error) => self.wait_out_shortage(&error).await,
-                result => {
-                    return result.map(|_| File {
-                        handle: self.0.handle(completion.result),
-                        direct: flags & libc::O_DIRECT != 0,
-                    });
-                }
-            }
-        }
+        let open = async || {
+            let action = PathAction::Open {
+                path: name.clone(),
+                flags,
+                mode: 0o644,
+            };
+            let (result, completion, _) = self.run(Action::Path(action)).await;
+            result.map(|_| File {
+                handle: self.0.handle(completion.result),
+                direct: flags & libc::O_DIRECT != 0,
+            })
+        };
+        self.retry_on_shortage(open).await
     }
 
     /// Writes all the slices, one after the other, from `position` on.

@@ -52,15 +52,14 @@ impl Ring {
     }
 
     /// Closes idle files, or else backs off, before an open is retried.
-    pub(super) async fn wait_out_shortage(&self, error: &io::Error) {
+    async fn wait_out_shortage(&self, error: &io::Error) {
         if !self.closes_idle() {
             self.warn_of_shortage(error);
             tasks::sleep(PAUSE).await;
         }
     }
 
-    /// Repeats an operation for as long as it lacks a descriptor or memory. This is for the blocking calls, which
-    /// cannot wait, where their caller would not try again.
+    /// Repeats an operation for as long as it lacks a descriptor or memory.
     ///
     /// # Errors
     /// Any other error of the operation.
