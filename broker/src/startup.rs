@@ -113,7 +113,6 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
     balancer::start(&settings, &security, &link, &lanes);
     if link.serve(should_stop)? {
         lanes.send(ACCEPTOR, move |shard| run::accept(shard, listeners));
-        link.lifecycle.close_early_listeners();
         monitor.set_state(BrokerState::Running);
         logging::ready(settings.node_id);
         let took = clock::monotonic();

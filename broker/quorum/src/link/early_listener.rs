@@ -1,6 +1,6 @@
 //! Serves a controller listener during startup. The shards need the metadata before they can serve, so the
 //! controllers must elect a leader without them. Shell. Apart from `ApiVersions` and SASL it handles only Raft
-//! requests. Once the shards serve, its connections are closed and the peers reconnect.
+//! requests. Before the shards accept, its connections are closed and the peers reconnect.
 
 use std::cell::Cell;
 use std::cmp::Reverse;
@@ -14,6 +14,7 @@ use bytes::Bytes;
 use client::expects_other_node;
 use client::wire::Wire;
 use config::access::AccessSettings;
+use futures_lite::future;
 use host::logging::line_limit::LineLimit;
 use metadata::acls::{CLUSTER_NAME, Operation, Resource};
 use metadata::image::ClusterImage;
@@ -29,7 +30,7 @@ use protocol::messages::fetch_request::FetchRequest;
 use protocol::messages::fetch_snapshot_request::FetchSnapshotRequest;
 use protocol::messages::vote_request::VoteRequest;
 use runtime::clock;
-use runtime::ring::{Listener, Ring, Socket};
+use runtime::ring::{AcceptStream, Listener, Ring, Socket};
 use runtime::tasks::{self, Task};
 use security::authentication::{AuthenticationContext, Session, Step, encode_response};
 use security::authorizer::{self, Action, Rule};
@@ -106,11 +107,36 @@ fn connection_to_evict(connections: &[Accepted]) -> Option<usize> {
     largest.map(|(_, oldest)| oldest)
 }
 
+/// The task that accepts for an early listener.
+#[derive(Debug)]
+pub(super) struct Acceptor {
+    keep_open: async_channel::Sender<()>,
+    task: Task<()>,
+}
+
+impl Acceptor {
+    /// Returns when the kernel has cancelled the accept. No other ring may accept on the socket before: a connection
+    /// wakes only one acceptor, and if that one is being cancelled, it stays in the backlog until the next arrives.
+    pub(super) async fn close(self) {
+        drop(self.keep_open);
+        self.task.await;
+    }
+}
+
 impl EarlyListener {
-    /// Accepts until the task is dropped.
-    pub(super) async fn serve(self: Rc<Self>, listener: TcpListener) {
-        let listener = Listener::from_std(listener);
-        let mut stream = self.ring.accept_multi(&listener);
+    pub(super) fn spawn(self, listener: TcpListener) -> Acceptor {
+        let (keep_open, closing) = async_channel::bounded(1);
+        let mut stream = self.ring.accept_multi(&Listener::from_std(listener));
+        let task = tasks::spawn(async move {
+            let closed = async { closing.recv().await.unwrap_or_default() };
+            future::or(closed, Rc::new(self).serve(&mut stream)).await;
+            stream.pause().await;
+        });
+        Acceptor { keep_open, task }
+    }
+
+    /// Accepts until the future is dropped, which closes the connections.
+    async fn serve(self: Rc<Self>, stream: &mut AcceptStream) {
         let mut connections: Vec<Accepted> = Vec::new();
         loop {
             // The stream backs off by itself after an error.

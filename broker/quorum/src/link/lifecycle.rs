@@ -31,10 +31,8 @@ const LAST_BROKER_HEARTBEAT_TIMEOUT: Duration = Duration::from_millis(300);
 /// A command to the lifecycle task, which signals the sender on completion.
 #[derive(Debug)]
 pub(super) enum LifecycleCommand {
-    /// Ask to be unfenced, in order to lead partitions and serve clients.
+    /// Ask to be unfenced, in order to lead partitions and serve clients. Then close the early listeners.
     Unfence(SyncSender<()>),
-    /// Close the early listeners, because the shards have taken over.
-    CloseEarlyListeners,
     /// Ask for a controlled shutdown, which moves all leadership away.
     ControlledShutdown(SyncSender<()>),
 }
@@ -125,6 +123,9 @@ pub(super) async fn send_heartbeats(
         let pause = match sent {
             Ok(response) if has_reached_phase(&state, epoch, phase, &response) => {
                 if let Some(waiting) = waiting.take() {
+                    if phase == Phase::Serving {
+                        state.close_early_listeners().await;
+                    }
                     let _ = waiting.send(()); // The caller may have stopped waiting.
                 }
                 if phase == Phase::ShuttingDown {
@@ -159,7 +160,6 @@ pub(super) async fn send_heartbeats(
                 state.publisher.start_publishing(&state.image());
                 (phase, waiting) = (Phase::Serving, Some(done));
             }
-            Some(Ok(LifecycleCommand::CloseEarlyListeners)) => state.close_early_listeners(),
             Some(Ok(LifecycleCommand::ControlledShutdown(done))) => {
                 (phase, waiting) = (Phase::ShuttingDown, Some(done))
             }
@@ -175,9 +175,9 @@ pub(super) async fn handle_commands(state: Rc<LinkState>, commands: Receiver<Lif
         match command {
             LifecycleCommand::Unfence(done) => {
                 state.publisher.start_publishing(&state.image());
+                state.close_early_listeners().await;
                 let _ = done.send(()); // The caller may have stopped waiting.
             }
-            LifecycleCommand::CloseEarlyListeners => state.close_early_listeners(),
             LifecycleCommand::ControlledShutdown(_) => {} // It leads no partitions.
         }
     }

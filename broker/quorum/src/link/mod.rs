@@ -196,8 +196,8 @@ impl LifecycleManager {
         }
     }
 
-    /// Call once the shards are running. Asks the controller to unfence this broker, and waits until it has.
-    /// Returns false on shutdown.
+    /// Call once the shards are running. Asks the controller to unfence this broker, and waits until it has
+    /// and the early listeners are closed. Returns false on shutdown.
     ///
     /// # Errors
     /// The thread has died.
@@ -211,16 +211,6 @@ impl LifecycleManager {
     /// The epoch of this process's own registration.
     pub fn broker_epoch(&self) -> i64 {
         self.epoch.unwrap_or(incarnation::NO_EPOCH)
-    }
-
-    /// Closes the early listeners, because the shards now accept connections, including those of other
-    /// controllers.
-    pub fn close_early_listeners(&self) {
-        // If the thread has exited, there is nothing to hand over.
-        drop(
-            self.commands
-                .try_send(LifecycleCommand::CloseEarlyListeners),
-        );
     }
 
     /// Requests a controlled shutdown, and waits up to `timeout` for leadership to move to other brokers.
@@ -419,7 +409,7 @@ fn start_with_local_controller(
             security: options.security.load().listeners[index].clone(),
             access: options.access.clone(),
         };
-        tasks::spawn(Rc::new(listener).serve(socket))
+        listener.spawn(socket)
     });
     state.keep_early_listeners(early.collect());
     let (quorum, quorums) = async_channel::unbounded();

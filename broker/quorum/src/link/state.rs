@@ -10,9 +10,9 @@ use metadata::image::ClusterImage;
 use protocol::types::Uuid;
 use runtime::clock;
 use runtime::event::Event;
-use runtime::tasks::Task;
 
 use super::controllers::Controllers;
+use super::early_listener::Acceptor;
 use super::observer::MetadataObserver;
 use super::publisher::Publisher;
 use crate::driver::peers::Address;
@@ -69,7 +69,7 @@ pub(super) struct LinkState {
     deleted_topics: RefCell<Option<BTreeSet<Uuid>>>,
     changed: Event,
     /// The early listeners' tasks, which run until the shards accept connections.
-    early_listeners: RefCell<Vec<Task<()>>>,
+    early_listeners: RefCell<Vec<Acceptor>>,
     unreadable_since: Cell<Option<Duration>>,
     /// The current error of each task.
     task_errors: RefCell<BTreeMap<TaskKind, RecurringError>>,
@@ -142,12 +142,14 @@ impl LinkState {
     }
 
     /// Keeps the early listeners running until the shards take over.
-    pub(super) fn keep_early_listeners(&self, tasks: Vec<Task<()>>) {
+    pub(super) fn keep_early_listeners(&self, tasks: Vec<Acceptor>) {
         self.early_listeners.replace(tasks);
     }
 
-    pub(super) fn close_early_listeners(&self) {
-        self.early_listeners.take();
+    pub(super) async fn close_early_listeners(&self) {
+        for acceptor in self.early_listeners.take() {
+            acceptor.close().await;
+        }
     }
 
     pub(super) fn record_unreadable(&self) {

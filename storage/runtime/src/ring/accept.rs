@@ -55,11 +55,7 @@ impl AcceptStream {
                 tasks::sleep(BACK_OFF).await;
                 self.back_off = false;
             }
-            let (result, raw) = if self.ring.features().has(Feature::MultishotAccept) {
-                self.next_of_many().await
-            } else {
-                self.next_single().await
-            };
+            let (result, raw) = self.next_completion().await;
             match result {
                 Ok(_) => return Ok(Socket::from_accepted(sys::own(raw))),
                 Err(error) => match error.raw_os_error() {
@@ -89,21 +85,13 @@ impl AcceptStream {
         self.back_off = true;
     }
 
-    async fn next_single(&self) -> (io::Result<usize>, i32) {
-        let action = Action::Socket(SocketAction::Accept {
-            listener: self.listener.clone(),
-            many: false,
-        });
-        let (result, completion, _) = self.ring.run(action).await;
-        (result, completion.result)
-    }
-
-    async fn next_of_many(&mut self) -> (io::Result<usize>, i32) {
+    /// Without multishot accepts, each operation is a stream of one completion.
+    async fn next_completion(&mut self) -> (io::Result<usize>, i32) {
         loop {
             let id = *self.in_flight.get_or_insert_with(|| {
                 let action = Action::Socket(SocketAction::Accept {
                     listener: self.listener.clone(),
-                    many: true,
+                    many: self.ring.features().has(Feature::MultishotAccept),
                 });
                 self.ring.0.start(action, false)
             });

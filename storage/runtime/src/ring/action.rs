@@ -139,10 +139,7 @@ impl Action {
     /// Whether this is a multishot operation, which completes many times.
     pub(super) fn is_stream(&self) -> bool {
         use SocketAction::{Accept, ReceiveMany};
-        matches!(
-            self,
-            Self::Socket(ReceiveMany { .. } | Accept { many: true, .. })
-        )
+        matches!(self, Self::Socket(ReceiveMany { .. } | Accept { .. }))
     }
 
     /// Whether the operation may wait for a peer, so that it must be cancelled when it is
