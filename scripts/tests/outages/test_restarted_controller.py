@@ -14,7 +14,12 @@ def test_the_first_connection_after_startup_is_served(cluster, io):
     for _ in range(RESTARTS):
         node.stop()
         node.spawn()
-        with wait_until(node.connect, "the listener is bound", retry_on=(OSError,)) as client:
-            client.call("Metadata", 12, {"topics": []})
-            with Connection(node.controller_port, None) as controller:
-                assert not error_codes(controller.call("DescribeCluster", 2, {"endpoint_type": CONTROLLER_ENDPOINTS}))
+        # The socket of the stopped process may still take a connection, and then resets it.
+        wait_until(lambda: metadata(node), "the node serves clients", retry_on=(OSError,))
+        with Connection(node.controller_port, None) as controller:
+            assert not error_codes(controller.call("DescribeCluster", 2, {"endpoint_type": CONTROLLER_ENDPOINTS}))
+
+
+def metadata(node):
+    with node.connect() as client:
+        return client.call("Metadata", 12, {"topics": []})
