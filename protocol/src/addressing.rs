@@ -121,6 +121,7 @@ pub(crate) fn read_topics<P>(
             return Err(DecodeError::TooManyElements { count, remaining });
         }
         reader.count_entries(count)?;
+        partitions.reserve(count);
         for _ in 0..count {
             partitions.push(partition(reader, topic_index)?);
         }

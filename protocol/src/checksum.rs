@@ -6,6 +6,9 @@ use crc_fast::{CrcAlgorithm, Digest};
 /// Extends the checksum `before` with `bytes`. The checksum of no bytes is 0.
 #[must_use]
 pub fn crc32c_append(before: u32, bytes: &[u8]) -> u32 {
+    if before == 0 {
+        return crc_fast::crc32_iscsi(bytes); // saves the setup of a digest
+    }
     let state = u64::from(!before);
     let mut digest = Digest::new_with_init_state(CrcAlgorithm::Crc32Iscsi, state);
     digest.update(bytes);

@@ -39,7 +39,7 @@ use crate::net::response::Response;
 use crate::net::waiting_produces::WaitingProduce;
 use crate::partition::config::{produce_rules, trusts_compressed_batches};
 use crate::partition::{
-    Access, Admission, IndexedResults, PendingAppend, ReplicaState, Until, wait_for_all,
+    Access, Admission, IndexedResults, Partition, PendingAppends, ReplicaState, Until,
 };
 use crate::replication::leader::has_min_isr;
 use crate::shard::long_work::Pieces;
@@ -57,6 +57,8 @@ const RECORD_ERRORS_MAX: usize = 2048;
 
 /// No valid partition of a request is smaller.
 const PARTITION_BYTES_MIN: usize = 32;
+/// The size of a partition in a response without errors.
+const PARTITION_RESPONSE_BYTES: usize = 36;
 
 /// The number of batches of one request that are appended without yielding.
 const APPENDS_PER_YIELD: usize = 256;
@@ -97,8 +99,8 @@ pub(crate) async fn handle(mut call: Call) -> Result<HandlerResult, CloseReason>
     let mut pieces = shard.long_work.pieces();
     let (appends, mut outcomes) = validate_all(&call, &request, &mut pieces).await;
     let mut appends = admit_transactions(&call, &request, appends, &mut outcomes).await;
-    // The sort is stable, so the batches of a partition keep their order in the request.
-    appends.sort_by_key(|append| append.owner);
+    // The batches of a partition keep their order in the request. A stable sort would allocate.
+    appends.sort_unstable_by_key(|append| (append.owner, append.position));
     let mut appends = VecDeque::from(appends);
     let until = until(&request);
     let mut local: SmallVec<[Appends; 1]> = SmallVec::new();
@@ -367,18 +369,20 @@ fn append_all(shard: &Rc<Shard>, appends: Vec<Append>, until: Until) -> Appends 
         appends.iter().map(journal_bytes).sum(),
         move |shard| {
             let now_ms = clock::now_ms();
-            let appended = appends
-                .into_iter()
-                .map(|append| (append.position, append.run(shard, now_ms)));
-            wait_for_all(appended.collect(), until)
+            let mut pending = PendingAppends::with_capacity(appends.len());
+            // By reference: dropping a batch is an atomic operation, which would wait for its copy into the tail.
+            for append in &appends {
+                pending.push(append.position, append.run(shard, now_ms));
+            }
+            pending.wait_for_all(until)
         },
     )
 }
 
 impl Append {
-    fn run(self, shard: &Shard, now_ms: i64) -> Result<PendingAppend, ErrorCode> {
+    fn run(&self, shard: &Shard, now_ms: i64) -> Result<(Rc<Partition>, Appended), ErrorCode> {
         let partition = shard.open_replica_for(self.id, Access::Produce)?;
-        let producer = producer_of(&self);
+        let producer = producer_of(self);
         partition.check_admission(producer.id, producer.epoch, self.admission)?;
         let is_added = matches!(self.admission, Admission::Added);
         let is_first = is_added && partition.log().producer(producer.id).is_none();
@@ -397,7 +401,7 @@ impl Append {
                 (TopicCounter::BytesIn, bytes),
             ],
         );
-        Ok(PendingAppend::new(partition, appended))
+        Ok((partition, appended))
     }
 }
 
@@ -480,7 +484,13 @@ fn finish(call: &Call, request: &ProduceRequest, outcomes: &mut [ProduceOutcome]
     }
     let version = call.header.api_version;
     let leaders = node_endpoints(&shard.image(), listener, &hints);
-    Outcome::Respond(Response::written(call.key, &call.header, |writer| {
-        request.write_response(writer, version, outcomes, &leaders, call.throttle_time_ms());
-    }))
+    let expected_bytes = outcomes.len() * PARTITION_RESPONSE_BYTES;
+    Outcome::Respond(Response::sized(
+        call.key,
+        &call.header,
+        expected_bytes,
+        |writer| {
+            request.write_response(writer, version, outcomes, &leaders, call.throttle_time_ms());
+        },
+    ))
 }

@@ -55,6 +55,7 @@ pub(super) struct DirectoryWork {
 #[derive(Debug, Default)]
 pub(super) struct ShardWork {
     pub(super) mailbox_calls: u64,
+    pub(super) allocations: u64,
     pub(super) ring: RingCounters,
     pub(super) commits: u64,
     pub(super) write_budget_wait: Duration,
@@ -223,6 +224,7 @@ pub(super) async fn work_and_connections(shard: Rc<Shard>) -> (ShardWork, usize)
 async fn work_of(shard: &Shard, pieces: &mut Pieces<'_>) -> ShardWork {
     let mut work = ShardWork {
         mailbox_calls: shard.mailbox.calls(),
+        allocations: runtime::heap::thread_allocations(),
         ring: shard.ring.counters(),
         ..ShardWork::default()
     };

@@ -56,7 +56,17 @@ impl Response {
         request: &RequestHeader,
         body: impl FnOnce(&mut Writer),
     ) -> Self {
-        let mut writer = Self::begin(key, request);
+        Self::sized(key, request, 0, body)
+    }
+
+    /// As [`Response::written`], with a buffer that has room for `more_bytes` from the start.
+    pub(crate) fn sized(
+        key: ApiKey,
+        request: &RequestHeader,
+        more_bytes: usize,
+        body: impl FnOnce(&mut Writer),
+    ) -> Self {
+        let mut writer = Self::begin_sized(key, request, more_bytes);
         body(&mut writer);
         let bytes = writer.len() - size_of::<i32>();
         Self::finish(writer, bytes)
@@ -64,7 +74,11 @@ impl Response {
 
     /// A writer that holds the length prefix (still zero) and the response header.
     pub(crate) fn begin(key: ApiKey, request: &RequestHeader) -> Writer {
-        let mut writer = Writer::with_capacity(INITIAL_CAPACITY);
+        Self::begin_sized(key, request, 0)
+    }
+
+    fn begin_sized(key: ApiKey, request: &RequestHeader, more_bytes: usize) -> Writer {
+        let mut writer = Writer::with_capacity(INITIAL_CAPACITY + more_bytes);
         writer.i32(0);
         let header = ResponseHeader {
             correlation_id: request.correlation_id,

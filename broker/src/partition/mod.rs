@@ -4,20 +4,19 @@
 
 pub(crate) mod config;
 pub(crate) mod followers;
+mod pending;
 mod role;
 mod state;
 pub(crate) mod table;
 mod transaction;
 
 use std::rc::Rc;
-use std::time::Duration;
 
 use protocol::error_code::ErrorCode;
 use protocol::fetch::EpochEndOffset;
 use protocol::records::ValidBatch;
 use runtime::clock;
 use runtime::watermark::Watermark;
-use smallvec::SmallVec;
 use storage::log::aborted::AbortedTransaction;
 use storage::log::transactions::Marker;
 use storage::log::{
@@ -25,6 +24,7 @@ use storage::log::{
     TimestampOffset,
 };
 
+pub(crate) use self::pending::{IndexedResults, PendingAppends, Until};
 pub(crate) use self::role::CommitRules;
 use self::role::ReplicaRole;
 pub(crate) use self::state::{Access, ReplicaState};
@@ -35,85 +35,6 @@ pub(crate) use self::transaction::{Admission, TransactionStatus};
 pub(crate) struct Partition {
     log: Rc<Log>,
     role: ReplicaRole,
-}
-
-/// Records that were appended and are not committed yet.
-pub(crate) struct PendingAppend {
-    partition: Rc<Partition>,
-    appended: Appended,
-    /// The leader epoch of the append. Another leader may have different records at these offsets.
-    leader_epoch: i32,
-}
-
-impl PendingAppend {
-    /// Must be called right after the append, while the leader epoch is unchanged.
-    pub(crate) fn new(partition: Rc<Partition>, appended: Appended) -> Self {
-        let leader_epoch = partition.leader_epoch();
-        Self {
-            partition,
-            appended,
-            leader_epoch,
-        }
-    }
-
-    async fn wait(&self, until: Until, appended_at: Duration) -> Result<(), ErrorCode> {
-        let partition = &self.partition;
-        let end = self.appended.last_offset + 1;
-        let durable = partition.log.durable();
-        match until {
-            Until::Durable => {
-                partition
-                    .wait_for_watermark(durable, end, self.leader_epoch)
-                    .await?
-            }
-            Until::Committed(timeout) => {
-                let left = timeout.saturating_sub(clock::monotonic().saturating_sub(appended_at));
-                partition.committed(end, self.leader_epoch, left).await?;
-                assert!(
-                    partition.high_watermark().get() >= end,
-                    "acks=all is acknowledged only below the high watermark"
-                );
-            }
-        }
-        assert!(
-            partition.is_led_here() && partition.leader_epoch() == self.leader_epoch,
-            "only the leader that appended records acknowledges them"
-        );
-        Ok(())
-    }
-}
-
-/// Results with their index in the request. One is stored inline: most requests have one partition, and many such
-/// requests wait at a time.
-pub(crate) type IndexedResults<T> = SmallVec<[(usize, Result<T, ErrorCode>); 1]>;
-
-/// The condition for acknowledging appended records.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Until {
-    /// They are durable on this broker.
-    Durable,
-    /// They are durable here and on every member of the ISR, within this timeout.
-    Committed(Duration),
-}
-
-/// Waits until every append meets the condition or fails. One timeout covers all of them, and starts with this call.
-pub(crate) fn wait_for_all(
-    mut all: IndexedResults<PendingAppend>,
-    until: Until,
-) -> impl Future<Output = IndexedResults<Appended>> {
-    let appended_at = clock::monotonic();
-    async move {
-        for (_, pending) in &mut all {
-            if let Ok(appended) = pending
-                && let Err(error) = appended.wait(until, appended_at).await
-            {
-                *pending = Err(error);
-            }
-        }
-        all.into_iter()
-            .map(|(index, pending)| (index, pending.map(|pending| pending.appended)))
-            .collect()
-    }
 }
 
 /// `isolation.level`: which transactional records a fetch may see.

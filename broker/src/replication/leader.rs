@@ -145,7 +145,7 @@ pub(crate) async fn gap_remainder(
         Some(LogSlice {
             bytes: remainder.len(),
             end_offset: empty.end_offset,
-            parts: vec![LogPart::Remote(remainder)],
+            parts: [LogPart::Remote(remainder)].into(),
         })
     };
     Box::pin(read).await

@@ -131,7 +131,7 @@ pub(crate) fn slice(batches: &Bytes, bytes_max: usize, at_least_one: bool) -> Lo
         .map_or_else(LogSlice::default, |(at, header, batch)| {
             let bytes = at + batch.len();
             LogSlice {
-                parts: vec![LogPart::Remote(batches.slice(..bytes))],
+                parts: [LogPart::Remote(batches.slice(..bytes))].into(),
                 bytes,
                 end_offset: header.next_offset(),
             }

@@ -16,7 +16,7 @@ use storage::log::Appended;
 use storage::log::transactions::Marker;
 
 use crate::coordinator_runtime;
-use crate::partition::{Access, IndexedResults, Partition, PendingAppend, Until, wait_for_all};
+use crate::partition::{Access, IndexedResults, Partition, PendingAppends, Until};
 use crate::shard::owners::{by_owner, in_order, on_owners};
 use crate::shard::{Shard, append_order};
 
@@ -81,18 +81,15 @@ fn append(
     let room = markers.len() as u64 * append_bytes(MARKER_BYTES);
     append_order::enter(shard, room, move |shard| {
         let now_ms = clock::now_ms();
-        let append = |(index, partition, marker): (usize, Rc<Partition>, Marker)| {
+        let mut pending = PendingAppends::with_capacity(markers.len());
+        for (index, partition, marker) in markers {
             let appended = if &*partition.log().id().topic == GROUP_OFFSETS_TOPIC {
                 coordinator_runtime::append_marker::<Groups>(shard, &partition, &marker, now_ms)
             } else {
                 partition.append_marker(&marker, now_ms)
             };
-            (
-                index,
-                appended.map(|appended| PendingAppend::new(partition, appended)),
-            )
-        };
-        let appended = markers.into_iter().map(append).collect();
-        wait_for_all(appended, Until::Committed(REPLICATION_TIME))
+            pending.push(index, appended.map(|appended| (partition, appended)));
+        }
+        pending.wait_for_all(Until::Committed(REPLICATION_TIME))
     })
 }

@@ -13,6 +13,7 @@ static LIVE_BYTES: AtomicIsize = AtomicIsize::new(0);
 
 thread_local! {
     static UNPUBLISHED: Unpublished = const { Unpublished(Cell::new(0)) };
+    static ALLOCATIONS: Cell<u64> = const { Cell::new(0) };
 }
 
 struct Unpublished(Cell<isize>);
@@ -28,6 +29,11 @@ pub fn live_bytes() -> u64 {
     u64::try_from(LIVE_BYTES.load(Ordering::Relaxed)).unwrap_or(0)
 }
 
+/// How often the calling thread has allocated or resized memory through [`Counting`].
+pub fn thread_allocations() -> u64 {
+    ALLOCATIONS.get()
+}
+
 #[cold]
 fn publish(change: isize) {
     LIVE_BYTES.fetch_add(change, Ordering::Relaxed);
@@ -36,6 +42,9 @@ fn publish(change: isize) {
 // A debug build optimizes this crate, but not the caller's.
 #[cfg_attr(not(debug_assertions), inline)]
 fn count(allocated: usize, freed: usize) {
+    if allocated > 0 {
+        ALLOCATIONS.set(ALLOCATIONS.get().wrapping_add(1));
+    }
     let change = allocated.wrapping_sub(freed).cast_signed();
     let counted = UNPUBLISHED.try_with(|Unpublished(bytes)| {
         bytes.set(bytes.get().wrapping_add(change));

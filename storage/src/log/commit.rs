@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::rc::Rc;
 
 use crate::journal::format::EntryHeader;
-use crate::journal::space::{NOTE_BYTES, entry_bytes};
+use crate::journal::space::{DIRECT_BYTES_MIN, NOTE_BYTES, entry_bytes};
 use crate::journal::staging::Staging;
 use crate::log::segment::{PageWrite, Segment};
 use crate::log::state::{Note, State};
@@ -73,7 +73,12 @@ impl Log {
             if segment.pending() == 0 {
                 continue;
             }
-            let is_direct = choose_direct(segment.pending());
+            let is_direct = if segment.has_file() {
+                choose_direct(segment.pending())
+            } else {
+                // A direct write would wait for the syncs of a new file, so the journal takes all that it can.
+                segment.pending() >= DIRECT_BYTES_MIN
+            };
             let carried = carried_range(segment, is_direct);
             if !staging.fits(carried.end - carried.start) {
                 gathered.complete = false;

@@ -75,7 +75,7 @@ impl Producer {
     pub fn push(&mut self, mark: BatchMark) {
         let count = usize::from(self.marks_count);
         if count == BATCHES_PER_PRODUCER {
-            self.marks.rotate_left(1);
+            self.marks.copy_within(1.., 0);
             self.marks[BATCHES_PER_PRODUCER - 1] = mark;
         } else {
             self.marks[count] = mark;

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use runtime::extent::{ExtentPool, ExtentSlice, WeakSlice};
 use runtime::ring::{Ring, Socket};
+use smallvec::SmallVec;
 
 use crate::log::shared_file::{FileReader, SharedCheck, SharedFile, Superseded};
 use crate::units::to_usize;
@@ -224,7 +225,8 @@ impl LogPart {
 /// from one part to the next.
 #[derive(Debug, Clone, Default)]
 pub struct LogSlice {
-    pub parts: Vec<LogPart>,
+    /// A read from the end of a log usually has one.
+    pub parts: SmallVec<[LogPart; 1]>,
     /// The total size of all parts.
     pub bytes: usize,
     /// The exclusive upper bound of the batches' offsets. Meaningless if the slice is empty.

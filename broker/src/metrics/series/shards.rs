@@ -14,6 +14,11 @@ const SERIES: &[Series] = &[
         |work| work.mailbox_calls as f64,
     ),
     (
+        "millrace_shard_allocations_total",
+        "Heap allocations of the shard.",
+        |work| work.allocations as f64,
+    ),
+    (
         "millrace_shard_wakeups_total",
         "Number of times that the shard had nothing to do and waited for an event.",
         |work| work.ring.wakeups as f64,

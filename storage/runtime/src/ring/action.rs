@@ -136,7 +136,7 @@ impl Action {
         }
     }
 
-    /// Whether this is a multishot operation, which completes many times.
+    /// Whether its results are consumed as a stream: a multishot receive, or any accept.
     pub(super) fn is_stream(&self) -> bool {
         use SocketAction::{Accept, ReceiveMany};
         matches!(self, Self::Socket(ReceiveMany { .. } | Accept { .. }))
