@@ -109,6 +109,7 @@ fn run(arguments: &RunArguments) -> Result<ExitCode, Failure> {
         let plan = SearchPlan {
             slo: &slo,
             from: 5000.0,
+            factor: search::FACTOR,
             hold_minutes: 5.0 / 60.0,
             settle_minutes: 2.0 / 60.0,
         };
@@ -178,6 +179,7 @@ fn search(arguments: &SearchArguments) -> Result<ExitCode, Failure> {
     let plan = SearchPlan {
         slo: &arguments.slo,
         from: arguments.from,
+        factor: 1.0 + f64::from(arguments.first_step) / 100.0,
         hold_minutes: arguments.hold.as_secs_f64() / 60.0,
         settle_minutes: arguments.settle.as_secs_f64() / 60.0,
     };

@@ -23,6 +23,10 @@ use std::io::{self, Write};
 use std::process::ExitCode;
 
 use host::Resource;
+use mimalloc::MiMalloc;
+
+#[global_allocator]
+static ALLOCATOR: MiMalloc = MiMalloc;
 
 /// Enough for the largest workload: each producer has a connection to each broker.
 const OPEN_FILES: u64 = 1 << 20;

@@ -115,6 +115,9 @@ pub(crate) struct LoadArguments {
     /// Seed for all random choices
     #[arg(long, value_name = "N", help_heading = "Data")]
     pub(crate) seed: Option<u64>,
+    /// Repeat full batches that are compressed before the run; linger.ms then has no effect
+    #[arg(long, value_name = "BOOL", help_heading = "Data")]
+    pub(crate) prepared_batches: Option<bool>,
 
     /// A producer setting under its Java name: batch.size, linger.ms, acks, compression.type,
     /// enable.idempotence, max.in.flight.requests.per.connection, transactional.id, ...
@@ -225,6 +228,7 @@ impl LoadArguments {
         put(&mut workload.tombstone_ratio, self.tombstones);
         put(&mut workload.headers, self.headers);
         put(&mut workload.seed, self.seed);
+        put(&mut workload.prepared_batches, self.prepared_batches);
     }
 
     fn put_load(&self, workload: &mut Workload) {

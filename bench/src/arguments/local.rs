@@ -64,6 +64,8 @@ pub(crate) enum Step {
     Connections,
     /// The preset production-throughput on three brokers
     Production,
+    /// The highest rate that is produced and consumed with a p99 of 100 ms
+    Capacity,
 }
 
 #[derive(Args, Clone, Debug)]
@@ -71,12 +73,15 @@ pub(crate) struct HeadlineArguments {
     /// Run only these steps
     #[arg(long, value_name = "NAME,...", value_delimiter = ',')]
     pub(crate) only: Vec<Step>,
-    /// Shards of each broker [default: one for each of its cores]
+    /// Shards of each broker [default: one for each of its cores; for the capacity, one]
     #[arg(long, value_name = "N", value_parser = up_to(1024))]
     pub(crate) shards: Option<usize>,
     /// Shorten every step to this fraction of its time and data, such as 0.1
     #[arg(long, value_name = "FRACTION", default_value = "1", value_parser = fraction)]
     pub(crate) scale: f64,
+    /// Also measure the capacity of the Apache Kafka in this directory; needs Java
+    #[arg(long, value_name = "DIR")]
+    pub(crate) kafka: Option<PathBuf>,
     #[command(flatten)]
     pub(crate) local: LocalArguments,
 }

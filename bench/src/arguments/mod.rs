@@ -52,7 +52,7 @@ struct CommandLine {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Start brokers on this machine and measure the published figures, in about two minutes
+    /// Start brokers on this machine and measure the published figures, in about five minutes
     Headline(Box<HeadlineArguments>),
     /// Run a load on 1, 2, 4 ... shards of this machine [default: production-throughput]
     Scale(Box<ScaleArguments>),
@@ -96,6 +96,9 @@ pub(crate) struct SearchArguments {
     /// The initial rate, in records per second
     #[arg(long, value_name = "RATE", default_value = "5k", value_parser = units::quantity)]
     pub(crate) from: f64,
+    /// The distance between the first two rates; a small one saves time if --from is a good estimate
+    #[arg(long, value_name = "PERCENT", default_value_t = 100, value_parser = clap::value_parser!(u8).range(1..=100))]
+    pub(crate) first_step: u8,
     /// How long each rate is held, after it has settled
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = units::duration)]
     pub(crate) hold: Duration,

@@ -56,9 +56,12 @@ pub(crate) struct TargetArguments {
     /// A file with the secret that the workers were started with
     #[arg(long, value_name = "FILE", requires = "workers")]
     secret_file: Option<PathBuf>,
-    /// Number of generator threads, on each worker if there are workers
-    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=256))]
-    threads: u16,
+    /// Number of generator threads, on each worker if there are workers [default: one for each core]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=256))]
+    threads: Option<u16>,
+    /// Extend the warm-up by at most this time, until the rate and the brokers' memory are level
+    #[arg(long, value_name = "TIME", value_parser = units::duration)]
+    until_steady: Option<Duration>,
     /// Write a report into this directory
     #[arg(long, value_name = "DIR")]
     report: Option<PathBuf>,
@@ -123,7 +126,8 @@ impl TargetArguments {
                 bootstrap: bootstrap.unwrap_or_else(|| DEFAULT_BOOTSTRAP.to_owned()),
                 security: config.security.clone(),
             },
-            threads: usize::from(self.threads),
+            threads: self.threads.map(usize::from),
+            until_steady: self.until_steady,
             broker_pids: distinct(&self.broker_pid),
             broker_metrics: distinct(&self.broker_metrics),
             report: self.report.clone(),

@@ -14,6 +14,7 @@ use protocol::records::{
 };
 
 use super::batch::{Batch, NewRecord, OpenBatch};
+use super::prepared::Template;
 use crate::client::compression_ratio::CompressionRatio;
 use crate::client::coordinator::ProducerId;
 use crate::workload::client_config::ProducerConfig;
@@ -203,6 +204,39 @@ impl Accumulator {
             self.advance_sticky(bytes, estimated - before);
         }
         should_wake
+    }
+
+    /// Queues a copy of a prepared batch. Returns false if the lane's sequence would wrap, after which
+    /// it could no longer identify the records.
+    pub(super) fn append_prepared(
+        &mut self,
+        lane: usize,
+        template: &Template,
+        intended: u64,
+        timestamp_ms: i64,
+    ) -> bool {
+        let state = &mut self.lanes[lane];
+        let end = state.next_number + template.records as u64;
+        let Ok(next_sequence) = i32::try_from(end) else {
+            return false;
+        };
+        let options = BatchOptions {
+            base_sequence: state.next_sequence,
+            ..self.options
+        };
+        let bytes = template.copy_for(&options, timestamp_ms);
+        self.buffered += bytes.len();
+        let batch = Batch::prepared(template, bytes, state.next_number, intended, self.closed);
+        (state.next_number, state.next_sequence) = (end, next_sequence);
+        state.ready.push_back(batch);
+        self.queues[state.link].full.push_back(lane);
+        self.closed += 1;
+        self.outstanding += 1;
+        true
+    }
+
+    pub(super) fn producer_id(&self) -> i64 {
+        self.options.producer_id
     }
 
     /// The expected size of a lane's open batch, or 0 if it has none.

@@ -3,10 +3,13 @@
 use bytes::Bytes;
 use protocol::records::{BATCH_HEADER_BYTES, BatchBuilder, Header};
 
+use super::prepared::Template;
 use crate::workload::units::to_whole;
 
 /// The approximate size of a record without its key and value.
 const RECORD_OVERHEAD_BYTES: usize = 24;
+const HEADER_KEYS: [&str; 4] = ["trace-id", "content-type", "source", "version"];
+const HEADER_VALUE: &[u8] = b"00-4bf92f3577b34da6";
 
 /// A record to send.
 #[derive(Debug, Clone, Copy)]
@@ -116,6 +119,25 @@ impl OpenBatch {
 }
 
 impl Batch {
+    /// `bytes` is a copy of the template, and all its records were due at `intended`.
+    pub(super) fn prepared(
+        template: &Template,
+        bytes: Bytes,
+        first_number: u64,
+        intended: u64,
+        order: u64,
+    ) -> Self {
+        Self {
+            bytes,
+            intended: vec![intended; template.records],
+            first_number,
+            numbered: template.records as u64,
+            value_bytes: template.value_bytes,
+            order,
+            failing_since: None,
+        }
+    }
+
     pub(crate) fn records(&self) -> u64 {
         self.intended.len() as u64
     }
@@ -124,4 +146,13 @@ impl Batch {
     pub(crate) fn numbers(&self) -> (u64, u64) {
         (self.first_number, self.first_number + self.numbered)
     }
+}
+
+pub(super) fn headers(count: u32) -> Vec<Header<'static>> {
+    let keys = HEADER_KEYS.iter().cycle().take(count as usize);
+    keys.map(|key| Header {
+        key: key.as_bytes(),
+        value: Some(HEADER_VALUE),
+    })
+    .collect()
 }

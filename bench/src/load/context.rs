@@ -13,6 +13,7 @@ use runtime::ring::Ring;
 use super::ledger::{Consumed, Produced};
 use super::plan::{Control, Setup};
 use super::pool::Pool;
+use super::prepared::PreparedBatches;
 use super::thread::Message;
 use crate::client::thread_state::ThreadState;
 use crate::measure::failures::Failures;
@@ -24,6 +25,7 @@ pub(crate) struct Context {
     pub(crate) setup: Arc<Setup>,
     pub(crate) control: Arc<Control>,
     pub(crate) pool: RefCell<Pool>,
+    pub(crate) prepared: Option<PreparedBatches>,
     pub(crate) interval: RefCell<Interval>,
     /// What was measured so far: latencies by intended start, counts by the time of the event.
     pub(crate) series: RefCell<Series>,
@@ -63,6 +65,10 @@ impl Context {
             ring,
             all_stamped: pool.all_stamped(),
             pool: pool.into(),
+            prepared: setup
+                .workload
+                .prepared_batches
+                .then(|| PreparedBatches::new(&setup)),
             consumers_failed: Cell::new(false),
             setup,
             control,
@@ -122,6 +128,11 @@ impl Context {
     /// Converts a monotonic time to nanoseconds since the Unix epoch.
     pub(crate) fn to_wall_clock(&self, at: u64) -> u64 {
         self.setup.epoch + at
+    }
+
+    /// Converts a monotonic time to the timestamp of a record.
+    pub(crate) fn timestamp_ms(&self, at: u64) -> i64 {
+        i64::try_from(self.to_wall_clock(at) / 1_000_000).unwrap_or(i64::MAX)
     }
 
     pub(crate) fn consumer_failed(&self, why: &impl fmt::Display) {

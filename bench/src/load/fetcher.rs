@@ -377,10 +377,11 @@ impl Fetcher {
         context
             .corrupt
             .set(context.corrupt.get() + received.corrupt);
-        for intended in &received.intended {
-            let due = intended.saturating_sub(context.setup.epoch);
+        for due_together in received.intended.chunk_by(|one, next| one == next) {
+            let records = due_together.len() as u64;
+            let due = due_together[0].saturating_sub(context.setup.epoch);
             let latency = now.saturating_sub(due);
-            context.record(due, |series| series.end_to_end.record(latency));
+            context.record(due, |series| series.end_to_end.record_n(latency, records));
         }
     }
 }

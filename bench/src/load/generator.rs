@@ -12,6 +12,11 @@ use crate::measure::interval::{Interval, PendingIntervals};
 use crate::measure::now;
 use crate::measure::process::Cost;
 
+/// The cores that this process may use, by its CPU affinity and quota.
+pub(crate) fn cores() -> usize {
+    std::thread::available_parallelism().map_or(1, usize::from)
+}
+
 /// Starts a thread for each share. `send` gets each kind of message once for all threads, and is
 /// dropped when they have ended.
 pub(crate) fn start(

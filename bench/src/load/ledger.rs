@@ -139,6 +139,17 @@ impl ConsumedRecords {
         true
     }
 
+    /// Registers `count` consecutive records, at least one. Returns how many were not duplicates.
+    pub(crate) fn register_all(&mut self, first: u64, count: u32) -> usize {
+        let end = first + u64::from(count);
+        if self.highest >= Some(first) {
+            return (first..end).filter(|number| self.register(*number)).count();
+        }
+        self.numbers.extend(first, end);
+        self.highest = Some(end - 1);
+        count as usize
+    }
+
     /// Adds the records that another member of the subscription received.
     pub(crate) fn merge(&mut self, other: &Self) {
         self.duplicates += other.duplicates + self.numbers.common_with(&other.numbers);

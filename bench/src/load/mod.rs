@@ -12,6 +12,8 @@ mod link;
 pub(crate) mod plan;
 mod pool;
 pub(crate) mod position;
+pub(crate) mod prepared;
+mod prepared_check;
 pub(crate) mod producer;
 pub(crate) mod results;
 mod signal;

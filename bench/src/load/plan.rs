@@ -151,6 +151,12 @@ impl Share {
     }
 }
 
+/// One thread for each core of each process, but none without a producer or a consumer.
+pub(crate) fn default_threads(setup: &Setup, cores: usize, processes: usize) -> usize {
+    let clients = setup.workload.producers() as usize + consumers(setup).len();
+    cores.min(clients / processes).max(1)
+}
+
 /// Distributes the run over the threads.
 pub(crate) fn shares(setup: &Setup, threads: usize) -> Vec<Share> {
     let mut shares: Vec<Share> = (0..threads).map(|_| Share::default()).collect();

@@ -12,6 +12,7 @@ use protocol::records::{
 };
 
 use super::ledger::ConsumedRecords;
+use super::prepared_check::{PlaceInCycle, VerifiedBatches, stamp_from_header};
 use super::stamp::{Stamp, StampCheck};
 
 const BATCH_BYTES_MAX: usize = 256 << 20;
@@ -88,6 +89,7 @@ pub(crate) struct Position {
     pub(crate) consumed_records: HashMap<u32, ConsumedRecords>,
     /// Producers whose transaction at this offset was aborted.
     aborting: Vec<i64>,
+    verified: VerifiedBatches,
 }
 
 impl Position {
@@ -164,7 +166,32 @@ impl Position {
         run: u32,
         received: &mut Received,
     ) -> Result<(), ReadError> {
+        let known = self.verified.value_bytes(header, batch, self.partition);
+        let Some(value_bytes) = known.filter(|_| header.base_offset >= self.offset) else {
+            return self.read_records(header, batch, run, received);
+        };
+        let first = stamp_from_header(header, 0, run);
+        let records = header.records_count.unsigned_abs();
+        let of_producer = self.consumed_records.entry(first.producer).or_default();
+        let new = of_producer.register_all(first.sequence, records);
+        received.records += u64::from(records);
+        received.bytes += value_bytes;
+        received
+            .intended
+            .extend(std::iter::repeat_n(first.intended, new));
+        Ok(())
+    }
+
+    fn read_records(
+        &mut self,
+        header: &BatchHeader,
+        batch: &[u8],
+        run: u32,
+        received: &mut Received,
+    ) -> Result<(), ReadError> {
         let (partition, offset) = (self.partition, header.base_offset);
+        let bytes_before = received.bytes;
+        let (mut first_place, mut prepared_records) = (None, 0);
         let payload = records_of(batch, header, BATCH_BYTES_MAX);
         let payload = payload.map_err(|source| ReadError::Corrupt {
             partition,
@@ -185,7 +212,7 @@ impl Position {
             let value = record.value.unwrap_or_default();
             received.records += 1;
             received.bytes += value.len() as u64;
-            let stamp = match Stamp::read(value, run) {
+            let mut stamp = match Stamp::read(value, run) {
                 StampCheck::Valid(stamp) => stamp,
                 StampCheck::Corrupt => {
                     received.corrupt += 1;
@@ -193,6 +220,15 @@ impl Position {
                 }
                 StampCheck::Foreign => continue,
             };
+            if let Some(place) = PlaceInCycle::of(&stamp) {
+                stamp = stamp_from_header(header, record.offset_delta, run);
+                if !place.fits(partition, stamp.sequence) {
+                    received.corrupt += 1;
+                    continue;
+                }
+                first_place.get_or_insert(place);
+                prepared_records += i32::from(record.offset_delta == prepared_records);
+            }
             if producer
                 .as_ref()
                 .is_none_or(|(number, _)| *number != stamp.producer)
@@ -205,6 +241,10 @@ impl Position {
             {
                 received.intended.push(stamp.intended);
             }
+        }
+        if let Some(first) = first_place.filter(|_| prepared_records == header.records_count) {
+            let value_bytes = received.bytes - bytes_before;
+            self.verified.add(header, batch, first, value_bytes);
         }
         Ok(())
     }
@@ -266,6 +306,55 @@ mod tests {
 
     fn start() -> Position {
         Position::new(3, 10, 100)
+    }
+
+    /// Reads prepared batches of two records, each given by its sequence, the partition and the index
+    /// in its stamps, and its content. Returns the new, duplicated, reordered and corrupt records.
+    fn read_prepared(batches: &[(i32, u32, u64, u8)]) -> [u64; 4] {
+        let mut log = Vec::new();
+        for (number, &(base_sequence, partition, first, content)) in (0..).zip(batches) {
+            let mut batch = BatchBuilder::new(BatchOptions {
+                base_offset: 10 + 2 * number,
+                producer_id: 9,
+                base_sequence,
+                ..BatchOptions::default()
+            });
+            for index in first..first + 2 {
+                let place = PlaceInCycle {
+                    partition,
+                    index,
+                    cycle_records: 4,
+                };
+                let mut value = [content; STAMP_BYTES + 1];
+                place.to_stamp(RUN).write(&mut value, rest_crc(&[0]));
+                batch.append(0, None, Some(&value), &[]);
+            }
+            log.extend(batch.build());
+        }
+        let mut position = start();
+        let received = advance(&mut position, log).unwrap();
+        let ledger = &position.consumed_records[&9];
+        [
+            received.intended.len() as u64,
+            ledger.duplicates,
+            ledger.out_of_order,
+            received.corrupt,
+        ]
+    }
+
+    #[test]
+    fn every_fault_of_a_prepared_batch_is_found_after_its_cycle_was_verified() {
+        for (what, more, expected) in [
+            ("intact", [(4, 3, 0, 0), (6, 3, 2, 0)], [8, 0, 0, 0]),
+            ("duplicated", [(4, 3, 0, 0), (4, 3, 0, 0)], [6, 2, 0, 0]),
+            ("reordered", [(6, 3, 2, 0), (4, 3, 0, 0)], [8, 0, 2, 0]),
+            ("changed", [(4, 3, 0, 1), (8, 3, 0, 1)], [4, 0, 0, 4]),
+            ("swapped", [(4, 3, 2, 0), (6, 3, 0, 0)], [4, 0, 0, 4]),
+            ("misrouted", [(4, 2, 0, 0), (6, 3, 2, 0)], [6, 0, 0, 2]),
+        ] {
+            let batches = [[(0, 3, 0, 0), (2, 3, 2, 0)], more].concat();
+            assert_eq!(read_prepared(&batches), expected, "{what}");
+        }
     }
 
     #[test]

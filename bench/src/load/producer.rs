@@ -7,15 +7,16 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use client::Connection;
-use protocol::records::Header;
 use runtime::tasks;
 
 use super::accumulator::{Accumulator, LaneBatch};
-use super::batch::{Batch, NewRecord};
+use super::batch::{Batch, NewRecord, headers};
 use super::context::Context;
 use super::ledger::ProducedRecords;
 use super::link::{Link, LinkError};
 use super::plan::{ProducerPlan, by_leader};
+use super::prepared::PreparedBatches;
+use super::prepared_check::ledger_number;
 use super::signal::Signal;
 use super::stamp::Stamp;
 use super::transaction::{self, TransactionError, Transactions};
@@ -30,8 +31,6 @@ use crate::workload::keys::KeySource;
 const RECORDS_PER_YIELD: u32 = 2000;
 /// How often a waiting producer checks whether it should stop.
 const POLL_INTERVAL_NANOS: u64 = 100_000_000;
-const HEADER_KEYS: [&str; 4] = ["trace-id", "content-type", "source", "version"];
-const HEADER_VALUE: &[u8] = b"00-4bf92f3577b34da6";
 
 /// Why a producer failed.
 #[derive(Debug, thiserror::Error)]
@@ -211,10 +210,11 @@ impl Producer {
         let begin = self.context.control.begin.load(Ordering::Relaxed);
         let workload = &self.context.setup.workload;
         let whole = workload.warm_up() + workload.duration();
+        let prepared = self.context.prepared.as_ref();
         let mut schedule = Schedule::new(Plan {
             poisson: workload.arrivals == Arrivals::Poisson,
             profile: workload.profile.clone(),
-            rate,
+            rate: rate / prepared.map_or(1, |batches| batches.records) as f64,
             whole: whole.as_secs_f64(),
             phase: self.plan.phase,
             seed: workload.seed ^ u64::from(self.plan.number),
@@ -229,7 +229,7 @@ impl Producer {
                 if self.remaining.get() == 0 || self.accumulator.borrow().buffered >= memory {
                     break;
                 }
-                self.create_record(due, now);
+                self.create_next(due, now);
                 schedule.advance();
                 due = begin + schedule.peek();
                 created += 1;
@@ -273,7 +273,7 @@ impl Producer {
                 if !is_open {
                     at = now();
                 }
-                self.create_record(at, at);
+                self.create_next(at, at);
             }
             self.room.wait_until(Some(at + POLL_INTERVAL_NANOS)).await;
         }
@@ -289,6 +289,37 @@ impl Producer {
         let text = key.map(|key| key.to_string());
         let key = text.as_deref().map(str::as_bytes);
         self.accumulator.borrow().choose(key)
+    }
+
+    /// Makes the next record, or the next batch if they are prepared.
+    fn create_next(&self, intended: u64, now: u64) {
+        if let Some(prepared) = &self.context.prepared {
+            self.create_batch(prepared, intended, now);
+        } else {
+            self.create_record(intended, now);
+        }
+    }
+
+    /// Queues a prepared batch for the next partition in turn.
+    fn create_batch(&self, prepared: &PreparedBatches, intended: u64, now: u64) {
+        let context = &*self.context;
+        let mut accumulator = self.accumulator.borrow_mut();
+        let lane = accumulator.choose(None);
+        accumulator.next_lane();
+        let template = prepared.after(self.plan.topic, lane, accumulator.next_number(lane));
+        if !accumulator.append_prepared(lane, template, intended, context.timestamp_ms(intended)) {
+            self.remaining.set(0);
+            return self
+                .report(&"prepared batches allow 2^31 records for each producer and partition");
+        }
+        self.links.borrow()[accumulator.link_of(lane)].send.raise();
+        context.count(now, |counts| counts.sent += prepared.records);
+        if self.plan.rate.is_some() {
+            let slip = now - intended;
+            context.record(intended, |series| {
+                series.slip.record_n(slip, prepared.records)
+            });
+        }
     }
 
     /// Makes one record, due at `intended`. Returns its lane.
@@ -319,7 +350,7 @@ impl Producer {
             value: (!is_tombstone).then_some(value),
             headers: &headers,
             intended,
-            timestamp_ms: i64::try_from(context.to_wall_clock(now) / 1_000_000).unwrap_or(i64::MAX),
+            timestamp_ms: context.timestamp_ms(now),
             numbered: is_stamped && !is_tombstone,
         };
         let should_wake = accumulator.append(lane, &record, now);
@@ -480,6 +511,10 @@ impl Producer {
         unacknowledged += stored.iter().map(|(_, batch)| batch.records()).sum::<u64>();
         self.context
             .count_always(|counts| counts.failed += unacknowledged);
+        let number = match self.context.prepared {
+            Some(_) => ledger_number(self.accumulator.borrow().producer_id()),
+            None => self.plan.number,
+        };
         let mut produced = self.context.produced.borrow_mut();
         for (partition, produced_records) in (0..).zip(self.produced_records.take()) {
             if produced_records.acked.len() + produced_records.aborted.len() > 0 {
@@ -487,7 +522,7 @@ impl Producer {
                     .context
                     .setup
                     .partition_index(self.plan.topic, partition);
-                produced.insert((self.plan.number, index), produced_records);
+                produced.insert((number, index), produced_records);
             }
         }
     }
@@ -534,13 +569,4 @@ impl Producer {
             None => newest,
         }
     }
-}
-
-fn headers(count: u32) -> Vec<Header<'static>> {
-    let keys = HEADER_KEYS.iter().cycle().take(count as usize);
-    keys.map(|key| Header {
-        key: key.as_bytes(),
-        value: Some(HEADER_VALUE),
-    })
-    .collect()
 }

@@ -2,14 +2,31 @@
     unsafe_code,
     reason = "sched_setaffinity(2) has no safe interface in std"
 )]
-//! Restricts the calling thread, and the threads and processes that it starts, to a set of cores.
-//! Shell.
+//! Restricts threads, and the threads and processes that they start, to a set of cores. Shell.
 
-use std::io;
+use std::{fs, io};
 
 const WORD_BITS: usize = usize::BITS as usize;
+const CALLING_THREAD: libc::pid_t = 0;
 
 pub(super) fn restrict_to(cores: &[usize]) -> Result<(), String> {
+    restrict_thread(CALLING_THREAD, cores)
+}
+
+/// Restricts all threads of another process.
+pub(super) fn restrict_process(pid: u32, cores: &[usize]) -> Result<(), String> {
+    let threads = fs::read_dir(format!("/proc/{pid}/task"));
+    let threads = threads.map_err(|error| format!("cannot list the threads of {pid}: {error}"))?;
+    for thread in threads.flatten() {
+        if let Ok(id) = thread.file_name().to_string_lossy().parse() {
+            // It may have ended, and some kernels refuse this for the workers of io_uring.
+            drop(restrict_thread(id, cores));
+        }
+    }
+    restrict_thread(pid.cast_signed(), cores)
+}
+
+fn restrict_thread(thread: libc::pid_t, cores: &[usize]) -> Result<(), String> {
     let highest = cores.iter().max().copied().unwrap_or(0);
     let mut mask = vec![0_usize; highest / WORD_BITS + 1];
     for core in cores {
@@ -17,7 +34,7 @@ pub(super) fn restrict_to(cores: &[usize]) -> Result<(), String> {
     }
     let bytes = size_of_val(mask.as_slice());
     // SAFETY: the kernel reads at most `bytes` of `mask`, a bit set of cores.
-    if unsafe { libc::sched_setaffinity(0, bytes, mask.as_ptr().cast()) } == 0 {
+    if unsafe { libc::sched_setaffinity(thread, bytes, mask.as_ptr().cast()) } == 0 {
         return Ok(());
     }
     let error = io::Error::last_os_error();

@@ -11,6 +11,7 @@ use runtime::ring::{Ring, RingOptions};
 use runtime::{clock, tasks};
 
 use super::affinity;
+use super::kafka::Kafka;
 use super::layout::{Layout, Placement};
 use super::settings::{self, HOST, Ports};
 use super::site::Site;
@@ -18,6 +19,7 @@ use super::time::{since, sleep};
 use crate::client::cluster::identity;
 use crate::client::connector::Connector;
 use crate::run::options::RunOptions;
+use crate::workload::Settings;
 
 /// The default ports of an installed broker, which may be stopped only for a moment.
 const SERVICE_PORTS: [u16; 3] = [9092, 9093, 9644];
@@ -34,6 +36,9 @@ const LOG_TAIL_LINES: usize = 5;
 pub(super) struct Cluster<'a> {
     pub(super) site: &'a Site<'a>,
     layout: Layout,
+    /// Runs instead of Millrace.
+    kafka: Option<&'a Kafka>,
+    settings: Settings,
     placement: Option<Placement>,
     id: String,
     ports: Vec<Ports>,
@@ -44,6 +49,16 @@ pub(super) struct Cluster<'a> {
 impl<'a> Cluster<'a> {
     /// Starts brokers on empty directories, and waits until they are ready.
     pub(super) fn start(site: &'a Site<'a>, layout: Layout) -> Result<Self, String> {
+        Self::start_with(site, layout, None, Settings::new())
+    }
+
+    /// The same for either product, with more settings. The user's overrides come last.
+    pub(super) fn start_with(
+        site: &'a Site<'a>,
+        layout: Layout,
+        kafka: Option<&'a Kafka>,
+        settings: Settings,
+    ) -> Result<Self, String> {
         site.check_interrupted()?;
         let journal_bytes = layout.all_shards() as u64 * JOURNAL_BYTES;
         if journal_bytes > site.usable_bytes() {
@@ -61,6 +76,8 @@ impl<'a> Cluster<'a> {
         let mut cluster = Self {
             site,
             layout,
+            kafka,
+            settings,
             placement: layout.placement(&site.cores),
             id,
             ports,
@@ -77,7 +94,10 @@ impl<'a> Cluster<'a> {
             if let Some(placement) = &self.placement {
                 affinity::restrict_to(&placement.brokers[index])?;
             }
-            let binary = self.site.binary.display();
+            let binary = match self.kafka {
+                Some(_) => "Apache Kafka".to_owned(),
+                None => self.site.binary.display().to_string(),
+            };
             let broker = self.spawn(index);
             let broker = broker.map_err(|error| format!("cannot start {binary}: {error}"))?;
             self.brokers.push(broker);
@@ -92,20 +112,41 @@ impl<'a> Cluster<'a> {
         let mut settings = settings::of_broker(index, &self.ports, &self.id);
         let is_pinned = self.placement.is_some();
         settings.insert("millrace.pin.cores".to_owned(), is_pinned.to_string());
+        settings.extend(self.settings.clone());
         settings.extend(self.site.machine.broker_overrides.clone());
         let log = File::create(self.log_path(index))?;
+        let data = self.directory.join(format!("broker-{}", index + 1));
+        let mut command = match self.kafka {
+            Some(kafka) => kafka.command(settings, &data, self.layout.shards)?,
+            None => self.millrace_command(&settings, &data),
+        };
+        command.stdin(Stdio::null());
+        command.stdout(log.try_clone()?).stderr(log);
+        host::child::bind_to_this_process(&mut command).spawn()
+    }
+
+    fn millrace_command(&self, settings: &Settings, data: &Path) -> Command {
         let mut command = Command::new(&self.site.binary);
         command.args(["start", "--shards", &self.layout.shards.to_string()]);
-        let data = self.directory.join(format!("broker-{}", index + 1));
         command.arg("--data").arg(data);
         for (name, value) in settings {
             command.arg("--override").arg(format!("{name}={value}"));
         }
         // KAFKA_* and MILLRACE_* variables are broker settings.
         command.env_clear().current_dir(&self.directory);
-        command.stdin(Stdio::null());
-        command.stdout(log.try_clone()?).stderr(log);
-        host::child::bind_to_this_process(&mut command).spawn()
+        command
+    }
+
+    /// Confines all threads of each broker to one core for each shard. Returns whether the generator
+    /// runs on other cores.
+    pub(super) fn confine_brokers(&self) -> Result<bool, String> {
+        let Some(placement) = &self.placement else {
+            return Ok(false);
+        };
+        for (broker, cores) in self.brokers.iter().zip(&placement.brokers) {
+            affinity::restrict_process(broker.id(), &cores[..self.layout.shards])?;
+        }
+        Ok(self.layout.busy_threads() <= self.site.cores.count)
     }
 
     fn wait_until_ready(&mut self) -> Result<(), String> {
@@ -142,7 +183,7 @@ impl<'a> Cluster<'a> {
     /// The options of a run against this cluster.
     pub(super) fn options(&self) -> RunOptions {
         RunOptions {
-            threads: self.layout.generator_threads,
+            threads: Some(self.layout.generator_threads),
             broker_pids: self.brokers.iter().map(Child::id).collect(),
             // They go with the cluster's directory.
             keep_topics: true,

@@ -14,6 +14,7 @@ use super::time::{since, sleep};
 use crate::run::live::Live;
 use crate::run::outcome::{Ended, Outcome};
 use crate::run::run_once;
+use crate::run::setup::SetupError;
 use crate::workload::Workload;
 
 /// At 3 GB/s, brokers write 60 MB in this time.
@@ -62,19 +63,30 @@ pub(super) fn run(
     workload: &Workload,
     deadline: Option<Duration>,
 ) -> Result<Outcome, String> {
-    let (site, options) = (cluster.site, cluster.options());
+    let options = cluster.options();
+    let outcome = supervised(cluster, deadline, |stop| {
+        run_once(workload, &options, &mut Live::silent(), stop)
+    })?;
+    check(&outcome)?;
+    Ok(outcome)
+}
+
+/// Runs `load` with a flag that is set at the deadline or the limit of disk space. Fails if a broker
+/// exits or the user interrupts.
+pub(super) fn supervised<T>(
+    cluster: &mut Cluster<'_>,
+    deadline: Option<Duration>,
+    load: impl FnOnce(&AtomicBool) -> Result<T, SetupError>,
+) -> Result<T, String> {
+    let site = cluster.site;
     let should_stop = || {
         let is_late = deadline.is_some_and(|deadline| clock::monotonic() >= deadline);
         is_late || must_stop(site) || cluster.check_running().is_err()
     };
-    let outcome = watched(should_stop, |stop| {
-        run_once(workload, &options, &mut Live::silent(), stop)
-    });
+    let result = watched(should_stop, load);
     cluster.check_running()?;
     site.check_interrupted()?;
-    let outcome = outcome.map_err(|error| error.to_string())?;
-    check(&outcome)?;
-    Ok(outcome)
+    result.map_err(|error| error.to_string())
 }
 
 pub(super) fn must_stop(site: &Site<'_>) -> bool {

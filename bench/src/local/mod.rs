@@ -4,6 +4,7 @@ mod affinity;
 mod cluster;
 mod figures;
 pub(crate) mod headline;
+mod kafka;
 mod layout;
 mod load;
 mod production;

@@ -8,6 +8,7 @@ use std::ops::Range;
 use std::thread;
 use std::time::Duration;
 
+use super::machine::{MachineSample, Utilization};
 use super::now;
 use super::process::Cost;
 use super::scrape::Scrape;
@@ -48,6 +49,7 @@ struct Sample {
     /// From before the scrapes to after them.
     during: Range<u64>,
     of_processes: Cost,
+    machine: MachineSample,
     scrapes: Result<Vec<Scrape>, String>,
 }
 
@@ -98,6 +100,12 @@ impl<'a> BrokerMeter<'a> {
         }
     }
 
+    pub(crate) fn utilization(&self) -> Utilization {
+        let samples = self.from.as_ref().zip(self.until.as_ref());
+        let utilization = samples.map(|(from, until)| until.machine.since(&from.machine));
+        utilization.unwrap_or_default()
+    }
+
     /// The summed usage, if it was measured, and warnings about it. The cluster has `brokers`.
     pub(crate) fn finish(self, brokers: usize) -> (Option<Cost>, Vec<String>) {
         let exited = |pid| format!("broker process {pid} exited; its cost counts until then");
@@ -126,10 +134,12 @@ impl<'a> BrokerMeter<'a> {
     fn sample(&mut self) -> Sample {
         let at = now();
         let of_processes = self.read_processes();
+        let machine = MachineSample::take(self.sources.pids);
         let scrapes = scrape_all(self.sources.metrics);
         Sample {
             during: at..now(),
             of_processes,
+            machine,
             scrapes,
         }
     }

@@ -4,6 +4,7 @@ pub(crate) mod brokers;
 pub(crate) mod failures;
 pub(crate) mod interval;
 pub(crate) mod latencies;
+pub(crate) mod machine;
 pub(crate) mod process;
 mod scrape;
 

@@ -9,7 +9,7 @@ use std::ops::{Add, Sub};
 use serde::{Deserialize, Serialize};
 
 /// What `sysconf(_SC_CLK_TCK)` is on every Linux.
-const TICKS_PER_SECOND: f64 = 100.0;
+pub(super) const TICKS_PER_SECOND: f64 = 100.0;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Cost {

@@ -55,6 +55,7 @@ pub(crate) struct Reserved {
     reader: Reader,
     writer: Writer,
     clock: WorkerClock,
+    pub(crate) cores: usize,
 }
 
 /// A worker's running load. Dropping it disconnects, which stops the load.
@@ -110,6 +111,7 @@ impl Reserved {
             reader,
             writer,
             clock,
+            cores: greeting.cores,
         })
     }
 
@@ -127,6 +129,7 @@ impl Reserved {
             mut reader,
             mut writer,
             mut clock,
+            ..
         } = self;
         let part = Part {
             index,

@@ -94,6 +94,7 @@ impl Worker {
             version: VERSION.to_owned(),
             security_protocol: security_protocol(&self.security).to_owned(),
             is_busy: !is_reserved,
+            cores: generator::cores(),
         });
         if is_reserved {
             if greeted.is_ok() {

@@ -98,6 +98,7 @@ fn write_complaints(body: &mut String, report: &Report) {
     for complaint in &report.complaints {
         let _ = write!(body, "<p class=\"bad\">Wrong: {}</p>", escaped(complaint));
     }
+    let _ = write!(body, "<p>Limit: {}</p>", escaped(&report.limit));
     for warning in &report.warnings {
         let _ = write!(body, "<p class=\"bad\">Note: {}</p>", escaped(warning));
     }

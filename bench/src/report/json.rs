@@ -8,7 +8,9 @@ use serde::{Deserialize, Serialize};
 use crate::load::ledger::DeliveryCheck;
 use crate::measure::interval::Series;
 use crate::measure::latencies::{Latencies, QUANTILES};
+use crate::measure::machine::Utilization;
 use crate::measure::process::Cost;
+use crate::run::limit;
 use crate::run::outcome::{Ended, Outcome};
 use crate::run::search::SearchResult;
 use crate::workload::Workload;
@@ -43,6 +45,11 @@ pub(crate) struct Report {
     pub(crate) generator: CostFigures,
     /// The fraction of its threads' time that the generator was busy.
     pub(crate) generator_share: f64,
+    #[serde(default)]
+    pub(crate) utilization: Utilization,
+    /// What kept the run from a higher rate.
+    #[serde(default)]
+    pub(crate) limit: String,
     pub(crate) account: Account,
     pub(crate) errors: u64,
     pub(crate) failures: BTreeMap<String, u64>,
@@ -149,6 +156,8 @@ pub(crate) struct CurvePoint {
     pub(crate) p99_us: u64,
     pub(crate) p999_us: u64,
     pub(crate) max_us: u64,
+    #[serde(default)]
+    pub(crate) end_to_end_p99_us: u64,
     pub(crate) broker_cores: Option<f64>,
     pub(crate) missed: Option<String>,
     pub(crate) is_best: bool,
@@ -178,6 +187,8 @@ impl Report {
             broker: outcome.broker.map(|cost| CostFigures::new(&cost, outcome)),
             generator: CostFigures::new(&outcome.generator, outcome),
             generator_share: outcome.generator_share(),
+            utilization: outcome.utilization,
+            limit: limit::of_run(outcome).to_owned(),
             account: account(&outcome.delivery, outcome),
             errors: outcome.failures.total,
             failures: outcome.failures.by_message.clone(),
@@ -207,6 +218,7 @@ impl Report {
     pub(crate) fn of_search(found: &SearchResult) -> Option<Self> {
         let step = found.steps.get(found.best.unwrap_or(0))?;
         let mut report = Self::new(&step.outcome);
+        found.limit().clone_into(&mut report.limit);
         let mut outcomes = found.steps.iter().map(|step| &step.outcome);
         if let Some(incomplete) = outcomes.find(|outcome| outcome.ended == Ended::Incomplete) {
             report.ended = ended(incomplete.ended).to_owned();
@@ -225,6 +237,7 @@ impl Report {
                     p99_us: response.at(0.99),
                     p999_us: response.at(0.999),
                     max_us: response.max(),
+                    end_to_end_p99_us: outcome.series.end_to_end.at(0.99),
                     broker_cores: outcome
                         .broker
                         .map(|broker| outcome.per_second(broker.cpu_seconds())),

@@ -5,6 +5,7 @@ use std::fmt::{self, Write};
 use super::head::{Conditions, value_sizes};
 use super::workers::{COLUMNS, Distributed};
 use crate::measure::latencies::Latencies;
+use crate::run::limit;
 use crate::run::outcome::{Ended, Outcome};
 use crate::run::search::SearchResult;
 use crate::run::verify::Verified;
@@ -67,6 +68,7 @@ fn write_run(out: &mut String, outcome: &Outcome) -> fmt::Result {
     }
     write_workers(out, outcome)?;
     write_cost(out, outcome)?;
+    writeln!(out, "limit      {}", limit::of_run(outcome))?;
     write_account(out, outcome)?;
     write_notes(out, outcome)
 }
@@ -90,7 +92,7 @@ fn headline(outcome: &Outcome) -> String {
         .map(|(name, value)| format!("{name}={value}"))
         .collect();
     format!(
-        "{}: {load}; {} topics of {} partitions, {} producers, {} consumers{}, {} B values; {}",
+        "{}: {load}; {} topics of {} partitions, {} producers, {} consumers{}, {} B values{}; {}",
         workload.name,
         workload.topics(),
         workload.partitions_per_topic,
@@ -98,6 +100,11 @@ fn headline(outcome: &Outcome) -> String {
         readers * workload.topics(),
         if workload.groups { " in groups" } else { "" },
         value_sizes(workload, outcome.mean_value_bytes),
+        if workload.prepared_batches {
+            " in prepared batches"
+        } else {
+            ""
+        },
         if settings.is_empty() {
             "client defaults".to_owned()
         } else {
@@ -302,6 +309,7 @@ fn write_search(out: &mut String, found: &SearchResult) -> fmt::Result {
     }
     if let Some(last) = found.steps.last() {
         writeln!(out, "\n{}", Conditions::of(&last.outcome).to_line())?;
+        writeln!(out, "limit: {}", found.limit())?;
     }
     for lost in found
         .steps

@@ -25,6 +25,7 @@ enum Process {
 #[derive(Debug)]
 pub(super) struct Generator {
     process: Process,
+    pub(super) threads: usize,
     pub(super) is_ready: bool,
     pub(super) producers_done: bool,
     /// The results, or the reason why there will be none.
@@ -32,9 +33,10 @@ pub(super) struct Generator {
 }
 
 impl Generator {
-    fn new(process: Process) -> Self {
+    fn new(threads: usize, process: Process) -> Self {
         Self {
             process,
+            threads,
             is_ready: false,
             producers_done: false,
             end: None,
@@ -66,29 +68,42 @@ pub(super) fn start(
 ) -> Result<(Vec<Generator>, Receiver<Event>), SetupError> {
     // Sending an event fails only if the run has ended.
     let (out, events) = mpsc::channel();
+    let threads_for = |cores, processes| {
+        let default = || plan::default_threads(setup, cores, processes);
+        options.threads.unwrap_or_else(default)
+    };
     let Some(workers) = &options.workers else {
-        let shares = plan::shares(setup, options.threads);
+        let threads = threads_for(generator::cores(), 1);
+        let shares = plan::shares(setup, threads);
         let send = move |message| drop(out.send((0, Ok(message))));
         let thread = generator::start(shares, setup, control, send);
-        return Ok((vec![Generator::new(Process::Local(thread))], events));
+        return Ok((
+            vec![Generator::new(threads, Process::Local(thread))],
+            events,
+        ));
     };
     let reserved = workers.reserve(&options.connector);
     let reserved = reserved.map_err(SetupError::Generator)?;
+    let fewest_cores = reserved.iter().map(|worker| worker.cores).min();
+    let threads = threads_for(fewest_cores.unwrap_or(1), reserved.len());
     let mut generators = Vec::new();
     for (index, (worker, address)) in reserved.into_iter().zip(&workers.addresses).enumerate() {
         let out = out.clone();
         let deliver = move |message| drop(out.send((index, message)));
         let position = (index, workers.addresses.len());
-        generators.push(Generator::new(Process::Worker {
-            address: address.clone(),
-            running: worker.start(position, options.threads, setup, control, deliver),
-        }));
+        generators.push(Generator::new(
+            threads,
+            Process::Worker {
+                address: address.clone(),
+                running: worker.start(position, threads, setup, control, deliver),
+            },
+        ));
     }
     Ok((generators, events))
 }
 
 /// Merges the results of generators that have all ended. Also returns the part of each worker.
-pub(super) fn finish(generators: Vec<Generator>, threads: usize) -> (Results, Vec<WorkerPart>) {
+pub(super) fn finish(generators: Vec<Generator>) -> (Results, Vec<WorkerPart>) {
     let mut total = Results::default();
     let mut parts = Vec::new();
     for generator in generators {
@@ -101,7 +116,7 @@ pub(super) fn finish(generators: Vec<Generator>, threads: usize) -> (Results, Ve
             Process::Local(thread) => drop(thread.join()),
             Process::Worker { address, running } => parts.push(WorkerPart {
                 address,
-                threads,
+                threads: generator.threads,
                 lost,
                 clock_error: running.clock_error(),
                 counts: results.counts,

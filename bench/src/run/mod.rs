@@ -3,6 +3,7 @@
 
 mod faults;
 mod generators;
+pub(crate) mod limit;
 pub(crate) mod live;
 pub(crate) mod options;
 pub(crate) mod outcome;
@@ -11,6 +12,7 @@ pub(crate) mod runner;
 pub(crate) mod search;
 pub(crate) mod setup;
 pub(crate) mod slo;
+mod steady;
 pub(crate) mod timeline;
 pub(crate) mod verify;
 

@@ -10,8 +10,10 @@ use crate::remote::coordinator::Workers;
 #[derive(Debug, Clone)]
 pub(crate) struct RunOptions {
     pub(crate) connector: Connector,
-    /// The threads of this process, or of each worker.
-    pub(crate) threads: usize,
+    /// The threads of this process, or of each worker. By default, one for each core.
+    pub(crate) threads: Option<usize>,
+    /// How much longer than planned the warm-up may wait for a steady state.
+    pub(crate) until_steady: Option<Duration>,
     /// With workers, this process generates no load itself.
     pub(crate) workers: Option<Workers>,
     /// Brokers on this machine, whose resource usage is reported.
@@ -33,7 +35,8 @@ impl RunOptions {
     pub(crate) fn new(connector: Connector) -> Self {
         Self {
             connector,
-            threads: 1,
+            threads: Some(1),
+            until_steady: None,
             workers: None,
             broker_pids: Vec::new(),
             broker_metrics: Vec::new(),

@@ -6,11 +6,12 @@ use super::timeline::Point;
 use crate::load::ledger::{DeliveryCheck, Produced};
 use crate::measure::failures::Failures;
 use crate::measure::interval::{Counts, Series};
+use crate::measure::machine::Utilization;
 use crate::measure::process::Cost;
 use crate::workload::Workload;
 
-/// From this share of its cores on the generator itself may have been the limit.
-const BUSY_SHARE: f64 = 0.8;
+/// A resource that is busier than this may have been the limit.
+pub(super) const BUSY_SHARE: f64 = 0.8;
 /// Consumers that read less than this share of the records in the measured time have fallen behind.
 const CONSUMED_SHARE_MIN: f64 = 0.9;
 
@@ -90,6 +91,7 @@ pub(crate) struct Outcome {
     /// The sum over the measured brokers.
     pub(crate) broker: Option<Cost>,
     pub(crate) generator: Cost,
+    pub(crate) utilization: Utilization,
     /// How the values compress with zstd, as a part of their size.
     pub(crate) compressibility: f64,
     pub(crate) mean_value_bytes: f64,
@@ -158,10 +160,14 @@ impl Outcome {
         self.per_second(cost.cpu_seconds()) / threads.max(1) as f64
     }
 
+    pub(super) fn busiest_generator_share(&self) -> f64 {
+        let workers = self.workers.iter();
+        let shares = workers.map(|part| self.share_of(&part.cost, part.threads));
+        shares.fold(self.generator_share(), f64::max)
+    }
+
     pub(crate) fn is_generator_busy(&self) -> bool {
-        let mut workers = self.workers.iter();
-        self.generator_share() > BUSY_SHARE
-            || workers.any(|part| self.share_of(&part.cost, part.threads) > BUSY_SHARE)
+        self.busiest_generator_share() > BUSY_SHARE
     }
 
     /// Describes each worker that was lost.

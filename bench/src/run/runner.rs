@@ -15,9 +15,11 @@ use super::options::RunOptions;
 use super::outcome::{Ended, Outcome, Target, consumer_lag};
 use super::phases::{Drain, Drained, Groups, Surplus};
 use super::setup::SetupError;
+use super::steady::is_steady;
 use super::timeline::Point;
 use crate::load::ledger::{DeliveryCheck, Produced};
 use crate::load::plan::{self, Control, Reading, Setup, Share};
+use crate::load::prepared;
 use crate::load::thread::Message;
 use crate::measure::brokers::BrokerMeter;
 use crate::measure::interval::{INTERVAL_NANOS, Interval, PendingIntervals};
@@ -29,6 +31,9 @@ const REMOTE_LEAD_NANOS: u64 = 300_000_000;
 /// How long generators may take to connect, and to end.
 const CONNECT_TIMEOUT_NANOS: u64 = 120_000_000_000;
 const SHUTDOWN_TIMEOUT_NANOS: u64 = 60_000_000_000;
+
+pub(crate) const NOT_STEADY: &str =
+    "the rate or the brokers' memory was not level after the warm-up";
 
 /// The phase of a run.
 #[derive(Debug)]
@@ -59,6 +64,9 @@ struct Runner<'a> {
     brokers: BrokerMeter<'a>,
     events: Vec<(f64, String)>,
     faults: Faults<'a>,
+    warnings: Vec<String>,
+    /// The warm-up goes on until the load is steady.
+    awaits_steady_state: bool,
 }
 
 /// Runs a load to its outcome.
@@ -74,13 +82,21 @@ pub(crate) fn run(
 
 /// Like [`run`], but consumers must also receive the records that were acknowledged earlier.
 pub(crate) fn run_expecting(
-    setup: Setup,
+    mut setup: Setup,
     target: Target,
     options: &RunOptions,
     live: &mut Live,
     interrupted: &AtomicBool,
     expected: Produced,
 ) -> Result<Outcome, SetupError> {
+    let mut warnings = Vec::new();
+    setup.workload.prepared_batches &= setup.workload.producers() > 0;
+    if setup.workload.prepared_batches
+        && let Some(why) = prepared::obstacle(&setup)
+    {
+        setup.workload.prepared_batches = false;
+        warnings.push(format!("batches were not prepared: {why}"));
+    }
     let setup = Arc::new(setup);
     let control = Arc::new(Control::default());
     let mut groups = Groups::default();
@@ -114,6 +130,8 @@ pub(crate) fn run_expecting(
         brokers: BrokerMeter::new(options.cost_sources()),
         events: Vec::new(),
         faults: Faults::new(&options.faults),
+        warnings,
+        awaits_steady_state: options.until_steady.is_some(),
         setup,
         control,
     };
@@ -259,20 +277,10 @@ impl Runner<'_> {
             return Ok(());
         }
         let workload = &self.setup.workload;
-        let nanos = |duration: Duration| u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
-        let lead = match self.options.workers {
-            Some(_) => REMOTE_LEAD_NANOS,
-            None => LOCAL_LEAD_NANOS,
-        };
-        self.began = now + lead;
-        let from = self.began.saturating_add(nanos(workload.warm_up()));
-        let until = match workload.records {
-            Some(_) => u64::MAX,
-            None if self.setup.stop_at_ends => u64::MAX,
-            None => from.saturating_add(nanos(workload.duration())),
-        };
-        self.control.measure_from.store(from, Ordering::Relaxed);
-        self.control.measure_until.store(until, Ordering::Relaxed);
+        self.began = now + self.lead_nanos();
+        let extension = self.options.until_steady.unwrap_or_default();
+        let warm_up = workload.warm_up().saturating_add(extension);
+        self.measure_from(self.began.saturating_add(nanos(warm_up)));
         // Consumers are held back until the backlog is written or, without producers, the run starts.
         let waits = workload.consumer_backlog_size_gb > 0.0 || self.has_no_producers();
         self.control.released.store(!waits, Ordering::Relaxed);
@@ -280,6 +288,38 @@ impl Runner<'_> {
         self.brokers.interval();
         self.enter(Phase::Running, now);
         Ok(())
+    }
+
+    fn lead_nanos(&self) -> u64 {
+        match self.options.workers {
+            Some(_) => REMOTE_LEAD_NANOS,
+            None => LOCAL_LEAD_NANOS,
+        }
+    }
+
+    fn measure_from(&self, from: u64) {
+        let workload = &self.setup.workload;
+        let until = match workload.records {
+            Some(_) => u64::MAX,
+            None if self.setup.stop_at_ends => u64::MAX,
+            None => from.saturating_add(nanos(workload.duration())),
+        };
+        self.control.measure_from.store(from, Ordering::Relaxed);
+        self.control.measure_until.store(until, Ordering::Relaxed);
+    }
+
+    fn end_warm_up_if_steady(&mut self) {
+        let from = now() + self.lead_nanos();
+        let earliest = self
+            .began
+            .saturating_add(nanos(self.setup.workload.warm_up()));
+        let latest = self.control.measure_from.load(Ordering::Relaxed);
+        let is_waiting = self.awaits_steady_state && matches!(self.phase, Phase::Running);
+        if is_waiting && (earliest..latest).contains(&from) && is_steady(&self.timeline) {
+            self.awaits_steady_state = false;
+            self.measure_from(from);
+            self.note("the load is steady; the measurement begins".to_owned());
+        }
     }
 
     fn check_produced(&mut self, now: u64) {
@@ -320,7 +360,7 @@ impl Runner<'_> {
         let subscriptions = u64::from(self.setup.workload.subscriptions_per_topic);
         let expected = self.control.expected.load(Ordering::Relaxed);
         let received = self.control.received.load(Ordering::Relaxed);
-        let timeout = u64::try_from(self.options.give_up.as_nanos()).unwrap_or(u64::MAX);
+        let timeout = nanos(self.options.give_up);
         if self.ended != Ended::Completed {
             self.surplus = self.surplus.max(Surplus::Few);
         }
@@ -381,11 +421,12 @@ impl Runner<'_> {
         };
         self.live.show(&self.setup.workload, &point, phase);
         self.timeline.push(point);
+        self.end_warm_up_if_steady();
     }
 
     fn outcome(mut self, target: Target, began_ms: i64, expected: Produced) -> Outcome {
-        let threads = self.options.threads * self.generators.len();
-        let (mut total, workers) = generators::finish(self.generators, self.options.threads);
+        let threads = self.generators.iter().map(|each| each.threads).sum();
+        let (mut total, workers) = generators::finish(self.generators);
         total.produced.extend(expected);
         let workload = self.setup.workload.clone();
         // Every subscription gets an entry, so that one that received nothing counts as loss.
@@ -401,7 +442,12 @@ impl Runner<'_> {
         if self.ended == Ended::Completed && total.consumers_failed {
             self.ended = Ended::Failed;
         }
+        let utilization = self.brokers.utilization();
         let (broker, mut warnings) = self.brokers.finish(target.brokers);
+        warnings.extend(self.warnings);
+        if self.awaits_steady_state {
+            warnings.push(NOT_STEADY.to_owned());
+        }
         warnings.extend(unused_threads(&self.setup, threads));
         warnings.extend(consumer_lag(&workload, &total.counts));
         let pool = crate::load::sample(&workload);
@@ -423,6 +469,7 @@ impl Runner<'_> {
             // The records of a lost worker are not counted, so a cost per record would be too high.
             broker: broker.filter(|_| self.ended != Ended::Incomplete),
             generator: total.cost,
+            utilization,
             compressibility: pool.compressibility,
             mean_value_bytes: pool.mean_bytes,
             events: self.events,
@@ -430,6 +477,10 @@ impl Runner<'_> {
             workload,
         }
     }
+}
+
+fn nanos(duration: Duration) -> u64 {
+    u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }
 
 /// A warning if some threads had nothing to do, which makes a saturated generator look idle.

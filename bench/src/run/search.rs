@@ -3,6 +3,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use super::limit;
 use super::live::Live;
 use super::options::RunOptions;
 use super::outcome::{Ended, Outcome};
@@ -15,21 +16,26 @@ use crate::workload::arrivals::Arrivals;
 /// The search ends when the bracket is this close.
 const CLOSE: f64 = 1.06;
 const STEPS_MAX: u32 = 24;
-const FACTOR: f64 = 2.0;
+/// The default and the largest factor between two rates.
+pub(crate) const FACTOR: f64 = 2.0;
+/// A smaller first factor is raised to this power at each step, in case the limit is far away.
+const FACTOR_GROWTH: f64 = 1.5;
 
 /// Which rate is tried next.
 #[derive(Debug)]
 struct Search {
     next: f64,
+    factor: f64,
     met: Option<f64>,
     missed: Option<f64>,
     steps: u32,
 }
 
 impl Search {
-    fn new(from: f64) -> Self {
+    fn new(from: f64, factor: f64) -> Self {
         Self {
             next: from,
+            factor,
             met: None,
             missed: None,
             steps: 0,
@@ -54,12 +60,13 @@ impl Search {
             self.missed = Some(self.missed.map_or(self.next, |rate| rate.min(self.next)));
         }
         self.next = match (self.met, self.missed) {
-            (Some(met), None) => met * FACTOR,
-            (None, Some(missed)) => missed / FACTOR,
+            (Some(met), None) => met * self.factor,
+            (None, Some(missed)) => missed / self.factor,
             // The geometric mean.
             (Some(met), Some(missed)) => (met * missed).sqrt(),
             (None, None) => self.next,
         };
+        self.factor = self.factor.powf(FACTOR_GROWTH).min(FACTOR);
     }
 }
 
@@ -80,11 +87,21 @@ pub(crate) struct SearchResult {
     pub(crate) best: Option<usize>,
 }
 
+impl SearchResult {
+    /// The resource that was busiest at the lowest rate above the best.
+    pub(crate) fn limit(&self) -> &'static str {
+        let missed = self.steps.get(self.best.map_or(0, |best| best + 1));
+        missed.map_or("unknown", |step| limit::busiest_resource(&step.outcome))
+    }
+}
+
 /// The SLO, the first rate, and how long each rate is held.
 #[derive(Debug)]
 pub(crate) struct SearchPlan<'a> {
     pub(crate) slo: &'a Slo,
     pub(crate) from: f64,
+    /// Between the first two rates.
+    pub(crate) factor: f64,
     pub(crate) hold_minutes: f64,
     pub(crate) settle_minutes: f64,
 }
@@ -96,7 +113,7 @@ pub(crate) fn search(
     live: &mut Live,
     interrupted: &AtomicBool,
 ) -> Result<SearchResult, SetupError> {
-    let mut search = Search::new(plan.from.max(1.0));
+    let mut search = Search::new(plan.from.max(1.0), plan.factor);
     let mut step_workload = Workload {
         records: None,
         arrivals: match workload.arrivals {
@@ -149,7 +166,7 @@ mod tests {
     use super::*;
 
     fn find(from: f64, limit: f64) -> (f64, u32) {
-        let mut search = Search::new(from);
+        let mut search = Search::new(from, 1.1);
         while let Some(rate) = search.next() {
             search.record_result(rate <= limit);
         }

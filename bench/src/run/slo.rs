@@ -7,7 +7,7 @@ use super::outcome::{Ended, Outcome};
 use crate::workload::units;
 
 /// Below this fraction of the offered rate a run did not keep up.
-const KEPT_UP: f64 = 0.97;
+pub(super) const KEPT_UP: f64 = 0.97;
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Limit {
@@ -48,12 +48,15 @@ impl Limit {
     fn missed_by(self, outcome: &Outcome, offered: f64) -> Option<String> {
         let series = &outcome.series;
         let above = |name: &str, quantile: f64, actual: u64, limit: u64| {
-            let (percent, ms) = (quantile * 100.0, actual as f64 / 1000.0);
-            (actual > limit).then(|| format!("{name} p{percent:.4} is {ms:.1} ms"))
+            let (percent, ms) = ((quantile * 1e6).round() / 1e4, actual as f64 / 1000.0);
+            (actual > limit).then(|| format!("{name} p{percent} is {ms:.1} ms"))
         };
         match self {
             Self::Response(quantile, limit) => {
                 above("response", quantile, series.response.at(quantile), limit)
+            }
+            Self::EndToEnd(..) if series.end_to_end.is_empty() => {
+                Some("no consumer has measured an end-to-end latency".to_owned())
             }
             Self::EndToEnd(quantile, limit) => above(
                 "end-to-end",
@@ -129,6 +132,15 @@ impl fmt::Display for Slo {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_end_to_end_limit_needs_consumers() {
+        let slo: Slo = "e2e.p99<1ms".parse().unwrap();
+        let mut outcome = Outcome::default();
+        assert!(slo.missed_by(&outcome, 0.0).is_some());
+        outcome.series.end_to_end.record(1000);
+        assert_eq!(slo.missed_by(&outcome, 0.0), None);
+    }
 
     #[test]
     fn limits_are_read() {

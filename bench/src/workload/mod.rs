@@ -94,6 +94,9 @@ pub(crate) struct Workload {
     pub(crate) tombstone_ratio: f64,
     pub(crate) headers: u32,
     pub(crate) seed: u64,
+    /// Producers repeat full batches that were built and compressed before the run.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) prepared_batches: bool,
 
     /// Records of a transaction; the producers' transactional.id makes them transactional.
     pub(crate) transaction_records: u32,
@@ -142,6 +145,7 @@ impl Default for Workload {
             tombstone_ratio: 0.0,
             headers: 0,
             seed: 1,
+            prepared_batches: false,
             transaction_records: 100,
             abort_ratio: 0.0,
             producer_config: Settings::new(),

@@ -341,6 +341,7 @@ producersPerTopic: 8
 producerRate: 0
 arrivals: closed
 outstanding: 192
+preparedBatches: true
 producerConfig: {acks: all, compression.type: lz4, linger.ms: '100'}
 ",
         full: "

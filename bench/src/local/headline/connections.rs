@@ -53,6 +53,7 @@ pub(super) fn measure(site: &Site<'_>, layout: Layout, scale: f64) -> Result<Mea
         .filter(|_| count < CONNECTIONS);
     Ok(Measured {
         values: vec![growth as f64 / 1024.0 / connections.len() as f64],
+        limit: None,
         conditions: format!(
             "growth of the resident memory with {} connections that have each had a Metadata \
              response",

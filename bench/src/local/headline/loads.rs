@@ -5,6 +5,7 @@ use crate::local::figures::{broker_cpu_seconds, grouped, is_shortened, median, p
 use crate::local::layout::Layout;
 use crate::local::site::Site;
 use crate::local::{load, production};
+use crate::run::limit;
 use crate::run::outcome::{Outcome, consumer_lag};
 use crate::workload::{Workload, presets};
 
@@ -27,7 +28,6 @@ pub(super) fn small(site: &Site<'_>, layout: Layout, scale: f64) -> Result<Measu
 }
 
 pub(super) fn production(site: &Site<'_>, layout: Layout, scale: f64) -> Result<Measured, String> {
-    // The times of `scripts/compare-production`, which measures the published figures.
     let whole = Workload {
         warmup_duration_minutes: 3.0 / 60.0,
         test_duration_minutes: 8.0 / 60.0,
@@ -61,6 +61,7 @@ pub(super) fn latency(site: &Site<'_>, layout: Layout, scale: f64) -> Result<Mea
     }
     Ok(Measured {
         values: vec![p99_ms(&outcome)],
+        limit: Some(limit::of_run(&outcome)),
         conditions: format!(
             "1 KiB records, linger.ms=0, acks=all, {}; from the time a record is due to its \
              acknowledgement",
@@ -94,6 +95,7 @@ fn throughput(
     caveats.dedup();
     Ok(Measured {
         values: vec![median(per_cpu_second?), median(per_second)],
+        limit: runs.last().map(limit::of_run),
         conditions,
         caveats,
     })

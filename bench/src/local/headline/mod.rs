@@ -1,5 +1,6 @@
 //! `headline`: measures the figures of the README's Performance table on this machine. Shell.
 
+mod capacity;
 mod connections;
 mod loads;
 mod published;
@@ -11,6 +12,7 @@ use std::sync::atomic::AtomicBool;
 
 use clap::ValueEnum as _;
 
+use super::kafka::Kafka;
 use super::layout::{self, Layout};
 use super::progress::Progress;
 use super::site::Site;
@@ -21,17 +23,25 @@ use results::{Measured, Results};
 const OVERHEAD_SECONDS: f64 = 2.0;
 /// The fewest producers of any step. More generator threads than that would be idle.
 const PRODUCERS_MIN: usize = 8;
+const KAFKA_SECONDS: f64 = 220.0;
 const PRODUCTION_BROKERS: usize = 3;
 
 pub(crate) fn run(
     arguments: &HeadlineArguments,
     interrupted: &AtomicBool,
 ) -> Result<ExitCode, String> {
+    let kafka = arguments.kafka.as_deref().map(Kafka::find).transpose()?;
     let site = Site::open(&arguments.local, interrupted)?;
     let mut steps = Step::value_variants().to_vec();
-    steps.retain(|step| arguments.only.is_empty() || arguments.only.contains(step));
+    steps.retain(|step| {
+        let is_compared = kafka.is_some() && *step == Step::Capacity;
+        is_compared || arguments.only.is_empty() || arguments.only.contains(step)
+    });
     let estimate = |step: &Step| expected_seconds(*step) * arguments.scale + OVERHEAD_SECONDS;
-    let progress = Progress::new(steps.iter().map(estimate).collect(), arguments.local.quiet);
+    let mut estimates: Vec<f64> = steps.iter().map(estimate).collect();
+    let kafka_index = estimates.len();
+    estimates.extend(kafka.as_ref().map(|_| KAFKA_SECONDS * arguments.scale));
+    let progress = Progress::new(estimates, arguments.local.quiet);
     let mut results = Results::new(site.machine.clone(), arguments.scale);
     for (index, step) in steps.into_iter().enumerate() {
         let layout = layout_of(step, arguments, site.cores.count);
@@ -44,6 +54,13 @@ pub(crate) fn run(
         for line in results.add(step, layout, measured) {
             progress.say(&line);
         }
+    }
+    if let Some(kafka) = kafka.filter(|_| !results.interrupted) {
+        let layout = layout_of(Step::Capacity, arguments, site.cores.count);
+        let measuring = || capacity::measure(&site, layout, arguments.scale, Some(&kafka));
+        let measured = progress.during(kafka_index, "capacity of Apache Kafka", measuring);
+        results.interrupted = site.is_interrupted();
+        results.add_kafka(kafka.version, layout, measured);
     }
     super::print(&if arguments.local.json {
         super::to_json(&results)?
@@ -60,6 +77,7 @@ fn measure(step: Step, site: &Site<'_>, layout: Layout, scale: f64) -> Result<Me
         Step::Recovery => recovery::measure(site, layout, scale),
         Step::Connections => connections::measure(site, layout, scale),
         Step::Production => loads::production(site, layout, scale),
+        Step::Capacity => capacity::measure(site, layout, scale, None),
     }
 }
 
@@ -75,6 +93,7 @@ fn layout_of(step: Step, arguments: &HeadlineArguments, cores: usize) -> Layout 
             Layout::new(1, shards, Some(threads), cores)
         }
         Step::Connections => Layout::new(1, shards.unwrap_or(cores), Some(1), cores),
+        Step::Capacity => Layout::new(1, shards.unwrap_or(1), threads, cores),
         Step::Production => {
             // A small machine is not divided.
             let share = layout::equal_share(cores, PRODUCTION_BROKERS);
@@ -96,6 +115,7 @@ fn title(step: Step) -> &'static str {
         Step::Recovery => "recovery after a kill",
         Step::Connections => "idle connections",
         Step::Production => "production load, 3 brokers",
+        Step::Capacity => "capacity",
     }
 }
 
@@ -104,6 +124,7 @@ fn expected_seconds(step: Step) -> f64 {
         Step::Small | Step::Latency => 25.0,
         Step::Recovery => 45.0,
         Step::Production => 20.0,
+        Step::Capacity => 150.0,
         Step::Connections => 3.0,
     }
 }

@@ -33,11 +33,9 @@ fn row(line: &str) -> Published<'_> {
     }
 }
 
-/// The machine in the line that `scripts/compare` writes below its table: `DATE, MACHINE; ...`.
+/// The machine in the line that `scripts/benchmark` writes: `Machine: MACHINE; ...`.
 pub(super) fn machine() -> Option<&'static str> {
-    let (table, _) = RESULTS.split_once("<!-- end of table -->")?;
-    let (_, footer) = table.rsplit_once("\n\n")?;
-    let (_date, rest) = footer.split_once(", ")?;
+    let (_, rest) = RESULTS.split_once("\nMachine: ")?;
     Some(rest.split_once(';')?.0)
 }
 

@@ -96,6 +96,7 @@ pub(super) fn measure(site: &Site<'_>, layout: Layout, scale: f64) -> Result<Mea
     let caveat = format!("{reason} allowed only {gibibytes:.1} GiB of records");
     Ok(Measured {
         values: vec![ready_seconds],
+        limit: None,
         conditions: format!(
             "SIGKILL under load with {gibibytes:.1} GiB in {} partitions; from the restart until a \
              record is written and read; no log lost its end, and the last {} acknowledged records \

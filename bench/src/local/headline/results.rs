@@ -10,7 +10,17 @@ use crate::local::layout::Layout;
 use crate::local::site::Machine;
 
 /// The rows of the README's table: the step that measures each, its label and its unit.
-const FIGURES: [(Step, &str, Unit); 7] = [
+const FIGURES: [(Step, &str, Unit); 9] = [
+    (
+        Step::Capacity,
+        "capacity in records per second, p99 of 100 ms",
+        Unit::Records,
+    ),
+    (
+        Step::Capacity,
+        "records per CPU second at that rate",
+        Unit::Records,
+    ),
     (Step::Small, "small records per CPU second", Unit::Records),
     (Step::Small, "small records per second", Unit::Records),
     (
@@ -50,10 +60,11 @@ enum Unit {
 }
 
 /// What a step has measured.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Measured {
     /// In the order and the units of the step's rows.
     pub(super) values: Vec<f64>,
+    pub(super) limit: Option<&'static str>,
     pub(super) conditions: String,
     /// Why the values are not comparable with the published ones.
     pub(super) caveats: Vec<String>,
@@ -67,6 +78,16 @@ pub(super) struct Results {
     pub(super) interrupted: bool,
     figures: Vec<Figure>,
     steps: Vec<StepResult>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    kafka: Option<KafkaResult>,
+}
+
+/// The capacity step on Apache Kafka.
+#[derive(Debug, Serialize)]
+struct KafkaResult {
+    version: String,
+    #[serde(flatten)]
+    step: StepResult,
 }
 
 #[derive(Debug, Serialize)]
@@ -75,6 +96,8 @@ struct Figure {
     label: &'static str,
     /// `None` if the step failed.
     value: Option<f64>,
+    /// Of Apache Kafka on this machine.
+    kafka_value: Option<f64>,
     unit: Unit,
     published_millrace: &'static str,
     published_kafka: &'static str,
@@ -86,6 +109,7 @@ struct StepResult {
     #[serde(flatten)]
     layout: Layout,
     conditions: Option<String>,
+    limit: Option<&'static str>,
     caveats: Vec<String>,
     error: Option<String>,
 }
@@ -99,6 +123,7 @@ impl Results {
             interrupted: false,
             figures: Vec::new(),
             steps: Vec::new(),
+            kafka: None,
         }
     }
 
@@ -109,11 +134,7 @@ impl Results {
         layout: Layout,
         measured: Result<Measured, String>,
     ) -> Vec<String> {
-        let error = measured.as_ref().err().cloned();
-        let (values, conditions, caveats) = match measured {
-            Ok(measured) => (measured.values, Some(measured.conditions), measured.caveats),
-            Err(_) => (Vec::new(), None, Vec::new()),
-        };
+        let (result, values) = StepResult::new(step, layout, measured);
         let published = published::rows();
         let mut lines = Vec::new();
         let of_step = FIGURES.into_iter().filter(|(owner, ..)| *owner == step);
@@ -124,6 +145,7 @@ impl Results {
                 step,
                 label,
                 value: values.get(index).copied(),
+                kafka_value: None,
                 unit,
                 published_millrace: row.millrace,
                 published_kafka: row.kafka,
@@ -131,18 +153,33 @@ impl Results {
             lines.push(format!("{label}: {}", figure.value_text()));
             self.figures.push(figure);
         }
-        self.steps.push(StepResult {
-            name: step,
-            layout,
-            conditions,
-            caveats,
-            error,
-        });
+        self.steps.push(result);
         lines
     }
 
+    pub(super) fn add_kafka(
+        &mut self,
+        version: String,
+        layout: Layout,
+        measured: Result<Measured, String>,
+    ) {
+        let (step, values) = StepResult::new(Step::Capacity, layout, measured);
+        let figures = self.figures.iter_mut();
+        for (figure, value) in figures
+            .filter(|figure| figure.step == step.name)
+            .zip(values)
+        {
+            figure.kafka_value = Some(value);
+        }
+        self.kafka = Some(KafkaResult { version, step });
+    }
+
     pub(super) fn has_failed(&self) -> bool {
-        self.steps.iter().any(|step| step.error.is_some())
+        let of_kafka = self.kafka.iter().map(|kafka| &kafka.step);
+        self.steps
+            .iter()
+            .chain(of_kafka)
+            .any(|step| step.error.is_some())
     }
 
     pub(super) fn to_text(&self) -> String {
@@ -154,6 +191,10 @@ impl Results {
                 .map(str::to_owned)
                 .to_vec(),
         ];
+        if self.kafka.is_some() {
+            rows[0].push("this machine".to_owned());
+            rows[1].push("Apache Kafka".to_owned());
+        }
         rows.extend(self.figures.iter().map(|figure| self.cells(figure)));
         let mut text = format!("\n{}\n", table(&rows, 1));
         text += &paragraph("this machine  ", &self.machine.to_line());
@@ -172,6 +213,12 @@ impl Results {
         }
         text += "\nSteps (--only NAME repeats one, --shards N changes the shards):\n";
         text.extend(self.steps.iter().map(StepResult::to_text));
+        if let Some(KafkaResult { version, step }) = &self.kafka {
+            text += &format!(
+                "\nApache Kafka {version}, with a core for each shard:\n{}",
+                step.to_text()
+            );
+        }
         text
     }
 
@@ -184,6 +231,7 @@ impl Results {
             format!("{mark}{}", figure.value_text()),
             figure.published_millrace.to_owned(),
             figure.published_kafka.to_owned(),
+            figure.kafka_value.map(grouped).unwrap_or_default(),
         ]
     }
 }
@@ -211,13 +259,29 @@ impl Figure {
 }
 
 impl StepResult {
+    /// Also returns the step's values.
+    fn new(name: Step, layout: Layout, measured: Result<Measured, String>) -> (Self, Vec<f64>) {
+        let error = measured.as_ref().err().cloned();
+        let measured = measured.unwrap_or_default();
+        let result = Self {
+            name,
+            layout,
+            conditions: error.is_none().then_some(measured.conditions),
+            limit: measured.limit,
+            caveats: measured.caveats,
+            error,
+        };
+        (result, measured.values)
+    }
+
     fn to_text(&self) -> String {
         let name = self.name.to_possible_value();
         let head = format!("{:<14}", name.as_ref().map_or("", |name| name.get_name()));
         if let Some(error) = &self.error {
             return format!("{head}FAILED: {error}\n");
         }
-        let conditions = self.conditions.as_deref().unwrap_or_default();
+        let mut conditions = self.conditions.clone().unwrap_or_default();
+        conditions.extend(self.limit.map(|limit| format!("; limit: {limit}")));
         let mut text = paragraph(&head, &format!("{}; {conditions}", self.layout.to_text()));
         for caveat in &self.caveats {
             text += &paragraph(&format!("{:>14}", "* "), caveat);
@@ -245,6 +309,7 @@ mod tests {
         let mut results = Results::new(Machine::default(), 1.0);
         let small = Measured {
             values: vec![7_340_000.0, 420_000.0],
+            limit: Some("disk"),
             conditions: "100 B".to_owned(),
             caveats: vec!["the generator was busy".to_owned()],
         };
@@ -256,8 +321,8 @@ mod tests {
         for expected in [
             "* 7.3 million",
             "* 0.42 million",
-            published::rows()[0].kafka,
-            "small         1 broker with 1 shard, 1 generator thread; 100 B",
+            results.figures[0].published_millrace,
+            "small         1 broker with 1 shard, 1 generator thread; 100 B; limit: disk",
             "* the generator was busy",
             "recovery      FAILED: 3 records lost",
         ] {

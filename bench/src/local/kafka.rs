@@ -1,0 +1,108 @@
+//! An Apache Kafka that is installed on this machine, and the command that starts it. Shell.
+
+use std::fs;
+use std::io;
+use std::path::{self, Path, PathBuf};
+use std::process::Command;
+
+use crate::workload::Settings;
+
+/// The collector's options of Kafka's start script, and twice its heap.
+const JVM_OPTIONS: [&str; 5] = [
+    "-Xms2G",
+    "-Xmx2G",
+    "-XX:+UseG1GC",
+    "-XX:MaxGCPauseMillis=20",
+    "-XX:InitiatingHeapOccupancyPercent=35",
+];
+const NETWORK_THREADS_DEFAULT: usize = 3;
+const IO_THREADS_DEFAULT: usize = 8;
+
+#[derive(Debug)]
+pub(super) struct Kafka {
+    libraries: PathBuf,
+    pub(super) version: String,
+}
+
+impl Kafka {
+    /// `directory` is an unpacked release, or the directory of its jars.
+    pub(super) fn find(directory: &Path) -> Result<Self, String> {
+        let in_directory = |libraries: PathBuf| {
+            let mut files = fs::read_dir(&libraries).ok()?.flatten();
+            let version = files.find_map(|file| version_of(file.file_name().to_str()?))?;
+            let libraries = path::absolute(libraries).ok()?;
+            Some(Self { libraries, version })
+        };
+        let found = [directory.join("libs"), directory.to_owned()]
+            .into_iter()
+            .find_map(in_directory);
+        let kafka = found
+            .ok_or_else(|| format!("--kafka {}: found no libs/kafka_*.jar", directory.display()))?;
+        let java = kafka.java().arg("-version").output();
+        java.map_err(|error| format!("--kafka needs java, in JAVA_HOME or on PATH: {error}"))?;
+        Ok(kafka)
+    }
+
+    /// Formats the directory `data`, and returns the command that starts a broker on it.
+    pub(super) fn command(
+        &self,
+        mut settings: Settings,
+        data: &Path,
+        cores: usize,
+    ) -> io::Result<Command> {
+        let cluster_id = settings.remove("cluster.id").unwrap_or_default();
+        // Socket buffers that the kernel sizes, and threads for all cores.
+        for (name, value) in [
+            ("socket.send.buffer.bytes", "-1".to_owned()),
+            ("socket.receive.buffer.bytes", "-1".to_owned()),
+            (
+                "num.network.threads",
+                cores.max(NETWORK_THREADS_DEFAULT).to_string(),
+            ),
+            ("num.io.threads", cores.max(IO_THREADS_DEFAULT).to_string()),
+            // Relative, because a properties file cannot hold every path unescaped.
+            ("log.dirs", "data".to_owned()),
+        ] {
+            settings.entry(name.to_owned()).or_insert(value);
+        }
+        let lines = settings
+            .iter()
+            .map(|(name, value)| format!("{name}={value}\n"));
+        fs::create_dir(data)?;
+        fs::write(data.join("server.properties"), lines.collect::<String>())?;
+        let mut format = self.java();
+        format.args([
+            "kafka.tools.StorageTool",
+            "format",
+            "-c",
+            "server.properties",
+            "-t",
+            &cluster_id,
+        ]);
+        let formatted = format.current_dir(data).output()?;
+        if !formatted.status.success() {
+            let output = [formatted.stdout, formatted.stderr].concat();
+            return Err(io::Error::other(String::from_utf8_lossy(&output)));
+        }
+        let mut start = self.java();
+        start
+            .args(JVM_OPTIONS)
+            .args(["kafka.Kafka", "server.properties"])
+            .current_dir(data);
+        Ok(start)
+    }
+
+    fn java(&self) -> Command {
+        let home = std::env::var_os("JAVA_HOME").filter(|home| !home.is_empty());
+        let binary = home.map_or_else(|| "java".into(), |home| Path::new(&home).join("bin/java"));
+        let mut java = Command::new(binary);
+        java.arg("-cp").arg(self.libraries.join("*"));
+        java
+    }
+}
+
+/// The version in the name of the broker's jar, such as `kafka_2.13-4.4.0.jar`.
+fn version_of(file: &str) -> Option<String> {
+    let versions = file.strip_prefix("kafka_")?.strip_suffix(".jar")?;
+    Some(versions.split('-').nth(1)?.to_owned())
+}
