@@ -1,5 +1,5 @@
 """Prints the p99 of producers that use 40 % of a disk, alone and beside compaction and the copy of a new replica.
-Run it on a release build: `scripts/tests/run scripts/benchmarks -s`."""
+Run it on a release build: `scripts/benchmark background-work`."""
 
 import os
 import statistics

@@ -1,5 +1,5 @@
 """Prints the broker's CPU time for each GB of old records that one consumer reads from the disk, from few and from many
-partitions. Run it on a release build: `scripts/tests/run scripts/benchmarks -s`."""
+partitions. Run it on a release build: `scripts/benchmark old-records`."""
 
 import os
 import statistics

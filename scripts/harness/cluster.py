@@ -40,8 +40,10 @@ SETTINGS = {
 class Cluster(Expectations):
     """`start` alone gives equal nodes. For nodes that differ, `add` each of them first. Node ids count from 1."""
 
-    def __init__(self, directory: Path) -> None:
+    def __init__(self, directory: Path, base_port: int = paths.FIRST_PORT, node_type: type[Node] = Node) -> None:
         super().__init__()
+        self._base_port = base_port
+        self._node_type = node_type
         self.directory = directory
         self.nodes: list[Node] = []
         self.admin = Admin(self.nodes)
@@ -68,7 +70,7 @@ class Cluster(Expectations):
         self, roles: str = COMBINED, *, settings: Mapping[str, object] | None = None, limits: Limits = UNLIMITED
     ) -> Node:
         """A node for the next `start`. Its settings override those of `start`."""
-        node = Node(len(self.nodes) + 1, roles, self.directory, limits)
+        node = self._node_type(len(self.nodes) + 1, roles, self.directory, limits, self._base_port)
         node.settings.update(settings or {})
         node.set_up(self._cleanup)
         self.nodes.append(node)
@@ -129,14 +131,14 @@ class Cluster(Expectations):
         """The report of `millrace-bench run`."""
         return json.loads(subprocess.check_output(self.bench_command(*arguments), timeout=timeout))
 
-    def bench_command(self, *arguments: object) -> list[str]:
+    def bench_command(self, *arguments: object, command: str = "run") -> list[str]:
         options = ["--bootstrap", self.brokers[0].address, "--json", "--quiet"]
         if self._authority:
             file = self.directory / "client.properties"
             trust_store = f"ssl.truststore.type=PEM\nssl.truststore.location={self._authority.certificate}\n"
             file.write_text(f"security.protocol=SSL\n{trust_store}")
             options += ["--command-config", str(file)]
-        return [str(paths.BENCH), "run", *map(str, arguments), *options]
+        return [str(paths.BENCH), command, *map(str, arguments), *options]
 
     def check(self) -> None:
         """Fails on an unexpected exit, a panic or an unlisted ERROR line. It runs after every test."""

@@ -1,4 +1,4 @@
-"""A disk of a node's own: ext4 on a loop device."""
+"""A disk of a node's own: a file system on a loop device."""
 
 import contextlib
 import dataclasses
@@ -13,6 +13,8 @@ import pytest
 from harness.units import GIB
 
 BLOCK_BYTES = 512  # the unit of st_blocks
+MKFS_OPTIONS = {"ext4": ["-E", "lazy_journal_init=1"], "xfs": []}
+MOUNT_OPTIONS = {"ext4": "noinit_itable", "xfs": "defaults"}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -22,10 +24,11 @@ class Disk:
     bytes_per_second: int | None = None
     iops: int | None = None
     size: int = 8 * GIB
+    file_system: str = "ext4"
 
 
 @contextlib.contextmanager
-def mounted(directory: Path, size: int) -> Iterator[str]:
+def mounted(directory: Path, size: int, file_system: str = "ext4") -> Iterator[str]:
     """Mounts a new file system in a sparse file, and yields its device as MAJOR:MINOR."""
     image = directory.with_suffix(".img")
     image.touch()
@@ -34,8 +37,8 @@ def mounted(directory: Path, size: int) -> Iterator[str]:
         try:
             loop = _run("losetup", "--find", "--show", "--direct-io=on", image)
             cleanup.callback(_run, "losetup", "--detach", loop)
-            _run("mkfs.ext4", "-q", "-E", "lazy_journal_init=1", loop)
-            _run("mount", "-o", "noinit_itable", loop, directory)
+            _run(f"mkfs.{file_system}", "-q", *MKFS_OPTIONS[file_system], loop)
+            _run("mount", "-o", MOUNT_OPTIONS[file_system], loop, directory)
         except OSError as error:
             pytest.skip(f"cannot mount a loop device: {error}")
         # An io_uring closes its files some time after its process has exited.

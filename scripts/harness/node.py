@@ -38,12 +38,13 @@ class Limits:
 class Node(CheckedProcess):
     """A restart keeps the data, the log and the limits, and applies changes of `settings`."""
 
-    def __init__(self, node_id: int, roles: str, directory: Path, limits: Limits) -> None:
+    def __init__(self, node_id: int, roles: str, directory: Path, limits: Limits, base_port: int) -> None:
         super().__init__(f"node-{node_id}", directory / f"node-{node_id}.log")
         self.id = node_id
         self.roles = roles
+        self.binary = paths.MILLRACE
         self.limits = limits
-        first_port = paths.FIRST_PORT + PORTS_PER_NODE * (node_id - 1)
+        first_port = base_port + PORTS_PER_NODE * (node_id - 1)
         self.port, self.controller_port, self.http_port = range(first_port, first_port + PORTS_PER_NODE)
         self.address = f"{HOST}:{self.port}"
         self.data = directory / self.name / "data"
@@ -58,7 +59,7 @@ class Node(CheckedProcess):
         if self.limits.memory:
             self.cgroup.limit_memory(self.limits.memory)
         if disk := self.limits.disk:
-            self._device = cleanup.enter_context(mounted(self.data.parent, disk.size))
+            self._device = cleanup.enter_context(mounted(self.data.parent, disk.size, disk.file_system))
             self.throttle_disk(disk.bytes_per_second, disk.iops)
         cleanup.enter_context(Background(self._sample_rss, RSS_SAMPLE_SECONDS))
         cleanup.callback(self.kill)
@@ -68,10 +69,14 @@ class Node(CheckedProcess):
         descriptors = ["prlimit", f"--nofile={self.limits.descriptors}"] if self.limits.descriptors else []
         return self.cgroup.launcher() + descriptors
 
-    def command(self) -> list[str]:
+    def write_settings(self) -> str:
+        """Returns the path of the file."""
         file = self.log.with_suffix(".properties")
         file.write_text("".join(f"{name}={config_text(value)}\n" for name, value in self.settings.items()))
-        return [*self.launcher(), str(paths.MILLRACE), "start", str(file)]
+        return str(file)
+
+    def command(self) -> list[str]:
+        return [*self.launcher(), str(self.binary), "start", self.write_settings()]
 
     def start(self) -> None:
         self.spawn()

@@ -166,11 +166,6 @@ class Cluster(Expectations):
         self.nodes.append(Node(self, kind, node_id, common | given))
         return self.nodes[-1]
 
-    def wait_until_removed(self, topics: str) -> None:
-        """Waits for the files of the deleted topics that match this pattern: their removal would disturb the next measurement."""
-        until("the topics' files are removed", lambda: not any(self.directory.glob(f"*/{topics}")), 300, *self.nodes)
-        os.sync()
-
     def __enter__(self) -> typing.Self:
         return self
 

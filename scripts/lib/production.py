@@ -1,11 +1,9 @@
 """Three nodes for the load generator's production presets, with plaintext, SASL_SSL and mTLS listeners, and a check of its reports."""
 from __future__ import annotations
 
-import json
 import pathlib
 from typing import Any
 
-import load
 import paths
 from caller import PATIENCE, Caller
 from certificates import PASSWORD, Authority
@@ -38,9 +36,8 @@ LATEST = -1
 class Production(Cluster):
     """Each node is a controller and a broker. Replication and the quorum use plaintext; the secured listeners bind `secured_host`."""
 
-    def __init__(self, directory: pathlib.Path, kind: str, first_port: int = paths.FIRST_PORT, java: list[str] | None = None,
-                 secured_host: str = "127.0.0.1") -> None:
-        super().__init__(directory, first_port, java)
+    def __init__(self, directory: pathlib.Path, kind: str, secured_host: str = "127.0.0.1") -> None:
+        super().__init__(directory, paths.FIRST_PORT)
         self.secured_host = secured_host
         self.authority = Authority(directory / "certificates")
         store = self.authority.sign("node", "/O=Test/CN=node", f"IP:{secured_host}")
@@ -95,15 +92,6 @@ class Production(Cluster):
         settings = {"security.protocol": "SSL", "ssl.keystore.type": "PKCS12", "ssl.keystore.location": store,
                     "ssl.keystore.password": PASSWORD}
         return ["--bootstrap", self.addresses("MTLS"), "--command-config", self.client_file("mtls", settings)]
-
-    def run_preset(self, preset: str, seconds: int, warm_up: int) -> Report:
-        """Returns the report when the run's files are removed."""
-        target = self.by_sasl() if preset == "production-tls" else self.by_plaintext()
-        # A cold JVM needs long to accept and authenticate hundreds of connections.
-        times = ["--duration", f"{seconds}s", "--warm-up", f"{warm_up}s", "--give-up", "60s"]
-        printed = load.run([str(paths.BENCH), "run", preset, *target, *times, "--broker-pid", self.pids, "--json", "--quiet"])
-        self.wait_until_removed("bench-*")
-        return dict(json.loads(printed))
 
     def topics(self) -> dict[str, list[int]]:
         """The partition numbers of every topic that is not internal, as the first running node knows them."""

@@ -4,10 +4,8 @@ from __future__ import annotations
 import collections
 import contextlib
 import json
-import pathlib
 import re
 import shutil
-import time
 import typing
 import urllib.request
 
@@ -20,18 +18,14 @@ from servers import until
 
 from broker import fresh_directory
 
-# A node's ports, in order. The last two are for a replication listener and a relay in front of it.
-PORTS = ["PLAINTEXT", "CONTROLLER", "HTTP", "REPLICATION", "RELAY"]
+# A node's ports, in order.
+PORTS = ["PLAINTEXT", "CONTROLLER", "HTTP"]
 CALLS = "millrace_shard_mailbox_calls_total"
-WAKEUPS = "millrace_shard_wakeups_total"
-COMMITS = "millrace_shard_commits_total"
 DISK_WRITES = "millrace_shard_disk_writes_total"
 DISK_READ_BYTES = "millrace_shard_disk_read_bytes_total"
 LEADERS = "millrace_shard_leaders"
 REPLICAS = "millrace_shard_replicas"
 RECORDS = "kafka_server_brokertopicmetrics_messagesin_total"
-BATCHES = "kafka_server_brokertopicmetrics_totalproducerequests_total"
-PRODUCE_REQUESTS = 'kafka_network_requestmetrics_requests_total{request="Produce"}'
 SHARD_SERIES = re.compile(r'(\w+)\{shard="\d+"\}')
 SETTINGS: dict[str, object] = {
     "cluster.id": CLUSTER_ID,
@@ -44,15 +38,13 @@ SETTINGS: dict[str, object] = {
 class Sharded(Cluster):
     """The first broker is also the controller. The block that it is opened in ends the brokers and, unless it fails, removes their data."""
 
-    def __init__(self, name: str, shards: int, brokers: int = 1, settings: dict[str, object] | None = None,
-                 first_port: int = paths.FIRST_PORT, binary: pathlib.Path = paths.MILLRACE) -> None:
-        super().__init__(fresh_directory(name), first_port)
+    def __init__(self, name: str, shards: int, brokers: int = 1, settings: dict[str, object] | None = None) -> None:
+        super().__init__(fresh_directory(name), paths.FIRST_PORT)
         self.shards = shards
         self.quorum({1: "millrace"})
         for node_id in range(2, brokers + 1):
             self.broker("millrace", node_id)
         for node in self.nodes:
-            node.millrace = binary
             node.settings |= SETTINGS | {"millrace.http.listener": self.address("HTTP", node)} | (settings or {})
 
     def __exit__(self, kind: object, failure: object, trace: object) -> None:
@@ -150,9 +142,6 @@ class Sharded(Cluster):
                 totals[series] = totals.get(series, 0) + sum(values)
         return totals
 
-    def cpu_seconds(self) -> float:
-        return sum(cpu_seconds(node.pid) for node in self.nodes)
-
 
 class Totals(dict[str, float]):
     def __missing__(self, series: str) -> float:
@@ -160,8 +149,3 @@ class Totals(dict[str, float]):
 
     def since(self, earlier: Totals) -> Totals:
         return Totals({series: value - earlier.get(series, 0) for series, value in self.items()})
-
-
-def cpu_seconds(pid: int) -> float:
-    """From the CPU clock of the process, which is finer than the ticks of /proc."""
-    return time.clock_gettime(~pid << 3 | 2)

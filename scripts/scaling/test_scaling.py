@@ -13,7 +13,6 @@ from typing import NamedTuple
 
 from caller import KEYS, PATIENCE, Caller, Fields, errors
 from cluster import Node
-from figures import shards_text
 from page_cache import evict
 from plain_wire import Batches, split
 from production import call
@@ -46,6 +45,10 @@ class Count(NamedTuple):
     what: str
     value: float
     bar: float | None
+
+
+def shards_text(count: int) -> str:
+    return "1 shard" if count == 1 else f"{count} shards"
 
 
 def brokers(shards: int, count: int = 1, settings: dict[str, object] = SMALL_JOURNALS) -> Sharded:

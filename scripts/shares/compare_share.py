@@ -55,7 +55,7 @@ def show(what: str, runs: list[list[float]]) -> None:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser("scripts/compare-share", description=__doc__)
+    parser = argparse.ArgumentParser("scripts/benchmark share-groups", description=__doc__)
     parser.add_argument("--runs", type=int, default=5)
     parser.add_argument("--warm-up", type=int, default=6, help="discarded runs of Apache Kafka; Millrace has one")
     parser.add_argument("--scale", type=float, default=1, help="times the records of a run, which are 20,000 and 400,000")

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Whether millrace-bench loads a broker as the Java producer does. Exits with 1 if a figure differs by more than 20 %.
 
 Both send the same JSON events with uniformly distributed keys and lz4, at a fixed rate and with the same settings, in turn to one Millrace
@@ -9,7 +8,6 @@ from __future__ import annotations
 import argparse
 import contextlib
 import dataclasses
-import pathlib
 import shutil
 import statistics
 import subprocess
@@ -18,8 +16,6 @@ import time
 import urllib.request
 from collections.abc import Iterator
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent / "lib"))
-import load
 import paths
 import tables
 from caller import Caller
@@ -75,7 +71,7 @@ class Counters:
     def figures_since(self, earlier: Counters) -> dict[str, float]:
         window = Counters(*(now - then for now, then in zip(dataclasses.astuple(self), dataclasses.astuple(earlier), strict=True)))
         if not window.records:
-            sys.exit("compare-producers: the broker received no records during the measurement")
+            sys.exit("the broker received no records during the measurement")
         return {
             "records/s": window.records / window.seconds,
             RECORDS_PER_BATCH: window.records / window.batches,
@@ -105,7 +101,7 @@ class Producers:
         with subprocess.Popen(command, stdout=subprocess.DEVNULL) as bench:
             yield
         if bench.returncode:
-            sys.exit("compare-producers: millrace-bench failed")
+            sys.exit("millrace-bench failed")
 
     def measure(self, kind: str, variant: Variant, seconds: int) -> dict[str, float]:
         stored = Counters.of(self.broker).records
@@ -114,7 +110,7 @@ class Producers:
             deadline = time.monotonic() + START_TIMEOUT_SECONDS
             while Counters.of(self.broker).records == stored:
                 if time.monotonic() > deadline or self.java.process.poll() is not None:
-                    sys.exit(f"compare-producers: {kind} has sent no records")
+                    sys.exit(f"{kind} has sent no records")
                 time.sleep(0.1)
             time.sleep(SECONDS_BEFORE)
             before = Counters.of(self.broker)
@@ -156,7 +152,6 @@ def main() -> None:
     parser.add_argument("--rate", type=positive, default=20_000, help="records per second")
     parser.add_argument("--shards", type=positive, default=2)
     options = parser.parse_args()
-    load.prepare()
     directory = fresh_directory("compare-producers")
     broker = Broker("millrace", paths.FIRST_PORT, directory / "data", options.shards, {"millrace.http.listener": f"127.0.0.1:{HTTP_PORT}"})
     with contextlib.ExitStack() as stack:

@@ -1,0 +1,69 @@
+"""The capacity of one broker on one core, beside Apache Kafka's."""
+
+import shutil
+
+import paths
+from benchmarks.rivals import KAFKA, MILLRACE, EpollNode, KafkaNode, Options, Rival, Runs, in_turn, running
+from benchmarks.summary import cpu_micros, limit, median, number, rate, spread, table
+from harness import GIB, Fields
+
+SEARCH = ["--slo", "p99<100ms,e2e.p99<100ms,errors=0", "--settle", "1s", "--hold", "3s"]
+PARTITIONS = {"production": 48, "sparse": 96}
+# The first search of `production` starts near its full speed. That of `sparse` has no estimate.
+FULL_SPEED_SHARE, SPARSE_RATE = 0.8, 20_000
+SMALL_STEP_PERCENT, LARGE_STEP_PERCENT = 12, 100
+SPACE_IN_SEGMENTS = 5
+ON_EPOLL, WITH_TLS, KAFKA_WITH_TLS = f"{MILLRACE}, epoll", f"{MILLRACE}, TLS", f"{KAFKA}, TLS"
+COMPARED_WITH = {MILLRACE: KAFKA, ON_EPOLL: KAFKA, WITH_TLS: KAFKA_WITH_TLS}
+
+
+def measure(options: Options) -> dict[str, Runs]:
+    results: dict[str, Runs] = {load: {} for load in PARTITIONS}
+    for rivals in (
+        [Rival(MILLRACE), Rival(ON_EPOLL, EpollNode), Rival(KAFKA, KafkaNode)],
+        [Rival(WITH_TLS, tls=True), Rival(KAFKA_WITH_TLS, KafkaNode, tls=True)],
+    ):
+        with running(*rivals):
+            for load in PARTITIONS:
+                results[load] |= search_in_turn(rivals, load, options.runs)
+    return results
+
+
+def search_in_turn(rivals: list[Rival], load: str, runs: int) -> Runs:
+    segments = len(rivals) * PARTITIONS[load] * SPACE_IN_SEGMENTS
+    segment_bytes = min(shutil.disk_usage(paths.SCRATCH).free // segments, GIB)
+    configs = {"segment.bytes": segment_bytes, "retention.bytes": segment_bytes}
+    starts: dict[str, tuple[float, int]] = {}
+    for rival in rivals:
+        rival.cluster.admin.create_topic(load, PARTITIONS[load], configs=configs)
+        if load == "production":
+            starts[rival.name] = rate(rival.warm_up(load, "--topic", load)) * FULL_SPEED_SHARE, SMALL_STEP_PERCENT
+
+    def search(rival: Rival) -> Fields:
+        first, step = starts.get(rival.name, (SPARSE_RATE, LARGE_STEP_PERCENT))
+        report = rival.run(load, "--topic", load, *SEARCH, "--from", first, "--first-step", step, command="search")
+        starts[rival.name] = rate(report), SMALL_STEP_PERCENT
+        return report
+
+    return in_turn(rivals, runs, search)
+
+
+def render(results: dict[str, Runs]) -> str:
+    rows = []
+    for load, runs in results.items():
+        for name, reports in runs.items():
+            kafka = runs.get(COMPARED_WITH.get(name, ""))
+            ratio = number(median(rate, reports) / median(rate, kafka)) if kafka else ""
+            rates, costs = (spread(map(figure, reports)) for figure in (rate, cpu_micros))
+            rows.append([f"`{load}`", name, rates, ratio, costs, limit(reports)])
+    return f"""## Capacity
+
+The highest rate that one broker on one core acknowledges and delivers to a consumer group, both with a p99 of 100 ms.
+`production` has keyed JSON in full lz4 batches; `sparse` has the same records from 200 producers, in small batches.
+A run is one `millrace-bench search`, which holds each rate for 3 s, on a topic with retention. Where the generator is
+the limit, the broker can do more.
+
+{table(["load", "broker", "records/s", "over Kafka", "CPU µs per record", "limit"], rows)}
+
+![End-to-end p99 against the offered rate, for every step of the searches](latency.svg)
+"""

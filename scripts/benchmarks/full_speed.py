@@ -1,0 +1,24 @@
+"""Closed loops, which show the CPU time of a record when the broker is busy."""
+
+import operator
+
+from benchmarks.rivals import MILLRACE, OTHER_BUILD, Options, Rival, Runs, in_turn, running
+from benchmarks.summary import cpu_micros, median, number, p99_ms, rate, spread
+
+
+def measure(rivals: list[Rival], loads: list[str], options: Options) -> dict[str, Runs]:
+    """Another build takes its turns too. Its figures are printed, and not returned."""
+    if options.other_build:
+        rivals = [*rivals, Rival(OTHER_BUILD, binary=options.other_build, brokers=rivals[0].brokers)]
+    results = {}
+    with running(*rivals):
+        for load in loads:
+            for rival in rivals:
+                rival.warm_up(load)
+            run = operator.methodcaller("run", load, "--warm-up", "2s", "--duration", "4s")
+            runs = results[load] = in_turn(rivals, options.runs, run)
+            if other := runs.pop(OTHER_BUILD, None):
+                for figure in (rate, cpu_micros, p99_ms):
+                    ratio = number(median(figure, runs[MILLRACE]) / median(figure, other))
+                    print(f"{load}, {figure.__name__}: {ratio} times the other build's {spread(map(figure, other))}")
+    return results

@@ -1,0 +1,38 @@
+"""Runs of `millrace-bench headline`, whose figures the README repeats."""
+
+import json
+import subprocess
+
+import paths
+from benchmarks.rivals import KAFKA, MILLRACE, Options
+from benchmarks.summary import limit, number, spread, table
+from broker import fresh_directory
+from harness import Fields
+
+RUNS_MAX = 3
+
+
+def measure(options: Options) -> list[Fields]:
+    command = [paths.BENCH, "headline", "--json", "--broker", paths.MILLRACE, "--data", fresh_directory("benchmark")]
+    commands = [[*command, "--kafka", paths.CACHE / "jars"]] + [command] * (min(options.runs, RUNS_MAX) - 1)
+    return [json.loads(subprocess.check_output(list(map(str, line)))) for line in commands]
+
+
+def render(results: list[Fields]) -> str:
+    steps = [step for result in results for step in result["steps"]]
+    rows = []
+    for figures in zip(*(result["figures"] for result in results), strict=True):
+        first = figures[0]
+        kafka = number(first["kafka_value"]) if first["kafka_value"] else ""
+        resource = limit([step for step in steps if step["name"] == first["step"]]) or ""
+        rows.append([first["label"], first["unit"], spread(each["value"] for each in figures), resource, kafka])
+    caveats = {f"* `{step['name']}`: {caveat}\n" for step in steps for caveat in step["caveats"]}
+    caveats |= {f"* {KAFKA}: {caveat}\n" for caveat in results[0]["kafka"]["caveats"]}
+    notes = "\nAt least one run noted:\n\n" + "".join(sorted(caveats)) if caveats else ""
+    return f"""## Headline figures
+
+{len(results)} runs of [`millrace-bench headline`](README.md#headline-figures), the first with `--kafka`. Except for the
+capacity, each broker has its default of one shard for each core, and shares the cores with the generator.
+
+{table(["figure", "unit", MILLRACE, "limit", KAFKA], rows)}
+{notes}"""

@@ -1,0 +1,84 @@
+"""What brokers carry on disks with the limits of cloud machines."""
+
+import dataclasses
+import statistics
+
+from benchmarks.rivals import MILLRACE, Options, Rival, running
+from benchmarks.summary import number, spread, table
+from harness import GIB, Disk, Fields
+
+WARM_UP_SECONDS, RUN_SECONDS = 20, 4
+SATURATED_SHARE = 0.9
+
+
+@dataclasses.dataclass(frozen=True)
+class Case:
+    megabytes: int
+    iops: int
+    load: str
+    file_system: str = "xfs"
+    durability: str = "durable"
+    replicas: int = 1
+
+
+CASES = [
+    Case(170, 34_000, "default"),
+    Case(170, 34_000, "default", file_system="ext4"),
+    Case(170, 34_000, "keyed-1000"),
+    Case(125, 3000, "default"),
+    Case(125, 3000, "default", durability="relaxed"),
+    Case(125, 3000, "keyed-1000"),
+    Case(125, 3000, "large"),
+    Case(85, 17_000, "default", replicas=3),
+]
+
+
+def measure(options: Options) -> list[Fields]:
+    return [measure_case(case, options.runs) for case in CASES]
+
+
+def measure_case(case: Case, runs: int) -> Fields:
+    seconds = runs * RUN_SECONDS
+    bandwidth = case.megabytes * 10**6
+    # Preallocation adds up to half of a segment.
+    size = (2 + 2 * bandwidth * (WARM_UP_SECONDS + seconds) // GIB) * GIB
+    rival = Rival(MILLRACE, brokers=case.replicas, shards=4, disk=Disk(bandwidth, case.iops, size, case.file_system))
+    # One more second, so that the last measured one is complete.
+    times = ["--warm-up", f"{WARM_UP_SECONDS}s", "--duration", f"{seconds + 1}s"]
+    with running(rival):
+        report = rival.run(case.load, *times, "--topic-config", f"millrace.durability={case.durability}")
+    rates = [second["acked_bytes"] / 1e6 for second in report["series"][WARM_UP_SECONDS:]]
+    return {
+        "case": dataclasses.asdict(case),
+        "rates": [statistics.mean(rates[first : first + RUN_SECONDS]) for first in range(0, seconds, RUN_SECONDS)],
+        "written": report["broker"]["written_bytes"] / report["seconds"] / case.replicas / 1e6,
+        "limit": report["limit"],
+    }
+
+
+def row(result: Fields) -> list[str]:
+    case, rates = Case(**result["case"]), result["rates"]
+    limit = result["limit"]
+    if result["written"] >= SATURATED_SHARE * case.megabytes:
+        limit = "disk bandwidth"
+    elif limit in ("disk", "latency"):
+        limit = "disk operations or latency"
+    setup = [
+        f"{case.megabytes}; {case.iops:,}",
+        case.file_system,
+        f"`{case.load}`",
+        case.durability,
+        str(case.replicas),
+    ]
+    return [*setup, spread(rates), f"{statistics.median(rates) / case.megabytes:.0%}", number(result["written"]), limit]
+
+
+def render(results: list[Fields]) -> str:
+    head = ["disk: MB/s; IOPS", "file system", "load", "topic", "replicas", "MB/s", "share", "disk MB/s", "limit"]
+    return f"""## Limited disks
+
+MB/s of record values, and their share of the disk's bandwidth. Each broker has four shards and its own loop device,
+which its cgroup limits. The runs are consecutive periods of {RUN_SECONDS} s after {WARM_UP_SECONDS} s of warm-up.
+
+{table(head, map(row, results))}
+"""

@@ -1,0 +1,88 @@
+"""Measures the release build, and writes bench/RESULTS.md once every section has been measured with that build.
+
+Without a name it measures the sections that are missing, so an interrupted run continues. All of them take about 70
+minutes, and need root, two cores, 50 GB of disk and an idle machine. TEST_BINARY and TEST_BENCH name other binaries."""
+
+import argparse
+import hashlib
+import json
+import os
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+import paths
+from benchmarks import page
+from benchmarks.rivals import Options
+
+PUBLISHED_RUNS = 5
+# These print their figures, and take their own options. Each has its command and the components that it needs.
+FEATURES = {
+    "background-work": (["tests/run", "-s", f"{paths.SCRIPTS}/benchmarks/test_background_latency.py"], "disks"),
+    "old-records": (["tests/run", "-s", f"{paths.SCRIPTS}/benchmarks/test_old_records_cost.py"], "clients"),
+    "java-producer": (["operations/run", "compare_producers"], "clients"),
+    "monitoring": (["operations/run", "compare_observed"], "browser"),
+    "share-groups": (["shares/run", "compare_share"], "clients"),
+    "tiered-storage": (["operations/run", "compare_tiers"], "minio"),
+}
+
+
+def parse_arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(
+        "scripts/benchmark",
+        description=__doc__,
+        epilog=f"scripts/benchmark FEATURE [OPTION...] prints the cost of one feature: {', '.join(FEATURES)}",
+    )
+    parser.add_argument("sections", nargs="*", metavar="SECTION", help=", ".join(page.SECTIONS))
+    parser.add_argument("--runs", type=int, default=PUBLISHED_RUNS, help="with another number, nothing is saved")
+    parser.add_argument("--other", type=Path, metavar="BINARY", help="also print the ratios over this build")
+    arguments = parser.parse_args()
+    if unknown := [name for name in arguments.sections if name not in page.SECTIONS]:
+        parser.error(f"unknown section '{unknown[0]}'; choose from {', '.join(page.SECTIONS)}")
+    if arguments.runs < 1:
+        parser.error("--runs must be at least 1")
+    if arguments.other and not arguments.other.is_file():
+        parser.error(f"--other: there is no file {arguments.other}")
+    if len(os.sched_getaffinity(0)) < 2:
+        parser.error("the brokers and the generator need a core each")
+    return arguments
+
+
+def build() -> None:
+    if "TEST_BINARY" not in os.environ:
+        subprocess.run(["cargo", "build", "--release", "--target-dir", "target"], cwd=paths.ROOT, check=True)
+
+
+def measure_feature(name: str, options: list[str]) -> None:
+    (program, *arguments), component = FEATURES[name]
+    subprocess.run([paths.SCRIPTS / "install", component], check=True)
+    build()
+    os.execv(paths.SCRIPTS / program, [program, *arguments, *options])
+
+
+def main() -> None:
+    if sys.argv[1:] and sys.argv[1] in FEATURES:
+        measure_feature(sys.argv[1], sys.argv[2:])
+    arguments = parse_arguments()
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    build()
+    # The generator embeds the page, so only the broker identifies a build.
+    saved = paths.CACHE / "benchmarks" / hashlib.sha256(paths.MILLRACE.read_bytes()).hexdigest()
+    saved.mkdir(parents=True, exist_ok=True)
+    files = {name: saved / f"{name}.json" for name in page.SECTIONS}
+    is_published = arguments.runs == PUBLISHED_RUNS
+    options = Options(arguments.runs, arguments.other and arguments.other.resolve())
+    for name in arguments.sections or [name for name, file in files.items() if not (is_published and file.exists())]:
+        results = page.SECTIONS[name].measure(options)
+        if is_published:
+            files[name].write_text(json.dumps(results))
+        print(page.SECTIONS[name].render(results), flush=True)
+    if missing := [name for name, file in files.items() if not file.exists()]:
+        print(f"bench/RESULTS.md is unchanged; this build lacks {', '.join(missing)}")
+    elif is_published:
+        page.write({name: json.loads(file.read_text()) for name, file in files.items()})
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,52 @@
+"""Writes bench/RESULTS.md and its chart."""
+
+import paths
+from benchmarks import capacity, chart, headline, kafka_tools, limited_disks, one_broker, sizing, three_brokers
+from benchmarks.loads import LOADS
+from benchmarks.rivals import MILLRACE
+from benchmarks.summary import table
+from harness import GIB, Fields
+
+SECTIONS = {
+    "capacity": capacity,
+    "one-broker": one_broker,
+    "three-brokers": three_brokers,
+    "limited-disks": limited_disks,
+    "kafka-tools": kafka_tools,
+    "headline": headline,
+}
+
+
+def method(first_headline: Fields) -> str:
+    machine = first_headline["machine"]
+    hardware = f"{machine['processor']}, {machine['cores']} cores, {machine['memory_bytes'] / GIB:.0f} GiB"
+    system = f"Linux {machine['kernel']}, {machine['file_system']}"
+    return f"""# Benchmark results
+
+`scripts/benchmark` generates this page from one release build. It needs a clone of the repository;
+[`millrace-bench headline`](README.md#headline-figures) needs only the binaries.
+
+Machine: {hardware}, {system}; Apache Kafka {first_headline["kafka"]["version"]}.
+
+## Method
+
+* The brokers have one shard each and run on one core, and the generator on another, unless a section says otherwise.
+* A figure is the median of five runs, with the lowest and the highest. Rivals take turns. The speed of a virtual
+  machine changes within minutes, so compare within a table only.
+* Warm-up lasts until rate and memory are level, for up to 40 s. Before that, Apache Kafka gets a minute of load, during
+  which its compiler may use all cores.
+* Millrace acknowledges a record when it is on the disk, and Apache Kafka when it is in the page cache.
+* Apache Kafka has a heap of 2 GiB, the collector options of its start script, and socket buffers that the kernel sizes.
+  Its page cache is written back every 2 s, for which no request waits by design.
+* CPU time is that of the brokers and of the kernel's threads, so it includes writeback.
+* [The limit](README.md#reading-a-report) is the one that most runs reported.
+
+{table(["load", "options of `millrace-bench run`"], ([f"`{name}`", f"`{line}`"] for name, line in LOADS.items()))}
+"""
+
+
+def write(results: Fields) -> None:
+    sections = [section.render(results[name]) for name, section in SECTIONS.items()]
+    model = sizing.render(results["three-brokers"]["production"][MILLRACE])
+    (paths.ROOT / "bench/RESULTS.md").write_text("\n".join([method(results["headline"][0]), *sections, model]))
+    (paths.ROOT / "bench/latency.svg").write_text(chart.render(results["capacity"]))

@@ -1,0 +1,135 @@
+"""The clusters that a benchmark compares: their brokers share one core, and the generator has another."""
+
+import contextlib
+import dataclasses
+import json
+import os
+import shutil
+import subprocess
+import sys
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import paths
+from benchmarks.loads import options_of
+from broker import JAVA_AS_SHIPPED, fresh_directory
+from harness import MIB, TIMEOUT, Admin, Background, Cluster, Disk, Fields, Limits, Node, wait_until
+
+MILLRACE, KAFKA, OTHER_BUILD = "Millrace", "Apache Kafka", "other build"
+CORES = os.sched_getaffinity(0)
+BROKER_CORE, GENERATOR_CORE = min(CORES), max(CORES)
+ON_GENERATOR_CORE = ["taskset", "-c", str(GENERATOR_CORE)]
+PORTS_PER_CLUSTER = 20
+WRITEBACK_INTERVAL_SECONDS = 2
+KAFKA_COMPILE_SECONDS, KAFKA_WARM_UP_SECONDS = 40, 20
+SETTINGS = {
+    "millrace.journal.bytes": 64 * MIB,  # the default, which the tests lower
+    "log.initial.task.delay.ms": 0,
+    "log.retention.check.interval.ms": 5000,
+    "log.segment.delete.delay.ms": 0,
+    "socket.listen.backlog.size": 1024,
+}
+KAFKA_SETTINGS = {"socket.send.buffer.bytes": -1, "socket.receive.buffer.bytes": -1}
+Runs = dict[str, list[Fields]]
+
+
+@dataclasses.dataclass(frozen=True)
+class Options:
+    runs: int
+    other_build: Path | None
+
+
+class KafkaNode(Node):
+    def command(self) -> list[str]:
+        self.settings |= KAFKA_SETTINGS
+        java, file = [*JAVA_AS_SHIPPED, "-Xms2G", "-Xmx2G", "-cp", paths.JARS], self.write_settings()
+        formatting = ["kafka.tools.StorageTool", "format", "-t", str(self.settings["cluster.id"]), "-c", file]
+        subprocess.run([*java, *formatting], check=True, stdout=subprocess.DEVNULL)
+        return [*java, "kafka.Kafka", file]
+
+    def wait_until_ready(self, timeout: float = TIMEOUT) -> None:
+        def brokers() -> list[Fields]:
+            return Admin([self]).call("Metadata", 12, {"topics": []})["brokers"]
+
+        wait_until(brokers, f"{self.name} is ready", timeout, retry_on=(OSError,))
+
+
+class EpollNode(Node):
+    def launcher(self) -> list[str]:
+        return [*super().launcher(), str(paths.SCRIPTS / "without-io-uring")]
+
+
+@dataclasses.dataclass
+class Rival:
+    """It has a cluster inside `running`."""
+
+    name: str
+    node_type: type[Node] = Node
+    binary: Path = paths.MILLRACE
+    brokers: int = 1
+    shards: int = 1
+    tls: bool = False
+    disk: Disk | None = None
+    cluster: Cluster = dataclasses.field(init=False)
+
+    @property
+    def is_kafka(self) -> bool:
+        return self.node_type is KafkaNode
+
+    def start(self, cluster: Cluster) -> None:
+        self.cluster = cluster
+        for _ in range(self.brokers):
+            cluster.add(limits=Limits(disk=self.disk)).binary = self.binary
+        for image in cluster.directory.glob("*.img"):  # or the limit would be the allocation of its blocks
+            subprocess.run(["fallocate", "-l", str(image.stat().st_size), image], check=True)
+        cluster.start(shards=self.shards, settings=SETTINGS, tls=self.tls)
+        if self.is_kafka:  # its compiler needs many requests, and may use all cores for them
+            self.run("sparse", "--rate", "3k", "--warm-up", "0s", "--duration", f"{KAFKA_COMPILE_SECONDS}s")
+        self._confine({BROKER_CORE})
+
+    def warm_up(self, load: str, *options: object) -> Fields:
+        least_seconds = KAFKA_WARM_UP_SECONDS if self.is_kafka else 0
+        if self.is_kafka:
+            self._confine(CORES)
+        report = self.run(load, *options, "--warm-up", f"{least_seconds}s", "--until-steady", "40s", "--duration", "1s")
+        self._confine({BROKER_CORE})
+        return report
+
+    def run(self, load: str, *options: object, command: str = "run") -> Fields:
+        """The generator's report. Fails if a record is lost. Returns when the run's topics are gone."""
+        nodes = self.cluster.nodes
+        common = ["--replication-factor", self.brokers, "--give-up", "60s"]
+        common += ["--broker-pid", ",".join(str(node.pid) for node in nodes)]
+        line = self.cluster.bench_command(*options_of(load), *options, *common, command=command)
+        with Background(os.sync, WRITEBACK_INTERVAL_SECONDS) if self.is_kafka else contextlib.nullcontext():
+            generator = subprocess.run([*ON_GENERATOR_CORE, *line], stdout=subprocess.PIPE, text=True)
+        report = json.loads(generator.stdout or "{}")
+        if generator.returncode:
+            sys.exit(f"{load} failed on {self.name}: {report.get('complaints')} {report.get('failures')}")
+        wait_until(lambda: not any(any(node.data.glob("bench-*")) for node in nodes), "the topics are deleted")
+        os.sync()
+        progress = f"{load}, {self.name}: {report['records_per_second']:,.0f} records/s, limit: {report['limit']}"
+        print(progress, *report["warnings"], sep="; ", file=sys.stderr, flush=True)
+        return report
+
+    def _confine(self, cores: set[int]) -> None:
+        for node in self.cluster.nodes:
+            for thread in os.listdir(f"/proc/{node.pid}/task"):
+                with contextlib.suppress(OSError):  # it has ended, or is a worker of io_uring
+                    os.sched_setaffinity(int(thread), cores)
+
+
+@contextlib.contextmanager
+def running(*rivals: Rival) -> Iterator[None]:
+    with contextlib.ExitStack() as stack:
+        for place, rival in enumerate(rivals):
+            directory = fresh_directory(f"benchmark-{place}")
+            stack.callback(shutil.rmtree, directory)
+            cluster = Cluster(directory, paths.FIRST_PORT + place * PORTS_PER_CLUSTER, rival.node_type)
+            rival.start(stack.enter_context(cluster))
+        yield
+
+
+def in_turn(rivals: list[Rival], runs: int, measure: Callable[[Rival], Fields]) -> Runs:
+    rounds = [{rival.name: measure(rival) for rival in rivals} for _ in range(runs)]
+    return {rival.name: [reports[rival.name] for reports in rounds] for rival in rivals}

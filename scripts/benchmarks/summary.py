@@ -1,0 +1,52 @@
+"""Figures from the generator's reports, and their form in a Markdown table."""
+
+import statistics
+from collections.abc import Callable, Iterable, Sequence
+
+from harness import Fields
+
+Figure = Callable[[Fields], float]
+
+
+def rate(report: Fields) -> float:
+    return report["records_per_second"]
+
+
+def cpu_micros(report: Fields) -> float:
+    """For a record, of the brokers and of the kernel's threads."""
+    return (report["broker"]["cpu_seconds"] + report["utilization"]["kernel_cpu_seconds"]) / report["records"] * 1e6
+
+
+def p99_ms(report: Fields) -> float:
+    return report["latency_us"]["response"]["p99"] / 1000
+
+
+def disk_bytes_per_byte(report: Fields) -> float:
+    return report["broker"]["write_amplification"]
+
+
+def rss_mib(report: Fields) -> float:
+    return report["broker"]["rss_bytes"] / 2**20
+
+
+def median(figure: Figure, reports: list[Fields]) -> float:
+    return statistics.median(map(figure, reports))
+
+
+def limit(reports: list[Fields]) -> str:
+    return statistics.mode(report["limit"] for report in reports)
+
+
+def number(value: float) -> str:
+    """Three significant digits."""
+    return f"{float(f'{value:.3g}'):,.10g}"
+
+
+def spread(values: Iterable[float]) -> str:
+    ordered = sorted(values)
+    return f"{number(statistics.median(ordered))} ({number(ordered[0])}..{number(ordered[-1])})"
+
+
+def table(head: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
+    first, *others = (f"| {' | '.join(cells)} |" for cells in [head, *rows])
+    return "\n".join([first, "|---" * len(head) + "|", *others])
