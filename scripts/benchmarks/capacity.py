@@ -1,18 +1,15 @@
 """The capacity of one broker on one core, beside Apache Kafka's."""
 
-import shutil
-
-import paths
 from benchmarks.rivals import KAFKA, MILLRACE, EpollNode, KafkaNode, Options, Rival, Runs, in_turn, running
 from benchmarks.summary import cpu_micros, limit, median, number, rate, spread, table
-from harness import GIB, Fields
+from harness import MIB, Fields
 
 SEARCH = ["--slo", "p99<100ms,e2e.p99<100ms,errors=0", "--settle", "1s", "--hold", "3s"]
 PARTITIONS = {"production": 48, "sparse": 96}
 # The first search of `production` starts near its full speed. That of `sparse` has no estimate.
-FULL_SPEED_SHARE, SPARSE_RATE = 0.8, 20_000
+FULL_SPEED_SHARE, SPARSE_RATE = 0.8, 10_000
 SMALL_STEP_PERCENT, LARGE_STEP_PERCENT = 12, 100
-SPACE_IN_SEGMENTS = 5
+SEGMENT_MIB = 96
 ON_EPOLL, WITH_TLS, KAFKA_WITH_TLS = f"{MILLRACE}, epoll", f"{MILLRACE}, TLS", f"{KAFKA}, TLS"
 COMPARED_WITH = {MILLRACE: KAFKA, ON_EPOLL: KAFKA, WITH_TLS: KAFKA_WITH_TLS}
 
@@ -30,14 +27,14 @@ def measure(options: Options) -> dict[str, Runs]:
 
 
 def search_in_turn(rivals: list[Rival], load: str, runs: int) -> Runs:
-    segments = len(rivals) * PARTITIONS[load] * SPACE_IN_SEGMENTS
-    segment_bytes = min(shutil.disk_usage(paths.SCRATCH).free // segments, GIB)
-    configs = {"segment.bytes": segment_bytes, "retention.bytes": segment_bytes}
+    configs = dict.fromkeys(["segment.bytes", "retention.bytes"], SEGMENT_MIB * MIB)
     starts: dict[str, tuple[float, int]] = {}
     for rival in rivals:
         rival.cluster.admin.create_topic(load, PARTITIONS[load], configs=configs)
         if load == "production":
             starts[rival.name] = rate(rival.warm_up(load, "--topic", load)) * FULL_SPEED_SHARE, SMALL_STEP_PERCENT
+        else:
+            rival.warm_up(load, "--topic", load, "--rate", SPARSE_RATE)
 
     def search(rival: Rival) -> Fields:
         first, step = starts.get(rival.name, (SPARSE_RATE, LARGE_STEP_PERCENT))
@@ -60,8 +57,8 @@ def render(results: dict[str, Runs]) -> str:
 
 The highest rate that one broker on one core acknowledges and delivers to a consumer group, both with a p99 of 100 ms.
 `production` has keyed JSON in full lz4 batches; `sparse` has the same records from 200 producers, in small batches.
-A run is one `millrace-bench search`, which holds each rate for 3 s, on a topic with retention. Where the generator is
-the limit, the broker can do more.
+A run is one `millrace-bench search`, which holds each rate for 3 s, on a topic whose segment size and retention are
+{SEGMENT_MIB} MiB. Where the generator is the limit, the broker can do more.
 
 {table(["load", "broker", "records/s", "over Kafka", "CPU µs per record", "limit"], rows)}
 

@@ -14,6 +14,8 @@ from harness import TIMEOUT, Cluster, Fields, Node, wait_until
 
 RATE, RECORD_BYTES, PARTITIONS = 10_000, 1024, 12
 JAVA_WARM_UP_SECONDS, WARM_UP_SECONDS, SECONDS = 14, 2, 5
+# The producer must not end within the measurement, even if it is catching up.
+SPARE_SECONDS = 3
 RECORDS_IN = "kafka_server_brokertopicmetrics_messagesin_total"
 TOOLS, GENERATOR = "Kafka's tools", "`millrace-bench`"
 P50, P99 = "producer's p50, ms", "producer's p99, ms"
@@ -59,7 +61,7 @@ def broker_cost(node: Node, topic: str, warm_up_seconds: int) -> Fields:
 
 
 def with_tools(cluster: Cluster, topic: str) -> Fields:
-    records = RATE * (JAVA_WARM_UP_SECONDS + SECONDS)
+    records = RATE * (JAVA_WARM_UP_SECONDS + SECONDS + SPARE_SECONDS)
     # The optimizing compiler would take the clients' core for longer than a run.
     java = ["java", "-XX:TieredStopAtLevel=1", "-cp", paths.JARS]
     common = ["--bootstrap-server", cluster.bootstrap, "--topic", topic, "--num-records", records]

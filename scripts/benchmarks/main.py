@@ -7,6 +7,7 @@ import argparse
 import hashlib
 import json
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -17,6 +18,7 @@ from benchmarks import page
 from benchmarks.rivals import Options
 
 PUBLISHED_RUNS = 5
+FREE_GIGABYTES_MIN = 50
 # These print their figures, and take their own options. Each has its command and the components that it needs.
 FEATURES = {
     "background-work": (["tests/run", "-s", f"{paths.SCRIPTS}/benchmarks/test_background_latency.py"], "disks"),
@@ -46,6 +48,13 @@ def parse_arguments() -> argparse.Namespace:
         parser.error(f"--other: there is no file {arguments.other}")
     if len(os.sched_getaffinity(0)) < 2:
         parser.error("the brokers and the generator need a core each")
+    if os.geteuid() != 0 and "limited-disks" in (arguments.sections or page.SECTIONS):
+        parser.error("limited-disks needs root; without it, name the other sections")
+    if arguments.other and not arguments.sections:
+        parser.error("--other needs a section: one-broker or three-brokers")
+    paths.SCRATCH.mkdir(parents=True, exist_ok=True)
+    if shutil.disk_usage(paths.SCRATCH).free < FREE_GIGABYTES_MIN * 10**9:
+        parser.error(f"{paths.SCRATCH} needs {FREE_GIGABYTES_MIN} GB of free space; TEST_DIR names another directory")
     return arguments
 
 
@@ -65,7 +74,8 @@ def main() -> None:
     if sys.argv[1:] and sys.argv[1] in FEATURES:
         measure_feature(sys.argv[1], sys.argv[2:])
     arguments = parse_arguments()
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    for ending in (signal.SIGTERM, signal.SIGHUP):
+        signal.signal(ending, signal.default_int_handler)
     build()
     # The generator embeds the page, so only the broker identifies a build.
     saved = paths.CACHE / "benchmarks" / hashlib.sha256(paths.MILLRACE.read_bytes()).hexdigest()

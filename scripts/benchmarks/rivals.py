@@ -29,6 +29,7 @@ SETTINGS = {
     "log.segment.delete.delay.ms": 0,
     "socket.listen.backlog.size": 1024,
 }
+JVM_OPTIONS = ["-Xms2G", "-Xmx2G", "-XX:ActiveProcessorCount=2"]
 KAFKA_SETTINGS = {"socket.send.buffer.bytes": -1, "socket.receive.buffer.bytes": -1}
 Runs = dict[str, list[Fields]]
 
@@ -42,7 +43,7 @@ class Options:
 class KafkaNode(Node):
     def command(self) -> list[str]:
         self.settings |= KAFKA_SETTINGS
-        java, file = [*JAVA_AS_SHIPPED, "-Xms2G", "-Xmx2G", "-cp", paths.JARS], self.write_settings()
+        java, file = [*JAVA_AS_SHIPPED, *JVM_OPTIONS, "-cp", paths.JARS], self.write_settings()
         formatting = ["kafka.tools.StorageTool", "format", "-t", str(self.settings["cluster.id"]), "-c", file]
         subprocess.run([*java, *formatting], check=True, stdout=subprocess.DEVNULL)
         return [*java, "kafka.Kafka", file]
@@ -105,7 +106,10 @@ class Rival:
             generator = subprocess.run([*ON_GENERATOR_CORE, *line], stdout=subprocess.PIPE, text=True)
         report = json.loads(generator.stdout or "{}")
         if generator.returncode:
-            sys.exit(f"{load} failed on {self.name}: {report.get('complaints')} {report.get('failures')}")
+            missed = [step["missed"] for step in report.get("load_curve", [])]
+            sys.exit(f"{load} failed on {self.name}: {report.get('complaints')} {report.get('failures')} {missed}")
+        if duplicated := report["account"]["duplicated"]:  # a rebalance allows that
+            report["warnings"].append(f"{duplicated} records were consumed twice")
         wait_until(lambda: not any(any(node.data.glob("bench-*")) for node in nodes), "the topics are deleted")
         os.sync()
         progress = f"{load}, {self.name}: {report['records_per_second']:,.0f} records/s, limit: {report['limit']}"

@@ -12,7 +12,7 @@ use protocol::records::{
 };
 
 use super::ledger::ConsumedRecords;
-use super::prepared_check::{PlaceInCycle, VerifiedBatches, stamp_from_header};
+use super::prepared_check::{PlaceInCycle, VerifiedBatches, key_checksum, stamp_from_header};
 use super::stamp::{Stamp, StampCheck};
 
 const BATCH_BYTES_MAX: usize = 256 << 20;
@@ -222,7 +222,8 @@ impl Position {
             };
             if let Some(place) = PlaceInCycle::of(&stamp) {
                 stamp = stamp_from_header(header, record.offset_delta, run);
-                if !place.fits(partition, stamp.sequence) {
+                let has_its_key = place.key_checksum == key_checksum(record.key, record.headers);
+                if !has_its_key || !place.fits(partition, stamp.sequence) {
                     received.corrupt += 1;
                     continue;
                 }
@@ -309,7 +310,8 @@ mod tests {
     }
 
     /// Reads prepared batches of two records, each given by its sequence, the partition and the index
-    /// in its stamps, and its content. Returns the new, duplicated, reordered and corrupt records.
+    /// in its stamps, and its content: 1 changes the values, and 2 the keys.
+    /// Returns the new, duplicated, reordered and corrupt records.
     fn read_prepared(batches: &[(i32, u32, u64, u8)]) -> [u64; 4] {
         let mut log = Vec::new();
         for (number, &(base_sequence, partition, first, content)) in (0..).zip(batches) {
@@ -324,10 +326,11 @@ mod tests {
                     partition,
                     index,
                     cycle_records: 4,
+                    key_checksum: key_checksum(Some(&[0]), []),
                 };
-                let mut value = [content; STAMP_BYTES + 1];
+                let mut value = [content & 1; STAMP_BYTES + 1];
                 place.to_stamp(RUN).write(&mut value, rest_crc(&[0]));
-                batch.append(0, None, Some(&value), &[]);
+                batch.append(0, Some(&[content & 2]), Some(&value), &[]);
             }
             log.extend(batch.build());
         }
@@ -349,6 +352,7 @@ mod tests {
             ("duplicated", [(4, 3, 0, 0), (4, 3, 0, 0)], [6, 2, 0, 0]),
             ("reordered", [(6, 3, 2, 0), (4, 3, 0, 0)], [8, 0, 2, 0]),
             ("changed", [(4, 3, 0, 1), (8, 3, 0, 1)], [4, 0, 0, 4]),
+            ("other key", [(4, 3, 0, 2), (8, 3, 0, 2)], [4, 0, 0, 4]),
             ("swapped", [(4, 3, 2, 0), (6, 3, 0, 0)], [4, 0, 0, 4]),
             ("misrouted", [(4, 2, 0, 0), (6, 3, 2, 0)], [6, 0, 0, 2]),
         ] {

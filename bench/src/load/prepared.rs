@@ -10,7 +10,8 @@ use protocol::records::{
 use super::batch::headers;
 use super::plan::Setup;
 use super::pool::Pool;
-use super::prepared_check::PlaceInCycle;
+use super::prepared_check::{PlaceInCycle, key_checksum};
+use crate::client::cluster::Topic;
 use crate::workload::keys::Keys;
 
 pub(super) const CYCLE_BATCHES: usize = 2;
@@ -91,12 +92,18 @@ impl PreparedBatches {
             pool: Pool::new(&setup.workload),
             keys: Vec::new(),
         };
-        let records = builder.records_of_full_batch();
-        let cycles = setup.topics.iter();
-        let cycles = cycles.map(|topic| builder.cycles(topic.leaders.len(), records));
-        Self {
-            cycles: cycles.collect(),
-            records,
+        let mut records = builder.records_of_full_batch();
+        let batch_size = setup.producer.batch_size;
+        // Records differ in size, so some batches are larger than the trials.
+        loop {
+            let of_topic = |topic: &Topic| builder.cycles(topic.leaders.len(), records);
+            let cycles: Vec<_> = setup.topics.iter().map(of_topic).collect();
+            let templates = cycles.iter().flatten().flatten();
+            let largest = templates.map(|template| template.bytes.len() as u64).max();
+            match largest.filter(|bytes| *bytes > batch_size && records > 1) {
+                Some(bytes) => records = (records * batch_size / bytes).max(1),
+                None => return Self { cycles, records },
+            }
         }
     }
 
@@ -162,14 +169,16 @@ impl TemplateBuilder<'_> {
         let mut keys = keys.skip(usize::try_from(first).unwrap_or(0));
         let mut value_bytes = 0;
         for index in first..first + records {
+            let key = keys.next().map(u32::to_string);
+            let key = key.as_deref().map(str::as_bytes);
             let place = PlaceInCycle {
                 partition: u32::try_from(partition).unwrap_or(0),
                 index,
                 cycle_records: records * CYCLE_BATCHES as u64,
+                key_checksum: key_checksum(key, headers.iter().copied()),
             };
             let (value, _) = self.pool.stamped(&place.to_stamp(self.setup.run));
-            let key = keys.next().map(u32::to_string);
-            batch.append(0, key.as_deref().map(str::as_bytes), Some(value), &headers);
+            batch.append(0, key, Some(value), &headers);
             value_bytes += value.len() as u64;
         }
         Template {

@@ -3,7 +3,7 @@
 //! The stamp of such a record says only where it belongs in its partition's cycle. Its producer, its
 //! number and its time are the producer id, the sequence and the base timestamp of its batch.
 
-use protocol::records::{BATCH_HEADER_BYTES, BatchHeader};
+use protocol::records::{BATCH_HEADER_BYTES, BatchHeader, Header};
 
 use super::prepared::CYCLE_BATCHES;
 use super::stamp::Stamp;
@@ -17,6 +17,8 @@ pub(super) struct PlaceInCycle {
     pub(super) partition: u32,
     pub(super) index: u64,
     pub(super) cycle_records: u64,
+    /// See [`key_checksum`].
+    pub(super) key_checksum: u64,
 }
 
 impl PlaceInCycle {
@@ -25,7 +27,7 @@ impl PlaceInCycle {
             run,
             producer: PREPARED | self.partition,
             sequence: self.index,
-            intended: self.cycle_records,
+            intended: self.key_checksum << u32::BITS | self.cycle_records,
         }
     }
 
@@ -34,7 +36,8 @@ impl PlaceInCycle {
         (stamp.producer & PREPARED != 0).then_some(Self {
             partition: stamp.producer & !PREPARED,
             index: stamp.sequence,
-            cycle_records: stamp.intended,
+            cycle_records: stamp.intended & u64::from(u32::MAX),
+            key_checksum: stamp.intended >> u32::BITS,
         })
     }
 
@@ -43,6 +46,18 @@ impl PlaceInCycle {
         self.partition == partition.cast_unsigned()
             && sequence.checked_rem(self.cycle_records) == Some(self.index)
     }
+}
+
+/// The 32-bit checksum of a record's key and headers.
+pub(super) fn key_checksum<'a>(
+    key: Option<&'a [u8]>,
+    headers: impl IntoIterator<Item = Header<'a>>,
+) -> u64 {
+    let of_headers = headers
+        .into_iter()
+        .flat_map(|header| [Some(header.key), header.value]);
+    let parts = of_headers.chain([key]).flatten();
+    parts.fold(0, crc32c::crc32c_append).into()
 }
 
 /// What identifies a producer of prepared batches in the ledger: the low half of its producer id.

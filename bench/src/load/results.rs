@@ -17,6 +17,9 @@ pub(crate) struct Results {
     #[serde(with = "by_subscription")]
     pub(crate) consumed: Consumed,
     pub(crate) corrupt: u64,
+    /// The records of each prepared batch, or 0 without those.
+    #[serde(default)]
+    pub(crate) prepared_records: u64,
     pub(crate) consumers_failed: bool,
     /// When the last record was acknowledged or read, in nanoseconds of the monotonic clock.
     pub(crate) last: u64,
@@ -38,6 +41,7 @@ impl Results {
         }
         self.corrupt += other.corrupt;
         self.consumers_failed |= other.consumers_failed;
+        self.prepared_records = self.prepared_records.max(other.prepared_records);
         self.last = self.last.max(other.last);
         self.cost = self.cost + other.cost;
     }

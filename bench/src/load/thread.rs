@@ -161,6 +161,10 @@ fn collect_results(context: &Context) -> Results {
         consumed: context.consumed.take(),
         corrupt: context.corrupt.get(),
         consumers_failed: context.consumers_failed.get(),
+        prepared_records: context
+            .prepared
+            .as_ref()
+            .map_or(0, |batches| batches.records),
         last: context.last.get(),
         ..Results::default()
     }

@@ -85,6 +85,8 @@ impl Kafka {
             return Err(io::Error::other(String::from_utf8_lossy(&output)));
         }
         let mut start = self.java();
+        // Sizes the collector for the cores that the broker is confined to after its warm-up.
+        start.arg(format!("-XX:ActiveProcessorCount={}", cores.max(2)));
         start
             .args(JVM_OPTIONS)
             .args(["kafka.Kafka", "server.properties"])

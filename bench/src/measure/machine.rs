@@ -70,7 +70,7 @@ impl MachineSample {
         let seconds = self.at.saturating_sub(earlier.at).max(1) as f64 / 1e9;
         let growth = |of: fn(&Self) -> &Seconds| {
             let counters = of(self).iter();
-            counters.filter_map(move |(name, value)| Some(value - of(earlier).get(name)?))
+            counters.map(move |(name, value)| value - of(earlier).get(name).unwrap_or(&0.0))
         };
         let busiest = |of| Some((growth(of).reduce(f64::max)? / seconds).min(1.0));
         let idle: f64 = growth(|sample| &sample.idle_broker_cores).sum();

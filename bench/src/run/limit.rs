@@ -1,7 +1,6 @@
 //! Names the resource that limited a run. Pure.
 
 use super::outcome::{BUSY_SHARE, Outcome};
-use super::slo::KEPT_UP;
 
 pub(crate) const GENERATOR: &str = "generator";
 /// Commits are serial, so a disk that limits them is not busy all the time.
@@ -11,7 +10,7 @@ const DISK_BUSY_SHARE: f64 = 0.5;
 pub(crate) fn of_run(outcome: &Outcome) -> &'static str {
     let workload = &outcome.workload;
     let has_schedule = workload.producers() > 0 && !workload.is_closed();
-    if has_schedule && outcome.records_rate() >= workload.producer_rate * KEPT_UP {
+    if has_schedule && outcome.kept_up_with(workload.producer_rate) {
         return "offered rate";
     }
     busiest_resource(outcome)

@@ -66,8 +66,10 @@ impl Live {
 
     /// A line above the table.
     pub(crate) fn say(&mut self, line: &str) {
-        self.erase();
-        print(line);
+        if self.notes.is_some() {
+            self.erase();
+            print(line);
+        }
     }
 
     pub(crate) fn show(&mut self, workload: &Workload, point: &Point, phase: &str) {

@@ -15,6 +15,9 @@ pub(super) const BUSY_SHARE: f64 = 0.8;
 /// Consumers that read less than this share of the records in the measured time have fallen behind.
 const CONSUMED_SHARE_MIN: f64 = 0.9;
 
+/// Below this fraction of the offered rate a run did not keep up.
+const KEPT_UP: f64 = 0.97;
+
 /// Why a run ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[cfg_attr(test, derive(Default))]
@@ -87,6 +90,8 @@ pub(crate) struct Outcome {
     pub(crate) is_accounted: bool,
     /// Some values were too short to carry a stamp.
     pub(crate) has_unstamped: bool,
+    /// The records of each prepared batch, or 0 without those.
+    pub(crate) prepared_records: u64,
     pub(crate) timeline: Vec<Point>,
     /// The sum over the measured brokers.
     pub(crate) broker: Option<Cost>,
@@ -104,6 +109,11 @@ pub(crate) struct Outcome {
 impl Outcome {
     pub(crate) fn records_rate(&self) -> f64 {
         self.per_second(self.counts.acked as f64)
+    }
+
+    /// Whether the offered rate was acknowledged, to within one prepared batch.
+    pub(super) fn kept_up_with(&self, offered: f64) -> bool {
+        self.per_second((self.counts.acked + self.prepared_records) as f64) >= offered * KEPT_UP
     }
 
     pub(crate) fn bytes_rate(&self) -> f64 {

@@ -465,6 +465,7 @@ impl Runner<'_> {
             delivery,
             is_accounted,
             has_unstamped: pool.has_unstamped,
+            prepared_records: total.prepared_records,
             timeline: self.timeline,
             // The records of a lost worker are not counted, so a cost per record would be too high.
             broker: broker.filter(|_| self.ended != Ended::Incomplete),

@@ -17,6 +17,7 @@ use crate::client::connector::{Connector, security_protocol};
 use crate::load::plan::Setup;
 use crate::measure::now;
 use crate::workload::Workload;
+use crate::workload::arrivals::Profile;
 use crate::workload::client_config::{ConsumerConfig, ProducerConfig};
 
 /// Why a run cannot begin.
@@ -66,6 +67,11 @@ pub(crate) fn prepare<'a>(
     options: &'a RunOptions,
 ) -> Result<(Setup, Target, CreatedTopics<'a>), SetupError> {
     workload.check().map_err(SetupError::Workload)?;
+    let is_endless = workload.records.is_none() && workload.producers() > 0;
+    if options.until_steady.is_some() && !(is_endless && workload.profile == Profile::Constant) {
+        let why = "--until-steady needs producers, a duration and a constant profile";
+        return Err(SetupError::Workload(why.to_owned()));
+    }
     if let Some(needed) = workload.security_protocol.clone()
         && needed != security_protocol(&options.connector.security)
     {

@@ -6,9 +6,6 @@ use std::str::FromStr;
 use super::outcome::{Ended, Outcome};
 use crate::workload::units;
 
-/// Below this fraction of the offered rate a run did not keep up.
-pub(super) const KEPT_UP: f64 = 0.97;
-
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Limit {
     /// A quantile of the response time, in microseconds.
@@ -35,7 +32,7 @@ impl Slo {
         if let Some(violation) = outcome.violations().into_iter().next() {
             return Some(violation);
         }
-        if outcome.records_rate() < offered * KEPT_UP {
+        if !outcome.kept_up_with(offered) {
             return Some(format!("only {:.0} records/s", outcome.records_rate()));
         }
         self.limits

@@ -17,7 +17,7 @@ LOAD = [
     "--consumers",
     2,
     "--rate",
-    "5k",
+    "2k",
     "--warm-up",
     "0s",
 ]
@@ -36,8 +36,9 @@ def assert_all_received(report):
         [],
         ["-P", "compression.type=none", "--keys", "none", "--headers", 2],
         ["--topic-config", "compression.type=zstd", "--topic-config", "message.timestamp.type=LogAppendTime"],
+        ["--content", "random", "--record-size", "uniform 100..9000", "--topic-config", "max.message.bytes=16384"],
     ],
-    ids=["lz4", "uncompressed", "rewritten"],
+    ids=["lz4", "uncompressed", "rewritten", "uneven"],
 )
 def test_prepared_batches_are_verified(cluster, options):
     cluster.start()
