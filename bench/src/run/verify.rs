@@ -97,10 +97,8 @@ pub(crate) fn verify(
         .consumer_config
         .insert("isolation.level".to_owned(), "read_committed".to_owned());
     live.say("reading everything again");
-    let options = &RunOptions {
-        until_steady: None,
-        ..options.clone()
-    };
+    let options = &mut options.clone();
+    options.until_steady = None;
     let (mut setup, target, _) = setup::prepare(&reading, options)?;
     setup.run = run;
     setup.starts.clone_from(&starts);

@@ -73,12 +73,7 @@ impl Log {
             if segment.pending() == 0 {
                 continue;
             }
-            let is_direct = if segment.has_file() {
-                choose_direct(segment.pending())
-            } else {
-                // A direct write would wait for the syncs of a new file, so the journal takes all that it can.
-                segment.pending() >= DIRECT_BYTES_MIN
-            };
+            let is_direct = writes_directly(segment, &mut choose_direct);
             let carried = carried_range(segment, is_direct);
             if !staging.fits(carried.end - carried.start) {
                 gathered.complete = false;
@@ -311,6 +306,15 @@ fn discard_pending(state: &mut State, first: usize, gathered: &mut Gathered) {
         gathered.released += entry_bytes(segment.pending());
         gathered.backlog_bytes += segment.pending();
         segment.gathered = segment.appended;
+    }
+}
+
+/// A direct write to a new segment would wait for the syncs of its file, so the journal takes all that it can.
+fn writes_directly(segment: &Segment, choose_direct: impl FnOnce(u64) -> bool) -> bool {
+    if segment.has_file() {
+        choose_direct(segment.pending())
+    } else {
+        segment.pending() >= DIRECT_BYTES_MIN
     }
 }
 
