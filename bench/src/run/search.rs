@@ -165,8 +165,8 @@ pub(crate) fn search(
 mod tests {
     use super::*;
 
-    fn find(from: f64, limit: f64) -> (f64, u32) {
-        let mut search = Search::new(from, 1.1);
+    fn find(from: f64, factor: f64, limit: f64) -> (f64, u32) {
+        let mut search = Search::new(from, factor);
         while let Some(rate) = search.next() {
             search.record_result(rate <= limit);
         }
@@ -176,18 +176,22 @@ mod tests {
     #[test]
     fn the_limit_is_found_from_below_and_from_above() {
         for (from, limit) in [(1000.0, 123_456.0), (1e6, 7_000.0), (500.0, 500.0)] {
-            let (found, steps) = find(from, limit);
-            assert!(
-                found <= limit && found * CLOSE > limit,
-                "{from} {limit}: {found}"
-            );
-            assert!(steps < STEPS_MAX, "{steps}");
+            for factor in [FACTOR, 1.1] {
+                let (found, steps) = find(from, factor, limit);
+                assert!(
+                    found <= limit && found * CLOSE > limit,
+                    "{from} {limit}: {found}"
+                );
+                assert!(steps < STEPS_MAX, "{steps}");
+            }
         }
     }
 
     #[test]
     fn a_broker_that_never_meets_it_ends_the_search() {
-        let (found, _) = find(1000.0, 0.0);
-        assert_eq!(found, 0.0);
+        for factor in [FACTOR, 1.1] {
+            let (found, _) = find(1000.0, factor, 0.0);
+            assert_eq!(found, 0.0);
+        }
     }
 }

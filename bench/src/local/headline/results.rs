@@ -322,6 +322,7 @@ mod tests {
             "* 7.3 million",
             "* 0.42 million",
             results.figures[0].published_millrace,
+            results.figures[0].published_kafka,
             "small         1 broker with 1 shard, 1 generator thread; 100 B; limit: disk",
             "* the generator was busy",
             "recovery      FAILED: 3 records lost",
