@@ -1,12 +1,15 @@
 //! Decompresses concatenated LZ4 frames. Pure.
 //!
-//! The blocks are decompressed by `lz4_flex`. The framing is read here, because the library's
-//! frame decoder zeroes a buffer of the declared block size, 64 KiB to 4 MiB, for every frame.
+//! Independent blocks are decompressed by liblz4, which is the fastest decoder and the one that
+//! Apache Kafka uses. `lz4_flex` reads what only a log may contain: linked blocks, and full blocks
+//! without final literals. The framing is read here, because a library's frame decoder zeroes up to
+//! 4 MiB for every frame.
 
 use std::hash::Hasher;
 use std::io;
 
-use lz4_flex::block::{DecompressError, decompress_into, decompress_into_with_dict};
+use lz4::block::decompress_to_buffer;
+use lz4_flex::block::decompress_into_with_dict;
 use twox_hash::XxHash32;
 
 use super::{Buffer, WINDOW_BYTES};
@@ -27,6 +30,8 @@ const END_MARK: u32 = 0;
 const UNCOMPRESSED_BLOCK: u32 = 1 << 31;
 /// How far a match may reach back into earlier blocks.
 const HISTORY_BYTES: usize = 64 << 10;
+/// No byte of a block stands for more bytes of content.
+const COMPRESSION_RATIO_MAX: usize = 255;
 
 pub(super) struct Frames<'a> {
     rest: &'a [u8],
@@ -90,7 +95,7 @@ impl<'a> Frames<'a> {
             self.has_started = true;
             let block_header = u32::from_le_bytes(take(rest)?);
             if block_header != END_MARK {
-                return frame.take_block(block_header, rest, buffer);
+                return frame.take_block(block_header, rest, buffer, self.is_strict);
             }
             frame.take_end(rest)?;
             self.frame = None;
@@ -144,6 +149,7 @@ impl Frame {
         header: u32,
         rest: &mut &[u8],
         buffer: &mut Buffer,
+        is_strict: bool,
     ) -> io::Result<usize> {
         let length = (header & !UNCOMPRESSED_BLOCK) as usize;
         if length > self.block_bytes_max {
@@ -157,7 +163,7 @@ impl Frame {
             self.extend_history(buffer.room(self.previous_bytes));
         }
         let bytes = if header & UNCOMPRESSED_BLOCK == 0 {
-            self.decompress(block, buffer)?
+            self.decompress(block, buffer, is_strict)?
         } else {
             buffer.room(length).copy_from_slice(block);
             length
@@ -184,21 +190,21 @@ impl Frame {
     }
 
     /// The buffer grows only if the block needs it: some clients declare 4 MiB for every batch.
-    fn decompress(&self, block: &[u8], buffer: &mut Buffer) -> io::Result<usize> {
+    fn decompress(&self, block: &[u8], buffer: &mut Buffer, is_strict: bool) -> io::Result<usize> {
         let mut room = buffer.0.len().clamp(WINDOW_BYTES, self.block_bytes_max);
-        loop {
-            let result = if self.history.is_empty() {
-                decompress_into(block, buffer.room(room))
-            } else {
-                decompress_into_with_dict(block, buffer.room(room), &self.history)
-            };
-            match result {
-                Err(DecompressError::OutputTooSmall { .. }) if room < self.block_bytes_max => {
-                    room = (4 * room).min(self.block_bytes_max);
-                }
-                result => return result.map_err(io::Error::other),
+        let room_max = (block.len() * COMPRESSION_RATIO_MAX).clamp(room, self.block_bytes_max);
+        while self.has(INDEPENDENT_BLOCKS) {
+            let capacity = i32::try_from(room).map_err(io::Error::other)?;
+            match decompress_to_buffer(block, Some(capacity), buffer.room(room)) {
+                Ok(bytes) => return Ok(bytes),
+                // liblz4 has one error for a small buffer and for a corrupt block.
+                Err(_) if room < room_max => room = (4 * room).min(room_max),
+                Err(_) if is_strict => return Err(invalid("an lz4 block is corrupt")),
+                Err(_) => break,
             }
         }
+        decompress_into_with_dict(block, buffer.room(room_max), &self.history)
+            .map_err(io::Error::other)
     }
 
     fn take_end(&self, rest: &mut &[u8]) -> io::Result<()> {

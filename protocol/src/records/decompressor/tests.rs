@@ -149,9 +149,40 @@ fn an_lz4_match_cannot_reach_before_its_frame() {
                 .unwrap()
                 .ends_with(b"aaaaa\x01\x02\x03\x04\x05")
         );
-        assert!(with_match_at(0).is_err());
         assert!(with_match_at(2).is_err());
+        // Apache Kafka, which reads only independent blocks, takes a distance of 0 for zeros.
+        let ending = with_match_at(0).map(|content| content[1_000..].to_vec());
+        let as_kafka = b"a\0\0\0\0\x01\x02\x03\x04\x05".to_vec();
+        assert_eq!(
+            ending.ok(),
+            (mode == BlockMode::Independent).then_some(as_kafka)
+        );
     }
+}
+
+fn lz4_frame_of_block(size: BlockSize, block: &[u8]) -> Vec<u8> {
+    let header = &lz4_frame(FrameInfo::new().block_size(size), b"x", 1)[..7];
+    let length = u32::try_from(block.len()).unwrap().to_le_bytes();
+    [header, &length, block, &[0; 4]].concat()
+}
+
+#[test]
+fn a_full_lz4_block_without_final_literals_is_read_only_from_a_log() {
+    // One literal, and a match of 19 + 256 * 255 + 236 bytes.
+    let block = [&[0x1f, b'a', 1, 0][..], &[255; 256], &[236, 0]].concat();
+    let frame = lz4_frame_of_block(BlockSize::Max64KB, &block);
+    assert!(decompress(Compression::Lz4, &frame, CAP).unwrap() == [b'a'; 64 << 10]);
+    let mut produced = lz4::Frames::new(&frame);
+    produced.make_strict();
+    assert!(produced.next_block(&mut Buffer::default()).is_err());
+}
+
+#[test]
+fn a_small_corrupt_lz4_block_does_not_grow_the_buffer() {
+    REUSED.take();
+    let frame = lz4_frame_of_block(BlockSize::Max4MB, &[0xff; 20]);
+    assert!(decompress(Compression::Lz4, &frame, CAP).is_err());
+    assert_eq!(retained().0, WINDOW_BYTES);
 }
 
 #[test]
@@ -304,7 +335,10 @@ proptest! {
         let input = [&frame[..], &[0xff; 4]].concat();
         let mut library = FrameDecoder::new(input.as_slice());
         let mut content = Vec::new();
-        let is_valid = has_end_mark && library.read_to_end(&mut content).is_ok() && library.get_ref().len() == 4;
+        let read = library.read_to_end(&mut content);
+        // The library refuses a match at distance 0, which Apache Kafka accepts.
+        prop_assume!(!format!("{read:?}").contains("OffsetZero"));
+        let is_valid = has_end_mark && read.is_ok() && library.get_ref().len() == 4;
         prop_assert_eq!(decompress(Compression::Lz4, &frame, CAP).ok(), is_valid.then_some(content));
     }
 }
