@@ -39,7 +39,7 @@ use crate::net::response::Response;
 use crate::net::waiting_produces::WaitingProduce;
 use crate::partition::config::{produce_rules, trusts_compressed_batches};
 use crate::partition::{
-    Access, Admission, IndexedResults, Partition, PendingAppends, ReplicaState, Until,
+    Access, Admission, AppendResult, Partition, PendingAppends, ReplicaState, Until,
 };
 use crate::replication::leader::has_min_isr;
 use crate::shard::long_work::Pieces;
@@ -72,13 +72,15 @@ struct Append {
     records: Bytes,
     batch: ValidBatch,
     admission: Admission,
+    /// Set by the owner, which returns the list that it was sent instead of allocating one.
+    result: AppendResult,
 }
 
 /// The outcomes of a request, in the order of its partitions.
 type Outcomes = SmallVec<[ProduceOutcome; 1]>;
 
 /// The pending results of the appends on one shard.
-type Appends = Pin<Box<dyn Future<Output = IndexedResults<Appended>>>>;
+type Appends = Pin<Box<dyn Future<Output = Vec<Append>>>>;
 
 /// Appends the batches of the request. The returned future yields the acknowledgement.
 pub(crate) async fn handle(mut call: Call) -> Result<HandlerResult, CloseReason> {
@@ -145,15 +147,16 @@ fn take_piece(appends: &mut VecDeque<Append>) -> Option<(usize, Vec<Append>)> {
     let owner = appends.front()?.owner;
     let of_owner = appends.iter().take_while(|append| append.owner == owner);
     let length = of_owner.take(APPENDS_PER_YIELD).count();
-    if length == appends.len() {
-        return Some((owner, std::mem::take(appends).into())); // reuses the allocation
+    // The last piece reuses the allocation, unless that is too large to hold until the acknowledgement.
+    if length == appends.len() && appends.capacity() <= APPENDS_PER_YIELD {
+        return Some((owner, std::mem::take(appends).into()));
     }
     Some((owner, appends.drain(..length).collect()))
 }
 
-fn set_outcomes(outcomes: &mut [ProduceOutcome], results: IndexedResults<Appended>) {
-    for (position, appended) in results {
-        outcomes[position] = outcome(appended);
+fn set_outcomes(outcomes: &mut [ProduceOutcome], appends: Vec<Append>) {
+    for append in appends {
+        outcomes[append.position] = outcome(append.result);
     }
 }
 
@@ -283,6 +286,7 @@ async fn validate_partition(
         records,
         batch,
         admission: Admission::Unchecked,
+        result: Err(ErrorCode::UnknownServerError),
     })
 }
 
@@ -362,7 +366,7 @@ fn until(request: &ProduceRequest) -> Until {
 
 /// Runs on the owning shard. Appends in call order, immediately unless the journal is full. The future completes
 /// when all appended batches have reached `until`.
-fn append_all(shard: &Rc<Shard>, appends: Vec<Append>, until: Until) -> Appends {
+fn append_all(shard: &Rc<Shard>, mut appends: Vec<Append>, until: Until) -> Appends {
     let journal_bytes = |append: &Append| append_bytes(append.records.len() as u64);
     append_order::enter(
         shard,
@@ -370,11 +374,14 @@ fn append_all(shard: &Rc<Shard>, appends: Vec<Append>, until: Until) -> Appends 
         move |shard| {
             let now_ms = clock::now_ms();
             let mut pending = PendingAppends::with_capacity(appends.len());
-            // By reference: dropping a batch is an atomic operation, which would wait for its copy into the tail.
-            for append in &appends {
-                pending.push(append.position, append.run(shard, now_ms));
+            for append in &mut appends {
+                append.result = pending.add(append.run(shard, now_ms));
             }
-            pending.wait_for_all(until)
+            // Only now: dropping a batch is an atomic operation, which would wait for its copy into the tail.
+            for append in &mut appends {
+                append.records = Bytes::new();
+            }
+            pending.wait_for_all(appends, |append| &mut append.result, until)
         },
     )
 }
@@ -436,7 +443,7 @@ impl BatchRejection {
     }
 }
 
-fn outcome(appended: Result<Appended, ErrorCode>) -> ProduceOutcome {
+fn outcome(appended: AppendResult) -> ProduceOutcome {
     match appended {
         Ok(Appended {
             base_offset,

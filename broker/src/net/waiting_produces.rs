@@ -21,7 +21,7 @@ use crate::shard::{Shard, append_order};
 /// Most produces are complete within this time.
 const RECLAIM_DELAY: Duration = Duration::from_millis(100);
 /// What a produce stays charged for each of its topics and partitions.
-const ENTRY_BYTES: usize = 128;
+const ENTRY_BYTES: usize = 512;
 
 #[derive(Default)]
 pub(crate) struct WaitingProduces {

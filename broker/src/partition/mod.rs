@@ -24,7 +24,7 @@ use storage::log::{
     TimestampOffset,
 };
 
-pub(crate) use self::pending::{IndexedResults, PendingAppends, Until};
+pub(crate) use self::pending::{AppendResult, PendingAppends, Until};
 pub(crate) use self::role::CommitRules;
 use self::role::ReplicaRole;
 pub(crate) use self::state::{Access, ReplicaState};

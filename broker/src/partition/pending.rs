@@ -13,9 +13,7 @@ use super::Partition;
 /// A keyed request seldom has more batches for one shard.
 const INLINE_LEADERS: usize = 16;
 
-/// Results with their index in the request. One is stored inline: most requests have one partition, and many such
-/// requests wait at a time.
-pub(crate) type IndexedResults<T> = SmallVec<[(usize, Result<T, ErrorCode>); 1]>;
+pub(crate) type AppendResult = Result<Appended, ErrorCode>;
 
 /// The condition for acknowledging appended records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -27,7 +25,6 @@ pub(crate) enum Until {
 }
 
 pub(crate) struct PendingAppends {
-    results: IndexedResults<Appended>,
     /// For each successful result, its partition and leader epoch. Another leader may have different records at these
     /// offsets.
     leaders: SmallVec<[(Rc<Partition>, i32); INLINE_LEADERS]>,
@@ -36,51 +33,46 @@ pub(crate) struct PendingAppends {
 impl PendingAppends {
     pub(crate) fn with_capacity(appends: usize) -> Self {
         Self {
-            results: SmallVec::with_capacity(appends),
             leaders: SmallVec::with_capacity(appends),
         }
     }
 
     /// Must be called right after the append, while the leader epoch is unchanged.
-    pub(crate) fn push(
+    pub(crate) fn add(
         &mut self,
-        index: usize,
         result: Result<(Rc<Partition>, Appended), ErrorCode>,
-    ) {
-        let result = result.map(|(partition, appended)| {
-            let leader_epoch = partition.leader_epoch();
-            self.leaders.push((partition, leader_epoch));
-            appended
-        });
-        self.results.push((index, result));
+    ) -> AppendResult {
+        let (partition, appended) = result?;
+        let leader_epoch = partition.leader_epoch();
+        self.leaders.push((partition, leader_epoch));
+        Ok(appended)
     }
 
     /// Waits until every append meets the condition or fails. One timer covers all of them, and starts with this call.
-    pub(crate) fn wait_for_all(
-        mut self,
+    /// `appends` hold the results of [`Self::add`] in their order, and are returned with the final ones.
+    pub(crate) fn wait_for_all<T>(
+        self,
+        mut appends: Vec<T>,
+        result_of: impl Fn(&mut T) -> &mut AppendResult,
         until: Until,
-    ) -> impl Future<Output = IndexedResults<Appended>> {
+    ) -> impl Future<Output = Vec<T>> {
         let mut commit_timer = match until {
             Until::Durable => None,
             Until::Committed(timeout) => Some(tasks::sleep(timeout)),
         };
         async move {
             let mut leaders = self.leaders.iter();
-            for (_, result) in &mut self.results {
-                if let Ok(appended) = result
-                    && let Some((partition, epoch)) = leaders.next()
-                    && let Err(error) = wait(
-                        partition,
-                        appended.last_offset + 1,
-                        *epoch,
-                        commit_timer.as_mut(),
-                    )
-                    .await
-                {
+            for result in appends.iter_mut().map(result_of) {
+                let Ok(appended) = result else { continue };
+                let Some((partition, epoch)) = leaders.next() else {
+                    unreachable!("every successful append was added");
+                };
+                let end = appended.last_offset + 1;
+                if let Err(error) = wait(partition, end, *epoch, commit_timer.as_mut()).await {
                     *result = Err(error);
                 }
             }
-            self.results
+            appends
         }
     }
 }

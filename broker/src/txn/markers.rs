@@ -12,11 +12,10 @@ use protocol::error_code::ErrorCode;
 use protocol::partition_id::PartitionId;
 use runtime::clock;
 use storage::journal::space::append_bytes;
-use storage::log::Appended;
 use storage::log::transactions::Marker;
 
 use crate::coordinator_runtime;
-use crate::partition::{Access, IndexedResults, Partition, PendingAppends, Until};
+use crate::partition::{Access, AppendResult, Partition, PendingAppends, Until};
 use crate::shard::owners::{by_owner, in_order, on_owners};
 use crate::shard::{Shard, append_order};
 
@@ -77,19 +76,22 @@ async fn write_on_owner(
 fn append(
     shard: &Rc<Shard>,
     markers: Vec<(usize, Rc<Partition>, Marker)>,
-) -> impl Future<Output = IndexedResults<Appended>> + use<> {
+) -> impl Future<Output = Vec<(usize, AppendResult)>> + use<> {
     let room = markers.len() as u64 * append_bytes(MARKER_BYTES);
     append_order::enter(shard, room, move |shard| {
         let now_ms = clock::now_ms();
         let mut pending = PendingAppends::with_capacity(markers.len());
+        let mut results = Vec::with_capacity(markers.len());
         for (index, partition, marker) in markers {
             let appended = if &*partition.log().id().topic == GROUP_OFFSETS_TOPIC {
                 coordinator_runtime::append_marker::<Groups>(shard, &partition, &marker, now_ms)
             } else {
                 partition.append_marker(&marker, now_ms)
             };
-            pending.push(index, appended.map(|appended| (partition, appended)));
+            let result = pending.add(appended.map(|appended| (partition, appended)));
+            results.push((index, result));
         }
-        pending.wait_for_all(Until::Committed(REPLICATION_TIME))
+        let until = Until::Committed(REPLICATION_TIME);
+        pending.wait_for_all(results, |(_, result)| result, until)
     })
 }

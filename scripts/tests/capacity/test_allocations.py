@@ -28,5 +28,4 @@ def test_ten_times_the_batches_take_few_more_allocations(cluster, shards):
         many, few = (allocations_per_request(node, connection, batches) for batches in (30, 3))
     print(f"{shards} shards: {few:.1f} allocations for 3 batches, {many:.1f} for 30")
     assert few > 0
-    # A shard keeps the result of a single batch inline, and allocates one list for more.
-    assert many - few <= max(3, shards + 1)
+    assert many - few <= 3
