@@ -1,36 +1,34 @@
 """The capacity of one broker on one core, beside Apache Kafka's."""
 
-from benchmarks.rivals import KAFKA, MILLRACE, EpollNode, KafkaNode, Options, Rival, Runs, in_turn, running
-from benchmarks.summary import cpu_micros, limit, median, number, rate, spread, table
-from harness import MIB, Fields
+from benchmarks.rivals import KAFKA, MILLRACE, EpollNode, KafkaNode, Options, Rival, Runs, in_turn, running, topics
+from benchmarks.summary import cpu_micros, limit, median, number, rate, spread, table, warnings
+from harness import Fields
 
 SEARCH = ["--slo", "p99<100ms,e2e.p99<100ms,errors=0", "--settle", "1s", "--hold", "3s"]
-PARTITIONS = {"production": 48, "sparse": 96}
+LOADS = ["production", "sparse"]
 # The first search of `production` starts near its full speed. That of `sparse` has no estimate.
 FULL_SPEED_SHARE, SPARSE_RATE = 0.8, 10_000
 SMALL_STEP_PERCENT, LARGE_STEP_PERCENT = 12, 100
-SEGMENT_MIB = 96
 ON_EPOLL, WITH_TLS, KAFKA_WITH_TLS = f"{MILLRACE}, epoll", f"{MILLRACE}, TLS", f"{KAFKA}, TLS"
 COMPARED_WITH = {MILLRACE: KAFKA, ON_EPOLL: KAFKA, WITH_TLS: KAFKA_WITH_TLS}
 
 
 def measure(options: Options) -> dict[str, Runs]:
-    results: dict[str, Runs] = {load: {} for load in PARTITIONS}
+    results: dict[str, Runs] = {load: {} for load in LOADS}
     for rivals in (
         [Rival(MILLRACE), Rival(ON_EPOLL, EpollNode), Rival(KAFKA, KafkaNode)],
         [Rival(WITH_TLS, tls=True), Rival(KAFKA_WITH_TLS, KafkaNode, tls=True)],
     ):
         with running(*rivals):
-            for load in PARTITIONS:
-                results[load] |= search_in_turn(rivals, load, options.runs)
+            for load in LOADS:
+                with topics(rivals, load):
+                    results[load] |= search_in_turn(rivals, load, options.runs)
     return results
 
 
 def search_in_turn(rivals: list[Rival], load: str, runs: int) -> Runs:
-    configs = dict.fromkeys(["segment.bytes", "retention.bytes"], SEGMENT_MIB * MIB)
     starts: dict[str, tuple[float, int]] = {}
     for rival in rivals:
-        rival.cluster.admin.create_topic(load, PARTITIONS[load], configs=configs)
         if load == "production":
             starts[rival.name] = rate(rival.warm_up(load, "--topic", load)) * FULL_SPEED_SHARE, SMALL_STEP_PERCENT
         else:
@@ -57,10 +55,10 @@ def render(results: dict[str, Runs]) -> str:
 
 The highest rate that one broker on one core acknowledges and delivers to a consumer group, both with a p99 of 100 ms.
 `production` has keyed JSON in full lz4 batches; `sparse` has the same records from 200 producers, in small batches.
-A run is one `millrace-bench search`, which holds each rate for 3 s, on a topic whose segment size and retention are
-{SEGMENT_MIB} MiB. Where the generator is the limit, the broker can do more.
+A run is one `millrace-bench search`, which holds each rate for 3 s. Where the generator is the limit, the broker can
+do more. Apache Kafka's threads wait for each other on one core, so the ratios need not hold on a large machine.
 
 {table(["load", "broker", "records/s", "over Kafka", "CPU µs per record", "limit"], rows)}
 
 ![End-to-end p99 against the offered rate, for every step of the searches](latency.svg)
-"""
+{warnings(results)}"""

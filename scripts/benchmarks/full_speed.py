@@ -2,7 +2,7 @@
 
 import operator
 
-from benchmarks.rivals import MILLRACE, OTHER_BUILD, Options, Rival, Runs, in_turn, running
+from benchmarks.rivals import MILLRACE, OTHER_BUILD, Options, Rival, Runs, in_turn, running, topics
 from benchmarks.summary import cpu_micros, median, number, p99_ms, rate, spread
 
 
@@ -13,10 +13,11 @@ def measure(rivals: list[Rival], loads: list[str], options: Options) -> dict[str
     results = {}
     with running(*rivals):
         for load in loads:
-            for rival in rivals:
-                rival.warm_up(load)
-            run = operator.methodcaller("run", load, "--warm-up", "2s", "--duration", "4s")
-            runs = results[load] = in_turn(rivals, options.runs, run)
+            with topics(rivals, load):
+                for rival in rivals:
+                    rival.warm_up(load, "--topic", load)
+                run = operator.methodcaller("run", load, "--topic", load, "--warm-up", "2s", "--duration", "4s")
+                runs = results[load] = in_turn(rivals, options.runs, run)
             if other := runs.pop(OTHER_BUILD, None):
                 for figure in (rate, cpu_micros, p99_ms):
                     ratio = number(median(figure, runs[MILLRACE]) / median(figure, other))

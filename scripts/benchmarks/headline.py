@@ -15,7 +15,14 @@ RUNS_MAX = 3
 def measure(options: Options) -> list[Fields]:
     command = [paths.BENCH, "headline", "--json", "--broker", paths.MILLRACE, "--data", fresh_directory("benchmark")]
     commands = [[*command, "--kafka", paths.CACHE / "jars"]] + [command] * (min(options.runs, RUNS_MAX) - 1)
-    return [json.loads(subprocess.check_output(list(map(str, line)))) for line in commands]
+    return [report_of(list(map(str, line))) for line in commands]
+
+
+def report_of(command: list[str]) -> Fields:
+    generator = subprocess.run(command, stdout=subprocess.PIPE, text=True)
+    if generator.returncode:
+        raise RuntimeError(f"headline failed: {generator.stdout}")
+    return json.loads(generator.stdout)
 
 
 def render(results: list[Fields]) -> str:

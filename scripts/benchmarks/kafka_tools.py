@@ -25,7 +25,8 @@ def measure(options: Options) -> Runs:
     rival = Rival(MILLRACE)
     results: Runs = {TOOLS: [], GENERATOR: []}
     with running(rival):
-        rival.warm_up("default")
+        with rival.topic("default"):
+            rival.warm_up("default", "--topic", "default")
         for run in range(options.runs):
             for name, clients in ((TOOLS, with_tools), (GENERATOR, with_generator)):
                 topic = f"{clients.__name__}-{run}"
@@ -91,7 +92,8 @@ def render(results: Runs) -> str:
 
 `ProducerPerformance` and `ConsumerPerformance`, in turn with the generator, against one Millrace broker: records of
 1 KiB to {PARTITIONS} partitions, with the clients' defaults. The limit is the offered rate. The rate and the CPU time
-are measured at the broker. Java reports whole milliseconds, and its two JVMs share the generator's core.
+are those of the broker's process, on its own core.
+Java reports whole milliseconds, and its two JVMs share the generator's core.
 
 {table(["figure", *results], rows)}
 """

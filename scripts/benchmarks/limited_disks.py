@@ -78,7 +78,8 @@ def render(results: list[Fields]) -> str:
     return f"""## Limited disks
 
 MB/s of record values, and their share of the disk's bandwidth. Each broker has four shards and its own loop device,
-which its cgroup limits. The runs are consecutive periods of {RUN_SECONDS} s after {WARM_UP_SECONDS} s of warm-up.
+which its cgroup limits. The brokers share one core, and the generator has another.
+The runs are consecutive periods of {RUN_SECONDS} s after {WARM_UP_SECONDS} s of warm-up.
 
 {table(head, map(row, results))}
 """

@@ -13,6 +13,7 @@ LOADS = {
     "keyed-1000": f"{KIB_RECORDS} {KEYS} --producers 2 --partitions 1000 --outstanding 2000 -P linger.ms=500",
     "tiny": f"--closed --record-size 400 {KEYS} --producers 100 --partitions 96 --outstanding 30 -P linger.ms=0",
 }
+PARTITIONS = {"production": 48, "sparse": 96, "singles": 100, "default": 100, "tiny": 96}
 
 
 def options_of(load: str) -> list[str]:

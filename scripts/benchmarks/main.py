@@ -1,6 +1,6 @@
 """Measures the release build, and writes bench/RESULTS.md once every section has been measured with that build.
 
-Without a name it measures the sections that are missing, so an interrupted run continues. All of them take about 70
+Without a name it measures the sections that are missing, so an interrupted run continues. All of them take about 80
 minutes, and need root, two cores, 50 GB of disk and an idle machine. TEST_BINARY and TEST_BENCH name other binaries."""
 
 import argparse
@@ -11,6 +11,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import traceback
 from pathlib import Path
 
 import paths
@@ -83,11 +84,19 @@ def main() -> None:
     files = {name: saved / f"{name}.json" for name in page.SECTIONS}
     is_published = arguments.runs == PUBLISHED_RUNS
     options = Options(arguments.runs, arguments.other and arguments.other.resolve())
+    failed = []
     for name in arguments.sections or [name for name, file in files.items() if not (is_published and file.exists())]:
-        results = page.SECTIONS[name].measure(options)
+        try:
+            results = page.SECTIONS[name].measure(options)
+        except (RuntimeError, AssertionError):
+            traceback.print_exc()
+            failed.append(name)
+            continue
         if is_published:
             files[name].write_text(json.dumps(results))
         print(page.SECTIONS[name].render(results), flush=True)
+    if failed:
+        sys.exit(f"bench/RESULTS.md is unchanged; failed: {', '.join(failed)}")
     if missing := [name for name, file in files.items() if not file.exists()]:
         print(f"bench/RESULTS.md is unchanged; this build lacks {', '.join(missing)}")
     elif is_published:

@@ -13,6 +13,7 @@ from benchmarks.summary import (
     rss_mib,
     spread,
     table,
+    warnings,
 )
 
 FIGURES = {
@@ -40,8 +41,8 @@ def render(results: dict[str, Runs]) -> str:
             rows.append(["", name, spread(map(figure, ours)), spread(map(figure, kafka)), verdict])
     return f"""## One broker
 
-Producers alone, in a closed loop. A run measures 4 s on a new topic. Millrace writes small appends twice, to its
+Producers alone, in a closed loop. A run measures 4 s. Millrace writes small appends twice, to its
 journal and to their segments. It keeps recent records in its own memory; Kafka's are in the page cache, outside RSS.
 
 {table(["load", "figure", MILLRACE, KAFKA, "Millrace's lead"], rows)}
-"""
+{warnings(results)}"""

@@ -3,7 +3,7 @@
 import paths
 from benchmarks import capacity, chart, headline, kafka_tools, limited_disks, one_broker, sizing, three_brokers
 from benchmarks.loads import LOADS
-from benchmarks.rivals import MILLRACE
+from benchmarks.rivals import MILLRACE, SEGMENT_MIB, WARM_UP_SECONDS_MAX
 from benchmarks.summary import table
 from harness import GIB, Fields
 
@@ -30,15 +30,18 @@ Machine: {hardware}, {system}; Apache Kafka {first_headline["kafka"]["version"]}
 
 ## Method
 
-* The brokers have one shard each and run on one core, and the generator on another, unless a section says otherwise.
-* A figure is the median of five runs, with the lowest and the highest. Rivals take turns. The speed of a virtual
-  machine changes within minutes, so compare within a table only.
-* Warm-up lasts until rate and memory are level, for up to 40 s. Before that, Apache Kafka gets a minute of load, during
-  which its compiler may use all cores.
-* Millrace acknowledges a record when it is on the disk, and Apache Kafka when it is in the page cache.
+A figure is a median, with the lowest and the highest run. The speed of a virtual machine changes within minutes, so
+compare within a table only. Millrace acknowledges a record when it is on the disk, and Apache Kafka when it is in the
+page cache. The first three sections have this method; the others state their own.
+
+* The brokers have one shard each and run on one core, and the generator on another. Rivals take turns for five runs.
+* Warm-up lasts until rate and memory are level, for up to {WARM_UP_SECONDS_MAX} s. Before that, Apache Kafka gets a
+  minute of load, during which its compiler may use all cores.
+* The warm-up and the runs share a topic whose segment size and retention are {SEGMENT_MIB} MiB.
 * Apache Kafka has a heap of 2 GiB, the collector options of its start script, and socket buffers that the kernel sizes.
-  Its page cache is written back every 2 s, for which no request waits by design.
-* CPU time is that of the brokers and of the kernel's threads, so it includes writeback.
+  Its page cache is written back every 2 s, so that a short run includes that work. This raises its p99, and is not done
+  for `sparse`, which writes little.
+* CPU time per record is that of the brokers and of the kernel's threads, so it includes writeback.
 * [The limit](README.md#reading-a-report) is the one that most runs reported.
 
 {table(["load", "options of `millrace-bench run`"], ([f"`{name}`", f"`{line}`"] for name, line in LOADS.items()))}

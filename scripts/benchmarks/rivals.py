@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import paths
-from benchmarks.loads import options_of
+from benchmarks.loads import PARTITIONS, options_of
 from broker import JAVA_AS_SHIPPED, fresh_directory
 from harness import MIB, TIMEOUT, Admin, Background, Cluster, Disk, Fields, Limits, Node, wait_until
 
@@ -20,13 +20,15 @@ CORES = os.sched_getaffinity(0)
 BROKER_CORE, GENERATOR_CORE = min(CORES), max(CORES)
 ON_GENERATOR_CORE = ["taskset", "-c", str(GENERATOR_CORE)]
 PORTS_PER_CLUSTER = 20
+SEGMENT_MIB = 64
+WARM_UP_SECONDS_MAX = 120
 WRITEBACK_INTERVAL_SECONDS = 2
 KAFKA_COMPILE_SECONDS, KAFKA_WARM_UP_SECONDS = 40, 20
 SETTINGS = {
     "millrace.journal.bytes": 64 * MIB,  # the default, which the tests lower
     "log.initial.task.delay.ms": 0,
     "log.retention.check.interval.ms": 5000,
-    "log.segment.delete.delay.ms": 0,
+    "log.segment.delete.delay.ms": 500,  # with 0, Kafka looks for deleted logs every millisecond
     "socket.listen.backlog.size": 1024,
 }
 JVM_OPTIONS = ["-Xms2G", "-Xmx2G", "-XX:ActiveProcessorCount=2"]
@@ -72,6 +74,7 @@ class Rival:
     tls: bool = False
     disk: Disk | None = None
     cluster: Cluster = dataclasses.field(init=False)
+    warm_up_warnings: dict[str, list[str]] = dataclasses.field(default_factory=dict)
 
     @property
     def is_kafka(self) -> bool:
@@ -88,12 +91,23 @@ class Rival:
             self.run("sparse", "--rate", "3k", "--warm-up", "0s", "--duration", f"{KAFKA_COMPILE_SECONDS}s")
         self._confine({BROKER_CORE})
 
+    @contextlib.contextmanager
+    def topic(self, load: str) -> Iterator[None]:
+        """A topic with the name of the load. Runs that share it do not measure the creation of its files."""
+        configs = dict.fromkeys(["segment.bytes", "retention.bytes"], SEGMENT_MIB * MIB)
+        self.cluster.admin.create_topic(load, PARTITIONS[load], self.brokers, configs=configs)
+        yield
+        self.cluster.admin.delete_topic(load)
+        self._wait_until_deleted(load)
+
     def warm_up(self, load: str, *options: object) -> Fields:
         least_seconds = KAFKA_WARM_UP_SECONDS if self.is_kafka else 0
         if self.is_kafka:
             self._confine(CORES)
-        report = self.run(load, *options, "--warm-up", f"{least_seconds}s", "--until-steady", "40s", "--duration", "1s")
+        times = ["--warm-up", f"{least_seconds}s", "--until-steady", f"{WARM_UP_SECONDS_MAX}s", "--duration", "1s"]
+        report = self.run(load, *options, *times)
         self._confine({BROKER_CORE})
+        self.warm_up_warnings[load] = [warning for warning in report["warnings"] if "warm-up" in warning]
         return report
 
     def run(self, load: str, *options: object, command: str = "run") -> Fields:
@@ -102,19 +116,27 @@ class Rival:
         common = ["--replication-factor", self.brokers, "--give-up", "60s"]
         common += ["--broker-pid", ",".join(str(node.pid) for node in nodes)]
         line = self.cluster.bench_command(*options_of(load), *options, *common, command=command)
-        with Background(os.sync, WRITEBACK_INTERVAL_SECONDS) if self.is_kafka else contextlib.nullcontext():
+        # `sparse` writes little, and the pauses of a forced writeback would decide its p99.
+        forces_writeback = self.is_kafka and load != "sparse"
+        with Background(os.sync, WRITEBACK_INTERVAL_SECONDS) if forces_writeback else contextlib.nullcontext():
             generator = subprocess.run([*ON_GENERATOR_CORE, *line], stdout=subprocess.PIPE, text=True)
         report = json.loads(generator.stdout or "{}")
         if generator.returncode:
             missed = [step["missed"] for step in report.get("load_curve", [])]
-            sys.exit(f"{load} failed on {self.name}: {report.get('complaints')} {report.get('failures')} {missed}")
+            causes = [report.get("complaints"), report.get("failures"), missed]
+            raise RuntimeError(f"{load} failed on {self.name}: {causes}")
         if duplicated := report["account"]["duplicated"]:  # a rebalance allows that
             report["warnings"].append(f"{duplicated} records were consumed twice")
-        wait_until(lambda: not any(any(node.data.glob("bench-*")) for node in nodes), "the topics are deleted")
-        os.sync()
+        report["warnings"] += self.warm_up_warnings.get(load, [])
+        self._wait_until_deleted("bench")
         progress = f"{load}, {self.name}: {report['records_per_second']:,.0f} records/s, limit: {report['limit']}"
         print(progress, *report["warnings"], sep="; ", file=sys.stderr, flush=True)
         return report
+
+    def _wait_until_deleted(self, prefix: str) -> None:
+        nodes = self.cluster.nodes
+        wait_until(lambda: not any(any(node.data.glob(f"{prefix}-*")) for node in nodes), "the topics are deleted")
+        os.sync()
 
     def _confine(self, cores: set[int]) -> None:
         for node in self.cluster.nodes:
@@ -131,6 +153,14 @@ def running(*rivals: Rival) -> Iterator[None]:
             stack.callback(shutil.rmtree, directory)
             cluster = Cluster(directory, paths.FIRST_PORT + place * PORTS_PER_CLUSTER, rival.node_type)
             rival.start(stack.enter_context(cluster))
+        yield
+
+
+@contextlib.contextmanager
+def topics(rivals: list[Rival], load: str) -> Iterator[None]:
+    with contextlib.ExitStack() as stack:
+        for rival in rivals:
+            stack.enter_context(rival.topic(load))
         yield
 
 

@@ -37,6 +37,16 @@ def limit(reports: list[Fields]) -> str:
     return statistics.mode(report["limit"] for report in reports)
 
 
+def warnings(results: dict[str, dict[str, list[Fields]]]) -> str:
+    """A list of the first warning for each load and broker, or nothing."""
+    items = []
+    for load, runs in results.items():
+        for name, reports in runs.items():
+            if warned := [report["warnings"][0] for report in reports if report["warnings"]]:
+                items.append(f"* `{load}`, {name}, {len(warned)} of {len(reports)} runs: {warned[0]}\n")
+    return "\nThe generator warned:\n\n" + "".join(items) if items else ""
+
+
 def number(value: float) -> str:
     """Three significant digits."""
     return f"{float(f'{value:.3g}'):,.10g}"

@@ -2,7 +2,7 @@
 
 from benchmarks import full_speed
 from benchmarks.rivals import MILLRACE, Options, Rival, Runs
-from benchmarks.summary import Figure, cpu_micros, limit, rate, spread, table
+from benchmarks.summary import Figure, cpu_micros, limit, rate, spread, table, warnings
 
 FIGURES: dict[str, Figure] = {
     "records/s": rate,
@@ -23,10 +23,10 @@ def render(results: dict[str, Runs]) -> str:
     consumed = spread(run["consumed_records_per_second"] / rate(run) for run in results["production"][MILLRACE])
     return f"""## Three brokers
 
-The same closed loops with three replicas and `acks=all`. The three brokers share one core and one disk, and their CPU
+Closed loops with three replicas and `acks=all`. The three brokers share one core and one disk, and their CPU
 time is summed. Apache Kafka is left out, because three JVMs on one core would not be a fair comparison.
 
 {table(["load", *FIGURES, "limit"], rows)}
 
 The consumer group of `production` read {consumed} times the produced rate.
-"""
+{warnings(results)}"""

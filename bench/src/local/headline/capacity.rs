@@ -40,7 +40,8 @@ const BROKER_SETTINGS: [(&str, &str); 5] = [
     ("group.initial.rebalance.delay.ms", "0"),
     ("log.initial.task.delay.ms", "0"),
     ("log.retention.check.interval.ms", "1000"),
-    ("log.segment.delete.delay.ms", "0"),
+    // With 0, Kafka looks for deleted logs every millisecond.
+    ("log.segment.delete.delay.ms", "500"),
     ("millrace.pin.cores", "false"),
 ];
 
@@ -62,9 +63,13 @@ pub(super) fn measure(
     let directory = File::open(&site.directory).map_err(|error| error.to_string())?;
     let mut workload = shortened(&workload(site, layout)?, scale);
     let warm_up_seconds = kafka.map_or(0.0, |_| KAFKA_WARM_UP_SECONDS * scale);
+    let mut writeback = Ok(());
     let write_back = || {
         sleep(WRITEBACK_INTERVAL);
-        kafka.is_none() || rustix::fs::syncfs(&directory).is_err()
+        if kafka.is_some() {
+            writeback = rustix::fs::syncfs(&directory);
+        }
+        kafka.is_none() || writeback.is_err()
     };
     let (mut found, mut caveats) = load::watched(write_back, |_| {
         let warm = warm_up(&mut cluster, &mut workload, warm_up_seconds, scale)?;
@@ -81,6 +86,7 @@ pub(super) fn measure(
         }
         Ok::<_, String>((found, caveats))
     })?;
+    writeback.map_err(|error| format!("cannot write back Apache Kafka's page cache: {error}"))?;
     found.sort_by(|one, other| one.rate.total_cmp(&other.rate));
     let median = &found[SEARCHES / 2];
     if median.limit == limit::GENERATOR {
