@@ -57,6 +57,7 @@ The highest rate that one broker on one core acknowledges and delivers to a cons
 `production` has keyed JSON in full lz4 batches; `sparse` has the same records from 200 producers, in small batches.
 A run is one `millrace-bench search`, which holds each rate for 3 s. Where the generator is the limit, the broker can
 do more. Apache Kafka's threads wait for each other on one core, so the ratios need not hold on a large machine.
+Its compiler also shares that core, and may still be at work during `sparse`: compare with its highest run there.
 
 {table(["load", "broker", "records/s", "over Kafka", "CPU µs per record", "limit"], rows)}
 
