@@ -122,6 +122,9 @@ pub trait Machine: Sized + 'static {
     /// Sets whether the next requests are refused if they would add state. A replay never is.
     fn refuse_new_state(&mut self, _refuses: bool) {}
 
+    /// Sets the current `max.message.bytes` of the coordinator's topic.
+    fn limit_batch_bytes(&mut self, _bytes_max: usize) {}
+
     /// Called on unload. Returns the effects that fail the waiting requests.
     fn abandon(&mut self) -> Vec<Self::Effect>;
 

@@ -111,6 +111,8 @@ impl<M: Coordinated> Running<M> {
         let now = now();
         let is_critical = memory::pressure() == Pressure::Critical;
         self.machine.borrow_mut().refuse_new_state(is_critical);
+        let batch_bytes_max = self.partition.log().config().max_message_bytes;
+        self.machine.borrow_mut().limit_batch_bytes(batch_bytes_max);
         let decision = decide(&mut self.machine.borrow_mut(), now);
         let appending = self.replay_and_append(
             shard,

@@ -57,6 +57,10 @@ impl Machine for Groups {
         self.refuses_new_state = refuses;
     }
 
+    fn limit_batch_bytes(&mut self, bytes_max: usize) {
+        self.settings.record_bytes_max = bytes_max;
+    }
+
     fn abandon(&mut self) -> Vec<Reply> {
         self.abandon()
     }

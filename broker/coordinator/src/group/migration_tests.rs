@@ -247,3 +247,69 @@ fn a_group_can_be_deleted_once_its_last_member_has_timed_out() {
     harness.restart();
     assert!(harness.groups.get(GROUP).is_none());
 }
+
+#[test]
+fn an_empty_consumer_group_becomes_classic_and_keeps_its_offsets() {
+    let (mut harness, image) = (Harness::new(), cluster());
+    harness.commit("", -1, &[("t", 0, 7)]).unwrap();
+    heartbeat(&mut harness, "new", 0, &image).unwrap();
+    heartbeat(&mut harness, "new", -1, &image).unwrap();
+    classic_pair(&mut harness);
+    harness.restart();
+    assert_eq!(harness.classic().member_count(), 2);
+    assert_eq!(harness.offset("t", 0, true), Ok(7));
+}
+
+#[test]
+fn a_group_with_a_custom_assignor_is_not_upgraded() {
+    let (mut harness, image) = (Harness::new(), cluster());
+    let join = harness.join(join_subscribed_to_t());
+    harness.advance(std::time::Duration::from_secs(7));
+    let joined = harness.joined(join);
+    let custom = ConsumerProtocolAssignment {
+        assigned_partitions: Vec::new(),
+        user_data: Some("tasks".into()),
+    };
+    let custom = String::from_utf8(bytes(&custom)).unwrap();
+    harness.sync(&joined, &[(&joined.member_id, &custom)]);
+    let rejected = heartbeat(&mut harness, "new", 0, &image).unwrap_err();
+    assert_eq!(rejected.code, ErrorCode::GroupIdNotFound);
+    assert_eq!(harness.heartbeat(&joined.member_id, 1), ErrorCode::None);
+}
+
+/// Joins with the consumer protocol and the instance id `i`.
+fn join_static(harness: &mut Harness, member: &str, topic: &str) -> Result<(), ErrorCode> {
+    let request = ConsumerGroupHeartbeatRequest {
+        group_id: GROUP.to_owned(),
+        member_id: member.to_owned(),
+        instance_id: Some("i".to_owned()),
+        rebalance_timeout_ms: 30_000,
+        subscribed_topic_names: Some(vec![topic.to_owned()]),
+        topic_partitions: Some(Vec::new()),
+        ..Default::default()
+    };
+    let at = (harness.now, &*harness.image);
+    let result = harness
+        .groups
+        .consumer_heartbeat(&request, 1, &ClientInfo::default(), at);
+    harness.apply(result).map(drop).map_err(|error| error.code)
+}
+
+#[test]
+fn a_classic_member_that_replaces_the_last_consumer_downgrades_the_group() {
+    for (topic_before, state) in [("t", State::Stable), ("u", State::PreparingRebalance)] {
+        let mut harness = Harness::new();
+        join_static(&mut harness, "new", topic_before).unwrap();
+        let join = harness.join(JoinRequest {
+            instance_id: Some("i".to_owned()),
+            ..join_subscribed_to_t()
+        });
+        let joined = harness.joined(join);
+        assert_eq!(harness.classic().state(), state);
+        harness.classic().check_invariants();
+        harness.restart();
+        assert_eq!(harness.classic().member_count(), 1);
+        let alive = harness.heartbeat_as(&joined.member_id, Some("i"), joined.generation_id);
+        assert_eq!(alive, ErrorCode::None);
+    }
+}

@@ -83,14 +83,20 @@ impl ClassicGroup {
         group
     }
 
+    pub(crate) fn selected_protocol(&self) -> Option<&str> {
+        self.protocol.as_deref()
+    }
+
     /// Completes a downgrade from the consumer protocol: records the group, starts the sessions,
-    /// and rebalances to reassign the partitions of the members that left.
-    pub(crate) fn complete_downgrade(&mut self, context: &mut Context<'_>) {
+    /// and rebalances unless its assignment is current.
+    pub(crate) fn complete_downgrade(&mut self, is_stable: bool, context: &mut Context<'_>) {
         context.records.push(self.to_record(context.group_id));
         for id in self.ids_in_order() {
             self.renew_session(&Rc::clone(&id), context);
         }
-        self.prepare_rebalance(Cause::of_group(Reason::Downgraded), context);
+        if !is_stable {
+            self.prepare_rebalance(Cause::of_group(Reason::Downgraded), context);
+        }
     }
 
     /// Prepares an upgrade to the consumer protocol by telling all waiting members to rejoin.

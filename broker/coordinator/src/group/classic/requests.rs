@@ -53,7 +53,10 @@ impl Groups {
         if self.refuses_member(group_id, &request.member_id, request.instance_id.as_deref()) {
             return reject(&request.member_id, OUT_OF_MEMORY);
         }
-        if self.consumer(group_id).is_some() {
+        if self
+            .consumer(group_id)
+            .is_some_and(|group| !group.is_empty())
+        {
             return self.join_consumer(group_id, &request, (now, image));
         }
         let metadata = request.protocols.iter();
@@ -71,11 +74,14 @@ impl Groups {
             }
         }
         let (group, mut tombstones) = (self.group_or_new(group_id), Vec::new());
-        if matches!(group.kind, Kind::Streams(_)) && group.has_no_members() {
+        if matches!(group.kind, Kind::Consumer(_) | Kind::Streams(_)) && group.has_no_members() {
+            if !request.member_id.is_empty() {
+                return reject(&request.member_id, ErrorCode::UnknownMemberId);
+            }
             // The application returns to the classic protocol and keeps its offsets.
             (tombstones, group.kind) = (group.tombstones(), Kind::default());
         } else if !matches!(group.kind, Kind::Classic(_)) {
-            return reject(&request.member_id, ErrorCode::InconsistentGroupProtocol);
+            return reject("", ErrorCode::InconsistentGroupProtocol);
         }
         let joined = self.classic(group_id, now, |group, context| group.join(request, context));
         let mut joined = joined.unwrap_or_else(|| GroupDecision::only(()));

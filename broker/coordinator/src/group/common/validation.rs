@@ -27,10 +27,24 @@ pub(crate) fn check_ids(
     rack_id.map_or(Ok(()), |id| check(id, "RackId can't be empty."))
 }
 
-pub(crate) fn check_epoch(is_valid: bool) -> Result<(), ApiError> {
-    require(
-        is_valid,
-        ErrorCode::FencedMemberEpoch,
-        "The member's epoch is not the coordinator's: it must give up its assignment and join again.",
-    )
+/// Accepts the member's current epoch, 0 for a rejoin, and the previous one after a lost response.
+pub(crate) fn check_epoch(
+    group_type: &str,
+    epoch: i32,
+    current: i32,
+    missed_response: bool,
+) -> Result<(), ApiError> {
+    if epoch == 0 || epoch == current || missed_response {
+        return Ok(());
+    }
+    let relation = if epoch > current {
+        "greater"
+    } else {
+        "smaller"
+    };
+    let message = format!(
+        "The {group_type} group member has a {relation} member epoch ({epoch}) than the one known by \
+         the group coordinator ({current}). The member must abandon all its partitions and rejoin."
+    );
+    Err(ApiError::new(ErrorCode::FencedMemberEpoch, message))
 }

@@ -15,11 +15,11 @@ use protocol::messages::join_group_response::JoinGroupResponse;
 use protocol::messages::leave_group_response::MemberResponse;
 use protocol::messages::sync_group_response::SyncGroupResponse;
 
-use crate::group::classic::{JoinRequest, LeavingMember, SyncRequest};
+use crate::group::classic::{JoinRequest, LeavingMember, Protocol, SyncRequest};
 use crate::group::common::member_timers::{Timer, TimerChange};
 use crate::group::consumer::embedded::{self, PROTOCOL_TYPE};
 use crate::group::consumer::group::ConsumerGroup;
-use crate::group::consumer::heartbeat::{group_full, known_member};
+use crate::group::consumer::heartbeat::{check_group_size, known_member};
 use crate::group::consumer::member::{ClassicMember, Member, MemberState};
 use crate::group::consumer::records::ConsumerRecord;
 use crate::group::consumer::resolution::{self, PatternChange};
@@ -36,16 +36,19 @@ pub(crate) fn join(
     request: &JoinRequest,
     context: Context<'_>,
 ) -> Result<Step<JoinGroupResponse>, ApiError> {
+    let migration = &context.settings.migration;
+    if !migration.upgrade && !migration.downgrade {
+        return Err(ErrorCode::InconsistentGroupProtocol.into());
+    }
     let is_unknown = request.member_id.is_empty();
     let member_id = if is_unknown {
         &request.fresh_id
     } else {
         &request.member_id
     };
-    if group.member_count() >= context.settings.members_max && group.member(member_id).is_none() {
-        return Err(group_full(context.settings.members_max));
-    }
-    let subscription = check_protocols(group, request, member_id)?;
+    let instance_id = request.instance_id.as_deref();
+    check_group_size(group, member_id, instance_id, context)?;
+    let preferred = check_protocols(group, request, member_id)?;
     let mut builder = StepBuilder::new(group, context);
     if is_unknown && request.instance_id.is_none() && request.needs_known_id {
         return Ok(builder.finish(JoinGroupResponse {
@@ -64,6 +67,10 @@ pub(crate) fn join(
             .cloned()
             .unwrap_or_else(|| Member::new(member_id)),
     };
+    let subscription = embedded::subscription(&preferred.metadata).map_err(|_| {
+        let message = format!("Member {member_id}'s subscription is malformed.");
+        ApiError::new(ErrorCode::UnknownServerError, message)
+    })?;
     let member = with_request(&before, request, &subscription, context);
     let after = update_and_reconcile(&mut builder, &before, &member, &subscription)?;
     builder.timers.extend([
@@ -78,10 +85,14 @@ pub(crate) fn join(
         generation_id: after.epoch,
         protocol_type: Some(PROTOCOL_TYPE.to_owned()),
         protocol_name: protocol_name(&after).map(str::to_owned),
-        member_id: after.id,
+        member_id: after.id.clone(),
         ..empty_join_response()
     };
-    Ok(builder.finish(response))
+    let predecessor = instance_id.and_then(|id| group.static_member(id));
+    Ok(Step {
+        classic_successor: predecessor.map(|_| after),
+        ..builder.finish(response)
+    })
 }
 
 /// Updates the group epoch and the target assignment for the joining member, and reconciles it.
@@ -129,11 +140,12 @@ fn empty_join_response() -> JoinGroupResponse {
 
 /// The client-side assignors are not used here, but a member must support one that all other
 /// classic members support, because the group may be downgraded to the classic protocol.
-fn check_protocols(
+/// Returns the member's preferred protocol.
+fn check_protocols<'r>(
     group: &ConsumerGroup,
-    request: &JoinRequest,
+    request: &'r JoinRequest,
     member_id: &str,
-) -> Result<ConsumerProtocolSubscription, ApiError> {
+) -> Result<&'r Protocol, ApiError> {
     let classic = || group.members().filter_map(|member| member.classic.as_ref());
     let all_offer = |name: &str| {
         classic().all(|member| member.protocols.iter().any(|(offered, _)| offered == name))
@@ -143,14 +155,9 @@ fn check_protocols(
             .protocols
             .iter()
             .any(|protocol| all_offer(&protocol.name));
-    let first = request.protocols.first().filter(|_| fits);
-    let Some(first) = first else {
+    request.protocols.first().filter(|_| fits).ok_or_else(|| {
         let message = format!("Member {member_id}'s protocols are not supported.");
-        return Err(ApiError::new(ErrorCode::InconsistentGroupProtocol, message));
-    };
-    embedded::subscription(&first.metadata).map_err(|_| {
-        let message = format!("Member {member_id}'s subscription is malformed.");
-        ApiError::new(ErrorCode::UnknownServerError, message)
+        ApiError::new(ErrorCode::InconsistentGroupProtocol, message)
     })
 }
 

@@ -43,6 +43,13 @@ pub(crate) fn reported(
         .collect()
 }
 
+/// Whether an assignment has data of a custom assignor, which the broker's assignors would lose.
+pub(crate) fn has_user_data(assignment: &Bytes) -> bool {
+    let decoded: Option<ConsumerProtocolAssignment> = decode(assignment).ok();
+    let user_data = decoded.and_then(|assignment| assignment.user_data);
+    user_data.is_some_and(|data| !data.is_empty())
+}
+
 /// Decodes the assignment of a classic member, and tags each partition with `epoch`.
 ///
 /// # Errors

@@ -14,6 +14,7 @@ use protocol::messages::consumer_group_heartbeat_response::{
 };
 
 use crate::group::common::member_timers::Timer;
+use crate::group::common::validation;
 use crate::group::consumer::fence;
 use crate::group::consumer::group::ConsumerGroup;
 use crate::group::consumer::member::{LEAVE_EPOCH, LEAVE_STATIC_EPOCH, Member};
@@ -151,9 +152,7 @@ fn join_or_update(
     } else {
         &request.member_id
     };
-    if group.member_count() >= context.settings.members_max && group.member(member_id).is_none() {
-        return Err(group_full(context.settings.members_max));
-    }
+    check_group_size(group, member_id, request.instance_id.as_deref(), context)?;
     let mut builder = StepBuilder::new(group, context);
     let before = find_or_create(&mut builder, request, member_id)?;
     let replaced = request
@@ -220,11 +219,23 @@ fn assignment_of(member: &Member) -> ResponseAssignment {
     ResponseAssignment { topic_partitions }
 }
 
-pub(super) fn group_full(members_max: usize) -> ApiError {
-    ApiError::new(
+/// A static member that returns takes no further place, whatever its member id.
+pub(super) fn check_group_size(
+    group: &ConsumerGroup,
+    member_id: &str,
+    instance_id: Option<&str>,
+    context: Context<'_>,
+) -> Result<(), ApiError> {
+    let members_max = context.settings.members_max;
+    let is_known = group.member(member_id).is_some()
+        || instance_id.is_some_and(|id| group.static_member(id).is_some());
+    if is_known || group.member_count() < members_max {
+        return Ok(());
+    }
+    Err(ApiError::new(
         ErrorCode::GroupMaxSizeReached,
         format!("The consumer group has reached its maximum capacity of {members_max} members."),
-    )
+    ))
 }
 
 /// Returns the member with this id.
@@ -276,23 +287,10 @@ fn check_epoch(
     epoch: i32,
     reported: Option<&[ReportedPartitions]>,
 ) -> Result<(), ApiError> {
-    let missed_response =
-        epoch == member.previous_epoch && reported.is_some_and(|owned| member.covers(owned));
-    let relation = if epoch == 0 || epoch == member.epoch {
-        return Ok(());
-    } else if epoch > member.epoch {
-        "greater"
-    } else if missed_response {
-        return Ok(());
-    } else {
-        "smaller"
-    };
-    let message = format!(
-        "The consumer group member has a {relation} member epoch ({epoch}) than the one known by \
-         the group coordinator ({}). The member must abandon all its partitions and rejoin.",
-        member.epoch
-    );
-    Err(ApiError::new(ErrorCode::FencedMemberEpoch, message))
+    let missed_response = epoch < member.epoch
+        && epoch == member.previous_epoch
+        && reported.is_some_and(|owned| member.covers(owned));
+    validation::check_epoch("consumer", epoch, member.epoch, missed_response)
 }
 
 /// Returns the member updated from the request. Omitted fields keep their values.

@@ -1,6 +1,6 @@
 //! Online migration between the group protocols. A classic group is upgraded when a member of the
-//! consumer protocol joins, and a consumer group is downgraded when the last such member leaves.
-//! Pure.
+//! consumer protocol joins, and a consumer group is downgraded when the last such member leaves
+//! or is replaced. Pure.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ use crate::group::consumer::embedded;
 use crate::group::consumer::group::ConsumerGroup;
 use crate::group::consumer::member::{ClassicMember, Member, MemberState};
 use crate::group::consumer::records::ConsumerRecord;
-use crate::group::consumer::step::Context;
+use crate::group::consumer::step::{Context, Step};
 use crate::group::consumer::subscription::Preview;
 
 /// Converts a non-empty classic group, and returns the consumer group with its records. Each member
@@ -47,8 +47,15 @@ pub(crate) fn upgraded(
         ));
     }
     let epoch = classic.generation();
-    let members: Result<Vec<Member>, DecodeError> = classic
-        .migrated_members()
+    let migrated_members = classic.migrated_members();
+    let has_user_data = |member: &MigratedMember| embedded::has_user_data(&member.assignment);
+    if migrated_members.iter().any(has_user_data) {
+        return Err(cannot_upgrade(
+            "an unsupported custom assignor is in use. Please refer to the documentation or switch \
+             to a default assignor before re-attempting the upgrade",
+        ));
+    }
+    let members: Result<Vec<Member>, DecodeError> = migrated_members
         .into_iter()
         .map(|migrated| member_of(migrated, epoch, context))
         .collect();
@@ -157,26 +164,42 @@ pub(crate) fn loaded_timers(
         .chain(revocation)
 }
 
-/// Returns the members of the classic group that results without `removed`, or `None` if the group
-/// is not downgraded.
-pub(crate) fn downgraded(
+/// The classic group that replaces a consumer group.
+pub(crate) struct Downgrade {
+    pub(crate) members: Vec<MigratedMember>,
+    /// Every member has its current assignment, so no rebalance is needed.
+    pub(crate) is_stable: bool,
+}
+
+/// Returns the classic group that results from a step, or `None` if the group is not downgraded.
+pub(crate) fn downgraded<R>(
     group: &ConsumerGroup,
-    removed: &BTreeSet<String>,
+    step: &Step<R>,
     context: Context<'_>,
-) -> Option<Vec<MigratedMember>> {
+) -> Option<Downgrade> {
+    let successor = step.classic_successor.as_ref();
+    if step.removed.is_empty() && successor.is_none() {
+        return None;
+    }
+    let is_replaced =
+        |old: &Member| successor.is_some_and(|new| new.instance_id == old.instance_id);
     let remaining: Vec<&Member> = group
         .members()
-        .filter(|member| !removed.contains(&member.id))
+        .filter(|member| !step.removed.contains(&member.id) && !is_replaced(member))
+        .chain(successor)
         .collect();
     let allowed = context.settings.migration.downgrade
         && (1..=context.settings.classic_members_max).contains(&remaining.len());
-    if removed.is_empty() || !allowed {
+    if !allowed {
         return None;
     }
-    remaining
-        .into_iter()
-        .map(|member| to_migrated(member, context))
-        .collect()
+    let is_reconciled =
+        |member: &&Member| member.state == MemberState::Stable && member.epoch == group.epoch();
+    let members = remaining.iter().map(|member| to_migrated(member, context));
+    Some(Downgrade {
+        members: members.collect::<Option<_>>()?,
+        is_stable: step.rebalance(group).is_none() && remaining.iter().all(is_reconciled),
+    })
 }
 
 fn to_migrated(member: &Member, context: Context<'_>) -> Option<MigratedMember> {

@@ -200,6 +200,9 @@ impl Groups {
         {
             cause.log(group_id, "consumer", epoch);
         }
+        let downgrade = self
+            .consumer(group_id)
+            .and_then(|group| migration::downgraded(group, &step, context));
         let response = (step.response, step.resolve);
         let Some(group) = self.groups.get_mut(group_id) else {
             return GroupDecision::only(response);
@@ -207,15 +210,17 @@ impl Groups {
         let Kind::Consumer(consumer) = &mut group.kind else {
             return GroupDecision::only(response);
         };
-        if let Some(migrated_members) = migration::downgraded(consumer, &step.removed, context) {
+        if let Some(downgrade) = downgrade {
             let records = of_group(group_id, fence::group_tombstones(consumer));
             let (generation, wall_ms) = (consumer.epoch(), context.now.wall_ms);
             group.kind = Kind::Classic(ClassicGroup::from_migrated_members(
-                migrated_members,
+                downgrade.members,
                 generation,
                 wall_ms,
             ));
-            let downgraded = self.classic(group_id, context.now, ClassicGroup::complete_downgrade);
+            let downgraded = self.classic(group_id, context.now, |classic, context| {
+                classic.complete_downgrade(downgrade.is_stable, context);
+            });
             let mut decision = downgraded.unwrap_or_else(|| GroupDecision::only(()));
             decision.records.splice(0..0, records);
             return with_response(decision, |()| response);
@@ -261,14 +266,18 @@ impl Groups {
             client_host: joining.client_host.clone(),
             fresh_id: joining.fresh_id.clone(),
         };
-        let joined = self.run_consumer_step(group_id, &sender, at, |group, context| {
+        let mut joined = self.run_consumer_step(group_id, &sender, at, |group, context| {
             classic_member::join(group, joining, context)
         });
-        let member_id = joining.member_id.as_str();
+        if let Some(Kind::Classic(downgraded)) = self.get(group_id).map(|group| &group.kind)
+            && let Ok(response) = &mut joined.response
+        {
+            // The member's `SyncGroup` goes to the classic group.
+            response.generation_id = downgraded.generation();
+            response.protocol_name = downgraded.selected_protocol().map(str::to_owned);
+        }
         reply(joined, joining.token, |joined| {
-            DelayedResponse::Join(
-                joined.unwrap_or_else(|error| join_error_response(member_id, error)),
-            )
+            DelayedResponse::Join(joined.unwrap_or_else(|error| join_error_response("", error)))
         })
     }
 

@@ -81,7 +81,9 @@ fn schedule(builder: &mut StepBuilder<'_>, patterns: &BTreeSet<&str>, is_new: bo
     let (resolved_with, resolved_at) = last_resolved(builder.group);
     let age = resolved_at.map(|at| context.now.wall_ms.saturating_sub(at));
     // A negative age means that the clock was set back, and does not delay the resolution.
-    if age.is_some_and(|age| (0..=INTERVAL_MS_MIN).contains(&age)) {
+    let is_too_soon = age.is_some_and(|age| (0..=INTERVAL_MS_MIN).contains(&age));
+    let is_first_pattern = is_new && patterns.len() == 1;
+    if is_too_soon && !is_first_pattern {
         return;
     }
     let image_offset = context.image.applied.offset;
@@ -113,6 +115,14 @@ fn last_resolved(group: &ConsumerGroup) -> (i64, Option<i64>) {
     (oldest, known().map(|resolved| resolved.timestamp_ms).max())
 }
 
+/// Whether a member with this pattern has partitions, which may be those of its previous pattern.
+fn has_targets(group: &ConsumerGroup, text: &str) -> bool {
+    let mut subscribers = group
+        .members()
+        .filter(|member| member.pattern() == Some(text));
+    subscribers.any(|member| !group.target(&member.id).is_empty())
+}
+
 /// Applies the result of a resolution. The topic names must be sorted.
 pub(crate) fn resolved(
     group: &ConsumerGroup,
@@ -138,7 +148,8 @@ pub(crate) fn resolved(
             let known = known.topics.iter().map(Rc::as_ref);
             !known.eq(topics.iter().map(String::as_str))
         });
-        bumps_epoch |= changed;
+        let is_without_effect = known.is_none() && topics.is_empty() && !has_targets(group, &text);
+        bumps_epoch |= changed && !is_without_effect;
         let refresh_ms = context.settings.pattern_refresh_ms;
         let is_recent =
             |known: &Resolved| context.now.wall_ms < known.timestamp_ms.saturating_add(refresh_ms);

@@ -52,6 +52,8 @@ pub(crate) struct Step<R> {
     pub(crate) removed: BTreeSet<String>,
     /// They have timed out, instead of leaving.
     pub(crate) is_timeout: bool,
+    /// A member of the classic protocol that takes over the instance id of an existing member.
+    pub(crate) classic_successor: Option<Member>,
     pub(crate) response: R,
 }
 
@@ -110,6 +112,7 @@ impl<'a> StepBuilder<'a> {
             resolve: self.resolve,
             removed: BTreeSet::new(),
             is_timeout: false,
+            classic_successor: None,
             response,
         }
     }

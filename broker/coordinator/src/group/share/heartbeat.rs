@@ -69,9 +69,13 @@ impl ShareGroup {
                 self.remove_member(context, id, Reason::MemberLeft);
                 return Ok(StateOperations::new());
             }
-            (Some(_), epoch) => check_epoch(self.stored.current.get(id).is_some_and(|current| {
-                [current.member_epoch, current.previous_member_epoch].contains(&epoch)
-            }))?,
+            (Some(_), epoch) => {
+                let current = self.stored.current.get(id);
+                let missed_response =
+                    current.is_some_and(|current| current.previous_member_epoch == epoch);
+                let known = current.map_or(0, |current| current.member_epoch);
+                check_epoch("share", epoch, known, missed_response)?;
+            }
         }
         let mut member = before.cloned().unwrap_or_default();
         member.rack_id = request.rack_id.clone().or_else(|| before?.rack_id.clone());

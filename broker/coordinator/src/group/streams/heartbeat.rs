@@ -137,18 +137,20 @@ impl StreamsGroup {
             (false, 0) => context.check_group_size(self.stored.members.len()),
             (false, _) => Err(context.unknown_member(id)),
             (true, ..=0) => Ok(()),
-            (true, epoch) => check_epoch(self.stored.current.get(id).is_some_and(|current| {
-                let owns_only_assigned = |owned: &Tasks| {
-                    let assigned = tasks::assigned(current);
-                    owned.keys().all(|key| assigned.contains_key(key))
-                };
-                let missed_response = || {
+            (true, epoch) => {
+                let current = self.stored.current.get(id);
+                let missed_response = current.is_some_and(|current| {
+                    let owns_only_assigned = |owned: &Tasks| {
+                        let assigned = tasks::assigned(current);
+                        owned.keys().all(|key| assigned.contains_key(key))
+                    };
                     epoch == current.previous_member_epoch
                         && !self.has_left(id)
                         && owned.is_some_and(owns_only_assigned)
-                };
-                epoch == current.member_epoch || missed_response()
-            })),
+                });
+                let known = current.map_or(0, |current| current.member_epoch);
+                check_epoch("streams", epoch, known, missed_response)
+            }
         }
     }
 

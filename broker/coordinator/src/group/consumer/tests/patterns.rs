@@ -130,3 +130,36 @@ fn a_pattern_is_matched_once_with_the_same_topics() {
     harness.send(&idle("a", epoch)).unwrap();
     assert!(harness.to_resolve.is_empty());
 }
+
+#[test]
+fn a_consumer_that_restarts_does_not_wait_for_its_pattern() {
+    let mut harness = Harness::new(&[("orders", 2)]);
+    harness.send(&by_pattern("a", "ord.*")).unwrap();
+    harness.resolve();
+    harness.send(&idle("a", -1)).unwrap();
+    harness.send(&by_pattern("b", "ord.*")).unwrap();
+    assert_eq!(harness.to_resolve, BTreeSet::from(["ord.*".to_owned()]));
+}
+
+#[test]
+fn a_pattern_without_matches_causes_no_rebalance() {
+    let mut harness = Harness::new(&[("orders", 2)]);
+    harness.send(&by_pattern("a", "none.*")).unwrap();
+    harness.resolve();
+    assert!(harness.group.resolved("none.*").is_some());
+    assert_eq!(harness.group.epoch(), 1);
+}
+
+#[test]
+fn a_change_to_a_pattern_without_matches_releases_the_partitions() {
+    let mut harness = Harness::new(&[("orders", 2)]);
+    harness.send(&by_pattern("a", "ord.*")).unwrap();
+    harness.resolve();
+    let other = harness.send(&joining("b", &["orders"])).unwrap();
+    assert!(!harness.group.target("a").is_empty());
+    harness.send(&by_pattern("a", "none.*")).unwrap();
+    harness.resolve();
+    harness.advance(2_000);
+    harness.send(&idle("b", other.member_epoch)).unwrap();
+    assert!(harness.group.target("a").is_empty());
+}

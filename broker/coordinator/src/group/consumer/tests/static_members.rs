@@ -90,3 +90,15 @@ fn a_static_member_that_rejoins_with_other_topics_bumps_the_epoch() {
     assert_eq!(assigned(&back, harness.topic("u")), Some(vec![0]));
     harness.check_replay();
 }
+
+#[test]
+fn a_static_member_returns_to_a_full_group() {
+    let (mut harness, _) = two_static_members();
+    harness.settings.members_max = 2;
+    harness.send(&with_instance(idle("a", -2), "i")).unwrap();
+    harness
+        .send(&with_instance(joining("a2", &["t"]), "i"))
+        .unwrap();
+    let another = harness.rejected(&with_instance(joining("c", &["t"]), "k"));
+    assert_eq!(another, ErrorCode::GroupMaxSizeReached);
+}
