@@ -1,7 +1,7 @@
 """Valid and invalid GSSAPI messages on the wire. The expected responses are those of Apache Kafka 4.3."""
 from collections.abc import Callable
 
-from caller import Caller, Fields, errors
+from caller import PATIENCE, Caller, Fields, errors
 from kerberos_kdc import BROKER, DEFAULT_CLOCK_SKEW_SECONDS, REALM, TRUSTED_REALM
 from kerberos_nodes import ADMIN, ALICE, AUTHENTICATION_FAILED, BOB, Kerberized, user_of
 from kerberos_wire import CONFIDENTIALITY_LAYER, NO_SECURITY_LAYER, Initiator, authenticate, establish, kinit, send_token, set_client_clock
@@ -52,6 +52,19 @@ def accepted_user(cluster: Kerberized, initiator: Initiator, choice: bytes = NO_
     return user_of(connection)
 
 
+def user_without_handshake(cluster: Kerberized) -> str:
+    connection, initiator = cluster.unauthenticated(), Initiator(cluster.kdc, ALICE)
+    connection.open(PATIENCE)
+
+    def send(token: bytes) -> None:
+        connection.connection.sendall(len(token).to_bytes(4) + token)
+
+    send(initiator.token)
+    initiator.unwrap(connection.next_frame())
+    send(initiator.wrap(NO_SECURITY_LAYER))
+    return user_of(connection)
+
+
 def tokens(servers: Servers) -> str:
     cluster = Kerberized(servers)
     kdc = cluster.kdc
@@ -62,6 +75,8 @@ def tokens(servers: Servers) -> str:
         for authorization_id in ("", ALICE, ADMIN, "admin"):
             user = accepted_user(cluster, Initiator(kdc, ALICE, is_mutual=is_mutual), NO_SECURITY_LAYER + authorization_id.encode())
             assert user == "alice", f"{ALICE} with the authorization id {authorization_id!r} is {user}"
+    if servers.options.kind == "millrace":  # Kafka 4 requires the handshake
+        assert user_without_handshake(cluster) == "alice"
     rejections = Rejections(cluster)
     invalid_tickets(cluster, rejections)
     malformed_tokens(cluster, rejections)

@@ -30,6 +30,9 @@ use crate::principal::Principal;
 /// A handshake within this time of the last re-authentication does not start another one.
 const REAUTH_INTERVAL_MIN: Duration = Duration::from_secs(1);
 
+/// The first byte of an initial GSS-API token (RFC 2743, section 3.1). No API key begins with it.
+const GSSAPI_TOKEN_TAG: u8 = 0x60;
+
 /// The action to take for a frame.
 #[derive(Debug)]
 pub enum Step {
@@ -173,6 +176,23 @@ impl Session {
                     has_sent_api_versions,
                 };
                 Ok(Step::Serve)
+            }
+            // Sarama up to 1.45 sends no handshake for Kerberos, which Kafka 3 accepts.
+            (
+                State::New {
+                    has_sent_api_versions: false,
+                },
+                None,
+            ) if frame.starts_with(&[GSSAPI_TOKEN_TAG])
+                && let Some(enabled) = config.find(Mechanism::Gssapi.name()) =>
+            {
+                self.authenticate(
+                    Arc::clone(enabled),
+                    SaslExchange::First,
+                    true,
+                    frame,
+                    context,
+                )
             }
             (State::New { .. } | State::VerifyingTicket { .. } | State::Failed, _) => {
                 Err(AuthenticationError::immediate(
