@@ -136,7 +136,7 @@ error_codes! {
     77 StaleBrokerEpoch "STALE_BROKER_EPOCH" final "broker epoch is not the current one",
     78 OffsetNotAvailable "OFFSET_NOT_AVAILABLE" retry "offset is not yet available on the new leader",
     79 MemberIdRequired "MEMBER_ID_REQUIRED" final "join again with the assigned member id",
-    80 PreferredLeaderNotAvailable "PREFERRED_LEADER_NOT_AVAILABLE" retry "preferred leader is not available",
+    80 PreferredLeaderNotAvailable "PREFERRED_LEADER_NOT_AVAILABLE" retry "The preferred leader was not available.",
     81 GroupMaxSizeReached "GROUP_MAX_SIZE_REACHED" final "group has reached its maximum size",
     82 FencedInstanceId "FENCED_INSTANCE_ID" final "another member took over the static instance id",
     83 EligibleLeadersNotAvailable "ELIGIBLE_LEADERS_NOT_AVAILABLE" retry "no eligible leader is available",

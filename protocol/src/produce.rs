@@ -246,9 +246,15 @@ impl ProduceOutcome {
     /// The batch failed validation.
     #[must_use]
     pub fn rejected(error: &BatchError) -> Self {
+        // The record errors have the timestamps.
+        let message = if error.is_timestamp_error() {
+            "One or more records have been rejected due to invalid timestamp".to_owned()
+        } else {
+            error.to_string()
+        };
         Self {
             record_errors: error.faults().to_vec(),
-            ..Self::failed(error.code(), Some(error.to_string()))
+            ..Self::failed(error.code(), Some(message))
         }
     }
 

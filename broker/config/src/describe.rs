@@ -11,6 +11,13 @@ use super::setting::Setting;
 use super::table;
 use super::topic;
 
+/// Listed only while they are set: tools that remove a throttle wait until it has no value.
+const THROTTLES: [&str; 3] = [
+    "leader.replication.throttled.rate",
+    "follower.replication.throttled.rate",
+    "replica.alter.log.dirs.io.max.bytes.per.second",
+];
+
 /// One setting of a resource.
 #[derive(Clone, Debug)]
 pub struct Entry {
@@ -53,7 +60,9 @@ pub fn broker(layers: &Layers) -> impl Iterator<Item = Entry> {
             synonyms,
         })
     });
-    listener_entries.chain(table_entries(layers))
+    let is_listed =
+        |entry: &Entry| entry.source != Source::Default || !THROTTLES.contains(&entry.setting.name);
+    listener_entries.chain(table_entries(layers).filter(is_listed))
 }
 
 fn table_entries(layers: &Layers) -> impl Iterator<Item = Entry> {
@@ -354,7 +363,10 @@ mod tests {
             ("ssl.key.password", "hunter2"),
             ("log.retention.hours", "2"),
         ]);
-        assert_eq!(broker(&layers).count(), table::broker().count());
+        assert_eq!(
+            broker(&layers).count(),
+            table::broker().count() - THROTTLES.len()
+        );
         assert!(!format!("{:?}", broker(&layers).collect::<Vec<_>>()).contains("hunter2"));
         let entry = named(broker(&layers), "log.retention.ms");
         assert_eq!(

@@ -12,6 +12,7 @@ use host::memory::Budgets;
 
 use super::access::AccessSettings;
 use super::cluster::{self, ClusterSettings};
+use super::cordoned;
 use super::groups::GroupSettings;
 use super::internal_topics::InternalTopic;
 use super::layers::{Layers, Value};
@@ -285,10 +286,8 @@ impl Settings {
         let named = Reader {
             layers: &self.layers,
         }
-        .text("cordoned.log.dirs");
-        list_elements(named).any(|dir| {
-            dir == "*" || std::path::absolute(dir).is_ok_and(|absolute| absolute == path)
-        })
+        .text(cordoned::CORDONED_LOG_DIRS);
+        cordoned::contains(named, path)
     }
 
     /// Divides a broker-wide amount among the shards.

@@ -13,6 +13,7 @@ pub mod client_properties;
 pub mod cluster;
 pub mod consumer_groups;
 pub mod copy_lag;
+pub mod cordoned;
 pub mod dead_letters;
 pub mod describe;
 pub mod duration;

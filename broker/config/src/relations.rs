@@ -5,7 +5,7 @@ use super::access;
 use super::address::RawAddress;
 use super::cluster;
 use super::effective::{Listener, Machine, Reader};
-use super::layers::{Layers, Source};
+use super::layers::{Layer, Layers, Source};
 use super::listener_config::LISTENER_PREFIX;
 use super::listeners::{Endpoint, SecurityProtocol, is_wildcard, parse_protocol_map};
 use super::problem::Problem;
@@ -120,7 +120,7 @@ pub(crate) fn per_ip_overrides(text: &str) -> Result<Vec<(String, u32)>, String>
 }
 
 /// Rejects settings for an unknown listener, because a misspelt name would silently leave the
-/// intended listener unsecured.
+/// intended listener unsecured. A dynamic one may prepare a listener that a restart will add.
 fn unknown_listeners(layers: &Layers) -> Vec<Problem> {
     let (Ok(endpoints), Ok(protocols)) = (endpoints(layers), protocols(layers)) else {
         return Vec::new();
@@ -138,7 +138,11 @@ fn unknown_listeners(layers: &Layers) -> Vec<Problem> {
     };
     let unknown = layers.iter().filter_map(|(name, given)| {
         let own = name.strip_prefix(LISTENER_PREFIX)?;
-        let origin = given.first()?.origin.clone();
+        let mut values = given.iter();
+        let origin = values
+            .find(|value| value.layer < Layer::DynamicCluster)?
+            .origin
+            .clone();
         let reason = || format!("there is no such listener; there are {}", known.join(", "));
         (!is_known(own)).then(|| Problem {
             origin: Some(origin),

@@ -5,12 +5,13 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
+use config::cordoned::CORDONED_LOG_DIRS;
 use config::dynamic::ConfigMap;
 use config::setting::{Kind, Setting, Update};
 use config::tiering;
 use metadata::config_catalog::{ConfigCatalog, check_durability, check_value, check_values};
 use metadata::image::{ClusterImage, ConfigResource, ResourceType};
-use metadata::records::MetadataRecord;
+use metadata::records::{CORDONED_DIRECTORIES, MetadataRecord};
 use metadata::topic_names;
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
@@ -421,6 +422,13 @@ fn check_broker_changes(
             check_value(setting, value)
                 .map_err(|text| ApiError::new(ErrorCode::InvalidRequest, text))?;
         }
+    }
+    let cordons = changes
+        .iter()
+        .any(|(name, value)| name == CORDONED_LOG_DIRS && value.is_some());
+    if cordons && image.metadata_version() < CORDONED_DIRECTORIES {
+        let text = format!("{CORDONED_LOG_DIRS} requires metadata.version 4.3-IV0 or later.");
+        return Err(ApiError::new(ErrorCode::InvalidConfig, text));
     }
     check_min_isr(image, is_default, changes)
 }

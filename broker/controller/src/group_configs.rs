@@ -1,5 +1,7 @@
 //! Validates group configs against the bounds in the broker's configuration. Pure.
 
+use std::collections::HashSet;
+
 use config::dead_letters::{RESERVED_PREFIX, TOPIC_NAME};
 use config::dynamic::ConfigMap;
 use config::layers::Layers;
@@ -11,74 +13,86 @@ use protocol::error_code::ErrorCode;
 struct Bounds {
     name: &'static str,
     min: Option<&'static str>,
-    max: &'static str,
+    max: Option<&'static str>,
 }
 
-const BOUNDS: [Bounds; 13] = [
+const RACK_TAGS: &str = "streams.rack.aware.assignment.tags";
+
+const BOUNDS: [Bounds; 15] = [
+    Bounds {
+        name: "consumer.assignment.interval.ms",
+        min: Some("group.consumer.min.assignment.interval.ms"),
+        max: Some("group.consumer.max.assignment.interval.ms"),
+    },
+    Bounds {
+        name: "streams.task.offset.interval.ms",
+        min: Some("group.streams.min.task.offset.interval.ms"),
+        max: None,
+    },
     Bounds {
         name: "streams.num.warmup.replicas",
         min: None,
-        max: "group.streams.max.warmup.replicas",
+        max: Some("group.streams.max.warmup.replicas"),
     },
     Bounds {
         name: "share.delivery.count.limit",
         min: Some("group.share.min.delivery.count.limit"),
-        max: "group.share.max.delivery.count.limit",
+        max: Some("group.share.max.delivery.count.limit"),
     },
     Bounds {
         name: "share.partition.max.record.locks",
         min: Some("group.share.min.partition.max.record.locks"),
-        max: "group.share.max.partition.max.record.locks",
+        max: Some("group.share.max.partition.max.record.locks"),
     },
     Bounds {
         name: "share.assignment.interval.ms",
         min: Some("group.share.min.assignment.interval.ms"),
-        max: "group.share.max.assignment.interval.ms",
+        max: Some("group.share.max.assignment.interval.ms"),
     },
     Bounds {
         name: "streams.assignment.interval.ms",
         min: Some("group.streams.min.assignment.interval.ms"),
-        max: "group.streams.max.assignment.interval.ms",
+        max: Some("group.streams.max.assignment.interval.ms"),
     },
     Bounds {
         name: "consumer.session.timeout.ms",
         min: Some("group.consumer.min.session.timeout.ms"),
-        max: "group.consumer.max.session.timeout.ms",
+        max: Some("group.consumer.max.session.timeout.ms"),
     },
     Bounds {
         name: "consumer.heartbeat.interval.ms",
         min: Some("group.consumer.min.heartbeat.interval.ms"),
-        max: "group.consumer.max.heartbeat.interval.ms",
+        max: Some("group.consumer.max.heartbeat.interval.ms"),
     },
     Bounds {
         name: "share.session.timeout.ms",
         min: Some("group.share.min.session.timeout.ms"),
-        max: "group.share.max.session.timeout.ms",
+        max: Some("group.share.max.session.timeout.ms"),
     },
     Bounds {
         name: "share.heartbeat.interval.ms",
         min: Some("group.share.min.heartbeat.interval.ms"),
-        max: "group.share.max.heartbeat.interval.ms",
+        max: Some("group.share.max.heartbeat.interval.ms"),
     },
     Bounds {
         name: "share.record.lock.duration.ms",
         min: Some("group.share.min.record.lock.duration.ms"),
-        max: "group.share.max.record.lock.duration.ms",
+        max: Some("group.share.max.record.lock.duration.ms"),
     },
     Bounds {
         name: "streams.session.timeout.ms",
         min: Some("group.streams.min.session.timeout.ms"),
-        max: "group.streams.max.session.timeout.ms",
+        max: Some("group.streams.max.session.timeout.ms"),
     },
     Bounds {
         name: "streams.heartbeat.interval.ms",
         min: Some("group.streams.min.heartbeat.interval.ms"),
-        max: "group.streams.max.heartbeat.interval.ms",
+        max: Some("group.streams.max.heartbeat.interval.ms"),
     },
     Bounds {
         name: "streams.num.standby.replicas",
         min: None,
-        max: "group.streams.max.standby.replicas",
+        max: Some("group.streams.max.standby.replicas"),
     },
 ];
 
@@ -123,14 +137,28 @@ pub(crate) fn check_group(values: &ConfigMap, layers: &Layers) -> Result<(), Api
         };
         let of_broker = |name: &str| number(layers.value_of(name).map(|value| value.text));
         let name = bounds.name;
-        if let Some(min) = bounds.min
-            && of_broker(min).is_some_and(|min| value < min)
-        {
-            return reject(format!("{name} must be greater than or equal to {min}"));
-        }
-        let max = bounds.max;
-        if of_broker(max).is_some_and(|max| value > max) {
-            return reject(format!("{name} must be less than or equal to {max}"));
+        let rule = match (
+            bounds.min.and_then(of_broker),
+            bounds.max.and_then(of_broker),
+        ) {
+            (Some(min), Some(max)) if !(min..=max).contains(&value) => {
+                format!("in the range {min} to {max} inclusive.")
+            }
+            (Some(min), None) if value < min => format!("greater than or equal to {min}"),
+            (None, Some(max)) if value > max => format!("less than or equal to {max}"),
+            _ => continue,
+        };
+        return reject(format!("{name} must be {rule}"));
+    }
+    if let Some(tags) = values.get(RACK_TAGS).filter(|tags| !tags.trim().is_empty()) {
+        let mut seen = HashSet::new();
+        for key in tags.split(',').map(str::trim) {
+            if key.is_empty() {
+                return reject(format!("{RACK_TAGS} must not contain empty tag keys."));
+            }
+            if !seen.insert(key) {
+                return reject(format!("{RACK_TAGS} must not contain duplicate tag keys."));
+            }
         }
     }
     for (session, heartbeat) in SESSIONS {
@@ -165,12 +193,19 @@ mod tests {
     fn group_configs_must_be_within_the_broker_bounds() {
         assert_eq!(rejected(&[("consumer.session.timeout.ms", "50000")]), None);
         let text = rejected(&[("consumer.session.timeout.ms", "50")]);
-        let expected = "consumer.session.timeout.ms must be greater than or equal to \
-                        group.consumer.min.session.timeout.ms";
+        let expected = "consumer.session.timeout.ms must be in the range 45000 to 60000 inclusive.";
         assert_eq!(text.as_deref(), Some(expected));
         let text = rejected(&[("streams.num.standby.replicas", "5")]);
-        let expected = "streams.num.standby.replicas must be less than or equal to \
-                        group.streams.max.standby.replicas";
+        let expected = "streams.num.standby.replicas must be less than or equal to 2";
         assert_eq!(text.as_deref(), Some(expected));
+        assert!(rejected(&[("streams.task.offset.interval.ms", "1")]).is_some());
+        assert!(rejected(&[("consumer.assignment.interval.ms", "15001")]).is_some());
+    }
+
+    #[test]
+    fn tag_keys_are_neither_empty_nor_repeated() {
+        for (tags, is_valid) in [("", true), ("a, b", true), ("a,,b", false), ("a,a", false)] {
+            assert_eq!(rejected(&[(RACK_TAGS, tags)]).is_none(), is_valid, "{tags}");
+        }
     }
 }

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use atomic_waker::AtomicWaker;
 use protocol::types::Uuid;
 
 /// An empty marker file in every directory but the first.
@@ -27,6 +28,8 @@ pub struct LogDir {
     /// Shards with a replica here that leaves the ISR only if the broker is fenced.
     fencing_shards: AtomicUsize,
     is_cordoned: AtomicBool,
+    /// Woken when the directory is cordoned or uncordoned.
+    pub cordon_changed: AtomicWaker,
 }
 
 impl LogDir {
@@ -86,7 +89,9 @@ impl LogDir {
     }
 
     pub fn set_cordoned(&self, is_cordoned: bool) {
-        self.is_cordoned.store(is_cordoned, Ordering::Relaxed);
+        if self.is_cordoned.swap(is_cordoned, Ordering::Relaxed) != is_cordoned {
+            self.cordon_changed.wake();
+        }
     }
 }
 

@@ -9,6 +9,7 @@ use protocol::messages::describe_cluster_response::{
 
 use crate::describe_topics::{DescribeContext, controller_id};
 use crate::image::{ClusterImage, NO_LEADER};
+use crate::records::CONTROLLER_REGISTRATION;
 
 const BROKER_ENDPOINTS: i8 = 1;
 const CONTROLLER_ENDPOINTS: i8 = 2;
@@ -55,6 +56,15 @@ pub fn describe_controllers(
 ) -> DescribeClusterResponse {
     if let Err(error) = check_endpoints(request.endpoint_type, CONTROLLER_ENDPOINTS, version) {
         return error_response(error);
+    }
+    if (1..CONTROLLER_REGISTRATION).contains(&image.metadata_version()) {
+        let text =
+            "Direct-to-controller communication is not supported with the current MetadataVersion.";
+        return DescribeClusterResponse {
+            // An unformatted broker needs only the id.
+            cluster_id: image.cluster_id.to_string(),
+            ..error_response(ApiError::new(ErrorCode::UnsupportedVersion, text))
+        };
     }
     let described = image.controllers.values().filter_map(|controller| {
         let mut endpoints = controller.end_points.iter();

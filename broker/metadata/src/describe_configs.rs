@@ -3,6 +3,7 @@
 use config::describe::{self, Entry, Synonym};
 use config::dynamic::ConfigMap;
 use config::layers::{Layers, Source};
+use config::table;
 use host::logging::loggers::Loggers;
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
@@ -119,11 +120,39 @@ fn describe_resource(
         }
         ResourceType::ClientMetrics => describe::client_metrics(overrides).collect(),
     };
-    Ok(entries
+    let mut results: Vec<_> = entries
         .into_iter()
         .filter(|entry| is_requested(resource, &entry.name))
         .map(|entry| to_result(entry, request))
-        .collect())
+        .collect();
+    if kind == ResourceType::Broker {
+        results.extend(unknown_broker_configs(overrides, resource));
+    }
+    Ok(results)
+}
+
+/// The dynamic configs that match no setting, so that they can be found and deleted. Their values may be secrets.
+fn unknown_broker_configs(
+    overrides: &ConfigMap,
+    resource: &DescribeConfigsResource,
+) -> impl Iterator<Item = DescribeConfigsResourceResult> {
+    let source = if resource.resource_name.is_empty() {
+        Source::DynamicCluster
+    } else {
+        Source::DynamicBroker
+    };
+    overrides
+        .keys()
+        .filter(|name| table::find_broker(name).is_none() && is_requested(resource, name))
+        .map(move |name| DescribeConfigsResourceResult {
+            name: name.clone(),
+            value: None,
+            read_only: true,
+            config_source: source.wire_code(),
+            is_sensitive: true,
+            documentation: None,
+            ..Default::default()
+        })
 }
 
 fn check_broker_name(name: &str, node_id: i32, alternative: &str) -> Result<(), ApiError> {

@@ -1,31 +1,41 @@
 //! `AlterConfigs` (33): forwards the resources for which the client is authorized to the controller. Shell.
 
 use metadata::acls::Operation::AlterConfigs;
-use protocol::messages::alter_configs_request::AlterConfigsRequest;
+use protocol::api_error::ApiError;
+use protocol::messages::alter_configs_request::{AlterConfigsRequest, AlterConfigsResource};
 use protocol::messages::alter_configs_response::AlterConfigsResourceResponse;
 
 use super::{Call, CloseReason, Outcome};
+use crate::api::common::cordoned_dirs;
 use crate::api::common::forwarding::{send_to_controller, take_denied};
 
 pub(super) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let mut request: AlterConfigsRequest = call.request()?;
     let denied = take_denied(&mut request.resources, |resource| {
-        let error = call
-            .authorizer()
-            .authorize_configs(
-                AlterConfigs,
-                resource.resource_type,
-                &resource.resource_name,
-            )
-            .err()?;
+        let error = admit(&call, resource).err()?;
         Some(AlterConfigsResourceResponse {
-            error_code: error.code(),
-            error_message: Some(error.message().to_owned()),
+            error_code: error.code.code(),
+            error_message: error.message,
             resource_type: resource.resource_type,
             resource_name: resource.resource_name.clone(),
         })
     });
     let mut response = send_to_controller(&call, request, call.header.api_version).await?;
+    cordoned_dirs::wait_until_reported(&call.connection.shard).await;
     response.responses.extend(denied);
     Ok(call.respond(&response))
+}
+
+/// Authorizes a resource, and validates what the controller cannot.
+fn admit(call: &Call, resource: &AlterConfigsResource) -> Result<(), ApiError> {
+    let (kind, name) = (resource.resource_type, &resource.resource_name);
+    let authorized = call
+        .authorizer()
+        .authorize_configs(AlterConfigs, kind, name);
+    authorized.map_err(|code| ApiError::new(code, code.message()))?;
+    let values = resource
+        .configs
+        .iter()
+        .map(|config| (&config.name, &config.value));
+    cordoned_dirs::check(call, kind, name, values)
 }

@@ -20,6 +20,7 @@ use protocol::messages::incremental_alter_configs_request::{
 use protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
 use protocol::messages::incremental_alter_configs_response::IncrementalAlterConfigsResponse;
 
+use crate::api::common::cordoned_dirs;
 use crate::api::common::forwarding::{send_to_controller, take_denied};
 use crate::api::{Call, CloseReason, Outcome};
 use crate::shard::{LOGGERS_OWNER, Shard};
@@ -27,26 +28,31 @@ use crate::shard::{LOGGERS_OWNER, Shard};
 pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let mut request: IncrementalAlterConfigsRequest = call.request()?;
     let denied = take_denied(&mut request.resources, |resource| {
-        let error = call
-            .authorizer()
-            .authorize_configs(
-                AlterConfigs,
-                resource.resource_type,
-                &resource.resource_name,
-            )
-            .err()?;
-        Some(resource_response(
-            resource,
-            ApiError::new(error, error.message()),
-        ))
+        Some(resource_response(resource, admit(&call, resource).err()?))
     });
     let mut response = if call.connection.is_controller_listener() {
         send_to_controller(&call, request, call.header.api_version).await?
     } else {
         handle_on_broker(&call, request).await?
     };
+    cordoned_dirs::wait_until_reported(&call.connection.shard).await;
     response.responses.extend(denied);
     Ok(call.respond(&response))
+}
+
+/// Authorizes a resource, and validates what the controller cannot.
+fn admit(call: &Call, resource: &AlterConfigsResource) -> Result<(), ApiError> {
+    let (kind, name) = (resource.resource_type, &resource.resource_name);
+    let authorized = call
+        .authorizer()
+        .authorize_configs(AlterConfigs, kind, name);
+    authorized.map_err(|code| ApiError::new(code, code.message()))?;
+    let values = resource
+        .configs
+        .iter()
+        .filter(|config| matches!(config.config_operation, SET | APPEND))
+        .map(|config| (&config.name, &config.value));
+    cordoned_dirs::check(call, kind, name, values)
 }
 
 async fn handle_on_broker(

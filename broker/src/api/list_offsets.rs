@@ -22,8 +22,9 @@ use protocol::types::Uuid;
 use runtime::{clock, tasks};
 use storage::log::TimestampOffset;
 
+use crate::api::fetch::DEBUGGING_REPLICA_ID;
 use crate::api::{Call, CloseReason, Outcome};
-use crate::partition::{Isolation, Partition};
+use crate::partition::{Access, Isolation, Partition};
 use crate::replication::peers;
 use crate::shard::Shard;
 use crate::shard::owners::query_owners;
@@ -55,13 +56,16 @@ const SPECIAL_FROM_VERSION: [(i64, i16); 4] = [
     (EARLIEST_PENDING_UPLOAD, 11),
 ];
 
+type Query = (ListOffsetsPartition, Isolation, Access);
+
 pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: ListOffsetsRequest = call.request()?;
     let shard = &call.connection.shard;
     let version = call.header.api_version;
-    let isolation = match request.replica_id {
-        0.. => Ok(Isolation::LogEnd), // a follower asks where its leader's log ends
-        _ => Isolation::from_level(request.isolation_level),
+    let (isolation, access) = match request.replica_id {
+        0.. => (Ok(Isolation::LogEnd), Access::Read), // a follower asks where its leader's log ends
+        DEBUGGING_REPLICA_ID => (Ok(Isolation::LogEnd), Access::Inspect),
+        _ => (Isolation::from_level(request.isolation_level), Access::Read),
     };
     let isolation = match isolation {
         Ok(isolation) => isolation,
@@ -91,7 +95,7 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
                         partitions.len(),
                         requested.max_num_offsets,
                     ));
-                    queries.push((id, (requested, isolation)));
+                    queries.push((id, (requested, isolation, access)));
                     // A placeholder until the owning shard returns the result.
                     let none = Err(ErrorCode::UnknownServerError);
                     partitions.push(partition_response(index, none));
@@ -130,11 +134,11 @@ fn error_of_version(error: ErrorCode, version: i16) -> ErrorCode {
 /// Like `lookup_all`, but a time after the last record finds the end of the log, as version 0 expects.
 async fn lookup_all_or_end(
     shard: &Rc<Shard>,
-    queries: Vec<(PartitionId, (ListOffsetsPartition, Isolation))>,
+    queries: Vec<(PartitionId, Query)>,
 ) -> Vec<Result<TimestampOffset, ErrorCode>> {
     // The ends are read first, so that a record that arrives between the lookups is not skipped.
     let mut latest = queries.clone();
-    for (_, (requested, _)) in &mut latest {
+    for (_, (requested, ..)) in &mut latest {
         requested.timestamp = LATEST;
     }
     let ends = query_owners(shard, latest, lookup_local).await;
@@ -227,7 +231,7 @@ pub(crate) async fn high_watermarks(
         .unwrap_or_default();
     let queries = own
         .iter()
-        .map(|id| (*id, (latest(id), Isolation::ReadUncommitted)));
+        .map(|id| (*id, (latest(id), Isolation::ReadUncommitted, Access::Read)));
     let found = query_owners(shard, queries.collect(), lookup_local).await;
     watermarks.extend(
         own.into_iter()
@@ -268,7 +272,7 @@ pub(crate) async fn high_watermarks(
 
 async fn lookup_all(
     shard: &Rc<Shard>,
-    queries: Vec<(PartitionId, (ListOffsetsPartition, Isolation))>,
+    queries: Vec<(PartitionId, Query)>,
     timeout_ms: i32,
 ) -> Vec<Result<TimestampOffset, ErrorCode>> {
     let mut all = query_owners(shard, queries.clone(), lookup_local).await;
@@ -282,22 +286,20 @@ async fn lookup_all(
         .enumerate()
         .filter(|(position, _)| all[*position] == Err(NEEDS_REMOTE_LOOKUP));
     let shard = Rc::clone(shard);
-    let lookup_on_owner = move |(position, (id, (requested, isolation))): (
-        usize,
-        (PartitionId, (ListOffsetsPartition, Isolation)),
-    )| {
-        let shard = Rc::clone(&shard);
-        let on_owner = move |owner| {
-            let lookup = lookup_remote(owner, id, requested.timestamp, isolation);
-            tasks::until(deadline, Box::pin(lookup))
+    let lookup_on_owner =
+        move |(position, (id, (requested, isolation, _))): (usize, (PartitionId, Query))| {
+            let shard = Rc::clone(&shard);
+            let on_owner = move |owner| {
+                let lookup = lookup_remote(owner, id, requested.timestamp, isolation);
+                tasks::until(deadline, Box::pin(lookup))
+            };
+            async move {
+                (
+                    position,
+                    shard.call(shard.owner_of(id), on_owner).await.ok(),
+                )
+            }
         };
-        async move {
-            (
-                position,
-                shard.call(shard.owner_of(id), on_owner).await.ok(),
-            )
-        }
-    };
     if all.contains(&Err(NEEDS_REMOTE_LOOKUP)) {
         for (position, found) in tasks::for_each(
             remote_queries,
@@ -352,10 +354,11 @@ async fn lookup_remote(
 async fn lookup_local(
     shard: Rc<Shard>,
     id: PartitionId,
-    (requested, isolation): (ListOffsetsPartition, Isolation),
+    (requested, isolation, access): Query,
 ) -> Result<TimestampOffset, ErrorCode> {
-    let partition = shard.partition(id).await?;
-    partition.check_leader_epoch(requested.current_leader_epoch)?;
+    let partition = shard
+        .replica_in_epoch(id, access, requested.current_leader_epoch)
+        .await?;
     let (image, log) = (shard.image(), partition.log());
     let is_tiered = || {
         log.is_remote(log.earliest_offset())
@@ -385,7 +388,16 @@ async fn find(
     };
     let found = match timestamp {
         LATEST => at(partition.readable_end(isolation).get()),
-        EARLIEST | EARLIEST_LOCAL => at(bounds.log_start_offset),
+        EARLIEST | EARLIEST_LOCAL => {
+            let start = bounds.log_start_offset;
+            match partition.log().epoch_of(start) {
+                Some(leader_epoch) if start < bounds.log_end_offset => TimestampOffset {
+                    leader_epoch,
+                    ..at(start)
+                },
+                Some(_) | None => at(start),
+            }
+        }
         LATEST_TIERED | EARLIEST_PENDING_UPLOAD => NOT_FOUND,
         MAX_TIMESTAMP => partition
             .offset_of_max_timestamp(isolation)

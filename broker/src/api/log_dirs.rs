@@ -10,6 +10,7 @@ use std::rc::Rc;
 use host::directory::{Volume, volume};
 use host::log_dir::LogDir;
 use metadata::image::ClusterImage;
+use metadata::records::CORDONED_DIRECTORIES;
 use protocol::error_code::ErrorCode;
 use protocol::messages::alter_replica_log_dirs_request::AlterReplicaLogDirsRequest;
 use protocol::messages::alter_replica_log_dirs_response::{
@@ -22,7 +23,7 @@ use protocol::messages::describe_log_dirs_response::{
 use protocol::partition_id::PartitionId;
 
 use crate::api::{Call, CloseReason, Outcome};
-use crate::disks::moves;
+use crate::disks::{self, moves};
 use crate::shard::Shard;
 use crate::shard::owners::query_owners;
 
@@ -44,7 +45,7 @@ pub(crate) async fn describe(call: Call) -> Result<Outcome, CloseReason> {
         .all
         .iter()
         .zip(by_dir)
-        .map(|(disk, topics)| result(&disk.dir, topics));
+        .map(|(disk, topics)| result(&image, &disk.dir, topics));
     Ok(call.respond(&DescribeLogDirsResponse {
         results: results.collect(),
         ..Default::default()
@@ -120,6 +121,7 @@ async fn describe_replica(
 }
 
 fn result(
+    image: &ClusterImage,
     dir: &LogDir,
     topics: BTreeMap<&str, Vec<DescribeLogDirsPartition>>,
 ) -> DescribeLogDirsResult {
@@ -146,7 +148,7 @@ fn result(
             .collect(),
         total_bytes: i64::try_from(total_bytes).unwrap_or(i64::MAX),
         usable_bytes: i64::try_from(usable_bytes).unwrap_or(i64::MAX),
-        is_cordoned: dir.is_cordoned(),
+        is_cordoned: dir.is_cordoned() && image.metadata_version() >= CORDONED_DIRECTORIES,
         ..Default::default()
     }
 }
@@ -171,6 +173,7 @@ pub(crate) async fn alter(call: Call) -> Result<Outcome, CloseReason> {
         }
     }
     let mut codes: BTreeMap<&str, BTreeMap<i32, ErrorCode>> = BTreeMap::new();
+    let mut without_replica = Vec::new();
     for ((name, index), target) in selected {
         let id = image
             .topic(name)
@@ -185,8 +188,14 @@ pub(crate) async fn alter(call: Call) -> Result<Outcome, CloseReason> {
                     .await
             }
         };
+        if let (Some(target), ErrorCode::UnknownTopicOrPartition | ErrorCode::ReplicaNotAvailable) =
+            (target, code)
+        {
+            without_replica.push((name, index, target));
+        }
         codes.entry(name).or_default().insert(index, code);
     }
+    disks::requested::remember(shard, without_replica).await;
     let results = codes
         .into_iter()
         .map(|(name, codes)| AlterReplicaLogDirTopicResult {

@@ -208,6 +208,8 @@ pub(crate) struct Call {
     pub(crate) connection: Rc<Connection>,
     /// The connection's client, or the original client of a request that a broker has forwarded.
     pub(crate) caller: Rc<Caller>,
+    /// It came from a broker, in an `Envelope`.
+    is_forwarded: bool,
     pub(crate) key: ApiKey,
     pub(crate) header: RequestHeader,
     pub(crate) body: Bytes,
@@ -231,6 +233,7 @@ impl Call {
             memory: None,
             decoded: None,
             caller: Rc::new(caller),
+            is_forwarded: true,
             rates: None,
             throttle: Cell::default(),
         }
@@ -398,6 +401,7 @@ pub(crate) async fn handle(
         memory: Some(frame.memory),
         decoded: None,
         caller: connection.caller(),
+        is_forwarded: false,
         rates: None,
         throttle: Cell::default(),
     };

@@ -80,8 +80,9 @@ async fn lookup(
     if access == Access::Probe && requested.leader_epoch == INTACT_LOG_EPOCH && is_corrupt() {
         return Err(ErrorCode::CorruptMessage);
     }
-    let partition = shard.replica_for(id, access).await?;
-    partition.check_leader_epoch(requested.current_leader_epoch)?;
+    let partition = shard
+        .replica_in_epoch(id, access, requested.current_leader_epoch)
+        .await?;
     Ok(partition.end_offset_for_epoch(requested.leader_epoch))
 }
 

@@ -1,5 +1,5 @@
 //! Keeps the log directory of each of this shard's replicas current in the metadata. A new replica is assigned to the
-//! directory with the fewest. Shell.
+//! requested directory, or to that with the fewest. Shell.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,7 +18,7 @@ use protocol::types::Uuid;
 use runtime::tasks;
 use storage::log::LogId;
 
-use super::{Disks, locate};
+use super::{Disks, locate, requested};
 use crate::shard::Shard;
 
 const PAUSE: Duration = Duration::from_millis(50);
@@ -60,6 +60,7 @@ impl Recorded {
 
 /// Schedules a check of the partitions that a new image has changed.
 pub(crate) fn image_changed(shard: &Shard, change: &ImageChange) {
+    requested::image_changed(shard, change);
     if change.brokers_changed || change.features_changed {
         shard.disks.schedule_assignment_check();
     }
@@ -193,6 +194,7 @@ async fn unreported(
         };
         let dir_index = target
             .or_else(|| locate::directories_with_log(disks, &log).next())
+            .or_else(|| requested::directory(disks, &topic.name, id.index))
             .unwrap_or_else(|| least_loaded(shard, &counts));
         counts[dir_index] += 1;
         unreported.push((id, dir_index));

@@ -12,6 +12,7 @@ pub(crate) mod healing;
 pub(crate) mod locate;
 pub(crate) mod moves;
 pub(crate) mod relaxed_topics;
+pub(crate) mod requested;
 pub(crate) mod start;
 
 use std::cell::{Cell, RefCell};
@@ -58,6 +59,7 @@ pub(crate) struct Disks {
     /// Set when the directory assignments in the metadata may be out of date.
     is_stale: Cell<bool>,
     unchecked: assignment::Unchecked,
+    requested: requested::Requested,
     /// Allows one move at a time.
     copying: Budget,
     changed: Event,
@@ -136,6 +138,7 @@ impl Disks {
             moves: RefCell::default(),
             is_stale: Cell::default(),
             unchecked: assignment::Unchecked::default(),
+            requested: requested::Requested::default(),
             copying: Budget::new(1),
             changed: Event::default(),
         }

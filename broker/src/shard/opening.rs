@@ -58,6 +58,23 @@ impl Shard {
         self.check_access(id, opened, access)
     }
 
+    /// Like [`Shard::replica_for`], for a request with the client's leader epoch. A follower checks that first, so that
+    /// the client learns whose metadata is stale.
+    pub(crate) async fn replica_in_epoch(
+        self: &Rc<Self>,
+        id: PartitionId,
+        access: Access,
+        leader_epoch: i32,
+    ) -> Result<Rc<Partition>, ErrorCode> {
+        let served = self.replica_for(id, access).await;
+        if matches!(served, Ok(_) | Err(ErrorCode::NotLeaderOrFollower))
+            && let Some(replica) = self.partitions.get(id)
+        {
+            replica.check_leader_epoch(leader_epoch)?;
+        }
+        served
+    }
+
     /// Like [`Shard::replica_for`], for a caller that cannot wait for the log to open.
     pub(crate) fn open_replica_for(
         &self,

@@ -111,7 +111,10 @@ impl ClusterIdSearch {
         };
         match ErrorCode::from_code(response.error_code) {
             Some(ErrorCode::None) => Ok(Some(response.cluster_id)),
-            Some(ErrorCode::UnsupportedVersion) => Ok(None),
+            // Unlike Kafka, a Millrace controller returns the id with this error.
+            Some(ErrorCode::UnsupportedVersion) => {
+                Ok(Some(response.cluster_id).filter(|id| !id.is_empty()))
+            }
             Some(ErrorCode::ClusterAuthorizationFailed) => {
                 Err(DescribeError::Rejected(NOT_AUTHORIZED))
             }

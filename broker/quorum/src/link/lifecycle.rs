@@ -2,6 +2,7 @@
 
 use std::rc::Rc;
 use std::sync::mpsc::SyncSender;
+use std::task::Poll;
 use std::time::Duration;
 
 use async_channel::Receiver;
@@ -13,6 +14,7 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
 use protocol::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
 use protocol::messages::broker_registration_request::BrokerRegistrationRequest;
+use protocol::types::Uuid;
 use runtime::{clock, tasks};
 
 use super::JoinError;
@@ -151,6 +153,8 @@ pub(super) async fn send_heartbeats(
                     future::pending().await
                 }
             };
+            let reported = request.cordoned_log_dirs.as_deref().unwrap_or_default();
+            let soon = future::or(soon, cordon_changed(&dirs, reported));
             future::or(tasks::sleep(pause), soon).await;
             None
         };
@@ -166,6 +170,21 @@ pub(super) async fn send_heartbeats(
             Some(Err(_)) => return,
         }
     }
+}
+
+/// Resolves when the cordoned directories are not those that were reported.
+async fn cordon_changed(dirs: &LogDirs, reported: &[Uuid]) {
+    future::poll_fn(|context| {
+        for dir in dirs.iter() {
+            dir.cordon_changed.register(context.waker());
+        }
+        if ids(dirs, LogDir::is_cordoned) == reported {
+            Poll::Pending
+        } else {
+            Poll::Ready(())
+        }
+    })
+    .await;
 }
 
 /// Handles the commands on a controller-only node, which has no broker registration and completes them

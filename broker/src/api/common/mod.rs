@@ -4,6 +4,7 @@ pub(crate) mod authorization;
 pub(crate) mod batch_validation;
 pub(super) mod chunked_response;
 pub(super) mod committed_offsets;
+pub(super) mod cordoned_dirs;
 pub(super) mod error_codes;
 pub(super) mod error_responses;
 pub(super) mod forwarding;
