@@ -19,6 +19,7 @@ HAS_FAILED = pytest.StashKey[bool]()
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--long", action="store_true", help="run the tests that are marked `long`, instead of the others")
     parser.addoption("--soak-seconds", type=float, help="the length of the soak test")
+    parser.addoption("--kafka-tests", metavar="PATTERN", help="run those of Kafka's tests whose CLASS#METHOD has this")
 
 
 def pytest_configure() -> None:

@@ -1,0 +1,47 @@
+package kafka.server;
+
+import java.net.InetSocketAddress;
+import java.util.Collection;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import millrace.*;
+import org.apache.kafka.common.metrics.Metrics;
+import org.apache.kafka.common.utils.Time;
+import org.apache.kafka.image.loader.MetadataLoader;
+import org.apache.kafka.metadata.properties.MetaPropertiesEnsemble;
+import org.apache.kafka.server.ServerSocketFactory;
+
+/** Stands in for Kafka's class of this name, and owns the node's Millrace process. */
+public class SharedServer {
+  final Node node;
+  private final MetaPropertiesEnsemble directories;
+
+  public SharedServer(
+      KafkaConfig config,
+      MetaPropertiesEnsemble directories,
+      Time time,
+      Metrics metrics,
+      CompletableFuture<Map<Integer, InetSocketAddress>> voters,
+      Collection<?> bootstrap,
+      FaultHandlerFactory faults,
+      ServerSocketFactory sockets) {
+    metrics.close();
+    if (time != Time.SYSTEM) Outcome.note("a mock clock");
+    this.directories = directories;
+    node = new Node(config, voters, sockets instanceof Ports given ? given : new Ports());
+  }
+
+  public MetaPropertiesEnsemble metaPropsEnsemble() {
+    return directories;
+  }
+
+  public MetadataLoader loader() {
+    return new Fake()
+        .on("lastAppliedOffset", a -> node.metadataOffset() - 1)
+        .as(MetadataLoader.class);
+  }
+
+  public void stopForBroker() {}
+
+  public void stopForController() {}
+}

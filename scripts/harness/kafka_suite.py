@@ -1,0 +1,68 @@
+"""Runs Apache Kafka's integration tests, from its published jars, on Millrace processes."""
+
+import os
+import shutil
+import subprocess
+import time
+from pathlib import Path
+from typing import NamedTuple
+
+import paths
+
+SOURCE, INSTALLED = paths.SCRIPTS / "conformance", paths.CACHE / "conformance"
+PASSED, FAILED, NOT_APPLICABLE, WITHOUT_BROKER = "passed", "failed", "not applicable", "without a broker"
+HUNG_STATUS = 3
+# Some tests name foreign addresses, so the network has only loopback. The nodes end with the PID namespace.
+ISOLATED = [
+    *["unshare", "--net", "--pid", "--kill-child", "--mount-proc", *(["--map-root-user"] if os.geteuid() else [])],
+    *["sh", "-c", 'ip link set lo up && exec "$@"', "-"],
+]
+JAVA = ["java", "-ea", "-Xmx500m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData"]
+# Our classes come first, and replace Kafka's servers.
+CLASS_PATH = f"{INSTALLED}/classes:{SOURCE}/src:{INSTALLED}/jars/*"
+
+
+class Result(NamedTuple):
+    test: str
+    verdict: str
+    seconds: str
+    incidents: str
+    cause: str
+
+
+def run(directory: Path, pattern: str, runners: int) -> list[Result]:
+    running = {index: _start_runner(directory, pattern, index) for index in range(runners)}
+    try:
+        while running:
+            time.sleep(0.5)
+            for index, runner in list(running.items()):
+                if runner.poll() == HUNG_STATUS:
+                    running[index] = _start_runner(directory, pattern, index)
+                elif runner.returncode is not None:
+                    assert runner.returncode == 0, (directory / f"runner-{index}.log").read_text()[-4000:]
+                    del running[index]
+    finally:
+        for runner in running.values():
+            runner.kill()
+            runner.wait()
+    results = directory / "results.tsv"
+    assert results.exists(), f"no test matches {pattern}"
+    return [Result(*line.split("\t")) for line in results.read_text().splitlines()]
+
+
+def known_failures() -> dict[str, str]:
+    """The verdict of each test that does not pass."""
+    lines = (SOURCE / "known-failures.tsv").read_text().splitlines()
+    rows = [line.split("\t") for line in lines if not line.startswith("#")]
+    return {test: NOT_APPLICABLE if kind == NOT_APPLICABLE else FAILED for test, kind, _reason in rows}
+
+
+def _start_runner(directory: Path, pattern: str, index: int) -> subprocess.Popen[bytes]:
+    own = directory / f"runner-{index}"
+    shutil.rmtree(own, ignore_errors=True)
+    own.mkdir()
+    properties = ["-Djava.net.preferIPv4Stack=true", f"-Djava.io.tmpdir={own}", f"-Dmillrace.binary={paths.MILLRACE}"]
+    arguments = ["millrace.Runner", str(SOURCE / "suites.txt"), pattern, str(directory)]
+    with own.with_suffix(".log").open("a") as log:
+        command = [*ISOLATED, *JAVA, *properties, "-cp", CLASS_PATH, *arguments]
+        return subprocess.Popen(command, cwd=own, stdout=log, stderr=log)

@@ -1,0 +1,80 @@
+"""Dynamic configs are validated, described and applied as in Apache Kafka."""
+
+import itertools
+
+import pytest
+
+from harness import BROKER, CONTROLLER, MIB, Connection, error_codes, wait_until
+
+UNKNOWN_SERVER_ERROR, INVALID_REPLICATION_FACTOR, INVALID_CONFIG, INVALID_REQUEST = -1, 38, 40, 42
+BROKER_RESOURCE, SET, DELETE = 4, 0, 1
+CORDONED = "cordoned.log.dirs"
+
+
+def alter(port, broker, name, value, api="IncrementalAlterConfigs"):
+    config = {"name": name, "value": value}
+    if api == "IncrementalAlterConfigs":
+        config["config_operation"] = DELETE if value is None else SET
+    resource = {"resource_type": BROKER_RESOURCE, "resource_name": str(broker), "configs": [config]}
+    with Connection(port) as connection:
+        return error_codes(connection.call(api, 1, {"resources": [resource]}))
+
+
+def described(cluster, name):
+    resource = {"resource_type": BROKER_RESOURCE, "resource_name": "1", "configuration_keys": [name]}
+    [result] = cluster.admin.checked_call("DescribeConfigs", 4, {"resources": [resource]})["results"]
+    return [config["value"] for config in result["configs"]]
+
+
+def test_some_configs_are_described_only_while_they_are_set(cluster):
+    [node] = cluster.start()
+    for name, shown in {
+        "leader.replication.throttled.rate": "1000",
+        "follower.replication.throttled.rate": "1000",
+        "replica.alter.log.dirs.io.max.bytes.per.second": "1000",
+        "listener.name.later.ssl.keystore.location": "1000",
+        "no.such.setting": None,
+    }.items():
+        for value, expected in (("1000", [shown]), (None, [])):
+            assert not alter(node.port, 1, name, value)
+            assert described(cluster, name) == expected, name
+
+
+@pytest.mark.parametrize("api", ["AlterConfigs", "IncrementalAlterConfigs"])
+def test_a_cordoned_directory_is_validated_and_needs_no_heartbeat(cluster, api):
+    controller, broker = cluster.add(CONTROLLER), cluster.add(BROKER)
+    cluster.start(settings={"broker.heartbeat.interval.ms": 300_000, "broker.session.timeout.ms": 900_000})
+
+    def creation_errors():
+        topic = {"name": "t", "num_partitions": 1, "replication_factor": 1}
+        return error_codes(cluster.admin.call("CreateTopics", 7, {"topics": [topic], "validate_only": True}))
+
+    assert alter(broker.port, 2, CORDONED, f"{broker.data}-mistyped", api) == {INVALID_REQUEST}
+    assert alter(controller.controller_port, 2, CORDONED, str(broker.data), api) == {INVALID_CONFIG}
+    assert not alter(broker.port, 2, CORDONED, str(broker.data), api)
+    wait_until(lambda: creation_errors() == {INVALID_REPLICATION_FACTOR}, "the broker gets no new partitions")
+    assert not alter(controller.controller_port, 2, CORDONED, "", api)
+    wait_until(lambda: not creation_errors(), "the broker gets new partitions")
+
+
+@pytest.mark.parametrize("resource", ["topic", "brokers"])
+def test_a_classic_group_is_limited_by_the_current_batch_size(cluster, resource):
+    [node] = cluster.start(settings={"group.initial.rebalance.delay.ms": 0})
+    groups = (f"group-{number}" for number in itertools.count())
+
+    def errors_of_large_assignment():
+        group = {"group_id": next(groups)}
+        cluster.admin.coordinator(group["group_id"])
+        join = {"session_timeout_ms": 60_000, "protocol_type": "connect", "protocols": [{"name": "p"}]}
+        with node.connect() as connection:
+            joined = connection.call("JoinGroup", 0, group | join)
+            member = {"member_id": joined["member_id"]}
+            sync = {"generation_id": joined["generation_id"], "assignments": [member | {"assignment": bytes(2 * MIB)}]}
+            return error_codes(connection.call("SyncGroup", 1, group | member | sync))
+
+    wait_until(lambda: errors_of_large_assignment() == {UNKNOWN_SERVER_ERROR}, "the assignment is refused")
+    if resource == "topic":
+        cluster.admin.alter_topic("__consumer_offsets", {"max.message.bytes": 4 * MIB})
+    else:
+        cluster.admin.alter_brokers({"message.max.bytes": 4 * MIB})
+    wait_until(lambda: not errors_of_large_assignment(), "the assignment is accepted")
