@@ -5,6 +5,7 @@ import java.net.*;
 import java.nio.file.*;
 import java.util.*;
 import java.util.concurrent.*;
+import java.util.stream.DoubleStream;
 import kafka.server.KafkaConfig;
 import org.apache.kafka.common.protocol.ApiMessage;
 import org.apache.kafka.common.requests.AbstractResponse;
@@ -35,7 +36,7 @@ public final class Node {
     // ones.
     var stable = new HashMap<>(config.originals());
     stable.put("unstable.api.versions.enable", "false");
-    this.config = new KafkaConfig(stable, false);
+    this.config = new NodeConfig(stable, this);
     this.voters = voters;
     this.ports = ports;
     given = config;
@@ -73,6 +74,9 @@ public final class Node {
       var command =
           new ProcessBuilder(System.getProperty("millrace.binary"), "start", file.toString());
       command.environment().keySet().removeIf(name -> name.startsWith("KAFKA_"));
+      command.environment().put("KRB5RCACHEDIR", ".");
+      String kerberos = System.getProperty("java.security.krb5.conf");
+      if (kerberos != null) command.environment().put("KRB5_CONFIG", kerberos);
       process =
           command
               .redirectErrorStream(true)
@@ -171,20 +175,23 @@ public final class Node {
     }
   }
 
-  long metric(String name, long otherwise) throws IOException {
-    if (process == null) return otherwise;
+  /** The values of the series of a metric that have all these labels, each as NAME="VALUE". */
+  DoubleStream series(String name, String... labels) throws IOException {
+    if (process == null) return DoubleStream.empty();
+    String request = "GET /metrics HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n\r\n";
     try (Socket socket = Wire.connect(port("http"))) {
-      socket
-          .getOutputStream()
-          .write(
-              "GET /metrics HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n\r\n".getBytes());
+      socket.getOutputStream().write(request.getBytes());
       return new String(socket.getInputStream().readAllBytes())
           .lines()
-          .filter(line -> line.startsWith(name + " "))
-          .map(line -> (long) Double.parseDouble(line.split(" ")[1]))
-          .findFirst()
-          .orElse(otherwise);
+          .filter(line -> line.startsWith(name + " ") || line.startsWith(name + "{"))
+          .filter(line -> Arrays.stream(labels).allMatch(line::contains))
+          .mapToDouble(line -> Double.parseDouble(line.substring(line.lastIndexOf(' '))));
     }
+  }
+
+  long metric(String name, long otherwise) throws IOException {
+    var value = series(name).findFirst();
+    return value.isPresent() ? (long) value.getAsDouble() : otherwise;
   }
 
   /** The high watermark of the metadata log as this node knows it. */

@@ -14,6 +14,8 @@ final class NodeSettings {
   static final String PROBE_LISTENER = "PROBE";
   static final String PROBE_USER = "probe";
   private static final String TEST_CLASS = "[a-z]+\\.[\\w.]*Test[\\w$]*(,.*)?";
+  private static final String SERVER_CERTIFICATES =
+      "RULE:^O=A server,.*$/server/,RULE:^.*,CN=super-user$/server/,DEFAULT";
   private static final String BUFFER_BYTES = String.valueOf(8 << 20);
 
   /** Plaintext connections to one port reach another, authenticated as the user. */
@@ -66,11 +68,16 @@ final class NodeSettings {
   }
 
   /**
-   * A principal builder that goes by the listener's name is replaced by a relay for each listener.
+   * A principal builder that goes by the certificate is replaced by mapping rules, and one that goes
+   * by the listener's name by a relay for each listener.
    */
   private void replacePrincipalBuilder(List<String> clientListeners)
       throws ReflectiveOperationException {
     String className = values.getOrDefault("principal.builder.class", "");
+    if (className.contains(".SslEndToEndAuthorizationTest")) {
+      values.remove("principal.builder.class");
+      values.put("ssl.principal.mapping.rules", SERVER_CERTIFICATES);
+    }
     if (!className.contains("AbstractAuthorizerIntegrationTest")) return;
     values.remove("principal.builder.class");
     addSuperUser("ANONYMOUS");

@@ -2,7 +2,9 @@ package kafka.server;
 
 import kafka.network.SocketServer;
 import millrace.*;
+import org.apache.kafka.common.metrics.Metrics;
 import org.apache.kafka.common.network.ListenerName;
+import org.apache.kafka.common.security.token.delegation.internals.DelegationTokenCache;
 import org.apache.kafka.coordinator.group.GroupCoordinator;
 import org.apache.kafka.metadata.BrokerState;
 import org.apache.kafka.metadata.KRaftMetadataCache;
@@ -12,12 +14,18 @@ import org.apache.kafka.storage.internals.log.LogManager;
 public class BrokerServer implements KafkaBroker {
   private final SharedServer shared;
   private final Node node;
-  private final Views views;
+  private final ClusterView cluster;
+  private final LogView logs;
+  private final SecurityView security;
+  private final MetricsView metrics;
 
   public BrokerServer(SharedServer shared) {
     this.shared = shared;
     node = shared.node;
-    views = new Views(node);
+    cluster = new ClusterView(node);
+    logs = new LogView(node, cluster);
+    security = new SecurityView(node, cluster);
+    metrics = new MetricsView(node);
   }
 
   public SharedServer sharedServer() {
@@ -38,7 +46,7 @@ public class BrokerServer implements KafkaBroker {
 
   public void startup() {
     node.start();
-    node.await(views::isUnfenced);
+    node.await(cluster::isUnfenced);
   }
 
   public void shutdown() {
@@ -62,30 +70,45 @@ public class BrokerServer implements KafkaBroker {
   }
 
   public scala.Option<?> authorizerPlugin() {
-    return views.authorizer();
+    return security.authorizer();
   }
 
   public SocketServer socketServer() {
-    return views.sockets().as(SocketServer.class);
+    return cluster.sockets().as(SocketServer.class);
   }
 
   public KRaftMetadataCache metadataCache() {
-    return views.metadataCache().as(KRaftMetadataCache.class);
+    return cluster.metadataCache().as(KRaftMetadataCache.class);
   }
 
   public LogManager logManager() {
-    return views.logs().as(LogManager.class);
+    return logs.logs().as(LogManager.class);
   }
 
   public GroupCoordinator groupCoordinator() {
-    return views.groups().as(GroupCoordinator.class);
+    return cluster.groups().as(GroupCoordinator.class);
   }
 
   public ReplicaManager replicaManager() {
-    return views.replicas().as(ReplicaManager.class);
+    return logs.replicas().as(ReplicaManager.class);
   }
 
   public KafkaApis dataPlaneRequestProcessor() {
-    return views.apis().as(KafkaApis.class);
+    var protocols = node.config.getList("group.coordinator.rebalance.protocols");
+    return new Fake()
+        .on("authorizerPlugin", args -> security.authorizer())
+        .on("quotas", args -> security.quotas())
+        .on("metadataCache", args -> cluster.metadataCache())
+        .on("brokerId", args -> node.config.nodeId())
+        .on("isConsumerGroupProtocolEnabled", args -> protocols.contains("consumer"))
+        .as(KafkaApis.class);
+  }
+
+  public Metrics metrics() {
+    return metrics.registry().as(Metrics.class);
+  }
+
+  public DelegationTokenCache tokenCache() {
+    return security.tokens().as(DelegationTokenCache.class);
   }
 }

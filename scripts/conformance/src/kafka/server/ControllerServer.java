@@ -13,13 +13,13 @@ import org.apache.kafka.raft.LogOffsetMetadata;
 public class ControllerServer {
   private final SharedServer shared;
   private final Node node;
-  private final Views views;
+  private final ClusterView cluster;
 
   public ControllerServer(
       SharedServer shared, KafkaConfigSchema schema, BootstrapMetadata bootstrap) {
     this.shared = shared;
     node = shared.node;
-    views = new Views(node);
+    cluster = new ClusterView(node);
   }
 
   private int port() {
@@ -58,15 +58,15 @@ public class ControllerServer {
   public void awaitShutdown() {}
 
   public scala.Option<?> authorizerPlugin() {
-    return views.authorizer();
+    return new SecurityView(node, cluster).authorizer();
   }
 
   public SocketServer socketServer() {
-    return views.sockets().as(SocketServer.class);
+    return cluster.sockets().as(SocketServer.class);
   }
 
   public Controller controller() {
-    return views.controller().as(Controller.class);
+    return cluster.controller().as(Controller.class);
   }
 
   public KafkaRaftManager<?> raftManager() {

@@ -37,4 +37,8 @@ public interface KafkaBroker {
   ReplicaManager replicaManager();
 
   KafkaApis dataPlaneRequestProcessor();
+
+  org.apache.kafka.common.metrics.Metrics metrics();
+
+  org.apache.kafka.common.security.token.delegation.internals.DelegationTokenCache tokenCache();
 }

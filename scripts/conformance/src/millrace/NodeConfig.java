@@ -1,0 +1,32 @@
+package millrace;
+
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.util.*;
+import kafka.server.KafkaConfig;
+import org.apache.kafka.common.config.ConfigResource;
+
+/** A node's configuration, whose originals include the dynamic configs of a running broker. */
+final class NodeConfig extends KafkaConfig {
+  /** Null while the superclass is constructed. */
+  private final Node node;
+
+  NodeConfig(Map<String, Object> settings, Node node) {
+    super(settings, false);
+    this.node = node;
+  }
+
+  @Override
+  public Map<String, Object> originals() {
+    var values = new HashMap<>(super.originals());
+    if (node == null || !node.isBroker || !node.isRunning()) return values;
+    try {
+      new ClusterView(node)
+          .configs(ConfigResource.Type.BROKER, String.valueOf(nodeId()), false)
+          .forEach((name, value) -> values.put((String) name, value));
+    } catch (IOException e) {
+      throw new UncheckedIOException(e);
+    }
+    return values;
+  }
+}
