@@ -248,7 +248,7 @@ pub(crate) fn sync(
     }
     let mut builder = StepBuilder::new(group, context);
     // A member that is revoking partitions has already joined for this epoch and must finish first.
-    if group.epoch() > member.epoch && member.state != MemberState::UnrevokedPartitions {
+    if group.target_epoch() > member.epoch && member.state != MemberState::UnrevokedPartitions {
         builder.timers.push(rejoin_timer(&builder, member));
         return Ok(builder.finish(SyncGroupResponse {
             error_code: ErrorCode::RebalanceInProgress.code(),
@@ -288,7 +288,9 @@ pub(crate) fn heartbeat(
     builder
         .timers
         .push(builder.start(&member.id, Timer::Session, classic.session_timeout_ms));
-    let must_rejoin = member.epoch < group.epoch()
+    // If all members are classic, only a join computes the next target assignment.
+    let must_rejoin = member.epoch < group.target_epoch()
+        || builder.is_target_due(group.epoch())
         || member.state == MemberState::UnrevokedPartitions
         || (member.state == MemberState::UnreleasedPartitions
             && !has_unreleased_partitions(group, member));

@@ -160,21 +160,25 @@ impl<'a> StepBuilder<'a> {
         next
     }
 
+    /// Whether the target assignment is behind the group epoch and the assignment interval has
+    /// passed, so that many members that join at once cause one assignment. A timestamp in the
+    /// future means that the clock was set back, and is ignored.
+    pub(super) fn is_target_due(&self, group_epoch: i32) -> bool {
+        let interval = i64::from(self.context.settings.assignment_interval_ms);
+        let last = self.group.target_timestamp_ms();
+        let age = self.context.now.wall_ms.saturating_sub(last);
+        self.group.target_epoch() < group_epoch && !(0..interval).contains(&age)
+    }
+
     /// Returns the target epoch and the target assignment of `member`. A new target is computed if
-    /// the current one is behind the group epoch and the assignment interval has passed, so that
-    /// many members that join at once cause one assignment. A timestamp in the future means that
-    /// the clock was set back, and is ignored.
+    /// one is due.
     pub(super) fn next_target(
         &mut self,
         preview: Preview<'_>,
         member: &Member,
         group_epoch: i32,
     ) -> (i32, Assignment) {
-        let interval = i64::from(self.context.settings.assignment_interval_ms);
-        let last = self.group.target_timestamp_ms();
-        let age = self.context.now.wall_ms.saturating_sub(last);
-        let is_delayed = (0..interval).contains(&age);
-        if self.group.target_epoch() >= group_epoch || is_delayed {
+        if !self.is_target_due(group_epoch) {
             return (
                 self.group.target_epoch(),
                 self.group.target_of(member).clone(),

@@ -242,3 +242,22 @@ fn members_leave_in_one_request() {
     let unknown = ErrorCode::UnknownMemberId.code();
     assert_eq!(codes, [0, 0, unknown]);
 }
+
+#[test]
+fn a_classic_member_rejoins_only_after_the_assignment_interval() {
+    let mut harness = Harness::new(&[("t", 4)]);
+    harness.settings.assignment_interval_ms = 1_000;
+    harness.send(&joining("a", &["t"])).unwrap();
+    let joined = join(&mut harness, &join_request("b", &["t"], &[])).unwrap();
+    assert_eq!((joined.generation_id, harness.group.epoch()), (2, 3));
+    assert_eq!(sync(&mut harness, "b", 2), Ok(vec![]));
+    harness.advance(999);
+    assert_eq!(send_heartbeat(&mut harness, "b", 2), ErrorCode::None);
+    harness.advance(1);
+    assert_eq!(
+        send_heartbeat(&mut harness, "b", 2),
+        ErrorCode::RebalanceInProgress
+    );
+    let again = join(&mut harness, &join_request("b", &["t"], &[])).unwrap();
+    assert_eq!(again.generation_id, 3);
+}
