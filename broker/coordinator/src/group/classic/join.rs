@@ -49,7 +49,12 @@ impl ClassicGroup {
         let exceeds_metadata_limit = self.exceeds_metadata_limit(&request, context);
         if exceeds_metadata_limit || !self.accepts_member(&request.member_id, context) {
             let error = ErrorCode::GroupMaxSizeReached;
+            let is_member = self.members.contains_key(request.member_id.as_str());
             self.remove_member(&request.member_id, error, context);
+            if is_member && self.state != State::PreparingRebalance {
+                let cause = Cause::of_member(Reason::GroupTooLarge, &request.member_id);
+                self.prepare_rebalance(cause, context);
+            }
             return context.fail_join(token, "", error);
         }
         if !self.supports_protocols(&request) {

@@ -98,30 +98,21 @@ impl Member {
         }
     }
 
-    /// Describes the member. Metadata and assignment are included only in a stable group.
+    /// Describes the member. Its metadata is included only in a stable group.
     pub(super) fn describe(&self, stable_protocol: Option<&str>) -> DescribedGroupMember {
-        let is_stable = stable_protocol.is_some();
         DescribedGroupMember {
             member_id: self.id.as_ref().to_owned(),
             group_instance_id: self.instance_id.clone(),
             client_id: self.client_id.clone(),
             client_host: self.client_host.clone(),
             member_metadata: self.metadata(stable_protocol),
-            member_assignment: if is_stable {
-                self.assignment.clone()
-            } else {
-                Bytes::new()
-            },
+            member_assignment: self.assignment.clone(),
         }
     }
 
     /// Returns the member's metadata for a protocol.
     pub(super) fn metadata(&self, protocol: Option<&str>) -> Bytes {
-        let found = self
-            .protocols
-            .iter()
-            .find(|own| Some(own.name.as_str()) == protocol);
-        found.map(|own| own.metadata.clone()).unwrap_or_default()
+        metadata_of(&self.protocols, protocol)
     }
 
     /// Returns the approximate memory use of its protocols.
@@ -142,6 +133,12 @@ impl Member {
     pub(super) fn session_timeout(&self) -> Duration {
         millis(self.session_timeout_ms)
     }
+}
+
+/// Returns the metadata of the protocol with this name, which is empty if there is none.
+pub(super) fn metadata_of(protocols: &[Protocol], name: Option<&str>) -> Bytes {
+    let found = protocols.iter().find(|own| Some(own.name.as_str()) == name);
+    found.map(|own| own.metadata.clone()).unwrap_or_default()
 }
 
 pub(super) fn protocol_bytes(protocols: &[Protocol]) -> usize {

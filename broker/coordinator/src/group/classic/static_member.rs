@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use protocol::error_code::ErrorCode;
 
-use super::member::{MemberId, Session};
+use super::member::{MemberId, Session, metadata_of};
 use super::{ClassicGroup, Context, JoinRequest, State};
 use crate::group::common::rebalance_log::{Cause, Reason};
 
@@ -16,6 +16,9 @@ impl ClassicGroup {
         request: JoinRequest,
         context: &mut Context<'_>,
     ) {
+        if self.state == State::Stable && !self.fits_replacement(current, &request, context) {
+            return context.fail_join(request.token, "", ErrorCode::UnknownServerError);
+        }
         let id: MemberId = request.fresh_id.as_str().into();
         let leader_before = self.leader.clone();
         self.rename(current, &id, context);
@@ -53,6 +56,22 @@ impl ClassicGroup {
         }
     }
 
+    /// Whether the record of this generation can be written with the joining member's metadata.
+    fn fits_replacement(
+        &self,
+        current: &str,
+        request: &JoinRequest,
+        context: &Context<'_>,
+    ) -> bool {
+        let protocol = self.protocol.as_deref();
+        let old = self.members.get(current);
+        let removed = old.map_or(0, |old| old.metadata(protocol).len());
+        let added = metadata_of(&request.protocols, protocol).len();
+        let assignments = self.members.values().map(|member| &member.assignment);
+        added <= removed
+            || self.record_bytes(assignments) + added - removed <= context.settings.record_bytes_max
+    }
+
     /// Changes a member's id, and fences the requests that use the old one.
     fn rename(&mut self, old: &MemberId, new: &MemberId, context: &mut Context<'_>) {
         let Some(mut member) = self.members.remove(old) else {
@@ -76,6 +95,7 @@ impl ClassicGroup {
                 .insert(instance_id.clone(), Rc::clone(new));
         }
         member.id = Rc::clone(new);
+        member.is_new = false;
         member.session = Session::default();
         self.members.insert(Rc::clone(new), member);
     }

@@ -34,9 +34,9 @@ impl ClassicGroup {
         let mut topics = BTreeSet::new();
         for member in self.members.values() {
             let mut reader = Reader::new(member.metadata(Some(protocol)));
-            let version = reader.i16().ok()?;
-            let newest = ConsumerProtocolSubscription::VERSIONS.max;
-            let read = ConsumerProtocolSubscription::decode(&mut reader, version.min(newest));
+            // Every version begins with the fields of version 0, which include the topics.
+            reader.i16().ok()?;
+            let read = ConsumerProtocolSubscription::decode(&mut reader, 0);
             topics.extend(read.ok()?.topics);
         }
         Some(topics)

@@ -75,7 +75,7 @@ impl ClassicGroup {
     /// Applies the leader's assignment. Members that it omits get an empty one.
     fn assign(&mut self, assignments: Vec<(String, Bytes)>, context: &mut Context<'_>) {
         let mut assignments: HashMap<String, Bytes> = assignments.into_iter().collect();
-        let bytes = self.record_bytes(&assignments);
+        let bytes = self.record_bytes(assignments.values());
         if bytes > context.settings.record_bytes_max {
             // The record can never be written. Rebalance, since members may rejoin with less
             // metadata.
@@ -125,7 +125,7 @@ impl ClassicGroup {
     }
 
     /// Returns an upper bound for the size of the group's record.
-    fn record_bytes(&self, assignments: &HashMap<String, Bytes>) -> usize {
+    pub(super) fn record_bytes<'a>(&self, assignments: impl Iterator<Item = &'a Bytes>) -> usize {
         const MEMBER_BYTES: usize = 64;
         const HEAD_BYTES: usize = 1024;
         let protocol = self.protocol.as_deref();
@@ -134,7 +134,7 @@ impl ClassicGroup {
             let texts = member.id.len() + member.client_id.len() + member.client_host.len();
             MEMBER_BYTES + instance + texts + member.metadata(protocol).len()
         });
-        let assigned: usize = assignments.values().map(Bytes::len).sum();
+        let assigned: usize = assignments.map(Bytes::len).sum();
         HEAD_BYTES + members.sum::<usize>() + assigned
     }
 }

@@ -594,3 +594,74 @@ fn unloading_fails_all_delayed_requests() {
     assert_eq!(replies.len(), 1);
     assert_eq!(replies[0].token.number, join);
 }
+
+#[test]
+fn a_rebalancing_group_is_described_with_its_last_assignments() {
+    let mut harness = Harness::new();
+    harness.stable(vec![joining()]);
+    harness.join(joining());
+    let described = harness.classic().describe("group");
+    assert_eq!(described.group_state, "PreparingRebalance");
+    assert_eq!(described.members[0].member_assignment, "a0");
+    assert_eq!(described.members[0].member_metadata, "");
+}
+
+#[test]
+fn only_the_fields_of_version_0_of_a_subscription_are_read() {
+    let version_3_with_topic_t = "\0\x03\0\0\0\x01\0\x01t\0\0\0\0";
+    let mut harness = Harness::new();
+    harness.stable(vec![JoinRequest {
+        protocols: vec![protocol("range", version_3_with_topic_t)],
+        ..joining()
+    }]);
+    assert!(harness.classic().is_subscribed_to("t"));
+    assert!(!harness.classic().is_subscribed_to("u"));
+}
+
+#[test]
+fn a_new_static_member_that_restarts_outlasts_a_long_rebalance() {
+    let mut harness = Harness::new();
+    let slow = harness.stable(vec![joining()]).remove(0);
+    harness.join(static_member("i", "first"));
+    let restarted = harness.join(static_member("i", "second"));
+    for _ in 0..4 {
+        harness.heartbeat(&slow.member_id, 1);
+        harness.advance(SECOND * 5);
+    }
+    assert!(harness.waits(restarted));
+    harness.join(member(&slow.member_id));
+    assert_eq!(error_of(&harness.joined(restarted)), ErrorCode::None);
+}
+
+/// The join with metadata of this size for each of `count` protocols, of which `range` is one.
+fn with_metadata(request: JoinRequest, count: usize, bytes: usize) -> JoinRequest {
+    let mut protocols = vec![protocol("other", &"m".repeat(bytes)); count];
+    protocols[0].name = "range".to_owned();
+    JoinRequest {
+        protocols,
+        ..request
+    }
+}
+
+#[test]
+fn a_static_member_is_not_replaced_if_the_record_would_be_too_large() {
+    let mut harness = Harness::new();
+    let large = |request| with_metadata(request, 1, settings().record_bytes_max / 2);
+    harness.stable(vec![large(joining()), static_member("i", "old")]);
+    let rejected = harness.join(large(static_member("i", "new")));
+    let error = error_of(&harness.joined(rejected));
+    assert_eq!(error, ErrorCode::UnknownServerError);
+    assert_eq!(harness.heartbeat_as("old", Some("i"), 1), ErrorCode::None);
+}
+
+#[test]
+fn a_member_that_is_removed_for_its_metadata_starts_a_rebalance() {
+    let mut harness = Harness::new();
+    let joined = harness.stable(vec![joining(), joining()]);
+    let rejoin = member(&joined[1].member_id);
+    let rejected = harness.join(with_metadata(rejoin, 5, settings().record_bytes_max));
+    let error = error_of(&harness.joined(rejected));
+    assert_eq!(error, ErrorCode::GroupMaxSizeReached);
+    let remaining = harness.heartbeat(&joined[0].member_id, 1);
+    assert_eq!(remaining, ErrorCode::RebalanceInProgress);
+}
