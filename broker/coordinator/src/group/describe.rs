@@ -25,7 +25,10 @@ pub struct ListFilter {
 impl ListFilter {
     fn accepts(&self, group: &ListedGroup) -> bool {
         let has = |names: &[String], name: &str| {
-            names.is_empty() || names.iter().any(|wanted| wanted.eq_ignore_ascii_case(name))
+            names.is_empty()
+                || names
+                    .iter()
+                    .any(|wanted| wanted.trim().eq_ignore_ascii_case(name))
         };
         has(&self.states, &group.group_state) && has(&self.types, &group.group_type)
     }

@@ -1,5 +1,7 @@
 //! Migration between classic and consumer groups, and what both types have in common.
 
+use std::sync::Arc;
+
 use controller::fixtures;
 use controller::topics::create_topics;
 use metadata::image::ClusterImage;
@@ -18,6 +20,7 @@ use crate::group::classic::{JoinRequest, Protocol, State};
 use crate::group::common::client::ClientInfo;
 use crate::group::describe::ListFilter;
 use crate::group::harness::{GROUP, Harness, joining};
+use crate::machine::Machine as _;
 
 /// Topic `t` has four partitions.
 fn cluster() -> ClusterImage {
@@ -38,7 +41,7 @@ fn bytes<M: Message>(message: &M) -> Vec<u8> {
     writer.freeze().to_vec()
 }
 
-fn join_subscribed_to_t() -> JoinRequest {
+pub(super) fn join_subscribed_to_t() -> JoinRequest {
     let subscription = ConsumerProtocolSubscription {
         topics: vec!["t".to_owned()],
         ..Default::default()
@@ -65,7 +68,7 @@ fn assignment(partitions: &[i32]) -> String {
 }
 
 /// A stable classic group of two consumers that share the topic; their ids.
-fn classic_pair(harness: &mut Harness) -> [String; 2] {
+pub(super) fn classic_pair(harness: &mut Harness) -> [String; 2] {
     let joins = [
         harness.join(join_subscribed_to_t()),
         harness.join(join_subscribed_to_t()),
@@ -226,7 +229,7 @@ fn a_group_without_members_becomes_a_consumer_group_and_keeps_its_offsets() {
     // the harness's partitions have no topic id, so the member does not hold them
     assert_eq!(
         harness.commit("new", 1, &[("t", 0, 9)]),
-        Ok(vec![ErrorCode::StaleMemberEpoch])
+        Err(ErrorCode::StaleMemberEpoch)
     );
 }
 
@@ -312,4 +315,86 @@ fn a_classic_member_that_replaces_the_last_consumer_downgrades_the_group() {
         let alive = harness.heartbeat_as(&joined.member_id, Some("i"), joined.generation_id);
         assert_eq!(alive, ErrorCode::None);
     }
+}
+
+#[test]
+fn a_downgrade_that_does_not_fit_in_a_batch_leaves_a_working_consumer_group() {
+    let mut harness = Harness::new();
+    let image = Arc::clone(&harness.image);
+    heartbeat(&mut harness, "new", 0, &image).unwrap();
+    let request = || JoinRequest {
+        instance_id: Some("i".to_owned()),
+        ..join_subscribed_to_t()
+    };
+    let join = harness.join(request());
+    let joined = harness.joined(join);
+    harness.groups.limit_batch_bytes(500);
+    heartbeat(&mut harness, "new", -1, &image).unwrap();
+    assert_eq!(kind(&harness), consumer_of("Assigning"));
+    let told = harness.heartbeat(&joined.member_id, joined.generation_id);
+    assert_eq!(told, ErrorCode::RebalanceInProgress);
+    // A classic member that replaces another one does not downgrade the group.
+    harness.groups.limit_batch_bytes(100_000);
+    harness.join(request());
+    assert_eq!(kind(&harness), consumer_of("Stable"));
+}
+
+#[test]
+fn a_join_that_was_not_written_does_not_expire_later() {
+    let mut harness = Harness::new();
+    let image = Arc::clone(&harness.image);
+    heartbeat(&mut harness, "new", 0, &image).unwrap();
+    let unwritten = JoinRequest {
+        session_timeout_ms: 1_000,
+        ..join_subscribed_to_t()
+    };
+    drop(harness.groups.join(GROUP, unwritten, (harness.now, &image)));
+    let records = harness.log.len();
+    harness.advance(std::time::Duration::from_secs(2));
+    assert_eq!(harness.log.len(), records);
+}
+
+#[test]
+fn one_partition_with_a_stale_epoch_fails_the_whole_commit() {
+    let mut harness = Harness::new();
+    let image = Arc::clone(&harness.image);
+    heartbeat(&mut harness, "a", 0, &image).unwrap();
+    heartbeat(&mut harness, "b", 0, &image).unwrap();
+    heartbeat(&mut harness, "b", -1, &image).unwrap();
+    let epoch = heartbeat(&mut harness, "a", 2, &image)
+        .unwrap()
+        .member_epoch;
+    assert_eq!(epoch, 4);
+    let mixed = harness.commit("a", 2, &[("t", 0, 7), ("u", 0, 7)]);
+    assert_eq!(mixed, Err(ErrorCode::StaleMemberEpoch));
+    assert_eq!(harness.offset("t", 0, true), Ok(-1));
+    let owned = harness.commit("a", 2, &[("t", 0, 7)]);
+    assert_eq!(owned, Ok(vec![ErrorCode::None]));
+}
+
+#[test]
+fn a_heartbeat_without_a_consumer_group_names_the_cause() {
+    let (mut harness, image) = (Harness::new(), cluster());
+    let message = |harness: &mut Harness, epoch| {
+        let error = heartbeat(harness, "new", epoch, &image).unwrap_err();
+        error.message_or_default()
+    };
+    assert_eq!(message(&mut harness, 1), "Consumer group group not found.");
+    assert_eq!(message(&mut harness, -1), "Group group not found.");
+    classic_pair(&mut harness);
+    for epoch in [1, -1] {
+        let message = message(&mut harness, epoch);
+        assert_eq!(message, "Group group is not a consumer group.");
+    }
+}
+
+#[test]
+fn a_state_filter_ignores_case_and_surrounding_spaces() {
+    let mut harness = Harness::new();
+    classic_pair(&mut harness);
+    let filter = ListFilter {
+        states: vec![" STABLE ".to_owned()],
+        types: Vec::new(),
+    };
+    assert_eq!(harness.groups.list(&filter).len(), 1);
 }

@@ -94,10 +94,9 @@ impl Groups {
         offsets: Vec<OffsetToCommit>,
         (now, image): (Now, &ClusterImage),
     ) -> GroupDecision<CommitResult> {
-        let errors = match self.check_committer(committer, &offsets, false) {
-            Ok(errors) => errors,
-            Err(error) => return GroupDecision::only(Err(error)),
-        };
+        if let Err(error) = self.check_committer(committer, &offsets, false) {
+            return GroupDecision::only(Err(error));
+        }
         drop(self.classic(&committer.group_id, now, |group, context| {
             group.on_offset_commit(&committer.member_id, context);
         }));
@@ -105,7 +104,6 @@ impl Groups {
             -1 => -1,
             retention_ms => now.wall_ms.saturating_add(retention_ms),
         };
-        let offsets = offsets.into_iter().zip(errors).collect();
         let times = (now.wall_ms, expire_ms);
         let mut decision = self.records_of(committer, false, offsets, times, image);
         decision.is_divisible = true;
@@ -123,14 +121,9 @@ impl Groups {
         offsets: Vec<OffsetToCommit>,
         (now, image): (Now, &ClusterImage),
     ) -> GroupDecision<CommitResult> {
-        let errors = match self.check_committer(committer, &offsets, true) {
-            Ok(errors) => errors,
-            Err(error) => return GroupDecision::only(Err(committer.transactional_error(error))),
-        };
-        let errors = errors
-            .into_iter()
-            .map(|error| committer.transactional_error(error));
-        let offsets = offsets.into_iter().zip(errors).collect();
+        if let Err(error) = self.check_committer(committer, &offsets, true) {
+            return GroupDecision::only(Err(committer.transactional_error(error)));
+        }
         let times = (now.wall_ms, -1);
         let mut decision = self.records_of(committer, true, offsets, times, image);
         decision.transaction = Some(transaction);
@@ -139,36 +132,26 @@ impl Groups {
         decision
     }
 
-    /// Validates the committer. Returns an error code for each offset, or one error for the
-    /// request.
+    /// Validates that the client may commit all these offsets.
     fn check_committer(
         &self,
         committer: &Committer,
         offsets: &[OffsetToCommit],
         in_transaction: bool,
-    ) -> Result<Vec<ErrorCode>, ErrorCode> {
+    ) -> Result<(), ErrorCode> {
         let is_member = committer.generation_or_epoch >= 0;
-        let all_allowed = || vec![ErrorCode::None; offsets.len()];
         match self.get(&committer.group_id).map(|group| &group.kind) {
-            Some(Kind::Classic(group)) => {
-                group.check_committer(committer, in_transaction)?;
-                Ok(all_allowed())
-            }
+            Some(Kind::Classic(group)) => group.check_committer(committer, in_transaction),
             Some(Kind::Consumer(group)) => {
-                let scope = group.commit_scope(committer, in_transaction)?;
-                let check =
-                    |offset: &OffsetToCommit| scope.check(offset.topic_id, offset.partition);
-                Ok(offsets.iter().map(check).collect())
+                group.check_committer(committer, offsets, in_transaction)
             }
-            Some(Kind::Streams(group)) => group
-                .check_committer(committer, offsets, in_transaction)
-                .map(|()| all_allowed()),
+            Some(Kind::Streams(group)) => group.check_committer(committer, offsets, in_transaction),
             Some(Kind::Share(_)) => Err(ErrorCode::GroupIdNotFound),
             // A client without group management may create a group by committing.
             None if !is_member && self.groups.len() >= self.settings.groups_max => {
                 Err(ErrorCode::GroupMaxSizeReached)
             }
-            None if !is_member => Ok(all_allowed()),
+            None if !is_member => Ok(()),
             None if in_transaction || committer.version >= GROUP_ID_NOT_FOUND_FROM_VERSION => {
                 Err(ErrorCode::GroupIdNotFound)
             }
@@ -180,18 +163,14 @@ impl Groups {
         &self,
         committer: &Committer,
         in_transaction: bool,
-        offsets: Vec<(OffsetToCommit, ErrorCode)>,
+        offsets: Vec<OffsetToCommit>,
         (commit_ms, expire_ms): (i64, i64),
         image: &ClusterImage,
     ) -> GroupDecision<CommitResult> {
         let mut known = None;
         let mut outcomes = Vec::with_capacity(offsets.len());
         let mut records = Vec::with_capacity(offsets.len());
-        for (offset, error) in offsets {
-            if error != ErrorCode::None {
-                outcomes.push(error);
-                continue;
-            }
+        for offset in offsets {
             // The topic may have been deleted since the request arrived.
             if known != Some(offset.topic_id) && image.topic_by_id(offset.topic_id).is_none() {
                 outcomes.push(committer.unknown_topic(in_transaction));

@@ -177,7 +177,7 @@ impl ClassicGroup {
     }
 
     /// Builds the group metadata record of the current generation.
-    fn to_record(&self, group_id: &GroupId) -> GroupRecord {
+    pub(crate) fn to_record(&self, group_id: &GroupId) -> GroupRecord {
         let protocol = self.protocol.as_deref();
         let members = self.in_order().into_iter();
         let value = GroupMetadataValue {

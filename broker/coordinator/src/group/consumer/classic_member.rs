@@ -69,7 +69,7 @@ pub(crate) fn join(
     };
     let subscription = embedded::subscription(&preferred.metadata).map_err(|_| {
         let message = format!("Member {member_id}'s subscription is malformed.");
-        ApiError::new(ErrorCode::UnknownServerError, message)
+        ApiError::new(ErrorCode::InconsistentGroupProtocol, message)
     })?;
     let member = with_request(&before, request, &subscription, context);
     let after = update_and_reconcile(&mut builder, &before, &member, &subscription)?;
@@ -90,7 +90,9 @@ pub(crate) fn join(
     };
     let predecessor = instance_id.and_then(|id| group.static_member(id));
     Ok(Step {
-        classic_successor: predecessor.map(|_| after),
+        classic_successor: predecessor
+            .filter(|old| old.classic.is_none())
+            .map(|_| after),
         ..builder.finish(response)
     })
 }

@@ -1,36 +1,11 @@
 //! Validates offset commits and offset fetches for a consumer group. Pure.
 
 use protocol::error_code::ErrorCode;
-use protocol::types::Uuid;
 
 use crate::group::common::validation::EPOCHS_FROM_VERSION;
 use crate::group::consumer::group::ConsumerGroup;
 use crate::group::consumer::member::Member;
-use crate::group::offset_commit::Committer;
-
-/// The partitions for which a member may commit offsets.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum CommitScope<'a> {
-    Everything,
-    /// The member's epoch is stale. It may commit only partitions that it has owned since that
-    /// epoch.
-    OwnedSince {
-        member: &'a Member,
-        epoch: i32,
-    },
-}
-
-impl CommitScope<'_> {
-    pub(crate) fn check(&self, topic: Uuid, partition: i32) -> ErrorCode {
-        let Self::OwnedSince { member, epoch } = self else {
-            return ErrorCode::None;
-        };
-        match member.owned_since(topic, partition) {
-            Some(since) if since <= *epoch => ErrorCode::None,
-            Some(_) | None => stale(member),
-        }
-    }
-}
+use crate::group::offset_commit::{Committer, OffsetToCommit};
 
 /// Returns the error for a stale epoch in the member's protocol.
 fn stale(member: &Member) -> ErrorCode {
@@ -42,18 +17,19 @@ fn stale(member: &Member) -> ErrorCode {
 }
 
 impl ConsumerGroup {
-    /// Returns the partitions for which the client may commit.
+    /// A member with a stale epoch may commit only partitions that it has owned since that epoch.
     ///
     /// # Errors
-    /// The client may not commit any offset.
-    pub(crate) fn commit_scope(
+    /// The client may not commit one of the offsets, which fails all of them.
+    pub(crate) fn check_committer(
         &self,
         committer: &Committer,
+        offsets: &[OffsetToCommit],
         in_transaction: bool,
-    ) -> Result<CommitScope<'_>, ErrorCode> {
+    ) -> Result<(), ErrorCode> {
         let epoch = committer.generation_or_epoch;
         if committer.needs_no_membership(self.is_empty(), in_transaction) {
-            return Ok(CommitScope::Everything);
+            return Ok(());
         }
         let member = self
             .member(&committer.member_id)
@@ -62,12 +38,14 @@ impl ConsumerGroup {
         if member.classic.is_none() && !supports_epochs {
             return Err(ErrorCode::UnsupportedVersion);
         }
-        if epoch == member.epoch {
-            Ok(CommitScope::Everything)
-        } else if epoch > member.epoch {
-            Err(stale(member))
+        let is_owned = |offset: &OffsetToCommit| {
+            let since = member.owned_since(offset.topic_id, offset.partition);
+            since.is_some_and(|since| since <= epoch)
+        };
+        if epoch == member.epoch || (epoch < member.epoch && offsets.iter().all(is_owned)) {
+            Ok(())
         } else {
-            Ok(CommitScope::OwnedSince { member, epoch })
+            Err(stale(member))
         }
     }
 

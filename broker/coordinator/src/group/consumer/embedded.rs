@@ -19,12 +19,14 @@ use crate::group::consumer::member::{Member, Owned};
 /// The protocol type that consumers join with.
 pub(crate) const PROTOCOL_TYPE: &str = "consumer";
 
-/// Decodes a subscription.
+/// Decodes a subscription. An empty rack id counts as none.
 ///
 /// # Errors
 /// The bytes are not a valid subscription.
 pub(crate) fn subscription(metadata: &Bytes) -> Result<ConsumerProtocolSubscription, DecodeError> {
-    decode(metadata)
+    let mut subscription: ConsumerProtocolSubscription = decode(metadata)?;
+    subscription.rack_id.take_if(|rack| rack.is_empty());
+    Ok(subscription)
 }
 
 /// Returns the owned partitions that a subscription reports, without those of unknown topics.

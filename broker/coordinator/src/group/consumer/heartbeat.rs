@@ -135,10 +135,7 @@ fn leave(
         ));
     }
     let mut builder = StepBuilder::new(group, context);
-    let mut left = member.clone();
-    left.epoch = LEAVE_STATIC_EPOCH;
-    left.pending_revocation.clear();
-    builder.records.push(ConsumerRecord::current(&left));
+    static_member::leave(&mut builder, member);
     Ok(builder.finish(response))
 }
 

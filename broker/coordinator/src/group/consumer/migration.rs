@@ -166,7 +166,7 @@ pub(crate) fn loaded_timers(
 
 /// The classic group that replaces a consumer group.
 pub(crate) struct Downgrade {
-    pub(crate) members: Vec<MigratedMember>,
+    pub(crate) group: ClassicGroup,
     /// Every member has its current assignment, so no rebalance is needed.
     pub(crate) is_stable: bool,
 }
@@ -196,8 +196,9 @@ pub(crate) fn downgraded<R>(
     let is_reconciled =
         |member: &&Member| member.state == MemberState::Stable && member.epoch == group.epoch();
     let members = remaining.iter().map(|member| to_migrated(member, context));
+    let members = members.collect::<Option<_>>()?;
     Some(Downgrade {
-        members: members.collect::<Option<_>>()?,
+        group: ClassicGroup::from_migrated_members(members, group.epoch(), context.now.wall_ms),
         is_stable: step.rebalance(group).is_none() && remaining.iter().all(is_reconciled),
     })
 }

@@ -18,7 +18,7 @@ use protocol::messages::leave_group_response::MemberResponse;
 use crate::group::admission::require_memory;
 use crate::group::classic::delayed::{DelayedResponse, Reply, Token};
 use crate::group::classic::{
-    ClassicGroup, JoinRequest, LeavingMember, SyncRequest, join_error_response, sync_error_response,
+    JoinRequest, LeavingMember, SyncRequest, join_error_response, sync_error_response,
 };
 use crate::group::common::client::ClientInfo;
 use crate::group::common::rebalance_log::log_timed_out;
@@ -66,7 +66,7 @@ impl Groups {
         let is_refused = joins && self.refuses_member(group_id, &request.member_id, instance_id);
         let begun = validate(request, version, &settings)
             .and_then(|()| require_memory(is_refused))
-            .and_then(|()| self.new_group(group_id, joins, context));
+            .and_then(|()| self.new_group(group_id, request.member_epoch, context));
         let mut new_group = match begun {
             Ok(new_group) => new_group,
             Err(error) => return GroupDecision::only(Err(error)),
@@ -105,7 +105,7 @@ impl Groups {
     fn new_group(
         &self,
         group_id: &str,
-        joins: bool,
+        member_epoch: i32,
         context: Context<'_>,
     ) -> Result<Option<NewGroup>, ApiError> {
         let empty = |records| {
@@ -114,11 +114,13 @@ impl Groups {
         };
         match self.get(group_id).map(|group| &group.kind) {
             Some(Kind::Consumer(_)) => Ok(None),
-            Some(Kind::Share(_) | Kind::Streams(_)) => Err(ApiError::new(
-                ErrorCode::GroupIdNotFound,
-                format!("Group {group_id} is not a consumer group."),
-            )),
-            None | Some(Kind::Classic(_)) if !joins => Err(not_found(group_id)),
+            Some(Kind::Share(_) | Kind::Streams(_)) => Err(wrong_type(group_id)),
+            Some(Kind::Classic(_)) if member_epoch != 0 => Err(wrong_type(group_id)),
+            None if member_epoch < 0 => Err(not_found(group_id)),
+            None if member_epoch > 0 => {
+                let message = format!("Consumer group {group_id} not found.");
+                Err(ApiError::new(ErrorCode::GroupIdNotFound, message))
+            }
             None if self.groups.len() >= self.settings.groups_max => {
                 let message = "The coordinator has reached its maximum number of groups.";
                 Err(ApiError::new(ErrorCode::GroupMaxSizeReached, message))
@@ -187,7 +189,8 @@ impl Groups {
         }
     }
 
-    /// Applies a step. The group is downgraded if no member of the consumer protocol remains.
+    /// Applies a step. The group is downgraded if no member of the consumer protocol remains, and
+    /// the records of the downgrade fit in a batch.
     fn apply_step<R>(
         &mut self,
         group_id: &str,
@@ -200,9 +203,13 @@ impl Groups {
         {
             cause.log(group_id, "consumer", epoch);
         }
-        let downgrade = self
-            .consumer(group_id)
-            .and_then(|group| migration::downgraded(group, &step, context));
+        let downgrade = self.consumer(group_id).and_then(|group| {
+            let downgrade = migration::downgraded(group, &step, context)?;
+            let record = downgrade.group.to_record(&group_id.into());
+            let tombstones = fence::group_tombstones(group);
+            self.fits(group_id, [&record].into_iter(), &tombstones)
+                .then_some(downgrade)
+        });
         let response = (step.response, step.resolve);
         let Some(group) = self.groups.get_mut(group_id) else {
             return GroupDecision::only(response);
@@ -212,12 +219,7 @@ impl Groups {
         };
         if let Some(downgrade) = downgrade {
             let records = of_group(group_id, fence::group_tombstones(consumer));
-            let (generation, wall_ms) = (consumer.epoch(), context.now.wall_ms);
-            group.kind = Kind::Classic(ClassicGroup::from_migrated_members(
-                downgrade.members,
-                generation,
-                wall_ms,
-            ));
+            group.kind = Kind::Classic(downgrade.group);
             let downgraded = self.classic(group_id, context.now, |classic, context| {
                 classic.complete_downgrade(downgrade.is_stable, context);
             });
@@ -351,7 +353,9 @@ impl Groups {
         else {
             return GroupDecision::only(());
         };
-        let due = group.timers.take_expired(now.monotonic);
+        let mut due = group.timers.take_expired(now.monotonic);
+        // A join whose records were too large has left a timer, but no member.
+        due.retain(|id| group.member(id).is_some());
         for member in due.iter().skip(1) {
             log_timed_out(group_id, member);
         }
@@ -408,14 +412,14 @@ impl Groups {
         if let Some(group) = self.consumer(group_id) {
             return group.describe(group_id, self.settings.consumer.default_assignor(), image);
         }
-        let message = match self.get(group_id) {
-            Some(_) => format!("Group {group_id} is not a consumer group."),
-            None => format!("Group {group_id} not found."),
+        let error = match self.get(group_id) {
+            Some(_) => wrong_type(group_id),
+            None => not_found(group_id),
         };
         DescribedGroup {
             group_id: group_id.to_owned(),
-            error_code: ErrorCode::GroupIdNotFound.into(),
-            error_message: Some(message),
+            error_code: error.code.into(),
+            error_message: Some(error.message_or_default()),
             ..DescribedGroup::default()
         }
     }
@@ -439,6 +443,11 @@ fn context<'a>(
 
 fn not_found(group_id: &str) -> ApiError {
     let message = format!("Group {group_id} not found.");
+    ApiError::new(ErrorCode::GroupIdNotFound, message)
+}
+
+fn wrong_type(group_id: &str) -> ApiError {
+    let message = format!("Group {group_id} is not a consumer group.");
     ApiError::new(ErrorCode::GroupIdNotFound, message)
 }
 

@@ -4,6 +4,7 @@
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 
+use crate::group::common::member_timers::{Timer, TimerChange};
 use crate::group::consumer::group::ConsumerGroup;
 use crate::group::consumer::member::{LEAVE_STATIC_EPOCH, Member};
 use crate::group::consumer::records::ConsumerRecord;
@@ -65,9 +66,12 @@ pub(super) fn join(
     member_id.clone_into(&mut new.id);
     new.epoch = 0;
     new.previous_epoch = 0;
-    builder
-        .records
-        .extend(ConsumerRecord::member_tombstones(&old.id));
+    // The tombstones cancel the timers of their member id, which would include the new session.
+    if old.id != new.id {
+        builder
+            .records
+            .extend(ConsumerRecord::member_tombstones(&old.id));
+    }
     builder.records.push(ConsumerRecord::member(&new));
     let target = builder.group.target(&old.id);
     builder
@@ -75,4 +79,20 @@ pub(super) fn join(
         .push(ConsumerRecord::target(&new.id, target));
     builder.records.push(ConsumerRecord::current(&new));
     Ok(new)
+}
+
+/// Lets a member leave temporarily. It keeps its assignment until its session expires, and has
+/// nothing left to revoke. Its successor starts at epoch 0, and owns the partitions from then on.
+pub(super) fn leave(builder: &mut StepBuilder<'_>, member: &Member) {
+    let mut left = member.clone();
+    left.epoch = LEAVE_STATIC_EPOCH;
+    left.pending_revocation.clear();
+    for partitions in left.assigned.values_mut() {
+        partitions.values_mut().for_each(|since| *since = 0);
+    }
+    builder.records.push(ConsumerRecord::current(&left));
+    builder.timers.push(TimerChange::Stop {
+        member: left.id,
+        timer: Timer::Revocation,
+    });
 }

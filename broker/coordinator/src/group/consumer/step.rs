@@ -52,7 +52,7 @@ pub(crate) struct Step<R> {
     pub(crate) removed: BTreeSet<String>,
     /// They have timed out, instead of leaving.
     pub(crate) is_timeout: bool,
-    /// A member of the classic protocol that takes over the instance id of an existing member.
+    /// A classic member that takes over the instance id of a member of the consumer protocol.
     pub(crate) classic_successor: Option<Member>,
     pub(crate) response: R,
 }

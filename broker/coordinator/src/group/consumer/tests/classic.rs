@@ -219,8 +219,24 @@ fn wrong_generations_members_and_protocols_get_distinct_errors() {
     garbage.protocols[0].metadata = Bytes::from_static(&[0, 3, 127, 255, 255, 255]);
     assert_eq!(
         join(&mut harness, &garbage).unwrap_err().code,
-        ErrorCode::UnknownServerError
+        ErrorCode::InconsistentGroupProtocol
     );
+}
+
+#[test]
+fn an_empty_rack_id_of_a_classic_member_counts_as_none() {
+    for (rack, expected) in [("", None), ("east", Some("east"))] {
+        let mut harness = Harness::new(&[("t", 4)]);
+        let subscription = ConsumerProtocolSubscription {
+            rack_id: Some(rack.to_owned()),
+            ..Default::default()
+        };
+        let mut request = join_request("b", &[], &[]);
+        request.protocols[0].metadata = protocol::embedded::encode(&subscription, 3);
+        join(&mut harness, &request).unwrap();
+        let member = harness.group.member("b").unwrap();
+        assert_eq!(member.rack_id.as_deref(), expected);
+    }
 }
 
 #[test]

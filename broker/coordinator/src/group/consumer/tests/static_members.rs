@@ -3,6 +3,7 @@
 use protocol::error_code::ErrorCode;
 
 use super::*;
+use crate::group::offset_commit::OffsetToCommit;
 
 fn with_instance(mut request: Request, instance: &str) -> Request {
     request.instance_id = Some(instance.to_owned());
@@ -101,4 +102,57 @@ fn a_static_member_returns_to_a_full_group() {
         .unwrap();
     let another = harness.rejected(&with_instance(joining("c", &["t"]), "k"));
     assert_eq!(another, ErrorCode::GroupMaxSizeReached);
+}
+
+#[test]
+fn a_static_member_that_rejoins_with_the_same_id_has_a_session() {
+    let mut harness = Harness::new(&[("t", 4)]);
+    let join = with_instance(joining("a", &["t"]), "i");
+    harness.send(&join).unwrap();
+    harness.send(&with_instance(idle("a", -2), "i")).unwrap();
+    harness.advance(10_000);
+    harness.send(&join).unwrap();
+    harness.check_replay();
+    harness.advance(44_999);
+    assert_eq!(harness.expire(), 0);
+    harness.advance(1);
+    assert_eq!(harness.expire(), 1);
+}
+
+#[test]
+fn a_static_member_that_leaves_during_a_revocation_keeps_its_whole_session() {
+    let mut harness = Harness::new(&[("t", 4)]);
+    harness
+        .send(&with_instance(joining("a", &["t"]), "i"))
+        .unwrap();
+    harness.send(&joining("b", &["t"])).unwrap();
+    harness.send(&with_instance(idle("a", 2), "i")).unwrap();
+    let revoking = &harness.group.member("a").unwrap().pending_revocation;
+    assert!(!revoking.is_empty());
+    harness.send(&with_instance(idle("a", -2), "i")).unwrap();
+    harness.advance(44_999);
+    assert_eq!(harness.expire(), 0);
+}
+
+#[test]
+fn a_returning_static_member_owns_its_partitions_from_epoch_0() {
+    let (mut harness, topic_id) = two_static_members();
+    harness.send(&with_instance(idle("a", -2), "i")).unwrap();
+    harness
+        .send(&with_instance(joining("a2", &["t"]), "i"))
+        .unwrap();
+    let commit = |partition| {
+        let offset = OffsetToCommit {
+            topic: "t".into(),
+            topic_id,
+            partition,
+            offset: 1,
+            leader_epoch: -1,
+            metadata: None,
+        };
+        let committer = crate::group::harness::committer("a2", 0);
+        harness.group.check_committer(&committer, &[offset], false)
+    };
+    assert_eq!(commit(0), Ok(()));
+    assert_eq!(commit(2), Err(ErrorCode::StaleMemberEpoch));
 }
