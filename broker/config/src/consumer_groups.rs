@@ -5,6 +5,11 @@ use super::effective::Reader;
 use super::group_overrides::{MembershipSettings, count};
 use crate::dynamic::DynamicConfigs;
 
+const UNIFORM_CLASS: &str = "org.apache.kafka.coordinator.group.assignor.UniformAssignor";
+const RANGE_CLASS: &str = "org.apache.kafka.coordinator.group.assignor.RangeAssignor";
+/// What `group.consumer.assignors` may list.
+pub(crate) const ASSIGNORS: &[&str] = &["uniform", "range", UNIFORM_CLASS, RANGE_CLASS];
+
 /// An assignor that members may request by name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Assignor {
@@ -21,6 +26,15 @@ impl Assignor {
             "uniform" => Some(Self::Uniform),
             "range" => Some(Self::Range),
             _ => None,
+        }
+    }
+
+    /// Like `from_name`, but also accepts the name of Kafka's class.
+    fn from_setting(text: &str) -> Option<Self> {
+        match text {
+            UNIFORM_CLASS => Some(Self::Uniform),
+            RANGE_CLASS => Some(Self::Range),
+            name => Self::from_name(name),
         }
     }
 
@@ -80,7 +94,7 @@ impl ConsumerGroupSettings {
             membership: MembershipSettings::read(read, "consumer"),
             classic_members_max: count(read, "group.max.size"),
             assignors: assignors
-                .filter_map(|name| Assignor::from_name(name.trim()))
+                .filter_map(|name| Assignor::from_setting(name.trim()))
                 .collect(),
             pattern_refresh_ms: read.long("group.consumer.regex.refresh.interval.ms"),
             migration: MigrationPolicy {

@@ -3,6 +3,7 @@
 use super::{
     ANY, HONOURED, MINUS_ONE, NO_OFFLOAD, NO_RACK_TAGS, NO_WARMUP, ONE, THREADS, ZERO, settings,
 };
+use crate::consumer_groups::ASSIGNORS;
 use crate::setting::{Range, Treatment};
 
 const REPLICAS: Range = Range::AtLeast(1);
@@ -67,7 +68,7 @@ Int "group.consumer.min.assignment.interval.ms" = "0", ZERO, ReadOnly, HONOURED,
     "Lower bound of a consumer group's assignment interval.";
 Int "group.consumer.max.assignment.interval.ms" = "15000", ZERO, ReadOnly, HONOURED,
     "Upper bound of a consumer group's assignment interval.";
-List "group.consumer.assignors" = "uniform,range", Range::ListOf(&["uniform", "range"]), ReadOnly, HONOURED,
+List "group.consumer.assignors" = "uniform,range", Range::ListOf(ASSIGNORS), ReadOnly, HONOURED,
     "Server-side assignors for consumer groups; the first is the default.";
 String "group.consumer.migration.policy" = "bidirectional", Range::OneOf(&["disabled", "downgrade", "upgrade", "bidirectional", "DISABLED", "DOWNGRADE", "UPGRADE", "BIDIRECTIONAL"]), ReadOnly, HONOURED,
     "Directions in which a group may migrate between the classic and the consumer protocol.";
