@@ -28,6 +28,8 @@ mod outdated_offsets;
 pub mod record;
 mod retention;
 mod scan;
+#[cfg(test)]
+mod settings_tests;
 pub mod share;
 mod stored;
 pub mod streams;
