@@ -33,16 +33,12 @@ impl TransactionRecord {
     }
 
     pub(crate) fn encode_for(&self, metadata_version: i16) -> EncodedRecord {
-        let encode_value = |metadata: &TransactionMetadata| {
-            let has_tags = metadata_version >= TAGGED_VALUES_METADATA_VERSION
-                || metadata.version == TransactionVersion::EpochBump;
-            let version = if has_tags {
-                VALUE_VERSION
-            } else {
-                VALUE_VERSION_WITHOUT_TAGS
-            };
-            versioned(version, &value_of(metadata), version)
+        let version = if metadata_version >= TAGGED_VALUES_METADATA_VERSION {
+            VALUE_VERSION
+        } else {
+            VALUE_VERSION_WITHOUT_TAGS
         };
+        let encode_value = |metadata| versioned(version, &value_of(metadata), version);
         let key = TransactionLogKey {
             transactional_id: self.transactional_id.clone(),
         };
@@ -131,12 +127,15 @@ mod tests {
 
     #[test]
     fn values_have_version_0_while_kafka_3_4_may_load_them() {
-        let record = TransactionRecord {
-            transactional_id: "id".to_owned(),
-            metadata: Some(TransactionMetadata::new(77, 60_000, 5)),
-        };
-        let version = |level| record.encode_for(level).value.unwrap()[1];
-        assert_eq!([8, 9].map(version), [0, 1]);
+        let new = TransactionMetadata::new(77, 60_000, 5);
+        for metadata in [new.fenced(6), new] {
+            let record = TransactionRecord {
+                transactional_id: "id".to_owned(),
+                metadata: Some(metadata),
+            };
+            let version = |level| record.encode_for(level).value.unwrap()[1];
+            assert_eq!([8, 9].map(version), [0, 1]);
+        }
     }
 
     #[test]
