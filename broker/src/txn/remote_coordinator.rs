@@ -10,6 +10,7 @@ use protocol::error_code::ErrorCode;
 use protocol::messages::add_partitions_to_txn_request::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
 };
+use protocol::messages::add_partitions_to_txn_response::AddPartitionsToTxnResponse;
 
 use crate::coordinator_runtime::key;
 use crate::replication::peers;
@@ -71,8 +72,20 @@ pub(crate) async fn add_or_verify(
         tracing::debug!("AddPartitionsToTxn request to the coordinator failed: {error}");
         ErrorCode::CoordinatorNotAvailable
     })?;
-    check(response.error_code)?;
+    missing_partitions(response, verify_only)
+}
+
+fn missing_partitions(
+    response: AddPartitionsToTxnResponse,
+    verify_only: bool,
+) -> Result<Topics, ErrorCode> {
+    match check(response.error_code) {
+        // This broker lacks the ACL, not the producer.
+        Err(ErrorCode::ClusterAuthorizationFailed) => return Err(ErrorCode::InvalidTxnState),
+        result => result?,
+    }
     let mut missing = Topics::new();
+    let mut attempted = Ok(());
     let results = response.results_by_transaction.into_iter();
     for topic in results.flat_map(|result| result.topic_results) {
         for partition in topic.results_by_partition {
@@ -86,11 +99,13 @@ pub(crate) async fn add_or_verify(
                     let partitions = missing.entry(topic.name.clone()).or_default();
                     partitions.insert(partition.partition_index);
                 }
+                // Another partition has the cause, which unlike this error may be retriable.
+                Err(error @ ErrorCode::OperationNotAttempted) => attempted = Err(error),
                 Err(error) => return Err(error),
             }
         }
     }
-    Ok(missing)
+    attempted.map(|()| missing)
 }
 
 /// Whether a broker's release has the versions of `AddPartitionsToTxn` that brokers send to each other.
@@ -107,5 +122,48 @@ pub(crate) fn check(code: i16) -> Result<(), ErrorCode> {
         Some(ErrorCode::None) => Ok(()),
         Some(error) => Err(error),
         None => Err(ErrorCode::UnknownServerError),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::messages::add_partitions_to_txn_response::{
+        AddPartitionsToTxnPartitionResult, AddPartitionsToTxnResult, AddPartitionsToTxnTopicResult,
+    };
+
+    use super::*;
+
+    fn outcome(error: ErrorCode, by_partition: &[ErrorCode]) -> Result<Topics, ErrorCode> {
+        let results = (0..).zip(by_partition);
+        let results = results.map(|(index, error)| AddPartitionsToTxnPartitionResult {
+            partition_index: index,
+            partition_error_code: error.code(),
+        });
+        let response = AddPartitionsToTxnResponse {
+            error_code: error.code(),
+            results_by_transaction: vec![AddPartitionsToTxnResult {
+                transactional_id: "id".into(),
+                topic_results: vec![AddPartitionsToTxnTopicResult {
+                    name: "t".into(),
+                    results_by_partition: results.collect(),
+                }],
+            }],
+            ..Default::default()
+        };
+        missing_partitions(response, true)
+    }
+
+    #[test]
+    fn a_producer_is_not_blamed_for_the_acls_of_the_broker() {
+        let denied = outcome(ErrorCode::ClusterAuthorizationFailed, &[]);
+        assert_eq!(denied, Err(ErrorCode::InvalidTxnState));
+    }
+
+    #[test]
+    fn a_partition_that_the_coordinator_does_not_know_yet_is_retriable() {
+        let skipped = ErrorCode::OperationNotAttempted;
+        let unknown = ErrorCode::UnknownTopicOrPartition;
+        assert_eq!(outcome(ErrorCode::None, &[skipped, unknown]), Err(unknown));
+        assert_eq!(outcome(ErrorCode::None, &[skipped]), Err(skipped));
     }
 }
