@@ -38,6 +38,7 @@ pub struct OperationContext<'a> {
     pub(super) now: Now,
     pub(super) records: Vec<GroupRecord>,
     refuses_new_state: bool,
+    group_type: &'static str,
 }
 
 /// A group type whose operations change it in place.
@@ -90,10 +91,11 @@ impl OperationContext<'_> {
 
     pub(super) fn check_group_size(&self, members: usize) -> Result<(), ApiError> {
         require_memory(self.refuses_new_state && members >= ADMITTED_MEMBERS_MAX)?;
+        let (group_type, max) = (self.group_type, self.membership.members_max);
         require(
-            members < self.membership.members_max,
+            members < max,
             ErrorCode::GroupMaxSizeReached,
-            "The group has reached its maximum number of members.",
+            &format!("The {group_type} group has reached its maximum capacity of {max} members."),
         )
     }
 
@@ -169,6 +171,7 @@ impl Groups {
             now,
             records: Vec::new(),
             refuses_new_state: self.refuses_new_state,
+            group_type: G::NAME,
         };
         let known = self
             .groups
