@@ -55,9 +55,10 @@ async fn process_heartbeat(
 ) -> Result<HeartbeatResponse, ApiError> {
     check_offered(call)?;
     call.authorizer().authorize_group(Read, &request.group_id)?;
-    request::validate(&request)?;
+    request::validate_topics(&request)?;
     request::topics(&request)
         .try_for_each(|name| call.authorizer().authorize_topic(Describe, name))?;
+    request::validate(&request)?;
     let (group_id, sender) = (request.group_id.clone(), group_coordinator::sender(call));
     let (mut response, missing) = group_coordinator::run(
         &call.connection.shard,

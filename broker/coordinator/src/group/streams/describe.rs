@@ -129,7 +129,7 @@ fn assignment(tasks: &Tasks) -> Assignment {
     }
 }
 
-/// Describes a topology. Once it is ready, its internal topics show their actual partition counts.
+/// Describes a topology, with sorted lists. Once it is ready, its internal topics show their actual partition counts.
 fn topology(topology: &super::Topology, image: &ClusterImage) -> Topology {
     let is_ready = Layout::new(topology, image).is_ok_and(|layout| layout.not_ready.is_none());
     let topic = |info: stored::TopicInfo| TopicInfo {
@@ -148,25 +148,23 @@ fn topology(topology: &super::Topology, image: &ClusterImage) -> Topology {
             })
             .collect(),
     };
-    let subtopologies = topology
-        .subtopologies
-        .iter()
-        .cloned()
-        .map(|subtopology| Subtopology {
+    let topics = |mut infos: Vec<stored::TopicInfo>| -> Vec<TopicInfo> {
+        infos.sort_by(|one, other| one.name.cmp(&other.name));
+        infos.into_iter().map(topic).collect()
+    };
+    let mut sorted = topology.subtopologies.clone();
+    sorted.sort_by(|one, other| one.subtopology_id.cmp(&other.subtopology_id));
+    let subtopologies = sorted.into_iter().map(|mut subtopology| {
+        subtopology.source_topics.sort();
+        subtopology.repartition_sink_topics.sort();
+        Subtopology {
             subtopology_id: subtopology.subtopology_id,
             source_topics: subtopology.source_topics,
             repartition_sink_topics: subtopology.repartition_sink_topics,
-            state_changelog_topics: subtopology
-                .state_changelog_topics
-                .into_iter()
-                .map(topic)
-                .collect(),
-            repartition_source_topics: subtopology
-                .repartition_source_topics
-                .into_iter()
-                .map(topic)
-                .collect(),
-        });
+            state_changelog_topics: topics(subtopology.state_changelog_topics),
+            repartition_source_topics: topics(subtopology.repartition_source_topics),
+        }
+    });
     Topology {
         epoch: topology.epoch,
         subtopologies: Some(subtopologies.collect()),

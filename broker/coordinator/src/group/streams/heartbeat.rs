@@ -17,9 +17,11 @@ use super::layout::Layout;
 use super::reconcile::UNRELEASED;
 use super::request::{self, LEAVE_EPOCH};
 use super::static_member::needs_rebalance;
+use super::task_offsets;
 use super::tasks::{self, Tasks};
 use super::{
-    Assigned, Epoch, MISSING_CLIENT_TAGS, Member, StreamsGroup, StreamsRecord, Target, Topology,
+    Assigned, Current, Epoch, MISSING_CLIENT_TAGS, Member, StreamsGroup, StreamsRecord, Target,
+    Topology,
 };
 use crate::group::common::client::ClientInfo;
 use crate::group::common::rebalance_log::{Cause, Reason};
@@ -38,6 +40,12 @@ fn rebalance_cause<'a>(id: &'a str, before: Option<&Member>, after: &Member) -> 
         Some(_) => return None,
     };
     Some(Cause::of_member(reason, id))
+}
+
+/// Whether a member's epoch proves that the response with its assignment was not lost. It does not
+/// if the assignment last changed within an epoch.
+fn has_received(current: &Current, member_epoch: i32) -> bool {
+    member_epoch == current.member_epoch && member_epoch != current.previous_member_epoch
 }
 
 impl StreamsGroup {
@@ -73,6 +81,7 @@ impl StreamsGroup {
             }
             return Ok((response, Vec::new()));
         }
+        task_offsets::check_distinct(request)?;
         let previous_endpoint = self.endpoint_of(replaced.as_ref().unwrap_or(id)).cloned();
         let layout = self.update_member(
             context,
@@ -94,18 +103,12 @@ impl StreamsGroup {
         {
             self.bump_endpoint_epoch();
         }
-        // A member that reports tasks other than its assigned ones may have missed a response.
+        let reports_others = owned.is_some_and(|owned| !owned.keys().eq(current_tasks.keys()));
         if request.member_epoch == 0
             || current_tasks != previous_tasks
-            || owned.is_some_and(|owned| !owned.keys().eq(current_tasks.keys()))
+            || (reports_others && !has_received(&after, request.member_epoch))
         {
-            [response.active_tasks, response.standby_tasks] =
-                tasks::lists(&current_tasks, |subtopology_id, partitions, _| TaskIds {
-                    subtopology_id,
-                    partitions,
-                })
-                .map(Some);
-            response.warmup_tasks = Some(Vec::new());
+            set_tasks(&mut response, &current_tasks);
         }
         response.member_epoch = after.member_epoch;
         response.heartbeat_interval_ms =
@@ -322,7 +325,8 @@ impl StreamsGroup {
         (!missing.is_empty()).then(|| Status {
             status_code: MISSING_CLIENT_TAGS,
             status_detail: format!(
-                "The member lacks client tags that its group requires: {}. Set client.tag.KEY for each.",
+                "Missing required client tags for rack-aware standby assignment: [{}]. \
+                 Configure them via 'client.tag.<tagKey>' in your Streams config.",
                 missing.join(", ")
             ),
         })
@@ -346,7 +350,10 @@ impl StreamsGroup {
             )
         });
         let stopped = self.shutdown_requested_by.as_ref().map(|member| {
-            format!("Member {member} has asked for the whole application to shut down.")
+            format!(
+                "Streams group member {member} encountered a fatal error and requested a shutdown \
+                 for the entire application."
+            )
         });
         let delay = delay.map(|cause| format!("Assignment delayed due to the configured {cause}."));
         [
@@ -359,6 +366,15 @@ impl StreamsGroup {
         .flatten()
         .collect()
     }
+}
+
+fn set_tasks(response: &mut Response, assigned: &Tasks) {
+    let lists = tasks::lists(assigned, |subtopology_id, partitions, _| TaskIds {
+        subtopology_id,
+        partitions,
+    });
+    [response.active_tasks, response.standby_tasks] = lists.map(Some);
+    response.warmup_tasks = Some(Vec::new());
 }
 
 /// Compares topologies, ignoring the order of their subtopologies.

@@ -15,7 +15,6 @@ use super::request::TASKS_MAX;
 use super::tasks::Tasks;
 use super::{MISSING_INTERNAL_TOPICS, Topology};
 use crate::group::common::metadata_hash::hash_topics;
-use crate::group::common::validation::require;
 
 const MISSING_SOURCE_TOPICS: i8 = 1;
 const INCORRECTLY_PARTITIONED_TOPICS: i8 = 2;
@@ -93,23 +92,27 @@ impl Layout {
     }
 
     pub(super) fn check_tasks(&self, owned: &Tasks) -> Result<(), ApiError> {
-        let are_known = owned.keys().all(|(_, (subtopology, partition))| {
-            self.subtopologies
-                .get(subtopology)
-                .is_some_and(|part| (0..part.tasks).contains(partition))
-        });
-        require(
-            are_known || self.not_ready.is_some(),
-            ErrorCode::InvalidRequest,
-            "The member lists a task that the topology does not have.",
-        )
+        if self.not_ready.is_some() {
+            return Ok(());
+        }
+        for (_, (id, partition)) in owned.keys() {
+            let message = match self.subtopologies.get(id).map(|part| part.tasks) {
+                Some(tasks) if (0..tasks).contains(partition) => continue,
+                Some(tasks) => format!(
+                    "Task {partition} for subtopology {id} is invalid. Number of tasks for this subtopology: {tasks}"
+                ),
+                None => format!("Subtopology {id} does not exist in the topology."),
+            };
+            return Err(ApiError::new(ErrorCode::InvalidRequest, message));
+        }
+        Ok(())
     }
 
     fn compute(&mut self, all: &[Subtopology], image: &ClusterImage) -> Result<(), LayoutError> {
         let mut counts = source_counts(all, image)?;
         add_repartition_counts(all, &mut counts)?;
         all.iter()
-            .try_for_each(|subtopology| copartition(subtopology, &mut counts))?;
+            .try_for_each(|subtopology| copartition(subtopology, image, &mut counts))?;
         let (mut subtopologies, mut internal) = (BTreeMap::new(), BTreeMap::new());
         for subtopology in all {
             let tasks = max_input_partitions(subtopology, &counts)
@@ -242,9 +245,11 @@ fn add_repartition_counts<'t>(
 }
 
 /// Enforces co-partitioning: joined topics must have the same partition count, and repartition
-/// topics without an explicit count adopt it.
+/// topics without an explicit count adopt it. If only such topics are joined, those that exist keep
+/// their count when their sources get more partitions.
 fn copartition<'t>(
     subtopology: &'t Subtopology,
+    image: &ClusterImage,
     counts: &mut Counts<'t>,
 ) -> Result<(), LayoutError> {
     for group in &subtopology.copartition_groups {
@@ -279,8 +284,14 @@ fn copartition<'t>(
                 ),
             ));
         }
-        if let Some(count) = fixed.values().next().or_else(|| free.values().max()) {
-            counts.extend(free.keys().map(|name| (*name, *count)));
+        let existing_or_derived = free.iter().map(|(name, derived)| {
+            image
+                .topic(name)
+                .map_or(*derived, |topic| topic.partition_count())
+        });
+        let count = fixed.values().next().copied();
+        if let Some(count) = count.or_else(|| existing_or_derived.max()) {
+            counts.extend(free.keys().map(|name| (*name, count)));
         }
     }
     Ok(())

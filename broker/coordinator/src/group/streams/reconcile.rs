@@ -50,7 +50,8 @@ impl StreamsGroup {
             .map(|key| (key.clone(), epoch))
             .collect();
         let mut after = Current {
-            member_epoch: before.member_epoch,
+            // A revocation that follows another one has an epoch of its own.
+            member_epoch: before.member_epoch + i32::from(before.state == UNREVOKED),
             previous_member_epoch: before.member_epoch,
             state: UNREVOKED,
             ..Current::default()

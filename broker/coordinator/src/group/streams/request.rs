@@ -1,5 +1,7 @@
 //! Validates a streams heartbeat and converts it to the values that the group stores. Pure.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use metadata::image::is_internal_topic;
 use metadata::topic_names;
 use protocol::api_error::ApiError;
@@ -23,6 +25,8 @@ pub(super) const LEAVE_EPOCH: i32 = -1;
 pub(super) const STATIC_LEAVE_EPOCH: i32 = -2;
 /// The maximum number of tasks in a group. This many, with an epoch each, fit in one record.
 pub(super) const TASKS_MAX: usize = 50_000;
+/// How much of a list of invalid names an error message repeats.
+const NAMES_CHARS_MAX: usize = 1_000;
 
 fn subtopologies(request: &Request) -> impl Iterator<Item = &sent::Subtopology> {
     request
@@ -47,43 +51,35 @@ pub fn topics(request: &Request) -> impl Iterator<Item = &String> {
     })
 }
 
-/// Validates the fields that do not depend on the group.
+/// Validates the names of the topology's topics.
+///
+/// # Errors
+/// A name is invalid, or is that of an internal topic of Kafka.
+pub fn validate_topics(request: &Request) -> Result<(), ApiError> {
+    let reject = |message| Err(ApiError::new(ErrorCode::StreamsInvalidTopology, message));
+    let list = |is_listed: fn(&str) -> bool| {
+        let names = topics(request).map(String::as_str);
+        let listed: BTreeSet<&str> = names.filter(|name| is_listed(name)).collect();
+        (!listed.is_empty()).then(|| Vec::from_iter(listed).join(","))
+    };
+    if let Some(names) = list(is_internal_topic) {
+        return reject(format!(
+            "Use of Kafka internal topics {names} in a Kafka Streams topology is prohibited."
+        ));
+    }
+    if let Some(names) = list(|name| topic_names::validate(name).is_err()) {
+        return reject(format!(
+            "Topic names {names:.NAMES_CHARS_MAX$} are not valid topic names."
+        ));
+    }
+    Ok(())
+}
+
+/// Validates the other fields that do not depend on the group, in Kafka's order.
 ///
 /// # Errors
 /// A field or the topology is invalid or unsupported.
 pub fn validate(request: &Request) -> Result<(), ApiError> {
-    let of_topology =
-        |condition, message| require(condition, ErrorCode::StreamsInvalidTopology, message);
-    of_topology(
-        !topics(request).any(|name| is_internal_topic(name)),
-        "A topology may not use Kafka's internal topics.",
-    )?;
-    of_topology(
-        topics(request).all(|name| topic_names::validate(name).is_ok()),
-        "The topology contains invalid topic names.",
-    )?;
-    validate_member(request)?;
-    of_topology(
-        subtopologies(request)
-            .flat_map(|subtopology| &subtopology.state_changelog_topics)
-            .all(|topic| topic.partitions == 0),
-        "A changelog topic must have an undefined partition count.",
-    )
-}
-
-fn validate_member(request: &Request) -> Result<(), ApiError> {
-    let check = |condition, message| require(condition, ErrorCode::InvalidRequest, message);
-    check(
-        request
-            .instance_id
-            .as_ref()
-            .is_none_or(|id| !id.trim().is_empty()),
-        "InstanceId can't be empty.",
-    )?;
-    check(
-        request.member_epoch != STATIC_LEAVE_EPOCH || request.instance_id.is_some(),
-        "InstanceId can't be null.",
-    )?;
     check(
         subtopologies(request).all(|subtopology| subtopology.source_topic_regex.is_empty()),
         "Regular expressions for source topics are not supported yet.",
@@ -93,10 +89,21 @@ fn validate_member(request: &Request) -> Result<(), ApiError> {
         &request.group_id,
         request.rack_id.as_deref(),
     )?;
+    let instance_id = request.instance_id.as_deref();
     check(
-        request.member_epoch >= STATIC_LEAVE_EPOCH,
-        "MemberEpoch is invalid.",
+        instance_id.is_none_or(|id| !id.trim().is_empty()),
+        "InstanceId can't be empty.",
     )?;
+    match request.member_epoch {
+        0 => validate_join(request)?,
+        STATIC_LEAVE_EPOCH => check(instance_id.is_some(), "InstanceId can't be null.")?,
+        LEAVE_EPOCH | 1.. => {}
+        epoch => {
+            let message =
+                format!("MemberEpoch is {epoch}, but must be greater than or equal to -2.");
+            return Err(ApiError::new(ErrorCode::InvalidRequest, message));
+        }
+    }
     let lists = [
         &request.active_tasks,
         &request.standby_tasks,
@@ -114,23 +121,45 @@ fn validate_member(request: &Request) -> Result<(), ApiError> {
         task_count <= TASKS_MAX,
         "The request exceeds the maximum number of tasks in a group.",
     )?;
-    let joins = request.member_epoch == 0;
     check(
-        request.topology.is_some() == joins,
-        "Topology must be given when (re-)joining, and only then.",
-    )?;
+        request.topology.is_none() || request.member_epoch == 0,
+        "Topology can only be provided when (re-)joining.",
+    )
+}
+
+fn check(condition: bool, message: &str) -> Result<(), ApiError> {
+    require(condition, ErrorCode::InvalidRequest, message)
+}
+
+fn validate_join(request: &Request) -> Result<(), ApiError> {
     check(
-        !joins || request.rebalance_timeout_ms != -1,
+        request.rebalance_timeout_ms != -1,
         "RebalanceTimeoutMs must be provided in first request.",
     )?;
+    for (field, list) in [
+        ("ActiveTasks", &request.active_tasks),
+        ("StandbyTasks", &request.standby_tasks),
+        ("WarmupTasks", &request.warmup_tasks),
+    ] {
+        check(
+            list.as_ref().is_some_and(Vec::is_empty),
+            &format!("{field} must be empty when (re-)joining."),
+        )?;
+    }
     check(
-        !joins
-            || lists
-                .iter()
-                .all(|list| list.as_ref().is_some_and(Vec::is_empty)),
-        "The lists of tasks must be empty when (re-)joining.",
+        request.topology.is_some(),
+        "Topology must be non-null when (re-)joining.",
     )?;
-    Ok(())
+    let mut changelogs =
+        subtopologies(request).flat_map(|subtopology| &subtopology.state_changelog_topics);
+    let Some(topic) = changelogs.find(|topic| topic.partitions != 0) else {
+        return Ok(());
+    };
+    let message = format!(
+        "Changelog topic {} must have an undefined partition count, but it is set to {}.",
+        topic.name, topic.partitions
+    );
+    Err(ApiError::new(ErrorCode::StreamsInvalidTopology, message))
 }
 
 /// Returns the tasks that the member reports, or `None` if they are unchanged.
@@ -161,12 +190,10 @@ pub(super) fn member(request: &Request, sender: &ClientInfo, before: Option<&Mem
     };
     let before = before.cloned().unwrap_or_else(new);
     let tags = request.client_tags.clone().map(|tags| {
-        tags.into_iter()
-            .map(|tag| KeyValue {
-                key: tag.key,
-                value: tag.value,
-            })
-            .collect()
+        // Sorted, so that another order is not a change.
+        let sorted: BTreeMap<_, _> = tags.into_iter().map(|tag| (tag.key, tag.value)).collect();
+        let tags = sorted.into_iter();
+        tags.map(|(key, value)| KeyValue { key, value }).collect()
     });
     Member {
         instance_id: request.instance_id.clone().or(before.instance_id),

@@ -41,13 +41,16 @@ impl StreamsGroup {
         if owner == id {
             return Ok(None);
         }
-        let error = if is_joining {
-            ErrorCode::UnreleasedInstanceId
+        let sender = format!("Static member {id} with instance id {instance}");
+        Err(if is_joining {
+            let message = format!(
+                "{sender} cannot join the group because the instance id is owned by {owner} member."
+            );
+            ApiError::new(ErrorCode::UnreleasedInstanceId, message)
         } else {
-            ErrorCode::FencedInstanceId
-        };
-        let message = format!("Instance id {instance} belongs to member {owner}.");
-        Err(ApiError::new(error, message))
+            let message = format!("{sender} was fenced by member {owner}.");
+            ApiError::new(ErrorCode::FencedInstanceId, message)
+        })
     }
 
     /// Whether the member has left temporarily.

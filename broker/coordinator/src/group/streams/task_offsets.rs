@@ -1,8 +1,10 @@
 //! The changelog offsets that a member reports for its tasks, kept for `StreamsGroupDescribe`. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+use protocol::api_error::ApiError;
+use protocol::error_code::ErrorCode;
 use protocol::messages::streams_group_describe_response as described;
 use protocol::messages::streams_group_heartbeat_request::{
     StreamsGroupHeartbeatRequest as Request, TaskOffset,
@@ -41,6 +43,25 @@ impl TaskOffsets {
                 .collect()
         })
     }
+}
+
+/// Rejects a request that reports two offsets, or two end offsets, for a task.
+pub(super) fn check_distinct(request: &Request) -> Result<(), ApiError> {
+    let lists = [&request.task_offsets, &request.task_end_offsets];
+    let duplicate = lists.into_iter().flatten().find_map(|reported| {
+        let mut seen = BTreeSet::new();
+        let mut tasks = reported
+            .iter()
+            .map(|entry| (&entry.subtopology_id, entry.partition));
+        tasks.find(|task| !seen.insert(*task))
+    });
+    let Some((subtopology, partition)) = duplicate else {
+        return Ok(());
+    };
+    let message = format!(
+        "Task offsets contain a duplicate entry for subtopology {subtopology} and partition {partition}."
+    );
+    Err(ApiError::new(ErrorCode::InvalidRequest, message))
 }
 
 /// Leaves out the tasks that the topology does not have, which bounds the memory.

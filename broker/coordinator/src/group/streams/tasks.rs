@@ -20,6 +20,8 @@ pub(super) enum Role {
 /// Tasks, each with the member epoch in which it was assigned, where that is stored.
 pub(super) type Tasks = BTreeMap<(Role, Task), i32>;
 
+const NO_EPOCH: i32 = i32::MAX;
+
 /// `parts` gives an entry's subtopology, partitions and epochs.
 pub(super) fn of_lists<T>(
     active: &[T],
@@ -33,34 +35,41 @@ pub(super) fn of_lists<T>(
             let keys = partitions
                 .iter()
                 .map(|partition| (role, (Rc::clone(&subtopology), *partition)));
-            tasks.extend(keys.zip(epochs.iter().copied().chain(std::iter::repeat(i32::MAX))));
+            tasks.extend(keys.zip(epochs.iter().copied().chain(std::iter::repeat(NO_EPOCH))));
         }
     }
     tasks
 }
 
-fn recorded_parts(ids: &TaskIds) -> (&str, &[i32], &[i32]) {
-    (
-        &ids.subtopology_id,
-        &ids.partitions,
-        ids.assignment_epochs.as_deref().unwrap_or_default(),
-    )
+/// Records of older Kafka releases have no epochs. Their active tasks count as assigned in
+/// `member_epoch`.
+fn of_record(active: &[TaskIds], standby: &[TaskIds], member_epoch: i32) -> Tasks {
+    let mut tasks = of_lists(active, standby, |ids| {
+        let epochs = ids.assignment_epochs.as_deref().unwrap_or_default();
+        (&ids.subtopology_id, &ids.partitions, epochs)
+    });
+    for ((role, _), epoch) in &mut tasks {
+        if *role == Role::Active && *epoch == NO_EPOCH {
+            *epoch = member_epoch;
+        }
+    }
+    tasks
 }
 
 pub(super) fn assigned(current: &Current) -> Tasks {
-    of_lists(
+    of_record(
         &current.active_tasks,
         &current.standby_tasks,
-        recorded_parts,
+        current.member_epoch,
     )
 }
 
 /// Returns the tasks that are pending revocation, which the member may still run.
 pub(super) fn revoked(current: &Current) -> Tasks {
-    of_lists(
+    of_record(
         &current.active_tasks_pending_revocation,
         &current.standby_tasks_pending_revocation,
-        recorded_parts,
+        current.member_epoch,
     )
 }
 

@@ -1,13 +1,18 @@
 //! Streams groups: topologies, assignments, and tasks that move.
 
+mod corner_cases;
+mod settings;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use protocol::error_code::ErrorCode;
+use protocol::messages::streams_group_describe_response::DescribedGroup;
 use protocol::messages::streams_group_heartbeat_request::{
     CopartitionGroup, StreamsGroupHeartbeatRequest as Request, Subtopology, TaskIds, TopicInfo,
     Topology,
 };
+use protocol::messages::streams_group_heartbeat_response::StreamsGroupHeartbeatResponse as Response;
 
 use super::assignor::{Candidate, assign};
 use super::layout::{Layout, SubtopologyLayout};
@@ -53,10 +58,31 @@ fn heartbeat(member: &str, member_epoch: i32, owned: &[i32]) -> Request {
     }
 }
 
-fn send(harness: &mut Harness, request: &Request) -> Result<(i32, Vec<i32>), ErrorCode> {
+/// A join with another topology than the usual one.
+fn with_topology(member: &str, subtopologies: Vec<Subtopology>) -> Request {
+    Request {
+        topology: Some(Topology {
+            epoch: 0,
+            subtopologies,
+        }),
+        ..heartbeat(member, 0, &[])
+    }
+}
+
+fn respond(harness: &mut Harness, request: &Request) -> Result<Response, ErrorCode> {
     let (response, _) = harness.run_operation(|group: &mut StreamsGroup, context| {
         group.heartbeat(context, request, &ClientInfo::default())
     })?;
+    Ok(response)
+}
+
+fn describe(harness: &Harness) -> DescribedGroup {
+    let group = harness.groups.find::<StreamsGroup>(GROUP).unwrap();
+    group.describe(&harness.image)
+}
+
+fn send(harness: &mut Harness, request: &Request) -> Result<(i32, Vec<i32>), ErrorCode> {
+    let response = respond(harness, request)?;
     Ok((
         response.member_epoch,
         response
@@ -171,8 +197,7 @@ fn a_static_member_that_does_not_return_is_removed_when_its_session_expires() {
     send_static(&mut harness, "a", 0).unwrap();
     send_static(&mut harness, "a", -2).unwrap();
     harness.advance(Duration::from_secs(46));
-    let group = harness.groups.find::<StreamsGroup>(GROUP).unwrap();
-    let described = group.describe(&harness.image);
+    let described = describe(&harness);
     assert_eq!(described.group_state, "Empty");
     assert_eq!(described.assignment_epoch, described.group_epoch);
 }
