@@ -2,7 +2,7 @@
 //! `DescribeConfigs` and `IncrementalAlterConfigs`. Pure.
 
 use super::{ANY, HONOURED, NO_OFFLOAD, NO_RACK_TAGS, NO_WARMUP, ONE, ZERO, settings};
-use crate::setting::Range;
+use crate::setting::{Range, Treatment};
 
 settings! { GROUP:
 Int "consumer.session.timeout.ms" = "45000", ONE, ClusterWide, HONOURED,
@@ -43,7 +43,7 @@ Int "streams.initial.rebalance.delay.ms" = "3000", ZERO, ClusterWide, HONOURED,
     "How long the first rebalance of this streams group waits for more members.";
 Int "streams.assignment.interval.ms" = "1000", ZERO, ClusterWide, HONOURED,
     "Minimum interval between two assignments of this streams group.";
-String "streams.assignor.name" = "sticky", Range::OneOf(&["sticky"]), ClusterWide, HONOURED,
+String "streams.assignor.name" = "sticky", Range::OneOf(&["sticky"]), ClusterWide, Treatment::Mapped("sticky is the only assignor"),
     "Task assignor of this streams group.";
 List "streams.rack.aware.assignment.tags" = "", ANY, ClusterWide, NO_RACK_TAGS,
     "Client tags over which the standby tasks of this streams group are spread.";

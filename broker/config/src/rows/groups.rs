@@ -154,7 +154,7 @@ Int "group.streams.min.assignment.interval.ms" = "0", ZERO, ReadOnly, HONOURED,
     "Lower bound of a streams group's assignment interval.";
 Int "group.streams.max.assignment.interval.ms" = "15000", ZERO, ReadOnly, HONOURED,
     "Upper bound of a streams group's assignment interval.";
-List "group.streams.assignors" = "sticky", Range::ListOf(&["sticky"]), ReadOnly, HONOURED,
+List "group.streams.assignors" = "sticky", Range::ListOf(&["sticky"]), ReadOnly, Treatment::Mapped("sticky is the only assignor"),
     "Task assignors for streams groups.";
 List "group.streams.rack.aware.assignment.tags" = "", ANY, ReadOnly, NO_RACK_TAGS,
     "Client tags over which the standby tasks of a streams group are spread.";
@@ -227,7 +227,7 @@ Int "transaction.remove.expired.transaction.cleanup.interval.ms" = "3600000", ON
 Int "add.partitions.to.txn.retry.backoff.ms" = "20", ONE, ReadOnly, Treatment::Ignored("the partition is added as soon as the previous transaction completes"),
     "Initial backoff before adding a partition to a transaction is retried.";
 Int "add.partitions.to.txn.retry.backoff.max.ms" = "100", ZERO, ReadOnly, HONOURED,
-    "Maximum backoff before adding a partition to a transaction is retried.";
+    "How long adding a partition to a transaction waits for the previous transaction to complete.";
 Int "producer.id.expiration.ms" = "86400000", ONE, ClusterWide, HONOURED,
     "Time after which the state of an inactive idempotent producer expires.";
 Int "producer.id.expiration.check.interval.ms" = "600000", ONE, ReadOnly, HONOURED,

@@ -1,8 +1,11 @@
 //! Scenarios of the coordinator's rules, without a log or a clock.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use TransactionVersion::{Classic, EpochBump};
+use config::effective::{Machine, Settings};
+use config::layers::Layers;
 use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
 
@@ -12,7 +15,7 @@ use crate::txn::end::{EndOutcome, EndRequest};
 use crate::txn::init::{InitOutcome, InitRequest};
 use crate::txn::partitions::PartitionsRequest;
 use crate::txn::transaction::{ProducerIdentity, Topics, TransactionState, TransactionVersion};
-use crate::txn::transactions::{Effect, Prepared, TransactionSettings, Transactions};
+use crate::txn::transactions::{Effect, Prepared, Transactions};
 
 const ID: &str = "id";
 const TIMEOUT_MS: i32 = 60_000;
@@ -27,13 +30,20 @@ struct Coordinator {
 
 impl Coordinator {
     fn new() -> Self {
+        Self::with(&[("transactional.id.expiration.ms", "1000000")])
+    }
+
+    fn with(settings: &[(&str, &str)]) -> Self {
+        let machine = Machine {
+            cores: 1,
+            memory_bytes: None,
+            host_name: String::new,
+        };
+        let layers = Layers::of(settings.iter().copied());
+        let (settings, _) = Settings::resolve(layers, &machine).unwrap();
+        let image = Arc::new(ClusterImage::empty("cluster".into()));
         Self {
-            transactions: Transactions::with_settings(TransactionSettings {
-                ids_max: 1_000,
-                id_expiration_ms: 1_000_000,
-                abort_interval: Duration::from_secs(10),
-                expire_interval: Duration::from_secs(3_600),
-            }),
+            transactions: Transactions::new(&settings, &image),
             now: Now {
                 wall_ms: 1_000,
                 monotonic: Duration::from_secs(1),
@@ -163,6 +173,15 @@ impl Coordinator {
     fn advance(&mut self, seconds: u64) {
         self.now.wall_ms += i64::try_from(seconds * 1000).unwrap();
         self.now.monotonic += Duration::from_secs(seconds);
+    }
+
+    /// Advances the clock a second at a time, and returns how long the condition took.
+    fn seconds_until(&mut self, condition: fn(&Self) -> bool) -> Option<u32> {
+        (1..1_000).find(|_| {
+            self.advance(1);
+            self.sweep();
+            condition(self)
+        })
     }
 
     fn sweep(&mut self) {
@@ -480,6 +499,55 @@ fn an_unused_transactional_id_expires() {
     coordinator.sweep();
     assert!(coordinator.transactions.by_id.is_empty());
     assert_eq!(coordinator.init().epoch, 0);
+}
+
+#[test]
+fn a_transaction_is_aborted_by_the_first_check_after_its_timeout() {
+    let name = "transaction.abort.timed.out.transaction.cleanup.interval.ms";
+    for (interval_ms, seconds) in [("1000", 61), ("25000", 75)] {
+        let mut coordinator = Coordinator::with(&[(name, interval_ms)]);
+        let producer = coordinator.init();
+        coordinator.add(producer, EpochBump).unwrap();
+        let aborted = coordinator.seconds_until(|now| now.state() != TransactionState::Ongoing);
+        assert_eq!(aborted, Some(seconds));
+    }
+}
+
+#[test]
+fn an_id_is_removed_by_the_first_check_after_its_expiration() {
+    for (expiration_ms, interval_ms, seconds) in [
+        ("5000", "1000", 5),
+        ("5001", "1000", 6),
+        ("5000", "4000", 8),
+    ] {
+        let mut coordinator = Coordinator::with(&[
+            ("transactional.id.expiration.ms", expiration_ms),
+            (
+                "transaction.remove.expired.transaction.cleanup.interval.ms",
+                interval_ms,
+            ),
+        ]);
+        coordinator.init();
+        let removed = coordinator.seconds_until(|now| now.transactions.id_count() == 0);
+        assert_eq!(removed, Some(seconds));
+    }
+}
+
+#[test]
+fn an_id_does_not_expire_during_a_transaction() {
+    let mut coordinator = Coordinator::with(&[
+        ("transactional.id.expiration.ms", "1"),
+        (
+            "transaction.remove.expired.transaction.cleanup.interval.ms",
+            "1",
+        ),
+    ]);
+    let producer = coordinator.init();
+    coordinator.add(producer, EpochBump).unwrap();
+    let is_removed = |now: &Coordinator| now.transactions.id_count() == 0;
+    assert_eq!(coordinator.seconds_until(is_removed), None);
+    assert_eq!(coordinator.complete().len(), 1);
+    assert_eq!(coordinator.seconds_until(is_removed), Some(1));
 }
 
 #[test]
