@@ -15,6 +15,7 @@ use std::time::Duration;
 use async_channel::Sender;
 use config::share_groups::{DeliveryRules, Reset};
 use coordinator::share::acknowledgement::Acknowledgements;
+use coordinator::share::acquisition::Acquisition;
 use coordinator::share::state::{Operation, ShareKey, State};
 use coordinator::share::window::{Holder, Window};
 use foldhash::HashSet;
@@ -128,7 +129,7 @@ impl SharePartition {
             return Err(error);
         }
         let _reading = self.reading.acquire(1).await;
-        let mut delivery = Delivery::default();
+        let (mut acquisition, mut delivery) = (Acquisition::default(), Delivery::default());
         for _ in 0..CHUNKS_MAX {
             self.check(shard)?;
             if self.state_epoch.get().is_none() || self.may_be_stale.get() {
@@ -143,15 +144,16 @@ impl SharePartition {
                 break;
             };
             match self
-                .acquire_from(shard, offset, fetch_pass, &mut delivery)
+                .acquire_from(shard, offset, fetch_pass, &mut acquisition, &mut delivery)
                 .await
             {
                 Ok(true) => {}
                 Ok(false) | Err(ErrorCode::OffsetOutOfRange) => break,
-                Err(_) if !delivery.acquired.is_empty() => break,
+                Err(_) if !acquisition.records.is_empty() => break,
                 Err(error) => return Err(error),
             }
         }
+        delivery.acquired = acquisition.records;
         if delivery.acquired.is_empty() {
             let mut waiting = self.waiting_fetches.borrow_mut();
             if waiting.len() == waiting.capacity() {
@@ -169,6 +171,7 @@ impl SharePartition {
         shard: &Rc<Shard>,
         offset: i64,
         fetch_pass: &mut FetchPass,
+        acquisition: &mut Acquisition,
         delivery: &mut Delivery,
     ) -> Result<bool, ErrorCode> {
         let isolation = self.isolation();
@@ -202,7 +205,7 @@ impl SharePartition {
                     && window.acquire(
                         offsets,
                         &mut fetch_pass.acquire_limits,
-                        &mut delivery.acquired,
+                        acquisition,
                         &fetch_pass.rules,
                         now,
                     );

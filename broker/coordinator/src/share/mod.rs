@@ -2,6 +2,7 @@
 //! that persists their state (`states`). Group membership is in `group::share`. Pure.
 
 pub mod acknowledgement;
+pub mod acquisition;
 pub mod dead_letter;
 pub mod state;
 pub mod states;

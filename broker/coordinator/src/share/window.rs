@@ -12,9 +12,9 @@ use std::time::Duration;
 
 use config::share_groups::DeliveryRules;
 use protocol::error_code::ErrorCode;
-use protocol::messages::share_fetch_response::AcquiredRecords;
 
 use crate::share::acknowledgement::{AcknowledgeType, Acknowledgements};
+use crate::share::acquisition::{Acquisition, InFlightBatches};
 use crate::share::dead_letter::{Cause, DeadLetter};
 use crate::share::state::{
     ACKNOWLEDGED, ARCHIVED, ARCHIVING, AVAILABLE, State, StateBatch, combine_batches,
@@ -75,7 +75,7 @@ pub struct AcquireLimits {
     pub records: i64,
     /// Whether `records` is a strict limit, even if that splits a record batch (KIP-1206).
     pub is_exact: bool,
-    /// A range of acquired records ends at the first batch boundary after this many records.
+    /// Unless `is_exact`, an in-flight batch ends with the record batch that reaches this size.
     pub batch_size: i64,
 }
 
@@ -85,6 +85,7 @@ pub struct Window {
     end: i64,
     /// Contiguous spans, keyed by their first offset.
     spans: BTreeMap<i64, Span>,
+    in_flight: InFlightBatches,
     /// The changes since the last write.
     changes: Vec<StateBatch>,
     is_changed: bool,
@@ -108,12 +109,10 @@ impl Window {
                 ARCHIVING => RecordState::Archiving(None),
                 ARCHIVED.. => RecordState::Finished(ARCHIVED),
             };
-            window.extend(batch.last_offset + 1);
-            window.set(
-                batch.first_offset..batch.last_offset + 1,
-                record_state,
-                batch.delivery_count,
-            );
+            let offsets = batch.first_offset..batch.last_offset + 1;
+            window.extend(offsets.end);
+            window.in_flight.insert(&offsets);
+            window.set(offsets, record_state, batch.delivery_count);
         }
         window
     }
@@ -132,79 +131,56 @@ impl Window {
             .or_else(|| (self.end < room_end).then_some(self.end))
     }
 
-    /// Locks the available records of one batch and adds them to `acquired`. Returns false if the
-    /// fetch should stop acquiring from this partition.
-    ///
-    /// Records that have failed repeatedly are delivered in ever smaller ranges, and finally alone,
-    /// so that a poison record does not cause its neighbours to be archived.
+    /// Locks the available records of one record batch and adds them to `acquisition`. Returns false
+    /// if the fetch should stop acquiring from this partition.
     pub fn acquire(
         &mut self,
         batch: &Range<i64>,
         acquire_limits: &mut AcquireLimits,
-        acquired: &mut Vec<AcquiredRecords>,
+        acquisition: &mut Acquisition,
         rules: &DeliveryRules,
         now: Duration,
     ) -> bool {
         let room_end = self.start.saturating_add(rules.locks_max);
-        if acquire_limits.records <= 0 || batch.start >= self.end.max(room_end) {
+        let takes_new = batch.start < room_end && !acquisition.is_throttled();
+        if acquire_limits.records <= 0 || (batch.start >= self.end && !takes_new) {
             return false;
         }
         self.extend(batch.end);
-        let suspect_from = ((rules.deliveries_max + 1) / 2).max(2);
         for (offsets, deliveries) in self.find(batch, |record_state| {
             *record_state == RecordState::Available
         }) {
-            let is_suspect = deliveries >= suspect_from;
             let room = if deliveries == 0 {
                 room_end - offsets.start
             } else {
                 i64::MAX
             };
-            if is_suspect && !acquired.is_empty() {
-                return false;
-            }
-            let records_max = if is_suspect && deliveries >= rules.deliveries_max - 1 {
-                1
-            } else if is_suspect {
-                let halvings = deliveries - suspect_from + 1;
-                ((batch.end - batch.start) >> halvings).clamp(1, acquire_limits.records)
-            } else if acquire_limits.is_exact {
-                acquire_limits.records.min(room)
-            } else if room <= 0 {
-                0
-            } else {
-                i64::MAX
-            };
-            if records_max <= 0 {
+            if room <= 0 || (deliveries == 0 && acquisition.is_throttled()) {
                 continue;
+            }
+            let (records_max, batch_size) = if acquire_limits.is_exact {
+                (acquire_limits.records.min(room), i64::MAX)
+            } else {
+                (i64::MAX, acquire_limits.batch_size)
+            };
+            let in_flight = self
+                .in_flight
+                .find_or_add(&offsets, acquisition, batch_size);
+            let records_max = records_max.min(acquisition.throttle(&in_flight, deliveries, rules));
+            if records_max <= 0 {
+                return false;
             }
             let taken = offsets.start..offsets.end.min(offsets.start.saturating_add(records_max));
             let delivery_count = deliveries.saturating_add(1);
-            let is_contiguous = |previous: &mut AcquiredRecords| {
-                let has_room = acquire_limits.is_exact
-                    || taken.start - previous.first_offset < acquire_limits.batch_size;
-                (previous.last_offset + 1, previous.delivery_count) == (taken.start, delivery_count)
-                    && has_room
-            };
-            let first_offset = acquired
-                .pop_if(is_contiguous)
-                .map_or(taken.start, |previous| previous.first_offset);
-            acquired.push(AcquiredRecords {
-                first_offset,
-                last_offset: taken.end - 1,
-                delivery_count,
-            });
+            acquisition.add(&in_flight, &taken, delivery_count);
             acquire_limits.records -= taken.end - taken.start;
             self.set(
                 taken,
                 RecordState::Locked(acquire_limits.holder.clone(), now + rules.lock_time),
                 delivery_count,
             );
-            if is_suspect {
-                return false;
-            }
         }
-        acquire_limits.records > 0
+        acquire_limits.records > 0 && !acquisition.is_full()
     }
 
     /// Archives offsets that have no deliverable record: compacted, deleted, aborted, or control
@@ -464,6 +440,7 @@ impl Window {
         {
             self.start = first.remove().end;
         }
+        self.in_flight.remove_before(self.start);
         let first = self.spans.first_key_value().map(|(first, _)| *first);
         assert_eq!(
             first.unwrap_or(self.end),

@@ -1,5 +1,8 @@
 //! A window and its coordinator under random members and crashes, against a model with a state for each offset.
 
+mod redelivery;
+
+use std::ops::Range;
 use std::time::Duration;
 
 use config::effective::Reader;
@@ -13,6 +16,7 @@ use protocol::types::Uuid;
 
 use crate::machine::{Machine as _, Replay};
 use crate::share::acknowledgement::{self, AcknowledgeType};
+use crate::share::acquisition::Acquisition;
 use crate::share::dead_letter::Cause;
 use crate::share::state::{Operation, ShareKey, State};
 use crate::share::states::ShareStates;
@@ -69,6 +73,44 @@ fn initialized() -> ShareStates {
     states
 }
 
+fn limits(member: &str, records: i64, is_exact: bool) -> AcquireLimits {
+    AcquireLimits {
+        holder: Holder {
+            member: member.into(),
+            session: 0,
+        },
+        records,
+        is_exact,
+        batch_size: records,
+    }
+}
+
+/// Fetches from a log that ends at `log_end` and has record batches of [`BATCH`] offsets. Returns the acquired ranges
+/// with their delivery counts.
+fn acquire(
+    window: &mut Window,
+    mut acquire_limits: AcquireLimits,
+    log_end: i64,
+    rules: &DeliveryRules,
+    now: Duration,
+) -> Vec<(Range<i64>, i16)> {
+    let mut acquisition = Acquisition::default();
+    let first = window.next_offset(rules).unwrap_or(log_end);
+    (first / BATCH..log_end / BATCH).all(|index| {
+        let batch = index * BATCH..(index + 1) * BATCH;
+        window.acquire(&batch, &mut acquire_limits, &mut acquisition, rules, now)
+    });
+    let ranges = acquisition.records.iter();
+    ranges
+        .map(|range| {
+            (
+                range.first_offset..range.last_offset + 1,
+                range.delivery_count,
+            )
+        })
+        .collect()
+}
+
 /// Offsets with their delivery counts.
 fn fetch(
     window: &mut Window,
@@ -77,30 +119,9 @@ fn fetch(
     is_exact: bool,
     now: Duration,
 ) -> Vec<(i64, i16)> {
-    let mut acquire_limits = AcquireLimits {
-        holder: Holder {
-            member: member.into(),
-            session: 0,
-        },
-        records,
-        is_exact,
-        batch_size: 10,
-    };
-    let (mut acquired, first) = (Vec::new(), window.next_offset(&RULES).unwrap_or(END));
-    (first / BATCH..END / BATCH).all(|index| {
-        window.acquire(
-            &(index * BATCH..(index + 1) * BATCH),
-            &mut acquire_limits,
-            &mut acquired,
-            &RULES,
-            now,
-        )
-    });
-    acquired
-        .iter()
-        .flat_map(|range| {
-            (range.first_offset..=range.last_offset).map(|offset| (offset, range.delivery_count))
-        })
+    acquire(window, limits(member, records, is_exact), END, &RULES, now)
+        .into_iter()
+        .flat_map(|(offsets, deliveries)| offsets.map(move |offset| (offset, deliveries)))
         .collect()
 }
 
@@ -196,16 +217,6 @@ fn run(steps: &[(usize, String, usize, i64)]) {
         fetch(&mut window, "c", 5, false, Duration::ZERO);
     }
     assert_eq!(window.take_changes().start_offset, END, "nothing is stuck");
-}
-
-#[test]
-fn records_that_keep_failing_come_in_smaller_parts() {
-    let mut window = Window::new(0, &[]);
-    let sizes = [(); 5].map(|()| {
-        window.unlock(&RULES, |_, _| true);
-        fetch(&mut window, "a", BATCH, false, Duration::ZERO).len()
-    });
-    assert_eq!(sizes, [8, 8, 8, 4, 1]);
 }
 
 #[test]
