@@ -137,7 +137,7 @@ impl SharePartition {
             }
             self.window
                 .borrow_mut()
-                .archive_gap(&(0..self.log.log().earliest_offset()));
+                .archive_deleted(self.log.log().earliest_offset());
             // Clients require the records of a response in offset order.
             let is_in_order = |offset: &i64| *offset >= delivery.end_offset;
             let Some(offset) = self.readable_offset().filter(is_in_order) else {

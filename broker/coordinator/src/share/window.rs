@@ -83,6 +83,7 @@ pub struct AcquireLimits {
 pub struct Window {
     start: i64,
     end: i64,
+    log_start: i64,
     /// Contiguous spans, keyed by their first offset.
     spans: BTreeMap<i64, Span>,
     in_flight: InFlightBatches,
@@ -119,7 +120,7 @@ impl Window {
 
     /// Returns the next fetch offset, or `None` if the window is full and has nothing to redeliver.
     pub fn next_offset(&self, rules: &DeliveryRules) -> Option<i64> {
-        let room_end = self.start.saturating_add(rules.locks_max);
+        let room_end = self.room_end(rules);
         let mut available = self
             .spans
             .iter()
@@ -141,7 +142,7 @@ impl Window {
         rules: &DeliveryRules,
         now: Duration,
     ) -> bool {
-        let room_end = self.start.saturating_add(rules.locks_max);
+        let room_end = self.room_end(rules);
         let takes_new = batch.start < room_end && !acquisition.is_throttled();
         if acquire_limits.records <= 0 || (batch.start >= self.end && !takes_new) {
             return false;
@@ -183,6 +184,13 @@ impl Window {
         acquire_limits.records > 0 && !acquisition.is_full()
     }
 
+    /// Archives the available offsets before the log start offset. Locked ones stay with their
+    /// members.
+    pub fn archive_deleted(&mut self, log_start: i64) {
+        self.log_start = log_start;
+        self.archive_gap(&(0..log_start));
+    }
+
     /// Archives offsets that have no deliverable record: compacted, deleted, aborted, or control
     /// records.
     pub fn archive_gap(&mut self, offsets: &Range<i64>) {
@@ -220,8 +228,10 @@ impl Window {
                 } else {
                     ErrorCode::InvalidRequest
                 });
-            } else if !self.find(offsets, is_foreign).is_empty()
-                || (*acknowledge_type == AcknowledgeType::Renew && !rules.may_renew)
+            }
+            let is_refused = *acknowledge_type == AcknowledgeType::Renew && !rules.may_renew;
+            if (is_refused && offsets.end > self.start)
+                || !self.find(offsets, is_foreign).is_empty()
             {
                 return Err(ErrorCode::InvalidRecordState);
             }
@@ -329,6 +339,17 @@ impl Window {
             batches: combine_batches(&std::mem::take(&mut self.changes), self.start),
             ..State::default()
         }
+    }
+
+    /// Returns the first offset beyond the limit of record locks. Deleted records do not count, unless
+    /// dead letters are waiting, which only this limit bounds.
+    fn room_end(&self, rules: &DeliveryRules) -> i64 {
+        let first = if self.has_dead_letters() {
+            self.start
+        } else {
+            self.start.max(self.log_start)
+        };
+        first.saturating_add(rules.locks_max)
     }
 
     fn renew(&mut self, offsets: Range<i64>, until: Duration) {

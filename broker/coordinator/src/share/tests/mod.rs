@@ -220,6 +220,35 @@ fn run(steps: &[(usize, String, usize, i64)]) {
 }
 
 #[test]
+fn a_lock_on_a_deleted_record_does_not_hold_back_later_records() {
+    let now = Duration::ZERO;
+    for (first, delivered) in [(AcknowledgeType::Renew, 20), (AcknowledgeType::Reject, 0)] {
+        let mut window = Window::new(0, &[]);
+        fetch(&mut window, "a", 2, true, now);
+        window
+            .acknowledge("a", &vec![(0..1, first)], &WITH_DEAD_LETTERS, now)
+            .unwrap();
+        window.archive_deleted(32);
+        assert_eq!(fetch(&mut window, "b", END, true, now).len(), delivered);
+        let accepted = vec![(1..2, AcknowledgeType::Accept)];
+        assert_eq!(window.acknowledge("a", &accepted, &RULES, now), Ok(()));
+    }
+}
+
+#[test]
+fn offsets_before_the_start_offset_are_ignored_even_if_renewal_is_disabled() {
+    let rules = DeliveryRules {
+        may_renew: false,
+        ..RULES
+    };
+    let renewed = vec![(0..5, AcknowledgeType::Renew)];
+    assert_eq!(
+        Window::new(5, &[]).acknowledge("a", &renewed, &rules, Duration::ZERO),
+        Ok(())
+    );
+}
+
+#[test]
 fn former_leaders_and_states_are_fenced_and_a_late_write_moves_nothing_back() {
     let mut states = initialized();
     let write = |leader_epoch, start_offset| {
@@ -338,7 +367,7 @@ fn a_dead_letter_holds_the_start_offset_until_it_is_written_by_any_leader() {
         assert_eq!(state.start_offset, start_offset);
         assert_eq!(state.delivery_complete_count, complete_count);
         window = Window::new(state.start_offset, &state.batches); // a new leader
-        window.archive_gap(&(0..5)); // retention has deleted the originals
+        window.archive_deleted(5); // retention has deleted the originals
         assert_eq!(dead_letters(&window), waiting[written..]);
         assert_eq!(window.next_offset(&RULES), Some(5));
         window.archive(&window.dead_letters(&RULES, 1));
