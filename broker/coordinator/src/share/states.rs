@@ -35,11 +35,19 @@ pub enum Change {
 #[derive(Debug)]
 pub struct Prune;
 
+#[derive(Debug)]
+struct Entry {
+    state: ShareSnapshotValue,
+    /// The number of updates since the last snapshot.
+    updates: usize,
+    /// The highest leader epoch so far. An initialization resets the one in `state`.
+    leader_epoch: i32,
+}
+
 /// The share coordinator's state machine for one partition.
 #[derive(Debug)]
 pub struct ShareStates {
-    /// Each state, with the number of updates since its last snapshot.
-    states: BTreeMap<ShareKey, (ShareSnapshotValue, usize)>,
+    states: BTreeMap<ShareKey, Entry>,
     updates_max: usize,
     prune_interval: Duration,
     /// When the next pruning is due. `None` while it is due and has not begun.
@@ -73,11 +81,11 @@ impl ShareStates {
             return Err(ErrorCode::InvalidRequest);
         }
         let known = self.states.get(key);
-        let (state, updates) = match (operation, known) {
+        let entry = match (operation, known) {
             (Operation::Summarize, _) | (Operation::Delete, None) => return Ok(None),
             (Operation::Delete, _) => return Ok(Some(Change::End)),
-            (Operation::Initialize { state_epoch, .. }, Some((state, _)))
-                if *state_epoch < state.state_epoch =>
+            (Operation::Initialize { state_epoch, .. }, Some(entry))
+                if *state_epoch < entry.state.state_epoch =>
             {
                 return Err(ErrorCode::FencedStateEpoch);
             }
@@ -90,7 +98,7 @@ impl ShareStates {
             ) => {
                 return Ok(Some(Change::Snapshot(ShareSnapshotValue {
                     snapshot_epoch: known
-                        .map_or(0, |(state, _)| state.snapshot_epoch.wrapping_add(1)),
+                        .map_or(0, |entry| entry.state.snapshot_epoch.wrapping_add(1)),
                     state_epoch,
                     start_offset,
                     delivery_complete_count: if start_offset == NO_OFFSET { -1 } else { 0 },
@@ -101,6 +109,7 @@ impl ShareStates {
             }
             (_, known) => known.ok_or(ErrorCode::InvalidRequest)?,
         };
+        let state = &entry.state;
         let mut update = ShareUpdateValue {
             snapshot_epoch: state.snapshot_epoch,
             leader_epoch: state.leader_epoch,
@@ -111,7 +120,7 @@ impl ShareStates {
         if let Operation::Read { leader_epoch } | Operation::Write(State { leader_epoch, .. }) =
             operation
         {
-            if *leader_epoch < state.leader_epoch {
+            if *leader_epoch < entry.leader_epoch {
                 return Err(ErrorCode::FencedLeaderEpoch);
             }
             update.leader_epoch = *leader_epoch;
@@ -128,7 +137,7 @@ impl ShareStates {
         } else if update.leader_epoch == state.leader_epoch {
             return Ok(None);
         }
-        if *updates < self.updates_max {
+        if entry.updates < self.updates_max {
             Ok(Some(Change::Update(update)))
         } else {
             Ok(Some(snapshot(updated(state, &update), wall_ms)))
@@ -143,12 +152,12 @@ impl ShareStates {
         };
         self.states
             .get(key)
-            .map_or_else(unknown, |(snapshot, _)| State {
-                state_epoch: snapshot.state_epoch,
-                leader_epoch: snapshot.leader_epoch,
-                start_offset: snapshot.start_offset,
-                delivery_complete_count: snapshot.delivery_complete_count,
-                batches: snapshot.state_batches.clone(),
+            .map_or_else(unknown, |Entry { state, .. }| State {
+                state_epoch: state.state_epoch,
+                leader_epoch: state.leader_epoch,
+                start_offset: state.start_offset,
+                delivery_complete_count: state.delivery_complete_count,
+                batches: state.state_batches.clone(),
             })
     }
 
@@ -179,7 +188,7 @@ impl ShareStates {
         image: &ClusterImage,
     ) -> Decision<Self, ()> {
         let records = keys.iter().filter_map(|key| {
-            let (state, _) = self.states.get(key)?;
+            let state = &self.states.get(key)?.state;
             let topic = image.topic_by_id(key.id.topic_id);
             Some((
                 key.clone(),
@@ -273,7 +282,7 @@ impl Machine for ShareStates {
 
     fn replay(&mut self, (key, change): Self::Record, _: Option<Transaction>, when: Replay) {
         if let (Replay::Live, Change::Update(update)) = (when, &change) {
-            let state = self.states.get(&key).map(|(state, _)| state);
+            let state = self.states.get(&key).map(|entry| &entry.state);
             assert!(
                 state.is_some_and(|state| update.start_offset >= state.start_offset
                     && update.leader_epoch >= state.leader_epoch),
@@ -282,13 +291,22 @@ impl Machine for ShareStates {
         }
         self.records += 1;
         match change {
-            Change::Snapshot(state) => drop(self.states.insert(key, (state, 0))),
+            Change::Snapshot(state) => {
+                let before = self.states.get(&key).map_or(0, |entry| entry.leader_epoch);
+                let entry = Entry {
+                    leader_epoch: before.max(state.leader_epoch),
+                    state,
+                    updates: 0,
+                };
+                self.states.insert(key, entry);
+            }
             Change::End => drop(self.states.remove(&key)),
             Change::Update(update) => {
                 // If there is no state, its snapshot was pruned and a later snapshot follows.
-                if let Some((state, updates)) = self.states.get_mut(&key) {
-                    *state = updated(state, &update);
-                    *updates += 1;
+                if let Some(entry) = self.states.get_mut(&key) {
+                    entry.state = updated(&entry.state, &update);
+                    entry.updates += 1;
+                    entry.leader_epoch = entry.leader_epoch.max(update.leader_epoch);
                 }
             }
         }

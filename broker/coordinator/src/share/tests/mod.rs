@@ -289,6 +289,26 @@ fn former_leaders_and_states_are_fenced_and_a_late_write_moves_nothing_back() {
 }
 
 #[test]
+fn a_former_leader_stays_fenced_after_a_reset_but_not_after_a_deletion() {
+    let mut states = initialized();
+    let reset = Operation::Initialize {
+        state_epoch: 1,
+        start_offset: 3,
+    };
+    let read = |leader_epoch| Operation::Read { leader_epoch };
+    execute(&mut states, &read(2)).unwrap();
+    execute(&mut states, &reset).unwrap();
+    assert_eq!(states.state(&key()).leader_epoch, 0);
+    assert_eq!(
+        execute(&mut states, &read(1)),
+        Err(ErrorCode::FencedLeaderEpoch)
+    );
+    for operation in [read(2), Operation::Delete, reset, read(1)] {
+        execute(&mut states, &operation).unwrap();
+    }
+}
+
+#[test]
 fn negative_epochs_are_invalid() {
     let write = |state_epoch, leader_epoch| {
         Operation::Write(State {
