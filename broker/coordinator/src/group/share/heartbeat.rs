@@ -61,10 +61,12 @@ impl ShareGroup {
     ) -> Result<StateOperations, ApiError> {
         let id = &request.member_id;
         let before = self.stored.members.get(id);
+        if before.is_none() && request.member_epoch != LEAVE_EPOCH {
+            context.check_group_size(self.stored.members.len())?;
+        }
         match (before, request.member_epoch) {
-            (None, 0) => context.check_group_size(self.stored.members.len())?,
+            (_, 0) => {}
             (None, _) => return Err(context.unknown_member(id)),
-            (Some(_), 0) => {}
             (Some(_), LEAVE_EPOCH) => {
                 self.remove_member(context, id, Reason::MemberLeft);
                 return Ok(StateOperations::new());

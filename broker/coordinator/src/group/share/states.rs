@@ -178,12 +178,15 @@ impl ShareGroup {
             return Ok(StateOperations::new());
         }
         let metadata = self.metadata(context.image);
-        let subscribed = self
+        let subscribed: Vec<_> = self
             .topic_names()
             .into_iter()
             .filter_map(|name| context.image.topic(name))
-            .flat_map(|topic| all_partitions(topic));
+            .flat_map(|topic| all_partitions(topic))
+            .collect();
         let missing: Vec<_> = subscribed
+            .iter()
+            .copied()
             .filter(|id| !metadata.initialized.contains(id))
             .map(|id| (id, metadata.start_offset(id)))
             .collect();
@@ -193,9 +196,25 @@ impl ShareGroup {
         let recorded_hash = self.stored.epoch.as_ref().map(|epoch| epoch.metadata_hash);
         if recorded_hash != Some(self.metadata_hash(context.image)) {
             self.bump_epoch(context, Cause::of_group(Reason::TopicsChanged));
+        } else if self.needs_assignment(&subscribed) {
+            self.bump_epoch(context, Cause::of_group(Reason::ShareStateChanged));
         }
         self.complete_at = Some((context.image.applied.offset, self.stored.group_epoch()));
         Ok(StateOperations::new())
+    }
+
+    /// Whether the latest assignment lacks one of these partitions. An Apache Kafka coordinator leaves
+    /// that behind, because it records an initialization without bumping the group epoch.
+    fn needs_assignment(&self, partitions: &[PartitionId]) -> bool {
+        if self.stored.assignment_epoch() < self.stored.group_epoch() {
+            return false;
+        }
+        let targets = self.stored.targets.values();
+        let assigned: Partitions = targets
+            .flat_map(|target| &target.topic_partitions)
+            .flat_map(|topic| partition_ids(topic.topic_id, &topic.partitions))
+            .collect();
+        partitions.iter().any(|id| !assigned.contains(id))
     }
 
     fn check_idle(&self, context: &OperationContext<'_>) -> Result<(), ApiError> {

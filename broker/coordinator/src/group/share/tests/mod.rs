@@ -12,9 +12,10 @@ use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 
 use super::assignor::{Subscriber, assign};
-use super::{Partitions, ShareGroup};
+use super::{Partitions, ShareGroup, ShareRecord};
 use crate::group::common::client::ClientInfo;
 use crate::group::harness::{GROUP, Harness};
+use crate::group::record::GroupRecord;
 use crate::share::state::{NO_OFFSET, Operation};
 
 /// Returns the member's epoch and partition count. With `fails`, state initialization fails.
@@ -64,6 +65,36 @@ fn a_partition_is_assigned_once_its_state_exists() {
         send_heartbeat(&mut harness, "a", epoch, false).unwrap().1,
         4
     );
+}
+
+#[test]
+fn partitions_that_were_initialized_without_a_new_epoch_are_assigned() {
+    let mut initialized = Harness::new();
+    send_heartbeat(&mut initialized, "a", 0, false).unwrap();
+    let stored = &initialized.groups.find::<ShareGroup>(GROUP).unwrap().stored;
+    let record = GroupRecord::Share(GROUP.into(), ShareRecord::States(stored.states.clone()));
+
+    let mut harness = Harness::new();
+    let (epoch, _) = send_heartbeat(&mut harness, "a", 0, true).unwrap();
+    harness.log.push((record, None));
+    harness.restart();
+    for member_epoch in [epoch, epoch + 1] {
+        harness.advance(Duration::from_secs(1));
+        let response = send_heartbeat(&mut harness, "a", member_epoch, false);
+        assert_eq!(response, Ok((epoch + 1, 4)));
+    }
+}
+
+#[test]
+fn a_full_group_rejects_an_unknown_member_at_any_epoch() {
+    let mut harness = Harness::new();
+    for member in 0..200 {
+        send_heartbeat(&mut harness, &member.to_string(), 0, false).unwrap();
+    }
+    let full = Some(ErrorCode::GroupMaxSizeReached);
+    let errors = [0, 7, -1].map(|epoch| send_heartbeat(&mut harness, "a", epoch, false).err());
+    assert_eq!(errors, [full, full, Some(ErrorCode::UnknownMemberId)]);
+    assert!(send_heartbeat(&mut harness, "0", 0, false).is_ok());
 }
 
 /// The partitions and start offsets of the states that a joining member has initialized; `fails` says which fail.
