@@ -18,7 +18,8 @@ pub struct ShareGroupSettings {
     locks: Bounded,
     /// Maximum number of share sessions on the broker.
     pub sessions_max: usize,
-    /// Time after which an unfinished change of share group state is abandoned.
+    /// Time after which an unfinished change of share group state is abandoned. As in Kafka, it
+    /// is at least the timeout of a write, so that a retry does not reset a state that is in use.
     pub initialize_retry: Duration,
     pub updates_per_snapshot: usize,
     pub prune_interval: Duration,
@@ -74,7 +75,9 @@ impl ShareGroupSettings {
             deliveries: Bounded::read(read, "share", "delivery.count.limit"),
             locks: Bounded::read(read, "share", "partition.max.record.locks"),
             sessions_max: count(read, "group.share.max.share.sessions"),
-            initialize_retry: read.duration("group.share.initialize.retry.interval.ms"),
+            initialize_retry: read
+                .duration("group.share.initialize.retry.interval.ms")
+                .max(read.duration("offsets.commit.timeout.ms")),
             updates_per_snapshot: count(
                 read,
                 "share.coordinator.snapshot.update.records.per.snapshot",

@@ -88,7 +88,7 @@ Int "group.share.max.heartbeat.interval.ms" = "15000", ONE, ReadOnly, HONOURED,
     "Upper bound of a share group's heartbeat interval.";
 Int "group.share.max.size" = "200", Range::Between(1, 1000), ReadOnly, HONOURED,
     "Maximum number of members in a share group.";
-List "group.share.assignors" = "simple", Range::ListOf(&["simple"]), ReadOnly, HONOURED,
+List "group.share.assignors" = "simple", Range::ListOf(&["simple"]), ReadOnly, Treatment::Mapped("simple is the only assignor"),
     "Server-side assignors for share groups.";
 Int "group.share.assignment.interval.ms" = "1000", ZERO, ClusterWide, HONOURED,
     "Minimum interval between two assignments of a share group.";
@@ -97,7 +97,7 @@ Int "group.share.min.assignment.interval.ms" = "0", ZERO, ReadOnly, HONOURED,
 Int "group.share.max.assignment.interval.ms" = "15000", ZERO, ReadOnly, HONOURED,
     "Upper bound of a share group's assignment interval.";
 Int "group.share.initialize.retry.interval.ms" = "30000", ONE, ReadOnly, HONOURED,
-    "Interval between retries of the initialization of share group state.";
+    "Time after which an unfinished initialization of share group state is retried; at least offsets.commit.timeout.ms.";
 Bool "group.share.enable" = "false", ANY, ReadOnly, Treatment::Ignored("the feature share.version switches share groups on"),
     "Enable share groups.";
 Int "group.share.delivery.count.limit" = "5", Range::Between(2, 10), ReadOnly, HONOURED,

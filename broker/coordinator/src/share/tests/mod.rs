@@ -1,6 +1,7 @@
 //! A window and its coordinator under random members and crashes, against a model with a state for each offset.
 
 mod redelivery;
+mod settings;
 
 use std::ops::Range;
 use std::time::Duration;

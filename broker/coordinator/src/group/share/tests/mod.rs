@@ -1,5 +1,7 @@
 //! Share groups, from their heartbeats to their records and back.
 
+mod settings;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -83,18 +85,6 @@ fn partitions_that_were_initialized_without_a_new_epoch_are_assigned() {
         let response = send_heartbeat(&mut harness, "a", member_epoch, false);
         assert_eq!(response, Ok((epoch + 1, 4)));
     }
-}
-
-#[test]
-fn a_full_group_rejects_an_unknown_member_at_any_epoch() {
-    let mut harness = Harness::new();
-    for member in 0..200 {
-        send_heartbeat(&mut harness, &member.to_string(), 0, false).unwrap();
-    }
-    let full = Some(ErrorCode::GroupMaxSizeReached);
-    let errors = [0, 7, -1].map(|epoch| send_heartbeat(&mut harness, "a", epoch, false).err());
-    assert_eq!(errors, [full, full, Some(ErrorCode::UnknownMemberId)]);
-    assert!(send_heartbeat(&mut harness, "0", 0, false).is_ok());
 }
 
 /// The partitions and start offsets of the states that a joining member has initialized; `fails` says which fail.
