@@ -449,7 +449,8 @@ impl<'a> Reader<'a> {
 
     fn scrub(&self) -> ScrubSettings {
         ScrubSettings {
-            bytes_per_second: self.double("millrace.scrub.bytes.per.second"),
+            #[expect(clippy::cast_precision_loss, reason = "a rate need not be exact")]
+            bytes_per_second: self.u64("millrace.scrub.bytes.per.second") as f64,
             interval: self.duration("millrace.scrub.interval.ms"),
         }
     }
