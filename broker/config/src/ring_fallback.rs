@@ -6,19 +6,18 @@ use super::effective::Settings;
 use super::setting::list_elements;
 
 impl Settings {
-    /// Returns the disabled features: those that the emulated kernel lacks, or else those in
+    /// Returns the disabled features: those that the emulated kernel lacks, and those in
     /// `millrace.io.without`.
     pub fn ring_fallback(&self) -> Fallback {
         let text = |name| self.value_of(name).map_or("", |value| value.text.trim());
-        match text("millrace.io") {
+        let of_driver = match text("millrace.io") {
             "epoll" => Fallback::EPOLL,
             "linux-5.10" => Fallback::linux_5_10(),
             "linux-5.19" => Fallback::linux_5_19(),
-            _ => {
-                let named = list_elements(text("millrace.io.without")).filter_map(feature);
-                Fallback::without(&named.collect::<Vec<_>>())
-            }
-        }
+            _ => Fallback::NONE,
+        };
+        let named = list_elements(text("millrace.io.without")).filter_map(feature);
+        named.fold(of_driver, Fallback::and_without)
     }
 }
 

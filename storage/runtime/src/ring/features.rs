@@ -123,10 +123,13 @@ impl Fallback {
     pub const EPOLL: Self = Self(RingFeatures(Feature::Uring as u16));
 
     pub fn without(features: &[Feature]) -> Self {
-        let set = features
-            .iter()
-            .fold(RingFeatures(0), |set, feature| set.with(*feature, true));
-        Self(set)
+        features.iter().copied().fold(Self::NONE, Self::and_without)
+    }
+
+    /// Disables one more feature.
+    #[must_use]
+    pub fn and_without(self, feature: Feature) -> Self {
+        Self(self.0.with(feature, true))
     }
 
     /// Uses only the features of Linux 5.10.
