@@ -34,7 +34,8 @@ impl PeriodicTasks {
     pub fn new(settings: &ControllerSettings, now: Duration) -> Self {
         let value = |name: &str| settings.catalog.static_value(name).map(str::trim);
         let number = |name: &str| value(name).and_then(|text| text.parse::<u64>().ok());
-        let is_balanced = value("auto.leader.rebalance.enable") != Some("false");
+        let is_balanced = value("auto.leader.rebalance.enable")
+            .is_some_and(|text| text.eq_ignore_ascii_case("true"));
         let seconds = number("leader.imbalance.check.interval.seconds").unwrap_or(300);
         let balance_interval = is_balanced.then(|| Duration::from_secs(seconds));
         let millis = number("unclean.leader.election.interval.ms").unwrap_or(300_000);
