@@ -1,10 +1,12 @@
 //! Derives a node's endpoints and the options of its controller from its settings. Pure.
 
 use config::Settings;
+use config::cluster::QuorumTimeouts;
 use config::effective::Listener;
 use controller::{ControllerSettings, TopicLimits};
 use metadata::config_catalog::ConfigCatalog;
 use metadata::image::BrokerEndpoint;
+use raft::{Config, Voter};
 
 use crate::driver::thread::ControlOptions;
 
@@ -48,5 +50,20 @@ pub fn control_options(settings: &Settings) -> ControlOptions {
         },
         snapshot_bytes: settings.metadata_log.snapshot_after_bytes,
         fallback: settings.ring_fallback(),
+    }
+}
+
+pub(crate) fn raft_config(local: Voter, timeouts: QuorumTimeouts) -> Config {
+    let defaults = Config::new(local);
+    // An idle leader holds each fetch for the whole wait, which the follower must not take for a failure.
+    let fetch_wait_max = timeouts.fetch.min(timeouts.request) / 2;
+    Config {
+        election_timeout: timeouts.election,
+        fetch_timeout: timeouts.fetch,
+        election_backoff_max: timeouts.election_backoff_max,
+        request_timeout: timeouts.request,
+        retry_backoff: timeouts.retry_backoff,
+        fetch_wait: defaults.fetch_wait.min(fetch_wait_max),
+        ..defaults
     }
 }

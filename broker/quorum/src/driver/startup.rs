@@ -17,7 +17,7 @@ use metadata::delta;
 use metadata::image::{ClusterImage, directories};
 use metadata::records::MetadataRecord;
 use protocol::types::Uuid;
-use raft::{Batch, Config, Node, Quorum, RandomSource, RecoveredState, Snapshot, Voter};
+use raft::{Batch, Node, Quorum, RandomSource, RecoveredState, Snapshot, Voter};
 use runtime::clock;
 
 use crate::driver::peers::Peers;
@@ -31,7 +31,7 @@ use crate::log::checkpoint;
 use crate::log::disk_full::DiskFullPolicy;
 use crate::log::metadata_log::{self, MetadataLog, MetadataLogError, RecoveredLog};
 use crate::log::voters::{ControlBatches, replica_key, voter};
-use crate::node_options::controller_endpoints;
+use crate::node_options::{controller_endpoints, raft_config};
 
 #[derive(Debug, thiserror::Error)]
 pub enum ControlError {
@@ -284,15 +284,7 @@ pub(crate) fn start(
     };
     let random = Box::new(RandomFn(random_source()));
     let records = Box::new(ControlBatches { configured });
-    let timeouts = options.timeouts;
-    let config = Config {
-        election_timeout: timeouts.election,
-        fetch_timeout: timeouts.fetch,
-        election_backoff_max: timeouts.election_backoff_max,
-        request_timeout: timeouts.request,
-        retry_backoff: timeouts.retry_backoff,
-        ..Config::new(local.clone())
-    };
+    let config = raft_config(local.clone(), options.timeouts);
     let node = Node::new(config, state, random, records, clock::monotonic());
     let node = node.map_err(DriverError::from)?;
     let initial_state = InitialState {

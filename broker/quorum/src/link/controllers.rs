@@ -31,7 +31,7 @@ use crate::driver::queue::ControlHandle;
 /// The backoff before an unreachable controller is tried again.
 pub(super) const RETRY_BACKOFF: Duration = Duration::from_millis(200);
 /// The timeout for connecting, and for requests that the controller does not hold for long.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
+pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
 /// The timeout for connecting to a controller that is only registered. A registration outlasts its host.
 const REGISTERED_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -47,8 +47,11 @@ pub(super) enum CallError {
     Security(String),
     #[error(transparent)]
     Connection(#[from] ConnectionError),
-    #[error("no response from {address} within {} s", REQUEST_TIMEOUT.as_secs())]
-    Timeout { address: SocketAddr },
+    #[error("no response from {address} within {} s", timeout.as_secs())]
+    Timeout {
+        address: SocketAddr,
+        timeout: Duration,
+    },
     #[error("another controller is active now")]
     NotController,
     #[error("the controller of this node cannot write or is shutting down")]
@@ -294,7 +297,10 @@ impl Controllers {
             security,
         );
         let opened = tasks::timeout(REQUEST_TIMEOUT, Box::pin(opening)).await;
-        Ok(opened.map_err(|_| CallError::Timeout { address })??)
+        Ok(opened.map_err(|_| CallError::Timeout {
+            address,
+            timeout: REQUEST_TIMEOUT,
+        })??)
     }
 
     pub(super) fn has_active(&self) -> bool {
@@ -361,17 +367,26 @@ impl Controllers {
     }
 }
 
-/// Sends a request to another node with a timeout, and updates the quorum metrics.
+/// Sends a request to another node with the usual timeout.
 pub(super) async fn call<R: Request>(
     connection: &mut Connection,
     request: &R,
 ) -> Result<R::Response, CallError> {
+    call_within(connection, request, REQUEST_TIMEOUT).await
+}
+
+/// Sends a request to another node, and updates the quorum metrics.
+pub(super) async fn call_within<R: Request>(
+    connection: &mut Connection,
+    request: &R,
+    timeout: Duration,
+) -> Result<R::Response, CallError> {
     let address = connection.address();
     let before = connection.traffic();
-    let result = tasks::timeout(REQUEST_TIMEOUT, Box::pin(connection.call(request))).await;
+    let result = tasks::timeout(timeout, Box::pin(connection.call(request))).await;
     ProcessMetric::QuorumRequests.add(1);
     ProcessMetric::QuorumResponses.add(matches!(result, Ok(Ok(_))));
     ProcessMetric::QuorumBytesOut.add(connection.traffic().0 - before.0);
     ProcessMetric::QuorumBytesIn.add(connection.traffic().1 - before.1);
-    Ok(result.map_err(|_| CallError::Timeout { address })??)
+    Ok(result.map_err(|_| CallError::Timeout { address, timeout })??)
 }

@@ -17,7 +17,10 @@ use protocol::messages::controller_registration_request::ControllerRegistrationR
 use protocol::messages::vote_request::VoteRequest;
 use runtime::tasks;
 
-use super::controllers::{CallError, ControllerChannel, ControllerLocation, RETRY_BACKOFF, call};
+use super::controllers::{
+    CallError, ControllerChannel, ControllerLocation, REQUEST_TIMEOUT, RETRY_BACKOFF, call,
+    call_within,
+};
 use super::state::LinkState;
 use super::state::TaskKind;
 use super::voter_updates::{self, VoterRequest};
@@ -66,14 +69,17 @@ fn other_cluster(state: &LinkState, (host, port): &Address) -> String {
 /// Idle connections to other controllers.
 type IdleConnections = Rc<RefCell<BTreeMap<Address, Connection>>>;
 
-/// Processes the control thread's events until it exits.
+/// Processes the control thread's events until it exits. `request_timeout` is `controller.quorum.request.timeout.ms`.
 pub(super) async fn process_events(
     state: Rc<LinkState>,
     controller: ControlHandle,
     events: Receiver<QuorumEvent>,
     quorum: async_channel::Sender<raft::Quorum>,
     probes_brokers: bool,
+    request_timeout: Duration,
 ) {
+    // The Raft node enforces its own timeout. This one only frees the connection.
+    let timeout = request_timeout.max(REQUEST_TIMEOUT);
     let idle = IdleConnections::default();
     while let Ok(event) = events.recv().await {
         match event {
@@ -109,7 +115,8 @@ pub(super) async fn process_events(
                 let (state, idle, controller) =
                     (Rc::clone(&state), Rc::clone(&idle), controller.clone());
                 let sending = async move {
-                    let result = send_raft_request(&state, &idle, &address, &request).await;
+                    let result =
+                        send_raft_request(&state, &idle, &address, &request, timeout).await;
                     let failure = result.as_ref().err().map(ToString::to_string);
                     state.record_raft_request(&address, failure);
                     controller.enqueue(match result {
@@ -163,12 +170,13 @@ async fn send_raft_request(
     idle: &IdleConnections,
     address: &Address,
     request: &OutboundRequest,
+    timeout: Duration,
 ) -> Result<RaftResponse, RequestError> {
     // A response is only assumed on a new connection, which shows that the voter is running.
     let kept = idle.borrow_mut().remove(address);
     let kept = kept.filter(|connection| assumed_response(connection, request).is_none());
     if let Some(mut connection) = kept
-        && let Ok(raft_response) = exchange(&mut connection, request).await
+        && let Ok(raft_response) = exchange(&mut connection, request, timeout).await
     {
         let is_rejected = matches!(raft_response.response.outcome, raft::Outcome::Rejected(_));
         if !is_rejected || connection.age() < REJECTED_AGE_MAX {
@@ -181,7 +189,7 @@ async fn send_raft_request(
     let mut connection = state.controllers.connect(None, host, *port).await?;
     let raft_response = match assumed_response(&connection, request) {
         Some(assumed) => assumed,
-        None => exchange(&mut connection, request).await?,
+        None => exchange(&mut connection, request, timeout).await?,
     };
     idle.borrow_mut().insert(address.clone(), connection);
     Ok(raft_response)
@@ -194,16 +202,17 @@ fn assumed_response(connection: &Connection, request: &OutboundRequest) -> Optio
 async fn exchange(
     connection: &mut Connection,
     request: &OutboundRequest,
+    timeout: Duration,
 ) -> Result<RaftResponse, RequestError> {
     Ok(match request {
         OutboundRequest::Vote(request) => {
-            outgoing::parse_vote_response(&call(connection, request).await?)?
+            outgoing::parse_vote_response(&call_within(connection, request, timeout).await?)?
         }
         OutboundRequest::BeginEpoch(request) => {
-            outgoing::parse_begin_epoch_response(&call(connection, request).await?)?
+            outgoing::parse_begin_epoch_response(&call_within(connection, request, timeout).await?)?
         }
         OutboundRequest::EndEpoch(request) => {
-            outgoing::parse_end_epoch_response(&call(connection, request).await?)?
+            outgoing::parse_end_epoch_response(&call_within(connection, request, timeout).await?)?
         }
         OutboundRequest::Fetch(request) => {
             let requested = request
@@ -211,11 +220,11 @@ async fn exchange(
                 .first()
                 .and_then(|topic| topic.partitions.first());
             let from = requested.map_or(0, |partition| partition.fetch_offset);
-            outgoing::parse_fetch_response(call(connection, request).await?, from)?
+            outgoing::parse_fetch_response(call_within(connection, request, timeout).await?, from)?
         }
-        OutboundRequest::FetchSnapshot(request) => {
-            outgoing::parse_fetch_snapshot_response(call(connection, request).await?)?
-        }
+        OutboundRequest::FetchSnapshot(request) => outgoing::parse_fetch_snapshot_response(
+            call_within(connection, request, timeout).await?,
+        )?,
     })
 }
 

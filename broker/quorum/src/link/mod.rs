@@ -419,6 +419,7 @@ fn start_with_local_controller(
         events,
         quorum,
         options.detection.probes,
+        options.cluster.quorum.request,
     );
     let mut tasks = vec![tasks::spawn(running)];
     if !options.controllers.is_empty() {

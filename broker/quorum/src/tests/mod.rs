@@ -2,6 +2,7 @@
 
 mod fetching;
 mod quorum_recovery;
+mod timeouts;
 
 use std::fs;
 use std::path::Path;
@@ -9,7 +10,10 @@ use std::sync::Arc;
 use std::sync::mpsc;
 use std::time::Duration;
 
+use config::Settings;
 use config::cluster::QuorumTimeouts;
+use config::effective::Machine;
+use config::layers::Layers;
 use controller::fixtures::{settings, topic};
 use host::random::random_source;
 use metadata::image::{BrokerEndpoint, ClusterImage};
@@ -26,9 +30,21 @@ use crate::driver::thread::{Control, ControlOptions};
 use crate::link::registration::{broker_registration, controller_registration};
 use crate::log::markers;
 use crate::log::metadata_log;
+use crate::node_options::control_options;
 
 /// The images that a control thread publishes, starting with the one that has its broker's registration.
 type Published = mpsc::Receiver<Arc<ClusterImage>>;
+
+/// The settings of a node with these values in its file.
+pub(crate) fn configured(values: &[(&str, &str)]) -> Settings {
+    let machine = Machine {
+        cores: 1,
+        memory_bytes: None,
+        host_name: || String::from("box"),
+    };
+    let layers = Layers::of(values.iter().copied());
+    Settings::resolve(layers, &machine).unwrap().0
+}
 
 fn options(data_dir: &Path) -> ControlOptions {
     let second = Duration::from_secs(1);
@@ -309,9 +325,11 @@ fn concurrent_requests_get_responses_in_order() {
 #[test]
 fn a_snapshot_replaces_the_log_that_it_covers() {
     let directory = tempfile::tempdir().unwrap();
-    let mut small = options(directory.path());
-    small.snapshot_bytes = 4096;
-    let (control, published) = start_with(small).unwrap();
+    let small = configured(&[
+        ("log.dirs", &directory.path().to_string_lossy()),
+        ("metadata.log.max.record.bytes.between.snapshots", "4096"),
+    ]);
+    let (control, published) = start_with(control_options(&small)).unwrap();
     for round in 0..60 {
         create(&control, vec![topic(&format!("t{round}"), 3, 1)]);
     }

@@ -10,12 +10,14 @@ use config::layers::Layers;
 use metadata::image::BrokerEndpoint;
 use protocol::api_key::ApiKey;
 use protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
+use runtime::clock;
 use runtime::ring::RingOptions;
 use security::principal::{Caller, Principal, Requester};
 
 use super::super::{JoinError, LifecycleManager, LinkOptions, UnmetRequirement, clean_shutdown};
 use super::mock_controller::{InjectedFault, MockController};
 use crate::active::request::{ControlRequest, ControlResponse};
+use crate::tests::configured;
 
 const FEATURES: [(&str, i16); 1] = [("metadata.version", 30)];
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -140,6 +142,38 @@ fn a_broker_registers_forwards_and_shuts_down_despite_faults() {
         receiver.recv_timeout(TIMEOUT),
         Ok(ControlResponse::Unavailable)
     );
+}
+
+#[test]
+fn heartbeats_are_sent_at_their_interval() {
+    const HEARTBEATS: usize = 4;
+    let start_serving = |interval: &str| {
+        let folder = tempfile::tempdir().unwrap();
+        let controller = MockController::start(&FEATURES);
+        let mut options = options(folder.path(), controller.port);
+        let settings = configured(&[("broker.heartbeat.interval.ms", interval)]);
+        options.cluster.heartbeat_interval = settings.cluster.heartbeat_interval;
+        let manager = start(options).unwrap();
+        assert!(manager.serve(|| false).unwrap());
+        (manager, controller, folder)
+    };
+    let (rare, of_rare, _rare_folder) = start_serving("3600000");
+    let (frequent, of_frequent, _frequent_folder) = start_serving("100");
+    let began = clock::monotonic();
+    // Leaves out the heartbeats of the startup.
+    of_rare.count(ApiKey::BrokerHeartbeat);
+    of_frequent.count(ApiKey::BrokerHeartbeat);
+    let mut heartbeats = 0;
+    while heartbeats < HEARTBEATS {
+        assert!(clock::monotonic() < began + TIMEOUT, "no heartbeats");
+        std::thread::park_timeout(Duration::from_millis(5));
+        heartbeats += of_frequent.count(ApiKey::BrokerHeartbeat);
+    }
+    // The first may have been in flight, and the second may follow at once.
+    assert!(clock::monotonic() >= began + Duration::from_millis(200));
+    assert_eq!(of_rare.count(ApiKey::BrokerHeartbeat), 0);
+    rare.stop(false);
+    frequent.stop(false);
 }
 
 #[test]
