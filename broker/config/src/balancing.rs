@@ -24,10 +24,16 @@ pub struct BalancingSettings {
 }
 
 impl BalancingSettings {
-    /// Ignores invalid values in `dynamic`, the cluster-wide configs, which an Apache Kafka node accepts unchecked.
-    pub fn read(layers: &Layers, mut dynamic: ConfigMap) -> Self {
-        dynamic.retain(|name, text| find_broker(name).is_some_and(|row| row.check(text).is_ok()));
-        let layers = &layers.with_dynamic(&dynamic, &ConfigMap::new());
+    /// `cluster` and `node` are the dynamic configs of all brokers and of this node. Their invalid values, which an
+    /// Apache Kafka node accepts unchecked, are ignored.
+    pub fn read(layers: &Layers, cluster: Option<&ConfigMap>, node: Option<&ConfigMap>) -> Self {
+        let valid = |configs: Option<&ConfigMap>| {
+            let mut configs = configs.cloned().unwrap_or_default();
+            configs
+                .retain(|name, text| find_broker(name).is_some_and(|row| row.check(text).is_ok()));
+            configs
+        };
+        let layers = &layers.with_dynamic(&valid(cluster), &valid(node));
         let read = Reader { layers };
         let disk_limit = read.long("millrace.auto.balance.disk.limit.percent");
         let excluded = list_elements(read.text("millrace.auto.balance.exclude.topics"));
@@ -54,7 +60,7 @@ mod tests {
         ];
         let dynamic =
             given.map(|(name, text)| (format!("millrace.auto.balance.{name}"), text.to_owned()));
-        let settings = BalancingSettings::read(&Layers::default(), dynamic.into());
+        let settings = BalancingSettings::read(&Layers::default(), Some(&dynamic.into()), None);
         assert!(settings.is_enabled);
         assert_eq!((settings.delay.as_secs(), settings.disk_limit), (300, 85));
     }

@@ -83,8 +83,11 @@ impl Balancer<'_> {
     }
 
     fn duty_in(&self, image: &ClusterImage) -> Option<Duty> {
-        let dynamic = image.default_broker_configs().cloned().unwrap_or_default();
-        let settings = BalancingSettings::read(self.settings.layers(), dynamic);
+        let settings = BalancingSettings::read(
+            self.settings.layers(),
+            image.default_broker_configs(),
+            image.broker_configs(self.settings.node_id),
+        );
         let step = next_step(image, settings.is_enabled)?;
         Some(Duty { step, settings })
     }
