@@ -47,7 +47,10 @@ async fn restart_exclusively(
     tier: LeaderOffsets,
 ) -> anyhow::Result<()> {
     let (log, remote) = (partition.log(), shard.tiering.remote()?);
-    let segment = starting_point(shard, log.id().partition_id(), tier).await?;
+    let is_new = log.end_offset() == log.earliest_offset();
+    let follows_last_tiered = is_new && shard.current_settings.borrow().tiering.follows_last_tiered;
+    let id = log.id().partition_id();
+    let segment = starting_point(shard, id, tier, follows_last_tiered).await?;
     let (epochs, producers) = remote.state_at_end(&segment).await?;
     let end_offset = segment.offsets.end;
     assert!(
@@ -82,6 +85,7 @@ async fn starting_point(
     shard: &Rc<Shard>,
     id: PartitionId,
     tier: LeaderOffsets,
+    follows_last_tiered: bool,
 ) -> anyhow::Result<Arc<Segment>> {
     let (tiering, (offset, epoch)) = (&shard.tiering, tier.latest_tiered);
     records::catch_up_on(shard, id).await?;
@@ -92,7 +96,6 @@ async fn starting_point(
     let (mut leader_epochs, _) = tiering.remote()?.state_at_end(&last).await?;
     leader_epochs.truncate_from_end(offset + 1);
     let lineage = |epoch| leader_epochs.end_offset_for(epoch, offset + 1);
-    let follows_last_tiered = shard.current_settings.borrow().tiering.follows_last_tiered;
     let link = tiering.with_catalog(id, |catalog| {
         let chain = catalog.chain(tier.earliest_local - 1, &lineage);
         let mut complete = chain.filter(Link::is_whole);
