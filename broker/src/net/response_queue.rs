@@ -48,17 +48,12 @@ impl State {
         }
         let (bytes, response) = self.responses.pop_front()?;
         self.bytes -= bytes;
-        if let Some(reader) = self.reader.take() {
-            reader.wake();
-        }
+        self.wake_reader();
         Some(response)
     }
 
-    fn produce_is_done(&mut self) {
-        self.produces -= 1;
-        if self.produces == 0
-            && let Some(reader) = self.reader.take()
-        {
+    fn wake_reader(&mut self) {
+        if let Some(reader) = self.reader.take() {
             reader.wake();
         }
     }
@@ -88,7 +83,8 @@ impl ResponseQueue {
             if state.closed {
                 return Poll::Ready(false);
             }
-            if state.responses.len() < self.responses_max && state.bytes < BYTES_MAX {
+            let in_flight = state.responses.len() + usize::from(state.awaited.is_some());
+            if in_flight < self.responses_max && state.bytes < BYTES_MAX {
                 return Poll::Ready(true);
             }
             state.reader = Some(context.waker().clone());
@@ -169,10 +165,9 @@ impl ResponseQueue {
         let is_produce = next.as_ref().is_some_and(HandlerResult::is_produce);
         let mut state = match next.map(|response| response.poll_outcome(context)) {
             Some(Ok(outcome)) => {
-                if is_produce {
-                    self.state.borrow_mut().produce_is_done();
-                }
                 let state = &mut *self.state.borrow_mut();
+                state.produces -= usize::from(is_produce);
+                state.wake_reader();
                 if let Some((Some(timing), _)) = state.timings.get_mut(state.taken) {
                     timing.ready.get_or_insert_with(clock::monotonic);
                 }
