@@ -65,7 +65,7 @@ Long "millrace.scrub.bytes.per.second" = "2097152", ZERO, ReadOnly, HONOURED,
 Long "millrace.scrub.interval.ms" = "604800000", ONE, ReadOnly, HONOURED,
     "Interval between the starts of two scrubs of all sealed segments; if a scrub takes longer, the next starts immediately.";
 Int "millrace.shutdown.timeout.ms" = "30000", ONE, ReadOnly, HONOURED,
-    "Timeout of a graceful shutdown; unfinished work is left to recovery at the next startup.";
+    "Time that a graceful shutdown has to complete requests and flush the logs; unfinished work is left to recovery at the next startup. The handover of leadership before it may take another 30 % of this.";
 Bool "millrace.fast.failure.detection.enable" = "true", ANY, ReadOnly, HONOURED,
     "Fast failover: move leadership off a broker as soon as its address refuses connections, without waiting for broker.session.timeout.ms. If false, a controller probes no broker, and a broker is not probed.";
 Bool "millrace.auto.balance.enable" = "false", ANY, ClusterWide, HONOURED,
