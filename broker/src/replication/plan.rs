@@ -317,6 +317,7 @@ pub(super) mod tests {
     use protocol::types::Uuid;
 
     use super::*;
+    use crate::shard::fixtures::configured;
 
     const TOPIC: Uuid = Uuid::from_u128(7);
 
@@ -338,6 +339,52 @@ pub(super) mod tests {
             quota_window: Duration::ZERO,
             quota_span: Duration::ZERO,
             move_quota_window: Duration::ZERO,
+        }
+    }
+
+    #[test]
+    fn a_fetch_has_the_configured_wait_and_sizes() {
+        const MIB: i32 = 1 << 20;
+        for (name, value, expected) in [
+            ("replica.fetch.wait.max.ms", "70", [70, 1, MIB, MIB]),
+            ("replica.fetch.min.bytes", "900", [500, 900, MIB, MIB]),
+            ("replica.fetch.max.bytes", "0", [500, 1, 0, 10 * MIB]),
+            (
+                "replica.fetch.max.bytes",
+                "4194304",
+                [500, 1, 4 * MIB, 10 * MIB],
+            ),
+            (
+                "replica.fetch.response.max.bytes",
+                "900",
+                [500, 1, MIB, 900],
+            ),
+            (
+                "replica.fetch.response.max.bytes",
+                "4194304",
+                [500, 1, MIB, 4 * MIB],
+            ),
+        ] {
+            let settings = configured(&[(name, value)]).replication;
+            let mut plan = Plan::default();
+            plan.add(PartitionId::new(TOPIC, 0));
+            let position = Position {
+                leader_epoch: 0,
+                end_offset: 0,
+                last_epoch: 0,
+                start_offset: 0,
+            };
+            let (replica, size) = (ReplicaState::default(), FetchSize::new(&settings));
+            let request = plan.request(replica, &settings, &size, Duration::ZERO, |_| {
+                Some(position)
+            });
+            let sent = [
+                request.max_wait_ms,
+                request.min_bytes,
+                request.topics[0].partitions[0].partition_max_bytes,
+                request.max_bytes,
+            ];
+            assert_eq!(sent, expected, "{name}={value}");
         }
     }
 

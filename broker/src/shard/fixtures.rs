@@ -16,8 +16,9 @@ use storage::store::{Store, StoreOptions};
 use super::mailbox::{Lanes, Mailbox};
 use super::{Parts, Shard};
 
-fn settings(dir: &Path) -> Arc<Settings> {
-    let set = |name: &str, value: &str| Override {
+/// The settings of a node that was started with these overrides.
+pub(crate) fn configured(values: &[(&str, &str)]) -> Settings {
+    let set = |&(name, value): &(&str, &str)| Override {
         name: name.to_owned(),
         value: value.to_owned(),
         flag: "--override",
@@ -26,10 +27,7 @@ fn settings(dir: &Path) -> Arc<Settings> {
         file: None,
         mounted_file: PathBuf::from("/nonexistent/server.properties"),
         environment: Vec::new(),
-        overrides: vec![
-            set("log.dirs", &dir.to_string_lossy()),
-            set("millrace.shards", "1"),
-        ],
+        overrides: values.iter().map(set).collect(),
         ..Inputs::default()
     };
     let machine = effective::Machine {
@@ -37,7 +35,12 @@ fn settings(dir: &Path) -> Arc<Settings> {
         memory_bytes: None,
         host_name: || "box".to_owned(),
     };
-    Arc::new(load(&inputs, &machine).unwrap().0)
+    load(&inputs, &machine).unwrap().0
+}
+
+fn settings(dir: &Path) -> Arc<Settings> {
+    let dir = dir.to_string_lossy();
+    Arc::new(configured(&[("log.dirs", &dir), ("millrace.shards", "1")]))
 }
 
 /// Runs `body` with the shard and its store.

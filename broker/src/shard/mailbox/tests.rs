@@ -7,6 +7,7 @@ use runtime::ring::RingOptions;
 use runtime::tasks::{self, Scheduler};
 
 use super::*;
+use crate::shard::fixtures::configured;
 
 const CALLS_MAX: usize = 16;
 
@@ -58,7 +59,8 @@ where
         .into_iter()
         .map(|(_, notifier)| notifier)
         .collect();
-    let lanes = Lanes::new(notifiers, CALLS_MAX);
+    let settings = configured(&[("millrace.mailbox.messages", &CALLS_MAX.to_string())]);
+    let lanes = Lanes::new(notifiers, settings.limits.mailbox_messages as usize);
     starts
         .iter()
         .for_each(|start| start.send(Arc::clone(&lanes)).unwrap());
