@@ -12,7 +12,7 @@ const LOGIN: Treatment = Treatment::Ignored(
 
 settings! { TLS_AND_SASL:
 String "ssl.protocol" = "TLSv1.3", ANY, PerBroker, HONOURED,
-    "Preferred version of TLS.";
+    "With TLSv1.2, the connections that this node opens do not use TLS 1.3, unless ssl.cipher.suites is set.";
 String "ssl.provider" = null, ANY, PerBroker, Treatment::Ignored("names a Java security provider"),
     "Java security provider.";
 List "ssl.cipher.suites" = "", ANY, PerBroker, HONOURED,

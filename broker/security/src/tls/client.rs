@@ -8,7 +8,10 @@ use rustls::client::Resumption;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::sign::SingleCertAndKey;
-use rustls::{ClientConfig, DigitallySignedStruct, Error, SignatureScheme};
+use rustls::version::TLS12;
+use rustls::{
+    ClientConfig, DigitallySignedStruct, Error, SignatureScheme, SupportedProtocolVersion,
+};
 
 use super::materials::{KeyMaterial, trusted_or_system};
 use super::pkix::{self, Role, TrustStore};
@@ -47,7 +50,7 @@ fn config(settings: &ListenerConfig<'_>, is_console: bool) -> anyhow::Result<Cli
         warnings: Warnings::default(),
     };
     let builder = ClientConfig::builder_with_provider(provider)
-        .with_protocol_versions(&versions(settings)?)?;
+        .with_protocol_versions(&offered_versions(settings)?)?;
     let builder = builder
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(verifier));
@@ -58,6 +61,19 @@ fn config(settings: &ListenerConfig<'_>, is_console: bool) -> anyhow::Result<Cli
     config.enable_secret_extraction = true; // Millrace has its own TLS record layer
     config.resumption = Resumption::disabled();
     Ok(config)
+}
+
+/// As in Java, a client whose `ssl.protocol` is TLS 1.2 has the cipher suites of TLS 1.3 only if it names them.
+fn offered_versions(
+    settings: &ListenerConfig<'_>,
+) -> anyhow::Result<Vec<&'static SupportedProtocolVersion>> {
+    let enabled = versions(settings)?;
+    let is_limited = settings
+        .text("ssl.protocol")
+        .eq_ignore_ascii_case("TLSv1.2")
+        && settings.get("ssl.cipher.suites").is_none()
+        && enabled.contains(&&TLS12);
+    Ok(if is_limited { vec![&TLS12] } else { enabled })
 }
 
 /// Connects rustls to `pkix` for the certificates of servers.
