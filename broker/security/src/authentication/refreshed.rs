@@ -12,6 +12,8 @@ use runtime::clock;
 /// Minimum interval between early refreshes, because clients can trigger them.
 const EARLY_INTERVAL: Duration = Duration::from_secs(60);
 const DELAY_MIN: Duration = Duration::from_millis(100);
+/// A backoff of zero would never grow.
+const BACKOFF_MIN: Duration = Duration::from_millis(1);
 
 /// Exponential backoff: each delay is twice the previous one.
 #[derive(Clone, Copy, Debug)]
@@ -83,11 +85,11 @@ fn wait(requests: &Receiver<()>, delay: Duration, early_from: &mut Duration) -> 
     true
 }
 
-/// Retries until `backoff.most` has passed.
+/// Retries until `backoff.max` has passed.
 fn with_retries<T>(backoff: Backoff, fetch: impl Fn() -> anyhow::Result<T>) -> anyhow::Result<T> {
     let (deadline, mut delay) = (
         clock::monotonic() + backoff.max,
-        backoff.first.max(DELAY_MIN),
+        backoff.first.max(BACKOFF_MIN),
     );
     loop {
         match fetch() {
