@@ -17,7 +17,7 @@ use super::tls::{client_config, subject_name};
 pub(crate) type Outbound = Result<client::Security, String>;
 
 /// `mechanism` is the name of the setting that selects the SASL mechanism. On a reload, the node
-/// keeps the credentials in `before`.
+/// keeps the credentials in `before`, unless the mechanism has changed.
 pub(crate) fn of_node(
     layers: &Layers,
     listener: &str,
@@ -26,6 +26,9 @@ pub(crate) fn of_node(
 ) -> Outbound {
     let settings = ListenerConfig::new(layers, listener);
     let kept = before.and_then(|outbound| outbound.as_ref().ok()?.credentials.clone());
+    let kept = kept.filter(|kept| {
+        kept.mechanism().name() == credentials::mechanism_name(&settings, mechanism)
+    });
     let loaded = load(&settings, settings.protocol(), mechanism, kept);
     loaded.map_err(|error| {
         format!("this node cannot connect to the listener {listener} of others: {error:#}")

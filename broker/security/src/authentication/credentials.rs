@@ -20,9 +20,12 @@ const DEFAULT_MECHANISM: &str = "GSSAPI";
 const UNSIGNED_SECONDS: i64 = 3600;
 
 /// `chosen_by` is the setting that names the mechanism.
+pub(crate) fn mechanism_name<'a>(settings: &ListenerConfig<'a>, chosen_by: &str) -> &'a str {
+    settings.get(chosen_by).unwrap_or(DEFAULT_MECHANISM)
+}
+
 pub(crate) fn load(settings: &ListenerConfig<'_>, chosen_by: &str) -> anyhow::Result<Credentials> {
-    let name = settings.get(chosen_by).unwrap_or(DEFAULT_MECHANISM);
-    let mechanism = mechanism(chosen_by, name)?;
+    let mechanism = mechanism(chosen_by, mechanism_name(settings, chosen_by))?;
     let settings = &settings.for_mechanism(mechanism.name());
     let module = module(settings, mechanism)?;
     class(
