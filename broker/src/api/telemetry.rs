@@ -22,8 +22,6 @@ const CODECS: [Compression; 4] = [
     Compression::Gzip,
     Compression::Snappy,
 ];
-/// The limit on the size of decompressed metrics, as a multiple of `telemetry.max.bytes`.
-const DECOMPRESSED_FACTOR: usize = 16;
 
 pub(crate) fn subscriptions(call: &Call) -> Result<Outcome, CloseReason> {
     let request: GetTelemetrySubscriptionsRequest = call.request()?;
@@ -76,13 +74,12 @@ pub(crate) fn push(call: &Call) -> Result<Outcome, CloseReason> {
     }))
 }
 
-/// Decompresses the payload, up to a limit, and exports it.
+/// Decompresses the payload, up to `bytes_max`, and exports it.
 fn export(call: &Call, request: &PushTelemetryRequest, bytes_max: usize) -> Result<(), ErrorCode> {
     let codec = Compression::from_id(request.compression_type.into());
     if request.metrics.is_empty() {
         return Ok(());
     }
-    let decompressed_max = bytes_max.saturating_mul(DECOMPRESSED_FACTOR);
     let offer = |payload: &[u8]| {
         pushed::offer(
             call.header.client_id.as_deref().unwrap_or_default(),
@@ -96,7 +93,7 @@ fn export(call: &Call, request: &PushTelemetryRequest, bytes_max: usize) -> Resu
             offer(&request.metrics);
             Ok(())
         }
-        Some(codec) => decompress(codec, &request.metrics, decompressed_max)
+        Some(codec) => decompress(codec, &request.metrics, bytes_max)
             .map(|payload| offer(&payload))
             .map_err(|_| ErrorCode::InvalidRecord),
     }

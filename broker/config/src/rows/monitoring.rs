@@ -20,5 +20,5 @@ List "kafka.metrics.reporters" = "", ANY, ReadOnly, REPORTERS,
 Int "kafka.metrics.polling.interval.secs" = "10", ONE, ReadOnly, REPORTERS,
     "Polling interval of the reporters in kafka.metrics.reporters.";
 Int "telemetry.max.bytes" = "1048576", ONE, ReadOnly, HONOURED,
-    "Maximum size of the metrics that a client pushes in one request.";
+    "Maximum size of the metrics that a client pushes in one request, both compressed and decompressed.";
 }
