@@ -25,6 +25,7 @@ pub mod group_overrides;
 pub mod groups;
 pub mod internal_topics;
 pub mod layers;
+pub mod listener_changes;
 pub mod listener_config;
 pub mod listeners;
 pub mod load;

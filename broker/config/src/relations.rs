@@ -11,7 +11,7 @@ use super::listeners::{Endpoint, SecurityProtocol, is_wildcard, parse_protocol_m
 use super::problem::Problem;
 use super::setting::list_elements;
 
-const PROTOCOL_MAP: &str = "listener.security.protocol.map";
+pub(crate) const PROTOCOL_MAP: &str = "listener.security.protocol.map";
 
 /// Builds a problem for the effective value of `name`.
 pub(crate) fn problem(layers: &Layers, name: &str, reason: impl Into<String>) -> Problem {

@@ -162,7 +162,13 @@ fn alter_resource(
     let current = image.configs.of(&resource).map(|map| &**map);
     let mut changes = Changes::new();
     for config in &request.configs {
-        let value = new_value(image, &resource, config, current, settings)?;
+        let value = new_value(
+            image,
+            &resource,
+            config,
+            &settings.catalog,
+            settings.node_id,
+        )?;
         changes.push((config.name.clone(), value));
     }
     check_resource(image, &resource)?;
@@ -261,12 +267,16 @@ fn check_broker_name(name: &str, expected: Option<i32>) -> Result<(), ApiError> 
     Err(ApiError::new(ErrorCode::InvalidRequest, text))
 }
 
-fn new_value(
+/// The value after an operation, or `None` if it deletes the config.
+///
+/// # Errors
+/// The operation is unknown, or needs a list.
+pub fn new_value(
     image: &ClusterImage,
     resource: &ConfigResource,
     config: &AlterableConfig,
-    current: Option<&ConfigMap>,
-    settings: &ControllerSettings,
+    catalog: &ConfigCatalog,
+    node_id: i32,
 ) -> Result<Option<String>, ApiError> {
     let operand = config.value.as_deref().unwrap_or("");
     let operation = match config.config_operation {
@@ -291,10 +301,10 @@ fn new_value(
         let text = format!("Can't {operation} to key {name} because its type is not LIST.");
         return Err(ApiError::new(ErrorCode::InvalidConfig, text));
     }
-    let old = match current.and_then(|current| current.get(&config.name)) {
-        Some(value) => Some(value.clone()),
+    let old = match image.configs.value(resource, &config.name) {
+        Some(value) => Some(value.to_owned()),
         None if resource.kind == ResourceType::Broker => {
-            let layers = settings.catalog.layers(image, settings.node_id);
+            let layers = catalog.layers(image, node_id);
             layers
                 .value_of(&config.name)
                 .map(|value| value.text.to_owned())
@@ -434,7 +444,7 @@ fn check_broker_changes(
 }
 
 /// Whether this is a keystore or truststore config, which can only be updated per listener.
-fn is_per_listener(name: &str) -> bool {
+pub fn is_per_listener(name: &str) -> bool {
     let prefixes = ["ssl.keystore.", "ssl.truststore.", "ssl.key."];
     let is_known = ConfigCatalog::setting(ResourceType::Broker, name).is_some();
     is_known && prefixes.iter().any(|prefix| name.starts_with(prefix))

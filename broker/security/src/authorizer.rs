@@ -159,6 +159,8 @@ fn matches_host(host: &str, caller: &Caller) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use config::access::AccessSettings;
+    use config::layers::Layers;
     use metadata::acls::covers;
     use metadata::delta::after;
     use metadata::image::ClusterImage;
@@ -207,6 +209,37 @@ mod tests {
 
     fn caller(user: &str) -> Caller {
         Caller::new(Principal::named(user), "::1".parse().unwrap())
+    }
+
+    #[test]
+    fn settings_decide_who_needs_no_acl() {
+        let image = image(&[acl(DENY, Operation::Read, LITERAL, "guarded")]);
+        for (is_open, expected) in [
+            ("false", [true, false, false]),
+            ("true", [true, false, true]),
+        ] {
+            let values = [
+                (
+                    "authorizer.class.name",
+                    "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                ),
+                ("super.users", "User:CN=node,O=Test; User:a"),
+                ("allow.everyone.if.no.acl.found", is_open),
+            ];
+            let settings = AccessSettings::read(&Layers::of(values.into_iter()))
+                .authorizer
+                .unwrap();
+            let allowed =
+                [("a", "guarded"), ("b", "guarded"), ("b", "free")].map(|(user, name)| {
+                    let action = Action {
+                        operation: Operation::Read,
+                        resource: Resource::Topic,
+                        name,
+                    };
+                    authorize(&settings, &image.acls, &caller(user), action).allows()
+                });
+            assert_eq!(allowed, expected, "{is_open}");
+        }
     }
 
     #[test]

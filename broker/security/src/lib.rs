@@ -5,11 +5,14 @@ pub mod authentication;
 pub mod authorizer;
 pub mod delegation_token;
 pub mod http_client;
+mod inter_broker;
 mod java_regex;
 pub mod kerberos;
 pub mod outbound;
 pub mod principal;
 pub mod quota;
+#[cfg(test)]
+mod tests;
 pub mod tls;
 
 use std::os::unix::fs::MetadataExt as _;
@@ -101,7 +104,7 @@ impl Security {
             inputs,
             to_brokers: outbound(
                 &brokers,
-                "sasl.mechanism.inter.broker.protocol",
+                inter_broker::MECHANISM,
                 before.map(|security| &security.to_brokers),
             ),
             to_controllers: outbound(
@@ -110,6 +113,26 @@ impl Security {
                 before.map(|security| &security.to_controllers),
             ),
         }
+    }
+
+    /// Validates new settings for `listener`, which has this index, without applying them.
+    ///
+    /// # Errors
+    /// As [`load_listener`], or brokers could no longer connect to each other.
+    pub fn check_change(
+        &self,
+        index: usize,
+        listener: &Listener,
+        layers: &Layers,
+    ) -> anyhow::Result<()> {
+        let before = &self.listeners[index];
+        let after = load_listener(listener, layers, Some(before))?;
+        let name = &listener.endpoint.name;
+        if *name != replication::listener(layers) {
+            return Ok(());
+        }
+        inter_broker::check_change(listener, layers, &self.to_brokers, before, &after)
+            .with_context(|| format!("inter-broker listener {name}"))
     }
 
     /// Reloads from the current settings and files. A listener that fails to load logs the error

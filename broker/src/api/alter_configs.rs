@@ -6,20 +6,22 @@ use protocol::messages::alter_configs_request::{AlterConfigsRequest, AlterConfig
 use protocol::messages::alter_configs_response::AlterConfigsResourceResponse;
 
 use super::{Call, CloseReason, Outcome};
-use crate::api::common::cordoned_dirs;
 use crate::api::common::forwarding::{send_to_controller, take_denied};
+use crate::api::common::{cordoned_dirs, listener_configs};
 
 pub(super) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let mut request: AlterConfigsRequest = call.request()?;
-    let denied = take_denied(&mut request.resources, |resource| {
-        let error = admit(&call, resource).err()?;
-        Some(AlterConfigsResourceResponse {
-            error_code: error.code.code(),
-            error_message: error.message,
-            resource_type: resource.resource_type,
-            resource_name: resource.resource_name.clone(),
-        })
+    let mut denied = take_denied(&mut request.resources, |resource| {
+        Some(error_response(resource, admit(&call, resource).err()?))
     });
+    if !call.connection.is_controller_listener() {
+        for resource in std::mem::take(&mut request.resources) {
+            match listener_configs::check_replacement(&call.connection.shard, &resource).await {
+                Ok(()) => request.resources.push(resource),
+                Err(error) => denied.push(error_response(&resource, error)),
+            }
+        }
+    }
     let mut response = send_to_controller(&call, request, call.header.api_version).await?;
     cordoned_dirs::wait_until_reported(&call.connection.shard).await;
     response.responses.extend(denied);
@@ -38,4 +40,16 @@ fn admit(call: &Call, resource: &AlterConfigsResource) -> Result<(), ApiError> {
         .iter()
         .map(|config| (&config.name, &config.value));
     cordoned_dirs::check(call, kind, name, values)
+}
+
+fn error_response(
+    resource: &AlterConfigsResource,
+    error: ApiError,
+) -> AlterConfigsResourceResponse {
+    AlterConfigsResourceResponse {
+        error_code: error.code.code(),
+        error_message: error.message,
+        resource_type: resource.resource_type,
+        resource_name: resource.resource_name.clone(),
+    }
 }

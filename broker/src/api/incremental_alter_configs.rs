@@ -3,10 +3,8 @@
 
 use std::collections::HashSet;
 use std::rc::Rc;
-use std::sync::Arc;
 
 use config::dynamic::ConfigMap;
-use config::listener_config::{LISTENER_PREFIX, ListenerConfig};
 use config::topic::check_copy_lag;
 use controller::configs::{APPEND, DELETE, SET, SUBTRACT};
 use host::logging;
@@ -22,6 +20,7 @@ use protocol::messages::incremental_alter_configs_response::IncrementalAlterConf
 
 use crate::api::common::cordoned_dirs;
 use crate::api::common::forwarding::{send_to_controller, take_denied};
+use crate::api::common::listener_configs::{self, dynamic_configs};
 use crate::api::{Call, CloseReason, Outcome};
 use crate::shard::{LOGGERS_OWNER, Shard};
 
@@ -68,7 +67,7 @@ async fn handle_on_broker(
     let validate_only = request.validate_only;
     let mut response = IncrementalAlterConfigsResponse::default();
     for resource in others {
-        let checked = check_listeners(shard, &resource).await;
+        let checked = listener_configs::check_incremental(shard, &resource).await;
         match checked.and_then(|()| check_default_copy_lag(shard, &resource)) {
             Ok(()) => request.resources.push(resource),
             Err(error) => response.responses.push(resource_response(&resource, error)),
@@ -120,57 +119,6 @@ fn resource_response(
     }
 }
 
-/// Validates changes to this broker's listener configs. Only this broker can read the files that they name.
-async fn check_listeners(shard: &Shard, resource: &AlterConfigsResource) -> Result<(), ApiError> {
-    let is_own = resource.resource_type == ResourceType::Broker.code()
-        && resource.resource_name.parse() == Ok(shard.settings.node_id);
-    let of_listener = |config: &&AlterableConfig| {
-        config.name.starts_with(LISTENER_PREFIX) || config.name == security::kerberos::RULES
-    };
-    let changes: Vec<_> = resource.configs.iter().filter(of_listener).collect();
-    if !is_own || changes.is_empty() {
-        return Ok(());
-    }
-    let cluster = dynamic_configs(shard, &ConfigResource::default_broker());
-    let mut own = dynamic_configs(shard, &ConfigResource::broker(shard.settings.node_id));
-    for change in &changes {
-        match (&change.value, change.config_operation) {
-            (Some(value), SET) => own.insert(change.name.clone(), value.clone()),
-            // Rules are valid independently of each other, so only the appended ones are checked.
-            (Some(rules), APPEND) if change.name.ends_with(security::kerberos::RULES) => {
-                own.insert(change.name.clone(), rules.clone())
-            }
-            _ => own.remove(&change.name),
-        };
-    }
-    let invalid_request = |text| ApiError::new(ErrorCode::InvalidRequest, text);
-    let settings = shard.settings.with_dynamic(&cluster, &own);
-    let settings = settings.map_err(|problems| {
-        let reasons: Vec<_> = problems.iter().map(ToString::to_string).collect();
-        invalid_request(reasons.join("; "))
-    })?;
-    let before = shard.clients.security.load_full();
-    let static_settings = Arc::clone(&shard.settings);
-    let changed: Vec<_> = changes.iter().map(|change| change.name.clone()).collect();
-    let load = move || {
-        let mut listeners = static_settings.listeners.iter().zip(&before.listeners);
-        listeners.try_for_each(|(listener, before)| {
-            let prefix =
-                ListenerConfig::new(settings.layers(), &listener.endpoint.name).own_name("");
-            let applies =
-                |name: &String| name.starts_with(&prefix) || name == security::kerberos::RULES;
-            if !changed.iter().any(applies) {
-                return Ok(());
-            }
-            let layers = config::load::with_current_stores(settings.layers());
-            security::load_listener(listener, &layers, Some(before)).map(drop)
-        })
-    };
-    let loaded = shard.computing.run(load).await;
-    let loaded = loaded.map_err(anyhow::Error::from).flatten();
-    loaded.map_err(|error| invalid_request(format!("{error:#}")))
-}
-
 /// Validates a change of the default copy lag or retention. Only a broker knows its static values of these.
 fn check_default_copy_lag(shard: &Shard, resource: &AlterConfigsResource) -> Result<(), ApiError> {
     let is_related = |config: &&AlterableConfig| {
@@ -203,12 +151,6 @@ fn check_default_copy_lag(shard: &Shard, resource: &AlterConfigsResource) -> Res
     let layers = shard.settings.layers().with_dynamic(&cluster, &own);
     check_copy_lag(&ConfigMap::new(), &layers)
         .map_err(|text| ApiError::new(ErrorCode::InvalidRequest, text))
-}
-
-fn dynamic_configs(shard: &Shard, resource: &ConfigResource) -> ConfigMap {
-    let image = shard.image();
-    let values = image.configs.of(resource);
-    values.map(|values| (**values).clone()).unwrap_or_default()
 }
 
 /// Applies all changes of the resource, or none.

@@ -24,11 +24,11 @@ String "cluster.id" = null, NOT_EMPTY, ReadOnly, HONOURED,
 String "broker.rack" = null, ANY, ReadOnly, HONOURED,
     "Rack or availability zone of this broker, reported to clients.";
 List "listeners" = "PLAINTEXT://127.0.0.1:9092", NOT_EMPTY, PerBroker, HONOURED,
-    "Addresses to listen on, as NAME://host:port. No host means every interface; port 0 means any free port.";
+    "Addresses to listen on, as NAME://host:port. No host means every interface; port 0 means any free port. A dynamic change is rejected.";
 List "advertised.listeners" = null, ANY, ReadOnly, HONOURED,
     "Addresses that the broker advertises to clients. Defaults to listeners.";
 String "listener.security.protocol.map" = "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL", NOT_EMPTY, PerBroker, HONOURED,
-    "Security protocol of each listener name.";
+    "Security protocol of each listener name. A dynamic change for a listener in use is rejected.";
 String "inter.broker.listener.name" = null, ANY, ReadOnly, HONOURED,
     "Listener for traffic between brokers; cannot be combined with security.inter.broker.protocol.";
 String "security.inter.broker.protocol" = "PLAINTEXT", Range::OneOf(&["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]), ReadOnly, HONOURED,

@@ -6,6 +6,8 @@ mod jaas_file;
 mod jwks;
 pub(crate) mod jwt;
 mod modules;
+#[cfg(test)]
+mod oauth_tests;
 mod provider;
 mod refreshed;
 mod server_config;

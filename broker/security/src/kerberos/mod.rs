@@ -16,7 +16,7 @@ use sasl::jaas::Module;
 
 use self::short_names::ShortNames;
 
-pub const RULES: &str = "sasl.kerberos.principal.to.local.rules";
+const RULES: &str = "sasl.kerberos.principal.to.local.rules";
 const SERVICE_NAME: &str = "sasl.kerberos.service.name";
 const FILE_PREFIX: &str = "FILE:";
 const DEFAULT_REPLAY_CACHE_DIRECTORY: &str = "/var/tmp";

@@ -6,6 +6,7 @@ mod client_certificates;
 mod der;
 pub mod expiry;
 pub mod https;
+pub(crate) mod in_memory;
 mod materials;
 mod pkix;
 mod principal_rules;

@@ -11,6 +11,7 @@ pub(super) mod forwarding;
 pub(super) mod group_coordinator;
 pub(super) mod group_descriptions;
 pub(super) mod leader_hints;
+pub(super) mod listener_configs;
 pub(super) mod member_identity;
 pub(super) mod producer_fencing;
 pub(super) mod request_acls;

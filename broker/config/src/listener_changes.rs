@@ -1,0 +1,72 @@
+//! Dynamic changes of listeners and connection limits that a running broker rejects, although its configuration file
+//! could have those values. Pure.
+
+use super::cluster;
+use super::effective::Settings;
+use super::listener_config::ListenerConfig;
+use super::relations::PROTOCOL_MAP;
+use super::table;
+
+const SERVICE_NAME: &str = "sasl.kerberos.service.name";
+const NEEDS_RESTART: &str =
+    "cannot change while the broker runs; set it in the configuration file and restart the broker";
+
+/// Validates one change; `value` is `None` for a deletion. `startup` has no dynamic configs, and `after` has all changes
+/// of the request.
+///
+/// # Errors
+/// The change would have no effect, or no client could connect to undo it.
+pub fn check(
+    startup: &Settings,
+    after: &Settings,
+    name: &str,
+    value: Option<&str>,
+) -> Result<(), String> {
+    let limits = &after.limits;
+    let setting = table::find_broker(name).map_or(name, |setting| setting.name);
+    let reason = match (setting, value) {
+        ("listeners" | PROTOCOL_MAP, Some(_)) if !has_same_listeners(startup, after) => {
+            NEEDS_RESTART
+        }
+        (SERVICE_NAME, Some(_)) if service_names(startup) != service_names(after) => NEEDS_RESTART,
+        ("max.connections" | "max.connection.creation.rate", Some(limit))
+            if limit.trim().parse() == Ok(0) =>
+        {
+            "must be at least 1"
+        }
+        ("max.connections.per.ip" | "max.connections.per.ip.overrides", _)
+            if limits.connections_per_ip_max == 0
+                && limits.connections_per_ip_overrides.is_empty() =>
+        {
+            "max.connections.per.ip can be set to zero only if max.connections.per.ip.overrides property is set."
+        }
+        _ => return Ok(()),
+    };
+    Err(format!("{name}: {reason}"))
+}
+
+/// A controller listener counts for its protocol alone, because a node need not have opened it.
+fn has_same_listeners(one: &Settings, other: &Settings) -> bool {
+    let [one, other] = [one, other].map(|settings| {
+        let listeners = settings.client_listeners();
+        let listeners: Vec<_> = listeners
+            .map(|listener| (&listener.endpoint, listener.protocol))
+            .collect();
+        let layers = settings.layers();
+        (
+            listeners,
+            ListenerConfig::new(layers, &cluster::listener(layers)).protocol(),
+        )
+    });
+    one == other
+}
+
+/// The Kerberos services of the other brokers and of the controllers.
+fn service_names(settings: &Settings) -> [&str; 2] {
+    let layers = settings.layers();
+    [&settings.replication.listener, &cluster::listener(layers)].map(|listener| {
+        ListenerConfig::new(layers, listener)
+            .for_mechanism("GSSAPI")
+            .text(SERVICE_NAME)
+    })
+}

@@ -1,0 +1,168 @@
+//! Validates dynamic changes of this broker's listeners and connection limits. The controller cannot: it does not know
+//! the broker's static settings, and cannot read the files that they name. Shell.
+
+use std::sync::Arc;
+
+use config::Settings;
+use config::dynamic::ConfigMap;
+use config::listener_changes;
+use config::listener_config::{LISTENER_PREFIX, ListenerConfig};
+use config::load::with_current_stores;
+use config::setting::Update;
+use config::table;
+use controller::configs::{is_per_listener, new_value};
+use metadata::config_catalog::check_value;
+use metadata::image::{ConfigResource, ResourceType};
+use protocol::api_error::ApiError;
+use protocol::error_code::ErrorCode;
+use protocol::messages::{alter_configs_request, incremental_alter_configs_request};
+use security::SecurityInputs;
+
+use crate::shard::Shard;
+
+/// A name and its new value, which is `None` for a deletion.
+type Change = (String, Option<String>);
+
+pub(crate) async fn check_incremental(
+    shard: &Shard,
+    request: &incremental_alter_configs_request::AlterConfigsResource,
+) -> Result<(), ApiError> {
+    let Some(resource) = own_resource(shard, request.resource_type, &request.resource_name) else {
+        return Ok(());
+    };
+    let (image, node_id) = (shard.image(), shard.settings.node_id);
+    let changes = request.configs.iter().filter_map(|config| {
+        let value = new_value(&image, &resource, config, &shard.catalog, node_id);
+        Some((config.name.clone(), value.ok()?)) // the controller rejects an invalid operation
+    });
+    check(shard, &resource, changes.collect()).await
+}
+
+/// For `AlterConfigs`, which deletes every config that it does not name.
+pub(crate) async fn check_replacement(
+    shard: &Shard,
+    request: &alter_configs_request::AlterConfigsResource,
+) -> Result<(), ApiError> {
+    let Some(resource) = own_resource(shard, request.resource_type, &request.resource_name) else {
+        return Ok(());
+    };
+    let is_deleted = |name: &String| request.configs.iter().all(|config| config.name != *name);
+    let deleted = dynamic_configs(shard, &resource)
+        .into_keys()
+        .filter(is_deleted);
+    let set = request
+        .configs
+        .iter()
+        .map(|config| (config.name.clone(), config.value.clone()));
+    check(
+        shard,
+        &resource,
+        deleted.map(|name| (name, None)).chain(set).collect(),
+    )
+    .await
+}
+
+pub(crate) fn dynamic_configs(shard: &Shard, resource: &ConfigResource) -> ConfigMap {
+    let image = shard.image();
+    let values = image.configs.of(resource);
+    values.map(|values| (**values).clone()).unwrap_or_default()
+}
+
+/// The resource, if it is this broker or the default of all brokers.
+fn own_resource(shard: &Shard, kind: i8, name: &str) -> Option<ConfigResource> {
+    let node_id = shard.settings.node_id;
+    match name {
+        _ if kind != ResourceType::Broker.code() => None,
+        "" => Some(ConfigResource::default_broker()),
+        _ => (name.parse() == Ok(node_id)).then(|| ConfigResource::broker(node_id)),
+    }
+}
+
+async fn check(
+    shard: &Shard,
+    resource: &ConfigResource,
+    mut changes: Vec<Change>,
+) -> Result<(), ApiError> {
+    let is_default = resource.name.is_empty();
+    changes.retain(|change| needs_check(change, is_default));
+    if changes.is_empty() {
+        return Ok(());
+    }
+    let mut cluster = dynamic_configs(shard, &ConfigResource::default_broker());
+    let mut own = dynamic_configs(shard, &ConfigResource::broker(shard.settings.node_id));
+    let changed = if is_default { &mut cluster } else { &mut own };
+    for (name, value) in &changes {
+        match value {
+            Some(value) => changed.insert(name.clone(), value.clone()),
+            None => changed.remove(name),
+        };
+    }
+    for configs in [&mut cluster, &mut own] {
+        configs.retain(|name, _| table::find_broker(name).is_some()); // the others have no effect
+    }
+    let after = shard.settings.with_dynamic(&cluster, &own);
+    let after = after.map_err(|problems| {
+        let reasons: Vec<_> = problems.iter().map(ToString::to_string).collect();
+        invalid_request(reasons.join("; "))
+    })?;
+    for (name, value) in &changes {
+        listener_changes::check(&shard.settings, &after, name, value.as_deref())
+            .map_err(invalid_request)?;
+    }
+    changes.retain(|(name, _)| SecurityInputs::includes(name));
+    if changes.is_empty() {
+        return Ok(());
+    }
+    check_security(shard, after, changes).await
+}
+
+/// Leaves out the configs of other subjects, and those that the controller rejects with Kafka's message.
+fn needs_check((name, value): &Change, is_default: bool) -> bool {
+    let Some(setting) = table::find_broker(name) else {
+        return false;
+    };
+    if !is_default && name.starts_with(LISTENER_PREFIX) {
+        return true;
+    }
+    let is_allowed = match setting.update {
+        Update::ClusterWide => true,
+        Update::PerBroker => !is_default && !is_per_listener(name),
+        Update::ReadOnly => false,
+    };
+    let subjects = ["listener", "max.connection", "ssl.", "sasl."];
+    is_allowed
+        && subjects.iter().any(|subject| name.starts_with(subject))
+        && value
+            .as_ref()
+            .is_none_or(|value| check_value(setting, value).is_ok())
+}
+
+/// Loads the listeners to which a change applies.
+async fn check_security(
+    shard: &Shard,
+    after: Settings,
+    changes: Vec<Change>,
+) -> Result<(), ApiError> {
+    let security = shard.clients.security.load_full();
+    let startup = Arc::clone(&shard.settings);
+    let load = move || {
+        let layers = with_current_stores(after.layers());
+        for (index, listener) in startup.listeners.iter().enumerate() {
+            let prefix = ListenerConfig::new(&layers, &listener.endpoint.name).own_name("");
+            let applies = |(name, _): &Change| {
+                name.starts_with(&prefix) || !name.starts_with(LISTENER_PREFIX)
+            };
+            if changes.iter().any(applies) {
+                security.check_change(index, listener, &layers)?;
+            }
+        }
+        Ok(())
+    };
+    let loaded = shard.computing.run(load).await;
+    let loaded = loaded.map_err(anyhow::Error::from).flatten();
+    loaded.map_err(|error| invalid_request(format!("{error:#}")))
+}
+
+fn invalid_request(text: String) -> ApiError {
+    ApiError::new(ErrorCode::InvalidRequest, text)
+}
