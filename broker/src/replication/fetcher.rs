@@ -43,6 +43,8 @@ use crate::shard::stalls::Activity;
 /// After this time with nothing but errors, the leader's name is resolved again. A broker that is too old to confirm
 /// its identity may be another one.
 const RECONNECT_AFTER: Duration = Duration::from_secs(5);
+/// How long a partition that has changed its leader waits for the request in flight, which it cannot join.
+const NEW_LEADER_WAIT: Duration = Duration::from_millis(20);
 
 /// The fetchers of one shard, by leader.
 #[derive(Default)]
@@ -62,6 +64,8 @@ pub(super) struct Fetcher {
     forgotten: RefCell<BTreeSet<PartitionId>>,
     /// We skipped data that the leader's session counts as delivered.
     pub(super) needs_full_fetch: Cell<bool>,
+    /// Since the last request, this leader has taken over a partition that commits nothing until it is fetched.
+    is_awaited: Cell<bool>,
     /// How often the last partition was removed.
     times_emptied: Cell<u64>,
     /// Notified when there is something to fetch, and when the last partition is removed.
@@ -69,13 +73,15 @@ pub(super) struct Fetcher {
 }
 
 impl Fetchers {
-    /// Starts fetching a partition from `leader`; -1 means that it has no leader.
+    /// Starts fetching a partition from `leader`; -1 means that it has no leader. `is_new_epoch` is true if the leader
+    /// epoch of an open replica has just changed.
     pub(crate) fn follow(
         &self,
         shard: &Rc<Shard>,
         id: PartitionId,
         partition: &Rc<Partition>,
         leader: i32,
+        is_new_epoch: bool,
     ) {
         for (other, fetcher) in self.by_leader.borrow().iter() {
             let is_replaced = |followed: Rc<Partition>| !Rc::ptr_eq(&followed, partition);
@@ -97,6 +103,7 @@ impl Fetchers {
                 followed: RefCell::default(),
                 forgotten: RefCell::default(),
                 needs_full_fetch: Cell::default(),
+                is_awaited: Cell::default(),
                 times_emptied: Cell::default(),
                 changed: Event::default(),
             });
@@ -104,7 +111,10 @@ impl Fetchers {
             fetcher
         });
         let partition = Rc::clone(partition);
-        fetcher.followed.borrow_mut().insert(id, partition);
+        let before = fetcher.followed.borrow_mut().insert(id, partition);
+        if is_new_epoch && before.is_none() && is_in_isr(shard, id) {
+            fetcher.is_awaited.set(true);
+        }
         fetcher.plan.borrow_mut().add(id);
         fetcher.changed.notify();
     }
@@ -155,11 +165,20 @@ impl Fetcher {
         }
     }
 
-    /// Waits until the last partition is removed, even if another is added right afterwards.
-    async fn emptied(&self) {
+    /// Waits until the request in flight is to be abandoned with its connection, in one of two cases:
+    ///
+    /// * The last partition is removed, even if another is added right afterwards. A leader that has lost its power
+    ///   never responds, and may lead again soon.
+    /// * Producers wait for a partition that the request lacks. If the others are idle, the leader would hold the request
+    ///   for `replica.fetch.wait.max.ms`.
+    async fn request_outdated(&self) {
         let before = self.times_emptied.get();
         let was_emptied = || self.times_emptied.get() != before;
-        self.changed.until(was_emptied).await;
+        let is_outdated = || was_emptied() || self.is_awaited.get();
+        self.changed.until(is_outdated).await;
+        if !was_emptied() {
+            runtime::tasks::sleep(NEW_LEADER_WAIT).await;
+        }
     }
 
     pub(super) fn followed(&self, id: PartitionId) -> Option<Rc<Partition>> {
@@ -214,13 +233,13 @@ impl Fetcher {
                     .borrow_mut()
                     .request(replica, settings, &size, now, position_of);
             self.forgotten.borrow_mut().clear();
-            // a leader that has lost its power never responds, and may lead again soon
+            self.is_awaited.set(false);
             let responded = async { Some(connection.call(&request).await) };
-            let emptied = async {
-                self.emptied().await;
+            let outdated = async {
+                self.request_outdated().await;
                 None
             };
-            let Some(response) = future::or(responded, emptied).await else {
+            let Some(response) = future::or(responded, outdated).await else {
                 return Ok(());
             };
             drop(reservations);

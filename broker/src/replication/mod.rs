@@ -154,6 +154,7 @@ pub(crate) fn apply_assignment(shard: &Rc<Shard>, id: PartitionId, partition: &R
         partition.become_follower(assignment.leader_epoch);
         return;
     }
+    let is_new_epoch = assignment.leader_epoch > partition.leader_epoch();
     partition.become_leader_or_follower(assignment, node_id, shard.settings.replication.lag_max);
     if assignment.leader == node_id {
         shard.replication.fetchers.forget(id);
@@ -165,7 +166,7 @@ pub(crate) fn apply_assignment(shard: &Rc<Shard>, id: PartitionId, partition: &R
         shard
             .replication
             .fetchers
-            .follow(shard, id, partition, assignment.leader);
+            .follow(shard, id, partition, assignment.leader, is_new_epoch);
     }
 }
 
