@@ -115,15 +115,15 @@ def _identity(ours, theirs):
 class Known:
     """The differences that stay, each with its reason: lines of `API PATH-PATTERN REASON...`."""
 
-    def __init__(self, path):
+    def __init__(self, *files):
         self.entries = []
-        for line in path.read_text().splitlines():
+        for line in (line for file in files for line in file.read_text().splitlines()):
             if line.strip() and not line.startswith("#"):
                 api, pattern, reason = line.split(maxsplit=2)
                 self.entries.append((api, pattern, reason))
 
     def reason(self, api, path, theirs):
-        names = [path, f"{path}={theirs}"] if isinstance(theirs, int) else [path]
+        names = [path, f"{path}={theirs}"] if isinstance(theirs, int | None) else [path]
         for known_api, pattern, reason in self.entries:
             if known_api in (api, "*") and fnmatch.filter(names, pattern):
                 return reason

@@ -25,8 +25,15 @@ use crate::shard::owners::{by_owner, in_order, on_owners};
 const HIGH_WATERMARK: i64 = -1;
 /// The number of partitions whose new log start offsets are written concurrently. Each waits for the disk.
 const CONCURRENT_DELETIONS_MAX: usize = 64;
-/// The low watermark of a partition that has an error.
+/// The low watermark of a partition that has deleted nothing.
 const NO_LOW_WATERMARK: i64 = -1;
+
+/// The result of a deletion that the leader has made.
+struct Deletion {
+    low_watermark: i64,
+    /// Whether the followers have made it too.
+    replicated: Result<(), ErrorCode>,
+}
 
 pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: DeleteRecordsRequest = call.request()?;
@@ -96,7 +103,7 @@ async fn delete_all(
     shard: Rc<Shard>,
     deletions: Vec<(usize, (PartitionId, i64))>,
     timeout: Duration,
-) -> Vec<(usize, Result<i64, ErrorCode>)> {
+) -> Vec<(usize, Result<Deletion, ErrorCode>)> {
     let deadline = clock::monotonic() + timeout;
     let delete = move |(position, (id, offset))| {
         let deleted = delete(Rc::clone(&shard), id, offset, deadline);
@@ -105,14 +112,14 @@ async fn delete_all(
     for_each(deletions, CONCURRENT_DELETIONS_MAX, delete).await
 }
 
-/// Deletes the records and returns the low watermark. Waits until the other live replicas have advanced their log
+/// Deletes the records. Waits until the other live replicas have advanced their log
 /// start offsets too, because one of them may become the leader.
 async fn delete(
     shard: Rc<Shard>,
     id: PartitionId,
     offset: i64,
     deadline: Duration,
-) -> Result<i64, ErrorCode> {
+) -> Result<Deletion, ErrorCode> {
     let partition = shard.replica_for(id, Access::Write).await?;
     let before = match offset {
         HIGH_WATERMARK => partition.high_watermark().get(),
@@ -129,16 +136,32 @@ async fn delete(
         })
     };
     let time_left = deadline.saturating_sub(clock::monotonic());
-    partition
+    let replicated = partition
         .wait_for_deletion(before, time_left, is_alive)
-        .await?;
-    Ok(start_offset)
+        .await;
+    let lowest_start = partition.with_followers(|followers, _| followers.lowest_start(is_alive));
+    let low_watermark = match lowest_start.flatten() {
+        Some(lowest_start) => lowest_start.min(start_offset),
+        None if replicated.is_ok() => start_offset,
+        None => NO_LOW_WATERMARK,
+    };
+    Ok(Deletion {
+        low_watermark,
+        replicated,
+    })
 }
 
-fn partition_result(index: i32, deleted: Result<i64, ErrorCode>) -> DeleteRecordsPartitionResult {
+fn partition_result(
+    index: i32,
+    deleted: Result<Deletion, ErrorCode>,
+) -> DeleteRecordsPartitionResult {
+    let (low_watermark, error) = match deleted {
+        Ok(deletion) => (deletion.low_watermark, deletion.replicated.err()),
+        Err(error) => (NO_LOW_WATERMARK, Some(error)),
+    };
     DeleteRecordsPartitionResult {
         partition_index: index,
-        low_watermark: deleted.unwrap_or(NO_LOW_WATERMARK),
-        error_code: deleted.err().unwrap_or(ErrorCode::None).code(),
+        low_watermark,
+        error_code: error.unwrap_or(ErrorCode::None).code(),
     }
 }

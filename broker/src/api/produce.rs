@@ -43,6 +43,7 @@ use crate::partition::{
 };
 use crate::replication::leader::has_min_isr;
 use crate::shard::long_work::Pieces;
+use crate::shard::owners::query_owners;
 use crate::shard::{Shard, append_order};
 use crate::txn::verification::{self, ClientCapability, TransactionalWrite};
 
@@ -63,6 +64,16 @@ const PARTITION_RESPONSE_BYTES: usize = 36;
 /// The number of batches of one request that are appended without yielding.
 const APPENDS_PER_YIELD: usize = 256;
 
+/// The rejections whose response has the log start offset, as in Kafka.
+const ERRORS_WITH_LOG_START: [ErrorCode; 6] = [
+    ErrorCode::InvalidRecord,
+    ErrorCode::InvalidTimestamp,
+    ErrorCode::NotEnoughReplicas,
+    ErrorCode::OutOfOrderSequenceNumber,
+    ErrorCode::InvalidProducerEpoch,
+    ErrorCode::InvalidTxnState,
+];
+
 /// A validated batch to be appended by the shard that owns its partition.
 struct Append {
     /// The index of the partition in the request.
@@ -74,6 +85,8 @@ struct Append {
     admission: Admission,
     /// Set by the owner, which returns the list that it was sent instead of allocating one.
     result: AppendResult,
+    /// Where the batch is in the leader's log, even if it was not acknowledged.
+    appended: Option<Appended>,
 }
 
 /// The outcomes of a request, in the order of its partitions.
@@ -131,6 +144,9 @@ pub(crate) async fn handle(mut call: Call) -> Result<HandlerResult, CloseReason>
         for reply in remote {
             set_outcomes(&mut outcomes, reply.await);
         }
+        if outcomes.iter().any(needs_log_start) {
+            Box::pin(add_log_start_offsets(&call, &request, &mut outcomes)).await;
+        }
         drop(waiting);
         finish(&call, &request, &mut outcomes)
     };
@@ -156,7 +172,37 @@ fn take_piece(appends: &mut VecDeque<Append>) -> Option<(usize, Vec<Append>)> {
 
 fn set_outcomes(outcomes: &mut [ProduceOutcome], appends: Vec<Append>) {
     for append in appends {
-        outcomes[append.position] = outcome(append.result);
+        outcomes[append.position] = append.outcome();
+    }
+}
+
+fn needs_log_start(outcome: &ProduceOutcome) -> bool {
+    ERRORS_WITH_LOG_START.contains(&outcome.error_code)
+}
+
+/// Looks up the log start offsets of the partitions that have rejected a batch, in one hop to each owner.
+async fn add_log_start_offsets(
+    call: &Call,
+    request: &ProduceRequest,
+    outcomes: &mut [ProduceOutcome],
+) {
+    let shard = &call.connection.shard;
+    let (mut rejected, mut queries) = (Vec::new(), Vec::new());
+    for (partition, outcome) in request.partitions.iter().zip(outcomes) {
+        if needs_log_start(outcome)
+            && let Ok(topic) = shard.image().resolve(request.topic_of(partition))
+        {
+            rejected.push(outcome);
+            queries.push((PartitionId::new(topic.id, partition.index), ()));
+        }
+    }
+    let log_start = |owner: Rc<Shard>, id, ()| async move {
+        let partition = owner.partition(id).await;
+        partition.map_or(-1, |partition| partition.log().earliest_offset())
+    };
+    let offsets = query_owners(shard, queries, log_start).await;
+    for (outcome, offset) in rejected.into_iter().zip(offsets) {
+        outcome.log_start_offset = offset;
     }
 }
 
@@ -287,6 +333,7 @@ async fn validate_partition(
         batch,
         admission: Admission::Unchecked,
         result: Err(ErrorCode::UnknownServerError),
+        appended: None,
     })
 }
 
@@ -334,10 +381,22 @@ async fn admit_transactions(
                 admission,
                 ..append
             }),
-            Err(error) => outcomes[append.position] = ProduceOutcome::failed(error, None),
+            Err(error) => outcomes[append.position] = unverified(error),
         }
     }
     admitted
+}
+
+/// The outcome of a batch whose transaction could not be verified. The error code alone would mislead.
+fn unverified(error: ErrorCode) -> ProduceOutcome {
+    let message = if error == ErrorCode::InvalidTxnState {
+        Some("Partition was not added to the transaction")
+    } else if error == ErrorCode::NotEnoughReplicas {
+        Some("Unable to verify the partition has been added to the transaction.")
+    } else {
+        None
+    };
+    ProduceOutcome::failed(error, message.map(str::to_owned))
 }
 
 fn producer_of(append: &Append) -> ProducerIdentity {
@@ -376,6 +435,7 @@ fn append_all(shard: &Rc<Shard>, mut appends: Vec<Append>, until: Until) -> Appe
             let mut pending = PendingAppends::with_capacity(appends.len());
             for append in &mut appends {
                 append.result = pending.add(append.run(shard, now_ms));
+                append.appended = append.result.ok();
             }
             // Only now: dropping a batch is an atomic operation, which would wait for its copy into the tail.
             for append in &mut appends {
@@ -410,6 +470,17 @@ impl Append {
         );
         Ok((partition, appended))
     }
+
+    fn outcome(&self) -> ProduceOutcome {
+        let error_code = self.result.err().unwrap_or(ErrorCode::None);
+        let Some(at) = self.appended else {
+            return ProduceOutcome::failed(error_code, None);
+        };
+        ProduceOutcome {
+            error_code,
+            ..ProduceOutcome::appended(at.base_offset, at.log_append_time_ms, at.log_start_offset)
+        }
+    }
 }
 
 /// Why a batch was rejected before it was sent to the owning shard.
@@ -443,18 +514,6 @@ impl BatchRejection {
     }
 }
 
-fn outcome(appended: AppendResult) -> ProduceOutcome {
-    match appended {
-        Ok(Appended {
-            base_offset,
-            log_append_time_ms,
-            log_start_offset,
-            ..
-        }) => ProduceOutcome::appended(base_offset, log_append_time_ms, log_start_offset),
-        Err(code) => ProduceOutcome::failed(code, None),
-    }
-}
-
 fn finish(call: &Call, request: &ProduceRequest, outcomes: &mut [ProduceOutcome]) -> Outcome {
     let shard = &call.connection.shard;
     let listener = call.describe_context().listener;
@@ -475,7 +534,7 @@ fn finish(call: &Call, request: &ProduceRequest, outcomes: &mut [ProduceOutcome]
             .failed(call.key, topic.ok(), outcome.error_code);
         if let Ok(topic) = topic {
             let id = PartitionId::new(topic, partition.index);
-            outcome.current_leader = leader_hint(&shard.image(), listener, id, outcome.error_code);
+            outcome.current_leader = leader_hint(&shard.image(), id, outcome.error_code);
             hints.extend(outcome.current_leader);
         }
     }

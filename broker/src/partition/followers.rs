@@ -272,10 +272,16 @@ impl Followers {
         })
     }
 
+    /// The lowest log start offset of the live followers.
+    pub(crate) fn lowest_start(&self, is_alive: impl Fn(i32) -> bool) -> Option<i64> {
+        let alive = self.followers.iter().filter(|(id, _)| is_alive(**id));
+        alive.map(|(_, follower)| follower.start_offset).min()
+    }
+
     /// Whether all live followers have deleted their records before an offset.
     pub(crate) fn have_deleted(&self, before: i64, is_alive: impl Fn(i32) -> bool) -> bool {
-        let mut followers = self.followers.iter();
-        followers.all(|(id, follower)| follower.start_offset >= before || !is_alive(*id))
+        self.lowest_start(is_alive)
+            .is_none_or(|start| start >= before)
     }
 
     /// Returns the lowest log end offset of the followers that limit the high watermark; the leader's own log is not

@@ -24,8 +24,8 @@ pub(crate) struct Follower {
 /// Checks that a broker may fetch a partition as a follower.
 ///
 /// # Errors
-/// `UNKNOWN_LEADER_EPOCH` if this broker's metadata assigns it no replica, `NOT_LEADER_OR_FOLLOWER` if its broker epoch
-/// is stale.
+/// `UNKNOWN_LEADER_EPOCH` if this broker's metadata assigns it no replica; `NOT_LEADER_OR_FOLLOWER` instead if the fetch
+/// has no `leader_epoch`, and if the follower's broker epoch is stale.
 pub(crate) fn check(
     shard: &Shard,
     PartitionId {
@@ -33,6 +33,7 @@ pub(crate) fn check(
         index,
     }: PartitionId,
     follower: Follower,
+    leader_epoch: i32,
 ) -> Result<(), ErrorCode> {
     let image = shard.image();
     let topic = image.topic_by_id(topic).ok_or(ErrorCode::UnknownTopicId)?;
@@ -40,7 +41,10 @@ pub(crate) fn check(
         .partition(index)
         .ok_or(ErrorCode::UnknownTopicOrPartition)?;
     if !assignment.replicas.contains(&follower.id) || follower.id == shard.settings.node_id {
-        return Err(ErrorCode::UnknownLeaderEpoch);
+        return Err(match leader_epoch {
+            ..0 => ErrorCode::NotLeaderOrFollower,
+            0.. => ErrorCode::UnknownLeaderEpoch,
+        });
     }
     let registered = image.brokers.get(&follower.id).map(|broker| broker.epoch);
     match registered {

@@ -67,7 +67,9 @@ impl Shard {
         leader_epoch: i32,
     ) -> Result<Rc<Partition>, ErrorCode> {
         let served = self.replica_for(id, access).await;
-        if matches!(served, Ok(_) | Err(ErrorCode::NotLeaderOrFollower))
+        if let Ok(replica) = &served {
+            replica.check_leader_epoch(leader_epoch)?;
+        } else if matches!(served, Err(ErrorCode::NotLeaderOrFollower))
             && let Some(replica) = self.partitions.get(id)
         {
             replica.check_leader_epoch(leader_epoch)?;

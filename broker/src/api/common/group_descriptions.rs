@@ -1,6 +1,7 @@
 //! Builds a `ShareGroupDescribe` or `StreamsGroupDescribe` response. Shell.
 
 use protocol::api_error::ApiError;
+use protocol::error_code::ErrorCode;
 use protocol::messages::{share_group_describe_response, streams_group_describe_response};
 
 use crate::api::common::chunked_response::ChunkedListResponse;
@@ -16,7 +17,7 @@ pub(crate) trait GroupDescription: Default {
 }
 
 macro_rules! group_description {
-    ($group:ty) => {
+    ($group:ty, $message_of:path) => {
         impl GroupDescription for $group {
             fn set_group_id(&mut self, group_id: String) {
                 self.group_id = group_id;
@@ -28,14 +29,22 @@ macro_rules! group_description {
 
             fn set_error(&mut self, error: ApiError) {
                 self.error_code = error.code.code();
-                self.error_message = error.custom_message();
+                self.error_message = $message_of(error);
             }
         }
     };
 }
 
-group_description!(share_group_describe_response::DescribedGroup);
-group_description!(streams_group_describe_response::DescribedGroup);
+group_description!(share_group_describe_response::DescribedGroup, share_message);
+group_description!(
+    streams_group_describe_response::DescribedGroup,
+    ApiError::custom_message
+);
+
+/// For a share group, Kafka also returns the default message of an error.
+fn share_message(error: ApiError) -> Option<String> {
+    (error.code != ErrorCode::GroupAuthorizationFailed).then(|| error.message_or_default())
+}
 
 /// Describes the groups one after another. A group that cannot be described has only its id and its error.
 /// `response_of` returns the response that lists one group.

@@ -7,10 +7,9 @@ use protocol::addressing::{LeaderHint, NodeEndpoint};
 use protocol::error_code::ErrorCode;
 use protocol::partition_id::PartitionId;
 
-/// The leader, if the error sends the client there and the client can reach it.
+/// The leader and its epoch, if the error sends the client there. The id is -1 for a partition without a leader.
 pub(crate) fn leader_hint(
     image: &ClusterImage,
-    listener: &str,
     id: PartitionId,
     error: ErrorCode,
 ) -> Option<LeaderHint> {
@@ -18,15 +17,13 @@ pub(crate) fn leader_hint(
         return None;
     }
     let partition = image.partition(id)?;
-    let leader = image.brokers.get(&partition.leader)?;
-    let is_reachable = !leader.fenced && leader.endpoint(listener).is_some();
-    is_reachable.then_some(LeaderHint {
+    Some(LeaderHint {
         leader_id: partition.leader,
         leader_epoch: partition.leader_epoch,
     })
 }
 
-/// The address of each broker that the hints name, once.
+/// The address of each unfenced broker that the hints name, once.
 pub(crate) fn node_endpoints(
     image: &ClusterImage,
     listener: &str,
@@ -37,7 +34,10 @@ pub(crate) fn node_endpoints(
     }
     let leaders: BTreeSet<i32> = hints.iter().map(|hint| hint.leader_id).collect();
     let endpoints = leaders.into_iter().filter_map(|node_id| {
-        let broker = image.brokers.get(&node_id)?;
+        let broker = image
+            .brokers
+            .get(&node_id)
+            .filter(|broker| !broker.fenced)?;
         let endpoint = broker.endpoint(listener)?;
         Some(NodeEndpoint {
             node_id,

@@ -221,7 +221,9 @@ pub(super) async fn read_and_watch(
     pass: Pass,
 ) -> ReadResult {
     let params = watches.params;
-    let partition = match shard.replica_for(read.partition, params.access).await {
+    let epoch = read.params.current_leader_epoch;
+    let replica = shard.replica_in_epoch(read.partition, params.access, epoch);
+    let partition = match replica.await {
         Ok(partition) => partition,
         Err(error) => return rejected(shard, &read, params, error),
     };
@@ -331,7 +333,7 @@ async fn read_for_follower(
     follower: Follower,
 ) -> Result<Records, ErrorCode> {
     let (id, params) = (read.partition, read.params);
-    leader::check(shard, id, follower)?;
+    leader::check(shard, id, follower, params.current_leader_epoch)?;
     // A throttled fetch gets no records, but is validated and counts for the ISR. Records on the disk passed the
     // throttle and reserved their quota when they were found.
     let is_throttled = pass != Pass::Disk && leader::is_throttled(shard, id, follower);
@@ -340,7 +342,7 @@ async fn read_for_follower(
     // The reads may wait for the disk. What was validated before them proves nothing in a later leader or broker epoch.
     let check_epochs = || {
         partition.check_leader_epoch(params.current_leader_epoch)?;
-        leader::check(shard, id, follower)
+        leader::check(shard, id, follower, params.current_leader_epoch)
     };
     // After a failed read, no follower is told to discard its log: it may have the only intact copy.
     let mut found = found.or_else(|error| check_epochs().and(Err(error)))?;

@@ -3,6 +3,7 @@
 use protocol::addressing::{LeaderHint, TopicRef};
 use protocol::error_code::ErrorCode;
 use protocol::fetch::{FetchOutcome, FetchPiece, FetchRequest, FetchResponse};
+use protocol::partition_id::PartitionId;
 use storage::log::LogSlice;
 use storage::log::aborted::AbortedTransaction;
 
@@ -75,7 +76,8 @@ pub(super) fn respond(
         builder.push_idle(partitions.get(idle));
     }
     partitions.check_invariants();
-    if !builder.hints.is_empty() {
+    // Followers have the addresses in their metadata.
+    if !builder.hints.is_empty() && fetch.params.follower.is_none() {
         let image = call.connection.shard.image();
         let listener = call.describe_context().listener;
         builder.response.node_endpoints = node_endpoints(&image, listener, &builder.hints);
@@ -106,11 +108,11 @@ impl Builder<'_> {
         };
         if outcome.error_code != ErrorCode::None
             && self.call.header.api_version >= LEADER_HINTS_FROM_VERSION
-            && let Ok(target) = entry.target
+            && let image = self.call.connection.shard.image()
+            && let Ok(topic) = image.resolve(&entry.key.topic)
         {
-            let image = self.call.connection.shard.image();
-            let listener = self.call.describe_context().listener;
-            outcome.current_leader = leader_hint(&image, listener, target.id, outcome.error_code);
+            let id = PartitionId::new(topic.id, partition);
+            outcome.current_leader = leader_hint(&image, id, outcome.error_code);
             self.hints.extend(outcome.current_leader);
         }
         self.count(entry, &outcome);
@@ -220,8 +222,8 @@ pub(super) fn fail_all_partitions(
 /// The response for a partition that is rejected without reading its log.
 fn rejected_partition(partition: i32, error: ErrorCode) -> FetchOutcome {
     FetchOutcome {
-        // Kafka returns an empty list, not null, in this case.
-        aborted_transactions: Some(Vec::new()),
+        // Kafka returns an empty list, not null, unless it has looked for the replica.
+        aborted_transactions: (error != ErrorCode::NotLeaderOrFollower).then(Vec::new),
         ..FetchOutcome::failed(partition, error)
     }
 }

@@ -28,7 +28,7 @@ macro_rules! build_response {
         let (mut responses, mut hints) = (Vec::<$api::$topic>::new(), Vec::new());
         for (PartitionId { topic_id, index }, errors, mut partition) in $partitions {
             let id = PartitionId::new(topic_id, index);
-            let hint_for = |error: &ErrorCode| leader_hint(&image, listener, id, *error);
+            let hint_for = |error: &ErrorCode| leader_hint(&image, id, *error);
             let hint = errors.iter().find_map(hint_for);
             let (leader_id, leader_epoch) =
                 hint.map_or(NO_HINT, |hint| (hint.leader_id, hint.leader_epoch));
