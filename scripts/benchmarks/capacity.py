@@ -1,6 +1,6 @@
 """The capacity of one broker on one core, beside Apache Kafka's."""
 
-from benchmarks.rivals import KAFKA, MILLRACE, EpollNode, KafkaNode, Options, Rival, Runs, in_turn, running, topics
+from benchmarks.rivals import KAFKA, MILLRACE, EpollNode, Options, Rival, Runs, TunedKafkaNode, in_turn, running, topics
 from benchmarks.summary import cpu_micros, limit, median, number, rate, spread, table, warnings
 from harness import Fields
 
@@ -16,8 +16,8 @@ COMPARED_WITH = {MILLRACE: KAFKA, ON_EPOLL: KAFKA, WITH_TLS: KAFKA_WITH_TLS}
 def measure(options: Options) -> dict[str, Runs]:
     results: dict[str, Runs] = {load: {} for load in LOADS}
     for rivals in (
-        [Rival(MILLRACE), Rival(ON_EPOLL, EpollNode), Rival(KAFKA, KafkaNode)],
-        [Rival(WITH_TLS, tls=True), Rival(KAFKA_WITH_TLS, KafkaNode, tls=True)],
+        [Rival(MILLRACE), Rival(ON_EPOLL, EpollNode), Rival(KAFKA, TunedKafkaNode)],
+        [Rival(WITH_TLS, tls=True), Rival(KAFKA_WITH_TLS, TunedKafkaNode, tls=True)],
     ):
         with running(*rivals):
             for load in LOADS:

@@ -1,7 +1,7 @@
 """One broker at full speed, beside Apache Kafka."""
 
 from benchmarks import full_speed
-from benchmarks.rivals import KAFKA, MILLRACE, KafkaNode, Options, Rival, Runs
+from benchmarks.rivals import KAFKA, MILLRACE, Options, Rival, Runs, TunedKafkaNode
 from benchmarks.summary import (
     cpu_micros,
     disk_bytes_per_byte,
@@ -26,7 +26,7 @@ FIGURES = {
 
 
 def measure(options: Options) -> dict[str, Runs]:
-    return full_speed.measure([Rival(MILLRACE), Rival(KAFKA, KafkaNode)], ["default", "tiny", "singles"], options)
+    return full_speed.measure([Rival(MILLRACE), Rival(KAFKA, TunedKafkaNode)], ["default", "tiny", "singles"], options)
 
 
 def render(results: dict[str, Runs]) -> str:

@@ -13,7 +13,7 @@ from pathlib import Path
 import paths
 from benchmarks.loads import PARTITIONS, options_of
 from broker import JAVA_AS_SHIPPED, fresh_directory
-from harness import MIB, TIMEOUT, Admin, Background, Cluster, Disk, Fields, Limits, Node, wait_until
+from harness import MIB, Background, Cluster, Disk, Fields, KafkaNode, Limits, Node, wait_until
 
 MILLRACE, KAFKA, OTHER_BUILD = "Millrace", "Apache Kafka", "other build"
 CORES = os.sched_getaffinity(0)
@@ -42,19 +42,12 @@ class Options:
     other_build: Path | None
 
 
-class KafkaNode(Node):
+class TunedKafkaNode(KafkaNode):
+    java = (*JAVA_AS_SHIPPED, *JVM_OPTIONS)
+
     def command(self) -> list[str]:
         self.settings |= KAFKA_SETTINGS
-        java, file = [*JAVA_AS_SHIPPED, *JVM_OPTIONS, "-cp", paths.JARS], self.write_settings()
-        formatting = ["kafka.tools.StorageTool", "format", "-t", str(self.settings["cluster.id"]), "-c", file]
-        subprocess.run([*java, *formatting], check=True, stdout=subprocess.DEVNULL)
-        return [*java, "kafka.Kafka", file]
-
-    def wait_until_ready(self, timeout: float = TIMEOUT) -> None:
-        def brokers() -> list[Fields]:
-            return Admin([self]).call("Metadata", 12, {"topics": []})["brokers"]
-
-        wait_until(brokers, f"{self.name} is ready", timeout, retry_on=(OSError,))
+        return super().command()
 
 
 class EpollNode(Node):
@@ -78,7 +71,7 @@ class Rival:
 
     @property
     def is_kafka(self) -> bool:
-        return self.node_type is KafkaNode
+        return issubclass(self.node_type, KafkaNode)
 
     def start(self, cluster: Cluster) -> None:
         self.cluster = cluster

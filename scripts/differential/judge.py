@@ -23,8 +23,9 @@ SHOWN_MAX = 3
 
 
 class Judge:
-    def __init__(self, ours, theirs, messages, known, report):
+    def __init__(self, ours, theirs, messages, known, report, not_yet=NOT_YET):
         self.ours, self.theirs, self.known, self.report = ours, theirs, known, report
+        self.not_yet = not_yet
         self.keys = {message.name.removesuffix("Request"): key for (kind, key), message in messages.items() if kind == "request"}
         self.ranges = {side: self._ranges(side) for side in (ours, theirs)}
         self.compared = collections.Counter()  # (api, version) -> answers compared
@@ -109,7 +110,7 @@ class Judge:
 
     def _not_yet(self, answer):
         if isinstance(answer, dict):
-            return answer.get("error_code") in NOT_YET or any(self._not_yet(inner) for inner in answer.values())
+            return answer.get("error_code") in self.not_yet or any(self._not_yet(inner) for inner in answer.values())
         return isinstance(answer, list) and any(self._not_yet(inner) for inner in answer)
 
     def _ranges(self, side):

@@ -201,9 +201,9 @@ class Maker:
         self.pools = POOLS | OF_NEW_GROUPS if "Share" in self.api or "Streams" in self.api else POOLS
         self.odd_after = None
 
-    def request(self, version):
+    def request(self, version, odd_share=0.4):
         # counts down the fields; the one it ends at is odd
-        self.odd_after = self.random.randrange(REACH.get(self.api, 12)) if self.random.random() < 0.4 else None
+        self.odd_after = self.random.randrange(REACH.get(self.api, 12)) if self.random.random() < odd_share else None
         return self._structure(self.message.name, version)
 
     def _structure(self, name, version):
@@ -275,9 +275,9 @@ def _unlike(elements):
     return [first] + [other for other in rest if ([other.get(name) for name in other][:1] if isinstance(other, dict) else [other]) != names]
 
 
-def batch(values=(b"one", b"two"), producer=(-1, -1, -1), transactional=False, codec=0):
+def batch(values=(b"one", b"two"), producer=(-1, -1, -1), transactional=False, codec=0, key=b"key"):
     """A record batch of today's format; the producer is (id, epoch, first sequence)."""
     builder = DefaultRecordBatchBuilder(2, codec, 1 if transactional else 0, *producer, 1 << 20)
     for number, value in enumerate(values):
-        builder.append(number, RECORD_TIME_MS + number, b"key", value, [])
+        builder.append(number, RECORD_TIME_MS + number, key, value, [])
     return bytes(builder.build())

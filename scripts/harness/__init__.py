@@ -4,6 +4,7 @@ from harness.admin import Admin
 from harness.cluster import Cluster
 from harness.connection import Connection, Fields, error_codes, fetch_request, produce_request
 from harness.disk import Disk
+from harness.kafka_node import KafkaNode
 from harness.load import VerifiedLoad
 from harness.node import BROKER, COMBINED, CONTROLLER, Limits, Node
 from harness.records import Batch, batches, record_batch
@@ -25,6 +26,7 @@ __all__ = [
     "Connection",
     "Disk",
     "Fields",
+    "KafkaNode",
     "Limits",
     "Node",
     "VerifiedLoad",
