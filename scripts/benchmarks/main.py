@@ -1,6 +1,7 @@
 """Measures the release build, and writes bench/RESULTS.md once every section has been measured with that build.
+The section rolling-restart is written at once, and leaves the others as they are.
 
-Without a name it measures the sections that are missing, so an interrupted run continues. All of them take about 80
+Without a name it measures the sections that are missing, so an interrupted run continues. All of them take about 90
 minutes, and need root, two cores, 50 GB of disk and an idle machine. TEST_BINARY and TEST_BENCH name other binaries."""
 
 import argparse
@@ -94,11 +95,13 @@ def main() -> None:
             continue
         if is_published:
             files[name].write_text(json.dumps(results))
+            if name in page.INDEPENDENT_SECTIONS:
+                page.write_section(name, results)
         print(page.SECTIONS[name].render(results), flush=True)
     if failed:
-        sys.exit(f"bench/RESULTS.md is unchanged; failed: {', '.join(failed)}")
+        sys.exit(f"bench/RESULTS.md is not generated anew; failed: {', '.join(failed)}")
     if missing := [name for name, file in files.items() if not file.exists()]:
-        print(f"bench/RESULTS.md is unchanged; this build lacks {', '.join(missing)}")
+        print(f"bench/RESULTS.md is not generated anew; this build lacks {', '.join(missing)}")
     elif is_published:
         page.write({name: json.loads(file.read_text()) for name, file in files.items()})
 

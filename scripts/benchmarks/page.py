@@ -1,7 +1,19 @@
 """Writes bench/RESULTS.md and its chart."""
 
+import re
+
 import paths
-from benchmarks import capacity, chart, headline, kafka_tools, limited_disks, one_broker, sizing, three_brokers
+from benchmarks import (
+    capacity,
+    chart,
+    headline,
+    kafka_tools,
+    limited_disks,
+    one_broker,
+    rolling_restart,
+    sizing,
+    three_brokers,
+)
 from benchmarks.loads import LOADS
 from benchmarks.rivals import MILLRACE, SEGMENT_MIB, WARM_UP_SECONDS_MAX
 from benchmarks.summary import table
@@ -13,8 +25,12 @@ SECTIONS = {
     "three-brokers": three_brokers,
     "limited-disks": limited_disks,
     "kafka-tools": kafka_tools,
+    "rolling-restart": rolling_restart,
     "headline": headline,
 }
+# These name their own machine, and no other part of the page is derived from them.
+INDEPENDENT_SECTIONS = {"rolling-restart"}
+PAGE = paths.ROOT / "bench/RESULTS.md"
 
 
 def method(first_headline: Fields) -> str:
@@ -51,5 +67,17 @@ page cache. The first three sections have this method; the others state their ow
 def write(results: Fields) -> None:
     sections = [section.render(results[name]) for name, section in SECTIONS.items()]
     model = sizing.render(results["three-brokers"]["production"][MILLRACE])
-    (paths.ROOT / "bench/RESULTS.md").write_text("\n".join([method(results["headline"][0]), *sections, model]))
+    PAGE.write_text("\n".join([method(results["headline"][0]), *sections, model]))
     (paths.ROOT / "bench/latency.svg").write_text(chart.render(results["capacity"]))
+
+
+def write_section(name: str, results: Fields) -> None:
+    """Replaces one section, or adds it before the headline figures. The rest of the page stays as it is."""
+    text = SECTIONS[name].render(results)
+    parts = re.split(r"(?m)^(?=## )", PAGE.read_text())
+    headings = [part.partition("\n")[0] for part in parts]
+    if (heading := text.partition("\n")[0]) in headings:
+        parts[headings.index(heading)] = f"{text}\n"
+    else:
+        parts.insert(headings.index("## Headline figures"), f"{text}\n")
+    PAGE.write_text("".join(parts))
