@@ -89,9 +89,13 @@ pub struct RecordFault {
 pub enum RecordFaultKind {
     #[error("a compacted topic does not accept a record without a key")]
     NoKey,
-    #[error("timestamp {timestamp} is not within {earliest} and {latest}")]
+    #[error(
+        "Timestamp {timestamp} of message with offset {offset} is out of range. The timestamp should be within [{earliest}, {latest}]"
+    )]
     TimestampOutOfRange {
         timestamp: i64,
+        /// Relative to the batch.
+        offset: i32,
         earliest: i64,
         latest: i64,
     },

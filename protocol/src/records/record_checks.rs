@@ -142,6 +142,7 @@ impl<'a> RecordChecks<'a> {
         } else if !self.allowed.contains(&timestamp) && timestamp != NO_TIMESTAMP {
             self.note(RecordFaultKind::TimestampOutOfRange {
                 timestamp,
+                offset: index,
                 earliest: *self.allowed.start(),
                 latest: *self.allowed.end(),
             });
