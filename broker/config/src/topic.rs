@@ -330,7 +330,7 @@ fn default_text(setting: &Setting, layers: &Layers) -> Option<String> {
                 Some(layer) => given.layer == layer,
                 None => given.layer < Layer::DynamicCluster,
             })?;
-            convert(&given.text, *unit).filter(|text| setting.check(text).is_ok())
+            convert(setting, &given.text, *unit).filter(|text| setting.check(text).is_ok())
         })
     };
     dynamic
@@ -340,22 +340,19 @@ fn default_text(setting: &Setting, layers: &Layers) -> Option<String> {
         .or_else(|| setting.default.map(str::to_owned))
 }
 
-fn convert(text: &str, unit: Unit) -> Option<String> {
+/// Converts a broker's value to that of a topic `setting`.
+fn convert(setting: &Setting, text: &str, unit: Unit) -> Option<String> {
+    let text = text.trim();
+    // Any negative retention time of the broker means no limit, whereas a topic has only -1.
+    if setting.name == "retention.ms" && text.parse::<i64>().ok()? < 0 {
+        return Some("-1".to_owned());
+    }
     let factor = match unit {
-        Unit::Same => return Some(text.trim().to_owned()),
+        Unit::Same => return Some(text.to_owned()),
         Unit::MinutesToMs => 60_000,
         Unit::HoursToMs => 3_600_000,
     };
-    let number: i64 = text.trim().parse().ok()?;
-    // -1 means no limit in every unit.
-    Some(
-        if number < 0 {
-            -1
-        } else {
-            number.saturating_mul(factor)
-        }
-        .to_string(),
-    )
+    Some(text.parse::<i64>().ok()?.saturating_mul(factor).to_string())
 }
 
 #[cfg(test)]
@@ -418,10 +415,11 @@ mod tests {
         assert_eq!(topic(&[], &broker).retention_ms, Some(180_000));
         let broker = [("log.retention.minutes", "3"), ("log.retention.ms", "-1")];
         assert_eq!(topic(&[], &broker).retention_ms, None);
-        assert_eq!(
-            topic(&[], &[("log.retention.hours", "-1")]).retention_ms,
-            None
-        );
+        for name in ["log.retention.ms", "log.retention.hours"] {
+            for negative in ["-1", "-2"] {
+                assert_eq!(topic(&[], &[(name, negative)]).retention_ms, None);
+            }
+        }
     }
 
     #[test]
