@@ -92,7 +92,8 @@ fn check(shard: &Shard, name: &str, index: i32) -> Result<PartitionId, ErrorCode
     if topic.internal {
         return Err(ErrorCode::InvalidTopicException);
     }
-    if !shard.topic_config(&image, topic).cleanup_policy.delete {
+    let policy = shard.topic_config(&image, topic).cleanup_policy;
+    if policy.compact && !policy.delete {
         return Err(ErrorCode::PolicyViolation);
     }
     Ok(PartitionId::new(topic.id, index))
