@@ -15,6 +15,8 @@ pub struct Candidate {
     pub bytes: u64,
     /// The largest timestamp of its records.
     pub max_timestamp: i64,
+    /// The timestamp of its first batch.
+    pub first_timestamp: i64,
 }
 
 /// The settings that determine when a log is compacted.
@@ -68,12 +70,15 @@ pub fn cleanable(
         .take_while(|segment| !too_young(segment))
         .count();
     let segments = &sealed[..segments_count];
-    let end_offset = segments.last()?.end_offset;
     let is_dirty = |segment: &&Candidate| segment.end_offset > first_dirty;
-    let first = segments.iter().find(is_dirty)?;
+    let end_offset = segments.last().filter(is_dirty)?.end_offset;
     let dirty: u64 = segments.iter().filter(is_dirty).map(|one| one.bytes).sum();
     let all: u64 = segments.iter().map(|one| one.bytes).sum();
-    let waited = now_ms.saturating_sub(first.max_timestamp);
+    let timestamps = sealed
+        .iter()
+        .filter(is_dirty)
+        .map(|one| one.first_timestamp);
+    let waited = now_ms.saturating_sub(timestamps.min()?);
     Some(Cleanable {
         first_dirty,
         end_offset,
@@ -121,13 +126,14 @@ mod tests {
         min_cleanable_dirty_ratio: 0.5,
     };
 
-    /// Segments of ten offsets and these bytes; the timestamps are the end offsets.
+    /// Segments of ten offsets and these bytes; the timestamps are the base and end offsets.
     fn log(bytes: &[u64]) -> Vec<Candidate> {
         let one = |(at, bytes): (i64, &u64)| Candidate {
             base_offset: at * 10,
             end_offset: at * 10 + 10,
             bytes: *bytes,
             max_timestamp: at * 10 + 10,
+            first_timestamp: at * 10,
         };
         (0..).zip(bytes).map(one).collect()
     }
@@ -170,9 +176,15 @@ mod tests {
             min_cleanable_dirty_ratio: 1.0,
             ..LAGS
         };
-        let log = log(&[100, 100]);
-        assert!(cleanable(&log, 0, 99, &lags, 1_000).unwrap().is_due(&lags));
-        assert!(!cleanable(&log, 0, 99, &lags, 910).unwrap().is_due(&lags));
+        let is_due = |log: &[Candidate], first_dirty, now_ms| {
+            let found = cleanable(log, first_dirty, 99, &lags, now_ms);
+            found.unwrap().is_due(&lags)
+        };
+        let mut log = log(&[100, 100, 100]);
+        assert!(is_due(&log, 0, 901) && !is_due(&log, 0, 900));
+        assert!(is_due(&log, 10, 911) && !is_due(&log, 10, 910));
+        log[2].first_timestamp = 5;
+        assert!(is_due(&log, 10, 906), "the oldest segment is not the first");
     }
 
     #[test]

@@ -166,6 +166,7 @@ mod tests {
             end_offset: 0,
             bytes: batches * BATCH_BYTES,
             max_timestamp: 0,
+            first_timestamp: 0,
         }
     }
 

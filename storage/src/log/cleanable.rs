@@ -31,10 +31,29 @@ impl Log {
             let is_dirty = |segment: &&mut Candidate| segment.end_offset > first_dirty;
             for segment in sealed.iter_mut().filter(is_dirty) {
                 segment.max_timestamp = self.last_written(segment.base_offset).await?;
+                let first = self.first_timestamp(segment).await;
+                let first = first.filter(|timestamp| *timestamp >= 0);
+                segment.first_timestamp = first.unwrap_or(segment.max_timestamp);
             }
         }
         let stable = self.stable.get();
         Ok(plan::cleanable(&sealed, first_dirty, stable, lags, now_ms))
+    }
+
+    /// The timestamp of a segment's first batch, which is read only once.
+    async fn first_timestamp(&self, segment: &Candidate) -> Option<i64> {
+        let base = segment.base_offset;
+        let known = self.state.borrow().by_base(base)?.first_timestamp;
+        if known.is_some() {
+            return known;
+        }
+        let first = base.max(self.start_offset());
+        let timestamp = self
+            .header_at(first, segment.end_offset)
+            .await?
+            .max_timestamp;
+        self.state.borrow_mut().by_base_mut(base)?.first_timestamp = Some(timestamp);
+        Some(timestamp)
     }
 
     /// Builds the job that compacts `cleanable`.
@@ -91,6 +110,7 @@ impl Log {
                 end_offset: state.end_of(at),
                 bytes: segment.appended,
                 max_timestamp: 0,
+                first_timestamp: 0,
             })
             .collect()
     }

@@ -166,7 +166,12 @@ impl Log {
     /// `None` if the batch cannot be read: a corrupt segment expires too.
     async fn last_batch_of(&self, base: i64) -> Option<BatchHeader> {
         let (_, OldSegment { end_offset, .. }) = self.old_segment(Some(base))?;
-        let slice = self.read(end_offset - 1, 1, end_offset, true).await.ok()?;
+        self.header_at(end_offset - 1, end_offset).await
+    }
+
+    /// The header of the first batch in a range of offsets, if it can be read.
+    pub(super) async fn header_at(&self, offset: i64, end_offset: i64) -> Option<BatchHeader> {
+        let slice = self.read(offset, 1, end_offset, true).await.ok()?;
         let batch = slice.to_vec(&self.store.ring, &self.store.pool).await;
         BatchHeader::parse(&batch.ok()?).ok()
     }
