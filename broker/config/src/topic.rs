@@ -196,6 +196,31 @@ pub fn check_batch_validation(overrides: &BTreeMap<String, String>) -> Result<()
     Ok(())
 }
 
+/// Checks that a change of a topic's overrides leaves the minimum compaction lag within the maximum.
+///
+/// # Errors
+/// The text for the client.
+pub fn check_compaction_lags(
+    before: Option<&BTreeMap<String, String>>,
+    overrides: &BTreeMap<String, String>,
+    layers: impl FnOnce() -> Layers,
+) -> Result<(), String> {
+    const LAGS: [&str; 2] = ["min.compaction.lag.ms", "max.compaction.lag.ms"];
+    let is_unchanged = |name| before.and_then(|before| before.get(name)) == overrides.get(name);
+    if LAGS.into_iter().all(is_unchanged) {
+        return Ok(());
+    }
+    let layers = &layers();
+    let read = Reader { overrides, layers };
+    let [min, max] = LAGS.map(|name| read.u64(name));
+    if min > max {
+        return Err(format!(
+            "conflict topic config setting min.compaction.lag.ms ({min}) > max.compaction.lag.ms ({max})"
+        ));
+    }
+    Ok(())
+}
+
 /// Checks that the copy lag of a topic with these overrides is within its local retention.
 ///
 /// # Errors

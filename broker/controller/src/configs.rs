@@ -9,6 +9,7 @@ use config::cordoned::CORDONED_LOG_DIRS;
 use config::dynamic::ConfigMap;
 use config::setting::{Kind, Setting, Update};
 use config::tiering;
+use config::topic::check_compaction_lags;
 use metadata::config_catalog::{ConfigCatalog, check_durability, check_value, check_values};
 use metadata::image::{ClusterImage, ConfigResource, ResourceType};
 use metadata::records::{CORDONED_DIRECTORIES, MetadataRecord};
@@ -362,8 +363,9 @@ pub(crate) fn check_changes(
     check_durability(&resource.name, &checked).map_err(invalid)?;
     if resource.kind == ResourceType::Topic {
         let layers = || settings.catalog.layers(image, settings.node_id);
-        tiering::check_topic(image.configs.of(resource).map(Arc::as_ref), &values, layers)
-            .map_err(|text| invalid(text.to_owned()))?;
+        let before = image.configs.of(resource).map(Arc::as_ref);
+        check_compaction_lags(before, &values, layers).map_err(invalid)?;
+        tiering::check_topic(before, &values, layers).map_err(|text| invalid(text.to_owned()))?;
     }
     if resource.kind == ResourceType::Group {
         check_group(&values, &settings.catalog.layers(image, settings.node_id))?;

@@ -7,6 +7,7 @@ use config::dynamic::ConfigMap;
 use config::internal_topics::REMOTE_LOG_METADATA_TOPIC;
 use config::layers::Layers;
 use config::tiering;
+use config::topic::check_compaction_lags;
 use metadata::config_catalog::{check_durability, check_values, effective_topic};
 use metadata::image::{ClusterImage, METADATA_TOPIC, ResourceType, is_internal_topic};
 use metadata::records::MetadataRecord;
@@ -144,10 +145,11 @@ fn create_topic(
 ) -> Result<NewTopic, ApiError> {
     check_name(image, &topic.name)?;
     let configs = check_configs(topic)?;
-    tiering::check_topic(None, &configs, || {
-        settings.catalog.layers(image, settings.node_id)
-    })
-    .map_err(|text| ApiError::new(ErrorCode::InvalidConfig, text))?;
+    let layers = || settings.catalog.layers(image, settings.node_id);
+    check_compaction_lags(None, &configs, layers)
+        .map_err(|text| ApiError::new(ErrorCode::InvalidConfig, text))?;
+    tiering::check_topic(None, &configs, layers)
+        .map_err(|text| ApiError::new(ErrorCode::InvalidConfig, text))?;
     let id = new_id(random);
     let replicas = if topic.assignments.is_empty() {
         automatic_replicas(image, topic, settings, random)?
