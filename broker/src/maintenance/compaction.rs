@@ -17,6 +17,7 @@ use storage::compaction::plan::{Cleanable, Lags};
 use crate::maintenance::cleaner::Cleaner;
 use crate::maintenance::{retention, tombstones};
 use crate::partition::Partition;
+use crate::partition::config::index_bytes_max;
 use crate::shard::Shard;
 
 /// The replicas whose round has failed. A replica that is replicated again, or reassigned away and back, counts as a
@@ -220,7 +221,7 @@ fn limits(settings: &CleanerSettings, config: &TopicConfig) -> CleanLimits {
     CleanLimits {
         segment_bytes: u64::from(config.segment_bytes),
         index_interval_bytes: u64::from(config.index_interval_bytes),
-        index_bytes_max: u64::from(config.index_bytes_max),
+        index_bytes_max: index_bytes_max(config),
         key_bytes_max: settings.key_bytes_max / settings.threads,
         key_load_factor: settings.key_load_factor,
         bytes_per_second: settings.bytes_per_second,

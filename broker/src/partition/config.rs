@@ -11,6 +11,7 @@ use metadata::image::TopicImage;
 use protocol::partition_id::PartitionId;
 use protocol::records::{Compression, DECOMPRESSED_BYTES_MAX, ProduceRules, TimestampType};
 use storage::log::LogConfig;
+use storage::log::index::ENTRY_BYTES;
 use storage::log::retention::Retention;
 
 /// The settings of the log of one partition of a topic.
@@ -25,7 +26,7 @@ pub(crate) fn log_config(
         segment_bytes: u64::from(topic.segment_bytes),
         segment_ms: signed(segment_ms(topic) - jitter(topic, id)),
         index_interval_bytes: u64::from(topic.index_interval_bytes),
-        index_bytes_max: u64::from(topic.index_bytes_max),
+        index_bytes_max: index_bytes_max(topic),
         max_message_bytes: topic.max_message_bytes as usize,
         // Another leader may have accepted more than a broker with little memory does.
         decompressed_bytes_max: DECOMPRESSED_BYTES_MAX
@@ -44,6 +45,14 @@ pub(crate) fn log_config(
         is_relaxed: may_relax && topic.durability == Durability::Relaxed,
         background_passes: background_passes(topic),
     }
+}
+
+/// The size at which a segment's index is full. It then has as many entries as a time index of `segment.index.bytes`
+/// in Kafka, which reserves the last one.
+pub(crate) fn index_bytes_max(topic: &TopicConfig) -> u64 {
+    const TIME_INDEX_ENTRY_BYTES: u64 = 12;
+    let entries = u64::from(topic.index_bytes_max) / TIME_INDEX_ENTRY_BYTES;
+    entries.saturating_sub(1) * ENTRY_BYTES as u64
 }
 
 /// At a dirty ratio of a half, compaction reads the dirty part twice, reads as much that is clean, and writes one of them.
@@ -87,14 +96,8 @@ pub(crate) fn local_retention(topic: &TopicConfig) -> Retention {
 /// How much earlier than `segment.ms` a partition rolls its segments. The jitter is constant for a partition and
 /// differs between partitions.
 fn jitter(topic: &TopicConfig, id: PartitionId) -> u64 {
-    let jitter_max = topic
-        .segment_jitter_ms
-        .min(segment_ms(topic).saturating_sub(1));
-    if jitter_max == 0 {
-        return 0;
-    }
-    FixedState::default().hash_one((id.topic_id.as_bytes(), id.index))
-        % jitter_max.saturating_add(1)
+    let bound = topic.segment_jitter_ms.min(segment_ms(topic)).max(1);
+    FixedState::default().hash_one((id.topic_id.as_bytes(), id.index)) % bound
 }
 
 /// The validation rules for batches produced to a topic. The caller adds the request version and the time.

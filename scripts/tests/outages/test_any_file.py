@@ -14,7 +14,6 @@ import paths
 from harness import (
     BROKER,
     CONTROLLER,
-    KIB,
     Cluster,
     Node,
     batches,
@@ -85,7 +84,7 @@ SETTINGS = {
 CONFIGS = {
     "segment.ms": HOUR_MS // 2,
     "index.interval.bytes": 1,
-    "segment.index.bytes": KIB,
+    "segment.index.bytes": 52 * 12,
     "min.cleanable.dirty.ratio": 0,
     "message.timestamp.after.max.ms": 24 * HOUR_MS,
 }

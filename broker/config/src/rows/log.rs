@@ -45,7 +45,7 @@ Long "log.retention.check.interval.ms" = "300000", ONE, ReadOnly, HONOURED,
 List "log.cleanup.policy" = "delete", Range::ListOf(&["compact", "delete"]), ClusterWide, HONOURED,
     "Cleanup policy for old segments: deletion by retention, log compaction by key, or both.";
 Int "log.index.size.max.bytes" = "10485760", Range::AtLeast(4), ClusterWide, HONOURED,
-    "Maximum size of a segment's offset index.";
+    "A new segment is rolled when the index has as many entries as Kafka's time index of this size, at 12 bytes each.";
 Int "log.index.interval.bytes" = "4096", ZERO, ClusterWide, HONOURED,
     "Bytes of log between two index entries.";
 Long "log.segment.delete.delay.ms" = "60000", ZERO, ClusterWide, HONOURED,

@@ -84,7 +84,7 @@ Long "retention.ms" = "604800000", Range::AtLeast(-1), ClusterWide, HONOURED,
 Int "segment.bytes" = "1073741824", MIB, ClusterWide, HONOURED,
     "Size at which a new segment is rolled.";
 Int "segment.index.bytes" = "10485760", Range::AtLeast(4), ClusterWide, HONOURED,
-    "Maximum size of a segment's offset index.";
+    "A new segment is rolled when the index has as many entries as Kafka's time index of this size, at 12 bytes each.";
 Long "segment.jitter.ms" = "0", ZERO, ClusterWide, HONOURED,
     "Maximum random jitter subtracted from the segment roll time.";
 Long "segment.ms" = "604800000", ONE, ClusterWide, HONOURED,
