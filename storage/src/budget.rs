@@ -1,5 +1,7 @@
 //! Throttles background work to its configured rate, and to what producers leave of the disk. Shell.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use runtime::{clock, tasks};
@@ -8,6 +10,9 @@ use crate::pacing::DiskPacer;
 
 /// How far the work may run ahead of its rate before it sleeps.
 const AHEAD: Duration = Duration::from_millis(20);
+
+/// Throttled work notices a change of its rate after this time at the latest.
+const SLEEP_MAX: Duration = Duration::from_millis(250);
 
 /// Work on small batches reports to the disk's pacer in steps of this size.
 const REPORTED_BYTES_MIN: usize = 1024 * 1024;
@@ -26,9 +31,30 @@ pub fn background_delay(disk: &DiskPacer, bytes: usize) -> Duration {
     disk.reserve_background(bytes, now) - now
 }
 
+/// Bytes per second, at least 1. A clone on another thread can change it while the work runs.
+#[derive(Debug, Clone)]
+pub struct SharedRate(Arc<AtomicU64>);
+
+impl SharedRate {
+    #[must_use]
+    pub fn new(bytes_per_second: f64) -> Self {
+        Self(Arc::new(AtomicU64::new(bytes_per_second.to_bits())))
+    }
+
+    pub fn set(&self, bytes_per_second: f64) {
+        self.0.store(bytes_per_second.to_bits(), Ordering::Relaxed);
+    }
+
+    fn get(&self) -> f64 {
+        f64::from_bits(self.0.load(Ordering::Relaxed)).max(1.0)
+    }
+}
+
 /// A rate limiter for one run of background work.
 #[derive(Debug)]
 pub struct Budget {
+    rate: SharedRate,
+    /// The value of `rate` since `begun`.
     bytes_per_second: f64,
     begun: Duration,
     spent: f64,
@@ -38,9 +64,10 @@ pub struct Budget {
 
 impl Budget {
     #[must_use]
-    pub fn new(bytes_per_second: f64) -> Self {
+    pub fn new(rate: SharedRate) -> Self {
         Self {
-            bytes_per_second: bytes_per_second.max(1.0),
+            bytes_per_second: rate.get(),
+            rate,
             begun: clock::monotonic(),
             spent: 0.0,
             unreported: 0,
@@ -55,11 +82,19 @@ impl Budget {
             yield_to_producers(disk, std::mem::take(&mut self.unreported)).await;
         }
         self.spent += bytes.saturating_mul(sharers) as f64;
-        let due = Duration::try_from_secs_f64(self.spent / self.bytes_per_second);
-        let due = self.begun.saturating_add(due.unwrap_or(Duration::MAX));
-        let ahead = due.saturating_sub(clock::monotonic());
-        if ahead > AHEAD {
-            tasks::sleep(ahead).await;
+        while let Some(ahead) = self.ahead() {
+            tasks::sleep(ahead.min(SLEEP_MAX)).await;
         }
+    }
+
+    /// How far the work is ahead of its rate, if that is too far. A new rate starts without debt or credit.
+    fn ahead(&mut self) -> Option<Duration> {
+        let (rate, now) = (self.rate.get(), clock::monotonic());
+        if rate.to_bits() != self.bytes_per_second.to_bits() {
+            (self.bytes_per_second, self.begun, self.spent) = (rate, now, 0.0);
+        }
+        let due = Duration::try_from_secs_f64(self.spent / rate);
+        let due = self.begun.saturating_add(due.unwrap_or(Duration::MAX));
+        Some(due.saturating_sub(now)).filter(|ahead| *ahead > AHEAD)
     }
 }

@@ -6,6 +6,7 @@
 
 use std::rc::{Rc, Weak};
 
+use config::Settings;
 use config::effective::CleanerSettings;
 use config::topic::TopicConfig;
 use foldhash::HashMap;
@@ -54,7 +55,7 @@ pub(crate) async fn run(shard: Rc<Shard>, cleaner: Cleaner) {
         });
         if !compact_all(&shard, &cleaner, &mut uncleanable).await {
             let backoff = shard.current_settings.borrow().cleaner.backoff;
-            runtime::tasks::sleep(backoff).await;
+            let (Ok(()) | Err(_)) = runtime::tasks::timeout(backoff, shard.next_settings()).await;
         }
     }
 }
@@ -200,7 +201,10 @@ async fn round(shard: &Rc<Shard>, cleaner: &Cleaner, due: &Due) -> Result<Round,
             }
         }
     };
-    let cleaned = cleaner.run(job, settings.threads, swap).await;
+    let rate = job.rate.clone();
+    let set_rate = |current: &Settings| rate.set(current.cleaner.bytes_per_second);
+    let running = cleaner.run(job, settings.threads, swap);
+    let cleaned = shard.applying_settings(set_rate, running).await;
     match &cleaned {
         Ok(round) => log.note_cleaned(round.end_offset).await?,
         Err(_) => log.discard_cleaned().await?,

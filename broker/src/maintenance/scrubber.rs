@@ -6,7 +6,7 @@ use std::fs::File;
 use async_channel::{Receiver, Sender};
 use runtime::extent::{ExtentPool, PoolOptions};
 use runtime::ring::{Ring, RingOptions};
-use storage::budget::Budget;
+use storage::budget::{Budget, SharedRate};
 use storage::scrub::{ScrubJob, ScrubResult, scrub};
 
 use crate::maintenance::background;
@@ -62,7 +62,7 @@ pub(crate) async fn serve(ring: &Ring, requests: &Receiver<Request>, bytes_per_s
     });
     while let Ok(request) = requests.recv().await {
         // A new budget for each segment, so that idle time does not accumulate credit.
-        let mut budget = Budget::new(bytes_per_second);
+        let mut budget = Budget::new(SharedRate::new(bytes_per_second));
         let result = scrub(ring, &pool, &request.job, &mut budget).await;
         // a stopping shard does not wait for the result
         drop(request.done.send(result).await);

@@ -45,6 +45,7 @@ use metadata::image::{ClusterImage, ConfigResource, ResourceType, TopicImage};
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use quorum::{ControlHandle, ControlRequest, ControlResponse, ControllerApi};
+use runtime::event::Event;
 use runtime::extent::ExtentPool;
 use runtime::ring::Ring;
 use security::SharedSecurity;
@@ -130,6 +131,7 @@ pub(crate) struct Shard {
     pub(crate) placement: RefCell<Placement>,
     /// The settings with the dynamic broker configs applied.
     pub(crate) current_settings: RefCell<Arc<Settings>>,
+    settings_changed: Event,
 
     /// A source of unpredictable numbers.
     pub(crate) random_source: RefCell<Box<dyn FnMut() -> u64>>,
@@ -205,6 +207,7 @@ impl Shard {
             random_source: RefCell::new(Box::new(random_source())),
             stop: Stop::default(),
             current_settings: RefCell::new(Arc::clone(&settings)),
+            settings_changed: Event::default(),
             settings,
         }
     }
@@ -349,6 +352,28 @@ impl Shard {
         topic.is_some_and(|topic| self.topic_config(&image, topic).unclean_leader_election)
     }
 
+    /// Waits for the next change of the dynamic broker configs.
+    pub(crate) async fn next_settings(&self) {
+        let known = Arc::clone(&self.current_settings.borrow());
+        let is_replaced = || !Arc::ptr_eq(&known, &self.current_settings.borrow());
+        self.settings_changed.until(is_replaced).await;
+    }
+
+    /// Runs `work`. Calls `apply` with the current settings first, and after each change meanwhile.
+    pub(crate) async fn applying_settings<T>(
+        &self,
+        apply: impl Fn(&Settings),
+        work: impl Future<Output = T>,
+    ) -> T {
+        let follow = async {
+            loop {
+                apply(&self.current_settings.borrow());
+                self.next_settings().await;
+            }
+        };
+        futures_lite::future::or(follow, work).await
+    }
+
     /// Applies the dynamic broker configs, which include the defaults of all topics.
     fn apply_broker_configs(self: &Rc<Self>) {
         let image = self.image();
@@ -370,6 +395,7 @@ impl Shard {
                 }
             }
         }
+        self.settings_changed.notify();
         let current = Arc::clone(&self.current_settings.borrow());
         let listeners = &self.settings.listeners;
         self.clients

@@ -4,9 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::rc::Rc;
-use std::sync::Arc;
 
 use anyhow::Result;
+use config::Settings;
 use config::internal_topics::REMOTE_LOG_METADATA_TOPIC;
 use config::tiering::RemoteStorageMode;
 use host::process_metrics::ProcessMetric;
@@ -29,10 +29,17 @@ const CONCURRENCY_MAX: usize = 8;
 pub(crate) async fn run(shard: Rc<Shard>, remote: Remote, deleted: BTreeSet<Uuid>) {
     let remote = shard.tiering.remote.get_or_init(|| remote);
     shard.tiering.deleted_topics.borrow_mut().extend(deleted);
+    let set_rates = |current: &Settings| {
+        remote.set_rates(current.tiering.copy_rate, current.tiering.fetch_rate);
+    };
+    shard
+        .applying_settings(set_rates, Box::pin(run_rounds(&shard)))
+        .await;
+}
+
+async fn run_rounds(shard: &Rc<Shard>) {
     let (mut wall_clock, permits) = (WallClock::default(), Rc::new(Budget::new(CONCURRENCY_MAX)));
     while !shard.stop.is_requested() {
-        let settings = Arc::clone(&shard.current_settings.borrow());
-        remote.set_rates(settings.tiering.copy_rate, settings.tiering.fetch_rate);
         let now_ms = clock::now_ms();
         // After a clock jump, use time 0 so that nothing expires.
         let now_ms = if wall_clock.check(now_ms, clock::monotonic()) == ClockState::Trusted {
@@ -40,10 +47,10 @@ pub(crate) async fn run(shard: Rc<Shard>, remote: Remote, deleted: BTreeSet<Uuid
         } else {
             0
         };
-        if let Err(error) = round(&shard, &permits, now_ms).await {
+        if let Err(error) = round(shard, &permits, now_ms).await {
             report_failure("tiered storage", &error);
         }
-        tasks::sleep(settings.tiering.interval).await;
+        tasks::sleep(shard.settings.tiering.interval).await;
     }
 }
 

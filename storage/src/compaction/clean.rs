@@ -18,7 +18,7 @@ use super::output::Output;
 use super::plan::{Candidate, OutputSegment};
 use super::remains::{Parts, Remains};
 use super::retain::{LastWritten, Left, RetainRules};
-use crate::budget::Budget;
+use crate::budget::{Budget, SharedRate};
 use crate::log::aborted::{AbortedTransaction, Digest};
 use crate::log::scan::{ScanError, SegmentScan};
 use crate::log::transactions::TransactionEnd;
@@ -48,7 +48,9 @@ pub struct CleanJob {
     pub removable_below: i64,
     /// The largest batch that the round reads, decompressed.
     pub decompressed_bytes_max: usize,
-    /// The number of rounds that are running, which share `bytes_per_second`.
+    /// Starts at the `bytes_per_second` of the limits. The log's owner may change it during the round.
+    pub rate: SharedRate,
+    /// The number of rounds that are running, which share `rate`.
     pub rounds_running: Arc<AtomicUsize>,
 }
 
@@ -163,7 +165,7 @@ pub async fn clean(
         ring,
         pool,
         job,
-        budget: Budget::new(job.limits.bytes_per_second),
+        budget: Budget::new(job.rate.clone()),
         round: Round::default(),
     };
     let (keys, remains) = cleaner.build_offset_map().await?;

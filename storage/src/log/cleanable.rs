@@ -3,6 +3,7 @@
 use foldhash::HashMap;
 use std::sync::Arc;
 
+use crate::budget::SharedRate;
 use crate::compaction::clean::{CleanError, CleanJob, CleanLimits};
 use crate::compaction::plan::{self, Candidate, Cleanable, Lags};
 use crate::compaction::retain::LastWritten;
@@ -95,6 +96,7 @@ impl Log {
             delete_retention_ms,
             removable_below: i64::MAX,
             decompressed_bytes_max: self.config.get().decompressed_bytes_max,
+            rate: SharedRate::new(limits.bytes_per_second),
             rounds_running: Default::default(),
         })
     }

@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use runtime::tasks::sleep;
-use storage::budget::Budget;
+use storage::budget::{Budget, SharedRate};
 use storage::log::{Log, LogConfig, ReadError};
 use storage::scrub::{ScrubResult, scrub};
 use storage::store::Store;
@@ -50,7 +50,7 @@ fn in_filled_log(test: impl AsyncFnOnce(Rc<Store>, Rc<Log>) + Send) {
 async fn check_all(store: &Store, log: &Log) -> Vec<ScrubResult> {
     let mut found = Vec::new();
     for job in log.scrub_jobs() {
-        let mut budget = Budget::new(1e9);
+        let mut budget = Budget::new(SharedRate::new(1e9));
         let result = scrub(store.ring(), store.pool(), &job, &mut budget).await;
         if let ScrubResult::Corrupt(holes) = &result {
             assert!(log.mark_corrupt_ranges(&job, holes));
@@ -160,7 +160,7 @@ fn a_segment_that_was_deleted_meanwhile_is_gone() {
     in_filled_log(async |store, log| {
         let job = log.scrub_jobs().remove(0);
         log.delete().await.unwrap();
-        let mut budget = Budget::new(1e9);
+        let mut budget = Budget::new(SharedRate::new(1e9));
         let found = scrub(store.ring(), store.pool(), &job, &mut budget).await;
         assert!(matches!(found, ScrubResult::Gone), "{found:?}");
     });
