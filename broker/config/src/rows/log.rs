@@ -11,6 +11,9 @@ const CHECKPOINTS: Treatment = Treatment::Ignored(
     "there are no checkpoint files to write; the journal holds this information",
 );
 const BUFFERS: Treatment = Treatment::Ignored("compaction reads and writes pieces of 1 MiB");
+const HUNG_WRITES: Treatment = Treatment::Mapped(
+    "it limits how long a write may hang, not how long the broker may take to report a failed directory",
+);
 const LZ4_LEVEL: Treatment = Treatment::Ignored("the lz4 encoder has one level");
 const PREWRITTEN: Treatment =
     Treatment::Ignored("space is always preallocated ahead of the writer");
@@ -72,7 +75,7 @@ Long "log.message.timestamp.before.max.ms" = "9223372036854775807", ZERO, Cluste
     "How far a record's timestamp may be in the past.";
 Long "log.message.timestamp.after.max.ms" = "3600000", ZERO, ClusterWide, HONOURED,
     "How far a record's timestamp may be in the future.";
-Long "log.dir.failure.timeout.ms" = "30000", ONE, ReadOnly, HONOURED,
+Long "log.dir.failure.timeout.ms" = "30000", ONE, ReadOnly, HUNG_WRITES,
     "A log directory has failed when a write to its journal takes this long.";
 String "compression.type" = "producer", Range::OneOf(&["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"]), ClusterWide, HONOURED,
     "Compression codec of batches in the log; producer keeps the codec that the producer used.";

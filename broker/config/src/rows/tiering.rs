@@ -57,7 +57,7 @@ Int "remote.log.manager.follower.thread.pool.size" = "2", ONE, ClusterWide, THRE
 Int "remote.log.reader.threads" = "10", ONE, ClusterWide, THREADS,
     "Threads of the Java broker that read remote storage.";
 Int "remote.log.reader.max.pending.tasks" = "100", ONE, ReadOnly, HONOURED,
-    "Maximum number of queued remote reads.";
+    "Maximum number of remote reads in flight, divided among the shards but at least 8 for each. Further fetches wait.";
 Long "remote.log.manager.task.interval.ms" = "30000", ONE, ReadOnly, HONOURED,
     "Interval between checks for segments to copy to remote storage.";
 Long "remote.log.manager.task.retry.backoff.ms" = "500", ONE, ReadOnly, ROUNDS,
