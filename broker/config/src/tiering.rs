@@ -1,5 +1,6 @@
 //! The settings of tiered storage, and the validation of a topic's tiering configs. Pure.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -117,6 +118,33 @@ pub(crate) fn check(layers: &Layers) -> Option<Problem> {
         .map(|(name, _)| problem(layers, &name, "expected a number from 1 to 32767"))
 }
 
+/// Compares the local retention with the total one, by time and by size.
+fn local_to_total(topic: &TopicConfig) -> [Ordering; 2] {
+    [
+        (topic.local_retention_ms, topic.retention_ms),
+        (topic.local_retention_bytes, topic.retention_bytes),
+    ]
+    .map(|(local, total)| local.unwrap_or(u64::MAX).cmp(&total.unwrap_or(u64::MAX)))
+}
+
+/// Validates the broker's defaults for retention and the copy lag after a dynamic change.
+///
+/// # Errors
+/// The text for the client.
+pub fn check_default_retention(layers: &Layers) -> Result<(), &'static str> {
+    let no_overrides = BTreeMap::new();
+    let defaults = TopicConfig::from_layers(&no_overrides, layers);
+    if defaults.retention_ms == Some(0) {
+        return Err("log.retention.ms must be unlimited (-1) or, greater than or equal to 1");
+    }
+    if local_to_total(&defaults).contains(&Ordering::Greater) {
+        return Err(
+            "log.local.retention.ms and log.local.retention.bytes must not exceed log.retention.ms and log.retention.bytes.",
+        );
+    }
+    check_copy_lag(&no_overrides, layers)
+}
+
 /// Validates a change of a topic's configs.
 ///
 /// # Errors
@@ -136,11 +164,7 @@ pub fn check_topic(
     }
     let layers = &layers();
     let topic = TopicConfig::from_layers(values, layers);
-    let limits = [
-        (topic.local_retention_ms, topic.retention_ms),
-        (topic.local_retention_bytes, topic.retention_bytes),
-    ]
-    .map(|(local, total)| local.unwrap_or(u64::MAX).cmp(&total.unwrap_or(u64::MAX)));
+    let limits = local_to_total(&topic);
     Err(match topic.tier {
         RemoteStorageMode::Deletes => return Ok(()),
         RemoteStorageMode::Off => {

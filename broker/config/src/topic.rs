@@ -225,7 +225,7 @@ pub fn check_compaction_lags(
 ///
 /// # Errors
 /// The text for the client.
-pub fn check_copy_lag(
+pub(crate) fn check_copy_lag(
     overrides: &BTreeMap<String, String>,
     layers: &Layers,
 ) -> Result<(), &'static str> {

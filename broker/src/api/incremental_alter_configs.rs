@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use std::rc::Rc;
 
 use config::dynamic::ConfigMap;
-use config::topic::check_copy_lag;
+use config::tiering::check_default_retention;
 use controller::configs::{APPEND, DELETE, SET, SUBTRACT};
 use host::logging;
 use metadata::acls::Operation::AlterConfigs;
@@ -149,8 +149,7 @@ fn check_default_copy_lag(shard: &Shard, resource: &AlterConfigsResource) -> Res
         };
     }
     let layers = shard.settings.layers().with_dynamic(&cluster, &own);
-    check_copy_lag(&ConfigMap::new(), &layers)
-        .map_err(|text| ApiError::new(ErrorCode::InvalidRequest, text))
+    check_default_retention(&layers).map_err(|text| ApiError::new(ErrorCode::InvalidRequest, text))
 }
 
 /// Applies all changes of the resource, or none.

@@ -196,3 +196,15 @@ def test_pending_reads(cluster):
             assert not connection.fetch("t", {0: offset}, max_wait_ms=0)[0]["records"]
     alter_brokers(cluster, {FETCH_RATE: FAST})
     settles_at(lambda: node.metric("kafka_server_brokertopicmetrics_remotefetchrequests_total"), limit)
+
+
+def test_conflicting_retention_defaults_are_rejected(cluster):
+    cluster.start(settings={"log.retention.hours": 1, "log.retention.bytes": KIB})
+    for name, rejected, accepted in (
+        ("log.retention.ms", 0, HOUR),
+        ("log.local.retention.ms", HOUR + 1, HOUR),
+        ("log.local.retention.bytes", -1, KIB),
+    ):
+        with pytest.raises(AssertionError, match=f"{name} .*must"):
+            cluster.admin.alter_brokers({name: rejected})
+        cluster.admin.alter_brokers({name: accepted})
