@@ -9,6 +9,7 @@
 pub mod access;
 pub mod address;
 pub mod balancing;
+pub mod broker_changes;
 pub mod client_properties;
 pub mod cluster;
 pub mod consumer_groups;
@@ -25,7 +26,6 @@ pub mod group_overrides;
 pub mod groups;
 pub mod internal_topics;
 pub mod layers;
-pub mod listener_changes;
 pub mod listener_config;
 pub mod listeners;
 pub mod load;

@@ -131,7 +131,7 @@ fn local_to_total(topic: &TopicConfig) -> [Ordering; 2] {
 ///
 /// # Errors
 /// The text for the client.
-pub fn check_default_retention(layers: &Layers) -> Result<(), &'static str> {
+pub(crate) fn check_default_retention(layers: &Layers) -> Result<(), &'static str> {
     let no_overrides = BTreeMap::new();
     let defaults = TopicConfig::from_layers(&no_overrides, layers);
     if defaults.retention_ms == Some(0) {

@@ -27,7 +27,7 @@ use protocol::messages::metadata::config_record::ConfigRecord;
 
 use crate::client_metrics_configs::check_client_metrics;
 use crate::features::ELR;
-use crate::group_configs::check_group;
+use crate::group_configs::{check_assignor, check_group};
 use crate::{ControllerSettings, OPERATION_RECORDS_MAX, Outcome};
 
 pub const SET: i8 = 0;
@@ -359,6 +359,9 @@ pub(crate) fn check_changes(
     let invalid = |text: String| ApiError::new(ErrorCode::InvalidConfig, text);
     let mut checked = values.clone();
     checked.retain(|name, value| !is_left_by_another_release(image, resource, name, value));
+    if resource.kind == ResourceType::Group {
+        check_assignor(&checked)?;
+    }
     check_values(resource.kind, &checked).map_err(invalid)?;
     check_durability(&resource.name, &checked).map_err(invalid)?;
     if resource.kind == ResourceType::Topic {

@@ -16,6 +16,7 @@ struct Bounds {
     max: Option<&'static str>,
 }
 
+const ASSIGNOR: &str = "streams.assignor.name";
 const RACK_TAGS: &str = "streams.rack.aware.assignment.tags";
 
 const BOUNDS: [Bounds; 15] = [
@@ -108,6 +109,18 @@ const SESSIONS: [(&str, &str); 3] = [
         "streams.heartbeat.interval.ms",
     ),
 ];
+
+/// Rejects an unknown streams assignor with Kafka's text.
+pub(crate) fn check_assignor(values: &ConfigMap) -> Result<(), ApiError> {
+    let name = values.get(ASSIGNOR).map(|name| name.trim());
+    let Some(name) = name.filter(|name| *name != "sticky") else {
+        return Ok(());
+    };
+    let text = format!(
+        "{ASSIGNOR} '{name}' is not a registered task assignor. Registered assignors are: [sticky]."
+    );
+    Err(ApiError::new(ErrorCode::InvalidConfig, text))
+}
 
 /// Validates a group's resulting config. Each value has already been validated individually.
 ///

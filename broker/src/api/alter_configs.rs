@@ -7,7 +7,7 @@ use protocol::messages::alter_configs_response::AlterConfigsResourceResponse;
 
 use super::{Call, CloseReason, Outcome};
 use crate::api::common::forwarding::{send_to_controller, take_denied};
-use crate::api::common::{cordoned_dirs, listener_configs};
+use crate::api::common::{broker_configs, cordoned_dirs};
 
 pub(super) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let mut request: AlterConfigsRequest = call.request()?;
@@ -16,7 +16,7 @@ pub(super) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     });
     if !call.connection.is_controller_listener() {
         for resource in std::mem::take(&mut request.resources) {
-            match listener_configs::check_replacement(&call.connection.shard, &resource).await {
+            match broker_configs::check_replacement(&call.connection.shard, &resource).await {
                 Ok(()) => request.resources.push(resource),
                 Err(error) => denied.push(error_response(&resource, error)),
             }

@@ -4,23 +4,21 @@
 use std::collections::HashSet;
 use std::rc::Rc;
 
-use config::dynamic::ConfigMap;
-use config::tiering::check_default_retention;
 use controller::configs::{APPEND, DELETE, SET, SUBTRACT};
 use host::logging;
 use metadata::acls::Operation::AlterConfigs;
-use metadata::image::{ConfigResource, ResourceType};
+use metadata::image::ResourceType;
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 use protocol::messages::incremental_alter_configs_request::{
-    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
+    AlterConfigsResource, IncrementalAlterConfigsRequest,
 };
 use protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
 use protocol::messages::incremental_alter_configs_response::IncrementalAlterConfigsResponse;
 
+use crate::api::common::broker_configs;
 use crate::api::common::cordoned_dirs;
 use crate::api::common::forwarding::{send_to_controller, take_denied};
-use crate::api::common::listener_configs::{self, dynamic_configs};
 use crate::api::{Call, CloseReason, Outcome};
 use crate::shard::{LOGGERS_OWNER, Shard};
 
@@ -67,8 +65,7 @@ async fn handle_on_broker(
     let validate_only = request.validate_only;
     let mut response = IncrementalAlterConfigsResponse::default();
     for resource in others {
-        let checked = listener_configs::check_incremental(shard, &resource).await;
-        match checked.and_then(|()| check_default_copy_lag(shard, &resource)) {
+        match broker_configs::check_incremental(shard, &resource).await {
             Ok(()) => request.resources.push(resource),
             Err(error) => response.responses.push(resource_response(&resource, error)),
         }
@@ -117,39 +114,6 @@ fn resource_response(
         resource_type: resource.resource_type,
         resource_name: resource.resource_name.clone(),
     }
-}
-
-/// Validates a change of the default copy lag or retention. Only a broker knows its static values of these.
-fn check_default_copy_lag(shard: &Shard, resource: &AlterConfigsResource) -> Result<(), ApiError> {
-    let is_related = |config: &&AlterableConfig| {
-        [
-            "log.remote.copy.lag.",
-            "log.local.retention.",
-            "log.retention.",
-        ]
-        .iter()
-        .any(|prefix| config.name.starts_with(prefix))
-    };
-    let changes: Vec<_> = resource.configs.iter().filter(is_related).collect();
-    if resource.resource_type != ResourceType::Broker.code() || changes.is_empty() {
-        return Ok(());
-    }
-    let node_id = shard.settings.node_id;
-    let mut cluster = dynamic_configs(shard, &ConfigResource::default_broker());
-    let mut own = dynamic_configs(shard, &ConfigResource::broker(node_id));
-    let changed = match resource.resource_name.as_str() {
-        "" => &mut cluster,
-        name if name.parse() == Ok(node_id) => &mut own,
-        _ => return Ok(()),
-    };
-    for change in changes {
-        match (&change.value, change.config_operation) {
-            (Some(value), SET) => changed.insert(change.name.clone(), value.clone()),
-            _ => changed.remove(&change.name),
-        };
-    }
-    let layers = shard.settings.layers().with_dynamic(&cluster, &own);
-    check_default_retention(&layers).map_err(|text| ApiError::new(ErrorCode::InvalidRequest, text))
 }
 
 /// Applies all changes of the resource, or none.

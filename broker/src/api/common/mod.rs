@@ -2,6 +2,7 @@
 
 pub(crate) mod authorization;
 pub(crate) mod batch_validation;
+pub(super) mod broker_configs;
 pub(super) mod chunked_response;
 pub(super) mod committed_offsets;
 pub(super) mod cordoned_dirs;
@@ -11,7 +12,6 @@ pub(super) mod forwarding;
 pub(super) mod group_coordinator;
 pub(super) mod group_descriptions;
 pub(super) mod leader_hints;
-pub(super) mod listener_configs;
 pub(super) mod member_identity;
 pub(super) mod producer_fencing;
 pub(super) mod request_acls;

@@ -1,27 +1,55 @@
-//! Dynamic changes of listeners and connection limits that a running broker rejects, although its configuration file
-//! could have those values. Pure.
+//! Dynamic changes that a running broker rejects, although its configuration file could have those values. Pure.
 
 use super::cluster;
-use super::effective::Settings;
+use super::effective::{Reader, Settings};
 use super::listener_config::ListenerConfig;
 use super::relations::PROTOCOL_MAP;
 use super::table;
+use super::tiering::check_default_retention;
 
 const SERVICE_NAME: &str = "sasl.kerberos.service.name";
 const NEEDS_RESTART: &str =
     "cannot change while the broker runs; set it in the configuration file and restart the broker";
 
+const CLEANER_THREAD_BYTES: i64 = 1 << 20;
+const CLEANER_MEMORY: [&str; 2] = ["log.cleaner.dedupe.buffer.size", "log.cleaner.threads"];
+/// Prefixes of names.
+const CONNECTIONS: [&str; 4] = ["listener", "max.connection", "ssl.", "sasl."];
+const RETENTION: [&str; 3] = [
+    "log.remote.copy.lag.",
+    "log.local.retention.",
+    "log.retention.",
+];
+
+/// Whether a valid value of this setting can conflict with the rest of a broker's configuration.
+pub fn depends_on_others(name: &str) -> bool {
+    has_prefix(name, &CONNECTIONS) || has_prefix(name, &RETENTION) || CLEANER_MEMORY.contains(&name)
+}
+
+fn has_prefix(name: &str, prefixes: &[&str]) -> bool {
+    prefixes.iter().any(|prefix| name.starts_with(prefix))
+}
+
+fn has_cleaner_memory(settings: &Settings) -> bool {
+    let layers = settings.layers();
+    let [bytes, threads] = CLEANER_MEMORY.map(|name| Reader { layers }.long(name));
+    bytes / threads.max(1) > CLEANER_THREAD_BYTES
+}
+
 /// Validates one change; `value` is `None` for a deletion. `startup` has no dynamic configs, and `after` has all changes
 /// of the request.
 ///
 /// # Errors
-/// The change would have no effect, or no client could connect to undo it.
+/// The change would have no effect, conflicts with another setting, or no client could connect to undo it.
 pub fn check(
     startup: &Settings,
     after: &Settings,
     name: &str,
     value: Option<&str>,
 ) -> Result<(), String> {
+    if has_prefix(name, &RETENTION) {
+        return check_default_retention(after.layers()).map_err(str::to_owned);
+    }
     let limits = &after.limits;
     let setting = table::find_broker(name).map_or(name, |setting| setting.name);
     let reason = match (setting, value) {
@@ -39,6 +67,9 @@ pub fn check(
                 && limits.connections_per_ip_overrides.is_empty() =>
         {
             "max.connections.per.ip can be set to zero only if max.connections.per.ip.overrides property is set."
+        }
+        _ if CLEANER_MEMORY.contains(&setting) && !has_cleaner_memory(after) => {
+            "log.cleaner.dedupe.buffer.size must be at least 1MB per cleaner thread."
         }
         _ => return Ok(()),
     };

@@ -1,11 +1,11 @@
-//! Validates dynamic changes of this broker's listeners and connection limits. The controller cannot: it does not know
+//! Validates dynamic changes of this broker's configuration as a whole. The controller cannot: it does not know
 //! the broker's static settings, and cannot read the files that they name. Shell.
 
 use std::sync::Arc;
 
 use config::Settings;
+use config::broker_changes;
 use config::dynamic::ConfigMap;
-use config::listener_changes;
 use config::listener_config::{LISTENER_PREFIX, ListenerConfig};
 use config::load::with_current_stores;
 use config::setting::Update;
@@ -62,7 +62,7 @@ pub(crate) async fn check_replacement(
     .await
 }
 
-pub(crate) fn dynamic_configs(shard: &Shard, resource: &ConfigResource) -> ConfigMap {
+fn dynamic_configs(shard: &Shard, resource: &ConfigResource) -> ConfigMap {
     let image = shard.image();
     let values = image.configs.of(resource);
     values.map(|values| (**values).clone()).unwrap_or_default()
@@ -106,7 +106,7 @@ async fn check(
         invalid_request(reasons.join("; "))
     })?;
     for (name, value) in &changes {
-        listener_changes::check(&shard.settings, &after, name, value.as_deref())
+        broker_changes::check(&shard.settings, &after, name, value.as_deref())
             .map_err(invalid_request)?;
     }
     changes.retain(|(name, _)| SecurityInputs::includes(name));
@@ -129,9 +129,8 @@ fn needs_check((name, value): &Change, is_default: bool) -> bool {
         Update::PerBroker => !is_default && !is_per_listener(name),
         Update::ReadOnly => false,
     };
-    let subjects = ["listener", "max.connection", "ssl.", "sasl."];
     is_allowed
-        && subjects.iter().any(|subject| name.starts_with(subject))
+        && broker_changes::depends_on_others(name)
         && value
             .as_ref()
             .is_none_or(|value| check_value(setting, value).is_ok())
