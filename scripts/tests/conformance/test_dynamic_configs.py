@@ -57,6 +57,14 @@ def test_a_cordoned_directory_is_validated_and_needs_no_heartbeat(cluster, api):
     wait_until(lambda: not creation_errors(), "the broker gets new partitions")
 
 
+@pytest.mark.parametrize("api", ["AlterConfigs", "IncrementalAlterConfigs"])
+def test_a_broker_config_is_validated_with_the_static_ones(cluster, api):
+    [node] = cluster.start(settings={"log.cleaner.dedupe.buffer.size": 2 * MIB, "log.retention.bytes": MIB})
+    for name, rejected, accepted in (("log.cleaner.threads", 2, 1), ("log.local.retention.bytes", MIB + 1, MIB)):
+        assert alter(node.port, 1, name, str(rejected), api) == {INVALID_REQUEST}
+        assert not alter(node.port, 1, name, str(accepted), api)
+
+
 @pytest.mark.parametrize("resource", ["topic", "brokers"])
 def test_a_classic_group_is_limited_by_the_current_batch_size(cluster, resource):
     [node] = cluster.start(settings={"group.initial.rebalance.delay.ms": 0})

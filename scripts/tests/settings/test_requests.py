@@ -9,6 +9,7 @@ from harness.records import FRAME, HEADER, LOG_OVERHEAD, MAGIC
 
 UNKNOWN_TOPIC, MESSAGE_TOO_LARGE, DELETION_DISABLED, INVALID_RECORD, TELEMETRY_TOO_LARGE = 3, 10, 73, 87, 118
 UNCOMPRESSED, GZIP = 0, 1
+CLIENT_METRICS_RESOURCE = 16
 
 
 def gzipped(batch):
@@ -118,6 +119,25 @@ def test_pushed_metrics_are_limited_also_when_decompressed(cluster):
             push = {name: subscription[name] for name in ("client_instance_id", "subscription_id")}
             push |= {"compression_type": codec, "metrics": gzip.compress(bytes(size)) if codec else bytes(size)}
             assert connection.call("PushTelemetry", 0, push)["error_code"] == expected, (codec, size)
+
+
+def test_a_subscription_selects_clients_and_their_metrics(cluster):
+    [node] = cluster.start()
+
+    def subscribe(configs):
+        entries = [{"name": name, "value": value} for name, value in configs.items()]
+        resource = {"resource_type": CLIENT_METRICS_RESOURCE, "resource_name": "s", "configs": entries}
+        cluster.admin.checked_call("IncrementalAlterConfigs", 1, {"resources": [resource]})
+
+    def requested():
+        with node.connect() as connection:
+            response = connection.call("GetTelemetrySubscriptions", 0, {})
+        return sorted(response["requested_metrics"]), response["push_interval_ms"]
+
+    subscribe({"metrics": "a.,b.", "interval.ms": "700", "match": "client_source_address=127.*"})
+    wait_until(lambda: requested() == (["a.", "b."], 700), "the client gets the subscription")
+    subscribe({"match": "client_source_address=127"})
+    wait_until(lambda: requested() == ([], 300_000), "a pattern must match the whole address")
 
 
 def test_retention_waits_for_the_initial_delay(cluster):

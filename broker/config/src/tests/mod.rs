@@ -11,6 +11,7 @@ use super::problem::{ConfigError, Notice, Origin};
 use super::topic::Durability;
 
 mod accepted;
+mod effects;
 
 fn machine() -> Machine {
     Machine {
