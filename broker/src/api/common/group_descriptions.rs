@@ -41,9 +41,13 @@ group_description!(
     ApiError::custom_message
 );
 
-/// For a share group, Kafka also returns the default message of an error.
+/// For a share group, Kafka also returns the default message of a coordinator's error.
 fn share_message(error: ApiError) -> Option<String> {
-    (error.code != ErrorCode::GroupAuthorizationFailed).then(|| error.message_or_default())
+    let of_broker = [
+        ErrorCode::GroupAuthorizationFailed,
+        ErrorCode::UnsupportedVersion,
+    ];
+    (!of_broker.contains(&error.code)).then(|| error.message_or_default())
 }
 
 /// Describes the groups one after another. A group that cannot be described has only its id and its error.
