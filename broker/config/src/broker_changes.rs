@@ -1,8 +1,12 @@
 //! Dynamic changes that a running broker rejects, although its configuration file could have those values. Pure.
 
+use std::collections::HashSet;
+
 use super::cluster;
+use super::dynamic::ConfigMap;
 use super::effective::{Reader, Settings};
 use super::listener_config::ListenerConfig;
+use super::problem::Problem;
 use super::relations::PROTOCOL_MAP;
 use super::table;
 use super::tiering::check_default_retention;
@@ -24,6 +28,25 @@ const RETENTION: [&str; 3] = [
 /// Whether a valid value of this setting can conflict with the rest of a broker's configuration.
 pub fn depends_on_others(name: &str) -> bool {
     has_prefix(name, &CONNECTIONS) || has_prefix(name, &RETENTION) || CLEANER_MEMORY.contains(&name)
+}
+
+/// Removes the dynamic configs that cause these problems. Returns whether there were any left to remove.
+pub(crate) fn remove_causes(configs: &mut [ConfigMap], problems: &[Problem]) -> bool {
+    let named: HashSet<&str> = problems.iter().map(|problem| &*problem.name).collect();
+    // A problem may name the static setting with which a dynamic one conflicts.
+    let causes: [&dyn Fn(&str) -> bool; 3] = [
+        &|name| named.contains(name),
+        &|name| has_prefix(name, &CONNECTIONS),
+        &|_| true,
+    ];
+    let count = |configs: &[ConfigMap]| configs.iter().map(ConfigMap::len).sum::<usize>();
+    let before = count(configs);
+    causes.into_iter().any(|is_cause| {
+        for map in &mut *configs {
+            map.retain(|name, _| !is_cause(name));
+        }
+        count(configs) < before
+    })
 }
 
 fn has_prefix(name: &str, prefixes: &[&str]) -> bool {

@@ -26,11 +26,11 @@ use super::relations;
 use super::replication::ReplicationSettings;
 use super::setting::list_elements;
 use super::setting::parse_integer;
-use super::table;
 use super::tiering::TieringSettings;
 use super::topic::TopicConfig;
 use super::topic::{DURABILITY, Durability};
 use super::transactions::TransactionSettings;
+use super::{broker_changes, table};
 
 /// What the configuration has to know about the machine.
 #[derive(Clone, Debug)]
@@ -214,17 +214,29 @@ impl Settings {
         Ok((Self::read(layers, machine.clone(), listeners), notices))
     }
 
-    /// The settings of a running broker after its dynamic configuration changed.
-    ///
-    /// # Errors
-    /// Every problem found; the settings in use stay as they are.
+    /// The settings of a running broker with these dynamic configs. The invalid ones are left out, and returned as
+    /// problems. The controller or an earlier version may have accepted them, or the static settings may have changed.
     pub fn with_dynamic(
         &self,
         cluster: &BTreeMap<String, String>,
         broker: &BTreeMap<String, String>,
-    ) -> Result<Self, Vec<Problem>> {
-        let layers = self.layers.with_dynamic(cluster, broker);
-        Self::resolve(layers, &self.machine).map(|(settings, _)| settings)
+    ) -> (Self, Vec<Problem>) {
+        let mut configs = [cluster.clone(), broker.clone()];
+        let mut ignored = Vec::new();
+        loop {
+            let layers = self.layers.with_dynamic(&configs[0], &configs[1]);
+            let problems = match Self::resolve(layers, &self.machine) {
+                Ok((settings, _)) => return (settings, ignored),
+                Err(problems) => problems,
+            };
+            let can_retry = broker_changes::remove_causes(&mut configs, &problems);
+            ignored.extend(problems.into_iter().filter(|problem| {
+                table::find_broker(&problem.name).is_some() // an unknown name is only a hint
+            }));
+            if !can_retry {
+                return (self.clone(), ignored);
+            }
+        }
     }
 
     /// Returns the effective value of a broker setting, with its source and origin.
@@ -465,6 +477,7 @@ impl<'a> Reader<'a> {
             shards.div_ceil(SHARDS_PER_THREAD)
         };
         let with_memory = u32::try_from(key_bytes_max / THREAD_KEY_BYTES_MIN).unwrap_or(u32::MAX);
+        let rate = self.double("log.cleaner.io.max.bytes.per.second");
         // A shard compacts one log at a time.
         let threads = wanted.min(shards).min(with_memory).max(1);
         CleanerSettings {
@@ -473,7 +486,8 @@ impl<'a> Reader<'a> {
             threads: threads as usize,
             key_bytes_max: usize::try_from(key_bytes_max).unwrap_or(usize::MAX),
             key_load_factor: self.double("log.cleaner.io.buffer.load.factor"),
-            bytes_per_second: self.double("log.cleaner.io.max.bytes.per.second"),
+            // As in Kafka, a negative rate is no limit.
+            bytes_per_second: if rate < 0.0 { f64::MAX } else { rate },
         }
     }
 

@@ -134,9 +134,6 @@ fn local_to_total(topic: &TopicConfig) -> [Ordering; 2] {
 pub(crate) fn check_default_retention(layers: &Layers) -> Result<(), &'static str> {
     let no_overrides = BTreeMap::new();
     let defaults = TopicConfig::from_layers(&no_overrides, layers);
-    if defaults.retention_ms == Some(0) {
-        return Err("log.retention.ms must be unlimited (-1) or, greater than or equal to 1");
-    }
     if local_to_total(&defaults).contains(&Ordering::Greater) {
         return Err(
             "log.local.retention.ms and log.local.retention.bytes must not exceed log.retention.ms and log.retention.bytes.",

@@ -438,6 +438,15 @@ fn check_broker_changes(
                 .map_err(|text| ApiError::new(ErrorCode::InvalidRequest, text))?;
         }
     }
+    let is_zero = |value: &String| value.trim().parse() == Ok(0);
+    let keeps_nothing = changes
+        .iter()
+        .any(|(name, value)| name == "log.retention.ms" && value.as_ref().is_some_and(is_zero));
+    if keeps_nothing {
+        return invalid(String::from(
+            "log.retention.ms must be unlimited (-1) or, greater than or equal to 1",
+        ));
+    }
     let cordons = changes
         .iter()
         .any(|(name, value)| name == CORDONED_LOG_DIRS && value.is_some());

@@ -387,13 +387,10 @@ impl Shard {
         };
         let cluster = dynamic(ConfigResource::default_broker());
         let broker = dynamic(ConfigResource::broker(self.settings.node_id));
-        match self.settings.with_dynamic(&cluster, &broker) {
-            Ok(settings) => *self.current_settings.borrow_mut() = Arc::new(settings),
-            Err(problems) => {
-                for problem in problems {
-                    tracing::error!("ignored invalid dynamic broker config: {problem}");
-                }
-            }
+        let (settings, problems) = self.settings.with_dynamic(&cluster, &broker);
+        *self.current_settings.borrow_mut() = Arc::new(settings);
+        for problem in problems {
+            tracing::error!("ignored invalid dynamic broker config: {problem}");
         }
         self.settings_changed.notify();
         let current = Arc::clone(&self.current_settings.borrow());

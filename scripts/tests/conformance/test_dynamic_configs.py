@@ -65,6 +65,42 @@ def test_a_broker_config_is_validated_with_the_static_ones(cluster, api):
         assert not alter(node.port, 1, name, str(accepted), api)
 
 
+def test_an_invalid_stored_config_blocks_no_other(cluster):
+    cluster.expect_errors("ignored invalid dynamic broker config")
+    [node] = cluster.start()
+    invalid = {"max.connections.per.ip.overrides": "127.0.0.1", "listeners": "junk"}
+    for name, value in invalid.items():
+        assert alter(node.port, 1, name, value) == {INVALID_REQUEST}
+        assert not alter(node.controller_port, 1, name, value)
+    assert not alter(node.port, 1, "log.retention.ms", "-1")
+    assert not alter(node.port, 1, "max.connections.per.ip", "2")
+
+    def refuses_the_third_connection():
+        with node.connect(), node.connect(), node.connect() as third:
+            try:
+                return not third.call("ApiVersions", 0, {})
+            except ConnectionError:
+                return True
+
+    wait_until(refuses_the_third_connection, "the valid config applies")
+    assert not alter(node.controller_port, 1, "max.connections.per.ip", None)
+    for name in invalid:
+        wait_until(lambda name=name: not alter(node.port, 1, name, None), f"{name} is deleted")
+
+
+def test_a_default_retention_of_zero_is_rejected_on_every_listener(cluster):
+    [node] = cluster.start()
+    assert not alter(node.port, 1, "log.retention.ms", "5000")
+    for port in (node.port, node.controller_port):
+        assert alter(port, "", "log.retention.ms", "0") == {INVALID_REQUEST}
+
+
+def test_a_config_of_an_unknown_listener_is_logged(cluster):
+    [node] = cluster.start()
+    assert not alter(node.port, 1, "listener.name.plaintxt.ssl.client.auth", "required")
+    wait_until(lambda: node.log_lines("names no listener.*plaintxt"), "the broker warns")
+
+
 @pytest.mark.parametrize("resource", ["topic", "brokers"])
 def test_a_classic_group_is_limited_by_the_current_batch_size(cluster, resource):
     [node] = cluster.start(settings={"group.initial.rebalance.delay.ms": 0})

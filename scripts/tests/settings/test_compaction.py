@@ -144,6 +144,6 @@ def test_cleaner_threads(cluster):
         for partition in range(4):
             topic.append(sized(64 * KIB), aged(), partition=partition)
         settles_at(lambda: cleaner_threads(node), threads)
-        alter_brokers(cluster, {RATE: 1e9})
+        alter_brokers(cluster, {RATE: 1e9 if threads == 2 else -1})
         eventually(lambda topic=topic: len(node.log_lines(f"compacted.*{topic.name}-")) == 4, "all rounds have ended")
         alter_brokers(cluster, {"log.cleaner.threads": threads + 1, RATE: 1})

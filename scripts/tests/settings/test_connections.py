@@ -8,7 +8,7 @@ from harness import BROKER, Connection, error_codes, record_batch, wait_until
 from harness.connection import API_KEYS, HOST
 from logins import Login
 
-INVALID_REQUEST = 42
+UNKNOWN_TOPIC, TOPIC_AUTHORIZATION_FAILED, INVALID_REQUEST = 3, 29, 42
 BROKER_RESOURCE, SET, DELETE = 4, 0, 1
 # Of a request from the client `test`, without tagged fields.
 HEADER_BYTES = 14
@@ -124,6 +124,21 @@ def test_a_change_that_cannot_apply_or_locks_clients_out_is_rejected(cluster):
         wait_until(lambda: served_of(node, 6) == 2, "the allow list applies")
         assert alter(admin, {"max.connections.per.ip.overrides": None}) == {INVALID_REQUEST}
         assert alter(admin, {"max.connections.per.ip": 0}, api="AlterConfigs") == {INVALID_REQUEST}
+
+
+def test_acls_apply_only_with_an_authorizer(cluster):
+    authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+    [node] = cluster.start()
+
+    def metadata_errors():
+        with node.connect() as connection:
+            request = {"topics": [{"name": "t"}], "allow_auto_topic_creation": False}
+            return error_codes(connection.call("Metadata", 12, request))
+
+    assert metadata_errors() == {UNKNOWN_TOPIC}
+    node.settings["authorizer.class.name"] = authorizer
+    node.restart()
+    assert metadata_errors() == {TOPIC_AUTHORIZATION_FAILED}
 
 
 def test_a_controller_listener_serves_no_clients(cluster):

@@ -90,7 +90,7 @@ Bool "log.cleaner.enable" = "true", ANY, ReadOnly, HONOURED,
 Int "log.cleaner.threads" = "1", ZERO, ClusterWide, HONOURED,
     "Maximum number of compaction threads; unless it is set, one for each 8 shards. At least one is used, and at most one for each shard and for each MiB of log.cleaner.dedupe.buffer.size.";
 Double "log.cleaner.io.max.bytes.per.second" = "1.7976931348623157E308", ANY, ClusterWide, HONOURED,
-    "Maximum bytes per second that all compaction threads together read and write.";
+    "Maximum bytes per second that all compaction threads together read and write; a negative value is no limit.";
 Long "log.cleaner.dedupe.buffer.size" = "134217728", MIB, ClusterWide, HONOURED,
     "Memory for the buffer in which compaction deduplicates keys, divided among its threads.";
 Int "log.cleaner.io.buffer.size" = "524288", ZERO, ClusterWide, BUFFERS,

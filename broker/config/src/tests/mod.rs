@@ -142,7 +142,7 @@ fn the_cleaner_threads_follow_the_shards_unless_they_are_set() {
     let dynamic = [("log.cleaner.threads".to_owned(), "3".to_owned())].into();
     let (settings, _) = load_file("").unwrap();
     let changed = settings.with_dynamic(&dynamic, &Default::default());
-    assert_eq!(changed.unwrap().cleaner.threads, 3);
+    assert_eq!(changed.0.cleaner.threads, 3);
 }
 
 #[test]
@@ -531,17 +531,16 @@ fn the_write_budget_is_unset_or_at_least_100() {
 fn a_dynamic_value_takes_effect_and_a_wrong_one_does_not() {
     let (settings, _) = load_file("message.max.bytes=20").unwrap();
     let dynamic = |text: &str| [("message.max.bytes".to_owned(), text.to_owned())].into();
-    let changed = settings
-        .with_dynamic(&dynamic("30"), &dynamic("40"))
-        .unwrap();
+    let (changed, _) = settings.with_dynamic(&dynamic("30"), &dynamic("40"));
     assert_eq!(changed.topics.defaults.max_message_bytes, 40);
     assert_eq!(
         changed.value_of("message.max.bytes").unwrap().source,
         Source::DynamicBroker
     );
-    let problems = settings
-        .with_dynamic(&dynamic("-3"), &[].into())
-        .unwrap_err();
+    let valid = [("log.cleaner.threads".to_owned(), "3".to_owned())].into();
+    let (changed, problems) = settings.with_dynamic(&dynamic("-3"), &valid);
+    assert_eq!(changed.topics.defaults.max_message_bytes, 20);
+    assert_eq!(changed.cleaner.threads, 3);
     assert!(
         problems[0]
             .to_string()

@@ -65,7 +65,9 @@ pub(crate) async fn check_replacement(
 fn dynamic_configs(shard: &Shard, resource: &ConfigResource) -> ConfigMap {
     let image = shard.image();
     let values = image.configs.of(resource);
-    values.map(|values| (**values).clone()).unwrap_or_default()
+    let mut configs = values.map(|values| (**values).clone()).unwrap_or_default();
+    configs.retain(|name, _| table::find_broker(name).is_some()); // the others have no effect
+    configs
 }
 
 /// The resource, if it is this broker or the default of all brokers.
@@ -90,6 +92,7 @@ async fn check(
     }
     let mut cluster = dynamic_configs(shard, &ConfigResource::default_broker());
     let mut own = dynamic_configs(shard, &ConfigResource::broker(shard.settings.node_id));
+    let (_, earlier_problems) = shard.settings.with_dynamic(&cluster, &own);
     let changed = if is_default { &mut cluster } else { &mut own };
     for (name, value) in &changes {
         match value {
@@ -97,14 +100,15 @@ async fn check(
             None => changed.remove(name),
         };
     }
-    for configs in [&mut cluster, &mut own] {
-        configs.retain(|name, _| table::find_broker(name).is_some()); // the others have no effect
+    let (after, problems) = shard.settings.with_dynamic(&cluster, &own);
+    let reasons: Vec<_> = problems
+        .iter()
+        .filter(|problem| !earlier_problems.contains(problem))
+        .map(ToString::to_string)
+        .collect();
+    if !reasons.is_empty() {
+        return Err(invalid_request(reasons.join("; ")));
     }
-    let after = shard.settings.with_dynamic(&cluster, &own);
-    let after = after.map_err(|problems| {
-        let reasons: Vec<_> = problems.iter().map(ToString::to_string).collect();
-        invalid_request(reasons.join("; "))
-    })?;
     for (name, value) in &changes {
         broker_changes::check(&shard.settings, &after, name, value.as_deref())
             .map_err(invalid_request)?;
@@ -113,6 +117,7 @@ async fn check(
     if changes.is_empty() {
         return Ok(());
     }
+    warn_of_unknown_listeners(&after, &changes);
     check_security(shard, after, changes).await
 }
 
@@ -134,6 +139,24 @@ fn needs_check((name, value): &Change, is_default: bool) -> bool {
         && value
             .as_ref()
             .is_none_or(|value| check_value(setting, value).is_ok())
+}
+
+/// Such a config may prepare a listener that a restart will add, or its listener may be misspelt.
+fn warn_of_unknown_listeners(settings: &Settings, changes: &[Change]) {
+    let is_of_known_listener = |name: &str| {
+        settings.listeners.iter().any(|listener| {
+            let config = ListenerConfig::new(settings.layers(), &listener.endpoint.name);
+            name.starts_with(&config.own_name(""))
+        })
+    };
+    for (name, value) in changes {
+        if value.is_some() && name.starts_with(LISTENER_PREFIX) && !is_of_known_listener(name) {
+            tracing::warn!(
+                config = name,
+                "a dynamic config names no listener of this broker; check its spelling"
+            );
+        }
+    }
 }
 
 /// Loads the listeners to which a change applies.
