@@ -15,6 +15,16 @@ use metadata::image::ClusterImage;
 use protocol::codec::DecodeError;
 use protocol::error_code::ErrorCode;
 
+/// The `metadata.version` to pass to [`Machine::encode_for`]. With a `transaction.version`, every broker loads tagged
+/// fields, and transactions need them.
+pub fn encoding_version(metadata_version: i16, transaction_version: i16) -> i16 {
+    if transaction_version >= 1 {
+        metadata_version.max(crate::codec::TAGGED_VALUES_METADATA_VERSION)
+    } else {
+        metadata_version
+    }
+}
+
 /// The error for new state while the broker is short of memory. Clients retry it.
 pub(crate) const OUT_OF_MEMORY: ErrorCode = ErrorCode::CoordinatorNotAvailable;
 

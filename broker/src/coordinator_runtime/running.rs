@@ -16,7 +16,9 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use bytes::Bytes;
-use coordinator::machine::{Decision, EncodedRecord, Machine, Now, Replay, Transaction};
+use coordinator::machine::{
+    Decision, EncodedRecord, Machine, Now, Replay, Transaction, encoding_version,
+};
 use host::memory::{self, Pressure};
 use protocol::error_code::ErrorCode;
 use protocol::records::{BatchHeader, BatchOptions, ValidBatch};
@@ -374,8 +376,12 @@ impl<M: Coordinated> Running<M> {
         if records.is_empty() {
             return None;
         }
-        let metadata_version = shard.image().metadata_version();
-        let encode = |record| M::encode_for(record, metadata_version);
+        let image = shard.image();
+        let version = encoding_version(
+            image.metadata_version(),
+            image.feature("transaction.version"),
+        );
+        let encode = |record| M::encode_for(record, version);
         let encoded: Vec<EncodedRecord> = records.iter().map(encode).collect();
         let bytes_max = self.partition.log().config().max_message_bytes;
         let options = batch_options(transaction);

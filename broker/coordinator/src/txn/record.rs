@@ -124,6 +124,7 @@ fn metadata_of(value: &Bytes) -> Result<TransactionMetadata, DecodeError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::machine::encoding_version;
 
     #[test]
     fn values_have_version_0_while_kafka_3_4_may_load_them() {
@@ -135,6 +136,8 @@ mod tests {
             };
             let version = |level| record.encode_for(level).value.unwrap()[1];
             assert_eq!([8, 9].map(version), [0, 1]);
+            let at_transaction_version = |level| version(encoding_version(8, level));
+            assert_eq!([0, 1, 2].map(at_transaction_version), [0, 1, 1]);
         }
     }
 
