@@ -237,6 +237,25 @@ fn a_lock_on_a_deleted_record_does_not_hold_back_later_records() {
 }
 
 #[test]
+fn the_state_behind_a_lock_on_a_deleted_record_is_bounded() {
+    let now = Duration::ZERO;
+    let mut window = Window::new(0, &[]);
+    fetch(&mut window, "a", 1, true, now);
+    let outcomes = [AcknowledgeType::Accept, AcknowledgeType::Reject];
+    let mut finished = 0;
+    for (offset, outcome) in (1..END).zip(outcomes.into_iter().cycle()) {
+        window.archive_deleted(offset);
+        if fetch(&mut window, "b", 1, true, now).is_empty() {
+            break;
+        }
+        let acknowledged = vec![(offset..offset + 1, outcome)];
+        window.acknowledge("b", &acknowledged, &RULES, now).unwrap();
+        finished = offset;
+    }
+    assert!((1..=RULES.locks_max).contains(&finished), "{finished}");
+}
+
+#[test]
 fn offsets_before_the_start_offset_are_ignored_even_if_renewal_is_disabled() {
     let rules = DeliveryRules {
         may_renew: false,
