@@ -267,6 +267,7 @@ pub(super) async fn maintain_registration(
                 .image()
                 .controllers
                 .contains_key(&registration.controller_id);
+        let is_loaded = state.image().metadata_version() > 0;
         let wanted = (!is_removed).then_some(&registration);
         match register(&state, &mut channel, wanted).await {
             Ok(is_registered) => has_registered |= is_registered,
@@ -306,7 +307,13 @@ pub(super) async fn maintain_registration(
                 channel = None; // the connection may be dead
             }
         }
-        tasks::sleep(POLL_INTERVAL).await;
+        // Only the metadata tells whether this cluster registers its controllers.
+        let interval = if is_loaded {
+            POLL_INTERVAL
+        } else {
+            RETRY_BACKOFF
+        };
+        tasks::sleep(interval).await;
     }
 }
 
