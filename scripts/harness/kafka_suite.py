@@ -11,7 +11,7 @@ import paths
 
 SOURCE, INSTALLED = paths.SCRIPTS / "conformance", paths.CACHE / "conformance"
 PASSED, FAILED, NOT_APPLICABLE, WITHOUT_BROKER = "passed", "failed", "not applicable", "without a broker"
-HUNG_STATUS = 3
+RESTART_STATUS = 3
 # Some tests name foreign addresses, so the network has only loopback. The nodes end with the PID namespace.
 ISOLATED = [
     *["unshare", "--net", "--pid", "--kill-child", "--mount-proc", *(["--map-root-user"] if os.geteuid() else [])],
@@ -36,7 +36,7 @@ def run(directory: Path, pattern: str, runners: int) -> list[Result]:
         while running:
             time.sleep(0.5)
             for index, runner in list(running.items()):
-                if runner.poll() == HUNG_STATUS:
+                if runner.poll() == RESTART_STATUS:
                     running[index] = _start_runner(directory, pattern, index)
                 elif runner.returncode is not None:
                     assert runner.returncode == 0, (directory / f"runner-{index}.log").read_text()[-4000:]
@@ -62,7 +62,8 @@ def _start_runner(directory: Path, pattern: str, index: int) -> subprocess.Popen
     shutil.rmtree(own, ignore_errors=True)
     own.mkdir()
     properties = ["-Djava.net.preferIPv4Stack=true", f"-Djava.io.tmpdir={own}", f"-Dmillrace.binary={paths.MILLRACE}"]
+    [agent] = (INSTALLED / "jars").glob("byte-buddy-agent-*.jar")  # Mockito cannot attach it in the PID namespace
     arguments = ["millrace.Runner", str(SOURCE / "suites.txt"), pattern, str(directory)]
     with own.with_suffix(".log").open("a") as log:
-        command = [*ISOLATED, *JAVA, *properties, "-cp", CLASS_PATH, *arguments]
+        command = [*ISOLATED, *JAVA, f"-javaagent:{agent}", *properties, "-cp", CLASS_PATH, *arguments]
         return subprocess.Popen(command, cwd=own, stdout=log, stderr=log)

@@ -4,6 +4,7 @@ import static java.util.concurrent.CompletableFuture.completedFuture;
 
 import java.io.IOException;
 import java.util.*;
+import org.apache.kafka.clients.admin.EndpointType;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.config.ConfigResource;
@@ -13,6 +14,7 @@ import org.apache.kafka.common.network.ListenerName;
 import org.apache.kafka.common.requests.*;
 import org.apache.kafka.controller.ResultOrError;
 import org.apache.kafka.coordinator.group.GroupConfig;
+import org.apache.kafka.image.ClusterImage;
 import org.apache.kafka.metadata.*;
 
 /** The metadata and configs that tests read from a node's memory, from ordinary requests. */
@@ -113,6 +115,7 @@ public class ClusterView {
                     .filter(e -> e.getValue().equals(args[0]))
                     .map(Map.Entry::getKey)
                     .findFirst())
+        .on("currentImage", args -> new Fake().on("cluster", none -> clusterImage()))
         .on("getAllTopics", args -> topicIds().keySet())
         .on("topicConfig", args -> configs(ConfigResource.Type.TOPIC, args[0], false))
         .on("hasAliveBroker", args -> metadata().brokersById().containsKey(args[0]))
@@ -128,6 +131,7 @@ public class ClusterView {
                           brokers.getOrDefault(
                               p.leaderId(), org.apache.kafka.common.Node.noNode()));
             })
+        .on("getPartitionReplicaEndpoints", args -> replicaEndpoints((TopicPartition) args[0]))
         .on(
             "getLeaderAndIsr",
             args ->
@@ -140,6 +144,35 @@ public class ClusterView {
                                 p.isrNodes(),
                                 LeaderRecoveryState.RECOVERED,
                                 0)));
+  }
+
+  private ClusterImage clusterImage() throws IOException {
+    DescribeClusterResponse described =
+        node.call(new DescribeClusterRequestData().setIncludeFencedBrokers(true), 2);
+    var brokers = new HashMap<Integer, BrokerRegistration>();
+    for (var broker : described.data().brokers()) {
+      var registration = new BrokerRegistration.Builder().setId(broker.brokerId());
+      brokers.put(broker.brokerId(), registration.setFenced(broker.isFenced()).build());
+    }
+    return new ClusterImage(brokers, registeredControllers());
+  }
+
+  private static Map<Integer, ControllerRegistration> registeredControllers() throws IOException {
+    Node controller =
+        Node.ALL.stream().filter(n -> n.isController && n.isRunning()).findFirst().orElseThrow();
+    var request = new DescribeClusterRequestData().setEndpointType(EndpointType.CONTROLLER.id());
+    try (var socket = Wire.connect(controller.controllerPort())) {
+      DescribeClusterResponse described = Wire.call(socket, request, 2);
+      var controllers = new HashMap<Integer, ControllerRegistration>();
+      described.data().brokers().forEach(each -> controllers.put(each.brokerId(), null));
+      return controllers;
+    }
+  }
+
+  private Map<Integer, ?> replicaEndpoints(TopicPartition p) throws IOException {
+    var brokers = new HashMap<>(metadata().brokersById());
+    brokers.keySet().retainAll(partition(p.topic(), p.partition()).orElseThrow().replicaNodes());
+    return brokers;
   }
 
   public Fake groups() {

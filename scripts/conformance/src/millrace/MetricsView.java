@@ -2,6 +2,9 @@ package millrace;
 
 import com.yammer.metrics.core.Gauge;
 import com.yammer.metrics.core.Histogram;
+import com.yammer.metrics.core.Meter;
+import com.yammer.metrics.core.Metric;
+import com.yammer.metrics.core.MetricsRegistry;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.net.URLDecoder;
@@ -14,11 +17,13 @@ import org.apache.kafka.common.metrics.*;
 import org.apache.kafka.common.utils.Time;
 import org.apache.kafka.server.metrics.KafkaYammerMetrics;
 
-/** The metrics of throttling and authentication that tests read, from a broker's HTTP port and log. */
+/** The metrics that tests read, from a node's HTTP port and log. */
 public class MetricsView {
   private static final String EXPIRED_SESSION = "the SASL session expired";
   private static final String FAILED_AUTHENTICATIONS =
       "kafka_server_socket_server_metrics_failed_authentication_total";
+  private static final String UNCLEAN_ELECTIONS =
+      "kafka_controller_controllerstats_uncleanleaderelections_total";
   private static final Map<String, String> REQUEST_OF_QUOTA =
       Map.of("Produce", "Produce", "Fetch", "FetchConsumer");
 
@@ -27,6 +32,7 @@ public class MetricsView {
   public MetricsView(Node node) {
     this.node = node;
     REQUEST_OF_QUOTA.values().forEach(request -> throttleTimes(request).clear());
+    registerUncleanElections();
     KafkaYammerMetrics.defaultRegistry()
         .newGauge(
             MetricsView.class,
@@ -39,10 +45,37 @@ public class MetricsView {
             });
   }
 
+  /** The registry has no public method for a meter that is counted elsewhere. */
+  private static void registerUncleanElections() {
+    var name =
+        new com.yammer.metrics.core.MetricName(MetricsView.class, "UncleanLeaderElectionsPerSec");
+    var meter = new Fake().on("count", args -> uncleanElections()).on("stop", args -> null);
+    try {
+      var add =
+          MetricsRegistry.class.getDeclaredMethod("getOrAdd", name.getClass(), Metric.class);
+      add.setAccessible(true);
+      add.invoke(KafkaYammerMetrics.defaultRegistry(), name, meter.as(Meter.class));
+    } catch (ReflectiveOperationException e) {
+      throw new IllegalStateException(e);
+    }
+  }
+
+  private static long uncleanElections() throws IOException {
+    long count = 0;
+    for (Node node : Node.ALL) {
+      if (node.isController) count += node.metric(UNCLEAN_ELECTIONS, 0);
+    }
+    return count;
+  }
+
   @SuppressWarnings("unchecked")
+  private static Map<String, String> tags(Object given) {
+    return given instanceof Map<?, ?> tags ? (Map<String, String>) tags : Map.of();
+  }
+
   public Fake registry() {
     return new Fake()
-        .on("metricName", args -> name(args[0], args[1], args[2] instanceof Map<?, ?> tags ? (Map<String, String>) tags : Map.of()))
+        .on("metricName", args -> name(args[0], args[1], tags(args[2])))
         .on("metrics", args -> new LiveMetrics());
   }
 

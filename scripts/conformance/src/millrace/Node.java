@@ -53,6 +53,10 @@ public final class Node {
     return ports.get(listener);
   }
 
+  public int controllerPort() {
+    return port(config.controllerListenerNames().get(0));
+  }
+
   public boolean isRunning() {
     return process != null;
   }
@@ -189,7 +193,7 @@ public final class Node {
     }
   }
 
-  long metric(String name, long otherwise) throws IOException {
+  public long metric(String name, long otherwise) throws IOException {
     var value = series(name).findFirst();
     return value.isPresent() ? (long) value.getAsDouble() : otherwise;
   }

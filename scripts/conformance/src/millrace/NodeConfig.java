@@ -16,10 +16,23 @@ final class NodeConfig extends KafkaConfig {
     this.node = node;
   }
 
+  private boolean isRunningBroker() {
+    return node != null && node.isBroker && node.isRunning();
+  }
+
+  /** Only the configs of logs are looked up, because tests read the others all the time. */
+  @Override
+  public Object get(String name) {
+    boolean isOfLogs = name.startsWith("log.") && !name.startsWith("log.dir");
+    return isOfLogs && isRunningBroker()
+        ? new KafkaConfig(originals(), false).get(name)
+        : super.get(name);
+  }
+
   @Override
   public Map<String, Object> originals() {
     var values = new HashMap<>(super.originals());
-    if (node == null || !node.isBroker || !node.isRunning()) return values;
+    if (!isRunningBroker()) return values;
     try {
       new ClusterView(node)
           .configs(ConfigResource.Type.BROKER, String.valueOf(nodeId()), false)

@@ -4,10 +4,13 @@ import java.io.File;
 import java.net.*;
 import java.util.*;
 import java.util.concurrent.Future;
+import java.util.function.Supplier;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import kafka.server.KafkaConfig;
 import org.apache.kafka.common.config.types.Password;
 import org.apache.kafka.common.security.auth.*;
+import org.apache.kafka.metadata.authorizer.StandardAuthorizer;
 
 /** Translates the configuration that a test gave to a Kafka node for a Millrace process. */
 final class NodeSettings {
@@ -17,9 +20,11 @@ final class NodeSettings {
   private static final String SERVER_CERTIFICATES =
       "RULE:^O=A server,.*$/server/,RULE:^.*,CN=super-user$/server/,DEFAULT";
   private static final String BUFFER_BYTES = String.valueOf(8 << 20);
+  private static final List<String> QUOTA_USERS =
+      List.of("ThrottledPrincipal", "UnboundedPrincipal");
 
-  /** Plaintext connections to one port reach another, authenticated as the user. */
-  record Relay(int from, int to, String user) {}
+  /** Plaintext connections to one port reach another, authenticated as the user of that moment. */
+  record Relay(int from, int to, Supplier<String> user) {}
 
   final Map<String, String> values = new TreeMap<>();
   final List<Relay> relays = new ArrayList<>();
@@ -68,8 +73,8 @@ final class NodeSettings {
   }
 
   /**
-   * A principal builder that goes by the certificate is replaced by mapping rules, and one that goes
-   * by the listener's name by a relay for each listener.
+   * A principal builder that goes by the certificate is replaced by mapping rules, a constant one by
+   * a super user, and the others by a relay for each listener.
    */
   private void replacePrincipalBuilder(List<String> clientListeners)
       throws ReflectiveOperationException {
@@ -78,16 +83,21 @@ final class NodeSettings {
       values.remove("principal.builder.class");
       values.put("ssl.principal.mapping.rules", SERVER_CERTIFICATES);
     }
-    if (!className.contains("AbstractAuthorizerIntegrationTest")) return;
+    if (className.endsWith("ReturningAuthorized")) {
+      values.remove("principal.builder.class");
+      values.replace("authorizer.class.name", StandardAuthorizer.class.getName());
+      addSuperUser("ANONYMOUS");
+    }
+    if (!className.matches(".*(AbstractAuthorizerIntegration|ControllerMutationQuota)Test.*")) return;
     values.remove("principal.builder.class");
     addSuperUser("ANONYMOUS");
     var builder = (KafkaPrincipalBuilder) Class.forName(className).getConstructor().newInstance();
     for (String name : clientListeners) {
       var context = new PlaintextAuthenticationContext(InetAddress.getLoopbackAddress(), name);
-      var relay =
-          new Relay(node.port(name), node.port(name + " inner"), builder.build(context).getName());
+      Supplier<String> user = () -> builder.build(context).getName();
+      var relay = new Relay(node.port(name), node.port(name + " inner"), user);
       boundPorts.put(name, relay.to());
-      requireSasl(name, relay.user());
+      requireSasl(name, user.get());
       relays.add(relay);
     }
     if (node.isBroker) {
@@ -147,9 +157,12 @@ final class NodeSettings {
     String module = "org.apache.kafka.common.security.plain.PlainLoginModule";
     protocols.put(listener, "SASL_PLAINTEXT");
     values.put(prefix + ".sasl.enabled.mechanisms", "PLAIN");
-    values.put(
-        prefix + ".plain.sasl.jaas.config",
-        "%s required user_%s=\"%s\";".formatted(module, user, Wire.PASSWORD));
+    String users =
+        Stream.concat(Stream.of(user), QUOTA_USERS.stream())
+            .distinct()
+            .map(name -> "user_%s=\"%s\"".formatted(name, Wire.PASSWORD))
+            .collect(Collectors.joining(" "));
+    values.put(prefix + ".plain.sasl.jaas.config", module + " required " + users + ";");
   }
 
   private static String endpoints(Map<String, Integer> ports) {

@@ -11,9 +11,6 @@ import org.junit.platform.launcher.*;
  * Adds a line to results.tsv for each invocation of a test method, and keeps the logs of a failure.
  */
 final class Recorder implements TestExecutionListener {
-  /** The JVM ends with this status after a test that hangs, and must be started again. */
-  private static final int HUNG_STATUS = 3;
-
   private static final long TIMEOUT_MS = 300_000;
   private static final int CAUSE_LENGTH_MAX = 500;
   // Kafka's check for leaked threads ignores names with this prefix.
@@ -44,7 +41,7 @@ final class Recorder implements TestExecutionListener {
             var hung = new Error("timed out");
             hung.setStackTrace(testThread.getStackTrace());
             record(id, "failed", hung);
-            Runtime.getRuntime().halt(HUNG_STATUS);
+            Runtime.getRuntime().halt(Runner.RESTART_STATUS);
           }
         };
     TIMER.schedule(timeout, TIMEOUT_MS);

@@ -13,9 +13,15 @@ import org.junit.platform.launcher.core.*;
 /**
  * {@code Runner SUITES PATTERN RESULTS} runs the tests of the file SUITES whose CLASS#METHOD
  * contains the pattern. Several runners can share the directory RESULTS: each claims a method by
- * creating a file.
+ * creating a file, and marks a suite in which none is left.
  */
 public final class Runner {
+  /** The JVM ends with this status when a test has left it unusable, and must be started again. */
+  static final int RESTART_STATUS = 3;
+
+  private static final Pattern CLIENT_THREAD =
+      Pattern.compile("kafka-(admin-client|producer-network|coordinator-heartbeat)-thread");
+
   private Runner() {}
 
   public static void main(String[] arguments) {
@@ -42,6 +48,7 @@ public final class Runner {
             .toList();
     Launcher launcher = LauncherFactory.create();
     for (String suite : lines.stream().filter(line -> line.matches("\\w.*")).toList()) {
+      if (claims.resolve(suite).toFile().exists()) continue;
       TestPlan plan = launcher.discover(request(DiscoverySelectors.selectClass(suite)));
       for (TestIdentifier id : plan.getDescendants(plan.getRoots().iterator().next())) {
         if (!(id.getSource().orElse(null) instanceof MethodSource source)) continue;
@@ -56,9 +63,17 @@ public final class Runner {
           launcher.execute(
               request(DiscoverySelectors.selectUniqueId(id.getUniqueId())),
               new Recorder(results, method));
+          if (hasClientThreads()) Runtime.getRuntime().halt(RESTART_STATUS);
         }
       }
+      claims.resolve(suite).toFile().createNewFile();
     }
+  }
+
+  /** Whether a test has left a client open. Kafka would fail the next test for that. */
+  private static boolean hasClientThreads() {
+    return Thread.getAllStackTraces().keySet().stream()
+        .anyMatch(thread -> CLIENT_THREAD.matcher(thread.getName()).find());
   }
 
   private static LauncherDiscoveryRequest request(DiscoverySelector selector) {

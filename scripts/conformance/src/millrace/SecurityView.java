@@ -84,7 +84,7 @@ public class SecurityView {
         quotaManager("consumer_byte_rate").as(ClientQuotaManager.class),
         quotaManager("producer_byte_rate").as(ClientQuotaManager.class),
         quotaManager("request_percentage").as(ClientRequestQuotaManager.class),
-        null,
+        quotaManager("controller_mutation_rate").as(ControllerMutationQuotaManager.class),
         null,
         null,
         null,
@@ -92,13 +92,17 @@ public class SecurityView {
   }
 
   private Fake quotaManager(String key) {
-    return new Fake()
-        .on("quota", args -> quota(key, ((KafkaPrincipal) args[0]).getName(), (String) args[1]));
+    return new Fake().on("quota", args -> quota(key, nameOf(args[0]), (String) args[1]));
+  }
+
+  private static String nameOf(Object user) {
+    return user instanceof KafkaPrincipal principal ? principal.getName() : (String) user;
   }
 
   /** The most specific quota that the broker describes for a client. */
   private Quota quota(String key, String user, String clientId) throws IOException {
-    DescribeClientQuotasResponse response = node.call(new DescribeClientQuotasRequestData(), 1);
+    DescribeClientQuotasResponse response =
+        cluster.broker().call(new DescribeClientQuotasRequestData(), 1);
     Map<List<String>, Double> limits = new HashMap<>();
     for (var entry : response.data().entries()) {
       var names = new HashMap<String, String>();

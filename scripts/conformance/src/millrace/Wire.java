@@ -3,6 +3,7 @@ package millrace;
 import java.io.*;
 import java.net.*;
 import java.nio.ByteBuffer;
+import java.util.function.Supplier;
 import org.apache.kafka.common.message.*;
 import org.apache.kafka.common.protocol.*;
 import org.apache.kafka.common.requests.*;
@@ -49,7 +50,7 @@ public class Wire {
    * Accepts plaintext connections at one port and relays them to another, authenticated as the
    * user.
    */
-  static ServerSocket relay(int from, int to, String user) throws IOException {
+  static ServerSocket relay(int from, int to, Supplier<String> user) throws IOException {
     var server = new ServerSocket(from, 100, InetAddress.getLoopbackAddress());
     background(
         server,
@@ -60,7 +61,7 @@ public class Wire {
             background(
                 client,
                 () -> {
-                  try (Socket broker = connect(to, user)) {
+                  try (Socket broker = connect(to, user.get())) {
                     broker.setSoTimeout(0);
                     background(
                         client, () -> broker.getInputStream().transferTo(client.getOutputStream()));

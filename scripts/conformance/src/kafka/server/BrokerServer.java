@@ -8,6 +8,7 @@ import org.apache.kafka.common.security.token.delegation.internals.DelegationTok
 import org.apache.kafka.coordinator.group.GroupCoordinator;
 import org.apache.kafka.metadata.BrokerState;
 import org.apache.kafka.metadata.KRaftMetadataCache;
+import org.apache.kafka.server.quota.QuotaFactory;
 import org.apache.kafka.storage.internals.log.LogManager;
 
 /** Stands in for Kafka's class of this name: a Millrace broker. */
@@ -102,6 +103,10 @@ public class BrokerServer implements KafkaBroker {
         .on("brokerId", args -> node.config.nodeId())
         .on("isConsumerGroupProtocolEnabled", args -> protocols.contains("consumer"))
         .as(KafkaApis.class);
+  }
+
+  public QuotaFactory.QuotaManagers quotaManagers() {
+    return security.quotas();
   }
 
   public Metrics metrics() {

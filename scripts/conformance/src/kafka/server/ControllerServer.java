@@ -7,7 +7,7 @@ import millrace.*;
 import org.apache.kafka.controller.Controller;
 import org.apache.kafka.metadata.KafkaConfigSchema;
 import org.apache.kafka.metadata.bootstrap.BootstrapMetadata;
-import org.apache.kafka.raft.LogOffsetMetadata;
+import org.apache.kafka.server.quota.QuotaFactory;
 
 /** Stands in for Kafka's class of this name: a Millrace controller. */
 public class ControllerServer {
@@ -20,10 +20,6 @@ public class ControllerServer {
     this.shared = shared;
     node = shared.node;
     cluster = new ClusterView(node);
-  }
-
-  private int port() {
-    return node.port(node.config.controllerListenerNames().get(0));
   }
 
   public SharedServer sharedServer() {
@@ -39,14 +35,14 @@ public class ControllerServer {
   }
 
   public CompletableFuture<Integer> socketServerFirstBoundPortFuture() {
-    return CompletableFuture.completedFuture(port());
+    return CompletableFuture.completedFuture(node.controllerPort());
   }
 
   public void startup() {
     node.start();
     node.await(
         () -> {
-          Wire.connect(port()).close();
+          Wire.connect(node.controllerPort()).close();
           return true;
         });
   }
@@ -61,6 +57,10 @@ public class ControllerServer {
     return new SecurityView(node, cluster).authorizer();
   }
 
+  public QuotaFactory.QuotaManagers quotaManagers() {
+    return new SecurityView(node, cluster).quotas();
+  }
+
   public SocketServer socketServer() {
     return cluster.sockets().as(SocketServer.class);
   }
@@ -70,7 +70,6 @@ public class ControllerServer {
   }
 
   public KafkaRaftManager<?> raftManager() {
-    Fake log = new Fake().on("endOffset", a -> new LogOffsetMetadata(node.metadataOffset()));
-    return new Fake().on("raftLog", a -> log).as(KafkaRaftManager.class);
+    return shared.raftManager();
   }
 }

@@ -36,6 +36,8 @@ public interface KafkaBroker {
 
   ReplicaManager replicaManager();
 
+  org.apache.kafka.server.quota.QuotaFactory.QuotaManagers quotaManagers();
+
   KafkaApis dataPlaneRequestProcessor();
 
   org.apache.kafka.common.metrics.Metrics metrics();

@@ -1,14 +1,19 @@
 package kafka.server;
 
+import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.util.Collection;
 import java.util.Map;
+import java.util.OptionalInt;
 import java.util.concurrent.CompletableFuture;
+import kafka.raft.KafkaRaftManager;
 import millrace.*;
 import org.apache.kafka.common.metrics.Metrics;
 import org.apache.kafka.common.utils.Time;
 import org.apache.kafka.image.loader.MetadataLoader;
 import org.apache.kafka.metadata.properties.MetaPropertiesEnsemble;
+import org.apache.kafka.raft.LeaderAndEpoch;
+import org.apache.kafka.raft.LogOffsetMetadata;
 import org.apache.kafka.server.ServerSocketFactory;
 
 /** Stands in for Kafka's class of this name, and owns the node's Millrace process. */
@@ -33,6 +38,22 @@ public class SharedServer {
 
   public MetaPropertiesEnsemble metaPropsEnsemble() {
     return directories;
+  }
+
+  public KafkaConfig controllerConfig() {
+    return node.config;
+  }
+
+  public KafkaRaftManager<?> raftManager() {
+    Fake log = new Fake().on("endOffset", a -> new LogOffsetMetadata(node.metadataOffset()));
+    Fake client = new Fake().on("leaderAndEpoch", a -> leaderAndEpoch());
+    return new Fake().on("raftLog", a -> log).on("client", a -> client).as(KafkaRaftManager.class);
+  }
+
+  private LeaderAndEpoch leaderAndEpoch() throws IOException {
+    int leader = (int) node.metric("kafka_server_raft_metrics_current_leader", -1);
+    int epoch = (int) node.metric("kafka_server_raft_metrics_current_epoch", 0);
+    return new LeaderAndEpoch(leader < 0 ? OptionalInt.empty() : OptionalInt.of(leader), epoch);
   }
 
   public MetadataLoader loader() {
