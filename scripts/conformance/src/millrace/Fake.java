@@ -28,14 +28,15 @@ public class Fake {
           Proxy.newProxyInstance(
               type.getClassLoader(), new Class<?>[] {type}, (p, m, a) -> call(type, m, a)));
     }
-    String maker = Modifier.isFinal(type.getModifiers()) ? MockMakers.INLINE : MockMakers.SUBCLASS;
-    return Mockito.mock(
-        type,
+    var settings =
         Mockito.withSettings()
             .stubOnly()
-            .withoutAnnotations()
-            .mockMaker(maker)
-            .defaultAnswer(i -> call(type, i.getMethod(), i.getArguments())));
+            .defaultAnswer(i -> call(type, i.getMethod(), i.getArguments()));
+    return Mockito.mock(
+        type,
+        Modifier.isFinal(type.getModifiers())
+            ? settings.mockMaker(MockMakers.INLINE)
+            : settings.mockMaker(MockMakers.SUBCLASS).withoutAnnotations());
   }
 
   private Object call(Class<?> type, Method method, Object[] arguments) throws Exception {

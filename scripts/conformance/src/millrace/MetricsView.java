@@ -49,7 +49,11 @@ public class MetricsView {
   private static void registerUncleanElections() {
     var name =
         new com.yammer.metrics.core.MetricName(MetricsView.class, "UncleanLeaderElectionsPerSec");
-    var meter = new Fake().on("count", args -> uncleanElections()).on("stop", args -> null);
+    var meter =
+        new Fake()
+            .on("count", args -> uncleanElections())
+            .on("processWith", args -> null)
+            .on("stop", args -> null);
     try {
       var add =
           MetricsRegistry.class.getDeclaredMethod("getOrAdd", name.getClass(), Metric.class);
@@ -75,7 +79,7 @@ public class MetricsView {
 
   public Fake registry() {
     return new Fake()
-        .on("metricName", args -> name(args[0], args[1], tags(args[2])))
+        .on("metricName", args -> name(args[0], args[1], tags(args[args.length - 1])))
         .on("metrics", args -> new LiveMetrics());
   }
 

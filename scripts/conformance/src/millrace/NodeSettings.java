@@ -157,6 +157,7 @@ final class NodeSettings {
     String module = "org.apache.kafka.common.security.plain.PlainLoginModule";
     protocols.put(listener, "SASL_PLAINTEXT");
     values.put(prefix + ".sasl.enabled.mechanisms", "PLAIN");
+    values.put(prefix + ".plain.connections.max.reauth.ms", "0");
     String users =
         Stream.concat(Stream.of(user), QUOTA_USERS.stream())
             .distinct()
