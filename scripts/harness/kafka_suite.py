@@ -18,6 +18,7 @@ ISOLATED = [
     *["sh", "-c", 'ip link set lo up && exec "$@"', "-"],
 ]
 JAVA = ["java", "-ea", "-Xmx500m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData"]
+KDC_ACCESS = "--add-opens=java.security.jgss/sun.security.krb5=ALL-UNNAMED"
 # Our classes come first, and replace Kafka's servers.
 CLASS_PATH = f"{INSTALLED}/classes:{SOURCE}/src:{INSTALLED}/jars/*"
 
@@ -65,5 +66,5 @@ def _start_runner(directory: Path, pattern: str, index: int) -> subprocess.Popen
     [agent] = (INSTALLED / "jars").glob("byte-buddy-agent-*.jar")  # Mockito cannot attach it in the PID namespace
     arguments = ["millrace.Runner", str(SOURCE / "suites.txt"), pattern, str(directory)]
     with own.with_suffix(".log").open("a") as log:
-        command = [*ISOLATED, *JAVA, f"-javaagent:{agent}", *properties, "-cp", CLASS_PATH, *arguments]
+        command = [*ISOLATED, *JAVA, KDC_ACCESS, f"-javaagent:{agent}", *properties, "-cp", CLASS_PATH, *arguments]
         return subprocess.Popen(command, cwd=own, stdout=log, stderr=log)

@@ -90,11 +90,26 @@ async fn check(
     if changes.is_empty() {
         return Ok(());
     }
+    let after = changed_settings(shard, is_default, &changes)?;
+    changes.retain(|(name, _)| SecurityInputs::includes(name));
+    if changes.is_empty() {
+        return Ok(());
+    }
+    warn_of_unknown_listeners(&after, &changes);
+    check_security(shard, after, changes).await
+}
+
+/// Returns the settings after the changes, if these add no problem.
+fn changed_settings(
+    shard: &Shard,
+    is_default: bool,
+    changes: &[Change],
+) -> Result<Box<Settings>, ApiError> {
     let mut cluster = dynamic_configs(shard, &ConfigResource::default_broker());
     let mut own = dynamic_configs(shard, &ConfigResource::broker(shard.settings.node_id));
     let (_, earlier_problems) = shard.settings.with_dynamic(&cluster, &own);
     let changed = if is_default { &mut cluster } else { &mut own };
-    for (name, value) in &changes {
+    for (name, value) in changes {
         match value {
             Some(value) => changed.insert(name.clone(), value.clone()),
             None => changed.remove(name),
@@ -109,16 +124,11 @@ async fn check(
     if !reasons.is_empty() {
         return Err(invalid_request(reasons.join("; ")));
     }
-    for (name, value) in &changes {
+    for (name, value) in changes {
         broker_changes::check(&shard.settings, &after, name, value.as_deref())
             .map_err(invalid_request)?;
     }
-    changes.retain(|(name, _)| SecurityInputs::includes(name));
-    if changes.is_empty() {
-        return Ok(());
-    }
-    warn_of_unknown_listeners(&after, &changes);
-    check_security(shard, after, changes).await
+    Ok(Box::new(after))
 }
 
 /// Leaves out the configs of other subjects, and those that the controller rejects with Kafka's message.
@@ -162,7 +172,7 @@ fn warn_of_unknown_listeners(settings: &Settings, changes: &[Change]) {
 /// Loads the listeners to which a change applies.
 async fn check_security(
     shard: &Shard,
-    after: Settings,
+    after: Box<Settings>,
     changes: Vec<Change>,
 ) -> Result<(), ApiError> {
     let security = shard.clients.security.load_full();
