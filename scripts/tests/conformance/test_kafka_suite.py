@@ -11,12 +11,19 @@ from broker import fresh_directory
 from harness import kafka_suite
 from harness.kafka_suite import PASSED, WITHOUT_BROKER
 
-SHORT_SELECTION = "ConsumerProtocolMigrationTest#test(DowngradeFromEmpty|ClassicMemberJoin)|OffsetDeleteRequestTest"
+SHORT_SELECTION = "|".join(
+    [
+        "ConsumerProtocolMigrationTest#test(DowngradeFromEmpty|DowngradeMigration|ClassicMemberJoin)",
+        "OffsetDeleteRequestTest",
+        "AlterUserScramCredentialsRequestTest#testAlterAndDescribe",
+        "ProduceRequestTest#testProduceWithTimestamp",
+    ]
+)
 
 
 @pytest.mark.parametrize(
     ("selection", "runners"),
-    [pytest.param(SHORT_SELECTION, 1, id="short"), pytest.param("", 4, id="all", marks=pytest.mark.long)],
+    [pytest.param(SHORT_SELECTION, 1, id="short"), pytest.param("", 6, id="all", marks=pytest.mark.long)],
 )
 def test_kafkas_integration_tests(request, selection, runners):
     if subprocess.run([*kafka_suite.ISOLATED, "true"]).returncode:

@@ -72,7 +72,8 @@ public class LogView {
   }
 
   private LogConfig config(String topic) throws IOException {
-    return new LogConfig(cluster.configs(ConfigResource.Type.TOPIC, topic, true));
+    var overridden = cluster.configs(ConfigResource.Type.TOPIC, topic, false).stringPropertyNames();
+    return new LogConfig(cluster.configs(ConfigResource.Type.TOPIC, topic, true), overridden);
   }
 
   private String directoryOf(TopicPartition p, boolean isFuture) throws IOException {

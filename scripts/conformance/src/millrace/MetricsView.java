@@ -26,8 +26,11 @@ public class MetricsView {
       "kafka_controller_controllerstats_uncleanleaderelections_total";
   private static final Map<String, String> REQUEST_OF_QUOTA =
       Map.of("Produce", "Produce", "Fetch", "FetchConsumer");
+  private static final long SCRAPE_INTERVAL_MS = 1000;
 
   private final Node node;
+  private final Map<MetricName, Double> throttleTimes = new HashMap<>();
+  private long scrapedAtMs;
 
   public MetricsView(Node node) {
     this.node = node;
@@ -89,7 +92,7 @@ public class MetricsView {
     public KafkaMetric get(Object key) {
       var name = (MetricName) key;
       if (!name.name().equals("throttle-time")) throw Outcome.internal("the metric " + name.name());
-      return metric(name, () -> throttleTime(name));
+      return metric(name, () -> recentThrottleTime(name));
     }
 
     @Override
@@ -103,6 +106,16 @@ public class MetricsView {
           .map(metric -> Map.entry(metric.metricName(), metric))
           .collect(Collectors.toSet());
     }
+  }
+
+  /** Tests poll after every record, and a scrape each time would keep them below their quota. */
+  private synchronized double recentThrottleTime(MetricName name) {
+    long now = System.currentTimeMillis();
+    if (now - scrapedAtMs > SCRAPE_INTERVAL_MS) {
+      throttleTimes.clear();
+      scrapedAtMs = now;
+    }
+    return throttleTimes.computeIfAbsent(name, this::throttleTime);
   }
 
   /** Not a number for a client that was not throttled, as in Kafka. */

@@ -8,6 +8,9 @@ import org.apache.kafka.common.config.ConfigResource;
 
 /** A node's configuration, whose originals include the dynamic configs of a running broker. */
 final class NodeConfig extends KafkaConfig {
+  /** The configs for whose change tests wait. They read some of the others all the time. */
+  private static final String LOOKED_UP = "log\\.(?!dir).*|.*cached\\.buffer\\.max\\.bytes";
+
   /** Null while the superclass is constructed. */
   private final Node node;
 
@@ -20,11 +23,9 @@ final class NodeConfig extends KafkaConfig {
     return node != null && node.isBroker && node.isRunning();
   }
 
-  /** Only the configs of logs are looked up, because tests read the others all the time. */
   @Override
   public Object get(String name) {
-    boolean isOfLogs = name.startsWith("log.") && !name.startsWith("log.dir");
-    return isOfLogs && isRunningBroker()
+    return name.matches(LOOKED_UP) && isRunningBroker()
         ? new KafkaConfig(originals(), false).get(name)
         : super.get(name);
   }

@@ -85,9 +85,9 @@ public class SecurityView {
         quotaManager("producer_byte_rate").as(ClientQuotaManager.class),
         quotaManager("request_percentage").as(ClientRequestQuotaManager.class),
         quotaManager("controller_mutation_rate").as(ControllerMutationQuotaManager.class),
-        null,
-        null,
-        null,
+        new Fake().as(ReplicationQuotaManager.class),
+        new Fake().as(ReplicationQuotaManager.class),
+        new Fake().as(ReplicationQuotaManager.class),
         Optional.empty());
   }
 
