@@ -4,7 +4,7 @@ import gzip
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import TypeVar
+from typing import Any, TypeVar
 
 import google_crc32c
 
@@ -35,7 +35,7 @@ T = TypeVar("T")
 class Topic:
     """A new topic, whose first partition is open on `node`."""
 
-    def __init__(self, cluster: Cluster, name: str, configs: Mapping[str, object], **layout: object) -> None:
+    def __init__(self, cluster: Cluster, name: str, configs: Mapping[str, object], **layout: Any) -> None:
         cluster.admin.create_topic(name, configs=configs, **layout)
         self.name = name
         self.node: Node = cluster.admin.leader(name)
@@ -86,7 +86,7 @@ def from_each_source(
     values: Sequence[T],
     configs: Mapping[str, object] | None = None,
     settings: Mapping[str, object] | None = None,
-    **layout: object,
+    **layout: Any,
 ) -> Iterator[tuple[Topic, T]]:
     """Starts the cluster, and yields an empty topic for each value. `names` are the topic's and the broker's.
 
@@ -116,7 +116,7 @@ def alter_topic(cluster: Cluster, topic: Topic, configs: Mapping[str, object]) -
 def _wait_for_metadata(cluster: Cluster) -> None:
     """A shard that serves a new topic has applied all earlier changes."""
     running = [node for node in cluster.brokers if node.alive()]
-    assignment = [[node.id] for node in running for _ in range(int(node.settings["millrace.shards"]))]
+    assignment = [[node.id] for node in running for _ in range(int(str(node.settings["millrace.shards"])))]
     cluster.admin.create_topic(f"barrier-{time.monotonic_ns()}", assignment=assignment)
 
 

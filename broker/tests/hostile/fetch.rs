@@ -352,8 +352,8 @@ fn a_client_cannot_fetch_as_a_follower() {
                 .filter(|code| *code != 0)
                 .collect();
             let expected = match version {
-                ..=12 => ErrorCode::UnknownLeaderEpoch.code(),
-                _ => ErrorCode::UnknownTopicId.code(), // the request has names
+                ..=12 => ErrorCode::NotLeaderOrFollower.code(), // it has no leader epoch
+                _ => ErrorCode::UnknownTopicId.code(),          // the request has names
             };
             assert!(
                 !codes.is_empty(),
