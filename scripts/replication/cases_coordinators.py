@@ -272,7 +272,7 @@ def share_new_partitions(lab: Lab) -> None:
 
 @case
 def share_leader_hint(lab: Lab) -> None:
-    """`CurrentLeader` names a live leader with `NOT_LEADER_OR_FOLLOWER`, and is -1/-1 otherwise."""
+    """`CurrentLeader` has the leader, if any, and its epoch with `NOT_LEADER_OR_FOLLOWER`, and is -1/-1 otherwise."""
     asked, leader = lab.start_cluster(2)
     lab.create_topic(asked, "t", "2")
     topic, no_hint = topic_id(asked, "t"), {"leader_id": -1, "leader_epoch": -1}
@@ -293,4 +293,5 @@ def share_leader_hint(lab: Lab) -> None:
 
     leader.stop()
     wait_for("the partition has no leader", lambda: partition_state(asked, "t").leader < 0, asked)
-    assert share_fetch(asked, topic, 0)["current_leader"] == no_hint
+    offline = share_fetch(asked, topic, 0)["current_leader"]
+    assert offline["leader_id"] == -1 and offline["leader_epoch"] > 0, offline
