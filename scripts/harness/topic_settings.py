@@ -4,7 +4,7 @@ import gzip
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import TypedDict, TypeVar, Unpack
 
 import google_crc32c
 
@@ -32,10 +32,17 @@ SINGLE_BATCHES = {"segment.index.bytes": 12}
 T = TypeVar("T")
 
 
+class Layout(TypedDict, total=False):
+    """Arguments of `Admin.create_topic`."""
+
+    partitions: int
+    assignment: list[list[int]]
+
+
 class Topic:
     """A new topic, whose first partition is open on `node`."""
 
-    def __init__(self, cluster: Cluster, name: str, configs: Mapping[str, object], **layout: Any) -> None:
+    def __init__(self, cluster: Cluster, name: str, configs: Mapping[str, object], **layout: Unpack[Layout]) -> None:
         cluster.admin.create_topic(name, configs=configs, **layout)
         self.name = name
         self.node: Node = cluster.admin.leader(name)
@@ -86,7 +93,7 @@ def from_each_source(
     values: Sequence[T],
     configs: Mapping[str, object] | None = None,
     settings: Mapping[str, object] | None = None,
-    **layout: Any,
+    **layout: Unpack[Layout],
 ) -> Iterator[tuple[Topic, T]]:
     """Starts the cluster, and yields an empty topic for each value. `names` are the topic's and the broker's.
 
