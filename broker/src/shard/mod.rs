@@ -31,6 +31,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use config::Settings;
+use config::dynamic::ConfigMap;
 use config::topic::TopicConfig;
 use coordinator::group::Groups;
 use coordinator::share::states::ShareStates;
@@ -374,19 +375,19 @@ impl Shard {
         futures_lite::future::or(follow, work).await
     }
 
+    /// The known dynamic configs of a broker. The others stay in the metadata, but have no effect.
+    pub(crate) fn dynamic_configs(&self, resource: &ConfigResource) -> ConfigMap {
+        let image = self.image();
+        let values = image.configs.of(resource);
+        let mut configs = values.map(|values| (**values).clone()).unwrap_or_default();
+        configs.retain(|name, _| ConfigCatalog::setting(ResourceType::Broker, name).is_some());
+        configs
+    }
+
     /// Applies the dynamic broker configs, which include the defaults of all topics.
     fn apply_broker_configs(self: &Rc<Self>) {
-        let image = self.image();
-        // Unknown configs stay in the metadata for the client that set them, but have no effect here.
-        let is_known = |name: &str| ConfigCatalog::setting(ResourceType::Broker, name).is_some();
-        let dynamic = |resource: ConfigResource| {
-            let overrides = image.configs.of(&resource).map(|values| (**values).clone());
-            let mut overrides = overrides.unwrap_or_default();
-            overrides.retain(|name, _| is_known(name));
-            overrides
-        };
-        let cluster = dynamic(ConfigResource::default_broker());
-        let broker = dynamic(ConfigResource::broker(self.settings.node_id));
+        let cluster = self.dynamic_configs(&ConfigResource::default_broker());
+        let broker = self.dynamic_configs(&ConfigResource::broker(self.settings.node_id));
         let (settings, problems) = self.settings.with_dynamic(&cluster, &broker);
         *self.current_settings.borrow_mut() = Arc::new(settings);
         for problem in problems {

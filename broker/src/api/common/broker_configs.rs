@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use config::Settings;
 use config::broker_changes;
-use config::dynamic::ConfigMap;
 use config::listener_config::{LISTENER_PREFIX, ListenerConfig};
 use config::load::with_current_stores;
 use config::setting::Update;
@@ -47,7 +46,8 @@ pub(crate) async fn check_replacement(
         return Ok(());
     };
     let is_deleted = |name: &String| request.configs.iter().all(|config| config.name != *name);
-    let deleted = dynamic_configs(shard, &resource)
+    let deleted = shard
+        .dynamic_configs(&resource)
         .into_keys()
         .filter(is_deleted);
     let set = request
@@ -60,14 +60,6 @@ pub(crate) async fn check_replacement(
         deleted.map(|name| (name, None)).chain(set).collect(),
     )
     .await
-}
-
-fn dynamic_configs(shard: &Shard, resource: &ConfigResource) -> ConfigMap {
-    let image = shard.image();
-    let values = image.configs.of(resource);
-    let mut configs = values.map(|values| (**values).clone()).unwrap_or_default();
-    configs.retain(|name, _| table::find_broker(name).is_some()); // the others have no effect
-    configs
 }
 
 /// The resource, if it is this broker or the default of all brokers.
@@ -105,8 +97,8 @@ fn changed_settings(
     is_default: bool,
     changes: &[Change],
 ) -> Result<Box<Settings>, ApiError> {
-    let mut cluster = dynamic_configs(shard, &ConfigResource::default_broker());
-    let mut own = dynamic_configs(shard, &ConfigResource::broker(shard.settings.node_id));
+    let mut cluster = shard.dynamic_configs(&ConfigResource::default_broker());
+    let mut own = shard.dynamic_configs(&ConfigResource::broker(shard.settings.node_id));
     let (_, earlier_problems) = shard.settings.with_dynamic(&cluster, &own);
     let changed = if is_default { &mut cluster } else { &mut own };
     for (name, value) in changes {
