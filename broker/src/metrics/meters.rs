@@ -66,11 +66,12 @@ pub(crate) struct Meters {
     pub(crate) replica_lags: HashMap<PartitionId, i64>,
 }
 
-/// The numbers of connections that a listener has opened and closed, and of failed authentications.
+/// The numbers of connections that a listener has opened and closed, and of its authentications.
 #[derive(Debug, Default, Clone, Copy)]
 pub(crate) struct ConnectionCounters {
     pub(crate) opened: u64,
     pub(crate) closed: u64,
+    pub(crate) authentications: u64,
     pub(crate) failed_authentications: u64,
 }
 

@@ -58,6 +58,7 @@ impl Totals {
             let total = self.connections.entry(listener).or_default();
             total.opened += counts.opened;
             total.closed += counts.closed;
+            total.authentications += counts.authentications;
             total.failed_authentications += counts.failed_authentications;
         }
         for (client, usage) in shard.clients {

@@ -199,6 +199,11 @@ impl Connection {
         self.authentication_deadline.set(None);
     }
 
+    pub(super) fn count_authentication(&self) {
+        let mut meters = self.shard.meters.borrow_mut();
+        meters.connections_of(self.listener).authentications += 1;
+    }
+
     pub(super) fn start_authentication_timer(&self) {
         self.authentication_deadline
             .update(|due| due.or_else(|| Some(clock::monotonic() + AUTHENTICATION_TIMEOUT)));
@@ -467,6 +472,7 @@ async fn open_transport(
             return None;
         };
         connection.set_principal(principal);
+        connection.count_authentication();
     }
     Some((read_half, write_half))
 }

@@ -22,6 +22,7 @@ const TICKET_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) struct SaslAuthenticator {
     config: Arc<SaslServerConfig>,
     session: Session,
+    has_authenticated: bool,
 }
 
 impl SaslAuthenticator {
@@ -29,6 +30,7 @@ impl SaslAuthenticator {
         Box::new(Self {
             config,
             session: Session::new(),
+            has_authenticated: false,
         })
     }
 
@@ -78,6 +80,9 @@ impl SaslAuthenticator {
             }
             Ok(Step::Authenticated(reply, principal)) => {
                 connection.set_principal(principal);
+                if !std::mem::replace(&mut self.has_authenticated, true) {
+                    connection.count_authentication();
+                }
                 if let Some(reply) = reply {
                     send(response_queue, reply);
                 }

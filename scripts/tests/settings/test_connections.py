@@ -184,6 +184,16 @@ def test_requests_are_limited_before_and_after_authentication(cluster):
     assert [has_response(size, is_authenticated=True) for size in (2000, 2001)] == [True, False]
 
 
+def test_each_authenticated_connection_is_counted(cluster):
+    port = start_with_sasl(cluster, {})
+    name = "kafka_server_socket_server_metrics_successful_authentication_total"
+    [node] = cluster.nodes
+    with Connection(port) as accepted, Connection(port) as rejected:
+        assert not authenticate(accepted, USER.only_message())
+        assert authenticate(rejected, b"\0node\0wrong")
+    wait_until(lambda: node.metric(name) == 1, "one authentication is counted")
+
+
 def test_a_failed_authentication_is_delayed(cluster):
     port = start_with_sasl(cluster, {"connection.failed.authentication.delay.ms": 600})
     with Connection(port) as connection:

@@ -227,6 +227,11 @@ fn connections(scrape: &Scrape<'_>, out: &mut Exposition) {
         &|listener| window.rate(|totals| counters(totals, listener).closed as f64),
     );
     per_listener(
+        "successful_authentication_total",
+        "Number of connections that authenticated with SASL or TLS, per listener.",
+        &|listener| counters(window.now, listener).authentications as f64,
+    );
+    per_listener(
         "failed_authentication_total",
         "Number of failed SASL authentications and TLS handshakes, per listener.",
         &|listener| counters(window.now, listener).failed_authentications as f64,
