@@ -20,6 +20,8 @@ import org.apache.kafka.server.metrics.KafkaYammerMetrics;
 /** The metrics that tests read, from a node's HTTP port and log. */
 public class MetricsView {
   private static final String EXPIRED_SESSION = "the SASL session expired";
+  private static final String AUTHENTICATIONS =
+      "kafka_server_socket_server_metrics_successful_authentication_total";
   private static final String FAILED_AUTHENTICATIONS =
       "kafka_server_socket_server_metrics_failed_authentication_total";
   private static final String UNCLEAN_ELECTIONS =
@@ -100,6 +102,8 @@ public class MetricsView {
       Map<String, DoubleSupplier> values =
           Map.of(
               "expired-connections-killed-count", () -> expiredSessions(node),
+              "successful-authentication-total", () -> sum(AUTHENTICATIONS),
+              "failed-authentication-total", () -> sum(FAILED_AUTHENTICATIONS),
               "failed-reauthentication-total", () -> sum(FAILED_AUTHENTICATIONS));
       return values.entrySet().stream()
           .map(value -> metric(name(value.getKey(), "", Map.of()), value.getValue()))

@@ -15,7 +15,7 @@ import org.apache.kafka.common.requests.AbstractResponse;
  * Kafka formatted.
  */
 public final class Node {
-  static final List<Node> ALL = new CopyOnWriteArrayList<>();
+  public static final List<Node> ALL = new CopyOnWriteArrayList<>();
   private static final long TIMEOUT_MS = 40_000;
 
   public final KafkaConfig config;

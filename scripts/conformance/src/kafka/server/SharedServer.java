@@ -50,9 +50,12 @@ public class SharedServer {
     return new Fake().on("raftLog", a -> log).on("client", a -> client).as(KafkaRaftManager.class);
   }
 
+  /** A node that is only a broker has no Raft metrics, so a controller reports for it. */
   private LeaderAndEpoch leaderAndEpoch() throws IOException {
-    int leader = (int) node.metric("kafka_server_raft_metrics_current_leader", -1);
-    int epoch = (int) node.metric("kafka_server_raft_metrics_current_epoch", 0);
+    var controllers = Node.ALL.stream().filter(other -> other.isController && other.isRunning());
+    Node source = node.isController ? node : controllers.findFirst().orElse(node);
+    int leader = (int) source.metric("kafka_server_raft_metrics_current_leader", -1);
+    int epoch = (int) source.metric("kafka_server_raft_metrics_current_epoch", 0);
     return new LeaderAndEpoch(leader < 0 ? OptionalInt.empty() : OptionalInt.of(leader), epoch);
   }
 
