@@ -85,6 +85,10 @@ impl Acquisition {
 pub(super) struct InFlightBatches(BTreeMap<i64, i64>);
 
 impl InFlightBatches {
+    pub(super) fn count(&self) -> usize {
+        self.0.len()
+    }
+
     pub(super) fn insert(&mut self, offsets: &Range<i64>) {
         self.0.insert(offsets.start, offsets.end);
     }

@@ -342,10 +342,11 @@ impl Window {
     }
 
     /// Returns the first offset beyond the limit of record locks. Deleted records do not count, unless
-    /// dead letters are waiting or spans have accumulated behind them, which only this limit bounds.
+    /// dead letters are waiting or entries have accumulated behind them, which only this limit bounds.
     fn room_end(&self, rules: &DeliveryRules) -> i64 {
-        let has_many_spans = i64::try_from(self.spans.len()).is_ok_and(|n| n > rules.locks_max);
-        let first = if self.has_dead_letters() || has_many_spans {
+        let entries = self.spans.len().max(self.in_flight.count());
+        let has_many_entries = i64::try_from(entries).is_ok_and(|n| n > rules.locks_max);
+        let first = if self.has_dead_letters() || has_many_entries {
             self.start
         } else {
             self.start.max(self.log_start)

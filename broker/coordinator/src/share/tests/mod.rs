@@ -238,10 +238,14 @@ fn a_lock_on_a_deleted_record_does_not_hold_back_later_records() {
 
 #[test]
 fn the_state_behind_a_lock_on_a_deleted_record_is_bounded() {
+    assert_bounded_behind_a_lock([AcknowledgeType::Accept, AcknowledgeType::Reject]);
+    assert_bounded_behind_a_lock([AcknowledgeType::Accept; 2]);
+}
+
+fn assert_bounded_behind_a_lock(outcomes: [AcknowledgeType; 2]) {
     let now = Duration::ZERO;
     let mut window = Window::new(0, &[]);
     fetch(&mut window, "a", 1, true, now);
-    let outcomes = [AcknowledgeType::Accept, AcknowledgeType::Reject];
     let mut finished = 0;
     for (offset, outcome) in (1..END).zip(outcomes.into_iter().cycle()) {
         window.archive_deleted(offset);
