@@ -1,13 +1,13 @@
 //! Dynamic changes that a running broker rejects, although its configuration file could have those values. Pure.
 
-use std::collections::HashSet;
-
 use super::cluster;
 use super::dynamic::ConfigMap;
 use super::effective::{Reader, Settings};
-use super::listener_config::ListenerConfig;
+use super::layers::Layer;
+use super::listener_config::{LISTENER_PREFIX, ListenerConfig};
 use super::problem::Problem;
 use super::relations::PROTOCOL_MAP;
+use super::setting::Update;
 use super::table;
 use super::tiering::check_default_retention;
 
@@ -15,6 +15,7 @@ const SERVICE_NAME: &str = "sasl.kerberos.service.name";
 const NEEDS_RESTART: &str =
     "cannot change while the broker runs; set it in the configuration file and restart the broker";
 
+const LISTENER_DEFINITIONS: [&str; 2] = ["listeners", PROTOCOL_MAP];
 const CLEANER_THREAD_BYTES: i64 = 1 << 20;
 const CLEANER_MEMORY: [&str; 2] = ["log.cleaner.dedupe.buffer.size", "log.cleaner.threads"];
 /// Prefixes of names.
@@ -30,23 +31,32 @@ pub fn depends_on_others(name: &str) -> bool {
     has_prefix(name, &CONNECTIONS) || has_prefix(name, &RETENTION) || CLEANER_MEMORY.contains(&name)
 }
 
-/// Removes the dynamic configs that cause these problems. Returns whether there were any left to remove.
-pub(crate) fn remove_causes(configs: &mut [ConfigMap], problems: &[Problem]) -> bool {
-    let named: HashSet<&str> = problems.iter().map(|problem| &*problem.name).collect();
-    // A problem may name the static setting with which a dynamic one conflicts.
-    let causes: [&dyn Fn(&str) -> bool; 3] = [
-        &|name| named.contains(name),
-        &|name| has_prefix(name, &CONNECTIONS),
-        &|_| true,
-    ];
-    let count = |configs: &[ConfigMap]| configs.iter().map(ConfigMap::len).sum::<usize>();
-    let before = count(configs);
-    causes.into_iter().any(|is_cause| {
-        for map in &mut *configs {
-            map.retain(|name, _| !is_cause(name));
-        }
-        count(configs) < before
-    })
+/// Why a dynamic config must not apply, whatever the other settings are. Apache Kafka's controller stores such configs.
+pub fn never_applies(name: &str, text: &str) -> Option<&'static str> {
+    let setting = table::find_broker(name)?;
+    if setting.update == Update::ReadOnly && !name.starts_with(LISTENER_PREFIX) {
+        return Some(NEEDS_RESTART);
+    }
+    let retains_nothing = name == "log.retention.ms" && text.trim().parse() == Ok(0);
+    retains_nothing.then_some("must be unlimited (-1) or, greater than or equal to 1")
+}
+
+/// Removes the dynamic configs that most likely cause these problems. Returns whether there were any.
+pub(crate) fn remove_causes(
+    cluster: &mut ConfigMap,
+    broker: &mut ConfigMap,
+    problems: &[Problem],
+) -> bool {
+    let named: Vec<&str> = problems.iter().map(|problem| &*problem.name).collect();
+    // A problem may name the static setting with which a definition of listeners conflicts.
+    [&named[..], &LISTENER_DEFINITIONS]
+        .into_iter()
+        .any(|names| remove_all(broker, names) || remove_all(cluster, names))
+}
+
+fn remove_all(configs: &mut ConfigMap, names: &[&str]) -> bool {
+    let removed = names.iter().filter_map(|name| configs.remove(*name));
+    removed.count() > 0
 }
 
 fn has_prefix(name: &str, prefixes: &[&str]) -> bool {
@@ -70,6 +80,12 @@ pub fn check(
     name: &str,
     value: Option<&str>,
 ) -> Result<(), String> {
+    let mut given = after.layers().given(name).iter();
+    if value.is_some() && !given.any(|given| given.layer >= Layer::DynamicCluster) {
+        return Err(format!(
+            "{name}: cannot apply until the invalid dynamic configs in the broker's log are deleted"
+        ));
+    }
     if has_prefix(name, &RETENTION) {
         return check_default_retention(after.layers()).map_err(str::to_owned);
     }

@@ -21,7 +21,7 @@ use super::listeners::{Endpoint, SecurityProtocol};
 use super::memory;
 use super::monitoring::MonitoringSettings;
 use super::notices;
-use super::problem::{Notice, Problem};
+use super::problem::{Notice, Origin, Problem};
 use super::relations;
 use super::replication::ReplicationSettings;
 use super::setting::list_elements;
@@ -216,20 +216,29 @@ impl Settings {
 
     /// The settings of a running broker with these dynamic configs. The invalid ones are left out, and returned as
     /// problems. The controller or an earlier version may have accepted them, or the static settings may have changed.
+    /// If the invalid ones cannot be told from the others, the settings stay as they are.
     pub fn with_dynamic(
         &self,
         cluster: &BTreeMap<String, String>,
         broker: &BTreeMap<String, String>,
     ) -> (Self, Vec<Problem>) {
-        let mut configs = [cluster.clone(), broker.clone()];
-        let mut ignored = Vec::new();
+        let never_applied = cluster.iter().chain(broker).filter_map(|(name, text)| {
+            Some(Problem {
+                reason: broker_changes::never_applies(name, text)?.to_owned(),
+                origin: Some(Origin::Dynamic),
+                name: name.clone(),
+                value: None,
+            })
+        });
+        let mut ignored: Vec<_> = never_applied.collect();
+        let (mut cluster, mut broker) = (cluster.clone(), broker.clone());
         loop {
-            let layers = self.layers.with_dynamic(&configs[0], &configs[1]);
+            let layers = self.layers.with_dynamic(&cluster, &broker);
             let problems = match Self::resolve(layers, &self.machine) {
                 Ok((settings, _)) => return (settings, ignored),
                 Err(problems) => problems,
             };
-            let can_retry = broker_changes::remove_causes(&mut configs, &problems);
+            let can_retry = broker_changes::remove_causes(&mut cluster, &mut broker, &problems);
             ignored.extend(problems.into_iter().filter(|problem| {
                 table::find_broker(&problem.name).is_some() // an unknown name is only a hint
             }));

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use super::broker_changes::never_applies;
 use super::older_releases::{
     BROKER_TIMESTAMP_AFTER, KAFKA_4_METADATA_VERSION, NO_LIMIT, raise_to_minimum,
 };
@@ -137,6 +138,9 @@ impl Layers {
             (Layer::DynamicBroker, broker),
         ] {
             for (name, text) in values {
+                if never_applies(name, text).is_some() {
+                    continue;
+                }
                 layers.add(
                     name,
                     Given {

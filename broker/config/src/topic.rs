@@ -448,11 +448,13 @@ mod tests {
     }
 
     #[test]
-    fn a_dynamic_hour_beats_a_static_millisecond() {
-        let hours = BTreeMap::from([("log.retention.hours".to_owned(), "1".to_owned())]);
-        let layers = layers(&[("log.retention.ms", "5")]).with_dynamic(&hours, &BTreeMap::new());
-        let config = TopicConfig::from_layers(&BTreeMap::new(), &layers);
-        assert_eq!(config.retention_ms, Some(3_600_000));
+    fn a_stored_default_that_kafka_ignores_deletes_nothing() {
+        for (name, value) in [("log.retention.hours", "1"), ("log.retention.ms", "0")] {
+            let stored = BTreeMap::from([(name.to_owned(), value.to_owned())]);
+            let layers = layers(&[("log.retention.ms", "-1")]).with_dynamic(&stored, &stored);
+            let config = TopicConfig::from_layers(&BTreeMap::new(), &layers);
+            assert_eq!(config.retention_ms, None, "{name}");
+        }
     }
 
     #[test]

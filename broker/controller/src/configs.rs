@@ -5,6 +5,7 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
+use config::broker_changes::never_applies;
 use config::cordoned::CORDONED_LOG_DIRS;
 use config::dynamic::ConfigMap;
 use config::setting::{Kind, Setting, Update};
@@ -394,6 +395,26 @@ fn check_broker_changes(
     changes: &Changes,
 ) -> Result<(), ApiError> {
     let is_default = resource.name.is_empty();
+    check_broker_values(is_default, changes)?;
+    let cordons = changes
+        .iter()
+        .any(|(name, value)| name == CORDONED_LOG_DIRS && value.is_some());
+    if cordons && image.metadata_version() < CORDONED_DIRECTORIES {
+        let text = format!("{CORDONED_LOG_DIRS} requires metadata.version 4.3-IV0 or later.");
+        return Err(ApiError::new(ErrorCode::InvalidConfig, text));
+    }
+    check_min_isr(image, is_default, changes)
+}
+
+/// Validates each change of a broker's configs, or of the default of all brokers, by itself. Brokers do so too,
+/// because Apache Kafka's controller does not.
+///
+/// # Errors
+/// Kafka's message.
+pub fn check_broker_values(
+    is_default: bool,
+    changes: &[(String, Option<String>)],
+) -> Result<(), ApiError> {
     let updates = |wanted: Update| {
         let of = |name: &str| ConfigCatalog::setting(ResourceType::Broker, name);
         let fits = move |name: &str| of(name).is_some_and(|setting| setting.update == wanted);
@@ -436,29 +457,16 @@ fn check_broker_changes(
         if let (Some(setting), Some(value)) = (setting, value) {
             check_value(setting, value)
                 .map_err(|text| ApiError::new(ErrorCode::InvalidRequest, text))?;
+            if let Some(reason) = never_applies(name, value) {
+                return invalid(format!("{name} {reason}"));
+            }
         }
     }
-    let is_zero = |value: &String| value.trim().parse() == Ok(0);
-    let keeps_nothing = changes
-        .iter()
-        .any(|(name, value)| name == "log.retention.ms" && value.as_ref().is_some_and(is_zero));
-    if keeps_nothing {
-        return invalid(String::from(
-            "log.retention.ms must be unlimited (-1) or, greater than or equal to 1",
-        ));
-    }
-    let cordons = changes
-        .iter()
-        .any(|(name, value)| name == CORDONED_LOG_DIRS && value.is_some());
-    if cordons && image.metadata_version() < CORDONED_DIRECTORIES {
-        let text = format!("{CORDONED_LOG_DIRS} requires metadata.version 4.3-IV0 or later.");
-        return Err(ApiError::new(ErrorCode::InvalidConfig, text));
-    }
-    check_min_isr(image, is_default, changes)
+    Ok(())
 }
 
 /// Whether this is a keystore or truststore config, which can only be updated per listener.
-pub fn is_per_listener(name: &str) -> bool {
+fn is_per_listener(name: &str) -> bool {
     let prefixes = ["ssl.keystore.", "ssl.truststore.", "ssl.key."];
     let is_known = ConfigCatalog::setting(ResourceType::Broker, name).is_some();
     is_known && prefixes.iter().any(|prefix| name.starts_with(prefix))

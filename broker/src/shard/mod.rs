@@ -388,7 +388,8 @@ impl Shard {
     fn apply_broker_configs(self: &Rc<Self>) {
         let cluster = self.dynamic_configs(&ConfigResource::default_broker());
         let broker = self.dynamic_configs(&ConfigResource::broker(self.settings.node_id));
-        let (settings, problems) = self.settings.with_dynamic(&cluster, &broker);
+        let earlier = Arc::clone(&self.current_settings.borrow());
+        let (settings, problems) = earlier.with_dynamic(&cluster, &broker);
         *self.current_settings.borrow_mut() = Arc::new(settings);
         for problem in problems {
             tracing::error!("ignored invalid dynamic broker config: {problem}");

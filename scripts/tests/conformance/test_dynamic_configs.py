@@ -95,9 +95,19 @@ def test_a_default_retention_of_zero_is_rejected_on_every_listener(cluster):
         assert alter(port, "", "log.retention.ms", "0") == {INVALID_REQUEST}
 
 
-def test_a_config_of_an_unknown_listener_is_logged(cluster):
+def test_a_broker_validates_values_without_the_controller(cluster):
+    """Apache Kafka's controller would store them."""
+    controller, broker = cluster.add(CONTROLLER), cluster.add(BROKER)
+    cluster.start()
+    with controller.paused():
+        for name, value in (("log.retention.ms", "0"), ("log.retention.ms", "90d"), ("log.retention.hours", "1")):
+            assert alter(broker.port, "", name, value) == {INVALID_REQUEST}
+
+
+@pytest.mark.parametrize(("name", "value"), [("ssl.client.auth", "required"), ("max.connections", "2")])
+def test_a_config_of_an_unknown_listener_is_logged(cluster, name, value):
     [node] = cluster.start()
-    assert not alter(node.port, 1, "listener.name.plaintxt.ssl.client.auth", "required")
+    assert not alter(node.port, 1, f"listener.name.plaintxt.{name}", value)
     wait_until(lambda: node.log_lines("names no listener.*plaintxt"), "the broker warns")
 
 

@@ -527,6 +527,30 @@ fn the_write_budget_is_unset_or_at_least_100() {
     assert!(budget("millrace.disk.writes.per.second=0").is_err());
 }
 
+fn configs(pairs: &[(&str, &str)]) -> crate::dynamic::ConfigMap {
+    let pairs = pairs.iter();
+    pairs
+        .map(|&(name, text)| (name.into(), text.into()))
+        .collect()
+}
+
+#[test]
+fn an_invalid_dynamic_config_leaves_the_valid_ones_in_effect() {
+    const OVERRIDES: &str = "max.connections.per.ip.overrides";
+    let (settings, _) = load_file("").unwrap();
+    let cluster = configs(&[("max.connections.per.ip", "0"), (OVERRIDES, "127.0.0.1:9")]);
+    for invalid in [
+        (OVERRIDES, "127.0.0.1"),
+        ("listener.security.protocol.map", "PLAINTXT:PLAINTEXT"),
+        ("log.retention.hours", "1"),
+    ] {
+        let (changed, problems) = settings.with_dynamic(&cluster, &configs(&[invalid]));
+        assert!(!problems.is_empty(), "{invalid:?}");
+        assert_eq!(changed.limits.connections_per_ip_max, 0, "{invalid:?}");
+        assert_eq!(changed.value_of(OVERRIDES).unwrap().text, "127.0.0.1:9");
+    }
+}
+
 #[test]
 fn a_dynamic_value_takes_effect_and_a_wrong_one_does_not() {
     let (settings, _) = load_file("message.max.bytes=20").unwrap();

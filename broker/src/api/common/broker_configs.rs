@@ -7,10 +7,8 @@ use config::Settings;
 use config::broker_changes;
 use config::listener_config::{LISTENER_PREFIX, ListenerConfig};
 use config::load::with_current_stores;
-use config::setting::Update;
 use config::table;
-use controller::configs::{is_per_listener, new_value};
-use metadata::config_catalog::check_value;
+use controller::configs::{check_broker_values, new_value};
 use metadata::image::{ConfigResource, ResourceType};
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
@@ -78,7 +76,9 @@ async fn check(
     mut changes: Vec<Change>,
 ) -> Result<(), ApiError> {
     let is_default = resource.name.is_empty();
-    changes.retain(|change| needs_check(change, is_default));
+    check_broker_values(is_default, &changes)?;
+    warn_of_unknown_listeners(&shard.settings, &changes);
+    changes.retain(|(name, _)| depends_on_static_settings(name));
     if changes.is_empty() {
         return Ok(());
     }
@@ -87,7 +87,6 @@ async fn check(
     if changes.is_empty() {
         return Ok(());
     }
-    warn_of_unknown_listeners(&after, &changes);
     check_security(shard, after, changes).await
 }
 
@@ -123,24 +122,8 @@ fn changed_settings(
     Ok(Box::new(after))
 }
 
-/// Leaves out the configs of other subjects, and those that the controller rejects with Kafka's message.
-fn needs_check((name, value): &Change, is_default: bool) -> bool {
-    let Some(setting) = table::find_broker(name) else {
-        return false;
-    };
-    if !is_default && name.starts_with(LISTENER_PREFIX) {
-        return true;
-    }
-    let is_allowed = match setting.update {
-        Update::ClusterWide => true,
-        Update::PerBroker => !is_default && !is_per_listener(name),
-        Update::ReadOnly => false,
-    };
-    is_allowed
-        && broker_changes::depends_on_others(name)
-        && value
-            .as_ref()
-            .is_none_or(|value| check_value(setting, value).is_ok())
+fn depends_on_static_settings(name: &str) -> bool {
+    table::find_broker(name).is_some() && broker_changes::depends_on_others(name)
 }
 
 /// Such a config may prepare a listener that a restart will add, or its listener may be misspelt.
