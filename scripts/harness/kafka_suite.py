@@ -17,7 +17,13 @@ ISOLATED = [
     *["unshare", "--net", "--pid", "--kill-child", "--mount-proc", *(["--map-root-user"] if os.geteuid() else [])],
     *["sh", "-c", 'ip link set lo up && exec "$@"', "-"],
 ]
-JAVA = ["java", "-ea", "-Xmx500m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData"]
+JAVA = [
+    *["java", "-ea", "-Xmx500m", "-XX:+UseSerialGC", "-XX:-UsePerfData"],
+    # The optimizing compiler pays only for generating RSA keys, which the TLS tests do for every client.
+    *["-XX:+UnlockDiagnosticVMOptions", f"-XX:CompilerDirectivesFile={SOURCE}/compiler-directives.json"],
+]
+# These exceed a byte rate with one small record at a time, which they cannot do on a saturated machine.
+NEED_IDLE_MACHINE = "QuotaTest#test(ThrottledProducerConsumer|QuotaOverrideDelete)"
 KDC_ACCESS = "--add-opens=java.security.jgss/sun.security.krb5=ALL-UNNAMED"
 # Our classes come first, and replace Kafka's servers.
 CLASS_PATH = f"{INSTALLED}/classes:{SOURCE}/src:{INSTALLED}/jars/*"
@@ -32,6 +38,23 @@ class Result(NamedTuple):
 
 
 def run(directory: Path, pattern: str, runners: int) -> list[Result]:
+    chosen = f"^(?=.*(?:{pattern}))"
+    _run_all(directory, f"{chosen}(?!.*{NEED_IDLE_MACHINE})", runners)
+    shutil.rmtree(directory / "claims")
+    _run_all(directory, f"{chosen}(?=.*{NEED_IDLE_MACHINE})", 1)
+    results = directory / "results.tsv"
+    assert results.exists(), f"no test matches {pattern}"
+    return [Result(*line.split("\t")) for line in results.read_text().splitlines()]
+
+
+def known_failures() -> dict[str, str]:
+    """The verdict of each test that does not pass."""
+    lines = (SOURCE / "known-failures.tsv").read_text().splitlines()
+    rows = [line.split("\t") for line in lines if not line.startswith("#")]
+    return {test: NOT_APPLICABLE if kind == NOT_APPLICABLE else FAILED for test, kind, _reason in rows}
+
+
+def _run_all(directory: Path, pattern: str, runners: int) -> None:
     running = {index: _start_runner(directory, pattern, index) for index in range(runners)}
     try:
         while running:
@@ -46,16 +69,6 @@ def run(directory: Path, pattern: str, runners: int) -> list[Result]:
         for runner in running.values():
             runner.kill()
             runner.wait()
-    results = directory / "results.tsv"
-    assert results.exists(), f"no test matches {pattern}"
-    return [Result(*line.split("\t")) for line in results.read_text().splitlines()]
-
-
-def known_failures() -> dict[str, str]:
-    """The verdict of each test that does not pass."""
-    lines = (SOURCE / "known-failures.tsv").read_text().splitlines()
-    rows = [line.split("\t") for line in lines if not line.startswith("#")]
-    return {test: NOT_APPLICABLE if kind == NOT_APPLICABLE else FAILED for test, kind, _reason in rows}
 
 
 def _start_runner(directory: Path, pattern: str, index: int) -> subprocess.Popen[bytes]:

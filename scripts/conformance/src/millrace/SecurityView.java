@@ -11,12 +11,14 @@ import org.apache.kafka.common.metrics.Quota;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.requests.*;
 import org.apache.kafka.common.security.auth.KafkaPrincipal;
+import org.apache.kafka.common.security.scram.ScramCredential;
 import org.apache.kafka.common.security.token.delegation.DelegationToken;
+import org.apache.kafka.security.CredentialProvider;
 import org.apache.kafka.server.authorizer.*;
 import org.apache.kafka.server.quota.*;
 import scala.Option;
 
-/** The ACLs, quotas and tokens that tests read from a node's memory, from ordinary requests. */
+/** The ACLs, quotas and credentials that tests read from a node's memory, by ordinary requests. */
 public class SecurityView {
   private static final short ACL_VERSION = 3;
   private static final String DEFAULT_ENTITY = "<default>";
@@ -67,6 +69,27 @@ public class SecurityView {
     return response.filterResults().stream()
         .map(r -> completedFuture(new AclDeleteResult(Errors.forCode(r.errorCode()).exception())))
         .toList();
+  }
+
+  /** Knows which users have a SCRAM credential, but not its content. */
+  public CredentialProvider credentials() {
+    var provider = new CredentialProvider(List.of(), null);
+    var any = new ScramCredential(null, null, null, 0);
+    Fake cache = new Fake().on("get", args -> hasCredential((String) args[0]) ? any : null);
+    try {
+      var field = CredentialProvider.class.getField("credentialCache");
+      field.setAccessible(true);
+      field.set(provider, new Fake().on("cache", args -> cache).as(field.getType()));
+    } catch (ReflectiveOperationException e) {
+      throw new IllegalStateException(e);
+    }
+    return provider;
+  }
+
+  private boolean hasCredential(String user) throws IOException {
+    DescribeUserScramCredentialsResponse response =
+        node.call(new DescribeUserScramCredentialsRequestData().setUsers(null), 0);
+    return response.data().results().stream().anyMatch(result -> result.user().equals(user));
   }
 
   public Fake tokens() {

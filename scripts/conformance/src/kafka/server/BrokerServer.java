@@ -116,4 +116,8 @@ public class BrokerServer implements KafkaBroker {
   public DelegationTokenCache tokenCache() {
     return security.tokens().as(DelegationTokenCache.class);
   }
+
+  public org.apache.kafka.security.CredentialProvider credentialProvider() {
+    return security.credentials();
+  }
 }

@@ -43,4 +43,6 @@ public interface KafkaBroker {
   org.apache.kafka.common.metrics.Metrics metrics();
 
   org.apache.kafka.common.security.token.delegation.internals.DelegationTokenCache tokenCache();
+
+  org.apache.kafka.security.CredentialProvider credentialProvider();
 }
