@@ -6,7 +6,6 @@ use crate::dynamic::ConfigMap;
 use crate::effective::Reader;
 use crate::layers::Layers;
 use crate::setting::list_elements;
-use crate::table::find_broker;
 
 /// The cluster-wide config in which the active controller keeps the state of automatic balancing.
 pub const BALANCED_BROKERS: &str = "millrace.auto.balance.brokers";
@@ -27,13 +26,8 @@ impl BalancingSettings {
     /// `cluster` and `node` are the dynamic configs of all brokers and of this node. Their invalid values, which an
     /// Apache Kafka node accepts unchecked, are ignored.
     pub fn read(layers: &Layers, cluster: Option<&ConfigMap>, node: Option<&ConfigMap>) -> Self {
-        let valid = |configs: Option<&ConfigMap>| {
-            let mut configs = configs.cloned().unwrap_or_default();
-            configs
-                .retain(|name, text| find_broker(name).is_some_and(|row| row.check(text).is_ok()));
-            configs
-        };
-        let layers = &layers.with_dynamic(&valid(cluster), &valid(node));
+        let none = ConfigMap::new();
+        let layers = &layers.with_dynamic(cluster.unwrap_or(&none), node.unwrap_or(&none));
         let read = Reader { layers };
         let disk_limit = read.long("millrace.auto.balance.disk.limit.percent");
         let excluded = list_elements(read.text("millrace.auto.balance.exclude.topics"));

@@ -4,10 +4,9 @@ use super::cluster;
 use super::dynamic::ConfigMap;
 use super::effective::{Reader, Settings};
 use super::layers::Layer;
-use super::listener_config::{LISTENER_PREFIX, ListenerConfig};
+use super::listener_config::ListenerConfig;
 use super::problem::Problem;
-use super::relations::PROTOCOL_MAP;
-use super::setting::Update;
+use super::relations::{PROTOCOL_MAP, ZERO_NEEDS_OVERRIDES};
 use super::table;
 use super::tiering::check_default_retention;
 
@@ -29,16 +28,6 @@ const RETENTION: [&str; 3] = [
 /// Whether a valid value of this setting can conflict with the rest of a broker's configuration.
 pub fn depends_on_others(name: &str) -> bool {
     has_prefix(name, &CONNECTIONS) || has_prefix(name, &RETENTION) || CLEANER_MEMORY.contains(&name)
-}
-
-/// Why a dynamic config must not apply, whatever the other settings are. Apache Kafka's controller stores such configs.
-pub fn never_applies(name: &str, text: &str) -> Option<&'static str> {
-    let setting = table::find_broker(name)?;
-    if setting.update == Update::ReadOnly && !name.starts_with(LISTENER_PREFIX) {
-        return Some(NEEDS_RESTART);
-    }
-    let retains_nothing = name == "log.retention.ms" && text.trim().parse() == Ok(0);
-    retains_nothing.then_some("must be unlimited (-1) or, greater than or equal to 1")
 }
 
 /// Removes the dynamic configs that most likely cause these problems. Returns whether there were any.
@@ -96,16 +85,11 @@ pub fn check(
             NEEDS_RESTART
         }
         (SERVICE_NAME, Some(_)) if service_names(startup) != service_names(after) => NEEDS_RESTART,
-        ("max.connections" | "max.connection.creation.rate", Some(limit))
-            if limit.trim().parse() == Ok(0) =>
-        {
-            "must be at least 1"
-        }
         ("max.connections.per.ip" | "max.connections.per.ip.overrides", _)
             if limits.connections_per_ip_max == 0
                 && limits.connections_per_ip_overrides.is_empty() =>
         {
-            "max.connections.per.ip can be set to zero only if max.connections.per.ip.overrides property is set."
+            ZERO_NEEDS_OVERRIDES
         }
         _ if CLEANER_MEMORY.contains(&setting) && !has_cleaner_memory(after) => {
             "log.cleaner.dedupe.buffer.size must be at least 1MB per cleaner thread."

@@ -72,7 +72,10 @@ fn table_entries(layers: &Layers) -> impl Iterator<Item = Entry> {
             [] => own.as_slice(),
             names => names,
         };
-        let synonyms = synonyms(setting, names, layers);
+        let mut synonyms = synonyms(setting, names, layers);
+        // As in Kafka, the list starts at the entry's own name, so that a synonym's value does not make it dynamic.
+        let own_position = synonyms.iter().position(|found| found.name == setting.name);
+        synonyms.drain(..own_position.unwrap_or(synonyms.len()));
         let own = layers
             .value_of(setting.name)
             .map(|value| value.text.to_owned());
@@ -371,7 +374,7 @@ mod tests {
         let entry = named(broker(&layers), "log.retention.ms");
         assert_eq!(
             (entry.value.as_deref(), entry.source),
-            (None, Source::StaticBroker)
+            (None, Source::Default)
         );
         let of_listener = layers_of_listener();
         let entries: Vec<_> = broker(&of_listener).take(2).collect();

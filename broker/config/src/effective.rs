@@ -26,6 +26,7 @@ use super::relations;
 use super::replication::ReplicationSettings;
 use super::setting::list_elements;
 use super::setting::parse_integer;
+use super::stored_configs;
 use super::tiering::TieringSettings;
 use super::topic::TopicConfig;
 use super::topic::{DURABILITY, Durability};
@@ -222,15 +223,18 @@ impl Settings {
         cluster: &BTreeMap<String, String>,
         broker: &BTreeMap<String, String>,
     ) -> (Self, Vec<Problem>) {
-        let never_applied = cluster.iter().chain(broker).filter_map(|(name, text)| {
-            Some(Problem {
-                reason: broker_changes::never_applies(name, text)?.to_owned(),
-                origin: Some(Origin::Dynamic),
-                name: name.clone(),
-                value: None,
-            })
-        });
-        let mut ignored: Vec<_> = never_applied.collect();
+        let defects = |configs: &BTreeMap<String, String>, is_default| -> Vec<Problem> {
+            let problems = configs.iter().filter_map(|(name, text)| {
+                Some(Problem {
+                    reason: stored_configs::defect(name, text, is_default)?,
+                    origin: Some(Origin::Dynamic),
+                    name: name.clone(),
+                    value: None,
+                })
+            });
+            problems.collect()
+        };
+        let mut ignored = [defects(cluster, true), defects(broker, false)].concat();
         let (mut cluster, mut broker) = (cluster.clone(), broker.clone());
         loop {
             let layers = self.layers.with_dynamic(&cluster, &broker);

@@ -3,11 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use super::broker_changes::never_applies;
-use super::older_releases::{
-    BROKER_TIMESTAMP_AFTER, KAFKA_4_METADATA_VERSION, NO_LIMIT, raise_to_minimum,
-};
+use super::older_releases::{BROKER_TIMESTAMP_AFTER, KAFKA_4_METADATA_VERSION, NO_LIMIT};
 use super::problem::Origin;
+use super::stored_configs::applied_text;
 use super::table;
 
 /// The source of a value, lowest precedence first.
@@ -138,14 +136,14 @@ impl Layers {
             (Layer::DynamicBroker, broker),
         ] {
             for (name, text) in values {
-                if never_applies(name, text).is_some() {
+                let Some(text) = applied_text(name, text, layer == Layer::DynamicCluster) else {
                     continue;
-                }
+                };
                 layers.add(
                     name,
                     Given {
                         layer,
-                        text: raise_to_minimum(name, text),
+                        text,
                         origin: Origin::Dynamic,
                     },
                 );

@@ -43,6 +43,7 @@ mod ring_fallback;
 mod rows;
 pub mod setting;
 pub mod share_groups;
+pub mod stored_configs;
 pub mod streams_groups;
 pub mod table;
 pub mod throttled;

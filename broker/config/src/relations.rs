@@ -12,6 +12,7 @@ use super::problem::Problem;
 use super::setting::list_elements;
 
 pub(crate) const PROTOCOL_MAP: &str = "listener.security.protocol.map";
+pub(crate) const ZERO_NEEDS_OVERRIDES: &str = "max.connections.per.ip can be set to zero only if max.connections.per.ip.overrides property is set.";
 
 /// Builds a problem for the effective value of `name`.
 pub(crate) fn problem(layers: &Layers, name: &str, reason: impl Into<String>) -> Problem {
@@ -100,8 +101,19 @@ fn request_memory(layers: &Layers) -> Option<Problem> {
 
 fn ip_overrides(layers: &Layers) -> Option<Problem> {
     let name = "max.connections.per.ip.overrides";
-    let reason = per_ip_overrides(Reader { layers }.text(name)).err()?;
-    Some(problem(layers, name, reason))
+    match per_ip_overrides(Reader { layers }.text(name)) {
+        Err(reason) => Some(problem(layers, name, reason)),
+        Ok(overrides) if overrides.is_empty() => dynamic_limit_of_zero(layers),
+        Ok(_) => None,
+    }
+}
+
+/// No client could connect to undo it.
+fn dynamic_limit_of_zero(layers: &Layers) -> Option<Problem> {
+    let name = "max.connections.per.ip";
+    let is_dynamic = layers.given(name).first()?.layer >= Layer::DynamicCluster;
+    (is_dynamic && Reader { layers }.long(name) == 0)
+        .then(|| problem(layers, name, ZERO_NEEDS_OVERRIDES))
 }
 
 /// Parses `address:count` pairs, which are written like `host:port`.

@@ -449,9 +449,13 @@ mod tests {
 
     #[test]
     fn a_stored_default_that_kafka_ignores_deletes_nothing() {
-        for (name, value) in [("log.retention.hours", "1"), ("log.retention.ms", "0")] {
+        for (name, value, static_ms) in [
+            ("log.retention.hours", "1", "-1"),
+            ("log.retention.ms", "0", "1000"),
+            ("log.retention.ms", "90d", "1000"),
+        ] {
             let stored = BTreeMap::from([(name.to_owned(), value.to_owned())]);
-            let layers = layers(&[("log.retention.ms", "-1")]).with_dynamic(&stored, &stored);
+            let layers = layers(&[("log.retention.ms", static_ms)]).with_dynamic(&stored, &stored);
             let config = TopicConfig::from_layers(&BTreeMap::new(), &layers);
             assert_eq!(config.retention_ms, None, "{name}");
         }

@@ -5,10 +5,10 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use config::broker_changes::never_applies;
 use config::cordoned::CORDONED_LOG_DIRS;
 use config::dynamic::ConfigMap;
 use config::setting::{Kind, Setting, Update};
+use config::stored_configs::{defect, lacks_listener};
 use config::tiering;
 use config::topic::check_compaction_lags;
 use metadata::config_catalog::{ConfigCatalog, check_durability, check_value, check_values};
@@ -435,7 +435,7 @@ pub fn check_broker_values(
     }
     let without_listener: Vec<&str> = changes
         .iter()
-        .filter(|(name, value)| value.is_some() && is_per_listener(name))
+        .filter(|(name, value)| value.is_some() && lacks_listener(name))
         .map(|(name, _)| name.as_str())
         .collect();
     if !without_listener.is_empty() {
@@ -457,19 +457,12 @@ pub fn check_broker_values(
         if let (Some(setting), Some(value)) = (setting, value) {
             check_value(setting, value)
                 .map_err(|text| ApiError::new(ErrorCode::InvalidRequest, text))?;
-            if let Some(reason) = never_applies(name, value) {
+            if let Some(reason) = defect(name, value, is_default) {
                 return invalid(format!("{name} {reason}"));
             }
         }
     }
     Ok(())
-}
-
-/// Whether this is a keystore or truststore config, which can only be updated per listener.
-fn is_per_listener(name: &str) -> bool {
-    let prefixes = ["ssl.keystore.", "ssl.truststore.", "ssl.key."];
-    let is_known = ConfigCatalog::setting(ResourceType::Broker, name).is_some();
-    is_known && prefixes.iter().any(|prefix| name.starts_with(prefix))
 }
 
 /// With ELR enabled, `min.insync.replicas` cannot be changed per broker, and the cluster default cannot be

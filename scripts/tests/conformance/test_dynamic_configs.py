@@ -8,6 +8,7 @@ from harness import BROKER, CONTROLLER, MIB, Connection, error_codes, wait_until
 
 UNKNOWN_SERVER_ERROR, INVALID_REPLICATION_FACTOR, INVALID_CONFIG, INVALID_REQUEST = -1, 38, 40, 42
 BROKER_RESOURCE, SET, DELETE = 4, 0, 1
+DYNAMIC_BROKER_CONFIG = 2
 CORDONED = "cordoned.log.dirs"
 
 
@@ -93,6 +94,15 @@ def test_a_default_retention_of_zero_is_rejected_on_every_listener(cluster):
     assert not alter(node.port, 1, "log.retention.ms", "5000")
     for port in (node.port, node.controller_port):
         assert alter(port, "", "log.retention.ms", "0") == {INVALID_REQUEST}
+
+
+def test_a_dynamic_config_does_not_make_its_synonyms_dynamic(cluster):
+    [node] = cluster.start()
+    assert not alter(node.port, 1, "log.retention.ms", "5000")
+    resource = {"resource_type": BROKER_RESOURCE, "resource_name": "1", "configuration_keys": None}
+    [result] = cluster.admin.checked_call("DescribeConfigs", 4, {"resources": [resource]})["results"]
+    dynamic = [config["name"] for config in result["configs"] if config["config_source"] == DYNAMIC_BROKER_CONFIG]
+    assert dynamic == ["log.retention.ms"]
 
 
 def test_a_broker_validates_values_without_the_controller(cluster):

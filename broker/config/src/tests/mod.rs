@@ -552,6 +552,17 @@ fn an_invalid_dynamic_config_leaves_the_valid_ones_in_effect() {
 }
 
 #[test]
+fn a_stored_limit_that_would_block_every_address_is_ignored() {
+    let (settings, _) = load_file("").unwrap();
+    let zero = configs(&[("max.connections.per.ip", "0")]);
+    let misspelt = configs(&[("max.connections.per.ip.overrides", "127.0.0.1")]);
+    for broker in [configs(&[]), misspelt] {
+        let (changed, _) = settings.with_dynamic(&zero, &broker);
+        assert!(changed.limits.connections_per_ip_max > 0);
+    }
+}
+
+#[test]
 fn a_dynamic_value_takes_effect_and_a_wrong_one_does_not() {
     let (settings, _) = load_file("message.max.bytes=20").unwrap();
     let dynamic = |text: &str| [("message.max.bytes".to_owned(), text.to_owned())].into();
