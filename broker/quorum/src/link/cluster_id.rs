@@ -95,7 +95,7 @@ impl ClusterIdSearch {
             ..DescribeClusterRequest::default()
         };
         let mut connection = self.state.controllers.any(&self.state.image()).await?;
-        // Until its shards serve, a Millrace controller supports only the Raft APIs.
+        // Until its shards serve, a Millrace controller does not advertise the registration of brokers.
         if connection
             .versions()
             .newest::<BrokerRegistrationRequest>()

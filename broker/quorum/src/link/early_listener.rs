@@ -60,6 +60,23 @@ const SERVED: [ApiKey; 8] = [
     ApiKey::FetchSnapshot,
 ];
 
+/// Admin clients send these to controllers. They retry after a closed connection, but not if an API is missing.
+const ADVERTISED_FOR_ADMIN_CLIENTS: [ApiKey; 13] = [
+    ApiKey::DescribeAcls,
+    ApiKey::CreateAcls,
+    ApiKey::DeleteAcls,
+    ApiKey::DescribeConfigs,
+    ApiKey::IncrementalAlterConfigs,
+    ApiKey::AlterPartitionReassignments,
+    ApiKey::ListPartitionReassignments,
+    ApiKey::DescribeQuorum,
+    ApiKey::UpdateFeatures,
+    ApiKey::DescribeCluster,
+    ApiKey::UnregisterBroker,
+    ApiKey::AddRaftVoter,
+    ApiKey::RemoveRaftVoter,
+];
+
 /// The timeout for the TLS handshake and SASL authentication.
 const AUTHENTICATION_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -361,9 +378,10 @@ fn versions(error: ErrorCode, api_version: i16) -> ApiVersionsResponse {
             max_version: versions.max,
         }
     };
+    let advertised = SERVED.into_iter().chain(ADVERTISED_FOR_ADMIN_CLIENTS);
     ApiVersionsResponse {
         error_code: error.code(),
-        api_keys: SERVED.map(version).to_vec(),
+        api_keys: advertised.map(version).collect(),
         supported_features: supported_features(api_version),
         finalized_features_epoch: -1,
         ..Default::default()
