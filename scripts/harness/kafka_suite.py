@@ -11,6 +11,7 @@ import paths
 
 SOURCE, INSTALLED = paths.SCRIPTS / "conformance", paths.CACHE / "conformance"
 PASSED, FAILED, NOT_APPLICABLE, WITHOUT_BROKER = "passed", "failed", "not applicable", "without a broker"
+VARIES = "varies"
 RESTART_STATUS = 3
 # Some tests name foreign addresses, so the network has only loopback. The nodes end with the PID namespace.
 ISOLATED = [
@@ -51,7 +52,7 @@ def known_failures() -> dict[str, str]:
     """The verdict of each test that does not pass."""
     lines = (SOURCE / "known-failures.tsv").read_text().splitlines()
     rows = [line.split("\t") for line in lines if not line.startswith("#")]
-    return {test: NOT_APPLICABLE if kind == NOT_APPLICABLE else FAILED for test, kind, _reason in rows}
+    return {test: kind if kind in (NOT_APPLICABLE, VARIES) else FAILED for test, kind, _reason in rows}
 
 
 def _run_all(directory: Path, pattern: str, runners: int) -> None:

@@ -9,7 +9,7 @@ import pytest
 
 from broker import fresh_directory
 from harness import kafka_suite
-from harness.kafka_suite import PASSED, WITHOUT_BROKER
+from harness.kafka_suite import PASSED, VARIES, WITHOUT_BROKER
 
 SHORT_SELECTION = "|".join(
     [
@@ -36,7 +36,7 @@ def test_kafkas_integration_tests(request, selection, runners):
     problems = [f"{result.test}: {result.incidents}" for result in results if result.incidents]
     for result in results:
         expected = known.get(result.test, PASSED)
-        if expected != (PASSED if result.verdict == WITHOUT_BROKER else result.verdict):
+        if expected not in (VARIES, PASSED if result.verdict == WITHOUT_BROKER else result.verdict):
             problems.append(f"{result.test}: {result.verdict} instead of {expected}. {result.cause}")
     absent = known.keys() - {result.test for result in results}
     problems += [f"{test} is listed, but did not run" for test in absent if re.search(pattern, test)]
