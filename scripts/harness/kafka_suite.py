@@ -24,7 +24,7 @@ JAVA = [
     *["-XX:+UnlockDiagnosticVMOptions", f"-XX:CompilerDirectivesFile={SOURCE}/compiler-directives.json"],
 ]
 # These exceed a byte rate with one small record at a time, which they cannot do on a saturated machine.
-NEED_IDLE_MACHINE = "QuotaTest#test(ThrottledProducerConsumer|QuotaOverrideDelete)"
+NEED_IDLE_MACHINE = "QuotaTest#test(ThrottledProducerConsumer|QuotaOverrideDelete|.*OverrideLowerQuota)"
 KDC_ACCESS = "--add-opens=java.security.jgss/sun.security.krb5=ALL-UNNAMED"
 # Our classes come first, and replace Kafka's servers.
 CLASS_PATH = f"{INSTALLED}/classes:{SOURCE}/src:{INSTALLED}/jars/*"

@@ -10,6 +10,7 @@ import java.io.UncheckedIOException;
 import java.net.URLDecoder;
 import java.nio.charset.StandardCharsets;
 import java.util.*;
+import java.util.concurrent.locks.LockSupport;
 import java.util.function.DoubleSupplier;
 import java.util.stream.Collectors;
 import org.apache.kafka.common.MetricName;
@@ -29,6 +30,7 @@ public class MetricsView {
   private static final Map<String, String> REQUEST_OF_QUOTA =
       Map.of("Produce", "Produce", "Fetch", "FetchConsumer");
   private static final long SCRAPE_INTERVAL_MS = 1000;
+  private static final long POLL_PAUSE_NANOS = 100_000;
 
   private final Node node;
   private final Map<MetricName, Double> throttleTimes = new HashMap<>();
@@ -112,8 +114,9 @@ public class MetricsView {
     }
   }
 
-  /** Tests poll after every record, and a scrape each time would keep them below their quota. */
+  /** Tests poll this without a pause. Spinning, or a scrape each time, would slow their producer. */
   private synchronized double recentThrottleTime(MetricName name) {
+    LockSupport.parkNanos(POLL_PAUSE_NANOS);
     long now = System.currentTimeMillis();
     if (now - scrapedAtMs > SCRAPE_INTERVAL_MS) {
       throttleTimes.clear();
