@@ -6,6 +6,7 @@ mod balancer;
 mod banner;
 mod coordinator_runtime;
 mod disks;
+mod load;
 mod maintenance;
 mod metrics;
 mod net;

@@ -15,6 +15,7 @@ const SHARD_SHELL: [(&str, &[&str]); 3] = [
             "api",
             "coordinator_runtime",
             "disks",
+            "load",
             "maintenance",
             "metrics",
             "net",

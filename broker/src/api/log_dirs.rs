@@ -1,4 +1,4 @@
-//! `DescribeLogDirs` (35), versions 0-5: the log directories, with the size of every partition.
+//! `DescribeLogDirs` (35), versions 0-5: the log directories, with the size of every partition, or the broker's status.
 //! `AlterReplicaLogDirs` (34), versions 0-2: starts moving replicas between them. Shell.
 //!
 //! The sizes come from the owning shards, one hop to each, because a log has bytes that are not in its files yet.
@@ -21,15 +21,24 @@ use protocol::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResponse, DescribeLogDirsResult, DescribeLogDirsTopic,
 };
 use protocol::partition_id::PartitionId;
+use tools::broker_status::{StatusRequest, StatusResponse};
 
 use crate::api::{Call, CloseReason, Outcome};
 use crate::disks::{self, moves};
+use crate::load;
 use crate::shard::Shard;
 use crate::shard::owners::query_owners;
 
 pub(crate) async fn describe(call: Call) -> Result<Outcome, CloseReason> {
-    let request: DescribeLogDirsRequest = call.request()?;
     let shard = &call.connection.shard;
+    if call.request::<StatusRequest>()?.wants_status {
+        let status = Box::pin(load::status(shard)).await;
+        return Ok(call.respond(&StatusResponse {
+            status_json: serde_json::to_vec(&status).ok().map(Into::into),
+            ..Default::default()
+        }));
+    }
+    let request: DescribeLogDirsRequest = call.request()?;
     let image = shard.image();
     let requested = requested(&image, &request);
     let queries = requested.iter().map(|(_, _, id)| (*id, ())).collect();

@@ -10,6 +10,7 @@
 #[macro_use]
 mod output;
 
+pub mod broker_status;
 pub mod cli;
 pub mod cluster;
 mod commands;

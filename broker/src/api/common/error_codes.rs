@@ -7,6 +7,12 @@ pub(crate) trait ErrorCodes: Message {
     fn visit_error_codes(&self, visit: &mut dyn FnMut(i16));
 }
 
+impl ErrorCodes for tools::broker_status::StatusResponse {
+    fn visit_error_codes(&self, visit: &mut dyn FnMut(i16)) {
+        visit(self.error_code);
+    }
+}
+
 /// Follows a path of fields, in which all but the last are lists.
 macro_rules! visit_path {
     ($visit:ident, $value:ident, $code:ident) => {

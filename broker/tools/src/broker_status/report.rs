@@ -1,0 +1,41 @@
+//! The status of one broker, which travels as JSON. Commands and brokers may be of different releases, so every field has
+//! a default, and fields are only added. Pure.
+
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct BrokerStatus {
+    pub version: String,
+    /// `io_uring` or `epoll`.
+    pub io_driver: String,
+    /// The most important first. Empty on a broker with room.
+    pub limits: Vec<Limit>,
+}
+
+/// A resource that limits the broker's throughput now.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Limit {
+    pub kind: LimitKind,
+    /// One sentence: what is exhausted, and by whom.
+    pub description: String,
+    /// One sentence: what to change.
+    pub advice: String,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum LimitKind {
+    Shard,
+    CpuQuota,
+    DiskBandwidth,
+    DiskIops,
+    Memory,
+    SlowFollower,
+    ClientQuota,
+    /// A kind of a later release.
+    #[default]
+    #[serde(other)]
+    Other,
+}
