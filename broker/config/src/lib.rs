@@ -29,6 +29,7 @@ pub mod layers;
 pub mod listener_config;
 pub mod listeners;
 pub mod load;
+pub mod maintenance;
 mod memory;
 pub mod monitoring;
 mod notices;

@@ -1,6 +1,7 @@
 //! Which of the dynamic broker configs in the metadata apply. Apache Kafka's controller stores any value. Pure.
 
 use super::listener_config::LISTENER_PREFIX;
+use super::maintenance::{self, MAINTENANCE_BROKERS};
 use super::older_releases::raise_to_minimum;
 use super::setting::Update;
 use super::table;
@@ -32,6 +33,10 @@ pub fn defect(name: &str, text: &str, is_default: bool) -> Option<String> {
         "log.retention.ms" if is_zero => "must be unlimited (-1) or, greater than or equal to 1",
         // No client could connect to undo it.
         "max.connections" | "max.connection.creation.rate" if is_zero => "must be at least 1",
+        MAINTENANCE_BROKERS if !is_default => {
+            "applies to the whole cluster, so it takes no broker id"
+        }
+        MAINTENANCE_BROKERS if !maintenance::is_valid(text) => "must be a list of broker ids",
         _ => return setting.check(&raise_to_minimum(name, text)).err(),
     };
     Some(reason.to_owned())

@@ -1,5 +1,5 @@
-//! `ElectLeaders` and the automatic elections: preferred leader rebalancing, and unclean leader election for
-//! offline partitions whose topic allows it. Pure.
+//! `ElectLeaders` and the automatic elections: preferred leader rebalancing, moving leadership off brokers in
+//! maintenance, and unclean leader election for offline partitions whose topic allows it. Pure.
 
 use std::collections::HashSet;
 
@@ -13,7 +13,7 @@ use protocol::messages::elect_leaders_response::{
 };
 
 use crate::partition_change::Election;
-use crate::replication_rules::ReplicationRules;
+use crate::replication_rules::{ReplicationRules, brokers_in_maintenance};
 use crate::{ControllerSettings, OPERATION_RECORDS_MAX, Outcome};
 
 const PREFERRED: i8 = 0;
@@ -154,6 +154,22 @@ pub(crate) fn balance_leaders(
 ) -> Vec<MetadataRecord> {
     elect_where(image, settings, limit, Election::Preferred, |partition| {
         !has_preferred_leader(partition)
+    })
+}
+
+/// Elects another leader for at most `limit` partitions that a broker in maintenance leads.
+pub(crate) fn drain_leaders(
+    image: &ClusterImage,
+    settings: &ControllerSettings,
+    limit: usize,
+) -> Vec<MetadataRecord> {
+    let in_maintenance = brokers_in_maintenance(image);
+    if in_maintenance.is_empty() {
+        return Vec::new();
+    }
+    elect_where(image, settings, limit, Election::Clean, |partition| {
+        in_maintenance.contains(&partition.leader)
+            && partition.isr.iter().any(|id| !in_maintenance.contains(id))
     })
 }
 

@@ -1,6 +1,8 @@
 //! Builds the `PartitionChangeRecord` for a change of a partition's leader, ISR, eligible leader replicas (ELR)
 //! or assignment. The election rules follow Kafka's controller exactly, because every broker applies the same
-//! record. Pure.
+//! record, except that a broker in maintenance is the last choice. Pure.
+
+use std::iter;
 
 use metadata::image::{NO_LEADER, PartitionImage};
 use protocol::messages::metadata::partition_change_record::PartitionChangeRecord;
@@ -189,9 +191,12 @@ impl<'a> PartitionChange<'a> {
         let is_clean = |replica: &&i32| has_all(replica) && can_lead(replica);
         let preferred = self.replicas.first();
         let preferred = preferred.filter(|_| self.election == Election::Preferred);
-        let current = Some(&self.before.leader);
-        let clean = [preferred, current].into_iter().flatten().find(is_clean);
-        if let Some(leader) = clean.or_else(|| self.replicas.iter().find(is_clean)) {
+        let is_wanted = |replica: &&i32| !self.rules.is_in_maintenance(**replica);
+        let current_first = iter::once(&self.before.leader).chain(&self.replicas);
+        let mut clean = current_first.filter(is_clean);
+        let mut candidates = preferred.filter(is_clean).into_iter().chain(clean.clone());
+        let wanted = candidates.find(is_wanted);
+        if let Some(leader) = wanted.or_else(|| clean.next()) {
             return (*leader, false);
         }
         if let [last_leader] = self.before.last_known_elr[..]
@@ -203,7 +208,8 @@ impl<'a> PartitionChange<'a> {
         {
             return (last_leader, true);
         }
-        let any = self.replicas.iter().find(|replica| can_lead(replica));
+        let mut online = self.replicas.iter().filter(|replica| can_lead(replica));
+        let any = online.clone().find(is_wanted).or_else(|| online.next());
         let is_active = |replica: &&i32| self.rules.image.is_active(**replica);
         let unclean = match self.election {
             Election::Preferred | Election::Clean => None,

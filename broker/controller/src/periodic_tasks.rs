@@ -1,5 +1,6 @@
-//! Schedules the active controller's periodic tasks: fencing brokers whose session has expired, preferred
-//! leader rebalancing, and unclean leader election where it is enabled. Pure: the time is a parameter.
+//! Schedules the active controller's periodic tasks: fencing brokers whose session has expired, moving
+//! leadership off brokers in maintenance, preferred leader rebalancing, and unclean leader election where it is enabled.
+//! Pure: the time is a parameter.
 
 use std::time::Duration;
 
@@ -7,16 +8,19 @@ use metadata::image::ClusterImage;
 use metadata::records::MetadataRecord;
 
 use crate::broker_changes::fence_broker;
-use crate::elections::{balance_leaders, elect_unclean_leaders};
+use crate::elections::{balance_leaders, drain_leaders, elect_unclean_leaders};
 use crate::{ControllerContext, ControllerSettings};
 
 /// The maximum number of elections per step, so that requests are handled in between.
 const ELECTIONS_MAX: usize = 1_000;
+const DRAIN_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PeriodicTask {
     /// The broker's session has expired.
     FenceBroker(i32),
+    /// Brokers in maintenance lead partitions that others can lead.
+    DrainLeaders,
     BalanceLeaders,
     ElectUncleanLeaders,
 }
@@ -26,6 +30,7 @@ pub struct PeriodicTasks {
     balance_interval: Option<Duration>,
     election_interval: Duration,
     check_sessions_at: Duration,
+    drain_at: Duration,
     balance_at: Duration,
     elect_at: Duration,
 }
@@ -44,6 +49,7 @@ impl PeriodicTasks {
             balance_interval,
             election_interval,
             check_sessions_at: now,
+            drain_at: now,
             balance_at: balance_interval.map_or(Duration::MAX, |interval| now + interval),
             elect_at: now + election_interval,
         }
@@ -51,7 +57,7 @@ impl PeriodicTasks {
 
     /// When the next task is due.
     pub fn next_due(&self) -> Duration {
-        let elections = self.balance_at.min(self.elect_at);
+        let elections = self.drain_at.min(self.balance_at).min(self.elect_at);
         self.check_sessions_at.min(elections)
     }
 
@@ -76,6 +82,15 @@ impl PeriodicTasks {
                 }
             }
             self.check_sessions_at = now + context.sessions.check_interval();
+        }
+        if now >= self.drain_at {
+            let records = drain_leaders(image, settings, ELECTIONS_MAX);
+            if records.len() < ELECTIONS_MAX {
+                self.drain_at = now + DRAIN_INTERVAL;
+            }
+            if !records.is_empty() {
+                return Some((PeriodicTask::DrainLeaders, records));
+            }
         }
         if now >= self.balance_at {
             let records = balance_leaders(image, settings, ELECTIONS_MAX);

@@ -8,6 +8,7 @@ use protocol::messages::metadata::partition_record::PartitionRecord;
 use protocol::types::Uuid;
 
 use crate::Random;
+use crate::replication_rules::brokers_in_maintenance;
 
 /// Chooses the replicas of `count` new partitions.
 ///
@@ -107,6 +108,7 @@ pub(crate) fn validate_manual(
 }
 
 /// Builds the record of a new partition. The active replicas form the ISR, and the first of them is the leader.
+/// A broker in maintenance is the last choice.
 ///
 /// # Errors
 /// `InvalidReplicaAssignment` if no replica is active.
@@ -118,7 +120,9 @@ pub(crate) fn new_partition(
 ) -> Result<PartitionRecord, ApiError> {
     let active = replicas.iter().filter(|id| image.is_active(**id));
     let isr: Vec<i32> = active.copied().collect();
-    let Some(leader) = isr.first().copied() else {
+    let in_maintenance = brokers_in_maintenance(image);
+    let wanted = isr.iter().find(|id| !in_maintenance.contains(id));
+    let Some(leader) = wanted.or_else(|| isr.first()).copied() else {
         return Err(ApiError::new(
             ErrorCode::InvalidReplicaAssignment,
             format!(

@@ -3,6 +3,7 @@
 //! Pure.
 
 use config::layers::Layers;
+use config::maintenance::{MAINTENANCE_BROKERS, broker_ids};
 use metadata::image::{ClusterImage, ConfigResource, PartitionImage, TopicImage, directories};
 use metadata::records::DIRECTORIES;
 use protocol::types::Uuid;
@@ -21,6 +22,7 @@ pub(crate) struct ReplicationRules<'a> {
     pub(crate) image: &'a ClusterImage,
     /// The defaults for topics without an override.
     defaults: Layers,
+    in_maintenance: Vec<i32>,
 }
 
 /// A topic's effective replication configs.
@@ -35,6 +37,7 @@ impl<'a> ReplicationRules<'a> {
         Self {
             image,
             defaults: settings.catalog.layers(image, settings.node_id),
+            in_maintenance: brokers_in_maintenance(image),
         }
     }
 
@@ -86,9 +89,20 @@ impl<'a> ReplicationRules<'a> {
         broker.is_some_and(|broker| broker.is_active() && broker.has_online(directory))
     }
 
+    pub(crate) fn is_in_maintenance(&self, broker: i32) -> bool {
+        self.in_maintenance.contains(&broker)
+    }
+
     /// The directory in which a broker will put a new replica, if that is known.
     pub(crate) fn default_directory(&self, broker: i32) -> Uuid {
         let broker = self.image.brokers.get(&broker);
         broker.map_or(directories::UNASSIGNED, |broker| broker.default_directory())
     }
+}
+
+/// The brokers that lead a partition only if no other replica can.
+pub(crate) fn brokers_in_maintenance(image: &ClusterImage) -> Vec<i32> {
+    let resource = ConfigResource::default_broker();
+    let list = image.configs.value(&resource, MAINTENANCE_BROKERS);
+    list.map(broker_ids).unwrap_or_default()
 }

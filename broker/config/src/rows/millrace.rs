@@ -80,6 +80,8 @@ List "millrace.auto.balance.exclude.topics" = "", ANY, ClusterWide, HONOURED,
     "Topics that automatic balancing leaves as they are; NAME* matches a prefix.";
 List "millrace.auto.balance.brokers" = "", ANY, ClusterWide, HONOURED,
     "The brokers that automatic balancing does not regard as new. The active controller maintains this value; a value in a file has no effect.";
+List "millrace.maintenance.brokers" = "", ANY, ClusterWide, HONOURED,
+    "Ids of the brokers in maintenance, which lead a partition only if no other in-sync replica can. `millrace cluster maintenance` changes this dynamic config; do not set it in a file.";
 String "millrace.io" = "auto", Range::OneOf(&["auto", "io_uring", "epoll", "linux-5.19", "linux-5.10"]), ReadOnly, HONOURED,
     "I/O driver. auto uses io_uring and falls back to epoll where io_uring is forbidden; io_uring fails at startup instead. A kernel version restricts io_uring to the features of that version.";
 List "millrace.io.without" = "", Range::ListOf(IO_FEATURES), ReadOnly, HONOURED,

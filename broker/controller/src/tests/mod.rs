@@ -4,6 +4,7 @@ mod harness;
 mod image_differences;
 mod images;
 mod lost_replicas;
+mod maintenance;
 mod periodic_tasks;
 mod random_histories;
 mod replication;

@@ -85,6 +85,12 @@ pub(super) fn log_task(task: PeriodicTask, records: usize) {
         PeriodicTask::FenceBroker(id) => {
             tracing::warn!(records, "fenced broker {id} after heartbeat timeout");
         }
+        PeriodicTask::DrainLeaders => {
+            tracing::info!(
+                count = records,
+                "moving leadership off the brokers in millrace.maintenance.brokers"
+            );
+        }
         PeriodicTask::BalanceLeaders => {
             tracing::info!(
                 count = records,
