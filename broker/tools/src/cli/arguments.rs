@@ -6,7 +6,7 @@ use crate::commands::arguments::{ClientCommand, ConfigCommand};
 use clap::{Args, Parser, Subcommand};
 use config::load::Override;
 
-use super::check::{CheckArguments, TuneArguments};
+use super::check::arguments::{CheckArguments, TuneArguments};
 use super::cluster::arguments::ClusterCommand;
 use super::generate::GenerateCommand;
 use super::kubernetes::KubernetesCommand;
@@ -50,7 +50,8 @@ pub(crate) enum Command {
     /// Validate a configuration and print its effective values; get and set the configs of a
     /// running cluster
     Config(ConfigArguments),
-    /// Run a local cluster, show cluster status, balance partitions, decommission a node, or recover the quorum
+    /// Run a local cluster, show cluster status, balance partitions, maintain or decommission a node, collect a
+    /// support bundle, or recover the quorum
     #[command(subcommand)]
     Cluster(ClusterCommand),
     /// Check a running Apache Kafka cluster, and move its partitions to Millrace brokers or back
@@ -65,9 +66,9 @@ pub(crate) enum Command {
     #[command(flatten)]
     Client(ClientCommand),
     /// Check this machine's limits, clock, disk and network settings; exits with 3 if there are
-    /// recommendations
+    /// recommendations. With --disk, measure a disk
     Check(CheckArguments),
-    /// Show or apply recommended kernel settings
+    /// Show, apply or persist recommended kernel settings
     Tune(TuneArguments),
     /// Generate shell completions, man pages and the kafka-*.sh scripts
     #[command(subcommand)]

@@ -93,7 +93,7 @@ pub fn run(start: impl FnOnce(Settings) -> anyhow::Result<()>) -> ExitCode {
         Some(Command::Start(arguments)) => run_broker(&arguments, start),
         Some(Command::Client(command)) => command.run(),
         Some(Command::Check(arguments)) => exit_code(check::check(&arguments)),
-        Some(Command::Tune(arguments)) => exit_code(check::tune(&arguments)),
+        Some(Command::Tune(arguments)) => exit_code(check::tune::run(&arguments)),
         Some(Command::Generate(command)) => exit_code(generate::run(command)),
         Some(Command::Config(ConfigArguments {
             running: Some(command),
