@@ -20,7 +20,7 @@ const SECRET_WORDS: [&str; 6] = [
     "user.info",
     "auth.token",
 ];
-const HIDDEN: &str = "[hidden]";
+pub(crate) const HIDDEN: &str = "[hidden]";
 const NAME_LENGTH_MAX: usize = 100;
 
 #[derive(Debug, PartialEq, Eq)]

@@ -30,12 +30,63 @@ pub(crate) enum ClusterCommand {
     /// Decommission a node: reassign its partitions, remove it from the voters and unregister it;
     /// safe to interrupt and rerun
     Decommission(DecommissionArguments),
+    /// Move leadership off a running broker and keep it off, or end that
+    #[command(subcommand)]
+    Maintenance(MaintenanceCommand),
+    /// Collect the cluster's configuration, status and metrics in a directory, without secrets and records
+    #[command(
+        after_help = "Exit codes: 0 complete, 1 nothing was collected, 2 invalid usage, 3 written, but a part is missing."
+    )]
+    Bundle(BundleArguments),
     /// Recover the quorum from one controller after a majority is permanently lost; reports the
     /// possible data loss first
     #[command(
         after_help = "Without --execute nothing is changed. If several controllers survive, choose the one whose log has the latest epoch and, among those, the highest end offset."
     )]
     RecoverQuorum(RecoverQuorumArguments),
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum MaintenanceCommand {
+    /// Move leadership off a broker, and keep it off until `maintenance end`
+    #[command(
+        after_help = "Exit codes: 0 it leads no partition, 1 failure, 2 invalid usage, 3 it is in maintenance and still leads the listed partitions."
+    )]
+    Start(MaintenanceArguments),
+    /// End a broker's maintenance, and elect it where it is the preferred leader
+    End(MaintenanceArguments),
+    /// Show the brokers in maintenance, and the partitions that they still lead
+    List {
+        #[command(flatten)]
+        cluster: Target,
+        /// Print one JSON object per line
+        #[arg(long)]
+        json: bool,
+    },
+}
+
+#[derive(Args, Clone, Debug)]
+pub(crate) struct MaintenanceArguments {
+    /// Id of the broker
+    #[arg(value_parser = clap::value_parser!(i32).range(0..))]
+    pub(crate) id: i32,
+    #[command(flatten)]
+    pub(crate) cluster: Target,
+    /// Print one JSON object per line
+    #[arg(long)]
+    pub(crate) json: bool,
+    /// How long to wait for leadership to move
+    #[arg(long, value_name = "SECONDS", default_value_t = 60)]
+    pub(crate) timeout: u32,
+}
+
+#[derive(Args, Clone, Debug)]
+pub(crate) struct BundleArguments {
+    /// Directory to create [default: millrace-bundle-TIME]
+    #[arg(value_name = "DIR")]
+    pub(crate) directory: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) cluster: Target,
 }
 
 #[derive(Args, Clone, Debug)]

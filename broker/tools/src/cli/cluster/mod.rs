@@ -1,12 +1,14 @@
 //! `millrace cluster`: runs a local cluster, shows cluster status, reassigns partitions,
-//! decommissions nodes, and recovers a lost quorum. Shell.
+//! decommissions nodes, puts brokers in maintenance, collects a support bundle, and recovers a lost quorum. Shell.
 
 pub(crate) mod arguments;
 pub(super) mod auto_balance;
 mod balance;
+mod bundle;
 mod decommission;
 pub(super) mod describe;
 mod local_node;
+mod maintenance;
 mod prepare;
 pub(super) mod reassign;
 mod recover_quorum;
@@ -50,6 +52,10 @@ pub(super) fn run(command: &ClusterCommand) -> ExitCode {
         }
         ClusterCommand::Decommission(arguments) => reassigning(&arguments.cluster, |cluster| {
             decommission::run(cluster, arguments)
+        }),
+        ClusterCommand::Maintenance(command) => maintenance::run(command),
+        ClusterCommand::Bundle(arguments) => with_cluster(&arguments.cluster, &[], |cluster| {
+            bundle::run(cluster, arguments)
         }),
         ClusterCommand::RecoverQuorum(arguments) => recover_quorum::run(arguments).map(|()| 0),
     };

@@ -10,7 +10,7 @@ pub(crate) mod plan;
 pub(crate) mod preview;
 pub(crate) mod printer;
 pub(crate) mod progress;
-mod requests;
+pub(super) mod requests;
 mod schedule;
 pub(crate) mod task;
 mod throttle;

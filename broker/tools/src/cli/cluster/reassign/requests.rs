@@ -67,7 +67,7 @@ pub(super) fn alter_reassignments<'a>(
 }
 
 /// The result for each partition shows in the next metadata.
-pub(super) fn elect_preferred_leaders(
+pub(in crate::cli::cluster) fn elect_preferred_leaders(
     cluster: &mut Cluster,
     partitions: &[&Partition],
 ) -> Result<()> {
