@@ -153,7 +153,12 @@ data:
   
     if [ -n "${SASL_USER-}" ]; then
         [ -s "/etc/millrace/users/$SASL_USER" ] || fail "The Secret of sasl.secretName has no password for $SASL_USER, which is sasl.nodeUser."
+        # The rule of `millrace storage format`: no byte-order mark, and a single line without its line end.
         password=$(<"/etc/millrace/users/$SASL_USER")
+        [[ $password != $'\xff\xfe'* && $password != $'\xfe\xff'* ]] || fail "The password of $SASL_USER is UTF-16; save it as UTF-8."
+        password=${password#$'\xef\xbb\xbf'}
+        filled=$(printf '%s\n' "${password//$'\r'/$'\n'}" | grep -av '^[[:space:]]*$' || true)
+        [[ $filled == *$'\n'* ]] || password=$filled
         password=${password//'\'/'\\'}
         password=${password//'"'/'\"'}
         password=${password//$'\n'/'\n'}
@@ -243,7 +248,7 @@ spec:
         app.kubernetes.io/instance: millrace
         app.kubernetes.io/name: millrace
       annotations:
-        checksum/config: 14727e4780b39cc5fe890f12c77185089faaf7f2f8a259eab7141574285cf5a4
+        checksum/config: 760d2937dde4d9469e2733395cb855a5edd50ed3ff8699c629b165c93f9d53d4
         prometheus.io/port: "9644"
         prometheus.io/scrape: "true"
     spec:
@@ -261,7 +266,7 @@ spec:
         whenUnsatisfiable: DoNotSchedule
       initContainers:
         - name: configure
-          image: "millrace:latest"
+          image: "millrace:0.1.0"
           imagePullPolicy: IfNotPresent
           resources: {"limits":{"cpu":"2","memory":"2Gi"}}
           securityContext:
@@ -286,7 +291,7 @@ spec:
             - {name: config, mountPath: /mnt/shared/config}
       containers:
         - name: kafka
-          image: "millrace:latest"
+          image: "millrace:0.1.0"
           imagePullPolicy: IfNotPresent
           resources: {"limits":{"cpu":"2","memory":"2Gi"}}
           securityContext:

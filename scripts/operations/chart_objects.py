@@ -3,6 +3,7 @@ import copy
 import json
 import os
 import re
+import tomllib
 
 import kubernetes_api
 import paths
@@ -97,6 +98,17 @@ def check_upgrades(objects: list[Object]) -> None:
         assert cluster_ids(changed) == {cluster_id}
 
 
+def check_images(objects: list[Object]) -> None:
+    """The default tag is the version of this source, and another tag replaces every pod."""
+    def images(rendered: list[Object]) -> set[str]:
+        specs = [pod["spec"] for pod in pod_templates(rendered).values()]
+        return {container["image"] for spec in specs for container in spec["initContainers"] + spec["containers"]}
+
+    version = tomllib.loads((paths.ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
+    assert images(objects) == {f"millrace:{version}"}, "appVersion in Chart.yaml must be the version in Cargo.toml"
+    assert images(render(EVERYTHING, "--is-upgrade", "--set", "image.tag=next")) == {"millrace:next"}
+
+
 def check_placement() -> None:
     """`kubectl apply` merges constraints that have the same key. The user's affinity is added to the chart's."""
     affinity = {"nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 1, "preference": {}}]}}
@@ -149,6 +161,7 @@ def objects(servers: Servers) -> str:
     check_validation_is_strict(everything)
     check_monitoring(everything)
     check_upgrades(everything)
+    check_images(everything)
     check_placement()
     check_restarts(everything)
     check_fixed_values(servers)

@@ -175,7 +175,7 @@ def secured(servers: Servers) -> str:
     with Cluster(servers) as cluster:
         cluster.set_secret("certificate", node_certificate(private, "nodes"))
         cluster.set_secret("public", certificate(public, "brokers", ["*.example.test"]))
-        cluster.set_secret("users", {"admin": PASSWORDS["admin"] + "\n", "shop": PASSWORDS["shop"]})
+        cluster.set_secret("users", {"admin": PASSWORDS["admin"] + "\r\n", "shop": PASSWORDS["shop"]})
         cluster.apply(render(values))
         first = cluster.pods[FIRST]
         check_members(cluster.pods[controller], 5, [9000, 9001, 9002])

@@ -3,4 +3,5 @@ name: millrace
 description: A cluster of Millrace, a Kafka-compatible broker
 type: application
 version: 0.1.0
+appVersion: "0.1.0"
 kubeVersion: ">=1.27.0-0"

@@ -10,7 +10,8 @@ clusterDomain: ""
 image:
   # Built from deploy/image/Containerfile.
   repository: millrace
-  tag: latest
+  # By default the chart's appVersion. Give every build its own tag: pods are replaced only when it changes.
+  tag: ""
   pullPolicy: IfNotPresent
   # Names of Secrets.
   pullSecrets: []

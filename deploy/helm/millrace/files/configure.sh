@@ -88,7 +88,12 @@ printf '%s\n' "--address=$host:9644" "--controllers=$(addresses "$CONTROLLERS" "
 
 if [ -n "${SASL_USER-}" ]; then
     [ -s "/etc/millrace/users/$SASL_USER" ] || fail "The Secret of sasl.secretName has no password for $SASL_USER, which is sasl.nodeUser."
+    # The rule of `millrace storage format`: no byte-order mark, and a single line without its line end.
     password=$(<"/etc/millrace/users/$SASL_USER")
+    [[ $password != $'\xff\xfe'* && $password != $'\xfe\xff'* ]] || fail "The password of $SASL_USER is UTF-16; save it as UTF-8."
+    password=${password#$'\xef\xbb\xbf'}
+    filled=$(printf '%s\n' "${password//$'\r'/$'\n'}" | grep -av '^[[:space:]]*$' || true)
+    [[ $filled == *$'\n'* ]] || password=$filled
     password=${password//'\'/'\\'}
     password=${password//'"'/'\"'}
     password=${password//$'\n'/'\n'}

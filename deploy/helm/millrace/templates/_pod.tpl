@@ -29,7 +29,7 @@ affinity:
 {{/* What both containers have in common. */}}
 {{- define "millrace.container" -}}
 {{- $values := .root.Values -}}
-image: {{ printf "%s:%v" $values.image.repository $values.image.tag | quote }}
+image: {{ printf "%s:%v" $values.image.repository ($values.image.tag | default .root.Chart.AppVersion) | quote }}
 imagePullPolicy: {{ $values.image.pullPolicy }}
 resources: {{ toJson (get $values .key).resources }}
 securityContext:
