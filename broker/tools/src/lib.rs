@@ -18,6 +18,7 @@ pub mod consumers;
 pub mod health;
 mod package;
 pub mod partial;
+mod password_text;
 pub mod records;
 mod scripts;
 pub mod sizes;

@@ -10,6 +10,7 @@ use config::properties::decode;
 use host::escape::escaped;
 
 use crate::commands::report::warn;
+use crate::password_text;
 
 const INPUT_BYTES_MAX: usize = 8192;
 
@@ -47,7 +48,6 @@ impl PasswordSource {
     }
 }
 
-/// Spaces belong to the password; a byte-order mark, line ends and blank lines do not.
 fn only_line(input: impl Read) -> Result<String> {
     let mut bytes = Vec::new();
     input
@@ -58,14 +58,8 @@ fn only_line(input: impl Read) -> Result<String> {
         "the password is longer than {INPUT_BYTES_MAX} bytes"
     );
     let text = decode(&bytes);
-    let mut lines = text
-        .split(['\r', '\n'])
-        .filter(|line| !line.trim().is_empty());
-    let password = lines.next().unwrap_or_default();
-    ensure!(
-        lines.next().is_none() && !password.contains('\0'),
-        "the password must be one line of text"
-    );
+    let password = password_text::only_line(&text).filter(|line| !line.contains('\0'));
+    let password = password.context("the password must be one line of text")?;
     Ok(password.to_owned())
 }
 

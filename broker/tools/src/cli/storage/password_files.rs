@@ -5,9 +5,12 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context as _, ensure};
+use config::properties::decode;
 
-/// Returns the passwords by user name. A file's name is the user's, and its text, without trailing line feeds, is the
-/// password. Hidden entries are skipped: Kubernetes keeps the versions of a Secret in them.
+use crate::password_text::only_line;
+
+/// Returns the passwords by user name. A file's name is the user's, and its only line is the password. Of several lines,
+/// only the trailing line feeds are dropped. Hidden entries are skipped: Kubernetes keeps the versions of a Secret in them.
 pub(super) fn read(directory: &Path) -> anyhow::Result<BTreeMap<String, String>> {
     let name = directory.display();
     let mut passwords = BTreeMap::new();
@@ -17,8 +20,9 @@ pub(super) fn read(directory: &Path) -> anyhow::Result<BTreeMap<String, String>>
         if user.starts_with('.') {
             continue;
         }
-        let text = fs::read_to_string(entry.path()).with_context(|| format!("{name}/{user}"))?;
-        let password = text.trim_end_matches('\n');
+        let text = decode(&fs::read(entry.path()).with_context(|| format!("{name}/{user}"))?);
+        let password = only_line(&text).unwrap_or_else(|| text.trim_end_matches('\n'));
+        ensure!(!password.contains('\0'), "{name}/{user} is not text");
         ensure!(!password.is_empty(), "{name}/{user} has no password");
         passwords.insert(user, password.to_owned());
     }
@@ -41,5 +45,20 @@ mod tests {
         assert_eq!(read(folder.path()).unwrap(), expected.into());
         fs::write(folder.path().join("bob"), "\n").unwrap();
         assert!(error().ends_with("bob has no password"));
+    }
+
+    #[test]
+    fn the_way_of_saving_a_line_does_not_change_the_password() {
+        let folder = tempfile::tempdir().unwrap();
+        let saved: [(&[u8], &str); 4] = [
+            (b"a b \r\n\r\n", "a b "),
+            (b"\xEF\xBB\xBFa b \r", "a b "),
+            (b"\xFF\xFEa\0 \0b\0 \0\r\0\n\0", "a b "),
+            (b"two\nlines\n", "two\nlines"),
+        ];
+        for (bytes, password) in saved {
+            fs::write(folder.path().join("alice"), bytes).unwrap();
+            assert_eq!(read(folder.path()).unwrap()["alice"], password);
+        }
     }
 }
