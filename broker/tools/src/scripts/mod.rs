@@ -134,13 +134,14 @@ trait LocalScript: Args {
     fn run(self) -> Result<ExitCode>;
 }
 
+/// Also UTF-16, which PowerShell and spreadsheets write, and without a byte-order mark.
+fn read_text(path: &Path) -> Result<String> {
+    let bytes = fs::read(path).with_context(|| path.display().to_string())?;
+    Ok(config::properties::decode(&bytes))
+}
+
 fn read_json<T: DeserializeOwned>(path: &Path) -> Result<T> {
-    let read = || {
-        Ok::<T, anyhow::Error>(serde_json::from_str(
-            fs::read_to_string(path)?.trim_start_matches('\u{feff}'),
-        )?)
-    };
-    read().with_context(|| path.display().to_string())
+    serde_json::from_str(&read_text(path)?).with_context(|| path.display().to_string())
 }
 
 #[cfg(test)]

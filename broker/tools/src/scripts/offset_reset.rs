@@ -1,15 +1,15 @@
 //! The options of `--reset-offsets`, and the offsets that they select. Shell.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Result, bail, ensure};
 use clap::Args;
 use host::escape::escaped;
 use runtime::clock;
 
 use super::offsets_csv::{self, parse_rows};
+use super::read_text;
 use crate::cluster::limits::check_repetition;
 use crate::cluster::offsets::{EARLIEST, LATEST, Offsets, Position};
 use crate::cluster::{Cluster, TopicPartition};
@@ -71,7 +71,7 @@ impl ResetOptions {
         let Some(file) = &self.from_file else {
             return Ok(());
         };
-        let text = fs::read_to_string(file).with_context(|| file.display().to_string())?;
+        let text = read_text(file)?;
         ensure!(
             parse_rows(&text)?.iter().all(offsets_csv::Row::has_group),
             "{} is for a single --group; for several, each line must be group,topic,partition,offset",
@@ -138,7 +138,7 @@ impl ResetOptions {
     }
 
     fn plan_from_file(&self, cluster: &mut Cluster, group: &str, file: &Path) -> Result<Offsets> {
-        let text = fs::read_to_string(file).with_context(|| file.display().to_string())?;
+        let text = read_text(file)?;
         let mut plan = Offsets::new();
         for row in parse_rows(&text)? {
             if row.applies_to(group) {

@@ -7,6 +7,9 @@ use host::escape::needs_escape;
 
 use crate::text::number;
 
+/// Spreadsheets write a semicolon where the comma is the decimal mark, and a tab in "Unicode text".
+const SEPARATORS: [char; 3] = [',', ';', '\t'];
+
 /// A line of the file.
 #[derive(Debug)]
 pub(super) struct Row<'a> {
@@ -17,17 +20,46 @@ pub(super) struct Row<'a> {
     pub(super) offset: i64,
 }
 
-/// Skips a byte order mark and blank lines. An error names its line.
+/// Skips empty rows, and headings before the first row. An error names its line.
 pub(super) fn parse_rows(text: &str) -> Result<Vec<Row<'_>>> {
-    let lines = text.trim_start_matches('\u{feff}').lines();
+    let lines = text
+        .split('\n')
+        .flat_map(|line| line.strip_suffix('\r').unwrap_or(line).split('\r'));
     let filled = (1_usize..)
         .zip(lines)
-        .filter(|(_, line)| !line.trim().is_empty());
+        .filter(|(_, line)| !without_empty_cells(line).is_empty());
     filled
+        .skip_while(|(_, line)| is_heading(line))
         .map(|(line_number, line)| {
             Row::parse(line).map_err(|error| anyhow!("line {line_number}: {error}"))
         })
         .collect()
+}
+
+/// A spreadsheet fills every row up to the width of the widest.
+fn without_empty_cells(line: &str) -> &str {
+    line.trim_end_matches(|character: char| {
+        character.is_whitespace() || SEPARATORS.contains(&character)
+    })
+}
+
+/// From the right: the offset, the partition, the topic and the rest. Only the rest, which is a group, can contain a
+/// separator, so the one before the offset is that of the line.
+fn fields(line: &str) -> Vec<&str> {
+    let line = without_empty_cells(line);
+    let before_offset = line.trim_end_matches(|character| !SEPARATORS.contains(&character));
+    let separator = before_offset.trim_end().chars().next_back();
+    let separator = separator.filter(|character| SEPARATORS.contains(character));
+    line.rsplitn(4, separator.unwrap_or('\t'))
+        .map(str::trim)
+        .collect()
+}
+
+/// The names of the columns, or the line by which Excel learns the separator.
+fn is_heading(line: &str) -> bool {
+    let name = |field: &str| unquoted(field).to_lowercase();
+    without_empty_cells(line) == "sep="
+        || matches!(fields(line)[..], [offset, partition, ..] if name(offset).ends_with("offset") && name(partition) == "partition")
 }
 
 impl<'a> Row<'a> {
@@ -36,7 +68,7 @@ impl<'a> Row<'a> {
             line.matches('"').count().is_multiple_of(2),
             "{line:?} has a quote that is not closed"
         );
-        let fields: Vec<_> = line.rsplitn(4, ',').map(str::trim).collect();
+        let fields = fields(line);
         let [offset, partition, topic, group @ ..] = &fields[..] else {
             bail!("{line:?} is not topic,partition,offset")
         };
@@ -103,6 +135,7 @@ mod tests {
             "a\u{a0}",
             "\"a\"",
             "a,a",
+            "a;a;a",
             "a\n",
             "a\\n",
             "a\\u{a}",
@@ -124,14 +157,33 @@ mod tests {
 
     #[test]
     fn a_file_from_a_spreadsheet_is_read() {
-        let rows = parse_rows("\u{feff}orders,0,5\r\n\r\n").unwrap();
-        let read = Vec::from_iter(rows.iter().map(|row| (row.topic.as_str(), row.offset)));
-        assert_eq!(read, [("orders", 5)]);
+        for text in [
+            "g,orders,0,5\r\n\r\ng,orders,1,6\r\n",
+            "g,orders,0,5\rg,orders,1,6\r",
+            "g,orders,0,5,,\n,,,,,\ng, orders,\t1,\t6,",
+            "sep=;\nGROUP;TOPIC;PARTITION;NEW-OFFSET\ng;orders;0;5\n\"g\";\"orders\";\"1\";\"6\";",
+            "topic\tpartition\toffset\norders\t0\t5\norders\t1\t6\t\n",
+        ] {
+            let rows = parse_rows(text).unwrap();
+            assert!(rows.iter().all(|row| row.applies_to("g")), "{text:?}");
+            let read = rows
+                .iter()
+                .map(|row| (row.topic.as_str(), row.partition, row.offset));
+            assert_eq!(Vec::from_iter(read), [("orders", 0, 5), ("orders", 1, 6)]);
+        }
+        assert!(parse_rows("a,b,c;orders;0;5").unwrap()[0].applies_to("a,b,c"));
     }
 
     #[test]
     fn an_error_names_its_line() {
-        for wrong in ["orders,x,5", "orders,1,", "orders,1", "\"orders,1,5"] {
+        for wrong in [
+            "orders,x,5",
+            "orders,1,",
+            "orders,1",
+            "\"orders,1,5",
+            "orders;1;1,234",
+            "orders,,5",
+        ] {
             let text = format!("orders,0,5\r\n\r\n{wrong}\r\n");
             let error = parse_rows(&text).unwrap_err().to_string();
             assert!(error.starts_with("line 3: "), "{error}");

@@ -1,6 +1,5 @@
 //! `kafka-streams-application-reset`. Shell.
 
-use std::fs;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, ensure};
@@ -11,6 +10,7 @@ use protocol::messages::streams_group_describe_request::StreamsGroupDescribeRequ
 use runtime::clock;
 
 use super::offsets_csv::parse_rows;
+use super::read_text;
 use super::streams_groups::delete_topics;
 use super::streams_topology::{fits_longer_id, is_internal_topic_name};
 use crate::cluster::error::BrokerError;
@@ -285,7 +285,7 @@ impl StreamsApplicationReset {
                     .saturating_add(count);
             }
         } else if let Some(file) = &self.from_file {
-            let text = fs::read_to_string(file).with_context(|| file.display().to_string())?;
+            let text = read_text(file)?;
             wanted.clear();
             for row in parse_rows(&text)? {
                 if row.applies_to(&self.application_id) {
