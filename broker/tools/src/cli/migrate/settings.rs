@@ -23,12 +23,21 @@ const SASL_CLASSES: [&str; 4] = [
     "jwt.validator.class",
 ];
 const KAFKA_PACKAGE: &str = "org.apache.kafka.";
+const SOCKET_BUFFERS: [&str; 2] = ["socket.receive.buffer.bytes", "socket.send.buffer.bytes"];
+/// Their size in Kafka's sample file, which few operators have chosen.
+const SAMPLE_BUFFER_BYTES: &str = "102400";
+const KERNEL_SIZED: &str = "-1";
 
 /// The configs of a broker that its successor gets. Those without effect are dropped. Those that Millrace refuses stay,
 /// so that it does not start without, say, the authorizer.
 pub(super) fn carried_over(broker: &KafkaBroker) -> Values {
     let mut values = broker.own.clone();
     values.retain(|name, _| reason_to_drop(name).is_none());
+    for name in SOCKET_BUFFERS {
+        if own_value(broker, name) == Some(SAMPLE_BUFFER_BYTES) {
+            values.remove(name);
+        }
+    }
     for changed in changes_for(broker) {
         let name = changed.broker_name;
         match changed.change {
@@ -48,6 +57,23 @@ pub(super) fn carried_over(broker: &KafkaBroker) -> Values {
         }
     }
     values
+}
+
+fn own_value<'a>(broker: &'a KafkaBroker, name: &str) -> Option<&'a str> {
+    broker.own.get(name)?.as_deref().map(str::trim)
+}
+
+fn socket_buffer(broker: &KafkaBroker, name: &str) -> Option<Finding> {
+    let detail = match own_value(broker, name)? {
+        KERNEL_SIZED => return None,
+        SAMPLE_BUFFER_BYTES => format!(
+            "{name}: the files omit the {SAMPLE_BUFFER_BYTES} of Kafka's sample file, so that the kernel sizes the buffer"
+        ),
+        bytes => format!(
+            "{name}={bytes} is kept, and limits what a connection carries in each round trip; without it, the kernel sizes the buffer"
+        ),
+    };
+    Some(Level::Change.finding(Subject::Settings, detail))
 }
 
 fn reason_to_drop(name: &str) -> Option<&'static str> {
@@ -90,6 +116,11 @@ pub(super) fn of_broker(broker: &KafkaBroker, file: &Values) -> Vec<Finding> {
         Some(Level::Action.finding(Subject::Settings, detail))
     }));
     findings.extend(changes_for(broker).filter_map(|changed| changed_setting(broker, changed)));
+    findings.extend(
+        SOCKET_BUFFERS
+            .iter()
+            .filter_map(|name| socket_buffer(broker, name)),
+    );
     let hidden: Vec<_> = file
         .iter()
         .filter(|(_, value)| value.is_none())
@@ -425,5 +456,23 @@ mod tests {
         assert!(topic_effect("message.format.version", "0.10.2").is_some());
         assert_eq!(topic_effect("segment.bytes", "5000000"), None);
         assert_eq!(topic_effect("retention.ms", "1"), None);
+    }
+
+    #[test]
+    fn the_socket_buffers_of_the_sample_file_are_omitted_and_others_reported() {
+        let [receive, send] = SOCKET_BUFFERS;
+        let configs = [(receive, "102400"), (send, "65536")];
+        let file = carried_over(&KafkaBroker::example(&configs));
+        assert!(!file.contains_key(receive) && file.contains_key(send));
+        let changes = details(&configs, Level::Change).concat();
+        assert!(
+            changes.contains("omit the 102400") && changes.contains("=65536 is kept"),
+            "{changes}"
+        );
+        assert!(
+            !details(&[(send, "-1")], Level::Change)
+                .concat()
+                .contains(send)
+        );
     }
 }
