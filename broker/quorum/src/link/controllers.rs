@@ -14,6 +14,8 @@ use host::process_metrics::ProcessMetric;
 use host::resolver::resolve;
 use metadata::image::{BrokerEndpoint, ClusterImage};
 use protocol::codec::Request;
+use protocol::messages::broker_registration_request::BrokerRegistrationRequest;
+use protocol::messages::metadata_request::MetadataRequest;
 use runtime::event::Event;
 use runtime::ring::Ring;
 use runtime::tasks;
@@ -43,6 +45,10 @@ pub(super) enum CallError {
     UnknownAddress(i32),
     #[error("no response from the registered controller {0}")]
     RegisteredTimeout(i32),
+    #[error(
+        "{0} is a broker listener; controller.quorum.voters and controller.quorum.bootstrap.servers need the port of a controller listener"
+    )]
+    BrokerListener(SocketAddr),
     #[error("{0}")]
     Security(String),
     #[error(transparent)]
@@ -232,8 +238,16 @@ impl Controllers {
         host: &str,
         port: u16,
     ) -> Result<Connection, CallError> {
-        self.connect_with(id, host, port, &self.controller_security()?)
-            .await
+        let security = self.controller_security()?;
+        let connection = self.connect_with(id, host, port, &security).await?;
+        // A controller that is starting has neither API.
+        let versions = connection.versions();
+        if versions.newest::<MetadataRequest>().is_some()
+            && versions.newest::<BrokerRegistrationRequest>().is_none()
+        {
+            return Err(CallError::BrokerListener(connection.address()));
+        }
+        Ok(connection)
     }
 
     /// Connects to a broker's inter-broker listener.

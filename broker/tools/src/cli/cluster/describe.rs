@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use client::ResponseError;
 use host::escape::escaped;
 use protocol::error_code::ErrorCode;
@@ -15,7 +15,7 @@ use protocol::messages::metadata_request::MetadataRequest;
 
 use super::sizes::Sizes;
 use super::state::{ClusterState, Quorum};
-use crate::cluster::error::{HiddenTopics, check, is_refusal};
+use crate::cluster::error::{HiddenTopics, WrongListener, check, is_refusal};
 use crate::cluster::{ANY, Cluster, TIMEOUT_MS};
 use crate::health::describe_quorum;
 use crate::text::some_of;
@@ -60,6 +60,8 @@ fn describe_brokers(cluster: &mut Cluster) -> anyhow::Result<DescribeClusterResp
         ..Default::default()
     };
     let described = cluster.call_with_failover(&request)?;
+    let is_controller = described.error_code == ErrorCode::MismatchedEndpointType.code();
+    ensure!(!is_controller, WrongListener::controller());
     ResponseError::check(described.error_code)?;
     Ok(described)
 }
