@@ -88,6 +88,11 @@ impl<'a> Preview<'a> {
                 Cell::from(size(bytes))
             }
         };
+        let (leaders, leaders_after) = if json {
+            ("leaders", "leaders_after")
+        } else {
+            ("preferred_leaders", "preferred_after")
+        };
         let row = |id: &i32| {
             let before = before.get(id).copied().unwrap_or_default();
             let after = after.get(id).copied().unwrap_or_default();
@@ -102,8 +107,8 @@ impl<'a> Preview<'a> {
                 .with("rack", self.state.rack_of(*id))
                 .with("replicas", before.replicas)
                 .with("replicas_after", after.replicas)
-                .with("leaders", before.leaders)
-                .with("leaders_after", after.leaders)
+                .with(leaders, before.leaders)
+                .with(leaders_after, after.leaders)
                 .with("bytes_in", bytes(traffic.received))
                 .with("bytes_out", bytes(traffic.freed))
                 .with("disk_percent", percent(Traffic::default()))
