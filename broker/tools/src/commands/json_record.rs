@@ -1,6 +1,6 @@
 //! Parses a line of `consume --json`, for `produce --json`. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use base64::Engine as _;
@@ -20,14 +20,19 @@ const FIELDS: [&str; 7] = [
     "headers",
 ];
 /// The fields that it adds when it decodes.
-const DECODING_FIELDS: [&str; 6] = [
+const DECODING_FIELDS: [&str; 8] = [
     "key_decoded",
     "key_schema_id",
+    "key_note",
     "key_error",
     "value_decoded",
     "value_schema_id",
+    "value_note",
     "value_error",
 ];
+
+/// An object with this many of `FIELDS` is probably an edited record.
+const RESEMBLING_FIELDS_MIN: usize = 4;
 
 type Header = (Vec<u8>, Option<Vec<u8>>);
 
@@ -63,21 +68,55 @@ impl JsonRecord {
 
 /// Checks that the line is an object with the field names of `consume --json`.
 pub(super) fn check_fields(line: &[u8]) -> Result<()> {
-    #[expect(
-        clippy::zero_sized_map_values,
-        reason = "a set cannot be parsed from an object"
-    )]
-    let fields: BTreeMap<String, IgnoredAny> = serde_json::from_slice(line)?;
+    let fields = field_names(line)?;
     for name in FIELDS {
-        ensure!(fields.contains_key(name), "there is no {name:?}");
+        ensure!(fields.contains(name), "there is no {name:?}");
     }
-    for name in fields.keys().map(String::as_str) {
+    for name in fields.iter().map(String::as_str) {
         ensure!(
             FIELDS.contains(&name) || DECODING_FIELDS.contains(&name),
             "unknown field {name:?}"
         );
     }
     Ok(())
+}
+
+/// For a line of an input that is produced as values: why it is no record, if it looks as if it was meant to be one.
+pub(super) fn near_miss(line: &[u8]) -> Option<String> {
+    let line = line.trim_ascii();
+    if matches!(line, b"{" | b"[" | b"[{") {
+        return Some(String::from(
+            "JSON spans several lines; `jq -c` prints each object on one",
+        ));
+    }
+    if let Some(items) = line.strip_prefix(b"[") {
+        let mut objects = serde_json::Deserializer::from_slice(items).into_iter::<IgnoredAny>();
+        objects.next()?.ok()?;
+        return resembles_record(&items[..objects.byte_offset()]).then(|| {
+            String::from("the records are in an array; `jq -c '.[]'` prints each on a line")
+        });
+    }
+    resembles_record(line).then(|| match check_fields(line) {
+        Ok(()) => String::from("the first line is no record"),
+        Err(error) => error.to_string(),
+    })
+}
+
+fn resembles_record(object: &[u8]) -> bool {
+    field_names(object).is_ok_and(|fields| {
+        let known = FIELDS.iter().filter(|name| fields.contains(**name));
+        known.count() >= RESEMBLING_FIELDS_MIN
+            || (fields.contains("value") && (fields.contains("key") || fields.contains("headers")))
+    })
+}
+
+fn field_names(object: &[u8]) -> Result<BTreeSet<String>> {
+    #[expect(
+        clippy::zero_sized_map_values,
+        reason = "a set cannot be parsed from an object"
+    )]
+    let fields: BTreeMap<String, IgnoredAny> = serde_json::from_slice(object)?;
+    Ok(fields.into_keys().collect())
 }
 
 fn bytes(value: Value) -> Result<Option<Vec<u8>>> {
@@ -136,6 +175,42 @@ mod tests {
         }
         for line in [r#"{"key":"k","value":"v"}"#, "[]", "text", ""] {
             assert!(JsonRecord::parse(line.as_bytes()).is_err(), "{line}");
+        }
+    }
+
+    #[test]
+    fn an_edited_record_is_noticed_and_other_objects_are_not() {
+        let whole =
+            r#""topic":"t","partition":0,"offset":1,"time":"","key":"k","value":"v","headers":[]"#;
+        for (line, reason) in [
+            (r#"{"key":"k","value":"v"}"#, r#"there is no "topic""#),
+            (
+                format!(r#"{{{whole},"id":1}}"#).as_str(),
+                r#"unknown field "id""#,
+            ),
+            (
+                format!("{{{}}}", whole.replace("value", "payload")).as_str(),
+                r#"there is no "value""#,
+            ),
+            (format!("{{{whole}}}").as_str(), "the first line"),
+            (format!("[{{{whole}}},{{{whole}}}]").as_str(), "array"),
+            ("{", "several lines"),
+        ] {
+            assert!(
+                near_miss(line.as_bytes()).unwrap().contains(reason),
+                "{line}"
+            );
+        }
+        for line in [
+            r#"{"time":1,"value":2}"#,
+            r#"[{"id":1}]"#,
+            "[1,2]",
+            "[]",
+            "[x",
+            "text",
+            "",
+        ] {
+            assert_eq!(near_miss(line.as_bytes()), None, "{line}");
         }
     }
 }

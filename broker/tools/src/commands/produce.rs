@@ -12,14 +12,16 @@ use crate::cluster::Cluster;
 use crate::cluster::denial::Access;
 use crate::cluster::error::BrokerError;
 use crate::commands::Action;
-use crate::commands::json_record::{JsonRecord, check_fields};
-use crate::commands::report::Output;
+use crate::commands::json_record::{JsonRecord, check_fields, near_miss};
+use crate::commands::report::{Output, warn};
 use crate::records::lines::{LineFormat, produce_lines};
 use crate::records::producer::Producer;
 use crate::text::pair;
 
 const UTF_8_MARK: &[u8] = b"\xEF\xBB\xBF";
 const UTF_16_MARKS: [&[u8]; 2] = [b"\xFF\xFE", b"\xFE\xFF"];
+/// How many lines of values are checked for one that was meant as a record.
+const CHECKED_LINES: usize = 100;
 
 #[derive(Args, Debug)]
 #[command(
@@ -60,6 +62,7 @@ impl Action for ProduceArguments {
         let has_keys = format.key_separator.is_some();
         let mut has_records = false;
         let mut is_first = true;
+        let mut lines_to_check = if may_be_records { CHECKED_LINES } else { 0 };
         let produced = produce_lines(cluster, &self.topic, |producer, mut line| {
             if mem::take(&mut is_first) && (has_keys || may_be_records) {
                 let text = without_byte_order_mark(line)?;
@@ -67,6 +70,16 @@ impl Action for ProduceArguments {
                 has_records = may_be_records && check_fields(text).is_ok();
                 if has_keys || has_records {
                     line = text;
+                }
+            }
+            if !has_records && lines_to_check > 0 {
+                lines_to_check -= 1;
+                if let Some(reason) = near_miss(line.strip_prefix(UTF_8_MARK).unwrap_or(line)) {
+                    lines_to_check = 0;
+                    warn(&format!(
+                        "each whole line becomes a value without a key, because the input is not that of `consume --json`: \
+                         {reason}. If that is intended, omit --json"
+                    ));
                 }
             }
             if (has_keys || has_records) && is_blank(line, format.key_separator.as_deref()) {
