@@ -49,15 +49,16 @@ class Registry(ThreadingHTTPServer):
 
 class RegistryHandler(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
+        path = self.path.partition("?")[0]
         if self.headers["Authorization"] != f"Basic {base64.b64encode(REGISTRY_USER_INFO.encode()).decode()}":
             self.send_error(401)
-        elif self.path == f"/schemas/ids/{KNOWN_ID}":
+        elif path == f"/schemas/ids/{KNOWN_ID}":
             body = json.dumps({"schema": json.dumps(ORDER_SCHEMA)}).encode()
             self.send_response(200)
             self.send_header("Content-Length", str(len(body)))
             self.end_headers()
             self.wfile.write(body)
-        elif self.path == f"/schemas/ids/{HANGING_ID}":
+        elif path == f"/schemas/ids/{HANGING_ID}":
             self.rfile.read()  # until the client gives up
         else:
             self.send_error(404)

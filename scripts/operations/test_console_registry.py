@@ -86,7 +86,7 @@ def protobuf_cases(client: SchemaRegistryClient, directory: pathlib.Path) -> lis
 def json_case(client: SchemaRegistryClient) -> Case:
     user = {"name": "Ada", "age": 36}
     value = serialize(JSONSerializer(json.dumps(JSON_SCHEMA), client, conf=STRATEGY), "users", user)
-    return Case("users", "json-schema", value, user, value[:5] + b'{"age": "unknown"}')
+    return Case("users", "json-schema", value, user, value[:-1])
 
 
 def start_registry(servers: Servers) -> JvmServer:

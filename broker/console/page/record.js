@@ -13,6 +13,7 @@ import { address } from "./route.js";
  * @property {string} [format]
  * @property {number | null} [schemaId]
  * @property {boolean} truncated
+ * @property {string | null} [note] Why the text is incomplete, or does not satisfy its schema.
  * @property {string} [error]
  */
 /**
@@ -48,8 +49,9 @@ function preview(message, part) {
 
 /** @param {Message} message @param {Part} part */
 function reason(message, part) {
-  const error = message.decoded[part]?.error;
-  return error ? element("bdi", { className: "reason" }, `Cannot decode the ${part}: ${error}`) : "";
+  const decoded = message.decoded[part];
+  if (decoded?.error) return element("bdi", { className: "reason" }, `Cannot decode the ${part}: ${decoded.error}`);
+  return decoded?.note ? element("bdi", { className: "reason" }, `Note on the ${part}, ${decoded.note}`) : "";
 }
 
 /** @param {Message} message @param {string} label @param {string} part @param {string} ending */

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use anyhow::{anyhow, ensure};
+use anyhow::{Context as _, anyhow, bail, ensure};
 use apache_avro::reader::datum::GenericDatumReader;
 use apache_avro::schema::{NamesRef, ResolvedSchema};
 use apache_avro::types::Value;
@@ -13,6 +13,7 @@ use apache_avro::{AvroResult, BigDecimal, Schema, util};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::ser::{Error as _, Serialize, Serializer};
+use serde_json::json;
 
 use crate::json_text::json_text;
 use crate::schema::Source;
@@ -24,6 +25,9 @@ const DEPTH_MAX: usize = 64;
 const DECIMAL_BITS_MAX: u64 = 4096;
 /// The library copies a namespace into every name that inherits it.
 const NAME_BYTES_MAX: usize = 512;
+/// The references and the schema are parsed as the fields of this record, so that each can use every type that those before it
+/// define. The library's own lists of schemas take only named types, in no particular order.
+const ENCLOSING_RECORD: &str = "registered schemas";
 
 pub(crate) struct AvroSchema {
     root: Schema,
@@ -40,19 +44,17 @@ impl AvroSchema {
         drop(validator::set_record_field_name_validator(Box::new(
             AnyName,
         )));
-        let mut references = Vec::new();
-        for reference in &source.references {
-            let schema = writer_schema(&reference.text)?;
-            // The library panics if the named type is nested in another object.
-            ensure!(
-                schema["type"].is_string(),
-                "{} is not a named type",
-                reference.name
-            );
-            references.push(schema.to_string());
+        let references = source.references.iter().map(|reference| &reference.text);
+        let mut fields = Vec::new();
+        for (index, text) in references.chain([&source.text]).enumerate() {
+            fields.push(json!({"name": format!("schema{index}"), "type": writer_schema(text)?}));
         }
-        let root = writer_schema(&source.text)?.to_string();
-        let (root, references) = Schema::parse_str_with_list(&root, references)?;
+        let all = json!({"type": "record", "name": ENCLOSING_RECORD, "fields": fields});
+        let Schema::Record(record) = Schema::parse(all)? else {
+            bail!("the parser returned no record");
+        };
+        let mut references = Vec::from_iter(record.fields.into_iter().map(|field| field.schema));
+        let root = references.pop().context("the parser returned no field")?;
         Ok(Self { root, references })
     }
 
@@ -87,12 +89,16 @@ impl AvroSchema {
 }
 
 /// Data is read with its writer's schema, which needs neither defaults nor aliases. Registries accept defaults of the wrong
-/// type, which the library rejects, in some cases by a panic. It also copies a type for each of its aliases.
+/// type, which the library rejects, in some cases by a panic. It also copies a type for each of its aliases, and rejects
+/// a `uuid` string that is no UUID, which serializers write.
 fn writer_schema(text: &str) -> anyhow::Result<serde_json::Value> {
     fn simplify(schema: &mut serde_json::Value) -> anyhow::Result<()> {
         if let Some(attributes) = schema.as_object_mut() {
             attributes.remove("default");
             attributes.remove("aliases");
+            if attributes.get("type").is_some_and(|name| name == "string") {
+                attributes.remove("logicalType");
+            }
             let is_too_long = |key: &str| {
                 let name = attributes.get(key).and_then(serde_json::Value::as_str);
                 name.is_some_and(|name| name.len() > NAME_BYTES_MAX)

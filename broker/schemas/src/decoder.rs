@@ -5,23 +5,26 @@
 )]
 
 use std::collections::HashMap;
+use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use std::{fmt, thread};
 
 use runtime::clock;
 
 use crate::decoding::{DecodeError, Decoded, Decoding};
+use crate::large_stack::with_large_stack;
 use crate::registry::{FetchError, Registry};
-use crate::schema::{Schema, split_schema_id};
+use crate::schema::{Schema, check_size, split_schema_id};
+use crate::subject::Subject;
 
 /// The cache is emptied when it exceeds either limit.
 const CACHED_SCHEMAS_MAX: usize = 1000;
 const CACHED_TEXT_BYTES_MAX: usize = 4 << 20;
 /// For this long, a failure is repeated to the following records without a new request.
 const RETRY_BACKOFF: Duration = Duration::from_secs(10);
-/// Only the pages in use take memory.
-const STACK_BYTES: usize = 256 << 20;
+
+/// A subject and a schema id.
+type CacheKey = (String, i32);
 
 /// Decodes keys and values. Threads may share it.
 pub struct Decoder {
@@ -31,7 +34,7 @@ pub struct Decoder {
 
 #[derive(Default)]
 struct Cache {
-    schemas: HashMap<i32, Result<Arc<Schema>, Failure>>,
+    schemas: HashMap<CacheKey, Result<Arc<Schema>, Failure>>,
     text_bytes: usize,
     /// Applies to every schema that is not cached.
     registry_failure: Option<Failure>,
@@ -60,14 +63,21 @@ impl Decoder {
     ///
     /// # Errors
     /// The bytes do not fit the decoding or their schema, or the schema is unavailable.
-    pub fn decode(&self, decoding: Decoding, bytes: &[u8]) -> Result<Decoded, DecodeError> {
+    pub fn decode(
+        &self,
+        decoding: Decoding,
+        subject: Subject<'_>,
+        bytes: &[u8],
+    ) -> Result<Decoded, DecodeError> {
         let Some(registry) = &self.registry else {
             return decoding.decode_without_registry(bytes);
         };
         match (decoding, split_schema_id(bytes)) {
             (Decoding::Auto | Decoding::Registry, Some((id, data))) => {
-                let schema = self.schema(registry, id)?;
-                with_large_stack(|| schema.decode(id, data))
+                let schema = self.schema(registry, subject, id)?;
+                check_size(id, data)?;
+                let data = data.to_vec();
+                with_large_stack(move || schema.decode(id, &data))
             }
             (Decoding::Registry, None) => Err(DecodeError::new(
                 "it does not begin with a zero byte and a schema id",
@@ -76,15 +86,22 @@ impl Decoder {
         }
     }
 
-    fn schema(&self, registry: &Registry, id: i32) -> Result<Arc<Schema>, DecodeError> {
-        if let Some(cached) = self.cache().get(id) {
+    fn schema(
+        &self,
+        registry: &Registry,
+        subject: Subject<'_>,
+        id: i32,
+    ) -> Result<Arc<Schema>, DecodeError> {
+        let key = (subject.to_string(), id);
+        if let Some(cached) = self.cache().get(&key) {
             return cached;
         }
-        let (schema, text_bytes) = match registry.fetch(id) {
-            Ok(source) => (
-                with_large_stack(|| Schema::compile(id, &source)).map(Arc::new),
-                source.bytes(),
-            ),
+        let (schema, text_bytes) = match registry.fetch(&key.0, id) {
+            Ok(source) => {
+                let text_bytes = source.bytes();
+                let compiled = with_large_stack(move || Schema::compile(id, &source));
+                (compiled.map(Arc::new), text_bytes)
+            }
             Err(FetchError::Schema(error)) => (Err(error), 0),
             Err(FetchError::Unavailable(error)) => {
                 self.cache().registry_failure = Some(Failure::new(error.clone()));
@@ -92,30 +109,13 @@ impl Decoder {
             }
         };
         self.cache()
-            .insert(id, schema.clone().map_err(Failure::new), text_bytes);
+            .insert(key, schema.clone().map_err(Failure::new), text_bytes);
         schema
     }
 
     fn cache(&self) -> MutexGuard<'_, Cache> {
         self.cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
-
-/// The libraries recurse as deeply as a schema or its data is nested, and a stack overflow would end the process.
-fn with_large_stack<T: Send>(
-    work: impl FnOnce() -> Result<T, DecodeError> + Send,
-) -> Result<T, DecodeError> {
-    thread::scope(|scope| {
-        let builder = thread::Builder::new()
-            .name("decode".to_owned())
-            .stack_size(STACK_BYTES);
-        let thread = builder
-            .spawn_scoped(scope, work)
-            .map_err(|error| DecodeError::new(format!("cannot start a thread: {error}")))?;
-        thread
-            .join()
-            .map_err(|_| DecodeError::new("the decoder failed"))?
-    })
 }
 
 impl fmt::Debug for Decoder {
@@ -129,8 +129,8 @@ impl fmt::Debug for Decoder {
 
 impl Cache {
     /// `None` if the schema must be fetched.
-    fn get(&self, id: i32) -> Option<Result<Arc<Schema>, DecodeError>> {
-        let schema_failure = match self.schemas.get(&id) {
+    fn get(&self, key: &CacheKey) -> Option<Result<Arc<Schema>, DecodeError>> {
+        let schema_failure = match self.schemas.get(key) {
             Some(Ok(schema)) => return Some(Ok(Arc::clone(schema))),
             Some(Err(failure)) => Some(failure),
             None => None,
@@ -140,7 +140,7 @@ impl Cache {
         Some(Err(recent.error.clone()))
     }
 
-    fn insert(&mut self, id: i32, schema: Result<Arc<Schema>, Failure>, text_bytes: usize) {
+    fn insert(&mut self, key: CacheKey, schema: Result<Arc<Schema>, Failure>, text_bytes: usize) {
         if self.schemas.len() >= CACHED_SCHEMAS_MAX
             || self.text_bytes + text_bytes > CACHED_TEXT_BYTES_MAX
         {
@@ -148,7 +148,7 @@ impl Cache {
             self.text_bytes = 0;
         }
         self.text_bytes += text_bytes;
-        self.schemas.insert(id, schema);
+        self.schemas.insert(key, schema);
     }
 }
 

@@ -38,6 +38,8 @@ pub struct Decoded {
     pub schema_id: Option<i32>,
     /// Whether `text` is a JSON value on one line.
     pub is_json: bool,
+    /// Why `text` is incomplete, or does not satisfy its schema.
+    pub note: Option<String>,
 }
 
 /// Why bytes cannot be decoded.
@@ -46,17 +48,16 @@ pub struct Decoded {
 pub struct DecodeError(String);
 
 impl DecodeError {
-    /// The libraries quote data and schemas in their errors.
-    const CHARACTERS_MAX: usize = 500;
-
     pub(crate) fn new(reason: impl fmt::Display) -> Self {
-        let reason = format!("{reason:#}");
-        let words: Vec<_> = reason
-            .split_whitespace()
-            .take(Self::CHARACTERS_MAX)
-            .collect();
-        Self(words.join(" ").chars().take(Self::CHARACTERS_MAX).collect())
+        Self(short_line(&format!("{reason:#}")))
     }
+}
+
+/// The libraries quote data and schemas in their errors.
+pub(crate) fn short_line(text: &str) -> String {
+    const CHARACTERS_MAX: usize = 500;
+    let words: Vec<_> = text.split_whitespace().take(CHARACTERS_MAX).collect();
+    words.join(" ").chars().take(CHARACTERS_MAX).collect()
 }
 
 impl Decoding {
@@ -117,6 +118,7 @@ impl Decoding {
             format: self.name(),
             schema_id: None,
             is_json,
+            note: None,
         })
     }
 

@@ -7,6 +7,7 @@ use anyhow::anyhow;
 use boon::{Compiler, Draft, Format, SchemaIndex, Schemas, UrlLoader, ValidationError};
 use serde_json::Value;
 
+use crate::decoding::short_line;
 use crate::schema::Source;
 use crate::validation_cost::is_affordable;
 
@@ -16,15 +17,36 @@ const ROOT_URL: &str = "registry:///registered-schema";
 const UNCHECKED_FORMATS: &str = "date date-time duration email hostname idn-email idn-hostname ipv4 ipv6 iri \
     iri-reference json-pointer period relative-json-pointer time uri uri-reference uri-template uuid";
 
-pub(crate) struct JsonSchema {
+/// Confluent's serializers do not validate by default, so neither invalid data nor an unusable schema hides a record.
+pub(crate) struct JsonSchema(Result<Validator, String>);
+
+impl JsonSchema {
+    pub(crate) fn compile(source: &Source) -> Self {
+        Self(Validator::compile(source).map_err(|error| short_line(&format!("{error:#}"))))
+    }
+
+    /// Returns the producer's own text, so the order of fields and the digits of numbers are kept, and a note.
+    pub(crate) fn decode(&self, data: &[u8]) -> anyhow::Result<(String, Option<String>)> {
+        let text = str::from_utf8(data)?;
+        let value: Value = serde_json::from_str(text)?;
+        let note = match &self.0 {
+            Ok(validator) => validator.violation(&value),
+            Err(reason) => Some(format!("the data is not validated: {reason}")),
+        };
+        // Valid JSON has line breaks only between tokens.
+        Ok((text.replace(['\n', '\r'], " "), note))
+    }
+}
+
+struct Validator {
     schemas: Schemas,
     root: SchemaIndex,
     document: Value,
     references: RegisteredDocuments,
 }
 
-impl JsonSchema {
-    pub(crate) fn compile(source: &Source) -> anyhow::Result<Self> {
+impl Validator {
+    fn compile(source: &Source) -> anyhow::Result<Self> {
         let mut compiler = Compiler::new();
         compiler.set_default_draft(Draft::V7); // as in Confluent's registry
         for name in UNCHECKED_FORMATS.split(' ') {
@@ -52,18 +74,13 @@ impl JsonSchema {
         })
     }
 
-    /// Returns the producer's own text, so the order of fields and the digits of numbers are kept. Data whose
-    /// validation could take too much time or memory only has to be JSON.
-    pub(crate) fn decode(&self, data: &[u8]) -> anyhow::Result<String> {
-        let text = str::from_utf8(data)?;
-        let value: Value = serde_json::from_str(text)?;
-        if is_affordable(&self.document, &|url| self.references.find(url), &value) {
-            self.schemas
-                .validate(&value, self.root)
-                .map_err(|error| anyhow!("{}", first_cause(&error)))?;
+    /// Data whose validation could take too much time or memory has none.
+    fn violation(&self, value: &Value) -> Option<String> {
+        if !is_affordable(&self.document, &|url| self.references.find(url), value) {
+            return None;
         }
-        // Valid JSON has line breaks only between tokens.
-        Ok(text.replace(['\n', '\r'], " "))
+        let error = self.schemas.validate(value, self.root).err()?;
+        Some(format!("the data is invalid: {}", first_cause(&error)))
     }
 }
 

@@ -1,29 +1,25 @@
 //! Protobuf data in Protobuf's JSON mapping, with the field names of the schema. Pure.
 
-use std::collections::HashMap;
-
-use anyhow::{Context as _, bail, ensure};
+use anyhow::Context as _;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use prost::Message as _;
 use prost::encoding::decode_varint;
-use prost_reflect::prost_types::{Any, FileDescriptorProto};
-use prost_reflect::{
-    DynamicMessage, FileDescriptor, MessageDescriptor, ReflectMessage as _, SerializeOptions, Value,
-};
+use prost_reflect::prost_types::FileDescriptorProto;
+use prost_reflect::{DynamicMessage, FileDescriptor, MessageDescriptor, SerializeOptions};
 use protox::file::{ChainFileResolver, File, FileResolver, GoogleFileResolver};
 use protox::{Compiler, Error};
 
 use crate::json_text::json_text;
 use crate::protobuf_imports::built_in;
+use crate::protobuf_options::remove_annotations;
+use crate::protobuf_unknown::{STAND_IN_FILE, Unknown};
 use crate::schema::{Reference, Source};
 
 /// The registry has no file name for the schema itself.
 const ROOT_FILE: &str = "registered-schema.proto";
 /// The compiler limits the nesting of message types, but not that of option values.
 const BRACKETS_MAX: usize = 10_000;
-/// Each `Any` holds a copy of all that is nested in it, and begins the library's count of the depth anew.
-const ANY_DEPTH_MAX: usize = 8;
 const JSON_OPTIONS: SerializeOptions = SerializeOptions::new()
     .use_proto_field_name(true)
     .skip_default_fields(false);
@@ -45,7 +41,7 @@ impl ProtobufSchema {
         resolver.add(GoogleFileResolver::new());
         resolver.add(RegisteredFiles(files.collect()));
         let mut compiler = Compiler::with_file_resolver(resolver);
-        compiler.open_file(ROOT_FILE)?;
+        compiler.open_file(ROOT_FILE)?.open_file(STAND_IN_FILE)?;
         let file = compiler.descriptor_pool().get_file_by_name(ROOT_FILE);
         Ok(Self {
             file: file.context("the compiler returned no descriptor")?,
@@ -54,11 +50,14 @@ impl ProtobufSchema {
         })
     }
 
-    pub(crate) fn decode(&self, mut data: &[u8]) -> anyhow::Result<String> {
+    /// Returns the JSON, and a note on what the schema does not describe.
+    pub(crate) fn decode(&self, mut data: &[u8]) -> anyhow::Result<(String, Option<String>)> {
         let descriptor = self.read_message_type(&mut data)?;
-        let message = DynamicMessage::decode(descriptor, data)?;
-        check_message(&message, 0)?;
-        json_text(|serializer| message.serialize_with_options(serializer, &JSON_OPTIONS))
+        let mut message = DynamicMessage::decode(descriptor, data)?;
+        let unknown = Unknown::find(&mut message)?;
+        let json =
+            json_text(|serializer| message.serialize_with_options(serializer, &JSON_OPTIONS))?;
+        Ok((unknown.without_stand_ins(json), unknown.note()))
     }
 
     /// The data begins with a count and that many indexes, which lead through nested message types. No index means the
@@ -94,47 +93,6 @@ impl ProtobufSchema {
     }
 }
 
-/// Rejects unknown fields, which the JSON would omit, and a deep nesting of `Any`.
-fn check_message(message: &DynamicMessage, any_depth: usize) -> anyhow::Result<()> {
-    let descriptor = message.descriptor();
-    if let Some(unknown) = message.unknown_fields().next() {
-        bail!(
-            "{} has no field {}",
-            descriptor.full_name(),
-            unknown.number()
-        );
-    }
-    if descriptor.full_name() == "google.protobuf.Any" {
-        ensure!(
-            any_depth < ANY_DEPTH_MAX,
-            "Any is nested more than {ANY_DEPTH_MAX} times"
-        );
-        let any: Any = message.transcode_to()?;
-        let name = any.type_url.rsplit('/').next().unwrap_or_default();
-        let content = descriptor.parent_pool().get_message_by_name(name);
-        let content = content
-            .with_context(|| format!("an Any holds {name:?}, which the schema does not import"))?;
-        return check_message(
-            &DynamicMessage::decode(content, any.value.as_slice())?,
-            any_depth + 1,
-        );
-    }
-    let fields = message.fields().map(|(_, value)| value);
-    let extensions = message.extensions().map(|(_, value)| value);
-    fields
-        .chain(extensions)
-        .try_for_each(|value| check_value(value, any_depth))
-}
-
-fn check_value(value: &Value, any_depth: usize) -> anyhow::Result<()> {
-    let items = value.as_list().into_iter().flatten();
-    let entries = value.as_map().into_iter().flat_map(HashMap::values);
-    let values = items.chain(entries).chain([value]);
-    values
-        .filter_map(Value::as_message)
-        .try_for_each(|message| check_message(message, any_depth))
-}
-
 /// Reads a zigzag varint that must not be negative.
 fn read_index(data: &mut &[u8]) -> anyhow::Result<usize> {
     let zigzag = decode_varint(data).ok().filter(|zigzag| zigzag % 2 == 0);
@@ -152,13 +110,14 @@ impl FileResolver for RegisteredFiles {
             .or_else(|| built_in(name));
         let text = text.ok_or_else(|| Error::file_not_found(name))?;
         // Some serializers register a descriptor in Base64 instead of the text, and some registries return it unchanged.
-        let Ok(encoded) = STANDARD.decode(text) else {
-            if text.matches(['{', '[', '<']).count() > BRACKETS_MAX {
+        let mut descriptor = match STANDARD.decode(text) {
+            Ok(encoded) => FileDescriptorProto::decode(encoded.as_slice()).map_err(Error::new)?,
+            Err(_) if text.matches(['{', '[', '<']).count() > BRACKETS_MAX => {
                 return Err(Error::new(format!("{name} has too many definitions")));
             }
-            return File::from_source(name, text);
+            Err(_) => File::from_source(name, text)?.into(),
         };
-        let mut descriptor = FileDescriptorProto::decode(encoded.as_slice()).map_err(Error::new)?;
+        remove_annotations(&mut descriptor);
         descriptor.name = Some(name.to_owned());
         Ok(File::from_file_descriptor_proto(descriptor))
     }

@@ -1,6 +1,8 @@
 //! Imports that Confluent's serializers do not register, because their registry knows them. These are the names and
 //! numbers of the fields of their types. `google/protobuf/*` comes with the compiler. Pure.
 
+use crate::protobuf_unknown::{STAND_IN_FILE, STAND_IN_TEXT};
+
 /// The name and the text of each file.
 const FILES: &[(&str, &str)] = &[
     (
@@ -98,6 +100,28 @@ const FILES: &[(&str, &str)] = &[
         r#"syntax = "proto3"; package google.type;
             message Quaternion { double x = 1; double y = 2; double z = 3; double w = 4; }"#,
     ),
+    (
+        "google/type/decimal.proto",
+        r#"syntax = "proto3"; package google.type;
+            message Decimal { string value = 1; }"#,
+    ),
+    (
+        "google/type/interval.proto",
+        r#"syntax = "proto3"; package google.type; import "google/protobuf/timestamp.proto";
+            message Interval { google.protobuf.Timestamp start_time = 1; google.protobuf.Timestamp end_time = 2; }"#,
+    ),
+    (
+        "google/type/localized_text.proto",
+        r#"syntax = "proto3"; package google.type;
+            message LocalizedText { string text = 1; string language_code = 2; }"#,
+    ),
+    (
+        "google/type/phone_number.proto",
+        r#"syntax = "proto3"; package google.type;
+            message PhoneNumber { message ShortCode { string region_code = 1; string number = 2; }
+                oneof kind { string e164_number = 1; ShortCode short_code = 2; } string extension = 3; }"#,
+    ),
+    (STAND_IN_FILE, STAND_IN_TEXT),
 ];
 
 pub(crate) fn built_in(file: &str) -> Option<&'static str> {

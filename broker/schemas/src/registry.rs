@@ -18,6 +18,7 @@ use ureq::http::{StatusCode, Uri};
 
 use crate::decoding::DecodeError;
 use crate::schema::{Reference, Source};
+use crate::subject::in_context_of;
 
 const PREFIX: &str = "schema.registry.";
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
@@ -25,6 +26,11 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 const SCHEMA_TIMEOUT: Duration = Duration::from_secs(10);
 const SCHEMA_BYTES_MAX: usize = 2 << 20;
 const REFERENCES_MAX: usize = 100;
+/// The properties that Confluent Cloud needs with a bearer token, and their headers.
+const HEADERS: [(&str, &str); 2] = [
+    ("bearer.auth.logical.cluster", "target-sr-cluster"),
+    ("bearer.auth.identity.pool.id", "Confluent-Identity-Pool-Id"),
+];
 
 /// A client of a schema registry. It only reads.
 #[derive(Debug)]
@@ -32,6 +38,7 @@ pub struct Registry {
     agent: Agent,
     /// Tried in order.
     servers: Vec<Server>,
+    headers: Vec<(&'static str, String)>,
 }
 
 #[derive(Debug)]
@@ -54,9 +61,11 @@ struct SchemaResponse {
     #[serde(rename = "schemaType")]
     format: Option<String>,
     references: Option<Vec<ReferenceResponse>>,
+    /// With its context. Older registries omit it.
+    subject: Option<String>,
 }
 
-#[derive(Clone, Deserialize, PartialEq)]
+#[derive(Deserialize)]
 struct ReferenceResponse {
     name: String,
     subject: String,
@@ -64,7 +73,7 @@ struct ReferenceResponse {
 }
 
 impl Registry {
-    /// Reads the properties of Confluent's clients: `schema.registry.url`, `basic.auth.user.info` or `bearer.auth.token`
+    /// Reads the properties of Confluent's clients: `schema.registry.url`, `basic.auth.user.info` or `bearer.auth.*`
     /// (with or without the prefix `schema.registry.`), and `schema.registry.ssl.truststore.*`. `None` without a URL.
     ///
     /// # Errors
@@ -96,13 +105,17 @@ impl Registry {
             .timeout_global(Some(REQUEST_TIMEOUT))
             .http_status_as_error(false)
             .max_redirects(0);
+        let headers = HEADERS
+            .into_iter()
+            .filter_map(|(name, header)| Some((header, property(properties, name)?.to_owned())));
         Ok(Some(Self {
             agent: config.build().new_agent(),
             servers,
+            headers: headers.collect(),
         }))
     }
 
-    pub(crate) fn fetch(&self, id: i32) -> Result<Source, FetchError> {
+    pub(crate) fn fetch(&self, subject: &str, id: i32) -> Result<Source, FetchError> {
         let mut fetch = Fetch {
             registry: self,
             id,
@@ -111,7 +124,8 @@ impl Registry {
             seen: Vec::new(),
             references: Vec::new(),
         };
-        let root = fetch.with_references(&format!("/schemas/ids/{id}"), &format!("schema {id}"))?;
+        let root = fetch.root(subject)?;
+        fetch.add_references(&root, root.subject.as_deref().unwrap_or_default())?;
         Ok(Source {
             format: root.format.unwrap_or_else(|| "AVRO".to_owned()),
             text: root.schema,
@@ -123,7 +137,7 @@ impl Registry {
     fn get(&self, path: &str) -> Result<(StatusCode, Vec<u8>), FetchError> {
         let mut failures = Vec::new();
         for server in &self.servers {
-            match server.get(&self.agent, path) {
+            match server.get(self, path) {
                 Ok(response) => return Ok(response),
                 Err(error) => failures.push(format!("{}: {error}", server.url)),
             }
@@ -138,48 +152,71 @@ struct Fetch<'a> {
     id: i32,
     deadline: Duration,
     bytes: usize,
-    seen: Vec<ReferenceResponse>,
+    /// The names of references. As in the registry, the first version that is met of a name applies everywhere.
+    seen: Vec<String>,
     references: Vec<Reference>,
 }
 
 impl Fetch<'_> {
-    fn with_references(&mut self, path: &str, what: &str) -> Result<SchemaResponse, FetchError> {
-        let response = self.one(path, what)?;
-        for reference in response.references.iter().flatten() {
-            if self.seen.contains(reference) {
+    fn root(&mut self, subject: &str) -> Result<SchemaResponse, FetchError> {
+        let (path, what) = (
+            format!("/schemas/ids/{}", self.id),
+            format!("schema {}", self.id),
+        );
+        let subject = utf8_percent_encode(subject, NON_ALPHANUMERIC);
+        // A producer may name its subjects otherwise, and some registries then do not find the id.
+        self.find(&format!("{path}?subject={subject}"), &what)?
+            .map_or_else(|| self.require(&path, &what), Ok)
+    }
+
+    fn add_references(
+        &mut self,
+        parent: &SchemaResponse,
+        parent_subject: &str,
+    ) -> Result<(), FetchError> {
+        for reference in parent.references.iter().flatten() {
+            let ReferenceResponse {
+                name,
+                subject,
+                version,
+            } = reference;
+            if self.seen.contains(name) {
                 continue;
             }
-            self.seen.push(reference.clone());
+            self.seen.push(name.clone());
             if self.seen.len() > REFERENCES_MAX {
                 return Err(schema_error(format!(
                     "schema {} has more than {REFERENCES_MAX} references",
                     self.id
                 )));
             }
-            let ReferenceResponse {
-                name,
-                subject,
-                version,
-            } = reference;
+            let subject = in_context_of(parent_subject, subject);
             // A record outlives the soft deletion of its schema.
             let path = format!(
                 "/subjects/{}/versions/{version}?deleted=true",
-                utf8_percent_encode(subject, NON_ALPHANUMERIC)
+                utf8_percent_encode(&subject, NON_ALPHANUMERIC)
             );
             let what = format!(
                 "version {version} of {subject:?}, to which schema {} refers",
                 self.id
             );
-            let text = self.with_references(&path, &what)?.schema;
+            let response = self.require(&path, &what)?;
+            self.add_references(&response, &subject)?;
             self.references.push(Reference {
                 name: name.clone(),
-                text,
+                text: response.schema,
             });
         }
-        Ok(response)
+        Ok(())
     }
 
-    fn one(&mut self, path: &str, what: &str) -> Result<SchemaResponse, FetchError> {
+    fn require(&mut self, path: &str, what: &str) -> Result<SchemaResponse, FetchError> {
+        self.find(path, what)?
+            .ok_or_else(|| schema_error(format!("the schema registry does not have {what}")))
+    }
+
+    /// `None` if the registry does not have it.
+    fn find(&mut self, path: &str, what: &str) -> Result<Option<SchemaResponse>, FetchError> {
         if clock::monotonic() > self.deadline {
             return Err(unavailable(&format!("timeout while fetching {what}")));
         }
@@ -193,14 +230,12 @@ impl Fetch<'_> {
             )));
         }
         match status {
-            StatusCode::OK => serde_json::from_slice(&body).map_err(|_| {
+            StatusCode::OK => serde_json::from_slice(&body).map(Some).map_err(|_| {
                 schema_error(format!(
                     "the response for {what} is not a schema; check the URL of the schema registry"
                 ))
             }),
-            StatusCode::NOT_FOUND => Err(schema_error(format!(
-                "the schema registry does not have {what}"
-            ))),
+            StatusCode::NOT_FOUND => Ok(None),
             _ => Err(schema_error(format!(
                 "the schema registry returned {status} for {what}"
             ))),
@@ -230,13 +265,16 @@ impl Server {
         })
     }
 
-    fn get(&self, agent: &Agent, path: &str) -> anyhow::Result<(StatusCode, Vec<u8>)> {
-        let mut request = agent.get(format!("{}{path}", self.url)).header(
+    fn get(&self, registry: &Registry, path: &str) -> anyhow::Result<(StatusCode, Vec<u8>)> {
+        let mut request = registry.agent.get(format!("{}{path}", self.url)).header(
             "Accept",
             "application/vnd.schemaregistry.v1+json, application/json",
         );
         if let Some(authorization) = &self.authorization {
             request = request.header("Authorization", authorization.expose());
+        }
+        for (name, value) in &registry.headers {
+            request = request.header(*name, value);
         }
         let response = match request.call() {
             Err(ureq::Error::Timeout(_)) => {
@@ -258,15 +296,18 @@ impl Server {
     }
 }
 
+/// With or without the prefix.
+fn property<'a>(properties: &'a Properties, name: &str) -> Option<&'a str> {
+    let value = properties
+        .get(&format!("{PREFIX}{name}"))
+        .or_else(|| properties.get(name));
+    value.map(String::as_str).filter(|value| !value.is_empty())
+}
+
 fn authorization(properties: &Properties) -> Option<Secret> {
-    let get = |name: &str| {
-        let value = properties
-            .get(&format!("{PREFIX}{name}"))
-            .or_else(|| properties.get(name));
-        value.filter(|value| !value.is_empty())
-    };
-    let bearer = get("bearer.auth.token").map(|token| Secret::new(format!("Bearer {token}")));
-    bearer.or_else(|| get("basic.auth.user.info").map(|user_info| basic(user_info)))
+    let token = property(properties, "bearer.auth.token");
+    let bearer = token.map(|token| Secret::new(format!("Bearer {token}")));
+    bearer.or_else(|| property(properties, "basic.auth.user.info").map(basic))
 }
 
 fn basic(user_info: &str) -> Secret {

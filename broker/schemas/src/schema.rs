@@ -3,7 +3,7 @@
 use anyhow::anyhow;
 
 use crate::avro::AvroSchema;
-use crate::decoding::{DecodeError, Decoded};
+use crate::decoding::{DecodeError, Decoded, short_line};
 use crate::json_schema::JsonSchema;
 use crate::protobuf::ProtobufSchema;
 
@@ -45,25 +45,19 @@ impl Schema {
         let compiled = match source.format.as_str() {
             "AVRO" => AvroSchema::compile(source).map(Box::new).map(Self::Avro),
             "PROTOBUF" => ProtobufSchema::compile(source).map(Self::Protobuf),
-            "JSON" => JsonSchema::compile(source).map(Box::new).map(Self::Json),
+            "JSON" => Ok(Self::Json(Box::new(JsonSchema::compile(source)))),
             other => Err(anyhow!("the schema type {other:?} is not supported")),
         };
         compiled.map_err(|error| DecodeError::new(format!("schema {id} cannot be used: {error:#}")))
     }
 
     pub(crate) fn decode(&self, id: i32, data: &[u8]) -> Result<Decoded, DecodeError> {
-        if data.len() > DATA_BYTES_MAX {
-            let limit = DATA_BYTES_MAX >> 20;
-            return Err(DecodeError::new(format!(
-                "it is too large to decode with schema {id}; the limit is {limit} MiB"
-            )));
-        }
-        let (format, text) = match self {
-            Self::Avro(schema) => ("avro", schema.decode(data)),
+        let (format, decoded) = match self {
+            Self::Avro(schema) => ("avro", schema.decode(data).map(|text| (text, None))),
             Self::Protobuf(schema) => ("protobuf", schema.decode(data)),
             Self::Json(schema) => ("json-schema", schema.decode(data)),
         };
-        let text = text.map_err(|error| {
+        let (text, note) = decoded.map_err(|error| {
             DecodeError::new(format!(
                 "it does not match schema {id} ({format}): {error:#}"
             ))
@@ -73,8 +67,19 @@ impl Schema {
             format,
             schema_id: Some(id),
             is_json: true,
+            note: note.map(|note| short_line(&format!("schema {id}: {note}"))),
         })
     }
+}
+
+pub(crate) fn check_size(id: i32, data: &[u8]) -> Result<(), DecodeError> {
+    if data.len() > DATA_BYTES_MAX {
+        let limit = DATA_BYTES_MAX >> 20;
+        return Err(DecodeError::new(format!(
+            "it is too large to decode with schema {id}; the limit is {limit} MiB"
+        )));
+    }
+    Ok(())
 }
 
 /// Splits off the prefix of Confluent's serializers: a zero byte and the schema id. Ids are positive, so a small 64-bit

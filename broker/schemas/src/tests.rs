@@ -8,9 +8,12 @@ use std::thread;
 
 use serde_json::{Value, json};
 
-use crate::{Decoder, Decoding, Registry};
+use crate::{Decoder, Decoding, Registry, Subject};
 
-/// Returns its URL and the heads of the requests so far. A number as a response is a status code.
+const VALUES: Subject<'_> = Subject::Value("orders");
+
+/// Returns its URL and the heads of the requests so far. A number as a response is a status code. A response for a path with
+/// its query takes precedence.
 fn serve(responses: Value) -> (String, Arc<Mutex<Vec<String>>>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
@@ -21,7 +24,9 @@ fn serve(responses: Value) -> (String, Arc<Mutex<Vec<String>>>) {
             let mut stream = stream.unwrap();
             let lines = BufReader::new(&stream).lines().map(Result::unwrap);
             let head: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
-            let response = &responses[head[0].split([' ', '?']).nth(1).unwrap()];
+            let target = head[0].split(' ').nth(1).unwrap();
+            let path = target.split('?').next().unwrap();
+            let response = responses.get(target).unwrap_or_else(|| &responses[path]);
             recorded.lock().unwrap().push(head.join("\n"));
             let default_status = if response.is_null() { 404 } else { 200 };
             let status = response.as_u64().unwrap_or(default_status);
@@ -46,10 +51,20 @@ fn decoder_of(responses: Value) -> Decoder {
 }
 
 fn decode(decoder: &Decoder, id: u8, data: &[u8]) -> Result<String, String> {
-    let decoded = decoder.decode(Decoding::Auto, &[&[0, 0, 0, 0, id], data].concat());
+    let decoded = decoder.decode(Decoding::Auto, VALUES, &[&[0, 0, 0, 0, id], data].concat());
     decoded
         .map(|decoded| decoded.text)
         .map_err(|error| error.to_string())
+}
+
+/// Returns the text.
+#[track_caller]
+fn assert_notes(decoder: &Decoder, id: u8, data: &[u8], reason: &str) -> String {
+    let decoded = decoder.decode(Decoding::Auto, VALUES, &[&[0, 0, 0, 0, id], data].concat());
+    let decoded = decoded.unwrap();
+    let note = decoded.note.unwrap();
+    assert!(note.contains(reason), "{note}");
+    decoded.text
 }
 
 #[track_caller]
@@ -73,6 +88,8 @@ fn schemas() -> Value {
         import "google/type/latlng.proto"; import "confluent/types/decimal.proto"; import "confluent/type/variant.proto";
         import "google/type/calendar_period.proto"; import "google/type/color.proto"; import "google/type/datetime.proto";
         import "google/type/dayofweek.proto"; import "google/type/expr.proto"; import "google/type/fraction.proto";
+        import "google/type/decimal.proto"; import "google/type/interval.proto"; import "google/type/phone_number.proto";
+        import "google/type/localized_text.proto";
         import "google/type/month.proto"; import "google/type/postal_address.proto"; import "google/type/quaternion.proto";
         message First { int32 the_number = 1 [(confluent.field_meta) = {doc: "x"}]; }
         message Second { map<string, string> tags = 1; message Inner { User user = 1; google.protobuf.Timestamp at = 2; } }"#;
@@ -122,7 +139,7 @@ fn decodes_without_a_schema() {
         ),
     ];
     for (name, bytes, expected) in cases {
-        let decoded = decoder.decode(name.parse().unwrap(), bytes);
+        let decoded = decoder.decode(name.parse().unwrap(), VALUES, bytes);
         let decoded = decoded
             .map(|decoded| decoded.text)
             .map_err(|error| error.to_string());
@@ -160,9 +177,10 @@ fn decodes_the_protobuf_message_type_that_the_indexes_name() {
         r#"{"user":{"name":"ann"},"at":"1970-01-01T00:01:00Z"}"#
     );
     assert_fails(decode(&decoder, 2, b"\x02\x04"), "no message type 2");
-    assert_fails(decode(&decoder, 2, b"\0\x48\x01"), "no field 9");
+    let known = assert_notes(&decoder, 2, b"\0\x48\x01\x08\x07", "no field 9");
+    assert_eq!(known, r#"{"the_number":7}"#);
     let nested_unknown = b"\x04\x02\x00\x0a\x02\x48\x01";
-    assert_fails(decode(&decoder, 2, nested_unknown), "User has no field 9");
+    assert_notes(&decoder, 2, nested_unknown, "User has no field 9");
 }
 
 #[test]
@@ -223,7 +241,7 @@ fn avro_needs_neither_valid_defaults_nor_valid_names() {
         decode(&decoder, 1, b"\0\x02\0\0").unwrap(),
         r#"{"a-b":[],"next":{"a-b":[],"next":null}}"#
     );
-    assert_fails(decode(&decoder, 2, b"\0"), "A is not a named type");
+    assert_eq!(decode(&decoder, 2, b"\0").unwrap(), "0");
 }
 
 #[test]
@@ -255,10 +273,7 @@ fn json_is_not_validated_at_an_exponential_cost_or_for_formats() {
     for text in [tree("or", 4), tree("or", 50)] {
         assert_eq!(decode(&decoder, 1, text.as_bytes()).unwrap(), text);
     }
-    assert_fails(
-        decode(&decoder, 1, tree("xor", 4).as_bytes()),
-        "does not match",
-    );
+    assert_notes(&decoder, 1, tree("xor", 4).as_bytes(), "is invalid");
 }
 
 #[test]
@@ -268,7 +283,14 @@ fn validates_json_and_keeps_its_text() {
         decode(&decoder, 3, PERSON).unwrap(),
         r#"{"z":1.50, "age":7}"#
     );
-    assert_fails(decode(&decoder, 3, br#"{"age":"old"}"#), "/age");
+    let invalid = r#"{"age":"old"}"#;
+    assert_eq!(
+        assert_notes(&decoder, 3, invalid.as_bytes(), "/age"),
+        invalid
+    );
+    assert_fails(decode(&decoder, 3, b"{"), "does not match");
+    let valid = decoder.decode(Decoding::Auto, VALUES, &[&[0, 0, 0, 0, 3], PERSON].concat());
+    assert_eq!(valid.unwrap().note, None);
 }
 
 #[test]
@@ -278,7 +300,7 @@ fn a_schema_reaches_no_file() {
         "/schemas/ids/1": {"schemaType": "JSON", "schema": json!({"$ref": format!("file://{manifest}")}).to_string()},
         "/schemas/ids/2": {"schemaType": "PROTOBUF", "schema": r#"syntax = "proto3"; import "Cargo.toml";"#},
     }));
-    assert_fails(decode(&decoder, 1, b"1"), "not a registered reference");
+    assert_notes(&decoder, 1, b"1", "not a registered reference");
     assert_fails(decode(&decoder, 2, b"\0"), "not found");
 }
 
@@ -316,7 +338,7 @@ fn deep_data_is_an_error_and_no_stack_overflow() {
         [&[0], message.as_slice()].concat()
     };
     let arrays = |depth| ["[".repeat(depth), "]".repeat(depth)].concat().into_bytes();
-    assert_fails(decode(&decoder, 6, b"\0"), "cannot be used");
+    assert_fails(decode(&decoder, 6, b"\0"), "no message type 0");
     assert_fails(decode(&decoder, 5, b"\0"), "too many definitions");
     decode(&decoder, 4, &arrays(4)).unwrap();
     decode(&decoder, 4, &arrays(127)).unwrap();
@@ -359,7 +381,8 @@ fn fetches_a_schema_once_and_backs_off_after_a_failure() {
         decode(&decoder, 0, b"\0\0\x07").unwrap(),
         "0000000000000007"
     );
-    assert_eq!(requests.lock().unwrap().len(), 3);
+    // The missing schema is requested with and without the subject.
+    assert_eq!(requests.lock().unwrap().len(), 4);
 }
 
 #[test]
@@ -379,5 +402,117 @@ fn sends_credentials_tries_the_next_url_and_shows_no_password() {
     assert!(
         shown.contains("401") && !shown.contains("40ss") && !shown.contains("YTpw"),
         "{shown}"
+    );
+}
+
+#[test]
+fn a_schema_and_its_references_come_from_the_context_of_the_subject() {
+    let named =
+        |name, symbol| json!({"type": "enum", "name": name, "symbols": [symbol]}).to_string();
+    let decoder = decoder_of(json!({
+        "/schemas/ids/1": {"schema": named("E", "default")},
+        "/schemas/ids/1?subject=orders%2Dkey": {"schema": named("E", "key")},
+        "/schemas/ids/1?subject=renamed%2Dvalue": 404,
+        "/schemas/ids/1?subject=orders%2Dvalue":
+            {"schema": "\"E\"", "subject": ":.shop:orders-value", "references": [reference("E", "e"), reference("F", ":.:f")]},
+        "/subjects/e/versions/1": {"schema": named("E", "other context")},
+        "/subjects/%3A%2Eshop%3Ae/versions/1": {"schema": named("E", "value")},
+        "/subjects/%3A%2E%3Af/versions/1": {"schema": named("F", "unused")},
+    }));
+    for (subject, expected) in [
+        (Subject::Value("accounts"), "default"),
+        (Subject::Key("orders"), "key"),
+        (VALUES, "value"),
+        (Subject::Value("renamed"), "default"),
+    ] {
+        let decoded = decoder.decode(Decoding::Auto, subject, b"\0\0\0\0\x01\0");
+        assert_eq!(decoded.unwrap().text, json!(expected).to_string());
+    }
+}
+
+#[test]
+fn sends_the_cluster_and_the_identity_pool() {
+    let (url, requests) = serve(json!({"/schemas/ids/1": {"schema": "\"int\""}}));
+    let decoder = decoder(&[
+        ("schema.registry.url", &url),
+        ("bearer.auth.token", "t"),
+        ("bearer.auth.logical.cluster", "lsrc-1"),
+        ("schema.registry.bearer.auth.identity.pool.id", "pool-2"),
+    ]);
+    decode(&decoder, 1, b"\0").unwrap();
+    let head = requests.lock().unwrap()[0].to_lowercase();
+    for line in [
+        "target-sr-cluster: lsrc-1",
+        "confluent-identity-pool-id: pool-2",
+    ] {
+        assert!(head.contains(line), "{head}");
+    }
+}
+
+#[test]
+fn an_avro_reference_may_be_a_list_nest_its_types_or_have_two_versions() {
+    let record = |name: &str, field: Value| json!({"type": "record", "name": name, "fields": [{"name": "a", "type": field}]});
+    let size = json!({"type": "enum", "name": "Size", "symbols": ["S", "L"]});
+    let types = json!([record("Box", size), record("Weight", json!("long"))]);
+    let newer = json!({"name": "types", "subject": "types", "version": 2});
+    let decoder = decoder_of(json!({
+        "/schemas/ids/1": {"schema": r#"["Weight","Line"]"#, "references": [newer, reference("Line", "line")]},
+        "/subjects/types/versions/2": {"schema": types.to_string()},
+        "/subjects/types/versions/1": {"schema": record("Weight", json!("string")).to_string()},
+        "/subjects/line/versions/1": {"schema": record("Line", json!("Size")).to_string(), "references": [reference("types", "types")]},
+    }));
+    assert_eq!(decode(&decoder, 1, b"\0\x0e").unwrap(), r#"{"a":7}"#);
+    assert_eq!(decode(&decoder, 1, b"\x02\x02").unwrap(), r#"{"a":"L"}"#);
+}
+
+#[test]
+fn an_avro_uuid_may_be_any_string() {
+    let decoder = decoder_of(
+        json!({"/schemas/ids/1": {"schema": r#"{"type":"string","logicalType":"uuid"}"#}}),
+    );
+    assert_eq!(decode(&decoder, 1, b"\0").unwrap(), r#""""#);
+    assert_eq!(decode(&decoder, 1, b"\x06n/a").unwrap(), r#""n/a""#);
+}
+
+#[test]
+fn protobuf_options_need_no_definition() {
+    let schema = r#"syntax = "proto2"; option (a.file) = 1;
+        message Row { option (a.message) = 1;
+            optional int32 count = 1 [(confluent.field_meta) = { params: [ { key: "connect.type", value: "int16" } ] }, default = 3];
+            oneof choice { option (a.oneof) = 1; State state = 2; }
+            enum State { option (a.enum) = 1; option allow_alias = true; ON = 1 [(a.value) = 1]; UP = 1; }
+            message Inner { optional int32 b = 1 [(a.field).part = 1, from_a_newer_release = true]; }
+            extensions 10 to 20 [(a.range) = 1]; }
+        extend Row { optional int32 more = 10 [(a.field) = 1]; }
+        service Rows { rpc Get (Row) returns (Row) { option (a.method) = 1; } }"#;
+    let decoder =
+        decoder_of(json!({"/schemas/ids/1": {"schemaType": "PROTOBUF", "schema": schema}}));
+    assert_eq!(
+        decode(&decoder, 1, b"\0\x08\x07").unwrap(),
+        r#"{"count":7}"#
+    );
+}
+
+#[test]
+fn an_any_of_a_foreign_type_is_shown_in_base64() {
+    let schema = "syntax = 'proto3'; import 'google/protobuf/any.proto'; message E { google.protobuf.Any any = 1; }";
+    let decoder =
+        decoder_of(json!({"/schemas/ids/1": {"schemaType": "PROTOBUF", "schema": schema}}));
+    let foreign = b"\x0a\x08\x0a\x03x/A\x12\x01\xff";
+    let shown = r#""any":{"@type":"x/A","value":"/w=="}"#;
+    let text = assert_notes(&decoder, 1, &[b"\0", &foreign[..]].concat(), "holds \"A\"");
+    assert_eq!(text, format!("{{{shown}}}"));
+    let nested = [b"\0\x0a\x10\x0a\x02/E\x12\x0a", &foreign[..]].concat();
+    let text = assert_notes(&decoder, 1, &nested, "holds \"A\"");
+    assert_eq!(text, format!(r#"{{"any":{{"@type":"/E",{shown}}}}}"#));
+}
+
+#[test]
+fn json_is_shown_if_its_schema_cannot_be_compiled() {
+    let schema = json!({"pattern": r"^(?!\s*$).+"}).to_string();
+    let decoder = decoder_of(json!({"/schemas/ids/1": {"schemaType": "JSON", "schema": schema}}));
+    assert_eq!(
+        assert_notes(&decoder, 1, b"\"a\"", "not validated"),
+        "\"a\""
     );
 }

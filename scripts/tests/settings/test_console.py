@@ -52,12 +52,12 @@ def test_the_console_permits_what_its_access_level_names(cluster):
 
 
 @contextlib.contextmanager
-def registry(key_and_chain, authorizations):
-    """Serves one schema over HTTPS, and appends each request's credentials to `authorizations`. Yields its URL."""
+def registry(key_and_chain, requests):
+    """Serves one schema over HTTPS, and appends each request's headers to `requests`. Yields its URL."""
 
     class Handler(BaseHTTPRequestHandler):
         def do_GET(self):
-            authorizations.append(self.headers["Authorization"])
+            requests.append(self.headers)
             body = json.dumps({"schema": '"string"'}).encode()
             self.send_response(HTTPStatus.OK)
             self.send_header("Content-Length", str(len(body)))
@@ -82,11 +82,11 @@ def test_the_console_reaches_its_schema_registry(cluster):
         assert status == HTTPStatus.OK, body
         return json.dumps(json.loads(body)["records"][0]["decoded"]["value"])
 
-    authority, authorizations = Authority(cluster.directory / "tls"), []
+    authority, requests = Authority(cluster.directory / "tls"), []
     store = cluster.directory / "trust.p12"
     key_tool = ["keytool", "-importcert", "-noprompt", "-storetype", "PKCS12", "-storepass", PASSWORD]
     subprocess.run([*key_tool, "-file", authority.certificate, "-keystore", store], check=True)
-    with registry(authority.sign("registry", "/CN=registry"), authorizations) as url, socket.socket() as refusing:
+    with registry(authority.sign("registry", "/CN=registry"), requests) as url, socket.socket() as refusing:
         refusing.bind((HOST, 0))
         settings = {
             "millrace.console.schema.registry.url": f"https://{HOST}:{refusing.getsockname()[1]},{url}",
@@ -96,21 +96,24 @@ def test_the_console_reaches_its_schema_registry(cluster):
         cluster.admin.create_topic("events")
         with node.connect() as connection:
             assert not error_codes(connection.produce("events", 0, record_batch([AVRO_STRING])))
-        assert "unavailable" in decoded() and not authorizations
+        assert "unavailable" in decoded() and not requests
 
         node.settings["millrace.console.schema.registry.ssl.truststore.location"] = authority.certificate
         node.settings["millrace.console.schema.registry.ssl.truststore.type"] = "PEM"
         node.restart()
         wait_until(lambda: "teapot" in decoded(), "the record is decoded")
-        assert authorizations[-1] == f"Basic {base64.b64encode(b'user:secret').decode()}"
+        assert requests[-1]["Authorization"] == f"Basic {base64.b64encode(b'user:secret').decode()}"
 
         node.settings["millrace.console.schema.registry.ssl.truststore.location"] = store
         node.settings["millrace.console.schema.registry.ssl.truststore.type"] = "PKCS12"
         node.settings["millrace.console.schema.registry.ssl.truststore.password"] = PASSWORD
         node.settings["millrace.console.schema.registry.bearer.auth.token"] = "token"
+        node.settings["millrace.console.schema.registry.bearer.auth.logical.cluster"] = "lsrc-1"
+        node.settings["millrace.console.schema.registry.bearer.auth.identity.pool.id"] = "pool-2"
         node.restart()
         wait_until(lambda: "teapot" in decoded(), "the record is decoded")
-        assert authorizations[-1] == "Bearer token"
+        assert requests[-1]["Authorization"] == "Bearer token"
+        assert (requests[-1]["target-sr-cluster"], requests[-1]["Confluent-Identity-Pool-Id"]) == ("lsrc-1", "pool-2")
 
     node.stop()
     node.settings["millrace.console.schema.registry.ssl.truststore.password"] = "wrong"

@@ -104,6 +104,10 @@ Password "millrace.console.schema.registry.basic.auth.user.info" = null, ANY, Re
     "Credentials for the console's schema registry, as user:password.";
 Password "millrace.console.schema.registry.bearer.auth.token" = null, ANY, ReadOnly, HONOURED,
     "Bearer token for the console's schema registry.";
+String "millrace.console.schema.registry.bearer.auth.logical.cluster" = null, ANY, ReadOnly, HONOURED,
+    "Id of the console's schema registry in Confluent Cloud, which needs it with a bearer token.";
+String "millrace.console.schema.registry.bearer.auth.identity.pool.id" = null, ANY, ReadOnly, HONOURED,
+    "Identity pool of the console's bearer token in Confluent Cloud.";
 String "millrace.console.schema.registry.ssl.truststore.location" = null, ANY, ReadOnly, HONOURED,
     "File with the certificates to trust for the console's schema registry; defaults to those of the system.";
 Password "millrace.console.schema.registry.ssl.truststore.password" = null, ANY, ReadOnly, HONOURED,

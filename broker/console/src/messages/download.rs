@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context as _, Result, ensure};
-use schemas::Decoder;
+use schemas::{Decoder, Subject};
 use serde::Deserialize;
 use tools::cluster::Cluster;
 use tools::cluster::offsets::LATEST;
@@ -58,11 +58,16 @@ impl Download {
 
 impl Part {
     fn of(self, consumed: &Consumed<'_>, decoder: &Decoder) -> Result<Vec<u8>> {
-        let bytes = match self {
-            Self::Key | Self::DecodedKey => consumed.record.key.context("the key is null")?,
-            Self::Value | Self::DecodedValue => {
-                consumed.record.value.context("the value is null")?
-            }
+        let topic = &consumed.topic_partition.0;
+        let (subject, bytes) = match self {
+            Self::Key | Self::DecodedKey => (
+                Subject::Key(topic),
+                consumed.record.key.context("the key is null")?,
+            ),
+            Self::Value | Self::DecodedValue => (
+                Subject::Value(topic),
+                consumed.record.value.context("the value is null")?,
+            ),
             Self::Record => {
                 check_size(consumed.record.bytes.len())?;
                 let record = consumed.json(BATCH_BYTES_MAX);
@@ -75,7 +80,9 @@ impl Part {
             }
         };
         if matches!(self, Self::DecodedKey | Self::DecodedValue) {
-            return Ok(decode_with_schema(decoder, bytes)?.text.into_bytes());
+            return Ok(decode_with_schema(decoder, subject, bytes)?
+                .text
+                .into_bytes());
         }
         check_size(bytes.len())?;
         Ok(bytes.to_vec())

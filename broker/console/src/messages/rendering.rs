@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use runtime::clock;
-use schemas::{Decoded, Decoder, Decoding};
+use schemas::{Decoded, Decoder, Decoding, Subject};
 use serde_json::{Value, json};
 use tools::records::reader::Consumed;
 
@@ -56,20 +56,26 @@ impl<'a> Renderer<'a> {
             return true;
         }
         let record = &consumed.record;
+        let topic = &consumed.topic_partition.0;
         let parts = record.key.into_iter().chain(record.value);
         let mut chunks = parts
             .chain(header_parts(consumed))
             .flat_map(<[u8]>::utf8_chunks);
         chunks.any(|chunk| chunk.valid().to_lowercase().contains(&self.text))
-            || self.matches_decoded(self.key_decoding, record.key)
-            || self.matches_decoded(self.value_decoding, record.value)
+            || self.matches_decoded(self.key_decoding, Subject::Key(topic), record.key)
+            || self.matches_decoded(self.value_decoding, Subject::Value(topic), record.value)
     }
 
-    fn matches_decoded(&mut self, decoding: Option<Decoding>, bytes: Option<&[u8]>) -> bool {
+    fn matches_decoded(
+        &mut self,
+        decoding: Option<Decoding>,
+        subject: Subject<'_>,
+        bytes: Option<&[u8]>,
+    ) -> bool {
         let Some((decoding, bytes)) = decoding.zip(bytes) else {
             return false;
         };
-        let decoded = self.decode(decoding, self.part_to_decode(decoding, bytes));
+        let decoded = self.decode(decoding, subject, self.part_to_decode(decoding, bytes));
         self.has_searched_undecoded |= decoded.is_err();
         decoded.is_ok_and(|decoded| decoded.text.to_lowercase().contains(&self.text))
     }
@@ -81,27 +87,33 @@ impl<'a> Renderer<'a> {
         let are_headers_whole = has_all_headers(consumed, &rendered)
             && header_parts(consumed).all(|part| part.len() <= SHOWN_BYTES_MAX);
         rendered["headersTruncated"] = (!are_headers_whole).into();
+        let topic = &consumed.topic_partition.0;
         let parts = [
-            ("key", self.key_decoding, record.key),
-            ("value", self.value_decoding, record.value),
+            ("key", self.key_decoding, Subject::Key(topic), record.key),
+            (
+                "value",
+                self.value_decoding,
+                Subject::Value(topic),
+                record.value,
+            ),
         ];
-        for (name, decoding, bytes) in parts {
+        for (name, decoding, subject, bytes) in parts {
             if let Some(decoding) = decoding {
-                let decoded = bytes.map(|bytes| self.render_decoded(decoding, bytes));
+                let decoded = bytes.map(|bytes| self.render_decoded(decoding, subject, bytes));
                 rendered["decoded"][name] = decoded.into();
             }
         }
         rendered
     }
 
-    fn render_decoded(&mut self, decoding: Decoding, bytes: &[u8]) -> Value {
+    fn render_decoded(&mut self, decoding: Decoding, subject: Subject<'_>, bytes: &[u8]) -> Value {
         let input = self.part_to_decode(decoding, bytes);
-        match self.decode(decoding, input) {
+        match self.decode(decoding, subject, input) {
             Ok(decoded) => {
                 let shown = &decoded.text[..decoded.text.floor_char_boundary(SHOWN_BYTES_MAX)];
                 json!({
                     "bytes": bytes.len(), "text": shown, "format": decoded.format, "schemaId": decoded.schema_id,
-                    "truncated": input.len() < bytes.len() || shown.len() < decoded.text.len(),
+                    "truncated": input.len() < bytes.len() || shown.len() < decoded.text.len(), "note": decoded.note,
                 })
             }
             Err(error) => json!({
@@ -128,9 +140,14 @@ impl<'a> Renderer<'a> {
         &bytes[..length]
     }
 
-    fn decode(&mut self, decoding: Decoding, bytes: &[u8]) -> Result<Decoded> {
+    fn decode(
+        &mut self,
+        decoding: Decoding,
+        subject: Subject<'_>,
+        bytes: &[u8],
+    ) -> Result<Decoded> {
         if !needs_schema(self.decoder, decoding, bytes) {
-            return Ok(self.decoder.decode(decoding, bytes)?);
+            return Ok(self.decoder.decode(decoding, subject, bytes)?);
         }
         ensure!(
             self.waited < WAIT_MAX,
@@ -138,7 +155,7 @@ impl<'a> Renderer<'a> {
             WAIT_MAX.as_secs()
         );
         let began = clock::monotonic();
-        let decoded = decode_with_schema(self.decoder, bytes);
+        let decoded = decode_with_schema(self.decoder, subject, bytes);
         let elapsed = clock::monotonic().saturating_sub(began);
         if elapsed > DECODING_TIME {
             self.waited += elapsed;
@@ -154,13 +171,17 @@ fn needs_schema(decoder: &Decoder, decoding: Decoding, bytes: &[u8]) -> bool {
         && matches!(bytes, [0, _, _, _, _, ..])
 }
 
-pub(super) fn decode_with_schema(decoder: &Decoder, bytes: &[u8]) -> Result<Decoded> {
+pub(super) fn decode_with_schema(
+    decoder: &Decoder,
+    subject: Subject<'_>,
+    bytes: &[u8],
+) -> Result<Decoded> {
     ensure!(
         bytes.len() <= SCHEMA_DATA_BYTES_MAX,
         "the console decodes at most {} KiB with a schema; use millrace consume",
         SCHEMA_DATA_BYTES_MAX >> 10
     );
-    Ok(decoder.decode(Decoding::Registry, bytes)?)
+    Ok(decoder.decode(Decoding::Registry, subject, bytes)?)
 }
 
 /// The approximate size of the displayed part of a record.

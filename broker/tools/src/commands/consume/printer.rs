@@ -1,14 +1,16 @@
 //! Turns a record into the bytes that `consume` prints. Shell: decoding may fetch a schema.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
 use std::io::Write as _;
 
 use anyhow::Result;
-use schemas::{DecodeError, Decoded, Decoder, Decoding};
+use schemas::{DecodeError, Decoded, Decoder, Decoding, Subject};
 use serde_json::json;
 
 use super::template::{Part, Template};
 use crate::cluster::limits::MemoryLimit;
+use crate::commands::report::warn;
 use crate::records::reader::Consumed;
 use crate::text::time;
 
@@ -30,6 +32,8 @@ pub(super) struct Printer {
     value_decoding: Option<Decoding>,
     memory: MemoryLimit,
     undecodable: Cell<u64>,
+    /// The ids of the schemas for which a note has been printed.
+    noted: RefCell<BTreeSet<i32>>,
 }
 
 impl Printer {
@@ -47,6 +51,7 @@ impl Printer {
             value_decoding,
             memory,
             undecodable: Cell::new(0),
+            noted: RefCell::default(),
         }
     }
 
@@ -62,13 +67,19 @@ impl Printer {
         }
     }
 
-    fn decode(&self, decoding: Decoding, bytes: &[u8]) -> Result<Decoded, DecodeError> {
-        let decoded = self.decoder.decode(decoding, bytes);
+    fn decode(
+        &self,
+        decoding: Decoding,
+        subject: Subject<'_>,
+        bytes: &[u8],
+    ) -> Result<Decoded, DecodeError> {
+        let decoded = self.decoder.decode(decoding, subject, bytes);
         decoded.inspect_err(|_| self.undecodable.set(self.undecodable.get() + 1))
     }
 
     fn text(&self, template: &Template, consumed: &Consumed<'_>) -> Result<Vec<u8>> {
         let record = &consumed.record;
+        let topic = &consumed.topic_partition.0;
         let size = |bytes: Option<&[u8]>| {
             bytes.map_or_else(|| "-1".to_owned(), |bytes| bytes.len().to_string())
         };
@@ -78,13 +89,23 @@ impl Printer {
                 Part::Character(character) => {
                     line.extend_from_slice(character.encode_utf8(&mut [0; 4]).as_bytes())
                 }
-                Part::Topic => write!(line, "{}", consumed.topic_partition.0)?,
+                Part::Topic => write!(line, "{topic}")?,
                 Part::Partition => write!(line, "{}", consumed.topic_partition.1)?,
                 Part::Offset => write!(line, "{}", consumed.offset)?,
                 Part::Time => write!(line, "{}", time(consumed.timestamp))?,
                 Part::Timestamp => write!(line, "{}", consumed.timestamp)?,
-                Part::Key => self.write_field(&mut line, self.key_decoding, record.key)?,
-                Part::Value => self.write_field(&mut line, self.value_decoding, record.value)?,
+                Part::Key => self.write_field(
+                    &mut line,
+                    self.key_decoding,
+                    Subject::Key(topic),
+                    record.key,
+                )?,
+                Part::Value => self.write_field(
+                    &mut line,
+                    self.value_decoding,
+                    Subject::Value(topic),
+                    record.value,
+                )?,
                 Part::KeySize => write!(line, "{}", size(record.key))?,
                 Part::ValueSize => write!(line, "{}", size(record.value))?,
                 Part::Headers => {
@@ -105,16 +126,24 @@ impl Printer {
         &self,
         line: &mut Vec<u8>,
         decoding: Option<Decoding>,
+        subject: Subject<'_>,
         bytes: Option<&[u8]>,
     ) -> Result<()> {
         let Some((decoding, bytes)) = decoding.zip(bytes) else {
             line.extend_from_slice(bytes.unwrap_or_default());
             return Ok(());
         };
-        match self.decode(decoding, bytes) {
-            Ok(decoded) => line.extend_from_slice(decoded.text.as_bytes()),
+        match self.decode(decoding, subject, bytes) {
+            Ok(decoded) => {
+                line.extend_from_slice(decoded.text.as_bytes());
+                if let Some((note, id)) = decoded.note.zip(decoded.schema_id)
+                    && self.noted.borrow_mut().insert(id)
+                {
+                    warn(&format!("{note}; --json has such a note for each record"));
+                }
+            }
             Err(reason) => {
-                let hex = self.decoder.decode(Decoding::Hex, bytes)?.text;
+                let hex = self.decoder.decode(Decoding::Hex, subject, bytes)?.text;
                 write!(line, "{hex} (cannot be decoded: {reason})")?;
             }
         }
@@ -131,18 +160,25 @@ impl Printer {
         let mut line = consumed.json(usize::MAX).to_string().into_bytes();
         // The decoded JSON is appended as text: parsing it would reorder its fields and round its numbers.
         let closing_brace = line.pop();
-        for (name, decoding, bytes) in [
-            ("key", self.key_decoding, record.key),
-            ("value", self.value_decoding, record.value),
+        let topic = &consumed.topic_partition.0;
+        for (name, decoding, subject, bytes) in [
+            ("key", self.key_decoding, Subject::Key(topic), record.key),
+            (
+                "value",
+                self.value_decoding,
+                Subject::Value(topic),
+                record.value,
+            ),
         ] {
             let Some((decoding, bytes)) = decoding.zip(bytes) else {
                 continue;
             };
-            match self.decode(decoding, bytes) {
+            match self.decode(decoding, subject, bytes) {
                 Ok(Decoded {
                     text,
                     is_json,
                     schema_id,
+                    note,
                     ..
                 }) => {
                     let value = if is_json {
@@ -153,6 +189,9 @@ impl Printer {
                     write!(line, r#","{name}_decoded":{value}"#)?;
                     if let Some(id) = schema_id {
                         write!(line, r#","{name}_schema_id":{id}"#)?;
+                    }
+                    if let Some(note) = note {
+                        write!(line, r#","{name}_note":{}"#, json!(note))?;
                     }
                 }
                 Err(reason) => write!(line, r#","{name}_error":{}"#, json!(reason.to_string()))?,
