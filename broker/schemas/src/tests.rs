@@ -30,10 +30,8 @@ fn serve(responses: Value) -> (String, Arc<Mutex<Vec<String>>>) {
             recorded.lock().unwrap().push(head.join("\n"));
             let default_status = if response.is_null() { 404 } else { 200 };
             let status = response.as_u64().unwrap_or(default_status);
-            drop(write!(
-                stream,
-                "HTTP/1.1 {status} X\r\nConnection: close\r\n\r\n{response}"
-            ));
+            let text = format!("HTTP/1.1 {status} X\r\nConnection: close\r\n\r\n{response}");
+            drop(stream.write_all(text.as_bytes()));
         }
     });
     (url, requests)
