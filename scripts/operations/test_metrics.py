@@ -84,6 +84,18 @@ def in_cluster(servers: Servers) -> str:
     return "promtool is content; all selectors find series: " + ", ".join(f"{count} of {name}" for name, (count, _) in found.items())
 
 
+def alert_test(name: str, fires: bool, **jobs: dict[str, str]) -> dict[str, object]:
+    """For promtool. Each job has series with their values."""
+    def of_job(series: str, job: str) -> str:
+        metric, _, labels = series.removesuffix("}").partition("{")
+        return f'{metric}{{job="{job}",{labels}}}'
+
+    inputs = [{"series": of_job(one, job), "values": samples} for job, series in jobs.items() for one, samples in series.items()]
+    firing = f'count(ALERTS{{alertname="{name}", alertstate="firing"}})'
+    expected = [{"labels": "{}", "value": 1}] if fires else []
+    return {"interval": "1m", "input_series": inputs, "promql_expr_test": [{"expr": firing, "eval_time": "90m", "exp_samples": expected}]}
+
+
 def alerts(servers: Servers) -> str:
     """Each series has a value that is a fault and one that is not, as a start and a step for each minute."""
     errors = 'kafka_network_requestmetrics_errors_total{error="KAFKA_STORAGE_ERROR"}'
@@ -101,18 +113,25 @@ def alerts(servers: Servers) -> str:
         "ClientsThrottled": {"millrace_throttle_time_seconds_total": ("0+60", "0+1")},
         "MemoryShort": {"millrace_memory_pressure": ("1+0", "0+0")},
         "MemoryExhausted": {"millrace_memory_pressure": ("2+0", "1+0")},
+        "UncleanElection": {"kafka_controller_controllerstats_uncleanleaderelections_total": ("0+1", "7+0")},
+        "DiskFull": {"redpanda_storage_disk_free_space_alert": ("2+0", "1+0")},
         "ServerErrors": {errors: ("0+1", "7+0")}}
     tests = []
     for name, series in cases.items():
-        for column, expected in enumerate(([{"labels": "{}", "value": 1}], [])):
-            firing = f'count(ALERTS{{alertname="{name}", alertstate="firing"}})'
-            inputs = [{"series": one, "values": f"{both[column]}x90"} for one, both in series.items()]
-            tests.append({"interval": "1m", "input_series": inputs,
-                          "promql_expr_test": [{"expr": firing, "eval_time": "90m", "exp_samples": expected}]})
+        faulty, well = ({one: f"{both[column]}x90" for one, both in series.items()} for column in (0, 1))
+        tests += [alert_test(name, True, millrace=faulty), alert_test(name, False, millrace=well, other=faulty)]
+    needed = {"NoActiveController": "kafka_controller_kafkacontroller_activecontrollercount",
+              "NoBrokerMetrics": "kafka_server_replicamanager_underminisrpartitioncount"}
+    for name, metric in needed.items():
+        present, vanished = {metric: "1+0x90"}, {metric: "1+0x70 stale"}
+        tests += [alert_test(name, True, millrace=vanished, other=present), alert_test(name, False, millrace=present, other=present)]
+    expressions = "\n".join(re.findall(r" expr: (.*)", (DEPLOY / "alerts.yaml").read_text()))
+    of_any_job = re.findall(r'\b(?:up|(?:kafka|process|millrace|redpanda)_\w+)\b(?!\{job="millrace")', expressions)
+    assert not of_any_job, f"these selectors do not name the job: {of_any_job}"
     file = servers.directory / "alerts-test.json"
     file.write_text(json.dumps({"rule_files": [str(DEPLOY / "alerts.yaml")], "tests": tests}))
     output(PROMTOOL, "test", "rules", file)
-    return f"{len(cases)} alerts fire on their fault, and not without it"
+    return f"{len(cases) + len(needed)} alerts fire on their fault, and neither without it nor for another job"
 
 
 def bounded(servers: Servers) -> str:
