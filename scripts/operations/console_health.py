@@ -69,6 +69,8 @@ def watch_healthy(servers: Servers, page: Page) -> None:
     expect(card(page, "Shards").locator("meter")).to_have_count(SHARDS)
     replicas = card(page, "Shards").locator("td:nth-child(4)").all_inner_texts()
     assert sum(map(int, replicas)) == 13, replicas
+    details = re.compile(r"\d+ % used, [\d.,]+ \w+ free\d+\.\d+\.\d+.*(io_uring|epoll)")
+    expect(card(page, "Brokers").locator("tbody tr")).to_have_text([details] * 3)
     expect(card(page, "Controllers").locator(".badge.good")).to_have_count(3)
     shows(page, "The cluster is healthy")
     pictures(servers.directory, page, "healthy")

@@ -319,6 +319,8 @@ def apache_kafka(servers: Servers) -> str:
     cluster.create_topic("single", [[4]])
     cluster.throttle("single", SLOW_RATE)
     until("the throttle is named", lambda: cluster.wait_for().problems() == ["idle_throttle"], TIMEOUT)
+    [broker] = cluster.status().of("broker")
+    assert 0 < broker["disk_free_bytes"] <= broker["disk_total_bytes"] and broker["version"] is None, broker
     assert cluster.status("--can-stop", 4, "--wait").exit_code == UNHEALTHY
     cluster.wait_for("--can-stop", 1)
     notices_stopped_controller(cluster)

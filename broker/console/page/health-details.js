@@ -1,11 +1,24 @@
 // The evidence in a health report: counts, nodes, unhealthy partitions and reassignments.
-import { bytes, count, plural } from "./format.js";
+import { bytes, count, percent, plural } from "./format.js";
 import { badge, box, card, faint, link, note, tile, warning } from "./parts.js";
 import { address } from "./route.js";
 import { plainTable } from "./table.js";
 
 /** @typedef {import("./parts.js").Tone} Tone */
 /** @typedef {{partitions: number, offline: number, under_min_isr: number, under_replicated: number, moving: number}} Counts */
+/** @typedef {{directory: string, total_bytes: number, free_bytes: number}} Disk */
+/**
+ * @typedef {object} Broker
+ * @property {number} id
+ * @property {string} state
+ * @property {string | null} address
+ * @property {string | null} rack
+ * @property {number} leads
+ * @property {number} replicas
+ * @property {Disk | null} disk That of its fullest log directory.
+ * @property {string | null} version
+ * @property {string | null} io_driver
+ */
 /**
  * @typedef {object} Report The report of `millrace cluster status`. Long lists are cut, and `totals` has their lengths.
  * @property {string} cluster_id
@@ -13,7 +26,7 @@ import { plainTable } from "./table.js";
  * @property {boolean} is_stale
  * @property {{kind: string, severity: string, message: string}[]} problems
  * @property {Counts} counts
- * @property {{id: number, state: string, address: string | null, rack: string | null, leads: number, replicas: number}[]} brokers
+ * @property {Broker[]} brokers
  * @property {{id: number, state: string, lag: number | null, silent_ms: number | null}[]} controllers
  * @property {{name: string, counts: Counts, partitions: {index: number}[]}[]} topics
  * @property {{topic: string, index: number, adding: number[], removing: number[], bytes_left: number | null}[]} moves
@@ -32,6 +45,10 @@ const isWell = ({ state }) => STATE_TONES[state] === "good";
 const votersOf = (report) => report.controllers.filter((controller) => controller.state !== "observer");
 /** @param {{address: string | null, rack: string | null}} broker */
 const addressOf = ({ address, rack }) => (rack ? `${address}, rack ${rack}` : address);
+/** Rounded up, as by `cluster status`. @param {Disk} disk */
+const usedPart = ({ total_bytes, free_bytes }) => 1 - Math.floor((100 * free_bytes) / total_bytes) / 100;
+/** @param {Broker} broker */
+const diskUse = ({ disk }) => disk && `${percent(usedPart(disk))} used, ${bytes(disk.free_bytes)} free`;
 /** @param {number} shown @param {number} total */
 const remainder = (shown, total) => (total > shown ? note(`And ${count(total - shown)} more.`) : "");
 
@@ -57,8 +74,12 @@ function tiles(report) {
 /** @param {Report} report */
 function brokersCard({ brokers }) {
   const worstFirst = [...brokers].sort((one, other) => Number(isWell(one)) - Number(isWell(other)));
-  const rows = worstFirst.map((broker) => [broker.id, stateBadge(broker.state), broker.leads, broker.replicas, addressOf(broker)]);
-  return card("Brokers", plainTable({ columns: ["broker", "state", "leaders", "replicas", "address"], rows }));
+  const rows = worstFirst.map((broker) => {
+    const { id, state, leads, replicas, version, io_driver } = broker;
+    return [id, stateBadge(state), leads, replicas, diskUse(broker), version, io_driver, addressOf(broker)];
+  });
+  const columns = ["broker", "state", "leaders", "replicas", "disk", "version", "I/O driver", "address"];
+  return card("Brokers", plainTable({ columns, rows }));
 }
 
 /** @param {Report} report */
@@ -107,7 +128,8 @@ export function details(report) {
   return [
     tiles(report),
     report.is_stale ? warning("The brokers were probed just now. The leaders and ISRs are the last known ones, and may be out of date.") : "",
-    box("nodes", brokersCard(report), controllersCard(report)),
+    brokersCard(report),
+    controllersCard(report),
     partitionsCard(report),
     movesCard(report),
     throttlesCard(report),

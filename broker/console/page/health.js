@@ -35,6 +35,8 @@ function headline({ is_healthy, problems, brokers }) {
   else if (down.length > NAMED_BROKERS_MAX) causes.push(`${down.length} brokers are down`);
   else if (down.length > 1) causes.push(`brokers ${new Intl.ListFormat("en").format(down.map(String))} are down`);
   if (problems.some((problem) => problem.kind === "no_quorum")) causes.push("no controller leads");
+  const fullDisks = problems.filter((problem) => problem.kind === "disk_full").length;
+  if (fullDisks) causes.push(fullDisks === 1 ? "a disk is full" : `${fullDisks} disks are full`);
   return capitalized(causes.join(", and ") || "the cluster is not healthy");
 }
 

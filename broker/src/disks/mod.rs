@@ -71,7 +71,7 @@ impl Disk {
         self.store.as_ref().filter(|_| !self.dir.is_offline())
     }
 
-    fn is_full(&self) -> bool {
+    pub(crate) fn is_full(&self) -> bool {
         self.space.is_short() || self.store().is_some_and(|store| store.is_disk_full())
     }
 

@@ -1,5 +1,7 @@
 //! The status that a broker reports about itself. Shell.
 
+mod health_facts;
+
 use std::rc::Rc;
 
 use runtime::ring::Feature;
@@ -12,6 +14,7 @@ pub(crate) async fn status(shard: &Rc<Shard>) -> BrokerStatus {
     BrokerStatus {
         version: env!("CARGO_PKG_VERSION").to_owned(),
         io_driver: if has_uring { "io_uring" } else { "epoll" }.to_owned(),
+        health: health_facts::of(shard),
         limits: Vec::new(),
     }
 }

@@ -157,8 +157,18 @@ def test_the_health_check_does_not_take_one_broker_for_another(cluster: Cluster,
     status = command(first, "cluster", "status")
     assert status.returncode != 0
     assert "is not node 2 of this cluster" in status.stdout
+    assert "wrong_address" in status.stdout
     set_dns(first, {})
     wait_until(lambda: command(first, "cluster", "status").returncode == 0, "the cluster is healthy")
+
+
+def test_the_health_check_names_a_loopback_address_among_remote_ones(cluster: Cluster) -> None:
+    first, second = add_nodes(cluster, COMBINED, BROKER)
+    second.settings["advertised.listeners"] = f"PLAINTEXT://{second.address},INTERNAL://{ADDRESSES[2]}:{BROKER_PORT}"
+    cluster.start()
+    status = command(first, "cluster", "status")
+    assert status.returncode != 0
+    assert f"broker 2 advertises {ADDRESSES[2]}:{BROKER_PORT}, which clients on other machines" in status.stdout
 
 
 def test_both_listeners_reject_a_client_that_expects_another_node(cluster: Cluster) -> None:

@@ -9,6 +9,7 @@ import urllib.request
 
 import pytest
 
+import paths
 from harness import (
     GIB,
     KIB,
@@ -155,6 +156,10 @@ def test_new_state_is_refused_until_some_is_deleted(cluster: Cluster) -> None:
         assert any(COORDINATOR_NOT_AVAILABLE in commit(connection, group) for group in groups)
     assert node.metric("millrace_memory_pressure") == CRITICAL
     wait_until(lambda: node.log_lines("WARN.*memory pressure is critical"), "the refusal is logged")
+    command = [str(paths.MILLRACE), "cluster", "status", "-b", node.address]
+    status = subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT, check=False)
+    assert status.returncode != 0
+    assert "memory_exhausted" in status.stdout
 
     node.restart(clean=False)
     with node.connect() as connection:

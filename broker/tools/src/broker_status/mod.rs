@@ -1,6 +1,7 @@
 //! What a Millrace broker reports about itself: its version, its load and what limits it. `report` has the content, and
 //! `messages` its place in Kafka's protocol. Shell.
 
+mod health_facts;
 mod messages;
 mod report;
 
@@ -9,6 +10,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result};
 use client::ConnectionError;
 
+pub use self::health_facts::HealthFacts;
 pub use self::messages::{StatusRequest, StatusResponse};
 pub use self::report::{BrokerStatus, Limit, LimitKind};
 use crate::cluster::Cluster;

@@ -9,6 +9,7 @@ pub struct BrokerStatus {
     pub version: String,
     /// `io_uring` or `epoll`.
     pub io_driver: String,
+    pub health: super::HealthFacts,
     /// The most important first. Empty on a broker with room.
     pub limits: Vec<Limit>,
 }

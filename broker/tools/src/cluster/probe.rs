@@ -1,6 +1,6 @@
 //! Finds out which brokers respond, without a long wait for those that do not. Shell.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::time::Duration;
 use std::{io, slice};
@@ -34,7 +34,7 @@ impl Cluster {
     pub(crate) fn probe(
         &mut self,
         brokers: BTreeMap<i32, (String, u16)>,
-    ) -> Result<BTreeMap<i32, Result<i64, String>>> {
+    ) -> Result<BTreeMap<i32, Result<i64>>> {
         let mut targets = Vec::new();
         for (node_id, server) in brokers {
             let target = Target {
@@ -67,12 +67,48 @@ impl Cluster {
                     Ok(metadata_offset)
                 }
                 Ok(Err(error)) if is_rejection(&error) => return Err(error),
-                Ok(Err(error)) => Err(error.to_string()),
-                Err(_) => Err(format!("no response within {} s", PROBE_TIMEOUT.as_secs())),
+                Ok(Err(error)) => Err(error),
+                Err(_) => Err(anyhow!("no response within {} s", PROBE_TIMEOUT.as_secs())),
             };
             outcomes.insert(id, outcome);
         }
         Ok(outcomes)
+    }
+
+    /// Sends the request to those of the brokers that have a connection, all at once. One that fails or does not respond
+    /// within [`PROBE_TIMEOUT`] is left out, and loses its connection.
+    pub(crate) fn call_connected<R: Request + 'static>(
+        &mut self,
+        brokers: &BTreeSet<i32>,
+        request: &R,
+    ) -> BTreeMap<i32, R::Response> {
+        let connected = (brokers.iter()).filter_map(|id| self.connections.remove_entry(id));
+        let request = request.clone();
+        let call = move |(id, mut connection): (i32, Connection)| {
+            let request = request.clone();
+            async move {
+                let calling = Box::pin(connection.call(&request));
+                let response = tasks::timeout(PROBE_TIMEOUT, calling).await.ok()?.ok()?;
+                Some((id, connection, response))
+            }
+        };
+        let calling = tasks::for_each(connected, CONCURRENT_PROBES_MAX, call);
+        let outcomes = tasks::block_on(&self.ring, calling);
+        let mut responses = BTreeMap::new();
+        for (id, connection, response) in outcomes.into_iter().flatten() {
+            self.connections.insert(id, connection);
+            responses.insert(id, response);
+        }
+        responses
+    }
+
+    /// Whether the open bootstrap connection uses an address that clients on other machines could use too.
+    pub(crate) fn is_bootstrap_remote(&self) -> bool {
+        let is_remote = |connection: &Connection| {
+            let ip = connection.address().ip().to_canonical();
+            !ip.is_loopback() && !ip.is_unspecified()
+        };
+        self.route.local_addresses.is_empty() && self.connections.get(&ANY).is_some_and(is_remote)
     }
 
     fn resolve_for_probe(&self, server: &(String, u16)) -> io::Result<Vec<SocketAddr>> {

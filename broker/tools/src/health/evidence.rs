@@ -7,6 +7,7 @@ use metadata::image::{NO_LEADER, PartitionImage, TopicImage};
 use serde::Serialize;
 
 use super::quorum::Quorum;
+use super::resources::BrokerDetails;
 use crate::cluster::TopicPartition;
 
 #[derive(Clone, Debug, Default)]
@@ -22,6 +23,12 @@ pub struct Evidence {
     /// What each reassignment has yet to copy, where that is known.
     pub bytes_left: BTreeMap<TopicPartition, u64>,
     pub throttles: Vec<Throttle>,
+    /// Of the brokers that have reported them. Only a report needs these, and no safety check.
+    pub details: BTreeMap<i32, BrokerDetails>,
+    /// The brokers at whose advertised address another node responds.
+    pub misaddressed: BTreeSet<i32>,
+    /// Whether the cluster was reached at an address that is not a loopback address.
+    pub is_bootstrap_remote: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]

@@ -27,6 +27,7 @@ use protocol::messages::metadata_request::MetadataRequest;
 use protocol::messages::metadata_response::MetadataResponseTopic;
 use runtime::clock;
 
+use super::details;
 use super::evidence::{Broker, BrokerState, Evidence, Throttle, Topic};
 use super::quorum::{Quorum, QuorumCheck};
 use super::report::Report;
@@ -52,20 +53,31 @@ const TOPIC_CONFIGS: [&str; 3] = [
 /// The reassignments in progress, by topic and partition index.
 type Reassignments = BTreeMap<String, BTreeMap<i32, OngoingPartitionReassignment>>;
 
+/// What the evidence is for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Purpose {
+    Report,
+    SafetyCheck,
+}
+
 /// Checks the cluster. That takes up to a second if it is healthy, and several if a node does not respond.
 ///
 /// # Errors
 /// As [`gather`].
 pub fn report(cluster: &mut Cluster) -> Result<Report> {
-    Ok(Report::new(&gather(cluster)?))
+    Ok(Report::new(&gather_for(cluster, Purpose::Report)?))
 }
 
-/// Covers the topics that the principal may describe.
+/// The evidence for a safety check. Covers the topics that the principal may describe.
 ///
 /// # Errors
 /// No broker responds, or the principal may not describe the cluster: see [`is_not_authorized`].
 pub fn gather(cluster: &mut Cluster) -> Result<Evidence> {
-    match gather_once(cluster) {
+    gather_for(cluster, Purpose::SafetyCheck)
+}
+
+fn gather_for(cluster: &mut Cluster, purpose: Purpose) -> Result<Evidence> {
+    match gather_once(cluster, purpose) {
         // The broker that was asked has stopped meanwhile. The next attempt reports that, and asks another.
         Err(error)
             if error
@@ -73,15 +85,18 @@ pub fn gather(cluster: &mut Cluster) -> Result<Evidence> {
                 .is_some_and(ConnectionError::is_retriable) =>
         {
             cluster.disconnect();
-            gather_once(cluster)
+            gather_once(cluster, purpose)
         }
         gathered => gathered,
     }
 }
 
-fn gather_once(cluster: &mut Cluster) -> Result<Evidence> {
+fn gather_once(cluster: &mut Cluster, purpose: Purpose) -> Result<Evidence> {
     let mut evidence = Evidence::default();
     let source = probe_brokers(cluster, &mut evidence)?;
+    if purpose == Purpose::Report {
+        evidence.details = details::describe(cluster, &serving_brokers(&evidence));
+    }
     evidence.quorum = check_quorum(cluster, source, &serving_brokers(&evidence))?;
     let mut reassignments = None;
     if evidence.quorum.is_some() {
@@ -122,6 +137,7 @@ fn probe_brokers(cluster: &mut Cluster, evidence: &mut Evidence) -> Result<i32> 
     };
     cluster.skip_unresponsive_servers();
     let listed = cluster.call_with_failover(&request)?;
+    evidence.is_bootstrap_remote = cluster.is_bootstrap_remote();
     let Some(source) = probe_listed(cluster, listed, evidence)? else {
         return Ok(ANY);
     };
@@ -178,7 +194,10 @@ fn probe_listed(
             }
             Err(error) => {
                 broker.state = BrokerState::Unreachable;
-                broker.error = Some(error);
+                broker.error = Some(error.to_string());
+                if let Some(ConnectionError::WrongNode { .. }) = error.downcast_ref() {
+                    evidence.misaddressed.insert(id);
+                }
             }
         }
     }
@@ -345,9 +364,11 @@ fn throttles(
     })
 }
 
-/// Leaves out a broker that does not respond or denies the request.
+/// Leaves out a broker that denies the request, does not respond, or did not respond to the request for its details.
 fn describe_broker_throttles(cluster: &mut Cluster, evidence: &mut Evidence) {
-    for id in serving_brokers(evidence) {
+    let mut brokers = serving_brokers(evidence);
+    brokers.retain(|id| evidence.details.contains_key(id));
+    for id in brokers {
         let request = configs_request(
             Kind::Broker,
             [id.to_string()].into_iter(),

@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 
-use super::evidence::{BrokerState, Condition};
+use super::evidence::{Broker, BrokerState, Condition, Evidence};
 use super::quorum::{Controller, ControllerState};
 use super::report::{BrokerReport, Report, TopicReport};
+use super::{addresses, internal_topics};
 use crate::text::some_of;
 
 pub(super) const NO_QUORUM: &str = "no controller leads: nothing can change until a majority of the voters is back, and the metadata may be stale";
@@ -26,10 +27,18 @@ pub enum ProblemKind {
     NoQuorum,
     OfflinePartitions,
     UnderMinIsr,
+    DiskFull,
+    MemoryExhausted,
+    WrongAddress,
     BrokerDown,
     VoterDown,
     StaleMetadata,
     UnderReplicated,
+    DiskFilling,
+    LocalAddress,
+    InternalTopicReplicas,
+    MemoryPressure,
+    DiskSaturated,
     IdleThrottle,
 }
 
@@ -38,7 +47,7 @@ pub enum ProblemKind {
 pub enum Severity {
     /// Requests fail.
     Critical,
-    /// Redundancy is reduced.
+    /// Redundancy is reduced, or requests are about to fail.
     Warning,
     /// The cluster is still healthy.
     Notice,
@@ -60,21 +69,39 @@ impl ProblemKind {
             Self::NoQuorum => "no_quorum",
             Self::OfflinePartitions => "offline_partitions",
             Self::UnderMinIsr => "under_min_isr",
+            Self::DiskFull => "disk_full",
+            Self::MemoryExhausted => "memory_exhausted",
+            Self::WrongAddress => "wrong_address",
             Self::BrokerDown => "broker_down",
             Self::VoterDown => "voter_down",
             Self::StaleMetadata => "stale_metadata",
             Self::UnderReplicated => "under_replicated",
+            Self::DiskFilling => "disk_filling",
+            Self::LocalAddress => "local_address",
+            Self::InternalTopicReplicas => "internal_topic_replicas",
+            Self::MemoryPressure => "memory_pressure",
+            Self::DiskSaturated => "disk_saturated",
             Self::IdleThrottle => "idle_throttle",
         }
     }
 
-    fn with(self, message: String) -> Problem {
+    pub(super) fn with(self, message: String) -> Problem {
         let severity = match self {
-            Self::NoQuorum | Self::OfflinePartitions | Self::UnderMinIsr => Severity::Critical,
-            Self::BrokerDown | Self::VoterDown | Self::StaleMetadata | Self::UnderReplicated => {
-                Severity::Warning
-            }
-            Self::IdleThrottle => Severity::Notice,
+            Self::NoQuorum
+            | Self::OfflinePartitions
+            | Self::UnderMinIsr
+            | Self::DiskFull
+            | Self::MemoryExhausted
+            | Self::WrongAddress => Severity::Critical,
+            Self::BrokerDown
+            | Self::VoterDown
+            | Self::StaleMetadata
+            | Self::UnderReplicated
+            | Self::DiskFilling
+            | Self::LocalAddress
+            | Self::InternalTopicReplicas => Severity::Warning,
+            // A busy broker serves its clients, and must not hold up a rolling restart.
+            Self::MemoryPressure | Self::DiskSaturated | Self::IdleThrottle => Severity::Notice,
         };
         Problem {
             kind: self,
@@ -84,8 +111,8 @@ impl ProblemKind {
     }
 }
 
-/// The problems that the other fields of the report show, worst first.
-pub(super) fn problems(report: &Report) -> Vec<Problem> {
+/// The problems that the evidence and the other fields of its report show, worst first.
+pub(super) fn problems(report: &Report, evidence: &Evidence) -> Vec<Problem> {
     let mut problems = Vec::new();
     if report.controllers.is_empty() {
         problems.push(ProblemKind::NoQuorum.with(NO_QUORUM.to_owned()));
@@ -96,6 +123,9 @@ pub(super) fn problems(report: &Report) -> Vec<Problem> {
     problems.extend(report.brokers.iter().filter_map(broker_problem));
     let controllers = &report.controllers;
     problems.extend((controllers.iter()).filter_map(|voter| voter_problem(voter, controllers)));
+    problems.extend((evidence.details.iter()).flat_map(|(id, details)| details.problems(*id)));
+    problems.extend(addresses::problems(evidence));
+    problems.extend(internal_topics::problems(evidence));
     problems.extend(idle_throttles(report));
     problems.sort_by_key(|problem| problem.kind);
     problems
@@ -173,9 +203,12 @@ fn broker_problem(report: &BrokerReport) -> Option<Problem> {
         ),
     };
     let id = report.id;
-    Some(kind.with(match &report.broker.error {
-        Some(error) => format!("broker {id} {text}: {error}"),
-        None => format!("broker {id} {text}"),
+    let Broker { address, error, .. } = &report.broker;
+    Some(kind.with(match address.as_ref().zip(error.as_ref()) {
+        Some((address, error)) if report.broker.state == BrokerState::Unreachable => {
+            format!("broker {id} {text} at its advertised address {address}: {error}")
+        }
+        _ => format!("broker {id} {text}"),
     }))
 }
 

@@ -11,6 +11,7 @@ use super::evidence::{
 };
 use super::problem::{Problem, Severity, problems};
 use super::quorum::Controller;
+use super::resources::Disk;
 
 #[derive(Clone, Debug, Serialize)]
 pub struct Report {
@@ -49,6 +50,11 @@ pub struct BrokerReport {
     pub broker: Broker,
     pub leads: usize,
     pub replicas: usize,
+    /// That of its fullest log directory.
+    pub disk: Option<Disk>,
+    /// Only Millrace reports its version and I/O driver.
+    pub version: Option<String>,
+    pub io_driver: Option<String>,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -115,7 +121,7 @@ impl Report {
             moves: moves(evidence),
             throttles: evidence.throttles.clone(),
         };
-        report.problems = problems(&report);
+        report.problems = problems(&report, evidence);
         report.is_healthy =
             (report.problems.iter()).all(|problem| problem.severity == Severity::Notice);
         report
@@ -177,11 +183,18 @@ fn brokers(evidence: &Evidence) -> Vec<BrokerReport> {
         state: BrokerState::Missing,
         error: None,
     };
-    let without_replicas = |id: i32| BrokerReport {
-        id,
-        broker: evidence.brokers.get(&id).unwrap_or(&missing).clone(),
-        leads: 0,
-        replicas: 0,
+    let without_replicas = |id: i32| {
+        let details = evidence.details.get(&id);
+        let status = details.and_then(|details| details.status.as_ref());
+        BrokerReport {
+            id,
+            broker: evidence.brokers.get(&id).unwrap_or(&missing).clone(),
+            leads: 0,
+            replicas: 0,
+            disk: details.and_then(|details| details.fullest_disk().cloned()),
+            version: status.map(|status| status.version.clone()),
+            io_driver: status.map(|status| status.io_driver.clone()),
+        }
     };
     let ids = evidence.brokers.keys();
     let mut brokers: BTreeMap<_, _> = ids.map(|id| (*id, without_replicas(*id))).collect();

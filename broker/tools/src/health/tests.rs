@@ -8,9 +8,10 @@ use protocol::messages::describe_quorum_response::{PartitionData, ReplicaState};
 use protocol::types::Uuid;
 
 use super::{
-    Broker, BrokerState, ControllerState, Evidence, ProblemKind, QuorumCheck, Removal, Report,
-    Throttle, Topic, obstacles_to,
+    Broker, BrokerDetails, BrokerState, ControllerState, Disk, Evidence, ProblemKind, QuorumCheck,
+    Removal, Report, Throttle, Topic, obstacles_to,
 };
+use crate::broker_status::{BrokerStatus, Limit, LimitKind};
 
 const BEGAN_MS: i64 = 50_000;
 const COMMITTED: i64 = 100;
@@ -339,4 +340,101 @@ fn replicas_are_removed_only_if_enough_of_the_others_serve() {
     assert!(is_safe(Some(2), all, &[1, 3, 4]));
     assert!(is_safe(Some(2), &[1], &[1, 2]) && !is_safe(Some(1), &[1], &[2, 3]));
     assert!(!is_safe(Some(1), &[3], &[3]));
+}
+
+fn with_details(disks: Vec<Disk>, status: Option<BrokerStatus>) -> Evidence {
+    let mut evidence = replicated();
+    evidence.details.insert(1, BrokerDetails { disks, status });
+    evidence
+}
+
+fn disk(total_mib: u64, free_mib: u64) -> Disk {
+    Disk {
+        directory: format!("/data/{free_mib}"),
+        total_bytes: total_mib << 20,
+        free_bytes: free_mib << 20,
+    }
+}
+
+#[test]
+fn a_disk_is_a_warning_near_its_reserve_and_critical_when_writes_are_rejected() {
+    let mut status = BrokerStatus::default();
+    status.health.disk_reserve_bytes = 256 << 20;
+    status.health.full_directories = vec![String::from("/data/300")];
+    let kinds = |disk| problem_kinds(&with_details(vec![disk], Some(status.clone())));
+    assert_eq!(kinds(disk(1000, 300)), [ProblemKind::DiskFull]);
+    assert_eq!(kinds(disk(1000, 350)), [ProblemKind::DiskFilling]);
+    assert_eq!(kinds(disk(1_000_000, 2000)), [ProblemKind::DiskFilling]);
+    assert!(kinds(disk(1000, 400)).is_empty() && kinds(disk(1_000_000, 3000)).is_empty());
+
+    let of_kafka = with_details(vec![disk(1000, 500), disk(1000, 0), disk(10, 9)], None);
+    assert_eq!(problem_kinds(&of_kafka), [ProblemKind::DiskFull]);
+    assert_eq!(Report::new(&of_kafka).brokers[0].disk, Some(disk(1000, 0)));
+    assert!(obstacles(&of_kafka, 2).is_empty());
+}
+
+#[test]
+fn a_busy_broker_is_healthy_until_it_refuses_requests() {
+    let limits = [LimitKind::Shard, LimitKind::DiskIops, LimitKind::Memory].map(|kind| Limit {
+        kind,
+        ..Limit::default()
+    });
+    let mut status = BrokerStatus {
+        limits: limits.into(),
+        ..BrokerStatus::default()
+    };
+    let busy = with_details(Vec::new(), Some(status.clone()));
+    let notices = [ProblemKind::MemoryPressure, ProblemKind::DiskSaturated];
+    assert_eq!(problem_kinds(&busy), notices);
+    assert!(Report::new(&busy).is_healthy);
+    status.health.is_memory_exhausted = true;
+    let exhausted = with_details(Vec::new(), Some(status));
+    assert_eq!(problem_kinds(&exhausted)[0], ProblemKind::MemoryExhausted);
+    assert!(!Report::new(&exhausted).is_healthy && obstacles(&exhausted, 1).is_empty());
+}
+
+#[test]
+fn an_advertised_address_must_suit_the_clients() {
+    use ProblemKind::{BrokerDown, LocalAddress, WrongAddress};
+    let advertising = |addresses: [&str; 3]| {
+        let mut evidence = cluster(Vec::new());
+        for (broker, address) in evidence.brokers.values_mut().zip(addresses) {
+            broker.address = Some(address.to_owned());
+        }
+        evidence
+    };
+    let kinds = |addresses| problem_kinds(&advertising(addresses));
+    assert!(kinds(["a:1", "a:2", "b:1"]).is_empty());
+    assert_eq!(kinds(["a:1", "b:1", "localhost:1"]), [LocalAddress]);
+    assert_eq!(kinds(["0.0.0.0:1", "[::]:2", "[::1]:3"]), [LocalAddress; 2]);
+
+    let mut local = advertising(["localhost:1", "127.0.0.2:2", "[::1]:3"]);
+    assert!(problem_kinds(&local).is_empty());
+    local.is_bootstrap_remote = true;
+    assert_eq!(problem_kinds(&local), [LocalAddress; 3]);
+
+    let mut shared = advertising(["a:1", "b:1", "b:1"]);
+    assert_eq!(problem_kinds(&shared), [WrongAddress]);
+    shared.brokers.get_mut(&3).unwrap().state = BrokerState::Fenced;
+    assert_eq!(problem_kinds(&shared), [BrokerDown]);
+    shared.misaddressed.insert(1);
+    assert_eq!(problem_kinds(&shared), [WrongAddress, BrokerDown]);
+}
+
+#[test]
+fn one_replica_of_an_internal_topic_is_a_warning_only_if_no_broker_asks_for_it() {
+    let mut by_default = BrokerStatus::default();
+    by_default.health.default_replication_factors = [(String::from("__offsets"), 3)].into();
+    let warns = |replicas: &[i32], other: Option<BrokerStatus>, brokers: i32| {
+        let mut evidence = with_details(Vec::new(), Some(by_default.clone()));
+        evidence.topics = vec![topic("__offsets", 1, vec![partition(replicas, replicas)])];
+        evidence.details.entry(brokers).or_default().status = other;
+        evidence.brokers.retain(|id, _| *id <= brokers);
+        problem_kinds(&evidence) == [ProblemKind::InternalTopicReplicas]
+    };
+    assert!(warns(&[1], Some(by_default.clone()), 2));
+    assert!(!warns(&[1], Some(by_default.clone()), 1), "standalone");
+    assert!(!warns(&[1, 2], Some(by_default.clone()), 2));
+    assert!(!warns(&[1], Some(BrokerStatus::default()), 2), "configured");
+    assert!(!warns(&[1], None, 2), "Apache Kafka");
 }

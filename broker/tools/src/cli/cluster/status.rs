@@ -15,7 +15,7 @@ use crate::cli::{print, print_error};
 use crate::cluster::Cluster;
 use crate::cluster::error::{check_with_message, is_refusal};
 use crate::cluster::probe::PROBE_TIMEOUT;
-use crate::health::{Evidence, Removal, Report, gather, obstacles_to};
+use crate::health::{Removal, Report, gather, obstacles_to, report};
 use crate::text::{join, some_of};
 
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
@@ -67,10 +67,9 @@ pub(super) fn run(cluster: &mut Cluster, arguments: &StatusArguments) -> Result<
 }
 
 fn check(cluster: &mut Cluster, arguments: &StatusArguments) -> Result<Answer> {
-    let evidence = gather(cluster)?;
     let answer = match arguments.can_stop {
-        Some(id) => may_stop(cluster, &evidence, id, arguments)?,
-        None => is_healthy(&evidence, arguments.json),
+        Some(id) => may_stop(cluster, id, arguments)?,
+        None => is_healthy(&report(cluster)?, arguments.json),
     };
     // A restart depends on these answers, so they must not overlook the topics that ACLs hide.
     if answer.is_yes && (arguments.wait || arguments.can_stop.is_some()) {
@@ -81,22 +80,17 @@ fn check(cluster: &mut Cluster, arguments: &StatusArguments) -> Result<Answer> {
     Ok(answer)
 }
 
-fn is_healthy(evidence: &Evidence, json: bool) -> Answer {
-    let report = Report::new(evidence);
+fn is_healthy(report: &Report, json: bool) -> Answer {
     let worst = report.problems.first().filter(|_| !report.is_healthy);
     Answer {
         is_yes: report.is_healthy,
-        output: report_text(&report, json),
+        output: report_text(report, json),
         awaited: worst.map(|problem| problem.message.clone()),
     }
 }
 
-fn may_stop(
-    cluster: &Cluster,
-    evidence: &Evidence,
-    id: i32,
-    arguments: &StatusArguments,
-) -> Result<Answer> {
+fn may_stop(cluster: &mut Cluster, id: i32, arguments: &StatusArguments) -> Result<Answer> {
+    let evidence = gather(cluster)?;
     let known = evidence.node_ids();
     if evidence.is_current && !known.contains(&id) {
         let known = join(known, ", ");
@@ -116,7 +110,7 @@ fn may_stop(
         );
         check_with_message(ErrorCode::TopicAuthorizationFailed.code(), Some(message))?;
     }
-    let obstacles = obstacles_to(evidence, &Removal::Process(id));
+    let obstacles = obstacles_to(&evidence, &Removal::Process(id));
     let temporary = obstacles.iter().find(|obstacle| !obstacle.is_unavoidable);
     let is_yes = obstacles.is_empty() || (arguments.ignore_unavoidable && temporary.is_none());
     Ok(Answer {

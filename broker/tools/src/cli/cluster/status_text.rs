@@ -27,7 +27,7 @@ pub(super) fn report_text(report: &Report, json: bool) -> String {
         .sum();
     let summary = [summary_row(report)];
     let problems = Vec::from_iter(report.problems.iter().map(problem_row));
-    let brokers = Vec::from_iter(report.brokers.iter().map(broker_row));
+    let brokers = Vec::from_iter(report.brokers.iter().map(|broker| broker_row(broker, json)));
     let controllers = Vec::from_iter(report.controllers.iter().map(controller_row));
     let topics = Vec::from_iter(report.topics.iter().map(topic_row));
     let partitions = Vec::from_iter(partitions);
@@ -125,14 +125,27 @@ fn problem_row(problem: &Problem) -> Row {
         .with("message", problem.message.as_str())
 }
 
-fn broker_row(report: &BrokerReport) -> Row {
-    Row::new("broker")
+fn broker_row(report: &BrokerReport, json: bool) -> Row {
+    let row = Row::new("broker")
         .with("id", report.id)
         .with("address", report.broker.address.clone())
         .with("rack", report.broker.rack.clone())
         .with("state", report.broker.state.name())
         .with("leads", report.leads)
-        .with("replicas", report.replicas)
+        .with("replicas", report.replicas);
+    let disk = report.disk.as_ref();
+    let row = if json {
+        row.with("disk_total_bytes", disk.map(|disk| disk.total_bytes))
+            .with("disk_free_bytes", disk.map(|disk| disk.free_bytes))
+    } else {
+        row.with(
+            "disk_used",
+            disk.map(|disk| format!("{}%", disk.used_percent())),
+        )
+        .with("disk_free", disk.map(|disk| size(disk.free_bytes)))
+    };
+    row.with("version", report.version.clone())
+        .with("io_driver", report.io_driver.clone())
 }
 
 fn controller_row(controller: &Controller) -> Row {

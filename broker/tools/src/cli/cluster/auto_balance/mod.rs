@@ -1,7 +1,8 @@
 //! Automatic balancing: while its node is the active controller, a thread gives new brokers their share of the replicas.
 //! Shell. It runs the executor of `cluster balance` as a client of the brokers' inter-broker listener, because only
-//! brokers know the sizes of their replicas and disks.
+//! brokers know the sizes of their replicas and disks. The same thread adds the missing replicas of internal topics.
 
+mod internal_topics;
 mod trigger;
 
 use std::collections::BTreeSet;
@@ -18,6 +19,7 @@ use planner::Goal;
 use runtime::clock;
 use security::SharedSecurity;
 
+use self::internal_topics::Configured;
 use self::trigger::{Stability, Step, next_step};
 use super::reassign::task::{Task, Topics};
 use super::reassign::{Event, Executor, Outcome, Pace, STALL_TIMEOUT, Steering};
@@ -45,21 +47,41 @@ pub fn balance_automatically(
         security,
         active_image,
     };
-    let mut pause = CHECK_INTERVAL;
+    let mut configured = Configured::new();
+    let (mut raising, mut balancing) = (Backoff::default(), Backoff::default());
     loop {
-        thread::sleep(pause);
-        pause = match balancer.check() {
-            Ok(()) => CHECK_INTERVAL,
-            Err(error) => {
-                let backoff = (2 * pause).min(BACKOFF_MAX);
-                tracing::warn!(
-                    error = with_causes(&error),
-                    retry_seconds = backoff.as_secs(),
-                    "automatic balancing failed"
-                );
-                backoff
-            }
+        thread::sleep(CHECK_INTERVAL);
+        raising.run(
+            "raising the replication factor of an internal topic",
+            || balancer.raise_replication_factors(&mut configured),
+        );
+        balancing.run("automatic balancing", || balancer.check());
+    }
+}
+
+/// Delays an activity that has failed, and not the thread's other one.
+#[derive(Default)]
+struct Backoff {
+    pause: Duration,
+    until: Duration,
+}
+
+impl Backoff {
+    fn run(&mut self, activity: &str, attempt: impl FnOnce() -> Result<()>) {
+        if clock::monotonic() < self.until {
+            return;
+        }
+        let Err(error) = attempt() else {
+            self.pause = Duration::ZERO;
+            return;
         };
+        self.pause = (2 * self.pause.max(CHECK_INTERVAL)).min(BACKOFF_MAX);
+        self.until = clock::monotonic() + self.pause;
+        tracing::warn!(
+            error = with_causes(&error),
+            retry_seconds = self.pause.as_secs(),
+            "{activity} failed"
+        );
     }
 }
 

@@ -14,7 +14,7 @@ use crate::cluster::{Cluster, TIMEOUT_MS, by_topic};
 const PREFERRED_ELECTION: i8 = 0;
 
 /// Starts a reassignment of each partition to its replicas, or cancels it if they are `None`.
-pub(super) fn alter_reassignments<'a>(
+pub(crate) fn alter_reassignments<'a>(
     cluster: &mut Cluster,
     changes: impl Iterator<Item = (&'a Partition, Option<Vec<i32>>)>,
     allow_replication_factor_change: bool,

@@ -1,0 +1,40 @@
+//! Requests the disk space and the status of all brokers at once. Shell.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use protocol::messages::describe_log_dirs_request::DescribeLogDirsRequest;
+use protocol::messages::describe_log_dirs_response::DescribeLogDirsResult;
+
+use super::resources::{BrokerDetails, Disk};
+use crate::broker_status::StatusRequest;
+use crate::cluster::Cluster;
+
+/// Call this right after the probe, whose connections it uses. Leaves out a broker that does not respond.
+pub(super) fn describe(
+    cluster: &mut Cluster,
+    brokers: &BTreeSet<i32>,
+) -> BTreeMap<i32, BrokerDetails> {
+    let without_replicas = DescribeLogDirsRequest {
+        topics: Some(Vec::new()),
+    };
+    let directories = cluster.call_connected(brokers, &without_replicas);
+    let mut statuses = cluster.call_connected(brokers, &StatusRequest { wants_status: true });
+    let details = directories.into_iter().map(|(id, response)| {
+        let json = statuses.remove(&id).and_then(|status| status.status_json);
+        let details = BrokerDetails {
+            disks: response.results.into_iter().filter_map(to_disk).collect(),
+            status: json.and_then(|json| serde_json::from_slice(&json).ok()),
+        };
+        (id, details)
+    });
+    details.collect()
+}
+
+fn to_disk(directory: DescribeLogDirsResult) -> Option<Disk> {
+    let disk = Disk {
+        total_bytes: directory.total_bytes.try_into().ok()?,
+        free_bytes: directory.usable_bytes.try_into().ok()?,
+        directory: directory.log_dir,
+    };
+    (directory.error_code == 0 && disk.total_bytes > 0).then_some(disk)
+}

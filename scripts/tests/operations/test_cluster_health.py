@@ -1,0 +1,146 @@
+"""`cluster status` is healthy only if clients can write and read, and internal topics get their missing replicas."""
+
+import json
+import os
+import shutil
+import subprocess
+import time
+
+import pytest
+
+import error_lines
+import paths
+from harness import BROKER, GIB, MIB, TIMEOUT, Cluster, Disk, Fields, Limits, Node, record_batch, wait_until
+from harness.admin import TRANSACTION
+
+HEALTHY, UNHEALTHY = 0, 3
+STORAGE_ERROR = 56
+OFFSETS, TRANSACTIONS = "__consumer_offsets", "__transaction_state"
+TRANSACTIONS_FACTOR = "transaction.state.log.replication.factor"
+RESERVE = 64 * MIB
+# Twice the interval of the controller's checks.
+CHECKS_SECONDS = 4
+
+
+def run_status(node: Node, *options: str) -> subprocess.CompletedProcess[str]:
+    command = [str(paths.MILLRACE), "cluster", "status", "-b", node.address, *options]
+    return subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT, check=False)
+
+
+def rows(node: Node, kind: str) -> list[Fields]:
+    done = run_status(node, "--json")
+    assert done.returncode in (HEALTHY, UNHEALTHY), done.stderr
+    return [row for row in map(json.loads, done.stdout.splitlines()) if row["kind"] == kind]
+
+
+def wait_for_problems(node: Node, *expected: tuple[str, str]) -> list[str]:
+    """Each is a name and a severity. Returns the messages."""
+    found: list[Fields] = []
+
+    def are_expected() -> bool:
+        found[:] = rows(node, "problem")
+        assert [(row["name"], row["severity"]) for row in found] == list(expected), found
+        return True
+
+    wait_until(are_expected, f"the problems are {expected}", retry_on=(AssertionError,))
+    return [row["message"] for row in found]
+
+
+def test_the_status_has_the_disk_version_and_driver_of_each_broker(cluster: Cluster) -> None:
+    first = cluster.add()
+    cluster.add(BROKER, settings={"millrace.io": "epoll"})
+    cluster.start()
+    wait_for_problems(first)
+    version = subprocess.check_output([paths.MILLRACE, "--version"], text=True).split()[1]
+    brokers = rows(first, "broker")
+    assert [row["version"] for row in brokers] == [version, version]
+    assert brokers[1]["io_driver"] == "epoll"
+    for row in brokers:
+        assert 0 < row["disk_free_bytes"] <= row["disk_total_bytes"] == shutil.disk_usage(first.data).total
+    assert "DISK_USED" in run_status(first).stdout
+
+
+def test_a_disk_is_a_warning_before_it_rejects_writes_and_critical_then(cluster: Cluster) -> None:
+    [node] = cluster.start(limits=Limits(disk=Disk(size=GIB)), settings={"millrace.disk.reserve.bytes": RESERVE})
+    node.expect_errors(*error_lines.FULL_DISK)
+    cluster.admin.create_topic("events")
+    filler = node.data.with_name("filler")
+
+    def leave_free(free_bytes: int) -> None:
+        with filler.open("ab") as file:
+            os.posix_fallocate(file.fileno(), file.tell(), shutil.disk_usage(filler).free - free_bytes)
+
+    def produce() -> int:
+        with node.connect() as connection:
+            return int(connection.produce("events", 0, record_batch([b"value"]))["error_code"])
+
+    wait_for_problems(node)
+    leave_free(2 * RESERVE)
+    wait_for_problems(node, ("disk_filling", "warning"))
+    assert produce() == 0
+    leave_free(RESERVE // 2)
+    [message] = wait_for_problems(node, ("disk_full", "critical"))
+    assert str(node.data) in message
+    wait_until(lambda: produce() == STORAGE_ERROR, "writes are rejected")
+    assert run_status(node).returncode == UNHEALTHY
+    assert run_status(node, "--can-stop", "1", "--ignore-unavoidable").returncode == HEALTHY
+    filler.unlink()
+    wait_for_problems(node)
+    wait_until(lambda: produce() == 0, "writes are accepted")
+
+
+def test_an_advertised_address_that_does_not_respond_is_named(cluster: Cluster) -> None:
+    first, second = cluster.add(), cluster.add(BROKER)
+    cluster.start()
+    # A node without the controller role leaves this port unused.
+    closed = f"127.0.0.1:{second.controller_port}"
+    second.settings["advertised.listeners"] = f"PLAINTEXT://{closed}"
+    second.restart()
+    wait_until(
+        lambda: f"broker 2 is unreachable at its advertised address {closed}" in run_status(first).stdout,
+        "the address is named",
+    )
+
+
+def add_broker(cluster: Cluster, configured: dict[str, int]) -> Node:
+    """The first is the controller. The node has no replication factor other than the `configured` ones."""
+    node = cluster.add(BROKER) if cluster.nodes else cluster.add()
+    write_settings = node.write_settings
+
+    def write_without_factors() -> str:
+        others = {name: value for name, value in node.settings.items() if not name.endswith(".replication.factor")}
+        node.settings = others | configured
+        return write_settings()
+
+    node.write_settings = write_without_factors  # type: ignore[method-assign]
+    cluster.start()
+    return node
+
+
+def replica_counts(cluster: Cluster, topic: str) -> set[int]:
+    return {len(partition["isr_nodes"]) for partition in cluster.admin.partitions(topic).values()}
+
+
+def start_standalone(cluster: Cluster, configured: dict[str, int]) -> Node:
+    node = add_broker(cluster, configured)
+    cluster.admin.coordinator("group")
+    cluster.admin.coordinator("producer", TRANSACTION)
+    assert replica_counts(cluster, OFFSETS) == replica_counts(cluster, TRANSACTIONS) == {1}
+    wait_for_problems(node)
+    return node
+
+
+@pytest.mark.parametrize("configured_on", [1, pytest.param(2, marks=pytest.mark.long)])
+def test_a_lowered_factor_is_raised_and_a_configured_one_stays(cluster: Cluster, configured_on: int) -> None:
+    def configured(node_id: int) -> dict[str, int]:
+        return {TRANSACTIONS_FACTOR: 1} if node_id == configured_on else {}
+
+    first = start_standalone(cluster, configured(1))
+    add_broker(cluster, configured(2))
+    [message] = wait_for_problems(first, ("internal_topic_replicas", "warning"))
+    assert message.startswith(f"{OFFSETS} has one replica")
+    add_broker(cluster, configured(3))
+    wait_until(lambda: replica_counts(cluster, OFFSETS) == {3}, "the offsets have three replicas in the ISR")
+    wait_for_problems(first)
+    time.sleep(CHECKS_SECONDS)
+    assert replica_counts(cluster, TRANSACTIONS) == {1}
