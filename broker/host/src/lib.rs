@@ -3,6 +3,7 @@
 
 pub mod child;
 pub mod cores;
+pub mod cpu;
 pub mod directory;
 pub mod escape;
 pub mod fatal;

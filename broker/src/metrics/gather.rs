@@ -10,7 +10,7 @@ use std::time::Duration;
 use coordinator::group::Groups;
 use coordinator::group::describe::GroupSummary;
 use foldhash::HashMap;
-use host::thread_time;
+use host::{cpu, thread_time};
 use metadata::image::ClusterImage;
 use protocol::api_key::ApiKey;
 use protocol::partition_id::PartitionId;
@@ -54,6 +54,7 @@ pub(super) struct DirectoryWork {
 /// What one shard has done, and what it owns.
 #[derive(Debug, Default)]
 pub(super) struct ShardWork {
+    pub(super) cpu_time: Duration,
     pub(super) mailbox_calls: u64,
     pub(super) allocations: u64,
     pub(super) ring: RingCounters,
@@ -125,7 +126,7 @@ pub(super) fn counters(shard: &Shard) -> ShardCounters {
             .retain(|_, usage| Rc::strong_count(usage) > 1);
     }
     ShardCounters {
-        busy: thread_time(),
+        busy: cpu::busy_time(),
         requests: meters.requests.clone(),
         all_topics: meters.all_topics,
         connections: meters.connections.clone(),
@@ -223,6 +224,7 @@ pub(super) async fn work_and_connections(shard: Rc<Shard>) -> (ShardWork, usize)
 
 async fn work_of(shard: &Shard, pieces: &mut Pieces<'_>) -> ShardWork {
     let mut work = ShardWork {
+        cpu_time: thread_time(),
         mailbox_calls: shard.mailbox.calls(),
         allocations: runtime::heap::thread_allocations(),
         ring: shard.ring.counters(),

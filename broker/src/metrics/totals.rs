@@ -14,7 +14,7 @@ use crate::metrics::timing::RequestTimes;
 #[derive(Debug, Clone, Default)]
 pub(super) struct Totals {
     pub(super) at: Duration,
-    /// The CPU time of each shard.
+    /// The time for which each shard has had work.
     pub(super) busy: Vec<Duration>,
     pub(super) tallies: Vec<i64>,
     pub(super) requests: BTreeMap<&'static str, RequestTimes>,

@@ -278,13 +278,13 @@ fn quotas(scrape: &Scrape<'_>, out: &mut Exposition) {
             QuotaType::Produce,
             "produce",
             "byte_rate",
-            "Bytes per second that the client produces.",
+            "Bytes per second that the client produces. Only for clients with this quota.",
         ),
         (
             QuotaType::Fetch,
             "fetch",
             "byte_rate",
-            "Bytes per second that the client fetches.",
+            "Bytes per second that the client fetches. Only for clients with this quota.",
         ),
         (
             QuotaType::Request,

@@ -9,6 +9,11 @@ type Series = (&'static str, &'static str, fn(&ShardWork) -> f64);
 
 const SERIES: &[Series] = &[
     (
+        "redpanda_cpu_busy_seconds_total",
+        "CPU time of the shard, in seconds.",
+        |work| work.cpu_time.as_secs_f64(),
+    ),
+    (
         "millrace_shard_mailbox_calls_total",
         "Messages that the shard has sent to other shards, without replies.",
         |work| work.mailbox_calls as f64,
@@ -81,16 +86,15 @@ const SERIES: &[Series] = &[
 ];
 
 pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
-    for name in [
+    out.many(
         "millrace_shard_busy_seconds_total",
-        "redpanda_cpu_busy_seconds_total",
-    ] {
-        out.many(name, "CPU time of the shard, in seconds.", |family| {
+        "Time that the shard ran, or had work and waited for a core or a CPU quota, in seconds.",
+        |family| {
             for (index, time) in scrape.window.now.busy.iter().enumerate() {
                 family.add(&[("shard", &index)], time.as_secs_f64());
             }
-        });
-    }
+        },
+    );
     for (name, help, value_of) in SERIES {
         out.many(name, help, |family| {
             for (index, shard) in scrape.shards.iter().enumerate() {
