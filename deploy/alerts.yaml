@@ -113,7 +113,7 @@ groups:
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.instance }} refuses new partitions, groups and transactional ids"}
       - alert: ShardBusy
-        expr: rate(redpanda_cpu_busy_seconds_total{job="millrace"}[5m]) > 0.9
+        expr: rate(millrace_shard_busy_seconds_total{job="millrace"}[5m]) > 0.9
         for: 15m
         labels: {severity: warning}
         annotations: {summary: "Shard {{ $labels.shard }} of {{ $labels.instance }} is saturated"}
