@@ -7,7 +7,8 @@ from pathlib import Path
 import pytest
 
 MOUNT = Path("/sys/fs/cgroup")
-VERSION_1_NAMES = {"memory": "memory", "io": "blkio"}
+VERSION_1_NAMES = {"memory": "memory", "io": "blkio", "cpu": "cpu"}
+CPU_PERIOD_MICROS = 100_000
 
 
 class Cgroup:
@@ -26,6 +27,15 @@ class Cgroup:
         (directory / memory).write_text(str(limit))
         if (directory / swap).exists():
             (directory / swap).write_text(str(swap_limit))
+
+    def limit_cpu(self, cores: float) -> None:
+        directory = self._create("cpu")
+        quota = round(cores * CPU_PERIOD_MICROS)
+        if _is_version_2(directory):
+            (directory / "cpu.max").write_text(f"{quota} {CPU_PERIOD_MICROS}")
+        else:
+            (directory / "cpu.cfs_period_us").write_text(str(CPU_PERIOD_MICROS))
+            (directory / "cpu.cfs_quota_us").write_text(str(quota))
 
     def limit_io(self, device: str, bytes_per_second: int | None, iops: int | None) -> None:
         """`device` is MAJOR:MINOR. Reads and writes each get the limits; None lifts one."""
@@ -69,7 +79,7 @@ def _is_version_2(directory: Path) -> bool:
 def _initial_groups() -> dict[str, str]:
     """The test's groups by controller. That of version 2 has an empty name."""
     lines = (line.split(":", 2) for line in Path("/proc/self/cgroup").read_text().splitlines())
-    return {controller: path.lstrip("/") for _, controller, path in lines}
+    return {name: path.lstrip("/") for _, controllers, path in lines for name in controllers.split(",")}
 
 
 def _parent(controller: str) -> Path:

@@ -28,11 +28,12 @@ RSS_SAMPLE_SECONDS = 0.05
 
 @dataclasses.dataclass(frozen=True)
 class Limits:
-    """`memory` is the cgroup's limit in bytes, which includes the page cache."""
+    """`memory` is the cgroup's limit in bytes, which includes the page cache. `cores` is its CPU quota."""
 
     memory: int | None = None
     descriptors: int | None = None
     disk: Disk | None = None
+    cores: float | None = None
 
 
 class Node(CheckedProcess):
@@ -58,6 +59,8 @@ class Node(CheckedProcess):
         cleanup.callback(self.cgroup.remove)
         if self.limits.memory:
             self.cgroup.limit_memory(self.limits.memory)
+        if self.limits.cores:
+            self.cgroup.limit_cpu(self.limits.cores)
         if disk := self.limits.disk:
             self._device = cleanup.enter_context(mounted(self.data.parent, disk.size, disk.file_system))
             self.throttle_disk(disk.bytes_per_second, disk.iops)

@@ -67,6 +67,7 @@ use protocol::api_key::ApiKey;
 use protocol::codec::{DecodeError, Reader, Request};
 use protocol::frame::RequestHeader;
 use security::principal::Caller;
+use tools::broker_status::Traffic;
 
 use crate::api::common::authorization::RequestAuthorizer;
 use crate::api::common::error_codes::ErrorCodes;
@@ -414,6 +415,7 @@ pub(crate) async fn handle(
     if connection.is_controller_listener() {
         return controller::handle(call).await;
     }
+    connection.traffic.add(Traffic::of_request());
     call.record_request(frame_bytes);
     table::handle(call).await
 }

@@ -27,6 +27,7 @@ use runtime::clock;
 use smallvec::SmallVec;
 use storage::journal::space::append_bytes;
 use storage::log::Appended;
+use tools::broker_status::Traffic;
 
 use crate::api::common::batch_validation;
 use crate::api::common::leader_hints::{leader_hint, node_endpoints};
@@ -249,6 +250,7 @@ async fn validate_all(
             };
             let mut outcome = match validated {
                 Ok(append) => {
+                    call.connection.traffic.add(append.traffic());
                     appends.push(append);
                     ProduceOutcome::failed(ErrorCode::UnknownServerError, None)
                 }
@@ -447,6 +449,10 @@ fn append_all(shard: &Rc<Shard>, mut appends: Vec<Append>, until: Until) -> Appe
 }
 
 impl Append {
+    fn traffic(&self) -> Traffic {
+        Traffic::of_batch(self.batch.header.records_count, self.records.len())
+    }
+
     fn run(&self, shard: &Shard, now_ms: i64) -> Result<(Rc<Partition>, Appended), ErrorCode> {
         let partition = shard.open_replica_for(self.id, Access::Produce)?;
         let producer = producer_of(self);
@@ -458,6 +464,7 @@ impl Append {
             return Err(ErrorCode::OutOfOrderSequenceNumber);
         }
         let appended = partition.append(&self.records, &self.batch, now_ms)?;
+        (shard.load).count_appended(self.id, &partition, self.traffic());
         let records = self.batch.header.records_count.unsigned_abs().into();
         let bytes = self.records.len() as u64;
         shard.meters.borrow_mut().count(

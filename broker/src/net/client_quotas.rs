@@ -54,6 +54,7 @@ pub(crate) struct Quotas {
     rates: RefCell<Option<Rc<Rates>>>,
     is_timed: Cell<bool>,
     muted_until: Cell<Option<Duration>>,
+    was_muted: Cell<bool>,
 }
 
 impl Quotas {
@@ -130,9 +131,15 @@ impl Quotas {
 
     pub(crate) fn mute(&self, time: Duration) {
         if !time.is_zero() {
+            self.was_muted.set(true);
             self.muted_until
                 .update(|until| until.max(Some(clock::monotonic() + time)));
         }
+    }
+
+    /// Whether the connection has been muted at any time since the last call.
+    pub(crate) fn take_throttled(&self) -> bool {
+        self.was_muted.replace(self.muted_for().is_some())
     }
 
     /// How much longer the connection is muted.

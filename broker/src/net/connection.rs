@@ -28,6 +28,8 @@ use tls::RecordError;
 use crate::api::common::authorization::AuthorizedTopics;
 use crate::api::controller::check_if_dead;
 use crate::api::{self, CloseReason, Outcome};
+use crate::load::counters::TrafficCounter;
+use crate::load::sampler;
 use crate::metrics::meters;
 use crate::metrics::timing::{RequestInfo, Timing};
 use crate::net::affinity::Affinity;
@@ -82,6 +84,7 @@ pub(crate) struct Connection {
     pub(crate) classifier: Classifier,
     pub(crate) authorized_topics: AuthorizedTopics,
     pub(crate) quotas: Quotas,
+    pub(crate) traffic: TrafficCounter,
     pub(crate) share_sessions: RefCell<Sessions>,
     /// The current request is behind others whose responses have not been sent.
     pub(crate) is_pipelined: Cell<bool>,
@@ -144,6 +147,7 @@ impl Connection {
             classifier: client.classifier,
             authorized_topics: AuthorizedTopics::default(),
             quotas: Quotas::default(),
+            traffic: TrafficCounter::default(),
             share_sessions: RefCell::default(),
             is_pipelined: Cell::new(false),
             is_shut_down: Cell::new(false),
@@ -405,6 +409,7 @@ async fn serve(connection: Rc<Connection>, arrived: Option<Box<DetachedStreams>>
         Some(streams) => serve_requests(&connection, streams).await,
         None => false,
     };
+    sampler::take_connection(&connection);
     let key = (connection.listener, connection.peer);
     shard.fetches.sessions.borrow_mut().take_of_connection(key);
     if has_moved {

@@ -198,6 +198,16 @@ impl Followers {
             .filter_map(|follower| follower.end_offset)
     }
 
+    /// The members of the ISR that lack records, each with the time since it was last caught up.
+    pub(crate) fn lags(&self, at: LeaderSnapshot) -> impl Iterator<Item = (i32, Duration)> {
+        let behind = self.followers.iter().filter(move |(id, follower)| {
+            self.isr.members.contains(id) && follower.end_offset < Some(at.log_end)
+        });
+        behind.filter_map(move |(id, follower)| {
+            Some((*id, at.now.saturating_sub(follower.caught_up_at?)))
+        })
+    }
+
     /// The log end offset of a follower, if it has fetched.
     pub(crate) fn end_offset_of(&self, id: i32) -> Option<i64> {
         self.followers.get(&id)?.end_offset

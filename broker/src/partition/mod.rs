@@ -29,12 +29,14 @@ pub(crate) use self::role::CommitRules;
 use self::role::ReplicaRole;
 pub(crate) use self::state::{Access, ReplicaState};
 pub(crate) use self::transaction::{Admission, TransactionStatus};
+use crate::load::counters::PartitionCounter;
 
 /// A partition that this broker has a replica of.
 #[derive(Debug)]
 pub(crate) struct Partition {
     log: Rc<Log>,
     role: ReplicaRole,
+    pub(crate) load: PartitionCounter,
 }
 
 /// `isolation.level`: which transactional records a fetch may see.
@@ -89,7 +91,8 @@ impl Partition {
         // The log's snapshot may have producers that have expired since.
         log.expire_producers(clock::now_ms());
         let role = ReplicaRole::alone(leader_epoch);
-        Self { log, role }
+        let load = PartitionCounter::default();
+        Self { log, role, load }
     }
 
     pub(crate) fn log(&self) -> &Rc<Log> {

@@ -12,6 +12,7 @@ use protocol::records::{
 };
 use runtime::{clock, tasks};
 use storage::log::{AppendError, Log, Origin, batch_rules, gap};
+use tools::broker_status::Traffic;
 
 use crate::maintenance::high_watermarks;
 use crate::partition::{Partition, ReplicaState};
@@ -192,6 +193,8 @@ impl Update {
             let end_offset = log.end_offset();
             if header.base_offset >= end_offset {
                 self.append_batch(batch, now_ms).await?;
+                let traffic = Traffic::of_batch(header.records_count, batch.len());
+                shard.load.count_appended(self.id, &self.partition, traffic);
             } else if header.next_offset() > end_offset {
                 Box::pin(self.append_overlapping(shard, &header, batch, now_ms)).await?;
             }

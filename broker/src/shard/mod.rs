@@ -59,6 +59,7 @@ use crate::coordinator_runtime::group::GroupCoordination;
 use crate::disks::Disks;
 use crate::disks::healing::Healing;
 use crate::disks::relaxed_topics::RelaxedTopics;
+use crate::load::counters::LoadCounters;
 use crate::maintenance::high_watermarks::HighWatermarks;
 use crate::maintenance::tombstones::Tombstones;
 use crate::metrics::meters::Meters;
@@ -115,6 +116,7 @@ pub(crate) struct Shard {
     pub(crate) computing: Computing,
     pub(crate) telemetry: Telemetry,
     pub(crate) meters: RefCell<Meters>,
+    pub(crate) load: LoadCounters,
     pub(crate) stalls: Stalls,
     /// Only the instance on [`LOGGERS_OWNER`] is used.
     pub(crate) loggers: RefCell<Loggers>,
@@ -197,6 +199,7 @@ impl Shard {
             placement: RefCell::new(Placement::new(shards)),
             telemetry: Default::default(),
             meters: RefCell::default(),
+            load: LoadCounters::default(),
             stalls: Stalls::default(),
             loggers: RefCell::new(Loggers::read(&settings.log_filter)),
             control: parts.control,

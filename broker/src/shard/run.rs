@@ -33,6 +33,7 @@ use tier::Remote;
 
 use crate::disks::relaxed_topics::RelaxedTopics;
 use crate::disks::{self, assignment};
+use crate::load::sampler;
 use crate::maintenance::cleaner::Cleaner;
 use crate::maintenance::compaction;
 use crate::maintenance::high_watermarks;
@@ -184,6 +185,7 @@ fn run_shard(start: ShardStart) -> anyhow::Result<bool> {
         }
         runtime::tasks::spawn(assignment::run(Rc::clone(&shard))).detach();
         runtime::tasks::spawn(super::caches::run(Rc::clone(&shard))).detach();
+        runtime::tasks::spawn(sampler::run(Rc::clone(&shard))).detach();
         serve(shard, start.reports).await
     });
     Ok(is_clean)

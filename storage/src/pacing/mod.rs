@@ -60,6 +60,9 @@ pub struct PacingStatus {
     pub background_rate: Option<f64>,
     /// Read and written since startup.
     pub background_bytes: u64,
+    /// For how long the disk has been saturated since startup, by what it lacked.
+    pub short_of_bandwidth: Duration,
+    pub short_of_operations: Duration,
 }
 
 /// What the shards and the background threads share about one log directory.
@@ -74,6 +77,8 @@ pub struct DiskPacer {
     limits: [SharedRate; 2],
     /// By [`Resource`]: the pace of commits, and the time that writes have taken at that pace.
     paces: [(SharedRate, Timeline); 2],
+    /// By [`Resource`]: the total length of the saturated windows.
+    shortage_nanos: [AtomicU64; 2],
     direct_share: SharedRate,
     background_rate: SharedRate,
     background: Timeline,
@@ -223,12 +228,17 @@ impl DiskPacer {
     }
 
     pub fn status(&self) -> PacingStatus {
+        let short_of = |resource: Resource| {
+            Duration::from_nanos(self.shortage_nanos[resource as usize].load(Relaxed))
+        };
         PacingStatus {
             bytes_limit: self.limit(Resource::Bandwidth),
             operations_limit: self.limit(Resource::Operations),
             direct_share: self.direct_share.get().unwrap_or(0.0),
             background_rate: self.background_rate(),
             background_bytes: self.background_bytes.load(Relaxed),
+            short_of_bandwidth: short_of(Resource::Bandwidth),
+            short_of_operations: short_of(Resource::Operations),
         }
     }
 
@@ -255,6 +265,9 @@ impl DiskPacer {
         };
         let (policy, background) = &mut *rules;
         policy.update(window);
+        if let Some(resource) = policy.shortage() {
+            self.shortage_nanos[resource as usize].fetch_add(nanos(time), Relaxed);
+        }
         for resource in [Resource::Bandwidth, Resource::Operations] {
             let limit = policy.limit().filter(|limit| limit.resource == resource);
             self.limits[resource as usize].set(limit.map(|limit| limit.rates.of(resource)));

@@ -111,6 +111,12 @@ impl Policy {
         self.limit
     }
 
+    /// What the disk lacked in the last window, if it was saturated.
+    pub(super) fn shortage(&self) -> Option<Resource> {
+        let limit = self.limit.filter(|_| !self.saturated.is_empty());
+        limit.map(|limit| limit.resource)
+    }
+
     /// The rate of a resource at which commits are paced.
     pub(super) fn pace(&self, resource: Resource) -> Option<f64> {
         let rates = self.limit.filter(|_| self.headroom < HEADROOM_MAX)?.rates;

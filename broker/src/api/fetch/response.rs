@@ -6,6 +6,7 @@ use protocol::fetch::{FetchOutcome, FetchPiece, FetchRequest, FetchResponse};
 use protocol::partition_id::PartitionId;
 use storage::log::LogSlice;
 use storage::log::aborted::AbortedTransaction;
+use tools::broker_status::Traffic;
 
 use super::TOPIC_IDS_FROM_VERSION;
 use super::budget::Budget;
@@ -132,15 +133,23 @@ impl Builder<'_> {
     fn count(&self, entry: &Entry, outcome: &FetchOutcome) {
         let mut meters = self.call.connection.shard.meters.borrow_mut();
         let topic = entry.target.ok().map(|target| target.id.topic_id);
-        if let Some(topic) = topic {
+        if let Ok(target) = entry.target {
             let bytes = match self.params.follower {
                 Some(_) => 0,
-                None => outcome.records_bytes as u64,
+                None => outcome.records_bytes,
             };
             meters.count(
-                topic,
-                &[(TopicCounter::Fetches, 1), (TopicCounter::BytesOut, bytes)],
+                target.id.topic_id,
+                &[
+                    (TopicCounter::Fetches, 1),
+                    (TopicCounter::BytesOut, bytes as u64),
+                ],
             );
+            if bytes > 0 {
+                let connection = &self.call.connection;
+                connection.traffic.add(Traffic::of_fetched(bytes));
+                connection.shard.load.count_fetched(target.id, bytes);
+            }
         }
         if outcome.error_code != ErrorCode::None {
             meters.failed(self.call.key, topic, outcome.error_code);

@@ -21,6 +21,7 @@ use protocol::messages::share_acknowledge_request::ShareAcknowledgeRequest;
 use protocol::messages::share_fetch_request::ShareFetchRequest;
 use protocol::partition_id::PartitionId;
 use runtime::{clock, tasks};
+use tools::broker_status::Traffic;
 
 use super::share_group::{MEMBER_ID_MAX, check_offered};
 use super::{Call, CloseReason, HandlerResult, Outcome};
@@ -159,14 +160,14 @@ pub(super) async fn fetch(mut call: Call) -> Result<HandlerResult, CloseReason> 
                 },
             });
         let (acknowledged, deliveries) = accepted.serve(&call, acks, fetch).await;
-        call.count_fetched(|| {
-            deliveries
-                .values()
-                .flatten()
-                .flat_map(|delivery| &delivery.batches)
-                .map(|batch| batch.bytes())
-                .sum()
-        });
+        let bytes: usize = deliveries
+            .values()
+            .flatten()
+            .flat_map(|delivery| &delivery.batches)
+            .map(|batch| batch.bytes())
+            .sum();
+        call.count_fetched(|| bytes);
+        call.connection.traffic.add(Traffic::of_fetched(bytes));
         reported.extend(deliveries);
         Outcome::Respond(responses::of_fetch(
             &call,

@@ -2,6 +2,9 @@
 //! a default, and fields are only added. Pure.
 
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::Load;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
@@ -12,6 +15,16 @@ pub struct BrokerStatus {
     pub health: super::HealthFacts,
     /// The most important first. Empty on a broker with room.
     pub limits: Vec<Limit>,
+    pub load: Load,
+}
+
+impl BrokerStatus {
+    /// With the broker's id, for `millrace top --json` and the console.
+    pub fn to_json(&self, broker: i32) -> Value {
+        let mut value = json!(self);
+        value["broker"] = broker.into();
+        value
+    }
 }
 
 /// A resource that limits the broker's throughput now.

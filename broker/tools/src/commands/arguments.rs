@@ -38,7 +38,7 @@ pub(crate) enum ClientCommand {
     Produce(CommandArguments<ProduceArguments>),
     /// Consume a topic and print its records
     Consume(CommandArguments<ConsumeArguments>),
-    /// Monitor the busiest topics and consumer lag
+    /// Monitor what limits the brokers, the busiest topics and clients, and consumer lag
     Top(CommandArguments<TopArguments>),
 }
 

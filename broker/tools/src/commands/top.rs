@@ -10,9 +10,11 @@ use clap::Args;
 use runtime::clock;
 use serde_json::json;
 
+use crate::broker_status::{self, Survey, tables};
 use crate::cluster::Cluster;
 use crate::cluster::configs::Kind;
 use crate::cluster::denial::Access;
+use crate::cluster::error::is_denial;
 use crate::cluster::offsets::{LATEST, Offsets};
 use crate::commands::Action;
 use crate::commands::report::{Output, warn};
@@ -48,6 +50,7 @@ fn top(cluster: &mut Cluster, arguments: &TopArguments, output: &mut Output) -> 
     *unreachable = skip_unreachable_brokers(cluster)?;
     let mut before = end_offsets(cluster)?;
     let mut then = clock::monotonic();
+    let mut may_describe_cluster = true;
     for _ in 0..arguments.count.unwrap_or(u64::MAX) {
         cluster.pause(Duration::from_secs(arguments.interval.into()));
         if !unreachable.is_empty() {
@@ -72,6 +75,13 @@ fn top(cluster: &mut Cluster, arguments: &TopArguments, output: &mut Output) -> 
             Table::new(&["topic", "records_per_second", "records"], rows),
             despite_unreachable_brokers(cluster, unreachable, views::groups)?,
         ];
+        // A denied request is not repeated, because the broker logs each.
+        let survey = if may_describe_cluster {
+            survey(cluster)?
+        } else {
+            None
+        };
+        may_describe_cluster = survey.is_some();
         if !json && io::stdout().is_terminal() {
             io::stdout().write_all(CLEAR_SCREEN)?;
         }
@@ -81,12 +91,45 @@ fn top(cluster: &mut Cluster, arguments: &TopArguments, output: &mut Output) -> 
                 outln!("");
             }
         }
+        match survey {
+            Some(survey) => print_load(&survey, json)?,
+            None if json => {}
+            None => outln!("The load of the brokers needs Describe on the cluster."),
+        }
         if arguments.count.is_none() {
             unreachable
                 .iter()
                 .for_each(|failure| warn(&failure.to_string()));
         }
         (before, then) = (ends, now);
+    }
+    Ok(())
+}
+
+/// `None` if the principal may not describe the cluster.
+fn survey(cluster: &mut Cluster) -> Result<Option<Survey>> {
+    match broker_status::describe_all(cluster) {
+        Err(error) if is_denial(&error) => Ok(None),
+        survey => survey.map(Some),
+    }
+}
+
+fn print_load(Survey { statuses, failures }: &Survey, json: bool) -> Result<()> {
+    if json {
+        for (broker, status) in statuses {
+            outln!("{}", status.to_json(*broker));
+        }
+    } else if !statuses.is_empty() {
+        for table in tables::tables(statuses) {
+            table.print(false)?;
+            outln!("");
+        }
+        for line in tables::limit_lines(statuses) {
+            outln!("{line}");
+        }
+    }
+    for failure in failures {
+        warn(failure);
     }
     Ok(())
 }

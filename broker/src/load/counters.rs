@@ -1,0 +1,73 @@
+//! What the request paths count, until `sampler` takes it. Only partitions with traffic are listed, so that idle ones cost
+//! nothing. Pure.
+
+use std::cell::{Cell, RefCell};
+
+use foldhash::HashMap;
+use protocol::partition_id::PartitionId;
+use tools::broker_status::{Ranking, Traffic};
+
+use super::window::{ClientName, Window};
+use crate::partition::Partition;
+
+/// The traffic of one partition or connection since the last sample.
+#[derive(Debug, Default)]
+pub(crate) struct TrafficCounter(Cell<Traffic>);
+
+impl TrafficCounter {
+    #[inline]
+    pub(crate) fn add(&self, traffic: Traffic) {
+        let mut sum = self.0.get();
+        sum += traffic;
+        self.0.set(sum);
+    }
+
+    pub(super) fn take(&self) -> Traffic {
+        self.0.take()
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct PartitionCounter {
+    pub(super) appended: TrafficCounter,
+    /// Whether it is in `LoadCounters::active`.
+    pub(super) is_listed: Cell<bool>,
+}
+
+/// The clients of one shard since the last sample.
+#[derive(Debug, Default)]
+pub(super) struct ClientCounts {
+    pub(super) total: Traffic,
+    pub(super) all: Ranking<ClientName>,
+    pub(super) throttled: Ranking<ClientName>,
+}
+
+/// One for each shard.
+#[derive(Debug, Default)]
+pub(crate) struct LoadCounters {
+    /// The shard's partitions that the next sample has to visit.
+    pub(super) active: RefCell<Vec<PartitionId>>,
+    /// The bytes that the shard's consumers have fetched, from partitions of any shard.
+    pub(super) fetched: RefCell<HashMap<PartitionId, usize>>,
+    pub(super) clients: RefCell<ClientCounts>,
+    pub(super) window: RefCell<Window>,
+}
+
+impl LoadCounters {
+    #[inline]
+    pub(crate) fn count_appended(&self, id: PartitionId, partition: &Partition, batch: Traffic) {
+        partition.load.appended.add(batch);
+        self.list(id, partition);
+    }
+
+    #[inline]
+    pub(super) fn list(&self, id: PartitionId, partition: &Partition) {
+        if !partition.load.is_listed.replace(true) {
+            self.active.borrow_mut().push(id);
+        }
+    }
+
+    pub(crate) fn count_fetched(&self, id: PartitionId, bytes: usize) {
+        *self.fetched.borrow_mut().entry(id).or_default() += bytes;
+    }
+}
