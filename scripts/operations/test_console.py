@@ -7,6 +7,7 @@ import paths
 import usual
 from caller import Caller, soon
 from console_health import health
+from console_load import load
 from console_messages import messages
 from console_page import go, pictures, shows, submit
 from guarded import ADMIN, ALICE, alone
@@ -136,7 +137,7 @@ def authentication(servers: Servers) -> str:
     millrace(scene.address("SECURED"), "acl add User:bob read topic private --command-config", scene.java_file(ADMIN))
     scene.caller(ADMIN).must("Produce", 9, usual.produce("private"))
     download = {"download": {"topic": "private", "partition": 0, "offset": 0, "part": "value"}}
-    for call in ("topics", "history", "health", "shards", {"consumers": None}, {"sizes": None}, download):
+    for call in ("topics", "history", "health", "shards", "load", {"consumers": None}, {"sizes": None}, download):
         assert http("/api", {"call": call})[0] == 401, call
     millrace(scene.address("SECURED"), "acl add User:alice describe topic private --command-config", scene.java_file(ADMIN))
     for user, status in ((ALICE, 422), (ADMIN, 200)):
@@ -159,6 +160,9 @@ def authentication(servers: Servers) -> str:
         shows(page, "Not authorized to see the cluster's health")
         expect(page.locator(".tile")).to_have_count(0)
         pictures(servers.directory, page, "not-authorized")
+        go(page, "Load")
+        shows(page, "The load needs Describe on the cluster")
+        go(page, "Health")
         submit(page, "Log out alice")
         log_in(page, ADMIN)
         shows(page, "The cluster is healthy")
@@ -170,4 +174,4 @@ def authentication(servers: Servers) -> str:
 
 
 skip_script_without("browser", "chromium")
-main(__doc__, {"health": health, "messages": messages, "daily": daily, "guards": guards, "authentication": authentication})
+main(__doc__, {"health": health, "load": load, "messages": messages, "daily": daily, "guards": guards, "authentication": authentication})

@@ -94,7 +94,7 @@ def served_calls() -> set[str]:
 
 
 def lists() -> list[Request]:
-    calls = ("about", "history", "brokers", "topics", "groups", "acls", "quotas", "log-dirs", "health", "shards")
+    calls = ("about", "history", "brokers", "topics", "groups", "acls", "quotas", "log-dirs", "health", "shards", "load")
     return [*map(Request, sorted(served_paths())), *map(api, calls), api({"consumers": None}), api({"sizes": None}),
             api({"configs": ["broker", "1"]})]
 

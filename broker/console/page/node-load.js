@@ -13,12 +13,12 @@ const REFRESH_PAUSE_MS = 5000;
 const METER_LEVELS = { optimum: 0, low: 0.7, high: 0.9 };
 
 /** @param {number | null} busy */
-const cpuMeter = (busy) => (busy === null ? null : box("cpu", element("meter", { ...METER_LEVELS, value: busy }), percent(busy)));
+export const busyMeter = (busy) => (busy === null ? null : box("cpu", element("meter", { ...METER_LEVELS, value: busy }), percent(busy)));
 
 /** @param {Shard[]} shards */
 function shardsCard(shards) {
-  const rows = shards.map(({ busy, leaders, replicas, connections }, index) => [index, cpuMeter(busy), leaders, replicas, connections]);
-  return card("Shards", plainTable({ columns: ["shard", "CPU", "leaders", "replicas", "connections"], rows }));
+  const rows = shards.map(({ busy, leaders, replicas, connections }, index) => [index, busyMeter(busy), leaders, replicas, connections]);
+  return card("Shards", plainTable({ columns: ["shard", "busy", "leaders", "replicas", "connections"], rows }));
 }
 
 /** @param {Record<string, number>[]} samples */
@@ -29,7 +29,7 @@ function charts(samples) {
     chart("Bytes per second", samples, { in: "bytesIn", out: "bytesOut" }, bytes),
     chart("Records per second", samples, { in: "records" }, count),
     chart("Produce latency", samples, { median: "p50", p99: "p99" }, (ms) => `${count(ms)} ms`),
-    chart("Busiest shard", samples, { CPU: "busy" }, percent),
+    chart("Busiest shard", samples, { busy: "busy" }, percent),
   );
 }
 

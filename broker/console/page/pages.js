@@ -1,6 +1,7 @@
 // The pages, by the first part of their address. Those that are only a table are defined here.
 import { groupPage } from "./group.js";
 import { healthPage } from "./health.js";
+import { loadPage } from "./load.js";
 import { heading } from "./parts.js";
 import { tableCard } from "./table.js";
 import { topicPage } from "./topic.js";
@@ -20,6 +21,7 @@ function brokerPage({ path: [id], filters }) {
 
 export const PAGES = new Map([
   ["overview", healthPage],
+  ["load", loadPage],
   ["broker", brokerPage],
   ["topics", topicsPage],
   ["topic", topicPage],

@@ -22,7 +22,7 @@ use tools::{consumers, sizes, views};
 use crate::messages::{Download, Search};
 use crate::response_limit::to_json;
 use crate::routes::{JSON, Reply, TEXT};
-use crate::{ConsoleAccess, Node, Peer, User, health};
+use crate::{ConsoleAccess, Node, Peer, User, health, load};
 
 const RETRY_TIMEOUT: Duration = Duration::from_secs(5);
 /// For all requests of a call that only reads.
@@ -87,6 +87,7 @@ enum Call {
     PlanReset(Reset),
     Health,
     Shards,
+    Load,
     /// The groups of one topic, or of all.
     Consumers(Option<Name>),
     /// The sizes of one topic's partitions, or of all topics.
@@ -234,6 +235,7 @@ fn execute(
         Call::About => about,
         Call::History => node.history(),
         Call::Shards => node.shard_load().context("a shard does not respond")?,
+        Call::Load => load::report(cluster)?,
         Call::Health => health::report(cluster)?,
         Call::Messages(search) => {
             from_reachable_brokers(cluster, |cluster| search.run(cluster, decoder))?

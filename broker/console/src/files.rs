@@ -16,6 +16,7 @@ const SCRIPTS: &[(&str, &str)] = files![
     "/group.js",
     "/health.js",
     "/health-details.js",
+    "/load.js",
     "/login.js",
     "/main.js",
     "/messages.js",

@@ -6,6 +6,7 @@ mod capacity;
 mod connections;
 mod files;
 mod health;
+mod load;
 mod messages;
 mod rebinding;
 mod response_limit;

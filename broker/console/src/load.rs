@@ -1,0 +1,23 @@
+//! The status of every broker, for the page of the load. Shell.
+
+use anyhow::Result;
+use serde_json::{Value, json};
+use tools::cluster::Cluster;
+use tools::partial::from_reachable_brokers;
+use tools::{broker_status, health};
+
+/// For a user who may not describe the cluster, the result has only the field `not_authorized`, with the reason.
+pub(crate) fn report(cluster: &mut Cluster) -> Result<Value> {
+    let read = |cluster: &mut Cluster| {
+        let survey = broker_status::describe_all(cluster)?;
+        let statuses = survey.statuses.iter();
+        let brokers: Vec<_> = statuses.map(|(id, status)| status.to_json(*id)).collect();
+        Ok(json!({"brokers": brokers, "failures": survey.failures}))
+    };
+    match from_reachable_brokers(cluster, read) {
+        Err(error) if health::is_not_authorized(&error) => {
+            Ok(json!({"not_authorized": error.to_string()}))
+        }
+        report => report,
+    }
+}
