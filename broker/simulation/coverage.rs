@@ -18,6 +18,7 @@ impl Coverage {
     pub(crate) fn duty(&self, duty: PeriodicTask) {
         self.count(match duty {
             PeriodicTask::FenceBroker(_) => "brokers fenced after a heartbeat timeout",
+            PeriodicTask::DrainLeaders => "leaders moved off a broker in maintenance",
             PeriodicTask::BalanceLeaders => "leaders balanced",
             PeriodicTask::ElectUncleanLeaders => "automatic unclean elections",
         });
