@@ -144,3 +144,13 @@ def test_a_lowered_factor_is_raised_and_a_configured_one_stays(cluster: Cluster,
     wait_for_problems(first)
     time.sleep(CHECKS_SECONDS)
     assert replica_counts(cluster, TRANSACTIONS) == {1}
+
+
+@pytest.mark.long
+def test_an_excluded_topic_keeps_its_replicas(cluster: Cluster) -> None:
+    start_standalone(cluster, {"millrace.auto.balance.exclude.topics": TRANSACTIONS})
+    add_broker(cluster, {})
+    add_broker(cluster, {})
+    wait_until(lambda: replica_counts(cluster, OFFSETS) == {3}, "the offsets have three replicas in the ISR")
+    time.sleep(CHECKS_SECONDS)
+    assert replica_counts(cluster, TRANSACTIONS) == {1}

@@ -1,7 +1,7 @@
 //! Gives the internal topics that a standalone node has created with one replica their default replication factor, once
 //! the cluster has enough brokers. Shell.
 //!
-//! The topics are small, so all reassignments start at once and without a throttle. The controller completes them, and
+//! The topics are usually small, so all reassignments start at once and without a throttle. The controller completes them, and
 //! nothing is left for its successor to clean up.
 
 use std::collections::BTreeMap;
@@ -31,6 +31,9 @@ impl Balancer<'_> {
         let epochs = Vec::from_iter(image.brokers.values().map(|broker| broker.epoch));
         for (topic, factor) in default_replication_factors(self.settings) {
             if !is_due(&image, &topic, factor) || configured.get(&topic) == Some(&epochs) {
+                continue;
+            }
+            if !Topics::Except(self.settings_in(&image).excluded_topics).includes(&topic) {
                 continue;
             }
             let cluster = &mut self.connect(&image)?;

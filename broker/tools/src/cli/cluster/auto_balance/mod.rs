@@ -104,12 +104,16 @@ impl Balancer<'_> {
         Some((self.duty_in(&image)?, image))
     }
 
-    fn duty_in(&self, image: &ClusterImage) -> Option<Duty> {
-        let settings = BalancingSettings::read(
+    fn settings_in(&self, image: &ClusterImage) -> BalancingSettings {
+        BalancingSettings::read(
             self.settings.layers(),
             image.default_broker_configs(),
             image.broker_configs(self.settings.node_id),
-        );
+        )
+    }
+
+    fn duty_in(&self, image: &ClusterImage) -> Option<Duty> {
+        let settings = self.settings_in(image);
         let step = next_step(image, settings.is_enabled)?;
         Some(Duty { step, settings })
     }
