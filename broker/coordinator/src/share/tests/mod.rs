@@ -238,25 +238,29 @@ fn a_lock_on_a_deleted_record_does_not_hold_back_later_records() {
 
 #[test]
 fn the_state_behind_a_lock_on_a_deleted_record_is_bounded() {
-    assert_bounded_behind_a_lock([AcknowledgeType::Accept, AcknowledgeType::Reject]);
-    assert_bounded_behind_a_lock([AcknowledgeType::Accept; 2]);
+    let spans = finished_behind_a_lock([AcknowledgeType::Accept, AcknowledgeType::Reject]);
+    assert!((1..=RULES.locks_max).contains(&spans), "{spans}");
+    // Equal outcomes share one span, but each batch is remembered.
+    let batches = finished_behind_a_lock([AcknowledgeType::Accept; 2]) / BATCH;
+    assert!((1..=RULES.locks_max).contains(&batches), "{batches}");
 }
 
-fn assert_bounded_behind_a_lock(outcomes: [AcknowledgeType; 2]) {
-    let now = Duration::ZERO;
+/// Returns the last offset that is delivered while the first record stays locked and retention follows the consumer.
+fn finished_behind_a_lock(outcomes: [AcknowledgeType; 2]) -> i64 {
+    let (now, log_end) = (Duration::ZERO, 10 * RULES.locks_max * BATCH);
     let mut window = Window::new(0, &[]);
     fetch(&mut window, "a", 1, true, now);
     let mut finished = 0;
-    for (offset, outcome) in (1..END).zip(outcomes.into_iter().cycle()) {
+    for (offset, outcome) in (1..log_end).zip(outcomes.into_iter().cycle()) {
         window.archive_deleted(offset);
-        if fetch(&mut window, "b", 1, true, now).is_empty() {
+        if acquire(&mut window, limits("b", 1, true), log_end, &RULES, now).is_empty() {
             break;
         }
         let acknowledged = vec![(offset..offset + 1, outcome)];
         window.acknowledge("b", &acknowledged, &RULES, now).unwrap();
         finished = offset;
     }
-    assert!((1..=RULES.locks_max).contains(&finished), "{finished}");
+    finished
 }
 
 #[test]
