@@ -146,6 +146,7 @@ async fn compact(shard: &Rc<Shard>, cleaner: &Cleaner, due: &Due) -> Next {
     let log = due.partition.log();
     let begun = clock::monotonic();
     let round = Box::pin(round(shard, cleaner, due));
+    let is_expired = |base_offset| base_offset < log.segment_base(log.start_offset());
     match log
         .reporting_corruption(round, CleanError::corrupt_segment)
         .await
@@ -163,6 +164,7 @@ async fn compact(shard: &Rc<Shard>, cleaner: &Cleaner, due: &Due) -> Next {
         // Retention or a deletion changed the log during the round. The next round sees its new state.
         Err(CleanError::Superseded) => Next::Continue,
         Err(_) if log.is_deleted() => Next::Continue,
+        Err(error) if error.corrupt_segment().is_some_and(is_expired) => Next::Continue,
         Err(error) if error.is_shortage() => {
             tracing::warn!(partition = %log.id(), "compaction failed and will be retried: {error}");
             Next::BackOff
