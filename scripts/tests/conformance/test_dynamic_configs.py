@@ -84,9 +84,11 @@ def test_an_invalid_stored_config_blocks_no_other(cluster):
                 return True
 
     wait_until(refuses_the_third_connection, "the valid config applies")
-    assert not alter(node.controller_port, 1, "max.connections.per.ip", None)
-    for name in invalid:
-        wait_until(lambda name=name: not alter(node.port, 1, name, None), f"{name} is deleted")
+    # The node may still count the closed connections.
+    for port, name in [(node.controller_port, "max.connections.per.ip"), *((node.port, name) for name in invalid)]:
+        wait_until(
+            lambda port=port, name=name: not alter(port, 1, name, None), f"{name} is deleted", retry_on=(OSError,)
+        )
 
 
 def test_a_default_retention_of_zero_is_rejected_on_every_listener(cluster):
