@@ -55,7 +55,7 @@ pub(crate) struct Audit {
     env: Environment,
     broker: MachineId,
     audited: RefCell<HashMap<PartitionId, Rc<AuditedReplica>>>,
-    /// The shard on which each partition was first open.
+    /// The shard on which each partition was last open.
     owners: RefCell<HashMap<PartitionId, usize>>,
     /// Of the clean shutdown before this process, for the replicas that have not been opened yet.
     high_watermarks: RefCell<Positions>,
@@ -76,14 +76,32 @@ impl Audit {
         self.high_watermarks.replace(high_watermarks);
     }
 
-    fn check_owner(&self, id: PartitionId, shard: usize) {
-        let first = *self.owners.borrow_mut().entry(id).or_insert(shard);
-        if first != shard {
-            let detail = format!(
-                "{id:?}: shards {first} and {shard} of broker {}",
-                self.broker
-            );
-            self.env.world.report("OneOwnerPerReplica", detail);
+    /// For a partition that has just been opened. A replica that has moved continues where its former shard closed it.
+    fn check_owner(&self, shard: usize, partition: &Partition, former: Option<&AuditedReplica>) {
+        let (id, world) = (partition.log().id().partition_id(), &self.env.world);
+        let before = self.owners.borrow_mut().insert(id, shard).unwrap_or(shard);
+        let Some(former) = former.filter(|_| before != shard) else {
+            return;
+        };
+        let detail = format!(
+            "{id:?}: shards {before} and {shard} of broker {}",
+            self.broker
+        );
+        let is_open = (former.partition.upgrade()).is_some_and(|it| !it.log().is_deleted());
+        if is_open || self.env.tuning.shard_moves_interval.is_none() {
+            return world.report("OneOwnerPerReplica", detail);
+        }
+        world.coverage.count("replicas moved between shards");
+        let leading_in = partition.is_led_here().then(|| partition.leader_epoch());
+        if let Some(state) = former.state.get()
+            && leading_in.is_some()
+            && leading_in == state.leading_in
+        {
+            world.coverage.count("leaders moved between shards");
+            let high_watermark = partition.high_watermark().get();
+            if high_watermark < state.high_watermark || partition.log().end_offset() < state.end {
+                world.report("MovedLeaderContinues", detail);
+            }
         }
     }
 
@@ -121,7 +139,7 @@ impl Audit {
         {
             return Rc::clone(audited);
         }
-        self.check_owner(id, shard.index);
+        self.check_owner(shard.index, partition, all.get(&id).map(Rc::as_ref));
         self.check_high_watermark(id, partition.log());
         let audited = Rc::new(AuditedReplica {
             env: self.env.clone(),

@@ -39,6 +39,7 @@ const FEATURES: &[(&str, u64, Feature)] = &[
     ("last-epochs", 70, last_epochs),
     ("corruption", 300, corruption),
     ("random-direct-writes", 750, random_direct_writes),
+    ("shard-moves", 400, shard_moves),
 ];
 
 /// Longer than a coordinator waits for its followers, and shorter than [`Timeouts::Long`].
@@ -103,6 +104,14 @@ fn several_shards(plan: &mut Plan, random: &mut Random) {
 
 fn random_direct_writes(plan: &mut Plan, _: &mut Random) {
     plan.tuning.direct_writes_seed = Some(plan.seed);
+}
+
+fn shard_moves(plan: &mut Plan, random: &mut Random) {
+    if plan.tuning.shards == 1 {
+        several_shards(plan, random);
+    }
+    add_transactions(plan, random);
+    plan.tuning.shard_moves_interval = Some(any_duration(random, &[30, 100, 400]));
 }
 
 fn scarce_resources(plan: &mut Plan, random: &mut Random) {

@@ -64,6 +64,8 @@ pub(crate) struct Tuning {
     pub(crate) disk_writes_per_second: Option<NonZeroU32>,
     /// Commits choose between journal and segment at random.
     pub(crate) direct_writes_seed: Option<u64>,
+    /// The mean time between random moves of replicas to other shards.
+    pub(crate) shard_moves_interval: Option<Duration>,
     /// Retention and compaction run.
     pub(crate) has_maintenance: bool,
     /// `None`: there is no scrubber.
@@ -87,6 +89,7 @@ impl Default for Tuning {
             fetch_sessions: None,
             disk_writes_per_second: None,
             direct_writes_seed: None,
+            shard_moves_interval: None,
             has_maintenance: false,
             scrub_interval: None,
             tail_bytes: 1 << 20,

@@ -31,7 +31,7 @@ use crate::net::connection;
 use crate::partition::Partition;
 use crate::shard::mailbox::{Lanes, Mailbox};
 use crate::shard::placement::{Placer, StartupLogs};
-use crate::shard::{ACCEPTOR, Parts, Shard, run};
+use crate::shard::{ACCEPTOR, Parts, Shard, balancing, run};
 
 /// How often one shard is late with a metadata change.
 const LATE_PERMILLE: u64 = 300;
@@ -45,6 +45,7 @@ pub(crate) struct Shards {
     placer: RefCell<Placer>,
     /// The shard that is not draining its mailbox.
     late: Cell<Option<usize>>,
+    moves_interval: Option<Duration>,
     world: Rc<World>,
 }
 
@@ -167,6 +168,7 @@ impl Assembly<'_> {
             all: stores.into_iter().enumerate().map(shard).collect(),
             placer: RefCell::new(placer),
             late: Cell::default(),
+            moves_interval: self.env.tuning.shard_moves_interval,
             world: Rc::clone(world),
         }
     }
@@ -221,6 +223,9 @@ impl Shards {
                 tasks::spawn(compaction::run(Rc::clone(shard), cleaner.clone())).detach();
             }
             tasks::spawn(assignment::run(Rc::clone(shard))).detach();
+            if self.moves_interval.is_some() {
+                balancing::start(shard, self.moves_interval);
+            }
             let (reports, _) = mpsc::sync_channel(1);
             tasks::spawn(run::serve(Rc::clone(shard), reports))
         };

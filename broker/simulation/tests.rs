@@ -142,6 +142,13 @@ fn follower_connections_move_to_the_shards_of_their_partitions() {
 }
 
 #[test]
+fn leaders_move_between_shards() {
+    let report = run(&Plan::from_seed(0, Some(&["shard-moves"])), &pool());
+    assert_eq!(report.violation, None);
+    assert!(report.coverage.contains_key("leaders moved between shards"));
+}
+
+#[test]
 fn a_seed_replays_exactly() {
     let pool = pool();
     for seed in seeds_or(0..3) {

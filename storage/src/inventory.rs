@@ -19,6 +19,9 @@
 //! A partition that is removed and immediately listed again has been truncated, which invalidates
 //! the notes that the last startup kept for it.
 //!
+//! A partition that has moved between shards has lines in several files, which have no order. If one
+//! of them ends by listing it and another by removing it, it is listed if it has files.
+//!
 //! An invalid line was torn by a power failure or is corrupt. Startup then lists the partitions
 //! that it finds on disk in addition to the valid lines. It does the same if the file is missing,
 //! as in a directory of an older version. A lost line loses no data, only the knowledge that the
@@ -91,11 +94,11 @@ fn parse(line: &str) -> Option<(Change, LogId)> {
     (format!("{line}\n") == self::line(change, &id)).then_some((change, id))
 }
 
-/// A shard's file without the partitions that were both listed and removed since startup. Returns
+/// A shard's file without the partitions that it removes and that no other file lists. Returns
 /// `None` if a line is invalid, because the next startup must see that.
 pub(crate) fn compacted(
     file: &str,
-    was_listed_at_startup: impl Fn(PartitionId) -> bool,
+    is_in_other_file: impl Fn(PartitionId) -> bool,
 ) -> Option<String> {
     let (mut removed, mut listed) = (BTreeMap::new(), BTreeMap::new());
     for line in file.split_inclusive('\n') {
@@ -106,7 +109,7 @@ pub(crate) fn compacted(
             continue;
         }
         listed.remove(&id);
-        if was_listed_at_startup(id) {
+        if is_in_other_file(id) {
             removed.insert(id, line);
         }
     }
@@ -119,6 +122,10 @@ pub(crate) struct Inventory {
     pub(crate) listed: BTreeMap<PartitionId, Arc<str>>,
     /// Partitions that were removed from the list, even if they were listed again later.
     pub(crate) removed: BTreeSet<PartitionId>,
+    /// The last change of each partition in the shards' files so far.
+    last_changes: BTreeMap<PartitionId, Change>,
+    /// Partitions on which the files of two shards disagree. They are not listed.
+    pub(crate) disputed: BTreeSet<PartitionId>,
 }
 
 impl Inventory {
@@ -135,6 +142,25 @@ impl Inventory {
                 }
                 None => is_whole = false,
             }
+        }
+        is_whole
+    }
+
+    /// Like [`Self::add_lines`], for the file of a shard. The result does not depend on the order of these files.
+    pub(crate) fn add_shard_lines(&mut self, file: &[u8]) -> bool {
+        let text = String::from_utf8_lossy(file);
+        let changes = text.lines().filter_map(parse);
+        let last: BTreeMap<_, _> = changes
+            .map(|(change, id)| (id.partition_id(), change))
+            .collect();
+        for (id, change) in last {
+            if *self.last_changes.entry(id).or_insert(change) != change {
+                self.disputed.insert(id);
+            }
+        }
+        let is_whole = self.add_lines(file);
+        for id in &self.disputed {
+            self.listed.remove(id);
         }
         is_whole
     }
@@ -248,6 +274,31 @@ mod tests {
         assert!(is_of_shard(path.file_name().unwrap().to_str().unwrap()));
         for other in [FILE, "inventory.tmp", "inventory-0", "inventory."] {
             assert!(!is_of_shard(other), "{other}");
+        }
+    }
+
+    #[test]
+    fn the_order_of_the_shards_files_does_not_matter() {
+        let log = |partition| LogId {
+            topic_id: Uuid::from_u128(1),
+            topic: Arc::from("orders"),
+            partition,
+        };
+        let (removed, truncated) = (log(0), log(1));
+        let first_owner = [&removed, &truncated].map(|id| line(Change::Listed, id));
+        let second_owner = [
+            line(Change::Removed, &removed),
+            line(Change::Removed, &truncated),
+            line(Change::Listed, &truncated),
+        ];
+        let files = [first_owner.concat(), second_owner.concat()];
+        for order in [[0, 1], [1, 0]] {
+            let mut inventory = Inventory::default();
+            for shard in order {
+                assert!(inventory.add_shard_lines(files[shard].as_bytes()));
+            }
+            assert_eq!(inventory.to_text(), line(Change::Listed, &truncated));
+            assert_eq!(inventory.disputed, [removed.partition_id()].into());
         }
     }
 }

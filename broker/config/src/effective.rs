@@ -165,6 +165,8 @@ pub struct Settings {
     pub metadata_dir: PathBuf,
     pub shards: u32,
     pub pin_cores: bool,
+    /// How long the shards must be uneven before a replica moves. `None`: no replica moves.
+    pub shard_balance_delay: Option<Duration>,
     pub durability: Durability,
     pub limits: Limits,
     pub access: AccessSettings,
@@ -365,6 +367,8 @@ impl Settings {
             cleaner: read.cleaner(shards),
             monitoring: MonitoringSettings::read(&read),
             scrub: read.scrub(),
+            shard_balance_delay: (read.bool("millrace.shard.balance.enable"))
+                .then(|| read.duration("millrace.shard.balance.delay.ms")),
             producer_id_expiration: read.duration("producer.id.expiration.ms"),
             producer_id_expiration_check_interval: read
                 .duration("producer.id.expiration.check.interval.ms"),

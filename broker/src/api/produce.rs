@@ -80,6 +80,7 @@ struct Append {
     /// The index of the partition in the request.
     position: usize,
     id: PartitionId,
+    /// Set by [`route`].
     owner: usize,
     records: Bytes,
     batch: ValidBatch,
@@ -114,22 +115,28 @@ pub(crate) async fn handle(mut call: Call) -> Result<HandlerResult, CloseReason>
     let shard = Rc::clone(&call.connection.shard);
     let mut pieces = shard.long_work.pieces();
     let (appends, mut outcomes) = validate_all(&call, &request, &mut pieces).await;
-    let mut appends = admit_transactions(&call, &request, appends, &mut outcomes).await;
-    // The batches of a partition keep their order in the request. A stable sort would allocate.
-    appends.sort_unstable_by_key(|append| (append.owner, append.position));
+    let appends = admit_transactions(&call, &request, appends, &mut outcomes).await;
     let mut appends = VecDeque::from(appends);
     let until = until(&request);
     let mut local: SmallVec<[Appends; 1]> = SmallVec::new();
     let mut remote = Vec::new();
     let mut calls = shard.mailbox.group();
-    while let Some((owner, piece)) = take_piece(&mut appends) {
-        pieces.spend(piece.len()).await;
+    let mut routed_at = None;
+    while !appends.is_empty() {
+        // Nothing waits between this check and the call, so no append reaches a shard that its partition has left.
+        if routed_at != Some(shard.moves.version()) {
+            route(&shard, appends.make_contiguous()).await;
+            routed_at = Some(shard.moves.version());
+        }
+        let (owner, piece) = take_piece(&mut appends);
+        let length = piece.len();
         if owner == shard.index {
             local.push(append_all(&shard, piece, until));
         } else {
             let call = move |owner: Rc<Shard>| append_all(&owner, piece, until);
             remote.push(calls.send(owner, call).await);
         }
+        pieces.spend(length).await;
     }
     // The logs have the records now. Release the buffer, so that the next request reuses it while it is in the CPU
     // cache.
@@ -159,16 +166,27 @@ pub(crate) async fn handle(mut call: Call) -> Result<HandlerResult, CloseReason>
     Ok(HandlerResult::Appended(acknowledged))
 }
 
+/// Sorts the appends by their owners, once none of their partitions is moving.
+async fn route(shard: &Shard, appends: &mut [Append]) {
+    let is_appended = |moving| appends.iter().any(|append| append.id == moving);
+    shard.moves.wait_for(is_appended).await;
+    for append in appends.iter_mut() {
+        append.owner = shard.owner_of(append.id);
+    }
+    // The batches of a partition keep their order in the request. A stable sort would allocate.
+    appends.sort_unstable_by_key(|append| (append.owner, append.position));
+}
+
 /// Takes the leading appends that have one owner, up to `APPENDS_PER_YIELD`. Returns them with their owner.
-fn take_piece(appends: &mut VecDeque<Append>) -> Option<(usize, Vec<Append>)> {
-    let owner = appends.front()?.owner;
+fn take_piece(appends: &mut VecDeque<Append>) -> (usize, Vec<Append>) {
+    let owner = appends[0].owner;
     let of_owner = appends.iter().take_while(|append| append.owner == owner);
     let length = of_owner.take(APPENDS_PER_YIELD).count();
     // The last piece reuses the allocation, unless that is too large to hold until the acknowledgement.
     if length == appends.len() && appends.capacity() <= APPENDS_PER_YIELD {
-        return Some((owner, std::mem::take(appends).into()));
+        return (owner, std::mem::take(appends).into());
     }
-    Some((owner, appends.drain(..length).collect()))
+    (owner, appends.drain(..length).collect())
 }
 
 fn set_outcomes(outcomes: &mut [ProduceOutcome], appends: Vec<Append>) {
@@ -330,7 +348,7 @@ async fn validate_partition(
     Ok(Append {
         position,
         id,
-        owner: shard.owner_of(id),
+        owner: shard.index,
         records,
         batch,
         admission: Admission::Unchecked,

@@ -35,6 +35,17 @@ pub(super) fn assigned_directory(
         .directory(shard.settings.node_id)
 }
 
+/// Whether an open log stays in its directory, and [`store_of`] would find it there at once.
+pub(crate) fn is_settled(shard: &Shard, log: &Log) -> bool {
+    let (disks, id) = (&shard.disks, log.id().partition_id());
+    if disks.all.len() == 1 {
+        return true;
+    }
+    let recorded = assigned_directory(shard, &shard.image(), id);
+    let is_recorded = recorded.as_ref() == disks.all[disks.of(log)].dir.id.get();
+    is_recorded && !disks.moves.borrow().contains_key(&id)
+}
+
 /// Returns the indexes of the online directories that contain the log.
 pub(super) fn directories_with_log(disks: &Disks, id: &LogId) -> impl Iterator<Item = usize> {
     disks

@@ -67,7 +67,7 @@ pub(crate) struct Disks {
 
 impl Disk {
     /// Returns the store, unless the directory is offline.
-    fn store(&self) -> Option<&Rc<Store>> {
+    pub(crate) fn store(&self) -> Option<&Rc<Store>> {
         self.store.as_ref().filter(|_| !self.dir.is_offline())
     }
 
@@ -154,6 +154,14 @@ impl Disks {
             .iter()
             .enumerate()
             .filter_map(|(dir_index, disk)| Some((dir_index, disk.store()?)))
+    }
+
+    /// Whether this shard can write to every directory.
+    pub(crate) fn are_healthy(&self) -> bool {
+        self.all.iter().all(|disk| {
+            let is_writable = disk.store().is_some_and(|store| !store.is_failed());
+            is_writable && !disk.is_failing.get() && !disk.is_full()
+        })
     }
 
     /// A hung directory that is online delays the appends to the others too, once its journal is full.

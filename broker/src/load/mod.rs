@@ -28,7 +28,7 @@ pub(crate) async fn status(shard: &Rc<Shard>) -> BrokerStatus {
     }
 }
 
-async fn load(shard: &Rc<Shard>) -> Load {
+pub(crate) async fn load(shard: &Rc<Shard>) -> Load {
     let shards = (0..shard.mailbox.lanes().shards()).map(|index| (index, ()));
     let copy =
         |owner: Rc<Shard>, ()| ready(vec![(owner.index, owner.load.window.borrow().clone())]);

@@ -69,7 +69,13 @@ async fn compact_all(shard: &Rc<Shard>, cleaner: &Cleaner, uncleanable: &mut Unc
         let Some(due) = find_due(shard, id).await else {
             continue;
         };
-        match compact(shard, cleaner, &due).await {
+        if due.partition.log().is_deleted() {
+            continue; // another shard may have its files by now
+        }
+        shard.compacting.set(Some(id));
+        let next = compact(shard, cleaner, &due).await;
+        shard.compacting.set(None);
+        match next {
             Next::Continue => {}
             // A smaller log may still fit, and free space for this one.
             Next::BackOff => continues = false,

@@ -60,6 +60,39 @@ impl HighWatermarks {
     pub(crate) fn mark_emptied(&self, id: PartitionId) {
         self.emptied.borrow_mut().insert(id);
     }
+
+    /// Whether a truncation has yet to be checkpointed.
+    pub(crate) fn is_lowering(&self, id: PartitionId) -> bool {
+        self.limits.borrow().contains_key(&id) || self.emptied.borrow().contains(&id)
+    }
+}
+
+/// What is on disk of a partition that moves to another shard. The line stays in the file of the former one.
+#[derive(Clone, Copy)]
+pub(crate) struct LastCheckpoint {
+    line: Option<Checkpoint>,
+    /// The later lines must have a higher one.
+    sequence: u64,
+}
+
+/// `None` while a newer line may be on its way to the disk.
+pub(crate) fn last_checkpoint(shard: &Shard, id: PartitionId) -> Option<LastCheckpoint> {
+    let state = &shard.high_watermarks;
+    let line = saved(shard).get(&id).copied();
+    (!state.is_saving.get()).then(|| LastCheckpoint {
+        line,
+        sequence: state.last_sequence.get(),
+    })
+}
+
+/// Takes over the checkpoint of a partition from its former shard.
+pub(crate) fn continue_from(shard: &Shard, id: PartitionId, last: LastCheckpoint) {
+    let mut saved = saved(shard);
+    saved.remove(&id);
+    saved.extend(last.line.map(|line| (id, line)));
+    let last_sequence = &shard.high_watermarks.last_sequence;
+    // A line that was never written has the next sequence.
+    last_sequence.set(last_sequence.get().max(last.sequence + 1));
 }
 
 fn saved(shard: &Shard) -> RefMut<'_, Checkpoints> {

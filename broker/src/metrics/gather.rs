@@ -56,6 +56,7 @@ pub(super) struct DirectoryWork {
 pub(super) struct ShardWork {
     pub(super) cpu_time: Duration,
     pub(super) mailbox_calls: u64,
+    pub(super) moved_replicas: u64,
     pub(super) allocations: u64,
     pub(super) ring: RingCounters,
     pub(super) commits: u64,
@@ -226,6 +227,7 @@ async fn work_of(shard: &Shard, pieces: &mut Pieces<'_>) -> ShardWork {
     let mut work = ShardWork {
         cpu_time: thread_time(),
         mailbox_calls: shard.mailbox.calls(),
+        moved_replicas: shard.moves.arrived.get(),
         allocations: runtime::heap::thread_allocations(),
         ring: shard.ring.counters(),
         ..ShardWork::default()

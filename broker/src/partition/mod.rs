@@ -25,8 +25,8 @@ use storage::log::{
 };
 
 pub(crate) use self::pending::{AppendResult, PendingAppends, Until};
-pub(crate) use self::role::CommitRules;
 use self::role::ReplicaRole;
+pub(crate) use self::role::{CommitRules, Leadership};
 pub(crate) use self::state::{Access, ReplicaState};
 pub(crate) use self::transaction::{Admission, TransactionStatus};
 use crate::load::counters::PartitionCounter;
@@ -390,10 +390,11 @@ impl Partition {
 
     /// The error code for a log that accepts no more writes, and whose appended records may never become durable.
     fn offline_error(&self) -> ErrorCode {
-        match (self.log.is_deleted(), self.is_led_here()) {
+        let leads = self.is_led_here() && !self.role.has_moved();
+        match (self.log.is_deleted(), leads) {
             (false, _) => ErrorCode::KafkaStorageError,
             (true, true) => ErrorCode::UnknownTopicOrPartition,
-            // the replica has moved to another broker, perhaps with what was appended
+            // the replica has moved to another broker or shard, perhaps with what was appended
             (true, false) => ErrorCode::NotLeaderOrFollower,
         }
     }

@@ -27,6 +27,8 @@ pub(super) struct ReplicaRole {
     is_leader: Cell<bool>,
     /// According to the metadata.
     is_in_isr: Cell<bool>,
+    /// Another shard has the replica now. The role stays as it was, so that what was committed here is acknowledged.
+    has_moved: Cell<bool>,
     /// `None` on a follower and for a single replica, which is the usual case on a standalone broker.
     followers: RefCell<Option<Box<Followers>>>,
     /// Arguments for [`Followers::was_idle`], at most one for each follower, that are applied before the next use of
@@ -43,6 +45,7 @@ impl ReplicaRole {
             leader_epoch: Cell::new(leader_epoch),
             is_leader: Cell::new(true),
             is_in_isr: Cell::new(true),
+            has_moved: Cell::new(false),
             followers: RefCell::default(),
             idle_fetches: RefCell::default(),
             changed: Event::default(),
@@ -53,9 +56,20 @@ impl ReplicaRole {
         self.leader_epoch.get()
     }
 
+    pub(super) fn has_moved(&self) -> bool {
+        self.has_moved.get()
+    }
+
     fn is_leader_in(&self, epoch: i32) -> bool {
         self.is_leader.get() && self.leader_epoch.get() == epoch
     }
+}
+
+/// What a leader takes to another shard. The metadata cannot replace it: the ISR here may be newer.
+#[derive(Debug)]
+pub(crate) struct Leadership {
+    leader_epoch: i32,
+    followers: Option<Box<Followers>>,
 }
 
 /// The inputs to the high watermark other than the followers' progress.
@@ -74,6 +88,9 @@ impl Partition {
 
     /// The state of the replica, regardless of free space: only the shard that admits a produce checks that.
     pub(crate) fn state(&self) -> ReplicaState {
+        if self.role.has_moved.get() {
+            return ReplicaState::Removed;
+        }
         // No new request finds a deleted log, and those in flight get `offline_error`.
         let has_failed = self.log.has_failed() && !self.log.is_deleted();
         match (self.is_led_here(), has_failed) {
@@ -151,6 +168,27 @@ impl Partition {
             *self.role.followers.borrow_mut() = None;
             self.begin_leader_epoch(leader_epoch, false);
         }
+    }
+
+    /// Ends the service of a replica that moves to another shard. Returns `None` for a follower.
+    pub(crate) fn give_up(&self) -> Option<Leadership> {
+        self.role.has_moved.set(true);
+        self.with_followers(|_, _| ()); // applies the idle fetches
+        self.is_led_here().then(|| Leadership {
+            leader_epoch: self.leader_epoch(),
+            followers: self.role.followers.take(),
+        })
+    }
+
+    /// Continues a leader epoch that began on another shard. Called before the assignment is applied.
+    pub(crate) fn continue_leading(&self, leadership: Leadership) {
+        if leadership.followers.is_some() {
+            // The files lack an epoch that has no records yet.
+            self.log.begin_epoch(leadership.leader_epoch);
+        }
+        self.log.set_leader_epoch(leadership.leader_epoch);
+        self.role.leader_epoch.set(leadership.leader_epoch);
+        self.role.followers.replace(leadership.followers);
     }
 
     /// Applies the ISR that this leader proposed and the controller committed.

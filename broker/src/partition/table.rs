@@ -134,7 +134,7 @@ impl PartitionTable {
 
     /// Removes a partition from the table, for example because its topic is deleted.
     pub(crate) fn remove(&self, id: PartitionId) -> Removed {
-        self.known_open.borrow_mut().remove(&id);
+        self.forget_known_open(id);
         match self.entries.borrow_mut().remove(&id) {
             Some(Entry::Open(partition)) => {
                 partition.log().watchers().interrupt();
@@ -181,6 +181,10 @@ impl PartitionTable {
 
     pub(crate) fn mark_open(&self, id: PartitionId) {
         self.known_open.borrow_mut().insert(id);
+    }
+
+    pub(crate) fn forget_known_open(&self, id: PartitionId) {
+        self.known_open.borrow_mut().remove(&id);
     }
 }
 

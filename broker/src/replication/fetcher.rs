@@ -119,6 +119,15 @@ impl Fetchers {
         fetcher.changed.notify();
     }
 
+    /// Keeps a partition that has come from another shard from waiting for the request in flight.
+    pub(crate) fn fetch_soon(&self, id: PartitionId) {
+        let by_leader = self.by_leader.borrow();
+        for fetcher in by_leader.values().filter(|it| it.followed(id).is_some()) {
+            fetcher.is_awaited.set(true);
+            fetcher.changed.notify();
+        }
+    }
+
     /// Stops fetching a partition.
     pub(crate) fn forget(&self, id: PartitionId) {
         for fetcher in self.by_leader.borrow().values() {

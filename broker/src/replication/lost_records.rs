@@ -92,10 +92,16 @@ pub(crate) fn pending_topics(shard: &Shard) -> BTreeSet<Uuid> {
     assigned.map(|id| id.topic_id).collect()
 }
 
+/// Whether a replica may lack acknowledged records.
+pub(crate) fn is_pending(shard: &Shard, id: PartitionId) -> bool {
+    let pending = shard.replication.lost_records.pending.borrow();
+    pending.contains_key(&id)
+}
+
 /// Whether a replica that was elected has to copy first. It then applies its assignment again when it is done.
 pub(super) fn delays_leader(shard: &Rc<Shard>, id: PartitionId) -> bool {
     let state = &shard.replication.lost_records;
-    let is_pending = state.pending.borrow().contains_key(&id);
+    let is_pending = is_pending(shard, id);
     if is_pending && state.copying.borrow_mut().insert(id) {
         tasks::spawn(run(Rc::clone(shard), id)).detach();
     }

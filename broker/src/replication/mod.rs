@@ -75,7 +75,7 @@ pub(crate) fn image_changed(shard: &Rc<Shard>, before: &ClusterImage, change: &I
 }
 
 /// Opens, updates or removes the local replica of a new or changed partition. `before` is its previous state.
-fn partition_changed(
+pub(crate) fn partition_changed(
     shard: &Rc<Shard>,
     topic: &Arc<TopicImage>,
     index: i32,

@@ -4,6 +4,7 @@
 //! through the mailbox, or is immutable (the cluster image, the settings), or is a plain counter.
 
 pub(crate) mod append_order;
+pub(crate) mod balancing;
 pub(crate) mod budget;
 mod caches;
 pub(crate) mod computing;
@@ -16,6 +17,7 @@ pub(crate) mod fixtures;
 pub(crate) mod image;
 pub(crate) mod long_work;
 pub(crate) mod mailbox;
+pub(crate) mod moves;
 pub(crate) mod opening;
 pub(crate) mod owners;
 pub(crate) mod placement;
@@ -24,7 +26,7 @@ pub(crate) mod run;
 pub(crate) mod stalls;
 pub(crate) mod topic_configs;
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::rc::Rc;
@@ -75,6 +77,7 @@ use crate::shard::fetches::Fetches;
 use crate::shard::image::ShardImage;
 use crate::shard::long_work::LongWork;
 use crate::shard::mailbox::{HasMailbox, Mailbox};
+use crate::shard::moves::Moves;
 use crate::shard::placement::Placement;
 use crate::shard::run::Stop;
 use crate::shard::stalls::Stalls;
@@ -111,7 +114,10 @@ pub(crate) struct Shard {
     pub(crate) replication: Replication,
     pub(crate) high_watermarks: HighWatermarks,
     pub(crate) tombstones: Tombstones,
+    /// The partition for which a round of compaction runs.
+    pub(crate) compacting: Cell<Option<PartitionId>>,
     pub(crate) healing: Healing,
+    pub(crate) moves: Moves,
     pub(crate) topic_configs: TopicConfigs,
     pub(crate) computing: Computing,
     pub(crate) telemetry: Telemetry,
@@ -193,7 +199,9 @@ impl Shard {
             relaxed_topics: parts.relaxed_topics,
             high_watermarks: Default::default(),
             tombstones: Default::default(),
+            compacting: Cell::default(),
             healing: Healing::new(&parts.unrecovered),
+            moves: Moves::default(),
             topic_configs: Default::default(),
             computing: Default::default(),
             placement: RefCell::new(Placement::new(shards)),
@@ -226,10 +234,16 @@ impl Shard {
         (self.random_source.borrow_mut())()
     }
 
-    /// The shard that owns a partition. The answer changes when this broker first gets a replica of it, and when its
-    /// topic is deleted.
+    /// The shard that owns a partition. It changes when this broker first gets a replica of it, when that moves, and
+    /// when its topic is deleted.
     pub(crate) fn owner_of(&self, id: PartitionId) -> usize {
         self.placement.borrow().owner_of(id)
+    }
+
+    /// Whether a request that has failed on the shard `owner` is to be repeated, because the partition has moved.
+    pub(crate) async fn has_moved_from(&self, owner: usize, id: PartitionId) -> bool {
+        self.moves.wait_for(|moving| moving == id).await;
+        self.owner_of(id) != owner
     }
 
     /// The partitions of a topic of which this shard has or had a replica.
@@ -317,7 +331,7 @@ impl Shard {
         placement: Placement,
         change: &ImageChange,
     ) {
-        let placement_before = self.placement.replace(placement);
+        let placement_before = self.placement.replace(self.moves.apply_to(placement));
         self.topic_configs.forget(&image, change);
         let before = self.image.replace(Rc::new(ShardImage::new(image)));
         self.telemetry.invalidate();

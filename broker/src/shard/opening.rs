@@ -16,8 +16,8 @@ use crate::partition::config::log_config;
 use crate::partition::table::{OpenFailure, Removed};
 use crate::partition::{Access, Partition, ReplicaState};
 use crate::replication;
-use crate::shard::Shard;
 use crate::shard::placement::Placement;
+use crate::shard::{self, Shard};
 
 /// The backoff for a partition that cannot be opened for lack of space, descriptors or memory.
 pub(crate) const OPEN_RETRY_BACKOFF: Duration = Duration::from_millis(500);
@@ -167,6 +167,7 @@ impl Shard {
                     Rc::new(Partition::new(log, leader_epoch))
                 });
                 if let Ok(partition) = &partition {
+                    shard::moves::resume(&shard, id, partition);
                     // The metadata may have changed meanwhile.
                     replication::apply_assignment(&shard, id, partition);
                     moves::resume(&shard, partition.log());
@@ -255,7 +256,16 @@ impl Shard {
     /// # Errors
     /// As [`Shard::partition`].
     pub(crate) async fn ensure_open(self: &Rc<Self>, id: PartitionId) -> Result<(), ErrorCode> {
-        let owner = self.owner_of(id);
+        loop {
+            let owner = self.owner_of(id);
+            let opened = self.open_on(owner, id).await;
+            if opened.is_ok() || !self.has_moved_from(owner, id).await {
+                return opened;
+            }
+        }
+    }
+
+    async fn open_on(self: &Rc<Self>, owner: usize, id: PartitionId) -> Result<(), ErrorCode> {
         if owner == self.index {
             return self.partition(id).await.map(|_| ());
         }

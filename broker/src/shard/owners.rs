@@ -77,6 +77,8 @@ where
     F: Fn(Rc<Shard>, PartitionId, Q) -> Fut + Clone + Send + 'static,
     Fut: Future<Output = R> + 'static,
 {
+    let is_queried = |moving| queries.iter().any(|(id, _)| *id == moving);
+    shard.moves.wait_for(is_queried).await;
     let queries = queries.into_iter().enumerate();
     let queries = queries.map(|(position, (id, query))| (position, id, query));
     let lookup_all = |owner, queries| lookup_all(owner, queries, lookup);

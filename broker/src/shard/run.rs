@@ -186,6 +186,7 @@ fn run_shard(start: ShardStart) -> anyhow::Result<bool> {
         runtime::tasks::spawn(assignment::run(Rc::clone(&shard))).detach();
         runtime::tasks::spawn(super::caches::run(Rc::clone(&shard))).detach();
         runtime::tasks::spawn(sampler::run(Rc::clone(&shard))).detach();
+        super::balancing::start(&shard, super::balancing::random_moves_interval());
         serve(shard, start.reports).await
     });
     Ok(is_clean)
@@ -268,6 +269,8 @@ pub(crate) async fn serve(shard: Rc<Shard>, reports: SyncSender<StartReport>) ->
     }
     let (index, time) = (shard.index, shard.settings.shutdown_timeout);
     let begun = clock::monotonic();
+    // A replica between two shards would miss the last checkpoint of the high watermarks.
+    shard.moves.wait_for(|_| true).await;
     drain(&shard, time.mul_f64(DRAIN_PART)).await;
     let left = (begun + time).saturating_sub(clock::monotonic());
     let checkpointing = async {

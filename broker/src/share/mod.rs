@@ -26,6 +26,7 @@ use std::rc::Rc;
 use coordinator::share::state::ShareKey;
 use coordinator::share::states::ShareStates;
 use foldhash::HashMap;
+use protocol::partition_id::PartitionId;
 
 use crate::coordinator_runtime::Coordinators;
 use crate::replication::peers::IDLE_MAX;
@@ -45,6 +46,12 @@ pub(crate) struct Shares {
 }
 
 impl Shares {
+    /// Whether a share group has state for the partition on this shard.
+    pub(crate) fn consumes(&self, id: PartitionId) -> bool {
+        let partitions = self.partitions.borrow();
+        partitions.keys().any(|key| key.id == id)
+    }
+
     fn requests_to(&self, broker: i32) -> Budget {
         let mut budgets = self.remote_requests.borrow_mut();
         let budget = budgets

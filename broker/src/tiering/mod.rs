@@ -28,6 +28,7 @@ use tier::segment::Lineage;
 use tier::{Remote, RemoteOptions};
 
 use self::fetches::RemoteFetches;
+pub(crate) use self::records::replica_arrived;
 use crate::shard::Shard;
 
 /// The tier's threads have a lower priority than the shards, but must keep up with them.
@@ -84,6 +85,10 @@ impl Tiering {
         })
     }
 
+    pub(crate) fn is_busy(&self, id: PartitionId) -> bool {
+        self.busy.borrow().contains(&id)
+    }
+
     pub(crate) fn topic_deleted(&self, id: Uuid) {
         if self.remote.get().is_some() {
             self.deleted_topics.borrow_mut().insert(id);
@@ -106,6 +111,16 @@ impl Tiering {
 /// Whether this shard deletes the remote segments of a partition once its topic is deleted.
 fn is_home_of(shard: &Shard, id: PartitionId) -> bool {
     shard.placement.borrow().home_of(id) == shard.index
+}
+
+/// Drops the state of a replica that has moved to another shard.
+pub(crate) fn replica_left(shard: &Shard, id: PartitionId) {
+    let tiering = &shard.tiering;
+    tiering.attempts.borrow_mut().remove(&id);
+    tiering.copied_until.borrow_mut().remove(&id);
+    if !is_home_of(shard, id) {
+        tiering.catalogs.borrow_mut().remove(&id);
+    }
 }
 
 /// Opens the remote store, if this node is a broker with tiered storage enabled.

@@ -84,6 +84,26 @@ pub(super) async fn metadata_partition_of(
     })
 }
 
+/// Has the catalog of a replica that comes from another shard built by the next [`catch_up`].
+pub(crate) fn replica_arrived(shard: &Shard, id: PartitionId) {
+    let image = shard.image();
+    if let Some(topic) = image.topic(REMOTE_LOG_METADATA_TOPIC)
+        && !is_home_of(shard, id)
+    {
+        let metadata = PartitionId::new(topic.id, metadata_partition(id, topic.partitions.len()));
+        let mut skipped = shard.tiering.skipped.borrow_mut();
+        skipped.entry(metadata).or_default().insert(id);
+    }
+}
+
+/// Whether the catalog of a partition has all records up to the shard's position.
+pub(super) fn has_catalog(shard: &Shard, metadata: MetadataPartition, id: PartitionId) -> bool {
+    let skipped = shard.tiering.skipped.borrow();
+    !skipped
+        .get(&metadata.id)
+        .is_some_and(|ids| ids.contains(&id))
+}
+
 pub(super) async fn catch_up_on(shard: &Rc<Shard>, id: PartitionId) -> Result<()> {
     catch_up(shard, metadata_partition_of(shard, id).await?).await
 }

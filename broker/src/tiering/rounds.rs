@@ -159,7 +159,8 @@ async fn start_tasks(
         return report_failure("tiered storage", &error);
     }
     for id in ids {
-        if shard.tiering.busy.borrow_mut().insert(id) {
+        let has_catalog = records::has_catalog(&shard, metadata, id);
+        if has_catalog && shard.tiering.busy.borrow_mut().insert(id) {
             tasks::spawn(run_steps(
                 Rc::clone(&shard),
                 Rc::clone(&permits),

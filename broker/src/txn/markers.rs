@@ -36,6 +36,8 @@ pub(crate) async fn write(
     shard: &Rc<Shard>,
     markers: Vec<(PartitionId, Marker)>,
 ) -> Vec<Result<(), ErrorCode>> {
+    let is_marked = |moving| markers.iter().any(|(id, _)| *id == moving);
+    shard.moves.wait_for(is_marked).await;
     let markers = markers.into_iter().enumerate();
     let markers = markers.map(|(index, (id, marker))| (index, id, marker));
     let markers = by_owner(shard, markers, |(_, id, _)| *id);

@@ -81,8 +81,13 @@ fn read(data_dir: &Path, mut corrupt: impl FnMut(PathBuf)) -> io::Result<Invento
     }
     let mut inventory = Inventory::default();
     for path in paths {
+        let add = if path.ends_with(FILE) {
+            Inventory::add_lines
+        } else {
+            Inventory::add_shard_lines
+        };
         match std::fs::read(&path) {
-            Ok(file) if inventory.add_lines(&file) => {}
+            Ok(file) if add(&mut inventory, &file) => {}
             Ok(_) => corrupt(path),
             // The directory was last used by a version without an inventory.
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}

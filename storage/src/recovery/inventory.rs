@@ -59,8 +59,9 @@ impl<'a> RecoveryInventory<'a> {
                 recovery_inventory.folded.push(name.to_owned());
             }
         }
-        if !recovery_inventory.read()? {
-            recovery_inventory.add_directories().await?;
+        let is_whole = recovery_inventory.read()?;
+        if !is_whole || !recovery_inventory.inventory.disputed.is_empty() {
+            recovery_inventory.add_directories(is_whole).await?;
         }
         let before = recovery_inventory.inventory.listed.len();
         let listed = &mut recovery_inventory.inventory.listed;
@@ -117,20 +118,21 @@ impl<'a> RecoveryInventory<'a> {
         let mut is_whole = first.is_some_and(|file| self.inventory.add_lines(&file));
         for name in &self.folded {
             let file = self.ring.read_file(&self.data_dir.join(name))?;
-            is_whole &= self.inventory.add_lines(&file);
+            is_whole &= self.inventory.add_shard_lines(&file);
         }
         self.changed = !is_whole || !self.folded.is_empty();
         Ok(is_whole)
     }
 
-    /// Lists every partition that has files, as a data directory of an older version has them.
-    async fn add_directories(&mut self) -> io::Result<()> {
+    /// Lists the partitions that have files: the disputed ones if the inventory `is_whole`, otherwise all.
+    async fn add_directories(&mut self, is_whole: bool) -> io::Result<()> {
         for name in &self.directories {
             let dir = self.data_dir.join(name);
             let Some(id) = self.partition_in(&dir) else {
                 continue;
             };
-            if has_log(self.ring, &dir, id.topic_id)? {
+            let is_in_doubt = !is_whole || self.inventory.disputed.contains(&id.partition_id());
+            if is_in_doubt && has_log(self.ring, &dir, id.topic_id)? {
                 // The directory's entries must be durable before the inventory lists it.
                 self.ring.sync_dir(&dir).await?;
                 self.inventory.list(&id);

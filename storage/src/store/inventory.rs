@@ -30,6 +30,8 @@ pub(super) struct ShardInventory {
     /// Those of them that have since been deleted. A reassigned replica may come back.
     deleted: RefCell<BTreeSet<PartitionId>>,
     added: RefCell<BTreeSet<PartitionId>>,
+    /// Partitions that came from another shard, whose file may list them.
+    adopted: RefCell<BTreeSet<PartitionId>>,
     /// Lines that no write has taken.
     waiting: RefCell<BTreeSet<String>>,
     writing: Semaphore,
@@ -45,6 +47,7 @@ impl ShardInventory {
             found,
             deleted: RefCell::default(),
             added: RefCell::default(),
+            adopted: RefCell::default(),
             waiting: RefCell::default(),
             writing: Semaphore::new(1),
             removals: Cell::default(),
@@ -53,7 +56,34 @@ impl ShardInventory {
     }
 }
 
+/// What a shard has changed in the inventory for one partition since startup.
+#[derive(Debug, Clone, Copy)]
+pub struct InventoryChanges {
+    is_added: bool,
+    is_deleted: bool,
+}
+
 impl Store {
+    /// Takes the changes of a partition that moves to another shard. Their lines stay in this shard's file.
+    pub fn take_inventory_changes(&self, id: PartitionId) -> InventoryChanges {
+        InventoryChanges {
+            is_added: self.inventory.added.borrow_mut().remove(&id),
+            is_deleted: self.inventory.deleted.borrow_mut().remove(&id),
+        }
+    }
+
+    /// Continues from the changes of a partition's former shard.
+    pub fn adopt_inventory_changes(&self, id: PartitionId, changes: InventoryChanges) {
+        let inventory = &self.inventory;
+        inventory.adopted.borrow_mut().insert(id);
+        if changes.is_added {
+            inventory.added.borrow_mut().insert(id);
+        }
+        if changes.is_deleted {
+            inventory.deleted.borrow_mut().insert(id);
+        }
+    }
+
     /// Whether a partition has had a segment, so that it must have files.
     pub fn is_listed(&self, id: &LogId) -> bool {
         let added = self.inventory.added.borrow();
@@ -133,13 +163,13 @@ impl Store {
         let _writing = inventory.writing.acquire().await;
         let path = shard_path(&self.options.data_dir, self.options.shard);
         let file = self.ring.read_file(&path)?;
-        let was_found = |id| {
-            inventory
+        let is_in_other_file = |id| {
+            let found = inventory
                 .found
-                .binary_search_by_key(&id, |listed| listed.id)
-                .is_ok()
+                .binary_search_by_key(&id, |listed| listed.id);
+            found.is_ok() || inventory.adopted.borrow().contains(&id)
         };
-        let Some(text) = compacted(&String::from_utf8_lossy(&file), was_found) else {
+        let Some(text) = compacted(&String::from_utf8_lossy(&file), is_in_other_file) else {
             return Ok(());
         };
         // The next write opens the new file and makes its name durable. Until then both files mean the same.

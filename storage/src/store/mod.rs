@@ -38,6 +38,7 @@ use protocol::types::Uuid;
 use thiserror::Error;
 
 pub use self::directory_locks::DirectoryLocks;
+pub use self::inventory::InventoryChanges;
 pub(crate) use self::open_files::OpenFile;
 pub use self::set_aside::{SetAside, StoredLog};
 pub use self::writes::{Purpose, WriteCounts, Written};

@@ -64,6 +64,10 @@ Long "millrace.scrub.bytes.per.second" = "2097152", ZERO, ReadOnly, HONOURED,
     "Rate at which sealed segments are read in the background to verify their checksums; 0 disables scrubbing.";
 Long "millrace.scrub.interval.ms" = "604800000", ONE, ReadOnly, HONOURED,
     "Interval between the starts of two scrubs of all sealed segments; if a scrub takes longer, the next starts immediately.";
+Bool "millrace.shard.balance.enable" = "true", ANY, ClusterWide, HONOURED,
+    "A running broker moves replicas between its shards when their load, or the leaders of a topic, stay uneven.";
+Long "millrace.shard.balance.delay.ms" = "60000", ZERO, ClusterWide, HONOURED,
+    "How long the shards of a broker must be uneven before it moves a replica between them.";
 Int "millrace.shutdown.timeout.ms" = "30000", ONE, ReadOnly, HONOURED,
     "Time that a graceful shutdown has to complete requests and flush the logs; unfinished work is left to recovery at the next startup. The handover of leadership before it may take another 30 % of this.";
 Bool "millrace.fast.failure.detection.enable" = "true", ANY, ReadOnly, HONOURED,

@@ -7,10 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_lite::future;
+use protocol::error_code::ErrorCode;
 use runtime::clock;
 use runtime::tasks::{self, Elapsed};
 
 use super::budget::{Budget, Limit};
+use super::partitions::Target;
 use super::read::{self, FetchParams, PartitionRead, Pass, ReadResult, Records};
 use super::session::Session;
 use crate::net::connection::Connection;
@@ -149,11 +151,48 @@ impl DelayedFetch<'_> {
         }
     }
 
-    /// Reads partitions, each with its share of the budget if it has one, in one call to each of their owners.
+    /// Reads partitions, each with its share of the budget if it has one.
     async fn read(&mut self, slots: impl Iterator<Item = (usize, Option<Limit>)>, pass: Pass) {
-        let by_owner = self.begin_reads(slots);
+        let failed = self.read_on_owners(slots, pass).await;
+        if !failed.is_empty() {
+            Box::pin(self.read_moved(failed, pass)).await;
+        }
+    }
+
+    /// Repeats the failed reads of partitions that have moved to another shard, so that the client sees no error.
+    async fn read_moved(&mut self, failed: Vec<usize>, pass: Pass) {
+        let shard = &self.connection.shard;
+        let mut moved = Vec::new();
+        for slot in failed {
+            let target = self.session.partitions.borrow().get(slot).target;
+            if let Ok(Target { id, owner }) = target
+                && shard.has_moved_from(owner, id).await
+            {
+                let owner = shard.owner_of(id);
+                let partitions = &mut *self.session.partitions.borrow_mut();
+                partitions.set_target(slot, Ok(Target { id, owner }));
+                self.session.remove_unneeded_watches(shard, partitions);
+                moved.push((slot, None));
+            }
+        }
+        // A read from the disk needs a new share of the budget.
+        let pass = if pass == Pass::Disk {
+            Pass::Again
+        } else {
+            pass
+        };
+        self.read_on_owners(moved.into_iter(), pass).await;
+    }
+
+    /// Makes one call to each owner. Returns the slots that have failed as they would on a former owner.
+    async fn read_on_owners(
+        &mut self,
+        slots: impl Iterator<Item = (usize, Option<Limit>)>,
+        pass: Pass,
+    ) -> Vec<usize> {
+        let (by_owner, mut failed) = (self.begin_reads(slots), Vec::new());
         if by_owner.is_empty() {
-            return;
+            return failed;
         }
         let session = Arc::clone(&self.session.inbox.shared);
         let (params, bytes_max) = (self.params, self.limits.bytes_max);
@@ -167,9 +206,17 @@ impl DelayedFetch<'_> {
         let results = on_owners(&self.connection.shard, by_owner, read_here).await;
         let partitions = self.session.partitions.borrow();
         for result in results {
+            if matches!(
+                result.records,
+                Err(ErrorCode::NotLeaderOrFollower | ErrorCode::KafkaStorageError)
+                    | Ok(Records::PreferredReplica(_))
+            ) {
+                failed.push(result.read.slot);
+            }
             let position = partitions.get(result.read.slot).position;
             self.found.insert(position, result);
         }
+        failed
     }
 
     /// Groups reads by their owners. A partition that has none is rejected at once.

@@ -82,6 +82,18 @@ impl Healing {
         self.closed.borrow_mut().insert(id);
     }
 
+    /// Ends [`Self::close`]. Every shard begins with the logs that recovery has failed for, but only their owner heals them.
+    pub(crate) fn allow_opening(&self, id: PartitionId) {
+        self.closed.borrow_mut().remove(&id);
+    }
+
+    /// Whether a replica needs attention, or has a former directory that this shard keeps.
+    pub(crate) fn is_tracking(&self, id: PartitionId) -> bool {
+        self.replicas.borrow().contains_key(&id)
+            || self.segments.contains(id)
+            || self.leftovers.contains(id)
+    }
+
     pub(crate) fn is_closed(&self, id: PartitionId) -> bool {
         self.closed.borrow().contains(&id)
     }

@@ -132,7 +132,7 @@ async fn set_aside(shard: &Shard, id: &LogId) -> io::Result<()> {
 }
 
 fn reopen(shard: &Rc<Shard>, id: &LogId) {
-    shard.healing.closed.borrow_mut().remove(&id.partition_id());
+    shard.healing.allow_opening(id.partition_id());
     shard.partitions.allow_opening(id.partition_id());
     shard.healing.update(id, |replica| {
         replica.fault = None;

@@ -35,6 +35,10 @@ struct Waiting {
 }
 
 impl Tombstones {
+    pub(crate) fn is_waiting(&self, id: PartitionId) -> bool {
+        self.waiting.borrow().contains_key(&id)
+    }
+
     fn with_waiting<R>(
         &self,
         id: PartitionId,

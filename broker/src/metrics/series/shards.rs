@@ -19,6 +19,11 @@ const SERIES: &[Series] = &[
         |work| work.mailbox_calls as f64,
     ),
     (
+        "millrace_shard_moved_replicas_total",
+        "Replicas that have moved to the shard from another one.",
+        |work| work.moved_replicas as f64,
+    ),
+    (
         "millrace_shard_allocations_total",
         "Heap allocations of the shard.",
         |work| work.allocations as f64,

@@ -3,9 +3,11 @@
 //!
 //! A partition is *placed* when this broker first gets a replica of it, and keeps that shard until its topic is deleted
 //! or the process ends, even if the replica is reassigned away in between. Any other partition belongs to its *home*
-//! shard, which follows from its id. So the tables of two images never name different owners for a replica, and shards
-//! may apply an image at different moments. A request that is routed by an older table reaches the home shard, which
-//! refuses it.
+//! shard, which follows from its id. So an image never changes the owner of a replica, and shards may apply it at
+//! different moments. A request that is routed by an older table reaches the home shard, which refuses it.
+//!
+//! Only `shard::moves` changes an owner. Each shard applies its moves to every table that it gets, because the placer
+//! learns of them later.
 //!
 //! The table is not stored. Data and journals are not tied to a shard, so every start places the replicas anew.
 
@@ -16,6 +18,7 @@ mod spread;
 mod tests;
 
 use std::sync::Arc;
+use std::sync::mpsc::Sender;
 
 use metadata::buckets::BucketMap;
 use protocol::partition_id::PartitionId;
@@ -29,6 +32,8 @@ pub(crate) struct Placement {
     shards: usize,
     /// The topics that have a placed partition.
     topics: BucketMap<Uuid, Arc<TopicPlacement>>,
+    /// To the placer that built this table: partitions that have moved, with their new shards.
+    moves: Option<Sender<(PartitionId, usize)>>,
 }
 
 #[derive(Debug)]
@@ -46,6 +51,7 @@ impl Placement {
         Self {
             shards,
             topics: BucketMap::default(),
+            moves: None,
         }
     }
 
@@ -85,6 +91,28 @@ impl Placement {
             .take_while(|(owner, _)| usize::from(*owner) == shard)
             .map(|(_, index)| PartitionId::new(topic_id, *index))
             .collect()
+    }
+
+    /// Changes the shard of a partition, if it is placed.
+    pub(crate) fn set_owner(&mut self, id: PartitionId, shard: usize) {
+        let differs = self.placed_on(id).is_some_and(|owner| owner != shard);
+        let Some(topic) = self.topics.get(&id.topic_id).filter(|_| differs) else {
+            return;
+        };
+        let owner = |(owner, index): (&Option<u16>, i32)| {
+            (index == id.index)
+                .then_some(shard)
+                .or(owner.map(usize::from))
+        };
+        let shards: Vec<_> = topic.by_partition.iter().zip(0..).map(owner).collect();
+        self.set(id.topic_id, &shards);
+    }
+
+    /// Lets the placer take a completed move into account when it places new replicas.
+    pub(crate) fn report_move(&self, id: PartitionId, shard: usize) {
+        if let Some(moves) = &self.moves {
+            let _placer_has_stopped = moves.send((id, shard));
+        }
     }
 
     /// Replaces the shards of a topic's partitions.

@@ -4,6 +4,7 @@
 //! each changed partition.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::mpsc::{self, Receiver};
 use std::sync::{Arc, OnceLock};
 
 use metadata::delta::ImageChange;
@@ -30,6 +31,7 @@ pub(crate) struct Placer {
     startup_logs: StartupLogs,
     image: Arc<ClusterImage>,
     table: Placement,
+    moves: Receiver<(PartitionId, usize)>,
     /// By shard. Internal topics are left out: they are even by themselves, and most of their partitions are idle.
     loads: Vec<Load>,
 }
@@ -44,11 +46,16 @@ struct Load {
 
 impl Placer {
     pub(crate) fn new(node_id: i32, shards: usize, startup_logs: StartupLogs) -> Self {
+        let (reports, moves) = mpsc::channel();
         Self {
             node_id,
             startup_logs,
             image: Arc::new(ClusterImage::empty("".into())),
-            table: Placement::new(shards),
+            table: Placement {
+                moves: Some(reports),
+                ..Placement::new(shards)
+            },
+            moves,
             loads: vec![Load::default(); shards],
         }
     }
@@ -56,6 +63,13 @@ impl Placer {
     /// Returns the table that belongs to the next image.
     pub(crate) fn place(&mut self, image: &Arc<ClusterImage>, change: &ImageChange) -> Placement {
         let before = std::mem::replace(&mut self.image, Arc::clone(image));
+        while let Ok((id, shard)) = self.moves.try_recv() {
+            if let Some(topic) = before.topic_by_id(id.topic_id) {
+                self.count(topic, id.index, usize::saturating_sub);
+                self.table.set_owner(id, shard);
+                self.count(topic, id.index, usize::saturating_add);
+            }
+        }
         for topic in &change.topics_deleted {
             self.forget(topic);
         }

@@ -38,10 +38,12 @@ pub(crate) enum Activity {
     Compaction,
     /// The leader of a share partition writes to the dead-letter topic.
     DeadLetter,
+    /// A replica moves to another shard.
+    ShardMove,
 }
 
 impl Activity {
-    pub(crate) const ALL: [Self; 8] = [
+    pub(crate) const ALL: [Self; 9] = [
         Self::Replication,
         Self::IsrChange,
         Self::Coordinator,
@@ -50,6 +52,7 @@ impl Activity {
         Self::Recovery,
         Self::Compaction,
         Self::DeadLetter,
+        Self::ShardMove,
     ];
 
     /// Its name in the log and in the metric.
@@ -63,6 +66,7 @@ impl Activity {
             Self::Recovery => "replica_recovery",
             Self::Compaction => "compaction",
             Self::DeadLetter => "dead_letter",
+            Self::ShardMove => "shard_move",
         }
     }
 }

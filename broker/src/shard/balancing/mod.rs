@@ -1,0 +1,156 @@
+//! Checks whether the shards of this broker are uneven, and moves replicas between them. Shell; `rules` chooses the moves,
+//! and `history` keeps them rare.
+
+mod history;
+mod rules;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::time::Duration;
+
+use metadata::image::TopicImage;
+use protocol::partition_id::PartitionId;
+use runtime::{clock, tasks};
+use tools::broker_status::Load;
+
+use self::history::History;
+use self::rules::{Cause, Move, Planner, Replica, ShardLoad};
+use crate::coordinator_runtime::partition_name;
+use crate::load;
+use crate::shard::Shard;
+use crate::shard::moves::move_replica;
+
+/// The shard that balances, for all.
+const BALANCER: usize = 0;
+const CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// The least time between two moves.
+const MOVE_INTERVAL: Duration = Duration::from_millis(500);
+/// A move is followed by a wait of this many times its pause, so that a series of moves leaves most of the time to clients.
+const WAIT_PER_PAUSE: u32 = 9;
+
+/// The fault tests make a debug build move replicas at random, with this mean interval.
+pub(crate) fn random_moves_interval() -> Option<Duration> {
+    let milliseconds = std::env::var("TEST_SHARD_MOVES_MS").ok()?.parse().ok()?;
+    cfg!(debug_assertions).then(|| Duration::from_millis(milliseconds))
+}
+
+/// Starts the task on the shard that has it. With a `random_interval` it moves replicas without a cause.
+pub(crate) fn start(shard: &Rc<Shard>, random_interval: Option<Duration>) {
+    if shard.index != BALANCER || shard.mailbox.lanes().shards() == 1 {
+        return;
+    }
+    let shard = Rc::clone(shard);
+    match random_interval {
+        Some(interval) => tasks::spawn(move_at_random(shard, interval)).detach(),
+        None => tasks::spawn(run(shard)).detach(),
+    }
+}
+
+async fn run(shard: Rc<Shard>) {
+    let (mut history, mut wait) = (History::default(), CHECK_INTERVAL);
+    while !shard.stop.is_requested() {
+        tasks::sleep(std::mem::replace(&mut wait, CHECK_INTERVAL)).await;
+        let Some(delay) = shard.current_settings.borrow().shard_balance_delay else {
+            history = History::default();
+            continue;
+        };
+        let proposals = propose(&shard, &mut history).await;
+        let Some((cause, next)) = history.due(proposals, delay, clock::monotonic()) else {
+            continue;
+        };
+        let (partition, Move { id, from, to }) = (partition_name(&shard.image(), next.id), next);
+        wait = MOVE_INTERVAL;
+        match move_replica(&shard, id, to).await {
+            Ok(pause) => {
+                history.moved(cause, next, clock::monotonic());
+                wait = wait.max(pause * WAIT_PER_PAUSE);
+                let (cause, pause_ms) = (cause.description(), pause.as_millis());
+                tracing::info!(%partition, from, to, pause_ms, "moved replica to another shard, because {cause}");
+            }
+            Err(obstacle) => {
+                if history.refused(id, clock::monotonic()) == 1 {
+                    tracing::info!(%partition, from, to, "cannot move replica to another shard now: {obstacle}");
+                }
+            }
+        }
+    }
+}
+
+async fn propose(shard: &Rc<Shard>, history: &mut History) -> BTreeMap<Cause, Move> {
+    let (shards, weights) = loads(shard, &load::load(shard).await);
+    history.expire(|id| weights.contains_key(&id), clock::monotonic());
+    let mut planner = Planner::new(shards, history.restrictions(clock::monotonic()));
+    let (image, mut pieces) = (shard.image(), shard.long_work.pieces());
+    for topic in image.topics.iter().filter(|topic| !topic.internal) {
+        pieces.spend(1 + topic.partitions.len()).await;
+        let is_reassigned = topic.partitions.iter().any(|partition| {
+            !partition.adding_replicas.is_empty() || !partition.removing_replicas.is_empty()
+        });
+        if !is_reassigned {
+            planner.add_topic(topic.id, &replicas_of(shard, topic, &weights));
+        }
+    }
+    planner.finish()
+}
+
+/// The load of each shard, and the weights of the busiest partitions.
+fn loads(shard: &Shard, load: &Load) -> (Vec<ShardLoad>, BTreeMap<PartitionId, f64>) {
+    let of_shard = |load: &tools::broker_status::ShardLoad| ShardLoad {
+        busy: load.busy,
+        weight: load.appended_per_second.weight(),
+    };
+    let mut shards: Vec<_> = load.shards.iter().map(of_shard).collect();
+    let (image, mut weights) = (shard.image(), BTreeMap::new());
+    for partition in &load.partitions {
+        shards[partition.shard].weight += partition.per_second.bytes_out;
+        if let Some(topic) = image.topic(&partition.topic) {
+            let id = PartitionId::new(topic.id, partition.partition);
+            weights.insert(id, partition.per_second.weight());
+        }
+    }
+    (shards, weights)
+}
+
+fn replicas_of(
+    shard: &Shard,
+    topic: &TopicImage,
+    weights: &BTreeMap<PartitionId, f64>,
+) -> Vec<Replica> {
+    let node_id = shard.settings.node_id;
+    let partitions = (0..).zip(&topic.partitions);
+    partitions
+        .filter(|(_, partition)| partition.replicas.contains(&node_id))
+        .map(|(index, partition)| {
+            let id = PartitionId::new(topic.id, index);
+            Replica {
+                id,
+                shard: shard.owner_of(id),
+                is_preferred_leader: partition.replicas.first() == Some(&node_id),
+                weight: weights.get(&id).copied().unwrap_or(0.0),
+            }
+        })
+        .collect()
+}
+
+async fn move_at_random(shard: Rc<Shard>, interval: Duration) {
+    let below = |end: usize| usize::try_from(shard.random() % end as u64).unwrap_or(0);
+    let shards = shard.mailbox.lanes().shards();
+    while !shard.stop.is_requested() {
+        tasks::sleep(interval.mul_f64(below(200) as f64 / 100.0)).await;
+        let image = shard.image();
+        let topics = image.topics.iter().filter(|topic| !topic.internal);
+        let all: Vec<_> = topics
+            .flat_map(|topic| replicas_of(&shard, topic, &BTreeMap::new()))
+            .collect();
+        if let Some(replica) = all.get(below(all.len().max(1))) {
+            let to = (replica.shard + 1 + below(shards - 1)) % shards;
+            let partition = partition_name(&image, replica.id);
+            match move_replica(&shard, replica.id, to).await {
+                Ok(pause) => tracing::info!(%partition, to, ?pause, "moved replica at random"),
+                Err(obstacle) => tracing::debug!(%partition, to, "replica stays: {obstacle}"),
+            }
+        }
+    }
+}

@@ -1,0 +1,82 @@
+//! Closes a log so that another shard of this process can open it. Shell.
+//!
+//! The files do not move. They are completed and the journal releases the log, as before a truncation, so the next owner
+//! may do anything to it. A crash at any point leaves what a crash of an idle broker would.
+
+use std::io;
+use std::rc::Rc;
+
+use crate::log::Log;
+use crate::log::transactions::Unsettled;
+
+/// What the files of a closed log do not say.
+#[derive(Debug)]
+pub struct ClosedLog {
+    end_offset: i64,
+    high_watermark: i64,
+    unsettled: Unsettled,
+}
+
+impl Log {
+    /// Completes the files, calls `release`, and closes the log unless that fails. Appends are rejected meanwhile, but reads
+    /// are served. Nothing runs between `release` and the end of the log's service. The future must not be dropped.
+    ///
+    /// # Errors
+    /// The log stays in service.
+    pub async fn hand_over<T, E: From<io::Error>>(
+        self: &Rc<Self>,
+        release: impl FnOnce() -> Result<T, E>,
+    ) -> Result<(ClosedLog, T), E> {
+        self.truncating.update(|count| count + 1);
+        let closed = self.close_if_released(release).await;
+        self.truncating.update(|count| count - 1);
+        self.changed.notify();
+        if closed.is_ok() {
+            self.shut_down().await;
+        }
+        closed
+    }
+
+    async fn close_if_released<T, E: From<io::Error>>(
+        self: &Rc<Self>,
+        release: impl FnOnce() -> Result<T, E>,
+    ) -> Result<(ClosedLog, T), E> {
+        let truncations = self.truncations.get();
+        self.leave_journal().await.map_err(io::Error::other)?;
+        let _maintenance = self.maintenance.acquire().await;
+        let _saving = self.saving_offsets.acquire().await;
+        self.open_for_responses(0..i64::MAX).await;
+        let is_truncated = self.truncations.get() != truncations || self.truncating.get() > 1;
+        if self.has_failed() || is_truncated || self.state.borrow().listed.dirty {
+            return Err(io::Error::other("the log has changed while it was flushed").into());
+        }
+        let released = release()?;
+        // Responses in flight continue from the files.
+        let before = self.state.borrow().memory_bytes();
+        while self.release_oldest().is_some() {}
+        let freed = before - self.state.borrow().memory_bytes();
+        self.store.memory_freed(freed);
+        // A scrub in progress must not take the next owner's changes for corruption.
+        self.swaps.update(|count| count + 1);
+        self.begin_deletion();
+        let closed = ClosedLog {
+            end_offset: self.end_offset(),
+            high_watermark: self.high_watermark.get(),
+            unsettled: std::mem::take(&mut self.state.borrow_mut().unsettled),
+        };
+        Ok((closed, released))
+    }
+
+    /// Gives a log that has just been opened the high watermark and the last stable offset with which it was closed. Returns
+    /// false if it is another log, because the replica was replaced in between.
+    #[must_use]
+    pub fn resume(&self, closed: ClosedLog) -> bool {
+        if self.end_offset() != closed.end_offset {
+            return false;
+        }
+        self.state.borrow_mut().unsettled = closed.unsettled;
+        self.forget_high_watermark();
+        self.set_replicated(closed.high_watermark);
+        true
+    }
+}
