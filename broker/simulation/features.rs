@@ -111,7 +111,7 @@ fn shard_moves(plan: &mut Plan, random: &mut Random) {
         several_shards(plan, random);
     }
     add_transactions(plan, random);
-    plan.tuning.shard_moves_interval = Some(any_duration(random, &[30, 100, 400]));
+    plan.tuning.shard_moves_interval = Some(any_duration(random, &[50, 200, 500]));
 }
 
 fn scarce_resources(plan: &mut Plan, random: &mut Random) {

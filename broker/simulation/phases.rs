@@ -81,6 +81,7 @@ pub(crate) fn run(plan: &Plan, pool: &ExtentPool) -> Report {
         cluster.saturate();
     }
     cluster.run_faults();
+    world.have_faults_ended.set(true);
     cluster.recover();
     cluster.check_healed();
     if let Some((broker, fault)) = &plan.outage {

@@ -223,8 +223,17 @@ impl Shards {
                 tasks::spawn(compaction::run(Rc::clone(shard), cleaner.clone())).detach();
             }
             tasks::spawn(assignment::run(Rc::clone(shard))).detach();
-            if self.moves_interval.is_some() {
-                balancing::start(shard, self.moves_interval);
+            if let Some(interval) = self.moves_interval
+                && balancing::is_balancer(shard)
+            {
+                let world = Rc::clone(&self.world);
+                let continues = move || !world.have_faults_ended.get();
+                tasks::spawn(balancing::random::run(
+                    Rc::clone(shard),
+                    interval,
+                    continues,
+                ))
+                .detach();
             }
             let (reports, _) = mpsc::sync_channel(1);
             tasks::spawn(run::serve(Rc::clone(shard), reports))

@@ -37,6 +37,7 @@ pub(crate) struct World {
     arrivals: RefCell<BTreeMap<(MachineId, MachineId), Duration>>,
     /// Machines without power.
     powered_off: RefCell<BTreeSet<MachineId>>,
+    pub(crate) have_faults_ended: Cell<bool>,
     pub(crate) coverage: Coverage,
     violation: RefCell<Option<Violation>>,
     /// Of everything that happened.
@@ -61,6 +62,7 @@ impl World {
             down_links: RefCell::default(),
             arrivals: RefCell::default(),
             powered_off: RefCell::default(),
+            have_faults_ended: Cell::default(),
             coverage: Coverage::default(),
             violation: RefCell::default(),
             digest: Cell::default(),

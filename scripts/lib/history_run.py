@@ -4,6 +4,7 @@ from __future__ import annotations
 import argparse
 import contextlib
 import json
+import os
 import pathlib
 import random
 import subprocess
@@ -33,6 +34,9 @@ class Run:
         self.directory = directory
         self.chance = random.Random(options.seed)
         self.setup = draw_setup(options.side, options.kinds, options.seed, self.chance)
+        if options.shard_moves or self.setup.shard_moves:
+            self.setup = self.setup.with_shard_moves()
+        os.environ.update(self.setup.environment())
         self.histories = {name: directory / f"{name}.jsonl" for name in ("operations", "librdkafka", "faults")}
         self.record = Record(self.histories["faults"])
         self.faults: list[str] = []
@@ -149,4 +153,6 @@ class Run:
     def check(self) -> dict:
         done = subprocess.run([str(paths.GO_BIN / "check-history"), *map(str, self.histories.values())], capture_output=True, text=True)
         assert done.returncode < 2, done.stderr
-        return {**json.loads(done.stdout), "faults": self.faults, "pairs": self.pairs, "setup": str(self.setup)}
+        moves = sum(node.log.read_text(errors="replace").count("moved replica") for node in self.cluster.nodes)
+        assert moves or not self.setup.shard_moves, "no replica has moved between shards"
+        return {**json.loads(done.stdout), "faults": self.faults, "pairs": self.pairs, "moves": moves, "setup": str(self.setup)}

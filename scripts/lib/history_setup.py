@@ -11,6 +11,8 @@ CORES = len(os.sched_getaffinity(0))
 SLOW_FAILOVER_MS = 6500
 # Disk writes a second, which consecutive seeds take in turn.
 WRITE_BUDGETS = [200, None, 1000]
+# The mean time between two moves of a replica to another shard.
+SHARD_MOVES_MS = 100
 
 
 @dataclasses.dataclass(frozen=True)
@@ -29,6 +31,8 @@ class Setup:
     write_budget: int | None
     # Topics that are not compacted validate only the header of a compressed batch.
     header_validation: bool
+    # Every broker moves replicas between its shards at random.
+    shard_moves: bool
 
     @classmethod
     def draw(cls, kind: str, seed: int, chance: random.Random) -> Setup:
@@ -45,7 +49,14 @@ class Setup:
             slow_failover=chance.random() < 0.125,
             write_budget=WRITE_BUDGETS[seed % len(WRITE_BUDGETS)],
             header_validation=kind == "millrace" and seed % 2 == 0,
+            shard_moves=kind == "millrace" and seed % 4 == 2,
         )
+
+    def with_shard_moves(self) -> Setup:
+        return dataclasses.replace(self, shards=max(2, self.shards), shard_moves=True)
+
+    def environment(self) -> dict[str, str]:
+        return {"TEST_SHARD_MOVES_MS": str(SHARD_MOVES_MS)} if self.shard_moves else {}
 
     def settings(self) -> dict[str, object]:
         sizes: dict[str, object] = {"millrace.shards": self.shards, "millrace.mailbox.messages": self.mailbox_messages}
@@ -59,4 +70,6 @@ class Setup:
             parts.append(f"{self.write_budget} writes/s")
         if self.header_validation:
             parts.append("header validation")
+        if self.shard_moves:
+            parts.append("shard moves")
         return ", ".join(parts + ["separate controller"] * self.separate_controller + ["slow failover"] * self.slow_failover)

@@ -186,7 +186,7 @@ fn run_shard(start: ShardStart) -> anyhow::Result<bool> {
         runtime::tasks::spawn(assignment::run(Rc::clone(&shard))).detach();
         runtime::tasks::spawn(super::caches::run(Rc::clone(&shard))).detach();
         runtime::tasks::spawn(sampler::run(Rc::clone(&shard))).detach();
-        super::balancing::start(&shard, super::balancing::random_moves_interval());
+        super::balancing::start(&shard);
         serve(shard, start.reports).await
     });
     Ok(is_clean)

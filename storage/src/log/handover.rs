@@ -56,6 +56,7 @@ impl Log {
         while self.release_oldest().is_some() {}
         let freed = before - self.state.borrow().memory_bytes();
         self.store.memory_freed(freed);
+        self.state.borrow_mut().active().leave_tail_to_readers();
         // A scrub in progress must not take the next owner's changes for corruption.
         self.swaps.update(|count| count + 1);
         self.begin_deletion();

@@ -157,12 +157,17 @@ impl Segment {
     /// As [`Tail::shrink`], and returns the bytes freed.
     pub(super) fn shrink_tail(&mut self, pool: &ExtentPool) -> Option<usize> {
         let block = self.tail.shrink(pool, self.flushed)?;
+        self.leave_tail_to_readers();
+        self.evict_indexes();
+        Some(block.capacity() - self.tail.memory_bytes())
+    }
+
+    /// Lets responses in flight read a tail that has shrunk to the last page, also after it is freed.
+    pub(super) fn leave_tail_to_readers(&self) {
         self.files.note_evicted(|| Written {
             end: self.tail_start(),
             last_page: self.tail.slices(self.tail_start()..self.appended).next(),
         });
-        self.evict_indexes();
-        Some(block.capacity() - self.tail.memory_bytes())
     }
 
     /// Drops the entries of both indexes that are in their files and precede the tail.

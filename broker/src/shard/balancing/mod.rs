@@ -2,6 +2,7 @@
 //! and `history` keeps them rare.
 
 mod history;
+pub(crate) mod random;
 mod rules;
 #[cfg(test)]
 mod tests;
@@ -30,22 +31,23 @@ const MOVE_INTERVAL: Duration = Duration::from_millis(500);
 /// A move is followed by a wait of this many times its pause, so that a series of moves leaves most of the time to clients.
 const WAIT_PER_PAUSE: u32 = 9;
 
-/// The fault tests make a debug build move replicas at random, with this mean interval.
-pub(crate) fn random_moves_interval() -> Option<Duration> {
-    let milliseconds = std::env::var("TEST_SHARD_MOVES_MS").ok()?.parse().ok()?;
-    cfg!(debug_assertions).then(|| Duration::from_millis(milliseconds))
-}
-
-/// Starts the task on the shard that has it. With a `random_interval` it moves replicas without a cause.
-pub(crate) fn start(shard: &Rc<Shard>, random_interval: Option<Duration>) {
-    if shard.index != BALANCER || shard.mailbox.lanes().shards() == 1 {
+/// Starts the task on the shard that has it. The fault tests set `TEST_SHARD_MOVES_MS` to get random moves instead.
+pub(crate) fn start(shard: &Rc<Shard>) {
+    if !is_balancer(shard) {
         return;
     }
-    let shard = Rc::clone(shard);
-    match random_interval {
-        Some(interval) => tasks::spawn(move_at_random(shard, interval)).detach(),
+    let (shard, variable) = (Rc::clone(shard), std::env::var("TEST_SHARD_MOVES_MS").ok());
+    match variable.and_then(|text| text.parse().ok()) {
+        Some(milliseconds) => {
+            let interval = Duration::from_millis(milliseconds);
+            tasks::spawn(random::run(shard, interval, || true)).detach();
+        }
         None => tasks::spawn(run(shard)).detach(),
     }
+}
+
+pub(crate) fn is_balancer(shard: &Shard) -> bool {
+    shard.index == BALANCER && shard.mailbox.lanes().shards() > 1
 }
 
 async fn run(shard: Rc<Shard>) {
@@ -132,25 +134,4 @@ fn replicas_of(
             }
         })
         .collect()
-}
-
-async fn move_at_random(shard: Rc<Shard>, interval: Duration) {
-    let below = |end: usize| usize::try_from(shard.random() % end as u64).unwrap_or(0);
-    let shards = shard.mailbox.lanes().shards();
-    while !shard.stop.is_requested() {
-        tasks::sleep(interval.mul_f64(below(200) as f64 / 100.0)).await;
-        let image = shard.image();
-        let topics = image.topics.iter().filter(|topic| !topic.internal);
-        let all: Vec<_> = topics
-            .flat_map(|topic| replicas_of(&shard, topic, &BTreeMap::new()))
-            .collect();
-        if let Some(replica) = all.get(below(all.len().max(1))) {
-            let to = (replica.shard + 1 + below(shards - 1)) % shards;
-            let partition = partition_name(&image, replica.id);
-            match move_replica(&shard, replica.id, to).await {
-                Ok(pause) => tracing::info!(%partition, to, ?pause, "moved replica at random"),
-                Err(obstacle) => tracing::debug!(%partition, to, "replica stays: {obstacle}"),
-            }
-        }
-    }
 }

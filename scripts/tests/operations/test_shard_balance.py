@@ -1,0 +1,119 @@
+"""A running broker moves replicas between its shards when they stay uneven, and only then."""
+
+import contextlib
+import os
+import subprocess
+import time
+from collections.abc import Iterable, Iterator
+
+import pytest
+
+import paths
+from harness import BROKER, KIB, Background, Cluster, Node, VerifiedLoad, produce_request, record_batch, wait_until
+from harness.connection import MESSAGES, PRODUCE_VERSION, error_codes
+
+ENABLE, DELAY = "millrace.shard.balance.enable", "millrace.shard.balance.delay.ms"
+MOVED = "millrace_shard_moved_replicas_total"
+LONGER_THAN_A_CHECK = 6
+HOUR_MS = 3_600_000
+SMALL_LOGS = {"retention.bytes": 1 << 24, "segment.bytes": 1 << 24, "file.delete.delay.ms": 0}
+FREQUENT_RETENTION = {"log.retention.check.interval.ms": 1000, "log.initial.task.delay.ms": 0}
+
+
+def moves_within(cluster: Cluster, seconds: float) -> float:
+    before = sum(node.metric(MOVED) for node in cluster.brokers)
+    time.sleep(seconds)
+    return sum(node.metric(MOVED) for node in cluster.brokers) - before
+
+
+def shards_of(node: Node, topic: str, partitions: Iterable[int]) -> dict[int, int]:
+    """Finds the shard of each partition that the node leads by the commits that a produce causes."""
+    found = {}
+    with node.connect() as connection:
+        for partition in partitions:
+            before = node.metrics().values("millrace_shard_commits_total")
+            for _ in range(10):
+                assert not connection.produce(topic, partition, record_batch([b"x"]))["error_code"]
+            after = node.metrics().values("millrace_shard_commits_total")
+            found[partition] = max(range(len(after)), key=lambda shard: after[shard] - before[shard])
+    return found
+
+
+def leaders_by_shard(cluster: Cluster, node: Node, topic: str) -> list[int]:
+    shards = list(shards_of(node, topic, cluster.admin.leaders(topic)[node]).values())
+    return [shards.count(shard) for shard in range(len(node.metrics().values(MOVED)))]
+
+
+@contextlib.contextmanager
+def saturating(node: Node, topic: str, partitions: list[int]) -> Iterator[None]:
+    """Gives the partitions the same load, as much as the node takes. Fails on any error."""
+    batches = dict.fromkeys(partitions, record_batch([os.urandom(4 * KIB)]))
+    request = MESSAGES["request", 0].encode(produce_request(topic, batches), PRODUCE_VERSION)
+    with node.connect() as connection:
+
+        def step() -> None:
+            connection.send("Produce", PRODUCE_VERSION, request)
+            assert not error_codes(connection.receive())
+
+        for _ in range(32):
+            connection.send("Produce", PRODUCE_VERSION, request)
+        with Background(step):
+            yield
+
+
+def test_leaders_are_evened_out_after_a_reassignment(cluster: Cluster) -> None:
+    first, second = cluster.start(2, settings={ENABLE: False, DELAY: 0})
+    cluster.admin.create_topic("t", assignment=[[first.id]] * 8)
+    for partition, shard in shards_of(first, "t", range(8)).items():
+        if shard == 0:
+            cluster.admin.reassign("t", [second.id], partition)
+    wait_until(lambda: first.metrics().values("millrace_shard_replicas") == [0, 4], "one shard has lost its replicas")
+    with VerifiedLoad(cluster, "t") as load:
+        assert not moves_within(cluster, LONGER_THAN_A_CHECK)
+        cluster.admin.alter_brokers({ENABLE: True, DELAY: HOUR_MS})
+        assert not moves_within(cluster, LONGER_THAN_A_CHECK)
+        cluster.admin.alter_brokers({DELAY: 0})
+        wait_until(lambda: first.metric(MOVED) == 2, "two replicas have moved")
+        load.wait_for_progress()
+    assert leaders_by_shard(cluster, first, "t") == [2, 2]
+    assert first.metric(MOVED) == len(first.log_lines("moved replica to another shard")) == 2
+
+
+@pytest.mark.long
+def test_three_brokers_grow_to_five(cluster: Cluster) -> None:
+    old = cluster.start(3, shards=4, settings={DELAY: 10_000})
+    cluster.admin.create_topic("t", 96)
+    with VerifiedLoad(cluster, "t", 2000) as load:
+        load.wait_for_progress(5000)
+        cluster.start(2, roles=BROKER, shards=4, settings={DELAY: 10_000})
+        subprocess.run([paths.MILLRACE, "cluster", "balance", "-b", cluster.bootstrap, "--execute"], check=True)
+        wait_until(lambda: not moves_within(cluster, 20), "the moves have ended")
+    moves = [line for node in cluster.brokers for line in node.log_lines("moved replica")]
+    leaders = [leaders_by_shard(cluster, node, "t") for node in cluster.brokers]
+    print(*moves, f"leaders by broker and shard: {leaders}", sep="\n")
+    assert all(max(counts) - min(counts) <= 1 and sum(counts) in (19, 20) for counts in leaders)
+    assert any(node.metric(MOVED) for node in old)
+
+
+@pytest.mark.long
+def test_two_hot_partitions_are_separated(cluster: Cluster) -> None:
+    [node] = cluster.start(shards=4, settings=FREQUENT_RETENTION)
+    cluster.admin.create_topic("t", 8, configs=SMALL_LOGS)
+    hot = [partition for partition, shard in shards_of(node, "t", range(8)).items() if shard == 3]
+    with saturating(node, "t", hot):
+        wait_until(lambda: node.metric(MOVED) == 1, "a hot partition has moved")
+        wait_until(lambda: node.metric(MOVED) == 2, "an idle partition has taken its place")
+    print(*node.log_lines("moved replica"), sep="\n")
+    shards = shards_of(node, "t", range(8))
+    assert len({shards[partition] for partition in hot}) == 2 == node.metric(MOVED)
+    assert leaders_by_shard(cluster, node, "t") == [2, 2, 2, 2]
+
+
+@pytest.mark.long
+def test_an_even_load_causes_no_move(cluster: Cluster) -> None:
+    cluster.start(3, shards=4, settings={DELAY: 0, **FREQUENT_RETENTION})
+    cluster.admin.create_topic("t", 18, configs=SMALL_LOGS)
+    with contextlib.ExitStack() as loads:
+        for node, led in cluster.admin.leaders("t").items():
+            loads.enter_context(saturating(node, "t", led))
+        assert not moves_within(cluster, 60)
