@@ -3,10 +3,10 @@
 use std::cell::{Cell, OnceCell};
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
-use crate::thread_time;
+use crate::{cgroup, thread_time};
 
 /// Three numbers of 64 bits.
 const SCHEDSTAT_BYTES_MAX: usize = 64;
@@ -51,25 +51,9 @@ pub fn quota() -> Option<Quota> {
 }
 
 fn quota_below(root: &Path) -> Option<Quota> {
-    let cgroups = fs::read_to_string(root.join("proc/self/cgroup")).ok()?;
-    let directories = cgroups.lines().flat_map(directories_of);
-    let quotas = directories.filter_map(|directory| read_quota(&root.join(directory)));
+    let directories = cgroup::directories(root, "cpu").into_iter();
+    let quotas = directories.filter_map(|directory| read_quota(&directory));
     quotas.min_by(|one, other| one.cores.total_cmp(&other.cores))
-}
-
-/// The directories for a line of `/proc/self/cgroup`. A container may see its path on the host, and its own files at the top.
-fn directories_of(line: &str) -> Vec<PathBuf> {
-    let mut fields = line.splitn(3, ':').skip(1);
-    let top = match fields.next() {
-        Some("") => "sys/fs/cgroup",
-        Some(controllers) if controllers.split(',').any(|name| name == "cpu") => {
-            "sys/fs/cgroup/cpu"
-        }
-        _ => return Vec::new(),
-    };
-    let group = Path::new(fields.next().unwrap_or_default().trim_start_matches('/'));
-    let groups = group.ancestors();
-    groups.map(|group| Path::new(top).join(group)).collect()
 }
 
 /// Without a quota, cgroup v2 has `max` and v1 has `-1`.
@@ -90,6 +74,8 @@ fn read_quota(directory: &Path) -> Option<Quota> {
 
 #[cfg(test)]
 mod tests {
+    use std::path::PathBuf;
+
     use super::*;
 
     const STAT: &str = "nr_periods 90\nnr_throttled 30\nthrottled_usec 7\n";

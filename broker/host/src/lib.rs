@@ -1,6 +1,7 @@
 //! The operating system's resources, queried and raised once at startup: file descriptors, memory, cores, ports and
 //! disks. Also resolves host names. Shell.
 
+mod cgroup;
 pub mod child;
 pub mod cores;
 pub mod cpu;

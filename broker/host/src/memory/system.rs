@@ -6,10 +6,14 @@ use std::path::{Path, PathBuf};
 
 use mimalloc as _; // links `mi_collect`
 
+use crate::cgroup;
+
 /// The caches leave the machine's or cgroup's memory divided by this to the kernel and other processes.
 const RESERVE_DIVISOR: u64 = 8;
 /// The fields of `memory.stat` that the kernel cannot reclaim, in cgroup v1 and v2.
 const UNRECLAIMABLE: [&[&str]; 2] = [&["total_rss", "total_shmem"], &["anon", "shmem", "sock"]];
+/// In cgroup v1 and v2. A file that contains `max`, or is missing, means no limit.
+const LIMIT_FILES: [&str; 3] = ["memory.limit_in_bytes", "memory.max", "memory.high"];
 const GAUGE_FILE_BYTES_MAX: usize = 8192;
 
 /// Returns `None` if the system does not report it.
@@ -107,11 +111,9 @@ fn bytes_below(root: &Path) -> Option<u64> {
 
 /// The lowest limit, and its file.
 fn cgroup_limit(root: &Path) -> Option<(u64, PathBuf)> {
-    let cgroups = fs::read_to_string(root.join("proc/self/cgroup")).ok()?;
-    let paths = limit_files(&cgroups)
+    cgroup::directories(root, "memory")
         .into_iter()
-        .map(|path| root.join(path));
-    paths
+        .flat_map(|directory| LIMIT_FILES.map(|name| directory.join(name)))
         .filter_map(|path| Some((fs::read_to_string(&path).ok()?.trim().parse().ok()?, path)))
         .min()
 }
@@ -126,35 +128,6 @@ fn field(text: &str, name: &str) -> Option<u64> {
         .lines()
         .find_map(|line| line.strip_prefix(name)?.strip_prefix([' ', '\t']))?;
     rest.split_whitespace().next()?.parse().ok()
-}
-
-/// The paths, relative to the root, of the memory limits of the process's cgroup and its ancestors. A container may
-/// see the cgroup's path on the host, and its own limit at the top. A file that contains `max`, or is missing,
-/// means no limit.
-fn limit_files(cgroups: &str) -> Vec<PathBuf> {
-    let mut files = Vec::new();
-    for line in cgroups.lines() {
-        let mut fields = line.splitn(3, ':').skip(1);
-        let (Some(controllers), Some(group)) = (fields.next(), fields.next()) else {
-            continue;
-        };
-        let (top, names): (_, &[&str]) = match controllers {
-            "" => ("sys/fs/cgroup", &["memory.max", "memory.high"]),
-            _ if controllers.split(',').any(|name| name == "memory") => {
-                ("sys/fs/cgroup/memory", &["memory.limit_in_bytes"])
-            }
-            _ => continue,
-        };
-        let group = Path::new(group.trim_start_matches('/'));
-        for group in group.ancestors() {
-            files.extend(
-                names
-                    .iter()
-                    .map(|name| Path::new(top).join(group).join(name)),
-            );
-        }
-    }
-    files
 }
 
 #[cfg(test)]
