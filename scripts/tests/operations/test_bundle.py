@@ -10,7 +10,7 @@ import subprocess
 import pytest
 
 import paths
-from harness import BROKER, TIMEOUT, error_codes, produce_request, record_batch, wait_until
+from harness import BROKER, COMBINED, CONTROLLER, TIMEOUT, error_codes, produce_request, record_batch, wait_until
 from harness.connection import HOST, PRODUCE_VERSION
 from logins import SECRET_MARK, Login
 
@@ -24,6 +24,7 @@ PLANTED = {
     "sasl.oauthbearer.token.endpoint.url": f"https://user:{SECRET_MARK}@idp.invalid/token",
     "sasl.oauthbearer.jwks.endpoint.url": f"https://idp.invalid/keys?key={SECRET_MARK}",
     "sasl.oauthbearer.expected.issuer": f"https://user:a/{SECRET_MARK}@idp.invalid",
+    "millrace.console.schema.registry.url": f"https://registry.invalid/{SECRET_MARK}",
     "sasl.oauthbearer.scope": ADMIN.jaas(),
     "rsm.config.aws.secret.access.key": SECRET_MARK,
     "some.plugin.credential": SECRET_MARK,
@@ -41,12 +42,20 @@ def read(bundle, part):
     return json.loads((bundle / part).read_text())
 
 
-def start_with_users(cluster):
+def assert_no_secret(bundle):
+    secret = SECRET_MARK.encode()
+    for file in filter(os.path.isfile, bundle.rglob("*")):
+        for form in (secret, secret.hex().encode(), base64.b64encode(secret).rstrip(b"=")):
+            assert form not in file.read_bytes(), file
+
+
+def start_with_users(cluster, roles=COMBINED):
     """Returns the node, and for each user the options of a command. Its plaintext listener is for a super user."""
-    node = cluster.add()
+    node = cluster.add(roles)
     address = f"{HOST}:{node.http_port + 1}"
+    controller = f",CONTROLLER://{HOST}:{node.controller_port}" if CONTROLLER in roles else ""
+    node.settings["listeners"] = f"PLAINTEXT://{node.address},SASL://{address}{controller}"
     settings = {
-        "listeners": f"PLAINTEXT://{node.address},SASL://{address},CONTROLLER://{HOST}:{node.controller_port}",
         "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SASL:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
         "sasl.enabled.mechanisms": "PLAIN",
         "listener.name.sasl.plain.sasl.jaas.config": ADMIN.jaas([ADMIN.user, GUEST.user]),
@@ -87,10 +96,7 @@ def test_a_bundle_has_no_secret_and_no_record(cluster):
     configs = read(bundle, "broker-1/configs.json")
     assert configs["listeners"]["value"] == node.settings["listeners"]
     assert configs["sasl.oauthbearer.token.endpoint.url"]["value"] == "[hidden]"
-    secret = SECRET_MARK.encode()
-    for file in filter(os.path.isfile, bundle.rglob("*")):
-        for form in (secret, secret.hex().encode(), base64.b64encode(secret).rstrip(b"=")):
-            assert form not in file.read_bytes(), file
+    assert_no_secret(bundle)
     assert "exists" in millrace("cluster", "bundle", bundle, *options["admin"], status=1).stderr
 
 
@@ -119,3 +125,29 @@ def test_a_broker_that_is_down_is_noted(cluster):
     assert list(read(bundle, "bundle.json")["missing"]) == ["broker-2"]
     assert {file.name for file in (bundle / "broker-1").iterdir()} == BROKER_PARTS
     assert not read(bundle, "status.json")["is_healthy"]
+
+
+def test_a_controller_without_a_broker_has_its_configs_and_metrics(cluster):
+    controller = cluster.add(CONTROLLER)
+    cluster.add(BROKER)
+    cluster.start(shards=1, settings=PLANTED)
+    bundle = cluster.directory / "bundle"
+    millrace("cluster", "bundle", bundle, "-b", cluster.bootstrap)
+    assert read(bundle, "controller-1/configs.json")["process.roles"]["value"] == CONTROLLER
+    assert "activecontrollercount 1" in (bundle / "controller-1/metrics.txt").read_text()
+    assert_no_secret(bundle)
+
+    controller.stop()
+    bundle = cluster.directory / "without-quorum"
+    millrace("cluster", "bundle", bundle, "-b", cluster.bootstrap, status=INCOMPLETE)
+    assert "controllers" in read(bundle, "bundle.json")["missing"]
+
+
+def test_a_controller_with_other_security_settings_is_noted(cluster):
+    cluster.add(CONTROLLER)
+    _, options = start_with_users(cluster, BROKER)
+    bundle = cluster.directory / "bundle"
+    millrace("cluster", "bundle", bundle, *options["admin"], status=INCOMPLETE)
+    [(part, reason)] = read(bundle, "bundle.json")["missing"].items()
+    assert part == "controllers" and "does not use SASL" in reason
+    assert_no_secret(bundle)

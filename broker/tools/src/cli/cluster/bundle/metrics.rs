@@ -1,6 +1,6 @@
-//! Reads a broker's metrics from its HTTP port. Shell.
+//! Reads a node's metrics from its HTTP port. Shell.
 //!
-//! It connects only to the broker's own machine: it uses no proxy, follows no redirect, and does not take a broker's
+//! It connects only to the node's own machine: it uses no proxy, follows no redirect, and does not take a node's
 //! loopback address for that of this machine.
 
 use std::net::{IpAddr, ToSocketAddrs as _};
@@ -12,15 +12,16 @@ use config::listeners::{Endpoint, HostPort};
 use config::monitoring::HTTP_LISTENER;
 use security::http_client;
 
+use super::Node;
 use super::redaction::Configs;
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 const BYTES_MAX: u64 = 64 << 20;
 
-/// `advertised` is the host at which the broker has responded.
+/// `advertised` is the host at which the node has responded.
 pub(super) fn scrape(
     properties: &Properties,
-    id: i32,
+    node: Node,
     advertised: &str,
     configs: &Configs,
 ) -> Result<String> {
@@ -35,18 +36,20 @@ pub(super) fn scrape(
     } else if is_this_machine(advertised) {
         &endpoint.host
     } else {
-        bail!("{HTTP_LISTENER} is {listener}; run this command on the broker's machine");
+        bail!("{HTTP_LISTENER} is {listener}; run this command on the node's machine");
     };
     let has_tls = value("millrace.http.tls").is_some_and(|text| text.eq_ignore_ascii_case("true"));
     let scheme = if has_tls { "https" } else { "http" };
     let url = format!("{scheme}://{}/metrics", HostPort(host, endpoint.port));
     let text = get(properties, &url).with_context(|| url.clone())?;
-    // Behind a forwarded port, or on a machine with several brokers, the address may be another's.
-    let identity = format!("kafka_broker_info{{id=\"{id}\"");
-    ensure!(
-        text.lines().any(|line| line.starts_with(&identity)),
-        "{url} does not have the metrics of broker {id}"
-    );
+    // Behind a forwarded port, or on a machine with several nodes, the address may be another's.
+    let has = |prefix: &str| text.lines().any(|line| line.starts_with(prefix));
+    let is_own = match node {
+        Node::Broker(id) => has(&format!("kafka_broker_info{{id=\"{id}\"")),
+        // No metric has the id of a controller.
+        Node::Controller(_) => has("kafka_controller_") && !has("kafka_broker_info"),
+    };
+    ensure!(is_own, "{url} does not have the metrics of {node}");
     Ok(text)
 }
 

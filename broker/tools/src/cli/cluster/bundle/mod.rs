@@ -6,11 +6,12 @@
 mod metrics;
 mod redaction;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, DirBuilder};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::PathBuf;
 use std::time::Duration;
+use std::{fmt, mem};
 
 use anyhow::{Context as _, Result, anyhow};
 use host::escape::escaped;
@@ -22,17 +23,37 @@ use self::redaction::{described_configs, shown_config};
 use super::arguments::BundleArguments;
 use super::describe::{check_topics_visible, describe_assignments, describe_sizes};
 use crate::cli::print_error;
-use crate::cluster::Cluster;
 use crate::cluster::configs::Kind;
 use crate::cluster::denial::Access;
+use crate::cluster::error::check;
+use crate::cluster::{ANY, Cluster};
+use crate::health::QuorumCheck;
 use crate::text::{time, with_causes};
 use crate::{broker_status, health, views};
 
 /// Exit code if the bundle was written without some of its parts.
 const INCOMPLETE: u8 = 3;
+const NO_LEADER: &str = "only the active controller knows their addresses, and none responds";
 const PART_TIMEOUT: Duration = Duration::from_secs(60);
 /// Names of topics, groups and users are not for every user of the machine.
 const OWNER_ONLY: u32 = 0o700;
+
+/// Its text is the name of its directory.
+#[derive(Clone, Copy)]
+enum Node {
+    Broker(i32),
+    /// A controller that is not a broker.
+    Controller(i32),
+}
+
+impl fmt::Display for Node {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Broker(id) => write!(formatter, "broker-{id}"),
+            Self::Controller(id) => write!(formatter, "controller-{id}"),
+        }
+    }
+}
 
 struct Bundle<'a> {
     cluster: &'a mut Cluster,
@@ -57,10 +78,14 @@ pub(super) fn run(cluster: &mut Cluster, arguments: &BundleArguments) -> Result<
         missing: BTreeMap::new(),
     };
     let report = bundle.add("status.json", "Describe", health::report)?;
+    let mut brokers: BTreeSet<i32> = listed.keys().copied().collect();
     for broker in report.iter().flat_map(|report| &report.brokers) {
-        if !listed.contains_key(&broker.id) {
+        if brokers.insert(broker.id) {
             let state = broker.broker.state.name();
-            bundle.note(&format!("broker-{}", broker.id), &anyhow!("it is {state}"));
+            bundle.note(
+                &Node::Broker(broker.id).to_string(),
+                &anyhow!("it is {state}"),
+            );
         }
     }
     let addresses = listed.into_iter().map(|(id, broker)| {
@@ -74,6 +99,7 @@ pub(super) fn run(cluster: &mut Cluster, arguments: &BundleArguments) -> Result<
     {
         bundle.note("a topic", &error);
     }
+    bundle.add_controllers(&brokers)?;
     let summary = json!({
         "time": began,
         "command_version": env!("CARGO_PKG_VERSION"),
@@ -119,7 +145,7 @@ impl Bundle<'_> {
                 Err(reason) => {
                     self.cluster.skipped_brokers.insert(id);
                     let error = anyhow!("it is unreachable: {reason}");
-                    self.note(&format!("broker-{id}"), &error);
+                    self.note(&Node::Broker(id).to_string(), &error);
                 }
             }
         }
@@ -127,7 +153,8 @@ impl Bundle<'_> {
     }
 
     fn add_broker(&mut self, id: i32, host: &str) -> Result<()> {
-        let part = |name: &str| format!("broker-{id}/{name}");
+        let node = Node::Broker(id);
+        let part = |name: &str| format!("{node}/{name}");
         self.add(&part("status.json"), "Describe", |cluster| {
             let status = broker_status::describe(cluster, id)?;
             status.context("only Millrace reports a status")
@@ -135,13 +162,46 @@ impl Bundle<'_> {
         self.add(&part("log-dirs.json"), "Describe", |cluster| {
             log_dirs(cluster, id)
         })?;
+        self.add_configs_and_metrics(node, host)
+    }
+
+    /// Connects to the voters that are not among `brokers`, with the security settings for the brokers. Call this last,
+    /// because the client then takes them for brokers.
+    fn add_controllers(&mut self, brokers: &BTreeSet<i32>) -> Result<()> {
+        let probed = voter_addresses(self.cluster, brokers)
+            .and_then(|addresses| Ok((self.cluster.probe(addresses.clone())?, addresses)));
+        let (outcomes, addresses) = match probed {
+            Ok(probed) => probed,
+            Err(error) => {
+                self.note("controllers", &error);
+                return Ok(());
+            }
+        };
+        for (id, outcome) in outcomes {
+            let node = Node::Controller(id);
+            match outcome {
+                Ok(_) => self.add_configs_and_metrics(node, &addresses[&id].0)?,
+                Err(reason) => {
+                    let error = anyhow!(
+                        "its controller listener is unreachable, or needs other security settings: {reason}"
+                    );
+                    self.note(&node.to_string(), &error);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn add_configs_and_metrics(&mut self, node: Node, host: &str) -> Result<()> {
+        let (Node::Broker(id) | Node::Controller(id)) = node;
+        let part = |name: &str| format!("{node}/{name}");
         let configs = self.add(&part("configs.json"), "DescribeConfigs", |cluster| {
             let configs = cluster.configs(Kind::Broker, &id.to_string())?;
             Ok(described_configs(&configs))
         })?;
         let scraped = configs
             .context("its HTTP port is unknown without its configs")
-            .and_then(|configs| metrics::scrape(&self.cluster.properties, id, host, &configs));
+            .and_then(|configs| metrics::scrape(&self.cluster.properties, node, host, &configs));
         match scraped {
             Ok(text) => self.write(&part("metrics.txt"), text.as_bytes())?,
             Err(error) => self.note(&part("metrics.txt"), &error),
@@ -186,6 +246,29 @@ impl Bundle<'_> {
             .and_then(|()| fs::write(&path, content))
             .with_context(|| format!("cannot write {}", path.display()))
     }
+}
+
+/// The first controller listener of each voter that is not among `brokers`.
+fn voter_addresses(
+    cluster: &mut Cluster,
+    brokers: &BTreeSet<i32>,
+) -> Result<BTreeMap<i32, (String, u16)>> {
+    let response =
+        cluster.call_within(ANY, &QuorumCheck::request(), QuorumCheck::RESPONSE_TIMEOUT)?;
+    let mut response = response.context(NO_LEADER)?;
+    check(response.error_code)?;
+    let nodes = mem::take(&mut response.nodes);
+    let voters = QuorumCheck::description(response)
+        .context(NO_LEADER)?
+        .current_voters;
+    let ids = voters.iter().map(|voter| voter.replica_id);
+    let addresses = ids.filter(|id| !brokers.contains(id)).map(|id| {
+        let node = nodes.iter().find(|node| node.node_id == id);
+        let listener = node.and_then(|node| node.listeners.first());
+        let listener = listener.with_context(|| format!("controller {id} has no known address"))?;
+        Ok((id, (listener.host.clone(), listener.port)))
+    });
+    addresses.collect()
 }
 
 fn check_no_topic_hidden(cluster: &mut Cluster) -> Result<()> {

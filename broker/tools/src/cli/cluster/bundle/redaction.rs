@@ -11,8 +11,8 @@ use serde::Serialize;
 use crate::cluster::configs::source_name;
 use crate::target::profile::{HIDDEN, shown_value};
 
-/// What begins or ends the parts of a URL that can have credentials: user information, query, fragment, parameters.
-const URL_SECRET_MARKS: [char; 4] = ['@', '?', '#', ';'];
+/// What begins or ends the parts of a URL that can have credentials: user information, path, query, fragment, parameters.
+const URL_SECRET_MARKS: [char; 5] = ['@', '/', '?', '#', ';'];
 /// In lower case.
 const SECRET_VALUE_MARKS: [&str; 5] = [
     "password=",
@@ -47,8 +47,12 @@ pub(super) fn described_configs(configs: &[DescribeConfigsResourceResult]) -> Co
 /// A suspect value is hidden as a whole, since a password may contain any separator.
 pub(super) fn shown_config(name: &str, value: &str) -> String {
     let is_url = value.contains("://") || name.rsplit('.').next() == Some("url");
+    let without_schemes = value.replace("://", "");
     let lower_case = value.to_lowercase();
-    if (is_url && value.contains(URL_SECRET_MARKS))
+    if (is_url
+        && without_schemes
+            .trim_end_matches('/')
+            .contains(URL_SECRET_MARKS))
         || SECRET_VALUE_MARKS
             .iter()
             .any(|mark| lower_case.contains(mark))
@@ -76,6 +80,8 @@ mod tests {
                 "https://a,https://b:x@c",
             ),
             ("sasl.login.class", "a.PlainLoginModule required user_a=x;"),
+            ("sasl.oauthbearer.jwks.endpoint.url", "host/x"),
+            ("sasl.oauthbearer.expected.issuer", "https://a,https://b/x/"),
             ("broker.rack", "Password=x"),
         ] {
             assert_eq!(shown_config(name, value), HIDDEN, "{value}");
@@ -83,6 +89,8 @@ mod tests {
         for (name, value) in [
             ("listeners", "A://host:1,B://[::1]:2"),
             ("controller.quorum.voters", "1@host:9093"),
+            ("sasl.oauthbearer.expected.issuer", "https://host:1/"),
+            ("log.dirs", "/var/lib/millrace"),
             ("super.users", "User:a@REALM;User:b"),
         ] {
             assert_eq!(shown_config(name, value), value);
