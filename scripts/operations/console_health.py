@@ -76,6 +76,12 @@ def watch_healthy(servers: Servers, page: Page) -> None:
     pictures(servers.directory, page, "healthy")
 
 
+def watch_maintenance(page: Page, node: Node) -> None:
+    millrace(node.bootstrap, "cluster maintenance start 2")
+    expect(card(page, "Brokers").locator("tbody td:nth-child(2)")).to_have_text(["serving", "serving maintenance", "serving"])
+    millrace(node.bootstrap, "cluster maintenance end 2")
+
+
 def watch_hanging_refresh(page: Page) -> None:
     shows(page, "The cluster is healthy")
     unanswered: list[Route] = []
@@ -121,6 +127,7 @@ def health(servers: Servers) -> str:
             page.reload()
             watch_healthy(servers, page)
             watch_hanging_refresh(page)
+            watch_maintenance(page, first)
             watch_move(servers, page, first)
             third.kill()
             watch_dead_broker(servers, page)

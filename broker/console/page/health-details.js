@@ -16,8 +16,10 @@ import { plainTable } from "./table.js";
  * @property {number} leads
  * @property {number} replicas
  * @property {Disk | null} disk That of its fullest log directory.
+ * @property {boolean} has_full_disk
  * @property {string | null} version
  * @property {string | null} io_driver
+ * @property {boolean | null} is_in_maintenance
  */
 /**
  * @typedef {object} Report The report of `millrace cluster status`. Long lists are cut, and `totals` has their lengths.
@@ -71,12 +73,20 @@ function tiles(report) {
   );
 }
 
+/** @param {Broker} broker */
+function brokerBadges({ state, has_full_disk, is_in_maintenance }) {
+  const badges = box("", stateBadge(state));
+  if (has_full_disk) badges.append(" ", badge("bad", "disk full"));
+  if (is_in_maintenance) badges.append(" ", badge("neutral", "maintenance"));
+  return badges;
+}
+
 /** @param {Report} report */
 function brokersCard({ brokers }) {
   const worstFirst = [...brokers].sort((one, other) => Number(isWell(one)) - Number(isWell(other)));
   const rows = worstFirst.map((broker) => {
-    const { id, state, leads, replicas, version, io_driver } = broker;
-    return [id, stateBadge(state), leads, replicas, diskUse(broker), version, io_driver, addressOf(broker)];
+    const { id, leads, replicas, version, io_driver } = broker;
+    return [id, brokerBadges(broker), leads, replicas, diskUse(broker), version, io_driver, addressOf(broker)];
   });
   const columns = ["broker", "state", "leaders", "replicas", "disk", "version", "I/O driver", "address"];
   return card("Brokers", plainTable({ columns, rows }));

@@ -14,11 +14,15 @@ PREFERRED_LEADER_NOT_AVAILABLE = 80
 REBALANCING = {"auto.leader.rebalance.enable": True, "leader.imbalance.check.interval.seconds": 1}
 
 
-def maintenance(node, *words, status=0):
-    command = [paths.MILLRACE, "cluster", "maintenance", *map(str, words), "--json", "-b", node.address]
+def cluster_command(node, *words, status=0):
+    command = [paths.MILLRACE, "cluster", *map(str, words), "--json", "-b", node.address]
     result = subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT)
     assert result.returncode == status, result
     return result
+
+
+def maintenance(node, *words, status=0):
+    return cluster_command(node, "maintenance", *words, status=status)
 
 
 def rows(result, kind):
@@ -86,6 +90,20 @@ def test_a_broker_in_maintenance_leads_what_no_other_can(cluster):
     maintenance(drained, "start", other.id)
     assert [row["id"] for row in rows(maintenance(drained, "list"), "broker")] == [1, 2]
     assert "no broker 9; there are 1, 2" in maintenance(drained, "start", 9, status=1).stderr
+
+
+def test_the_status_shows_maintenance_and_balancing_respects_it(cluster):
+    cluster.add()
+    cluster.add(BROKER)
+    first, drained = cluster.start(shards=1)
+    cluster.admin.create_topic("pair", assignment=[[1, 2], [2, 1]])
+    maintenance(first, "start", drained.id)
+    brokers = rows(cluster_command(first, "status", "--wait"), "broker")
+    assert [row["maintenance"] for row in brokers] == [False, True]
+    balanced = cluster_command(first, "balance", "--execute", "--disk-limit", 100)
+    assert rows(balanced, "plan")[0]["elections"] == 0
+    assert "not elected" not in balanced.stdout + balanced.stderr
+    assert leaders(cluster, "pair") == [1, 1]
 
 
 @pytest.mark.long

@@ -12,7 +12,7 @@ pub(crate) mod tables;
 mod tests;
 mod traffic;
 
-use std::time::Duration;
+use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result};
 use client::ConnectionError;
@@ -27,24 +27,33 @@ pub use self::report::{BrokerStatus, Limit, LimitKind};
 pub use self::traffic::{Ranking, Traffic};
 use crate::cluster::Cluster;
 use crate::cluster::error::{check, is_denial};
+use crate::cluster::probe::PROBE_TIMEOUT;
 use crate::text::with_causes;
 
-const TIMEOUT: Duration = Duration::from_secs(5);
+pub(crate) const REQUEST: StatusRequest = StatusRequest { wants_status: true };
 
 /// Returns `None` for Apache Kafka, and for a release of Millrace that reports no status.
 pub fn describe(cluster: &mut Cluster, broker: i32) -> Result<Option<BrokerStatus>> {
-    let request = StatusRequest { wants_status: true };
-    let response = match cluster.call_within(broker, &request, TIMEOUT) {
+    let response = cluster.call_within(broker, &REQUEST, PROBE_TIMEOUT);
+    let response = response.transpose();
+    parse(response.with_context(|| format!("broker {broker} does not respond"))?)
+}
+
+/// The status in the outcome of [`REQUEST`], as [`describe`] returns it.
+pub(crate) fn parse(response: Result<StatusResponse>) -> Result<Option<BrokerStatus>> {
+    let response = match response {
         Err(error) if matches!(error.downcast_ref(), Some(ConnectionError::NoVersion(_))) => {
             return Ok(None);
         }
-        response => response?.with_context(|| format!("broker {broker} does not respond"))?,
+        response => response?,
     };
     check(response.error_code)?;
     let parsed = response
         .status_json
         .map(|json| serde_json::from_slice(&json));
-    (parsed.transpose()).with_context(|| format!("broker {broker} sent an invalid status"))
+    parsed
+        .transpose()
+        .context("the broker sent an invalid status")
 }
 
 /// What the brokers of a cluster report.
@@ -56,14 +65,18 @@ pub struct Survey {
     pub failures: Vec<String>,
 }
 
-/// Leaves out the brokers that are known to be unreachable. Fails if the principal may not describe the cluster.
+/// Requests all statuses at once, except from the brokers that are known to be unreachable. Fails if the principal may
+/// not describe the cluster.
 pub fn describe_all(cluster: &mut Cluster) -> Result<Survey> {
-    let mut survey = Survey::default();
+    let mut addresses = BTreeMap::new();
     for broker in cluster.brokers()?.into_keys() {
-        if cluster.skipped_brokers.contains(&broker) {
-            continue;
+        if !cluster.skipped_brokers.contains(&broker) {
+            addresses.insert(broker, cluster.address_of(broker)?);
         }
-        match describe(cluster, broker) {
+    }
+    let mut survey = Survey::default();
+    for (broker, response) in cluster.call_each(addresses, &REQUEST)? {
+        match parse(response) {
             Ok(status) => survey.statuses.extend(status.map(|it| (broker, it))),
             Err(error) if is_denial(&error) => return Err(error),
             Err(error) => survey.failures.push(format!(

@@ -13,6 +13,7 @@ mod failover;
 pub mod groups;
 mod identity;
 pub mod limits;
+mod maintenance;
 pub mod offsets;
 pub(crate) mod probe;
 pub(crate) mod quotas;

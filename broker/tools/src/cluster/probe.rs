@@ -68,7 +68,7 @@ impl Cluster {
                 }
                 Ok(Err(error)) if is_rejection(&error) => return Err(error),
                 Ok(Err(error)) => Err(error),
-                Err(_) => Err(anyhow!("no response within {} s", PROBE_TIMEOUT.as_secs())),
+                Err(_) => Err(no_response()),
             };
             outcomes.insert(id, outcome);
         }
@@ -76,30 +76,51 @@ impl Cluster {
     }
 
     /// Sends the request to those of the brokers that have a connection, all at once. One that fails or does not respond
-    /// within [`PROBE_TIMEOUT`] is left out, and loses its connection.
+    /// within [`PROBE_TIMEOUT`] loses its connection.
     pub(crate) fn call_connected<R: Request + 'static>(
         &mut self,
         brokers: &BTreeSet<i32>,
         request: &R,
-    ) -> BTreeMap<i32, R::Response> {
+    ) -> BTreeMap<i32, Result<R::Response>> {
         let connected = (brokers.iter()).filter_map(|id| self.connections.remove_entry(id));
         let request = request.clone();
         let call = move |(id, mut connection): (i32, Connection)| {
             let request = request.clone();
             async move {
                 let calling = Box::pin(connection.call(&request));
-                let response = tasks::timeout(PROBE_TIMEOUT, calling).await.ok()?.ok()?;
-                Some((id, connection, response))
+                let response = match tasks::timeout(PROBE_TIMEOUT, calling).await {
+                    Ok(response) => response.map_err(anyhow::Error::from),
+                    Err(_) => Err(no_response()),
+                };
+                (id, connection, response)
             }
         };
         let calling = tasks::for_each(connected, CONCURRENT_PROBES_MAX, call);
-        let outcomes = tasks::block_on(&self.ring, calling);
         let mut responses = BTreeMap::new();
-        for (id, connection, response) in outcomes.into_iter().flatten() {
-            self.connections.insert(id, connection);
+        for (id, connection, response) in tasks::block_on(&self.ring, calling) {
+            if response.is_ok() {
+                self.connections.insert(id, connection);
+            }
             responses.insert(id, response);
         }
         responses
+    }
+
+    /// Like [`Self::call_connected`], but first probes the brokers that have no connection.
+    ///
+    /// # Errors
+    /// As [`Self::probe`].
+    pub(crate) fn call_each<R: Request + 'static>(
+        &mut self,
+        mut brokers: BTreeMap<i32, (String, u16)>,
+        request: &R,
+    ) -> Result<BTreeMap<i32, Result<R::Response>>> {
+        let ids = brokers.keys().copied().collect();
+        brokers.retain(|id, _| !self.connections.contains_key(id));
+        let probed = self.probe(brokers)?.into_iter();
+        let mut responses = self.call_connected(&ids, request);
+        responses.extend(probed.filter_map(|(id, outcome)| Some((id, Err(outcome.err()?)))));
+        Ok(responses)
     }
 
     /// Whether the open bootstrap connection uses an address that clients on other machines could use too.
@@ -156,6 +177,10 @@ impl Cluster {
     }
 }
 
+fn no_response() -> anyhow::Error {
+    anyhow!("no response within {} s", PROBE_TIMEOUT.as_secs())
+}
+
 fn is_rejection(error: &anyhow::Error) -> bool {
     matches!(
         error.downcast_ref(),
@@ -199,4 +224,35 @@ async fn open_and_ask(
         }
     }
     Err(failure)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::TcpListener;
+
+    use runtime::clock;
+
+    use super::*;
+
+    #[test]
+    fn brokers_that_hang_share_one_timeout() {
+        let hung = [1, 2, 3].map(|id| (id, TcpListener::bind("127.0.0.1:0").unwrap()));
+        let addresses = hung.iter().map(|(id, listener)| {
+            let address = listener.local_addr().unwrap();
+            (*id, (address.ip().to_string(), address.port()))
+        });
+        let route = ConnectOptions {
+            servers: Vec::new(),
+            security: client::Security::default(),
+            client_id: String::new(),
+            local_addresses: Vec::new(),
+        };
+        let mut cluster = Cluster::new(route, Duration::ZERO).unwrap();
+        let began = clock::monotonic();
+        let responses = cluster.call_each(addresses.collect(), &ApiVersionsRequest::default());
+        assert!(clock::monotonic() < began + 3 * PROBE_TIMEOUT);
+        let responses = responses.unwrap().into_values();
+        let errors = Vec::from_iter(responses.map(|response| response.unwrap_err().to_string()));
+        assert_eq!(errors, ["no response within 5 s"; 3]);
+    }
 }

@@ -6,8 +6,9 @@ use protocol::messages::describe_log_dirs_request::DescribeLogDirsRequest;
 use protocol::messages::describe_log_dirs_response::DescribeLogDirsResult;
 
 use super::resources::{BrokerDetails, Disk};
-use crate::broker_status::StatusRequest;
+use crate::broker_status;
 use crate::cluster::Cluster;
+use crate::text::with_causes;
 
 /// Call this right after the probe, whose connections it uses. Leaves out a broker that does not respond.
 pub(super) fn describe(
@@ -18,14 +19,16 @@ pub(super) fn describe(
         topics: Some(Vec::new()),
     };
     let directories = cluster.call_connected(brokers, &without_replicas);
-    let mut statuses = cluster.call_connected(brokers, &StatusRequest { wants_status: true });
-    let details = directories.into_iter().map(|(id, response)| {
-        let json = statuses.remove(&id).and_then(|status| status.status_json);
+    let mut statuses = cluster.call_connected(brokers, &broker_status::REQUEST);
+    let details = directories.into_iter().filter_map(|(id, response)| {
+        let directories = response.ok()?.results.into_iter();
+        let status = broker_status::parse(statuses.remove(&id)?);
         let details = BrokerDetails {
-            disks: response.results.into_iter().filter_map(to_disk).collect(),
-            status: json.and_then(|json| serde_json::from_slice(&json).ok()),
+            disks: directories.filter_map(to_disk).collect(),
+            status_error: status.as_ref().err().map(with_causes),
+            status: status.unwrap_or_default(),
         };
-        (id, details)
+        Some((id, details))
     });
     details.collect()
 }

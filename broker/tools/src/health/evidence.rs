@@ -25,6 +25,8 @@ pub struct Evidence {
     pub throttles: Vec<Throttle>,
     /// Of the brokers that have reported them. Only a report needs these, and no safety check.
     pub details: BTreeMap<i32, BrokerDetails>,
+    /// The brokers in maintenance, if they are known.
+    pub in_maintenance: Option<Vec<i32>>,
     /// The brokers at whose advertised address another node responds.
     pub misaddressed: BTreeSet<i32>,
     /// Whether the cluster was reached at an address that is not a loopback address.

@@ -96,6 +96,7 @@ fn gather_once(cluster: &mut Cluster, purpose: Purpose) -> Result<Evidence> {
     let source = probe_brokers(cluster, &mut evidence)?;
     if purpose == Purpose::Report {
         evidence.details = details::describe(cluster, &serving_brokers(&evidence));
+        evidence.in_maintenance = cluster.brokers_in_maintenance(source).unwrap_or_default();
     }
     evidence.quorum = check_quorum(cluster, source, &serving_brokers(&evidence))?;
     let mut reassignments = None;

@@ -39,6 +39,7 @@ pub enum ProblemKind {
     InternalTopicReplicas,
     MemoryPressure,
     DiskSaturated,
+    UnknownStatus,
     IdleThrottle,
 }
 
@@ -81,6 +82,7 @@ impl ProblemKind {
             Self::InternalTopicReplicas => "internal_topic_replicas",
             Self::MemoryPressure => "memory_pressure",
             Self::DiskSaturated => "disk_saturated",
+            Self::UnknownStatus => "unknown_status",
             Self::IdleThrottle => "idle_throttle",
         }
     }
@@ -101,7 +103,10 @@ impl ProblemKind {
             | Self::LocalAddress
             | Self::InternalTopicReplicas => Severity::Warning,
             // A busy broker serves its clients, and must not hold up a rolling restart.
-            Self::MemoryPressure | Self::DiskSaturated | Self::IdleThrottle => Severity::Notice,
+            Self::MemoryPressure
+            | Self::DiskSaturated
+            | Self::UnknownStatus
+            | Self::IdleThrottle => Severity::Notice,
         };
         Problem {
             kind: self,

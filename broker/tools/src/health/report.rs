@@ -11,7 +11,7 @@ use super::evidence::{
 };
 use super::problem::{Problem, Severity, problems};
 use super::quorum::Controller;
-use super::resources::Disk;
+use super::resources::{BrokerDetails, Disk};
 
 #[derive(Clone, Debug, Serialize)]
 pub struct Report {
@@ -52,9 +52,13 @@ pub struct BrokerReport {
     pub replicas: usize,
     /// That of its fullest log directory.
     pub disk: Option<Disk>,
+    /// Whether it rejects writes to a log directory for lack of space.
+    pub has_full_disk: bool,
     /// Only Millrace reports its version and I/O driver.
     pub version: Option<String>,
     pub io_driver: Option<String>,
+    /// `None` if that is unknown, as without `DescribeConfigs` on the cluster.
+    pub is_in_maintenance: Option<bool>,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -192,8 +196,10 @@ fn brokers(evidence: &Evidence) -> Vec<BrokerReport> {
             leads: 0,
             replicas: 0,
             disk: details.and_then(|details| details.fullest_disk().cloned()),
+            has_full_disk: details.is_some_and(BrokerDetails::has_full_disk),
             version: status.map(|status| status.version.clone()),
             io_driver: status.map(|status| status.io_driver.clone()),
+            is_in_maintenance: (evidence.in_maintenance.as_ref()).map(|ids| ids.contains(&id)),
         }
     };
     let ids = evidence.brokers.keys();

@@ -18,6 +18,8 @@ pub struct BrokerDetails {
     pub disks: Vec<Disk>,
     /// `None` for Apache Kafka.
     pub status: Option<BrokerStatus>,
+    /// Why the status is missing, if its request failed or it is invalid.
+    pub status_error: Option<String>,
 }
 
 /// A log directory and the space of its file system.
@@ -35,11 +37,15 @@ impl Disk {
         100_u64.saturating_sub(free_percent)
     }
 
+    fn is_full(&self, facts: Option<&HealthFacts>) -> bool {
+        self.free_bytes == 0
+            || facts.is_some_and(|facts| facts.full_directories.contains(&self.directory))
+    }
+
     fn problem(&self, broker: i32, facts: &HealthFacts) -> Option<Problem> {
         let reserve = facts.disk_reserve_bytes;
         let headroom = (self.total_bytes / HEADROOM_ONE_IN).min(HEADROOM_BYTES_MAX);
-        let is_full = self.free_bytes == 0 || facts.full_directories.contains(&self.directory);
-        let (kind, text) = if is_full {
+        let (kind, text) = if self.is_full(Some(facts)) {
             (ProblemKind::DiskFull, "rejects writes for lack of space")
         } else if self.free_bytes < reserve.saturating_add(headroom) {
             (ProblemKind::DiskFilling, "is running out of space")
@@ -65,6 +71,11 @@ impl BrokerDetails {
         self.disks.iter().max_by_key(|disk| disk.used_percent())
     }
 
+    pub(super) fn has_full_disk(&self) -> bool {
+        let facts = self.status.as_ref().map(|status| &status.health);
+        self.disks.iter().any(|disk| disk.is_full(facts))
+    }
+
     pub(super) fn problems(&self, broker: i32) -> Vec<Problem> {
         let unknown = BrokerStatus::default();
         let status = self.status.as_ref().unwrap_or(&unknown);
@@ -76,6 +87,11 @@ impl BrokerDetails {
                 "broker {broker} refuses new partitions, groups and transactional ids for lack of memory. Delete unused topics or groups, or give it more memory"
             )));
         }
+        problems.extend(self.status_error.iter().map(|error| {
+            ProblemKind::UnknownStatus.with(format!(
+                "the memory and the disk reserve of broker {broker} were not checked: {error}"
+            ))
+        }));
         let limits = status.limits.iter();
         problems.extend(limits.filter_map(|limit| limit_problem(broker, limit)));
         problems

@@ -11,7 +11,7 @@ use super::{
     Broker, BrokerDetails, BrokerState, ControllerState, Disk, Evidence, ProblemKind, QuorumCheck,
     Removal, Report, Throttle, Topic, obstacles_to,
 };
-use crate::broker_status::{BrokerStatus, Limit, LimitKind};
+use crate::broker_status::{BrokerStatus, Limit, LimitKind, StatusResponse, parse};
 
 const BEGAN_MS: i64 = 50_000;
 const COMMITTED: i64 = 100;
@@ -344,7 +344,12 @@ fn replicas_are_removed_only_if_enough_of_the_others_serve() {
 
 fn with_details(disks: Vec<Disk>, status: Option<BrokerStatus>) -> Evidence {
     let mut evidence = replicated();
-    evidence.details.insert(1, BrokerDetails { disks, status });
+    let details = BrokerDetails {
+        disks,
+        status,
+        status_error: None,
+    };
+    evidence.details.insert(1, details);
     evidence
 }
 
@@ -370,6 +375,8 @@ fn a_disk_is_a_warning_near_its_reserve_and_critical_when_writes_are_rejected() 
     let of_kafka = with_details(vec![disk(1000, 500), disk(1000, 0), disk(10, 9)], None);
     assert_eq!(problem_kinds(&of_kafka), [ProblemKind::DiskFull]);
     assert_eq!(Report::new(&of_kafka).brokers[0].disk, Some(disk(1000, 0)));
+    let brokers = Report::new(&of_kafka).brokers;
+    assert!(brokers[0].has_full_disk && !brokers[1].has_full_disk);
     assert!(obstacles(&of_kafka, 2).is_empty());
 }
 
@@ -422,7 +429,7 @@ fn an_advertised_address_must_suit_the_clients() {
 }
 
 #[test]
-fn one_replica_of_an_internal_topic_is_a_warning_only_if_no_broker_asks_for_it() {
+fn one_replica_of_an_internal_topic_is_a_problem_only_if_no_broker_asks_for_it() {
     let mut by_default = BrokerStatus::default();
     by_default.health.default_replication_factors = [(String::from("__offsets"), 3)].into();
     let warns = |replicas: &[i32], other: Option<BrokerStatus>, brokers: i32| {
@@ -437,4 +444,19 @@ fn one_replica_of_an_internal_topic_is_a_warning_only_if_no_broker_asks_for_it()
     assert!(!warns(&[1, 2], Some(by_default.clone()), 2));
     assert!(!warns(&[1], Some(BrokerStatus::default()), 2), "configured");
     assert!(!warns(&[1], None, 2), "Apache Kafka");
+}
+
+#[test]
+fn an_invalid_status_is_a_notice() {
+    let response = StatusResponse {
+        status_json: Some("{".into()),
+        ..Default::default()
+    };
+    let error = parse(Ok(response)).unwrap_err();
+    let mut evidence = replicated();
+    evidence.details.entry(2).or_default().status_error = Some(error.to_string());
+    let report = Report::new(&evidence);
+    assert!(report.is_healthy);
+    assert_eq!(problem_kinds(&evidence), [ProblemKind::UnknownStatus]);
+    assert!(report.problems[0].message.ends_with("an invalid status"));
 }

@@ -11,6 +11,7 @@ use super::reassign::min_isr::{min_isrs, refused_writes};
 use super::reassign::plan::{plan, removal_by_starting};
 use super::reassign::preview::Preview;
 use super::reassign::printer::{INTERRUPTED, Printer};
+use super::reassign::requests::due_elections;
 use super::reassign::task::{Task, Topics, matches_pattern};
 use super::reassign::{Executor, Outcome, explain};
 use super::sizes::Sizes;
@@ -90,7 +91,7 @@ fn show(
     if let Some(obstacle) = explain::blocked(&plan.blocked) {
         bail!(obstacle);
     }
-    let elections = task.elections(state).len();
+    let elections = due_elections(cluster, task, state).len();
     Preview::new(state, sizes, &plan).print(printer, arguments.pace.pace().rate, elections);
     if arguments.execute {
         return Ok(());

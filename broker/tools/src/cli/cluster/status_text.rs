@@ -146,6 +146,7 @@ fn broker_row(report: &BrokerReport, json: bool) -> Row {
     };
     row.with("version", report.version.clone())
         .with("io_driver", report.io_driver.clone())
+        .with("maintenance", report.is_in_maintenance)
 }
 
 fn controller_row(controller: &Controller) -> Row {

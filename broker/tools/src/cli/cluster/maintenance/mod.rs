@@ -7,12 +7,9 @@ use std::iter;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use config::maintenance::{MAINTENANCE_BROKERS, broker_ids};
+use config::maintenance::MAINTENANCE_BROKERS;
 use controller::configs::{APPEND, SUBTRACT};
 use protocol::error_code::ErrorCode;
-use protocol::messages::describe_configs_request::{
-    DescribeConfigsRequest, DescribeConfigsResource,
-};
 use protocol::messages::incremental_alter_configs_request::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
@@ -146,25 +143,8 @@ fn poll(
 
 fn describe(cluster: &mut Cluster) -> Result<Leadership> {
     let state = describe_assignments(cluster)?;
-    let request = DescribeConfigsRequest {
-        resources: vec![DescribeConfigsResource {
-            resource_type: Kind::Broker as i8,
-            resource_name: String::new(),
-            configuration_keys: Some(vec![MAINTENANCE_BROKERS.to_owned()]),
-        }],
-        ..Default::default()
-    };
-    let in_maintenance = on_capable_broker(&state, |broker| {
-        let response = cluster.call_within(broker, &request, REQUEST_TIMEOUT)?;
-        let result = response.and_then(|mut response| response.results.pop());
-        let mut result = result.context("a broker does not respond")?;
-        check_with_message(result.error_code, result.error_message)?;
-        Ok(match result.configs.pop() {
-            // A broker hides the value of a config that it does not know.
-            Some(config) => config.value.as_deref().map(broker_ids),
-            None => Some(Vec::new()),
-        })
-    })?;
+    let in_maintenance =
+        on_capable_broker(&state, |broker| cluster.brokers_in_maintenance(broker))?;
     Ok(Leadership {
         state,
         in_maintenance,

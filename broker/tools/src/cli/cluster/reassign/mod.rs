@@ -29,7 +29,7 @@ use self::plan::{
     Blocked, Move, Plan, plan, removal_by_cancelling, removal_by_starting, running_moves,
 };
 use self::progress::{Progress, Tracker};
-use self::requests::{alter_reassignments, elect_preferred_leaders};
+use self::requests::{alter_reassignments, due_elections, elect_preferred_leaders};
 use self::schedule::Schedule;
 use self::task::{Task, Topics};
 use self::throttle::Throttle;
@@ -315,7 +315,7 @@ impl Executor {
         plan: &Plan<'_>,
         report: &mut dyn FnMut(Event),
     ) -> Result<bool> {
-        let due = self.task.elections(state);
+        let due = due_elections(cluster, &self.task, state);
         let elections = self.schedule.next_elections(&due);
         if !elections.is_empty() {
             return elect_preferred_leaders(cluster, &elections).map(|()| false);

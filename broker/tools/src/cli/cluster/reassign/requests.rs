@@ -7,9 +7,10 @@ use protocol::messages::alter_partition_reassignments_request::{
 };
 use protocol::messages::elect_leaders_request::{ElectLeadersRequest, TopicPartitions};
 
-use crate::cli::cluster::state::Partition;
+use super::task::Task;
+use crate::cli::cluster::state::{ClusterState, Partition};
 use crate::cluster::error::{check, check_with_message};
-use crate::cluster::{Cluster, TIMEOUT_MS, by_topic};
+use crate::cluster::{ANY, Cluster, TIMEOUT_MS, by_topic};
 
 const PREFERRED_ELECTION: i8 = 0;
 
@@ -64,6 +65,21 @@ pub(crate) fn alter_reassignments<'a>(
         }
     }
     Ok(())
+}
+
+/// The task's elections, without those of a broker in maintenance, which the controller refuses.
+pub(in crate::cli::cluster) fn due_elections<'a>(
+    cluster: &mut Cluster,
+    task: &Task,
+    state: &'a ClusterState,
+) -> Vec<&'a Partition> {
+    let mut due = task.elections(state);
+    if !due.is_empty()
+        && let Ok(Some(in_maintenance)) = cluster.brokers_in_maintenance(ANY)
+    {
+        due.retain(|partition| !in_maintenance.contains(&partition.replicas[0]));
+    }
+    due
 }
 
 /// The result for each partition shows in the next metadata.
