@@ -10,13 +10,29 @@ import pytest
 
 import error_lines
 import paths
-from harness import BROKER, GIB, MIB, TIMEOUT, Cluster, Disk, Fields, Limits, Node, record_batch, wait_until
+from harness import (
+    BROKER,
+    GIB,
+    KIB,
+    MIB,
+    TIMEOUT,
+    Cluster,
+    Disk,
+    Fields,
+    Limits,
+    Node,
+    error_codes,
+    record_batch,
+    wait_until,
+)
 from harness.admin import TRANSACTION
 
 HEALTHY, UNHEALTHY = 0, 3
 STORAGE_ERROR = 56
 OFFSETS, TRANSACTIONS = "__consumer_offsets", "__transaction_state"
 TRANSACTIONS_FACTOR = "transaction.state.log.replication.factor"
+DISK_LIMIT = "millrace.auto.balance.disk.limit.percent"
+THROTTLE = "millrace.auto.balance.throttle.bytes.per.second"
 RESERVE = 64 * MIB
 # Twice the interval of the controller's checks.
 CHECKS_SECONDS = 4
@@ -122,7 +138,7 @@ def replica_counts(cluster: Cluster, topic: str) -> set[int]:
 
 
 def start_standalone(cluster: Cluster, configured: dict[str, int]) -> Node:
-    node = add_broker(cluster, configured)
+    node = add_broker(cluster, {DISK_LIMIT: 100} | configured)  # the disk of this machine may be nearly full
     cluster.admin.coordinator("group")
     cluster.admin.coordinator("producer", TRANSACTION)
     assert replica_counts(cluster, OFFSETS) == replica_counts(cluster, TRANSACTIONS) == {1}
@@ -137,13 +153,39 @@ def test_a_lowered_factor_is_raised_and_a_configured_one_stays(cluster: Cluster,
 
     first = start_standalone(cluster, configured(1))
     add_broker(cluster, configured(2))
-    [message] = wait_for_problems(first, ("internal_topic_replicas", "warning"))
+    [message] = wait_for_problems(first, ("internal_topic_replicas", "notice"))
     assert message.startswith(f"{OFFSETS} has one replica")
+    assert run_status(first, "--wait").returncode == HEALTHY
     add_broker(cluster, configured(3))
     wait_until(lambda: replica_counts(cluster, OFFSETS) == {3}, "the offsets have three replicas in the ISR")
     wait_for_problems(first)
     time.sleep(CHECKS_SECONDS)
     assert replica_counts(cluster, TRANSACTIONS) == {1}
+
+
+def test_a_raise_keeps_the_disk_limit_and_the_throttle_across_a_restart(cluster: Cluster) -> None:
+    configured = {TRANSACTIONS_FACTOR: 1, "offsets.topic.num.partitions": 2}
+    first = start_standalone(cluster, configured | {DISK_LIMIT: 1, THROTTLE: KIB})
+    cluster.admin.create_topic("events", 50)
+    partitions = [{"partition_index": index, "committed_metadata": os.urandom(2000).hex()} for index in range(50)]
+    commit = {"group_id": "group", "topics": [{"name": "events", "partitions": partitions}]}
+    for _ in range(100):
+        wait_until(lambda: not error_codes(cluster.admin.call("OffsetCommit", 8, commit)), "the offsets are committed")
+    add_broker(cluster, configured)
+    add_broker(cluster, configured)
+    wait_until(lambda: first.log_lines(f"raise {DISK_LIMIT}"), "the disk limit is logged")
+    wait_for_problems(first, ("internal_topic_replicas", "warning"))
+
+    cluster.admin.alter_brokers({DISK_LIMIT: 100})
+    wait_until(lambda: rows(first, "move"), "the raise starts")
+    time.sleep(CHECKS_SECONDS)
+    assert rows(first, "move")
+    assert {int(row["value"]) for row in rows(first, "throttle") if row["resource_type"] == "broker"} == {KIB}
+
+    first.restart()
+    cluster.admin.alter_brokers({THROTTLE: GIB})
+    wait_until(lambda: replica_counts(cluster, OFFSETS) == {3}, "the offsets have three replicas in the ISR")
+    wait_until(lambda: not rows(first, "throttle"), "the throttles are removed")
 
 
 @pytest.mark.long

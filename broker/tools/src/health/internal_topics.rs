@@ -9,7 +9,7 @@ use config::Settings;
 use metadata::image::PartitionImage;
 
 use super::evidence::Evidence;
-use super::problem::{Problem, ProblemKind};
+use super::problem::{Problem, ProblemKind, Severity};
 use crate::broker_status::BrokerStatus;
 
 /// The internal topics whose replication factor a standalone node with these settings lowers, each with its default.
@@ -39,7 +39,8 @@ pub(crate) fn agreed_default<'a>(
     factors.min().flatten().copied()
 }
 
-/// One replica is all that a single broker can have, so that is no problem.
+/// One replica is all that a single broker can have, so that is no problem. With fewer brokers than the default it is only
+/// a notice, because waiting does not help.
 pub(super) fn problems(evidence: &Evidence) -> Vec<Problem> {
     if evidence.brokers.len() < 2 {
         return Vec::new();
@@ -54,9 +55,13 @@ pub(super) fn problems(evidence: &Evidence) -> Vec<Problem> {
         if let Some(factor) = agreed_default(name, statuses)
             && topic.partitions().any(|(_, one)| has_one_copy(one))
         {
-            problems.push(ProblemKind::InternalTopicReplicas.with(format!(
-                "{name} has one replica instead of the default of {factor}: the controller adds replicas once {factor} brokers are registered and all are running. For a smaller cluster, configure the topic's replication factor"
-            )));
+            let mut problem = ProblemKind::InternalTopicReplicas.with(format!(
+                "{name} has one replica instead of the default of {factor}: the controller adds replicas once {factor} brokers are registered and running, within millrace.auto.balance.disk.limit.percent. For a smaller cluster, configure the topic's replication factor"
+            ));
+            if evidence.brokers.len() < factor {
+                problem.severity = Severity::Notice;
+            }
+            problems.push(problem);
         }
     }
     problems

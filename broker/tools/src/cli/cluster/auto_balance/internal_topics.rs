@@ -1,23 +1,25 @@
 //! Gives the internal topics that a standalone node has created with one replica their default replication factor, once
 //! the cluster has enough brokers. Shell.
 //!
-//! The topics are usually small, so all reassignments start at once and without a throttle. The controller completes them, and
-//! nothing is left for its successor to clean up.
+//! It uses the throttle and the disk limit of automatic balancing. The next active controller recognizes an unfinished run
+//! by its throttles.
 
 use std::collections::BTreeMap;
 
-use anyhow::{Result, ensure};
-use metadata::image::ClusterImage;
-use planner::Goal;
+use anyhow::{Result, bail};
+use config::balancing::BalancingSettings;
+use metadata::image::{ClusterImage, ConfigResource};
+use planner::{Goal, Obstacle};
 
-use super::Balancer;
+use super::{Balancer, log};
 use crate::broker_status;
-use crate::cli::cluster::describe::{describe_assignments, describe_sizes};
-use crate::cli::cluster::reassign::plan::plan;
-use crate::cli::cluster::reassign::requests::alter_reassignments;
 use crate::cli::cluster::reassign::task::{Task, Topics};
+use crate::cli::cluster::reassign::throttle_values::{REPLICAS, has_only_sole_sources};
+use crate::cli::cluster::reassign::{Event, Executor, Outcome, Pace, STALL_TIMEOUT, Steering};
 use crate::cluster::Cluster;
 use crate::health::{agreed_default, default_replication_factors};
+
+pub(super) const RAISING: &str = "raising the replication factor of an internal topic";
 
 /// For each topic whose replication factor a broker has configured, the epochs of the brokers at that time. The setting
 /// can change only with a restart.
@@ -29,11 +31,12 @@ impl Balancer<'_> {
             return Ok(());
         };
         let epochs = Vec::from_iter(image.brokers.values().map(|broker| broker.epoch));
+        let settings = self.settings_in(&image);
         for (topic, factor) in default_replication_factors(self.settings) {
             if !is_due(&image, &topic, factor) || configured.get(&topic) == Some(&epochs) {
                 continue;
             }
-            if !Topics::Except(self.settings_in(&image).excluded_topics).includes(&topic) {
+            if is_excluded(&settings, &topic) {
                 continue;
             }
             let cluster = &mut self.connect(&image)?;
@@ -42,43 +45,74 @@ impl Balancer<'_> {
                 statuses.push(broker_status::describe(cluster, *id)?);
             }
             if agreed_default(&topic, statuses.iter().map(Option::as_ref)) == Some(factor) {
-                add_replicas(cluster, &topic, factor)?;
+                self.add_replicas(cluster, &settings, &topic, factor)?;
             } else {
                 configured.insert(topic, epochs.clone());
             }
         }
         Ok(())
     }
+
+    /// An operator has chosen the replicas of a partition that has more than one.
+    fn add_replicas(
+        &self,
+        cluster: &mut Cluster,
+        settings: &BalancingSettings,
+        topic: &str,
+        factor: usize,
+    ) -> Result<()> {
+        let task = Task {
+            topics: Topics::Unreplicated(topic.to_owned()),
+            disk_limit: Some(settings.disk_limit),
+            ..Task::new(Goal::ReplicationFactor(factor))
+        };
+        let pace = Pace {
+            rate: Some(settings.throttle),
+            stall_timeout: STALL_TIMEOUT,
+        };
+        let mut steer = || match (self.active_image)().map(|image| self.settings_in(&image)) {
+            Some(current) if current == *settings => Steering::Continue,
+            Some(current) if is_excluded(&current, topic) => Steering::Stop,
+            Some(_) | None => Steering::Abandon,
+        };
+        let mut logged_at = None;
+        let mut report = |event| {
+            if matches!(event, Event::Stopping) {
+                tracing::info!(%topic, "the internal topic was excluded; waiting for its reassignments");
+            } else {
+                log(RAISING, event, &mut logged_at);
+            }
+        };
+        tracing::info!(%topic, replication_factor = factor, throttle = settings.throttle, "{RAISING} to its default");
+        match Executor::new(task, pace).run(cluster, &mut steer, &mut report)? {
+            Outcome::Complete { .. } | Outcome::Interrupted => Ok(()),
+            Outcome::Blocked(blocked)
+                if blocked
+                    .iter()
+                    .any(|one| one.obstacle == Obstacle::DiskLimit) =>
+            {
+                bail!(
+                    "too few brokers have room for {topic}: add disk space, or raise millrace.auto.balance.disk.limit.percent"
+                )
+            }
+            Outcome::Blocked(_) => {
+                bail!("fewer than {factor} brokers accept new replicas of {topic}")
+            }
+        }
+    }
+}
+
+fn is_excluded(settings: &BalancingSettings, topic: &str) -> bool {
+    !Topics::Except(settings.excluded_topics.clone()).includes(topic)
 }
 
 /// A broker that is down cannot report whether it has the factor configured.
 fn is_due(image: &ClusterImage, topic: &str, factor: usize) -> bool {
     let mut partitions = image.topic(topic).into_iter().flat_map(|of| &of.partitions);
+    let [leaders, _] = REPLICAS;
+    let throttled = image.configs.value(&ConfigResource::topic(topic), leaders);
     image.brokers.len() >= factor
         && image.brokers.values().all(|broker| broker.is_active())
-        && partitions.any(|partition| partition.replicas.len() == 1)
-}
-
-fn add_replicas(cluster: &mut Cluster, topic: &str, factor: usize) -> Result<()> {
-    let task = Task {
-        topics: Topics::Only(vec![topic.to_owned()]),
-        ..Task::new(Goal::ReplicationFactor(factor))
-    };
-    let state = describe_assignments(cluster)?;
-    let mut plan = plan(&state, &describe_sizes(cluster, &state)?, &task);
-    ensure!(
-        plan.blocked.is_empty(),
-        "fewer than {factor} brokers accept new replicas of {topic}"
-    );
-    // An operator has chosen the replicas of any other partition.
-    plan.pending
-        .retain(|planned| planned.partition.replicas.len() == 1);
-    let partitions = plan.pending.len();
-    let targets = plan.pending.into_iter();
-    let targets = targets.map(|planned| (planned.partition, Some(planned.replicas)));
-    alter_reassignments(cluster, targets, true)?;
-    if partitions > 0 {
-        tracing::info!(%topic, partitions, replication_factor = factor, "raising the replication factor of an internal topic to its default");
-    }
-    Ok(())
+        && (partitions.any(|partition| partition.replicas.len() == 1)
+            || throttled.is_some_and(has_only_sole_sources))
 }

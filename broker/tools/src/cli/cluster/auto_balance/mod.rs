@@ -19,7 +19,7 @@ use planner::Goal;
 use runtime::clock;
 use security::SharedSecurity;
 
-use self::internal_topics::Configured;
+use self::internal_topics::{Configured, RAISING};
 use self::trigger::{Stability, Step, next_step};
 use super::reassign::task::{Task, Topics};
 use super::reassign::{Event, Executor, Outcome, Pace, STALL_TIMEOUT, Steering};
@@ -51,10 +51,9 @@ pub fn balance_automatically(
     let (mut raising, mut balancing) = (Backoff::default(), Backoff::default());
     loop {
         thread::sleep(CHECK_INTERVAL);
-        raising.run(
-            "raising the replication factor of an internal topic",
-            || balancer.raise_replication_factors(&mut configured),
-        );
+        raising.run(RAISING, || {
+            balancer.raise_replication_factors(&mut configured)
+        });
         balancing.run("automatic balancing", || balancer.check());
     }
 }
@@ -183,7 +182,7 @@ impl Balancer<'_> {
             steering
         };
         let mut logged_at = None;
-        let mut report = |event| log(event, &mut logged_at);
+        let mut report = |event| log("automatic balancing", event, &mut logged_at);
         Executor::new(task, pace).run(cluster, &mut steer, &mut report)
     }
 
@@ -234,7 +233,7 @@ fn record(cluster: &mut Cluster, balanced: &BTreeSet<i32>) -> Result<()> {
     cluster.alter_configs(Kind::Broker, "", [(BALANCED_BROKERS.to_owned(), list)])
 }
 
-fn log(event: Event, progress_logged_at: &mut Option<Duration>) {
+fn log(activity: &str, event: Event, progress_logged_at: &mut Option<Duration>) {
     match event {
         Event::Progress(progress) => {
             let now = clock::monotonic();
@@ -247,11 +246,11 @@ fn log(event: Event, progress_logged_at: &mut Option<Duration>) {
                     bytes_copied = progress.bytes_copied,
                     bytes_left = progress.bytes_left,
                     seconds_left = progress.seconds_left,
-                    "automatic balancing in progress"
+                    "{activity} in progress"
                 );
             }
         }
-        Event::Warning(text) => tracing::warn!("automatic balancing: {text}"),
+        Event::Warning(text) => tracing::warn!("{activity}: {text}"),
         Event::Stopping => {
             tracing::info!(
                 "automatic balancing was disabled, or its new brokers have left; waiting for its reassignments"

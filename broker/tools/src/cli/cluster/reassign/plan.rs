@@ -233,7 +233,9 @@ fn partitions(state: &ClusterState, sizes: &Sizes, task: &Task) -> Vec<planner::
                 replicas: partition.target_replicas().collect(),
                 lagging: lagging.collect(),
                 bytes: sizes.of_partition(partition),
-                is_fixed: is_excluded || partition.is_reassigning(),
+                is_fixed: is_excluded
+                    || task.topics.spares(partition)
+                    || partition.is_reassigning(),
             }
         }));
     }
@@ -247,6 +249,7 @@ mod tests {
     use planner::Goal;
 
     use super::*;
+    use crate::cli::cluster::reassign::task::Topics;
 
     fn plan<'a>(state: &'a ClusterState, goal: &Goal) -> Plan<'a> {
         super::plan(state, &Sizes::default(), &Task::new(goal.clone()))
@@ -321,6 +324,18 @@ mod tests {
         let task = Task::new(move_to(&[2, 3, 4], false));
         let reason = task.reason_to_wait(&state, &Sizes::default()).unwrap();
         assert!(reason.starts_with("broker 2, 4 is not available"));
+    }
+
+    #[test]
+    fn a_raise_of_unreplicated_partitions_spares_the_others() {
+        let state = ClusterState::example(&[None; 3], &[&[1, 2], &[1]]);
+        let task = Task {
+            topics: Topics::Unreplicated(String::from("t")),
+            ..Task::new(Goal::ReplicationFactor(3))
+        };
+        let pending = super::plan(&state, &Sizes::default(), &task).pending;
+        let names = Vec::from_iter(pending.iter().map(|planned| planned.partition.name()));
+        assert_eq!(names, ["t-1"]);
     }
 
     #[test]

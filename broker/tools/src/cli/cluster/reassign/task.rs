@@ -24,6 +24,8 @@ pub(crate) enum Topics {
     Only(Vec<String>),
     /// All but those that match one of these patterns; see [`matches_pattern`].
     Except(Vec<String>),
+    /// Only the partitions of this topic that have one replica.
+    Unreplicated(String),
 }
 
 impl Topics {
@@ -33,7 +35,13 @@ impl Topics {
             Self::Except(patterns) => !patterns
                 .iter()
                 .any(|pattern| matches_pattern(pattern, topic)),
+            Self::Unreplicated(name) => name == topic,
         }
+    }
+
+    /// Whether a partition must stay as it is, although its topic is included.
+    pub(super) fn spares(&self, partition: &Partition) -> bool {
+        matches!(self, Self::Unreplicated(_)) && partition.replicas.len() > 1
     }
 }
 
@@ -74,7 +82,7 @@ impl Task {
     }
 
     /// The partitions whose preferred leader is to be elected at the end, and could be.
-    pub(crate) fn elections<'a>(&self, state: &'a ClusterState) -> Vec<&'a Partition> {
+    pub(super) fn elections<'a>(&self, state: &'a ClusterState) -> Vec<&'a Partition> {
         if matches!(self.goal, Goal::Drain { .. } | Goal::MoveTo { .. }) {
             return Vec::new();
         }

@@ -14,7 +14,7 @@ pub(crate) const RATES: [&str; 2] = [
     "follower.replication.throttled.rate",
 ];
 /// The topic configs for the leader's side and the follower's.
-pub(super) const REPLICAS: [&str; 2] = [
+pub(crate) const REPLICAS: [&str; 2] = [
     "leader.replication.throttled.replicas",
     "follower.replication.throttled.replicas",
 ];
@@ -48,6 +48,13 @@ pub(super) fn throttles(own: &Entries, running: &Move<'_>) -> bool {
     let [_, followers] = own;
     let is_listed = |broker| followers.contains(&entry(running, broker));
     running.copies() && running.destinations().all(is_listed)
+}
+
+/// Whether the list for the leader's side has own entries, and only for partitions that are copied from their sole replica.
+pub(crate) fn has_only_sole_sources(leaders: &str) -> bool {
+    let own = own_entries(leaders);
+    let partitions: BTreeSet<_> = own.iter().map(|entry| entry.split(':').next()).collect();
+    !own.is_empty() && partitions.len() == own.len()
 }
 
 fn entry(planned: &Move<'_>, broker: i32) -> String {
