@@ -1,19 +1,17 @@
 """A running broker moves replicas between its shards when they stay uneven, and only then."""
 
-import contextlib
-import os
 import subprocess
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 
 import pytest
 
 import paths
-from harness import BROKER, KIB, Background, Cluster, Node, VerifiedLoad, produce_request, record_batch, wait_until
-from harness.connection import MESSAGES, PRODUCE_VERSION, error_codes
+from harness import BROKER, Cluster, Node, VerifiedLoad, record_batch, wait_until
+from harness.raw_load import flooding
 
 ENABLE, DELAY = "millrace.shard.balance.enable", "millrace.shard.balance.delay.ms"
-MOVED = "millrace_shard_moved_replicas_total"
+MOVED, BUSY = "millrace_shard_moved_replicas_total", "millrace_shard_busy_seconds_total"
 LONGER_THAN_A_CHECK = 6
 HOUR_MS = 3_600_000
 SMALL_LOGS = {"retention.bytes": 1 << 24, "segment.bytes": 1 << 24, "file.delete.delay.ms": 0}
@@ -44,23 +42,6 @@ def leaders_by_shard(cluster: Cluster, node: Node, topic: str) -> list[int]:
     return [shards.count(shard) for shard in range(len(node.metrics().values(MOVED)))]
 
 
-@contextlib.contextmanager
-def saturating(node: Node, topic: str, partitions: list[int]) -> Iterator[None]:
-    """Gives the partitions the same load, as much as the node takes. Fails on any error."""
-    batches = dict.fromkeys(partitions, record_batch([os.urandom(4 * KIB)]))
-    request = MESSAGES["request", 0].encode(produce_request(topic, batches), PRODUCE_VERSION)
-    with node.connect() as connection:
-
-        def step() -> None:
-            connection.send("Produce", PRODUCE_VERSION, request)
-            assert not error_codes(connection.receive())
-
-        for _ in range(32):
-            connection.send("Produce", PRODUCE_VERSION, request)
-        with Background(step):
-            yield
-
-
 def test_leaders_are_evened_out_after_a_reassignment(cluster: Cluster) -> None:
     first, second = cluster.start(2, settings={ENABLE: False, DELAY: 0})
     cluster.admin.create_topic("t", assignment=[[first.id]] * 8)
@@ -86,7 +67,9 @@ def test_three_brokers_grow_to_five(cluster: Cluster) -> None:
     with VerifiedLoad(cluster, "t", 2000) as load:
         load.wait_for_progress(5000)
         cluster.start(2, roles=BROKER, shards=4, settings={DELAY: 10_000})
-        subprocess.run([paths.MILLRACE, "cluster", "balance", "-b", cluster.bootstrap, "--execute"], check=True)
+        subprocess.run(
+            [paths.MILLRACE, "cluster", "balance", "-b", cluster.bootstrap, "--execute", "--disk-limit=100"], check=True
+        )
         wait_until(lambda: not moves_within(cluster, 20), "the moves have ended")
     moves = [line for node in cluster.brokers for line in node.log_lines("moved replica")]
     leaders = [leaders_by_shard(cluster, node, "t") for node in cluster.brokers]
@@ -100,7 +83,8 @@ def test_two_hot_partitions_are_separated(cluster: Cluster) -> None:
     [node] = cluster.start(shards=4, settings=FREQUENT_RETENTION)
     cluster.admin.create_topic("t", 8, configs=SMALL_LOGS)
     hot = [partition for partition, shard in shards_of(node, "t", range(8)).items() if shard == 3]
-    with saturating(node, "t", hot):
+    batches = dict.fromkeys(hot, record_batch([b"x" * 30]))
+    with flooding(node, "first", batches), flooding(node, "second", batches):
         wait_until(lambda: node.metric(MOVED) == 1, "a hot partition has moved")
         wait_until(lambda: node.metric(MOVED) == 2, "an idle partition has taken its place")
     print(*node.log_lines("moved replica"), sep="\n")
@@ -111,9 +95,9 @@ def test_two_hot_partitions_are_separated(cluster: Cluster) -> None:
 
 @pytest.mark.long
 def test_an_even_load_causes_no_move(cluster: Cluster) -> None:
-    cluster.start(3, shards=4, settings={DELAY: 0, **FREQUENT_RETENTION})
+    cluster.start(3, shards=4, settings={DELAY: 15_000, **FREQUENT_RETENTION})
     cluster.admin.create_topic("t", 18, configs=SMALL_LOGS)
-    with contextlib.ExitStack() as loads:
-        for node, led in cluster.admin.leaders("t").items():
-            loads.enter_context(saturating(node, "t", led))
-        assert not moves_within(cluster, 60)
+    cluster.bench("production-lz4", "--topic", "t", "--duration", "60s")
+    busy = [seconds / 60 for node in cluster.brokers for seconds in node.metrics().values(BUSY)]
+    print(f"the shards were busy for {min(busy):.0%} to {max(busy):.0%} of the time")
+    assert max(busy) > 0.3 and not any(node.metric(MOVED) for node in cluster.brokers)

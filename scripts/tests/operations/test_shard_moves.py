@@ -80,7 +80,11 @@ def test_remote_segments_are_copied_once_and_read_on_every_shard(cluster: Cluste
         for _ in range(segments):
             assert not connection.produce("t", 0, batch)["error_code"]
             wait_for_moves(node, 1)
-        wait_until(lambda: not any(log.stat().st_size for log in node.data.glob("t-0/*.log")), "no record is local", retry_on=(OSError,))
+        wait_until(
+            lambda: not any(log.stat().st_size for log in node.data.glob("t-0/*.log")),
+            "no record is local",
+            retry_on=(OSError,),
+        )
         for offset in range(segments):
             wait_for_moves(node, 1)
             wait_until(lambda at=offset: connection.fetch("t", {0: at})[0]["records"], f"offset {offset} is read")

@@ -1,33 +1,27 @@
 """`millrace top` names what limits a broker and who causes it, and names nothing on a cluster with room."""
 
-import contextlib
 import json
 import os
-import struct
 import subprocess
 import time
-from collections.abc import Iterator
 
 import pytest
 
 import paths
 from harness import (
     KIB,
-    MIB,
     Background,
     Cluster,
     Disk,
     Fields,
     Limits,
-    Node,
     VerifiedLoad,
     error_codes,
     fetch_request,
-    produce_request,
     record_batch,
     wait_until,
 )
-from harness.connection import MESSAGES, PRODUCE_VERSION
+from harness.raw_load import flooding, producing
 
 NAMED_WITHIN_SECONDS = 30
 WINDOW_SECONDS = 9
@@ -35,7 +29,6 @@ TINY = record_batch([b"x" * 30])
 # In a CPU cgroup of its own the node waits less for a core on a busy machine, which would hide the limit of the disk.
 OWN_DISK = Limits(disk=Disk(), cores=2)
 RELAXED = {"millrace.durability": "relaxed"}
-PRODUCE = MESSAGES["request", 0]
 
 
 def run(cluster: Cluster, *arguments: str) -> str:
@@ -63,32 +56,6 @@ def named(cluster: Cluster, kind: str, broker: int = 1) -> Fields:
         return wait_until(find, f"top names {kind}", NAMED_WITHIN_SECONDS)
     finally:
         print(f"after {time.monotonic() - began:.0f} s: {status}\n{top(cluster)}")
-
-
-@contextlib.contextmanager
-def producing(node: Node, client_id: str, batches: dict[int, bytes], in_flight: int = 4) -> Iterator[None]:
-    """Sends the same request to topic `t` as fast as the node takes it, at little cost to the client."""
-    request = PRODUCE.encode(produce_request("t", batches), PRODUCE_VERSION)
-    with node.connect(client_id=client_id) as connection:
-
-        def step() -> None:
-            connection.send("Produce", PRODUCE_VERSION, request)
-            assert not error_codes([connection.receive()])
-
-        for _ in range(in_flight - 1):
-            connection.send("Produce", PRODUCE_VERSION, request)
-        with Background(step):
-            yield
-
-
-@contextlib.contextmanager
-def flooding(node: Node, client_id: str, batches: dict[int, bytes]) -> Iterator[None]:
-    """Like `producing` with acks=0, so that neither the client nor the disk's latency is the limit."""
-    header = struct.pack(">hhih", PRODUCE.key, PRODUCE_VERSION, 0, len(client_id)) + client_id.encode() + b"\0"
-    request = header + PRODUCE.encode(produce_request("t", batches, acks=0), PRODUCE_VERSION)
-    burst = (struct.pack(">i", len(request)) + request) * (MIB // len(request))
-    with node.connect() as connection, Background(lambda: connection.socket.sendall(burst)):
-        yield
 
 
 def test_clients_and_partitions_are_listed_without_a_quota(cluster: Cluster) -> None:

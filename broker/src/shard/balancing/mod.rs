@@ -21,7 +21,7 @@ use self::rules::{Cause, Move, Planner, Replica, ShardLoad};
 use crate::coordinator_runtime::partition_name;
 use crate::load;
 use crate::shard::Shard;
-use crate::shard::moves::move_replica;
+use crate::shard::moves::{is_movable, move_replica};
 
 /// The shard that balances, for all.
 const BALANCER: usize = 0;
@@ -85,7 +85,7 @@ async fn propose(shard: &Rc<Shard>, history: &mut History) -> BTreeMap<Cause, Mo
     history.expire(|id| weights.contains_key(&id), clock::monotonic());
     let mut planner = Planner::new(shards, history.restrictions(clock::monotonic()));
     let (image, mut pieces) = (shard.image(), shard.long_work.pieces());
-    for topic in image.topics.iter().filter(|topic| !topic.internal) {
+    for topic in image.topics.iter().filter(|topic| is_movable(topic)) {
         pieces.spend(1 + topic.partitions.len()).await;
         let is_reassigned = topic.partitions.iter().any(|partition| {
             !partition.adding_replicas.is_empty() || !partition.removing_replicas.is_empty()

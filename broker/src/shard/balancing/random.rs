@@ -9,7 +9,7 @@ use runtime::tasks;
 use super::replicas_of;
 use crate::coordinator_runtime::partition_name;
 use crate::shard::Shard;
-use crate::shard::moves::move_replica;
+use crate::shard::moves::{is_movable, move_replica};
 
 /// Waits for about `interval` between two moves.
 pub(crate) async fn run(shard: Rc<Shard>, interval: Duration, continues: impl Fn() -> bool) {
@@ -18,7 +18,7 @@ pub(crate) async fn run(shard: Rc<Shard>, interval: Duration, continues: impl Fn
     while continues() && !shard.stop.is_requested() {
         tasks::sleep(interval.mul_f64(below(200) as f64 / 100.0)).await;
         let image = shard.image();
-        let topics = image.topics.iter().filter(|topic| !topic.internal);
+        let topics = image.topics.iter().filter(|topic| is_movable(topic));
         let all: Vec<_> = topics
             .flat_map(|topic| replicas_of(&shard, topic, &BTreeMap::new()))
             .collect();

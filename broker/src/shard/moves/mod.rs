@@ -22,7 +22,7 @@ use futures_lite::future;
 use protocol::partition_id::PartitionId;
 use runtime::{clock, tasks};
 
-pub(crate) use self::obstacle::Obstacle;
+pub(crate) use self::obstacle::{Obstacle, is_movable};
 pub(crate) use self::state::Moves;
 pub(crate) use self::target::resume;
 use crate::coordinator_runtime::partition_name;

@@ -2,6 +2,8 @@
 
 use std::io;
 
+use config::internal_topics::REMOTE_LOG_METADATA_TOPIC;
+use metadata::image::TopicImage;
 use protocol::partition_id::PartitionId;
 
 use crate::disks::locate;
@@ -16,6 +18,12 @@ pub(crate) enum Obstacle {
     State(&'static str),
     #[error("its log cannot be flushed: {0}")]
     Flush(#[from] io::Error),
+}
+
+/// A coordinator that was loaded twice in one epoch could not fence the writes of its first instance. Tiered storage reads
+/// its metadata without waiting for moves.
+pub(crate) fn is_movable(topic: &TopicImage) -> bool {
+    !topic.internal && &*topic.name != REMOTE_LOG_METADATA_TOPIC
 }
 
 fn first_of<const N: usize>(conditions: [(bool, &'static str); N]) -> Result<(), Obstacle> {
@@ -45,13 +53,12 @@ pub(super) fn check_replica(
     check_shard(shard, id, shard.index)?;
     let (image, log) = (shard.image(), partition.log());
     let is_open = (shard.partitions.get(id)).is_some_and(|open| std::ptr::eq(&*open, partition));
-    let is_internal = (image.topic_by_id(id.topic_id)).is_some_and(|topic| topic.internal);
+    let is_internal = (image.topic_by_id(id.topic_id)).is_some_and(|topic| !is_movable(topic));
     let has_proposal = partition.with_followers(|followers, _| followers.proposed_isr().is_some());
     let is_healing = log.is_corrupt() || shard.healing.is_tracking(id);
     first_of([
         (!is_open || log.has_failed(), "it is offline"),
-        // A coordinator that was loaded twice in one epoch could not fence the writes of its first instance.
-        (is_internal, "it belongs to a coordinator"),
+        (is_internal, "its topic is internal"),
         // Its locks on records are only in memory.
         (shard.shares.consumes(id), "a share group consumes it"),
         (
