@@ -1,15 +1,22 @@
 """`millrace cluster maintenance` keeps leadership off a broker, except where a partition would be offline."""
 
 import json
+import os
+import shutil
 import subprocess
+import time
 
 import pytest
 
+import error_lines
 import paths
-from harness import BROKER, CONTROLLER, TIMEOUT, Cluster, KafkaNode, VerifiedLoad, wait_until
+from harness import BROKER, CONTROLLER, GIB, MIB, TIMEOUT, Cluster, Disk, KafkaNode, Limits, VerifiedLoad, wait_until
 from harness.admin import TIMEOUT_MS
 
 STILL_LEADS = 3
+RESERVE = 64 * MIB
+# What a command waits for a response, unless it skips a broker that hangs.
+REQUEST_SECONDS = 30
 PREFERRED_LEADER_NOT_AVAILABLE = 80
 REBALANCING = {"auto.leader.rebalance.enable": True, "leader.imbalance.check.interval.seconds": 1}
 
@@ -90,6 +97,36 @@ def test_a_broker_in_maintenance_leads_what_no_other_can(cluster):
     maintenance(drained, "start", other.id)
     assert [row["id"] for row in rows(maintenance(drained, "list"), "broker")] == [1, 2]
     assert "no broker 9; there are 1, 2" in maintenance(drained, "start", 9, status=1).stderr
+
+
+def test_a_replica_on_a_full_disk_is_not_waited_for(cluster):
+    drained = cluster.add()
+    full = cluster.add(BROKER, limits=Limits(disk=Disk(size=GIB)), settings={"millrace.disk.reserve.bytes": RESERVE})
+    cluster.start(shards=1)
+    full.expect_errors(*error_lines.FULL_DISK)
+    cluster.admin.create_topic("pair", assignment=[[2, 1]])
+    cluster.fill("pair", 1)
+    with full.data.with_name("filler").open("wb") as file:
+        os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(full.data).free - RESERVE // 2)
+    wait_until(lambda: leaders(cluster, "pair") == [drained.id], "the full broker gives up its leadership")
+    wait_for_isr(cluster, "pair", {1, 2})
+    [remaining] = rows(maintenance(drained, "start", drained.id, status=STILL_LEADS), "partition")
+    assert "on full or failed disks" in remaining["reason"]
+    maintenance(drained, "end", full.id)
+
+
+@pytest.mark.long
+def test_a_hung_broker_is_skipped_as_a_server_and_named_as_a_successor(cluster):
+    drained, hung = cluster.add(), cluster.add(BROKER)
+    cluster.start(shards=1, settings={"broker.session.timeout.ms": 120_000, "replica.lag.time.max.ms": 120_000})
+    cluster.admin.create_topic("pair", assignment=[[1, 2]])
+    with hung.paused():
+        command = [paths.MILLRACE, "cluster", "maintenance", "list", "-b", f"{hung.address},{drained.address}"]
+        began = time.monotonic()
+        subprocess.run(command, capture_output=True, timeout=TIMEOUT, check=True)
+        assert time.monotonic() - began < REQUEST_SECONDS
+        warnings = maintenance(drained, "start", drained.id).stderr
+        assert "broker 2 has taken over partitions, but does not respond" in warnings
 
 
 def test_the_status_shows_maintenance_and_balancing_respects_it(cluster):

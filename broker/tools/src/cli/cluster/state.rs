@@ -89,6 +89,8 @@ pub(crate) struct Partition {
     pub(crate) leader: Option<i32>,
     pub(crate) replicas: Vec<i32>,
     pub(crate) isr: Vec<i32>,
+    /// The replicas that cannot lead. One on a full disk is among them, although it may be in the ISR.
+    pub(crate) offline: Vec<i32>,
     /// The replicas that a reassignment is adding; `removing` has those that it is removing.
     pub(crate) adding: Vec<i32>,
     pub(crate) removing: Vec<i32>,
@@ -167,6 +169,7 @@ impl ClusterState {
                         })
                         .clone(),
                     isr: partition.isr_nodes.clone(),
+                    offline: partition.offline_replicas.clone(),
                     adding: moving
                         .map(|reassignment| reassignment.adding_replicas.clone())
                         .unwrap_or_default(),

@@ -1,5 +1,7 @@
 //! What the brokers in maintenance still lead, and why. Pure.
 
+use std::collections::BTreeSet;
+
 use crate::cli::cluster::state::{ClusterState, Partition};
 use crate::cli::row::{Row, table};
 use crate::text::join;
@@ -29,20 +31,34 @@ impl Leadership {
             is_available
                 && partition.replicas.first() == Some(&id)
                 && partition.isr.contains(&id)
+                && !partition.offline.contains(&id)
                 && partition.leader != Some(id)
         })
+    }
+
+    /// The brokers that now lead what broker `id` led `before`.
+    pub(super) fn successors(&self, before: &Self, id: i32) -> BTreeSet<i32> {
+        let led: BTreeSet<_> = before.led_by(id).map(Partition::id).collect();
+        let partitions = self.state.partitions.iter();
+        let leaders = partitions
+            .filter(|partition| led.contains(&partition.id()))
+            .filter_map(|partition| partition.leader);
+        leaders.filter(|leader| *leader != id).collect()
     }
 
     /// Why leadership cannot move now.
     fn obstacle(&self, partition: &Partition) -> Option<&'static str> {
         let is_follower = |id: &&i32| Some(**id) != partition.leader;
-        let mut in_sync = partition.isr.iter().filter(is_follower).peekable();
+        let in_sync = || partition.isr.iter().filter(is_follower);
+        let is_in_maintenance = |id: &i32| self.in_maintenance.contains(id);
         if partition.replicas.len() == 1 {
             Some("no other replica")
-        } else if in_sync.peek().is_none() {
+        } else if in_sync().next().is_none() {
             Some("no other in-sync replica")
-        } else if in_sync.all(|id| self.in_maintenance.contains(id)) {
+        } else if in_sync().all(is_in_maintenance) {
             Some("the other in-sync replicas are in maintenance")
+        } else if in_sync().all(|id| is_in_maintenance(id) || partition.offline.contains(id)) {
+            Some("the replicas that could take over are on full or failed disks")
         } else {
             None
         }

@@ -68,10 +68,17 @@ fn start(cluster: &mut Cluster, arguments: &MaintenanceArguments) -> Result<u8> 
     alter_list(cluster, &before.state, APPEND, id)?;
     let after = poll(cluster, arguments, |_, now| Ok(now.is_drained(id)))?;
     // The broker may lead partitions that ACLs hide.
-    describe_sizes(cluster, &after.state)
-        .and_then(|sizes| check_topics_visible(cluster, &after.state, &sizes))
+    let sizes = describe_sizes(cluster, &after.state)
+        .and_then(|sizes| check_topics_visible(cluster, &after.state, &sizes).map(|()| sizes))
         .with_context(|| format!("broker {id} is in maintenance, but what it leads is unknown"))?;
     print(&after.text(&[id], arguments.json));
+    for successor in after.successors(&before, id) {
+        if !sizes.has_reported(successor) {
+            print_error(&format!(
+                "warning: broker {successor} has taken over partitions, but does not respond: keep broker {id} running, and see `millrace cluster status`"
+            ));
+        }
+    }
     ensure!(
         after.is_drained(id),
         "leadership has not moved off broker {id} within {} s; its maintenance continues. See `millrace cluster status`",
@@ -142,6 +149,7 @@ fn poll(
 }
 
 fn describe(cluster: &mut Cluster) -> Result<Leadership> {
+    cluster.skip_unresponsive_servers();
     let state = describe_assignments(cluster)?;
     let in_maintenance =
         on_capable_broker(&state, |broker| cluster.brokers_in_maintenance(broker))?;
