@@ -119,6 +119,10 @@ def test_tuning_is_written_as_files_for_the_next_boot(on_mock_kernel, tmp_path):
 
     failed = on_mock_kernel("tune", "--persist", "--root", tmp_path / "proc/vm/swappiness", status=1)
     assert "Not a directory" in failed.stdout
+    obstacle = tmp_path / "blocked/etc/sysctl.d/60-millrace.conf"
+    obstacle.mkdir(parents=True)
+    on_mock_kernel("tune", "--persist", "--root", tmp_path / "blocked", status=1)
+    assert list(obstacle.parent.iterdir()) == [obstacle]
 
 
 def test_each_recommendation_has_its_own_reason(on_mock_kernel):
