@@ -2,8 +2,12 @@
 
 import json
 import os
+import select
 import shutil
+import socket
+import socketserver
 import subprocess
+import threading
 import time
 
 import pytest
@@ -29,6 +33,7 @@ from harness.admin import TRANSACTION
 
 HEALTHY, UNHEALTHY = 0, 3
 STORAGE_ERROR = 56
+DESCRIBE_LOG_DIRS = 35
 OFFSETS, TRANSACTIONS = "__consumer_offsets", "__transaction_state"
 TRANSACTIONS_FACTOR = "transaction.state.log.replication.factor"
 DISK_LIMIT = "millrace.auto.balance.disk.limit.percent"
@@ -118,6 +123,35 @@ def test_an_advertised_address_that_does_not_respond_is_named(cluster: Cluster) 
     )
 
 
+class Proxy(socketserver.ThreadingTCPServer):
+    allow_reuse_address = True
+    daemon_threads = True
+
+
+def test_a_broker_that_does_not_describe_its_disks_is_named(cluster: Cluster) -> None:
+    first, second = cluster.add(), cluster.add(BROKER)
+    cluster.start()
+
+    class UntilDescribeLogDirs(socketserver.BaseRequestHandler):
+        def handle(self) -> None:
+            with socket.create_connection(("127.0.0.1", second.port)) as broker:
+                peers = {self.request: broker, broker: self.request}
+                while data := (source := select.select(list(peers), [], [])[0][0]).recv(MIB):
+                    if source is self.request and int.from_bytes(data[4:6], "big") == DESCRIBE_LOG_DIRS:
+                        return
+                    peers[source].sendall(data)
+
+    with Proxy(("127.0.0.1", second.controller_port), UntilDescribeLogDirs) as proxy:
+        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        try:
+            second.settings["advertised.listeners"] = f"PLAINTEXT://127.0.0.1:{second.controller_port}"
+            second.restart()
+            [message] = wait_for_problems(first, ("unknown_status", "notice"))
+            assert "of broker 2 were not checked" in message
+        finally:
+            proxy.shutdown()
+
+
 def add_broker(cluster: Cluster, configured: dict[str, int]) -> Node:
     """The first is the controller. The node has no replication factor other than the `configured` ones."""
     node = cluster.add(BROKER) if cluster.nodes else cluster.add()
@@ -163,6 +197,13 @@ def test_a_lowered_factor_is_raised_and_a_configured_one_stays(cluster: Cluster,
     assert replica_counts(cluster, TRANSACTIONS) == {1}
 
 
+def test_a_small_topic_is_raised_on_disks_above_the_limit(cluster: Cluster) -> None:
+    start_standalone(cluster, {DISK_LIMIT: 1})
+    add_broker(cluster, {})
+    add_broker(cluster, {})
+    wait_until(lambda: replica_counts(cluster, OFFSETS) == {3}, "the offsets have three replicas in the ISR")
+
+
 def test_a_raise_keeps_the_disk_limit_and_the_throttle_across_a_restart(cluster: Cluster) -> None:
     configured = {TRANSACTIONS_FACTOR: 1, "offsets.topic.num.partitions": 2}
     first = start_standalone(cluster, configured | {DISK_LIMIT: 1, THROTTLE: KIB})
@@ -190,9 +231,11 @@ def test_a_raise_keeps_the_disk_limit_and_the_throttle_across_a_restart(cluster:
 
 @pytest.mark.long
 def test_an_excluded_topic_keeps_its_replicas(cluster: Cluster) -> None:
-    start_standalone(cluster, {"millrace.auto.balance.exclude.topics": TRANSACTIONS})
+    first = start_standalone(cluster, {"millrace.auto.balance.exclude.topics": TRANSACTIONS})
     add_broker(cluster, {})
     add_broker(cluster, {})
     wait_until(lambda: replica_counts(cluster, OFFSETS) == {3}, "the offsets have three replicas in the ISR")
     time.sleep(CHECKS_SECONDS)
     assert replica_counts(cluster, TRANSACTIONS) == {1}
+    [message] = wait_for_problems(first, ("internal_topic_replicas", "warning"))
+    assert "millrace.auto.balance.exclude.topics" in message

@@ -10,7 +10,7 @@ use crate::broker_status;
 use crate::cluster::Cluster;
 use crate::text::with_causes;
 
-/// Call this right after the probe, whose connections it uses. Leaves out a broker that does not respond.
+/// Call this right after the probe, whose connections it uses. A broker whose request fails has only the error.
 pub(super) fn describe(
     cluster: &mut Cluster,
     brokers: &BTreeSet<i32>,
@@ -21,7 +21,16 @@ pub(super) fn describe(
     let directories = cluster.call_connected(brokers, &without_replicas);
     let mut statuses = cluster.call_connected(brokers, &broker_status::REQUEST);
     let details = directories.into_iter().filter_map(|(id, response)| {
-        let directories = response.ok()?.results.into_iter();
+        let directories = match response {
+            Ok(response) => response.results.into_iter(),
+            Err(error) => {
+                let details = BrokerDetails {
+                    status_error: Some(with_causes(&error)),
+                    ..BrokerDetails::default()
+                };
+                return Some((id, details));
+            }
+        };
         let status = broker_status::parse(statuses.remove(&id)?);
         let details = BrokerDetails {
             disks: directories.filter_map(to_disk).collect(),

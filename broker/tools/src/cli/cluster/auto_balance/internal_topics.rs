@@ -13,6 +13,7 @@ use planner::{Goal, Obstacle};
 
 use super::{Balancer, log};
 use crate::broker_status;
+use crate::cli::cluster::describe::{describe_assignments, describe_sizes};
 use crate::cli::cluster::reassign::task::{Task, Topics};
 use crate::cli::cluster::reassign::throttle_values::{REPLICAS, has_only_sole_sources};
 use crate::cli::cluster::reassign::{Event, Executor, Outcome, Pace, STALL_TIMEOUT, Steering};
@@ -20,6 +21,10 @@ use crate::cluster::Cluster;
 use crate::health::{agreed_default, default_replication_factors};
 
 pub(super) const RAISING: &str = "raising the replication factor of an internal topic";
+/// A topic of at most this size takes hardly more space than a new one, which is created whatever the disk limit is.
+const SMALL_TOPIC_BYTES: u64 = 8 << 20;
+/// The lowest disk limit for such a topic, in percent. It still keeps replicas off full disks.
+const SMALL_TOPIC_DISK_LIMIT: u8 = 98;
 
 /// For each topic whose replication factor a broker has configured, the epochs of the brokers at that time. The setting
 /// can change only with a restart.
@@ -63,7 +68,7 @@ impl Balancer<'_> {
     ) -> Result<()> {
         let task = Task {
             topics: Topics::Unreplicated(topic.to_owned()),
-            disk_limit: Some(settings.disk_limit),
+            disk_limit: Some(disk_limit(cluster, settings, topic)?),
             ..Task::new(Goal::ReplicationFactor(factor))
         };
         let pace = Pace {
@@ -100,6 +105,19 @@ impl Balancer<'_> {
             }
         }
     }
+}
+
+fn disk_limit(cluster: &mut Cluster, settings: &BalancingSettings, topic: &str) -> Result<u8> {
+    let state = describe_assignments(cluster)?;
+    let sizes = describe_sizes(cluster, &state)?;
+    let partitions = state.partitions.iter().filter(|one| one.topic == topic);
+    let bytes: u64 = partitions.map(|one| sizes.of_partition(one)).sum();
+    let is_known = state.brokers.keys().all(|id| sizes.has_reported(*id));
+    Ok(if is_known && bytes <= SMALL_TOPIC_BYTES {
+        settings.disk_limit.max(SMALL_TOPIC_DISK_LIMIT)
+    } else {
+        settings.disk_limit
+    })
 }
 
 fn is_excluded(settings: &BalancingSettings, topic: &str) -> bool {
