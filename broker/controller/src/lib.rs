@@ -41,6 +41,7 @@ use metadata::records::MetadataRecord;
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 
+pub use crate::replication_rules::brokers_in_maintenance;
 use crate::sessions::Sessions;
 
 /// The maximum number of records per operation, which is written as one atomic batch.

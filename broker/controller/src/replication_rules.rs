@@ -101,7 +101,8 @@ impl<'a> ReplicationRules<'a> {
 }
 
 /// The brokers that lead a partition only if no other replica can.
-pub(crate) fn brokers_in_maintenance(image: &ClusterImage) -> Vec<i32> {
+#[must_use]
+pub fn brokers_in_maintenance(image: &ClusterImage) -> Vec<i32> {
     let resource = ConfigResource::default_broker();
     let list = image.configs.value(&resource, MAINTENANCE_BROKERS);
     list.map(broker_ids).unwrap_or_default()

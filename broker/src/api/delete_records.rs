@@ -69,6 +69,8 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
             .topics
             .push(DeleteRecordsTopicResult { name, partitions });
     }
+    let is_deleted_from = |moving| deletions.iter().any(|(id, _)| *id == moving);
+    shard.moves.wait_for(is_deleted_from).await;
     let deletions = by_owner(shard, deletions.into_iter().enumerate(), |(_, (id, _))| *id);
     let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
     let delete_all = move |shard, deletions| delete_all(shard, deletions, timeout);

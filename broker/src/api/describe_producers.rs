@@ -51,7 +51,7 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
                 Some(topic) if topic.partition(index).is_some() => {
                     let id = PartitionId::new(topic.id, index);
                     let describe = move |owner| describe_partition(owner, id);
-                    shard.call(shard.owner_of(id), describe).await
+                    shard.call_owner(id, describe).await
                 }
                 Some(_) => error_result(index, ErrorCode::UnknownTopicOrPartition),
                 None => PartitionResponse {

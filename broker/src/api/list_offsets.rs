@@ -293,12 +293,7 @@ async fn lookup_all(
                 let lookup = lookup_remote(owner, id, requested.timestamp, isolation);
                 tasks::until(deadline, Box::pin(lookup))
             };
-            async move {
-                (
-                    position,
-                    shard.call(shard.owner_of(id), on_owner).await.ok(),
-                )
-            }
+            async move { (position, shard.call_owner(id, on_owner).await.ok()) }
         };
     if all.contains(&Err(NEEDS_REMOTE_LOOKUP)) {
         for (position, found) in tasks::for_each(

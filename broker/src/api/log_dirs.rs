@@ -193,7 +193,7 @@ pub(crate) async fn alter(call: Call) -> Result<Outcome, CloseReason> {
             (_, None) => ErrorCode::UnknownTopicOrPartition,
             (Some(target), Some(id)) => {
                 shard
-                    .call(shard.owner_of(id), move |owner| move_to(owner, id, target))
+                    .call_owner(id, move |owner| move_to(owner, id, target))
                     .await
             }
         };

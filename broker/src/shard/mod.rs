@@ -240,12 +240,6 @@ impl Shard {
         self.placement.borrow().owner_of(id)
     }
 
-    /// Whether a request that has failed on the shard `owner` is to be repeated, because the partition has moved.
-    pub(crate) async fn has_moved_from(&self, owner: usize, id: PartitionId) -> bool {
-        self.moves.wait_for(|moving| moving == id).await;
-        self.owner_of(id) != owner
-    }
-
     /// The partitions of a topic of which this shard has or had a replica.
     pub(crate) fn owned_of(&self, topic: &TopicImage) -> Vec<PartitionId> {
         self.placement.borrow().partitions_on(self.index, topic.id)
@@ -263,6 +257,17 @@ impl Shard {
             return call(Rc::clone(self)).await;
         }
         self.mailbox.send(owner, call).await.await
+    }
+
+    /// Like [`Shard::call`], on the owner of a partition, after a move of it that is in progress.
+    pub(crate) async fn call_owner<R, F, Fut>(self: &Rc<Self>, id: PartitionId, call: F) -> R
+    where
+        R: Send + 'static,
+        F: FnOnce(Rc<Self>) -> Fut + Send + 'static,
+        Fut: Future<Output = R> + 'static,
+    {
+        self.moves.wait_for(|moving| moving == id).await;
+        self.call(self.owner_of(id), call).await
     }
 
     /// Sends a request to the controller, in its original or the newest version, and waits for the response.

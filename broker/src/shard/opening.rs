@@ -257,9 +257,9 @@ impl Shard {
     /// As [`Shard::partition`].
     pub(crate) async fn ensure_open(self: &Rc<Self>, id: PartitionId) -> Result<(), ErrorCode> {
         loop {
-            let owner = self.owner_of(id);
-            let opened = self.open_on(owner, id).await;
-            if opened.is_ok() || !self.has_moved_from(owner, id).await {
+            let version = self.moves.version();
+            let opened = self.open_on(self.owner_of(id), id).await;
+            if opened.is_ok() || !self.moves.may_have_moved(id, version).await {
                 return opened;
             }
         }

@@ -109,6 +109,7 @@ impl Fetch {
             wake,
             deliveries: Deliveries::new(),
         };
+        (shard.moves.wait_for(|id| self.partitions.contains(&id))).await;
         for (owner, ids) in by_owner(shard, self.partitions.iter().copied(), |id| *id) {
             if fetch_pass.wants_more() {
                 let group = Arc::clone(&self.group);

@@ -1,5 +1,6 @@
 """A running broker moves replicas between its shards when they stay uneven, and only then."""
 
+import functools
 import subprocess
 import time
 from collections.abc import Iterable
@@ -61,6 +62,26 @@ def test_leaders_are_evened_out_after_a_reassignment(cluster: Cluster) -> None:
 
 
 @pytest.mark.long
+def test_a_leader_stays_while_its_follower_lags(cluster: Cluster) -> None:
+    """The ISR keeps the follower for 30 s, and commits nothing meanwhile."""
+    cluster.add()
+    cluster.add(BROKER)
+    leader, follower = cluster.start(settings={ENABLE: False, DELAY: 0, "broker.session.timeout.ms": 60_000})
+    cluster.admin.create_topic("t", assignment=[[leader.id, follower.id]] * 4)
+    shards = shards_of(leader, "t", range(4))
+    for partition in (partition for partition, shard in shards.items() if shard == 0):
+        cluster.admin.reassign("t", [follower.id], partition)
+    wait_until(lambda: leader.metrics().values("millrace_shard_replicas") == [0, 2], "the topic is uneven")
+    with leader.connect() as connection:
+        with follower.paused():
+            for partition in cluster.admin.leaders("t")[leader]:
+                assert not connection.produce("t", partition, record_batch([b"x"]), acks=1)["error_code"]
+            cluster.admin.alter_brokers({ENABLE: True})
+            wait_until(lambda: leader.log_lines("cannot move .* not committed in time"), "a move is refused")
+        wait_until(lambda: leader.metric(MOVED) == 1, "the replica moves when the follower is back")
+
+
+@pytest.mark.long
 def test_three_brokers_grow_to_five(cluster: Cluster) -> None:
     old = cluster.start(3, shards=4, settings={DELAY: 10_000})
     cluster.admin.create_topic("t", 96)
@@ -88,6 +109,8 @@ def test_two_hot_partitions_are_separated(cluster: Cluster) -> None:
         wait_until(lambda: node.metric(MOVED) == 1, "a hot partition has moved")
         wait_until(lambda: node.metric(MOVED) == 2, "an idle partition has taken its place")
     print(*node.log_lines("moved replica"), sep="\n")
+    end_offsets = functools.partial(cluster.admin.end_offsets, "t")
+    wait_until(lambda: end_offsets() == end_offsets(), "the node has read all that was sent")
     shards = shards_of(node, "t", range(8))
     assert len({shards[partition] for partition in hot}) == 2 == node.metric(MOVED)
     assert leaders_by_shard(cluster, node, "t") == [2, 2, 2, 2]

@@ -1,11 +1,28 @@
 """Replicas move between shards many times a second. Clients see no error, and the other work on a replica goes on."""
 
+import contextlib
 import itertools
 import os
 
 import pytest
 
-from harness import KIB, Background, Cluster, Node, VerifiedLoad, batches, error_codes, record_batch, wait_until
+from harness import (
+    BROKER,
+    CONTROLLER,
+    KIB,
+    Background,
+    Cluster,
+    Fields,
+    Node,
+    VerifiedLoad,
+    batches,
+    error_codes,
+    produce_request,
+    record_batch,
+    wait_until,
+)
+from harness.admin import TRANSACTION
+from harness.connection import PRODUCE_VERSION
 from harness.topic_settings import EAGER
 
 MOVED = "millrace_shard_moved_replicas_total"
@@ -41,6 +58,68 @@ def test_a_client_without_retries_gets_no_error(cluster: Cluster) -> None:
                 wait_for_moves(node, 15)
     assert consumed[0] > 15
     assert cluster.admin.partitions("t")[0]["leader_epoch"] == 0 and len(cluster.admin.isr("t")) == 3
+
+
+def test_new_connections_on_every_shard_get_no_error(cluster: Cluster) -> None:
+    """A request that arrives between the two owners waits for the new one."""
+    [node] = cluster.start(shards=3)
+    cluster.admin.create_topic("t")
+    request = produce_request("t", {0: record_batch([b"x"])})
+    with contextlib.ExitStack() as stack:
+        connections = [stack.enter_context(node.connect()) for _ in range(150)]
+
+        def step() -> None:
+            for connection in connections:
+                connection.send("Produce", PRODUCE_VERSION, request)
+            assert not error_codes([connection.receive() for connection in connections])
+            assert not error_codes([connection.fetch("t", {0: 0}, 100)[0] for connection in connections[:6]])
+
+        with Background(step):
+            wait_for_moves(node, 100)
+
+
+def test_the_verification_of_a_transaction_outlasts_a_move(cluster: Cluster) -> None:
+    for roles in (CONTROLLER, BROKER, BROKER):
+        cluster.add(roles)
+    cluster.start(settings={"transaction.state.log.replication.factor": 1})
+    coordinator = cluster.admin.coordinator("id", TRANSACTION)
+    [leader] = set(cluster.brokers) - {coordinator}
+    cluster.admin.create_topic("t", assignment=[[leader.id]])
+
+    def call(api: str, request: Fields) -> Fields:
+        def attempt() -> Fields | None:
+            with coordinator.connect() as connection:
+                response = connection.call(api, 1, request)
+            return None if error_codes(response) else response
+
+        return wait_until(attempt, f"{api} succeeds")
+
+    started = call("InitProducerId", {"transactional_id": "id", "transaction_timeout_ms": 600_000})
+    producer = {"transactional_id": "id"} | {name: started[name] for name in ("producer_id", "producer_epoch")}
+    added = producer | {"topics": [{"name": "t", "partitions": [0]}]}
+    with leader.connect() as connection:
+        for sequence in range(3):
+            call("AddPartitionsToTxn", {f"v3_and_below_{name}": value for name, value in added.items()})
+            identity = {"producer_id": producer["producer_id"], "epoch": producer["producer_epoch"]}
+            batch = record_batch([b"x"], **identity, sequence=sequence, transactional=True)
+            with coordinator.paused():
+                connection.send("Produce", 9, produce_request("t", {0: batch}) | {"transactional_id": "id"})
+                wait_for_moves(leader, 3)
+            assert not error_codes(connection.receive())
+            call("EndTxn", producer | {"committed": True})
+
+
+def test_the_former_shard_may_still_delete_old_segments(cluster: Cluster) -> None:
+    [node] = cluster.start(settings=EAGER)
+    cluster.admin.create_topic("t", configs={"segment.ms": 10, "retention.ms": 50, "file.delete.delay.ms": 20})
+    with node.connect() as connection:
+
+        def produce() -> None:
+            assert not connection.produce("t", 0, record_batch([b"x"]))["error_code"]
+
+        with Background(produce, 0.01):
+            wait_for_moves(node, 150)
+    assert node.log_lines("retention deleted")
 
 
 def test_kills_lose_nothing_and_deleted_topics_leave_no_files(cluster: Cluster) -> None:

@@ -117,10 +117,10 @@ impl Log {
         let point = state.end_point();
         let repeats = !state.failed
             && state.note == Note::Written(point)
-            && state.note_repeats < NOTE_REPEATS
+            && (state.note_repeats < NOTE_REPEATS || self.store.is_handing_over.get())
             && self.takes_notes();
         if repeats {
-            state.note_repeats += 1;
+            state.note_repeats = state.note_repeats.saturating_add(1);
             state.note = Note::Synced(point);
             state.listed.dirty = false;
         }

@@ -7,6 +7,7 @@ use std::io;
 use std::rc::Rc;
 
 use crate::log::Log;
+use crate::log::producers::Producers;
 use crate::log::transactions::Unsettled;
 
 /// What the files of a closed log do not say.
@@ -14,6 +15,8 @@ use crate::log::transactions::Unsettled;
 pub struct ClosedLog {
     end_offset: i64,
     high_watermark: i64,
+    /// A snapshot lacks the offsets of their last markers, by which a verified produce is checked.
+    producers: Producers,
     unsettled: Unsettled,
 }
 
@@ -42,7 +45,10 @@ impl Log {
         release: impl FnOnce() -> Result<T, E>,
     ) -> Result<(ClosedLog, T), E> {
         let truncations = self.truncations.get();
-        self.leave_journal().await.map_err(io::Error::other)?;
+        self.store.is_handing_over.set(true);
+        let left = self.leave_journal().await;
+        self.store.is_handing_over.set(false);
+        left.map_err(io::Error::other)?;
         let _maintenance = self.maintenance.acquire().await;
         let _saving = self.saving_offsets.acquire().await;
         self.open_for_responses(0..i64::MAX).await;
@@ -60,22 +66,26 @@ impl Log {
         // A scrub in progress must not take the next owner's changes for corruption.
         self.swaps.update(|count| count + 1);
         self.begin_deletion();
+        let state = &mut *self.state.borrow_mut();
         let closed = ClosedLog {
-            end_offset: self.end_offset(),
+            end_offset: state.end_offset,
             high_watermark: self.high_watermark.get(),
-            unsettled: std::mem::take(&mut self.state.borrow_mut().unsettled),
+            producers: std::mem::take(&mut state.producers),
+            unsettled: std::mem::take(&mut state.unsettled),
         };
         Ok((closed, released))
     }
 
-    /// Gives a log that has just been opened the high watermark and the last stable offset with which it was closed. Returns
-    /// false if it is another log, because the replica was replaced in between.
+    /// Gives a log that has just been opened the producers, the high watermark and the last stable offset with which it was
+    /// closed. Returns false if it is another log, because the replica was replaced in between.
     #[must_use]
     pub fn resume(&self, closed: ClosedLog) -> bool {
         if self.end_offset() != closed.end_offset {
             return false;
         }
         self.state.borrow_mut().unsettled = closed.unsettled;
+        self.state.borrow_mut().producers = closed.producers;
+        self.store.producers_added(self.producers_count());
         self.forget_high_watermark();
         self.set_replicated(closed.high_watermark);
         true

@@ -147,6 +147,8 @@ pub struct Store {
     pub(crate) corrupt: RefCell<BTreeSet<PartitionId>>,
     failed: Cell<bool>,
     pub(crate) has_offline_log: Cell<bool>,
+    /// Clients wait for the checkpoint, so it leaves the recovery points of idle logs to the next one.
+    pub(crate) is_handing_over: Cell<bool>,
     /// Appends are rejected, and the remaining data is being flushed.
     closing: Cell<bool>,
     stopping: Cell<bool>,
@@ -247,6 +249,7 @@ impl Store {
             corrupt: RefCell::default(),
             failed: Cell::default(),
             has_offline_log: Cell::default(),
+            is_handing_over: Cell::default(),
             closing: Cell::default(),
             stopping: Cell::default(),
             events: Rc::default(),

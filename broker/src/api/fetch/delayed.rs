@@ -153,35 +153,38 @@ impl DelayedFetch<'_> {
 
     /// Reads partitions, each with its share of the budget if it has one.
     async fn read(&mut self, slots: impl Iterator<Item = (usize, Option<Limit>)>, pass: Pass) {
+        let version = self.connection.shard.moves.version();
         let failed = self.read_on_owners(slots, pass).await;
         if !failed.is_empty() {
-            Box::pin(self.read_moved(failed, pass)).await;
+            Box::pin(self.read_moved(failed, version, pass)).await;
         }
     }
 
     /// Repeats the failed reads of partitions that have moved to another shard, so that the client sees no error.
-    async fn read_moved(&mut self, failed: Vec<usize>, pass: Pass) {
-        let shard = &self.connection.shard;
-        let mut moved = Vec::new();
-        for slot in failed {
-            let target = self.session.partitions.borrow().get(slot).target;
-            if let Ok(Target { id, owner }) = target
-                && shard.has_moved_from(owner, id).await
-            {
-                let owner = shard.owner_of(id);
-                let partitions = &mut *self.session.partitions.borrow_mut();
-                partitions.set_target(slot, Ok(Target { id, owner }));
-                self.session.remove_unneeded_watches(shard, partitions);
-                moved.push((slot, None));
-            }
+    async fn read_moved(&mut self, mut failed: Vec<usize>, mut version: u64, mut pass: Pass) {
+        if pass == Pass::Disk {
+            pass = Pass::Again; // a read from the disk needs a new share of the budget
         }
-        // A read from the disk needs a new share of the budget.
-        let pass = if pass == Pass::Disk {
-            Pass::Again
-        } else {
-            pass
-        };
-        self.read_on_owners(moved.into_iter(), pass).await;
+        let shard = &self.connection.shard;
+        while !failed.is_empty() {
+            let mut moved = Vec::new();
+            for slot in failed {
+                let target = self.session.partitions.borrow().get(slot).target;
+                let Ok(Target { id, owner }) = target else {
+                    continue;
+                };
+                // A waiting fetch may have found its owners before an earlier move.
+                if shard.moves.may_have_moved(id, version).await || shard.owner_of(id) != owner {
+                    let owner = shard.owner_of(id);
+                    let partitions = &mut *self.session.partitions.borrow_mut();
+                    partitions.set_target(slot, Ok(Target { id, owner }));
+                    self.session.remove_unneeded_watches(shard, partitions);
+                    moved.push((slot, None));
+                }
+            }
+            version = shard.moves.version();
+            failed = self.read_on_owners(moved.into_iter(), pass).await;
+        }
     }
 
     /// Makes one call to each owner. Returns the slots that have failed as they would on a former owner.

@@ -138,14 +138,13 @@ pub(super) fn successor(
     partition: &PartitionImage,
     node_id: i32,
 ) -> Option<i32> {
-    let mut others = partition
-        .replicas
-        .iter()
-        .copied()
-        .filter(|replica| *replica != node_id);
-    others.find(|replica| {
-        partition.isr.contains(replica) && image.is_replica_online(partition, *replica)
-    })
+    let in_maintenance = controller::brokers_in_maintenance(image);
+    let candidates = partition.replicas.iter().copied().filter(|replica| {
+        *replica != node_id
+            && partition.isr.contains(replica)
+            && image.is_replica_online(partition, *replica)
+    });
+    candidates.min_by_key(|replica| in_maintenance.contains(replica))
 }
 
 /// Whether a replica of this shard is known to be unable to return all of its records.

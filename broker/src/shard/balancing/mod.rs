@@ -28,8 +28,9 @@ const BALANCER: usize = 0;
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// The least time between two moves.
 const MOVE_INTERVAL: Duration = Duration::from_millis(500);
-/// A move is followed by a wait of this many times its pause, so that a series of moves leaves most of the time to clients.
-const WAIT_PER_PAUSE: u32 = 9;
+/// An attempt is followed by a wait of this many times its duration, so that a series of them leaves most of the time and
+/// of the disk to clients.
+const WAIT_PER_ATTEMPT: u32 = 9;
 
 /// Starts the task on the shard that has it. The fault tests set `TEST_SHARD_MOVES_MS` to get random moves instead.
 pub(crate) fn start(shard: &Rc<Shard>) {
@@ -39,6 +40,7 @@ pub(crate) fn start(shard: &Rc<Shard>) {
     let (shard, variable) = (Rc::clone(shard), std::env::var("TEST_SHARD_MOVES_MS").ok());
     match variable.and_then(|text| text.parse().ok()) {
         Some(milliseconds) => {
+            tracing::warn!("TEST_SHARD_MOVES_MS is set: replicas move between shards at random");
             let interval = Duration::from_millis(milliseconds);
             tasks::spawn(random::run(shard, interval, || true)).detach();
         }
@@ -63,11 +65,12 @@ async fn run(shard: Rc<Shard>) {
             continue;
         };
         let (partition, Move { id, from, to }) = (partition_name(&shard.image(), next.id), next);
-        wait = MOVE_INTERVAL;
-        match move_replica(&shard, id, to).await {
+        let begun = clock::monotonic();
+        let moved = move_replica(&shard, id, to).await;
+        wait = MOVE_INTERVAL.max((clock::monotonic() - begun) * WAIT_PER_ATTEMPT);
+        match moved {
             Ok(pause) => {
                 history.moved(cause, next, clock::monotonic());
-                wait = wait.max(pause * WAIT_PER_PAUSE);
                 let (cause, pause_ms) = (cause.description(), pause.as_millis());
                 tracing::info!(%partition, from, to, pause_ms, "moved replica to another shard, because {cause}");
             }
@@ -102,14 +105,17 @@ fn loads(shard: &Shard, load: &Load) -> (Vec<ShardLoad>, BTreeMap<PartitionId, f
     let of_shard = |load: &tools::broker_status::ShardLoad| ShardLoad {
         busy: load.busy,
         weight: load.appended_per_second.weight(),
+        busiest_replica: 0.0,
     };
     let mut shards: Vec<_> = load.shards.iter().map(of_shard).collect();
     let (image, mut weights) = (shard.image(), BTreeMap::new());
     for partition in &load.partitions {
-        shards[partition.shard].weight += partition.per_second.bytes_out;
+        let (owner, weight) = (&mut shards[partition.shard], partition.per_second.weight());
+        owner.weight += partition.per_second.bytes_out;
+        owner.busiest_replica = owner.busiest_replica.max(weight);
         if let Some(topic) = image.topic(&partition.topic) {
             let id = PartitionId::new(topic.id, partition.partition);
-            weights.insert(id, partition.per_second.weight());
+            weights.insert(id, weight);
         }
     }
     (shards, weights)

@@ -19,8 +19,8 @@ const BUSY_MIN: f64 = 0.3;
 const BUSY_GAP_MIN: f64 = 0.1;
 /// A shard is overloaded when its replicas have this many times the weight of the target's.
 const WEIGHT_RATIO_MIN: f64 = 1.5;
-/// A smaller part of a shard's weight is not worth a pause.
-const NOTICEABLE_PART: f64 = 0.05;
+/// Beside a shard's busiest replica, one with a smaller part of its weight is not worth a pause.
+const NOTICEABLE_PART: f64 = 0.1;
 /// A move must gain this part of the replica's weight. Otherwise the two shards would only change places.
 const GAIN_PART_MIN: f64 = 0.25;
 
@@ -30,6 +30,14 @@ pub(super) struct ShardLoad {
     pub(super) busy: f64,
     /// Of the traffic of all its replicas.
     pub(super) weight: f64,
+    /// The greatest weight of one of them.
+    pub(super) busiest_replica: f64,
+}
+
+impl ShardLoad {
+    fn notices(self, replica: &Replica) -> bool {
+        replica.weight > NOTICEABLE_PART * self.busiest_replica
+    }
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -148,11 +156,11 @@ impl Planner {
             let by_weight = weight_of(*one).total_cmp(&weight_of(*other));
             rank(one).cmp(&rank(other)).then(by_weight)
         })?;
-        let weight_max = is_relieved(to).then(|| NOTICEABLE_PART * weight_of(to));
+        let takes_load = !is_relieved(to);
         let allowed = candidates.iter().filter(|replica| {
             counts[replica.shard] > counts[to] + apart_max
                 && !moved_for_load.contains_key(&replica.id)
-                && weight_max.is_none_or(|max| replica.weight <= max)
+                && (takes_load || !self.shards[to].notices(replica))
         });
         let replica = allowed.min_by(|one, other| {
             let by_count = counts[other.shard].cmp(&counts[one.shard]);
@@ -168,10 +176,9 @@ impl Planner {
     /// The best move of a replica that takes load off its shard. `leaders` counts those of its topic.
     fn relieve(&self, replica: &Replica, leaders: &[usize]) -> Option<(Merit, Move)> {
         let (id, from, source) = (replica.id, replica.shard, self.shards[replica.shard]);
-        if source.busy < BUSY_MIN || replica.weight <= NOTICEABLE_PART * source.weight {
+        if source.busy < BUSY_MIN || !source.notices(replica) {
             return None;
         }
-        let gain_min = (NOTICEABLE_PART * source.weight).max(GAIN_PART_MIN * replica.weight);
         let mut best: Option<(Merit, Move)> = None;
         for (to, target) in self.shards.iter().enumerate() {
             let gap = source.weight - target.weight;
@@ -181,7 +188,7 @@ impl Planner {
             };
             let is_worthwhile = source.busy >= target.busy + BUSY_GAP_MIN
                 && source.weight >= WEIGHT_RATIO_MIN * target.weight
-                && merit.gain >= gain_min;
+                && merit.gain >= GAIN_PART_MIN * replica.weight;
             let is_better = best.is_none_or(|(other, next)| {
                 merit > other || (merit == other && target.busy < self.shards[next.to].busy)
             });

@@ -79,6 +79,7 @@ impl Broker {
             replica.weight *= 1.0 + NOISE * (2.0 * self.random.f64() - 1.0);
             let shard = &mut shards[replica.shard];
             shard.weight += replica.weight;
+            shard.busiest_replica = shard.busiest_replica.max(replica.weight);
             shard.busy = shard.weight.min(1.0);
         }
         self.history.expire(|_| true, self.now);
@@ -124,6 +125,14 @@ fn a_move_that_would_not_help_is_not_made() {
     for topic in [even, indivisible, one_hot_key, idle_enough] {
         assert_eq!(Broker::new(2, &[topic]).run(HOUR), [], "{topic:?}");
     }
+}
+
+#[test]
+fn many_small_topics_are_spread_by_their_load() {
+    let (on_first, on_second): (&[_], &[_]) = (&[(0, 0.02)], &[(1, 0.02)]);
+    let mut broker = Broker::new(2, &[[on_first].repeat(40), [on_second].repeat(10)].concat());
+    let moves = broker.run(HOUR).len();
+    assert!((10..=12).contains(&moves), "{moves} moves");
 }
 
 #[test]

@@ -44,6 +44,8 @@ pub(super) struct ShardState {
 
 pub(super) async fn prepare(shard: Rc<Shard>, id: PartitionId) -> Result<(), Obstacle> {
     let partition = open_replica(&shard, id).await?;
+    // A follower that lags would make the pause last, and end without a move.
+    in_time(until_committed(&partition)).await?;
     for _ in 0..CHECKPOINTS_MAX {
         let begun = clock::monotonic();
         Box::pin(partition.log().store().checkpoint()).await?;
@@ -69,8 +71,7 @@ pub(super) async fn close(
     let partition = open_replica(&shard, id).await?;
     shard.replication.fetchers.forget(id);
     let closed = async {
-        let drained = tasks::timeout(DRAIN_TIMEOUT, drain(&shard, &partition)).await;
-        drained.map_err(|_| Obstacle::State("its last records were not committed in time"))?;
+        in_time(drain(&shard, &partition)).await?;
         let release = || release(&shard, id, &partition, to);
         let (log, state) = partition.log().hand_over(release).await?;
         Ok(ClosedReplica { log, state })
@@ -86,11 +87,22 @@ pub(super) async fn close(
 async fn drain(shard: &Rc<Shard>, partition: &Partition) {
     tasks::turn_end().await; // queued appends take their turns in tasks of their own
     drop(append_order::hold(shard).await);
+    until_committed(partition).await;
+}
+
+/// Waits for the records that a leader has now, and for a follower's truncation.
+async fn until_committed(partition: &Partition) {
     let log = partition.log();
-    let is_committed = || log.high_watermark().get() >= log.end_offset();
+    let end_offset = log.end_offset();
+    let is_committed = || log.high_watermark().get() >= end_offset;
     while log.is_truncating() || (partition.is_led_here() && !is_committed()) {
         tasks::sleep(DRAIN_STEP).await;
     }
+}
+
+async fn in_time(committed: impl Future<Output = ()>) -> Result<(), Obstacle> {
+    let waited = tasks::timeout(DRAIN_TIMEOUT, committed).await;
+    waited.map_err(|_| Obstacle::State("its last records were not committed in time"))
 }
 
 /// Ends the shard's ownership, without a wait.

@@ -67,6 +67,12 @@ impl Moves {
         }
     }
 
+    /// Whether a request that was routed at `version` and has failed may have found its partition between two shards.
+    pub(crate) async fn may_have_moved(&self, id: PartitionId, version: u64) -> bool {
+        self.wait_for(|moving| moving == id).await;
+        self.version() != version
+    }
+
     pub(super) fn set_owner(&self, shard: &Shard, id: PartitionId, owner: usize) {
         let mut placement = shard.placement.borrow_mut();
         placement.set_owner(id, owner);

@@ -57,7 +57,7 @@ pub(super) async fn produce(
     let id = destination.id;
     if destination.leader == shard.settings.node_id {
         let on_owner = move |owner| Box::pin(append(owner, id, batch));
-        return Ok(shard.call(shard.owner_of(id), on_owner).await?);
+        return Ok(shard.call_owner(id, on_owner).await?);
     }
     let request = ProduceRequest {
         transactional_id: None,
