@@ -75,7 +75,7 @@ def test_new_connections_on_every_shard_get_no_error(cluster: Cluster) -> None:
             assert not error_codes([connection.fetch("t", {0: 0}, 100)[0] for connection in connections[:6]])
 
         with Background(step):
-            wait_for_moves(node, 100)
+            wait_for_moves(node, 30)
 
 
 def test_the_verification_of_a_transaction_outlasts_a_move(cluster: Cluster) -> None:
@@ -118,7 +118,7 @@ def test_the_former_shard_may_still_delete_old_segments(cluster: Cluster) -> Non
             assert not connection.produce("t", 0, record_batch([b"x"]))["error_code"]
 
         with Background(produce, 0.01):
-            wait_for_moves(node, 150)
+            wait_for_moves(node, 25)
     assert node.log_lines("retention deleted")
 
 

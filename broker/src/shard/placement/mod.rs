@@ -99,12 +99,16 @@ impl Placement {
         let Some(topic) = self.topics.get(&id.topic_id).filter(|_| differs) else {
             return;
         };
-        let owner = |(owner, index): (&Option<u16>, i32)| {
-            (index == id.index)
-                .then_some(shard)
-                .or(owner.map(usize::from))
-        };
-        let shards: Vec<_> = topic.by_partition.iter().zip(0..).map(owner).collect();
+        let owners = topic.by_partition.iter().map(|it| it.map(usize::from));
+        let shards: Vec<_> = (owners.zip(0..))
+            .map(|(owner, index)| {
+                if index == id.index {
+                    Some(shard)
+                } else {
+                    owner
+                }
+            })
+            .collect();
         self.set(id.topic_id, &shards);
     }
 
