@@ -24,6 +24,10 @@ use crate::shard::Shard;
 pub(crate) type RemoteBatches = (Bytes, Vec<AbortedTransaction>);
 
 fn report_read_error(log: &Log, error: &anyhow::Error) -> ErrorCode {
+    if log.is_deleted() {
+        // The replica has left this shard during the read, and its catalog with it.
+        return ErrorCode::NotLeaderOrFollower;
+    }
     ProcessMetric::RemoteFetchErrors.add(1);
     tracing::error!(partition = %log.id(), "the remote tier cannot be read: {error:#}");
     ErrorCode::KafkaStorageError
@@ -193,5 +197,8 @@ pub(crate) async fn first_uncopied(shard: &Rc<Shard>, log: &Log) -> Result<i64, 
     Box::pin(records::catch_up_on(shard, log.id().partition_id()))
         .await
         .map_err(|error| report_read_error(log, &error))?;
+    if log.is_deleted() {
+        return Err(ErrorCode::NotLeaderOrFollower);
+    }
     Ok(shard.tiering.uncopied(log))
 }

@@ -167,4 +167,7 @@ def test_remote_segments_are_copied_once_and_read_on_every_shard(cluster: Cluste
         for offset in range(segments):
             wait_for_moves(node, 1)
             wait_until(lambda at=offset: connection.fetch("t", {0: at})[0]["records"], f"offset {offset} is read")
+        # A lookup on the former shard must not take its missing catalog for lost records, which is an ERROR line.
+        with Background(lambda: connection.list_offsets("t", [0], timestamp=1)):
+            wait_for_moves(node, 30)
     assert len(list(bucket.glob("**/*.log"))) == segments

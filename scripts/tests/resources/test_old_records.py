@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from harness import GIB, KIB, MIB, Limits, batches, fetch_request, record_batch, wait_until
+from harness import GIB, KIB, MIB, Background, Limits, batches, error_codes, fetch_request, record_batch, wait_until
 from harness.connection import FETCH_VERSION
 from harness.large_logs import (
     BATCH_BYTES,
@@ -149,3 +149,20 @@ def test_large_logs_start_and_serve_old_offsets(cluster, partitions, segment_byt
     print(f"{stored / 1e12:.2f} TB: peak anonymous RSS {node.peak_anonymous_rss() // MIB} MiB")
     assert node.metric("millrace_shard_disk_read_bytes_total") - before < 3 * fetched
     assert node.peak_anonymous_rss() < rss_max
+
+
+@pytest.mark.long
+def test_a_timestamp_is_found_while_records_are_deleted(cluster):
+    [node] = cluster.start(shards=1)
+    cluster.admin.create_topic("t", configs={"segment.bytes": MIB})
+    cluster.fill("t", 6 * MIB, 16 * KIB)
+    node.restart()
+    with node.connect() as reader, node.connect() as deleter:
+
+        def look_up():
+            assert reader.list_offsets("t", [0], timestamp=1), "ListOffsets has failed"
+
+        with Background(look_up):
+            for offset in range(350):
+                topics = [{"name": "t", "partitions": [{"partition_index": 0, "offset": offset}]}]
+                assert not error_codes(deleter.call("DeleteRecords", 2, {"topics": topics, "timeout_ms": 60_000}))

@@ -126,7 +126,10 @@ impl Log {
             end_offset: i64::MAX,
         };
         let state = load_state(store, &path, &rules).await?;
-        remove_deleted(&store.ring, &path).await.map_err(io)?;
+        // The former shard of a log that has moved still removes them, at its pace.
+        if !store.has_adopted(&id) {
+            remove_deleted(&store.ring, &path).await.map_err(io)?;
+        }
         let memory = state.memory_bytes();
         let log = Self::from_state(store, id, config, state, true);
         store.memory_taken(&log, memory);

@@ -89,8 +89,7 @@ pub(crate) async fn remove_deleted(ring: &Ring, dir: &Path) -> io::Result<()> {
     for entry in ring.list_dir(dir)? {
         let name = entry.name();
         if name.ends_with(directory::DELETED_FILE_SUFFIX) && directory::is_own_file(name) {
-            // The log's former shard may be removing it too.
-            ring.unlink_if_there(&dir.join(&entry.name)).await?;
+            ring.unlink(&dir.join(&entry.name)).await?;
         }
     }
     Ok(())

@@ -28,8 +28,12 @@ impl Log {
         timestamp: i64,
     ) -> Result<Option<TimestampOffset>, ReadError> {
         loop {
-            let swaps = self.swaps.get();
+            let (swaps, start_offset) = (self.swaps.get(), self.start_offset());
             let found = self.search(timestamp).await;
+            let is_out_of_range = matches!(found, Err(ReadError::OutOfRange { .. }));
+            if is_out_of_range && self.start_offset() != start_offset {
+                continue; // the records were deleted during the search
+            }
             // Retry if segments were replaced meanwhile, because some may have been skipped.
             if self.swaps.get() == swaps {
                 if let Err(ReadError::Corrupt { segment_base, .. }) = found {

@@ -84,6 +84,11 @@ impl Store {
         }
     }
 
+    /// Whether a partition has ever come from another shard.
+    pub(crate) fn has_adopted(&self, id: &LogId) -> bool {
+        self.inventory.adopted.borrow().contains(&id.partition_id())
+    }
+
     /// Whether a partition has had a segment, so that it must have files.
     pub fn is_listed(&self, id: &LogId) -> bool {
         let added = self.inventory.added.borrow();
