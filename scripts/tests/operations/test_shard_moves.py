@@ -111,15 +111,13 @@ def test_the_verification_of_a_transaction_outlasts_a_move(cluster: Cluster) -> 
 
 def test_the_former_shard_may_still_delete_old_segments(cluster: Cluster) -> None:
     [node] = cluster.start(settings=EAGER)
-    cluster.admin.create_topic("t", configs={"segment.ms": 10, "retention.ms": 50, "file.delete.delay.ms": 20})
+    cluster.admin.create_topic("t", configs={"segment.index.bytes": 12, "retention.bytes": 0, "file.delete.delay.ms": 20})
     with node.connect() as connection:
-
-        def produce() -> None:
-            assert not connection.produce("t", 0, record_batch([b"x"]))["error_code"]
-
-        with Background(produce, 0.01):
-            wait_for_moves(node, 25)
-    assert node.log_lines("retention deleted")
+        for _ in range(15):
+            for _ in range(5):
+                assert not connection.produce("t", 0, record_batch([b"x"]))["error_code"]
+            wait_for_moves(node, 2)
+    wait_until(lambda: node.log_lines("retention deleted"), "retention deletes segments")
 
 
 def test_kills_lose_nothing_and_deleted_topics_leave_no_files(cluster: Cluster) -> None:
