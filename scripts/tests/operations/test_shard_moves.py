@@ -23,7 +23,7 @@ from harness import (
 )
 from harness.admin import TRANSACTION
 from harness.connection import PRODUCE_VERSION
-from harness.topic_settings import EAGER
+from harness.topic_settings import EAGER, SINGLE_BATCHES
 
 MOVED = "millrace_shard_moved_replicas_total"
 
@@ -111,7 +111,7 @@ def test_the_verification_of_a_transaction_outlasts_a_move(cluster: Cluster) -> 
 
 def test_the_former_shard_may_still_delete_old_segments(cluster: Cluster) -> None:
     [node] = cluster.start(settings=EAGER)
-    cluster.admin.create_topic("t", configs={"segment.index.bytes": 12, "retention.bytes": 0, "file.delete.delay.ms": 20})
+    cluster.admin.create_topic("t", configs=SINGLE_BATCHES | {"retention.bytes": 0, "file.delete.delay.ms": 20})
     with node.connect() as connection:
         for _ in range(15):
             for _ in range(5):
