@@ -1,6 +1,5 @@
 """A running broker moves replicas between its shards when they stay uneven, and only then."""
 
-import functools
 import subprocess
 import time
 from collections.abc import Iterable
@@ -13,16 +12,17 @@ from harness.raw_load import flooding
 
 ENABLE, DELAY = "millrace.shard.balance.enable", "millrace.shard.balance.delay.ms"
 MOVED, BUSY = "millrace_shard_moved_replicas_total", "millrace_shard_busy_seconds_total"
+COMMITS = "millrace_shard_commits_total"
 LONGER_THAN_A_CHECK = 6
 HOUR_MS = 3_600_000
 SMALL_LOGS = {"retention.bytes": 1 << 24, "segment.bytes": 1 << 24, "file.delete.delay.ms": 0}
 FREQUENT_RETENTION = {"log.retention.check.interval.ms": 1000, "log.initial.task.delay.ms": 0}
 
 
-def moves_within(cluster: Cluster, seconds: float) -> float:
-    before = sum(node.metric(MOVED) for node in cluster.brokers)
+def growth_within(nodes: list[Node], counter: str, seconds: float) -> float:
+    before = sum(node.metric(counter) for node in nodes)
     time.sleep(seconds)
-    return sum(node.metric(MOVED) for node in cluster.brokers) - before
+    return sum(node.metric(counter) for node in nodes) - before
 
 
 def shards_of(node: Node, topic: str, partitions: Iterable[int]) -> dict[int, int]:
@@ -30,10 +30,10 @@ def shards_of(node: Node, topic: str, partitions: Iterable[int]) -> dict[int, in
     found = {}
     with node.connect() as connection:
         for partition in partitions:
-            before = node.metrics().values("millrace_shard_commits_total")
+            before = node.metrics().values(COMMITS)
             for _ in range(10):
                 assert not connection.produce(topic, partition, record_batch([b"x"]))["error_code"]
-            after = node.metrics().values("millrace_shard_commits_total")
+            after = node.metrics().values(COMMITS)
             found[partition] = max(range(len(after)), key=lambda shard: after[shard] - before[shard])
     return found
 
@@ -51,9 +51,9 @@ def test_leaders_are_evened_out_after_a_reassignment(cluster: Cluster) -> None:
             cluster.admin.reassign("t", [second.id], partition)
     wait_until(lambda: first.metrics().values("millrace_shard_replicas") == [0, 4], "one shard has lost its replicas")
     with VerifiedLoad(cluster, "t") as load:
-        assert not moves_within(cluster, LONGER_THAN_A_CHECK)
+        assert not growth_within(cluster.brokers, MOVED, LONGER_THAN_A_CHECK)
         cluster.admin.alter_brokers({ENABLE: True, DELAY: HOUR_MS})
-        assert not moves_within(cluster, LONGER_THAN_A_CHECK)
+        assert not growth_within(cluster.brokers, MOVED, LONGER_THAN_A_CHECK)
         cluster.admin.alter_brokers({DELAY: 0})
         wait_until(lambda: first.metric(MOVED) == 2, "two replicas have moved")
         load.wait_for_progress()
@@ -91,7 +91,7 @@ def test_three_brokers_grow_to_five(cluster: Cluster) -> None:
         subprocess.run(
             [paths.MILLRACE, "cluster", "balance", "-b", cluster.bootstrap, "--execute", "--disk-limit=100"], check=True
         )
-        wait_until(lambda: not moves_within(cluster, 20), "the moves have ended")
+        wait_until(lambda: not growth_within(cluster.brokers, MOVED, 20), "the moves have ended")
     moves = [line for node in cluster.brokers for line in node.log_lines("moved replica")]
     leaders = [leaders_by_shard(cluster, node, "t") for node in cluster.brokers]
     print(*moves, f"leaders by broker and shard: {leaders}", sep="\n")
@@ -109,8 +109,7 @@ def test_two_hot_partitions_are_separated(cluster: Cluster) -> None:
         wait_until(lambda: node.metric(MOVED) == 1, "a hot partition has moved")
         wait_until(lambda: node.metric(MOVED) == 2, "an idle partition has taken its place")
     print(*node.log_lines("moved replica"), sep="\n")
-    end_offsets = functools.partial(cluster.admin.end_offsets, "t")
-    wait_until(lambda: end_offsets() == end_offsets(), "the node has read all that was sent")
+    wait_until(lambda: not growth_within([node], COMMITS, 3), "the node has read all that was sent")
     shards = shards_of(node, "t", range(8))
     assert len({shards[partition] for partition in hot}) == 2 == node.metric(MOVED)
     assert leaders_by_shard(cluster, node, "t") == [2, 2, 2, 2]
