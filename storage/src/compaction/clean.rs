@@ -34,6 +34,8 @@ pub struct CleanJob {
     pub(crate) pacer: Arc<DiskPacer>,
     /// All segments before the end of the cleanable range, oldest first.
     pub(crate) segments: Vec<Candidate>,
+    /// Their modification times, by base offset.
+    pub(crate) modified_ms: HashMap<i64, i64>,
     /// How often the log had been truncated.
     pub(crate) truncations: u64,
     pub(crate) first_dirty: i64,
@@ -299,6 +301,11 @@ impl Cleaner<'_> {
         let max_timestamp = output.max_timestamp();
         let aborted = output.aborted_digest();
         output.finish(end_offset).await?;
+        // The retention of records without a timestamp counts from this time, so compaction must not renew it. The call
+        // blocks its thread while the disk hangs, so a shard must not make it.
+        let times = bases.iter().map(|base| self.job.modified_ms[base]);
+        let file = directory::cleaned(&directory::segment_path(dir, base_offset));
+        self.ring.set_modified_ms(&file, times.fold(0, i64::max))?;
         Ok(CleanedGroup {
             bases,
             truncations: self.job.truncations,

@@ -86,6 +86,9 @@ impl Log {
             pacer: Arc::clone(self.store.pacer()),
             dir: self.dir.path.clone(),
             aborted: aborted.await?,
+            modified_ms: (segments.iter())
+                .map(|segment| (segment.base_offset, self.modified_ms(segment.base_offset)))
+                .collect(),
             segments,
             truncations,
             gaps_below: self.offsets().gaps_below,

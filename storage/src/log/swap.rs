@@ -39,7 +39,6 @@ impl Log {
             self.remove_cleaned().await?;
             return Err(CleanError::Superseded);
         }
-        self.keep_modification_time(&group)?;
         self.change_offsets(|offsets| {
             offsets.gaps_below = offsets.gaps_below.max(group.end_offset)
         })
@@ -66,15 +65,6 @@ impl Log {
         self.remove_later(retired);
         self.check_invariants();
         Ok(())
-    }
-
-    /// The retention of records without a timestamp counts from their file's modification time, which
-    /// compaction must not renew.
-    fn keep_modification_time(&self, group: &CleanedGroup) -> io::Result<()> {
-        let times = group.bases.iter().map(|base| self.modified_ms(*base));
-        let segment = directory::segment_path(&self.dir.path, group.bases[0]);
-        let ring = &self.store.ring;
-        ring.set_modified_ms(&directory::cleaned(&segment), times.fold(0, i64::max))
     }
 
     /// Records the end of a round: everything before `end_offset` is compacted.
