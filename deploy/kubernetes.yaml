@@ -1,6 +1,6 @@
 # Three nodes, each broker and controller: kubectl apply -f deploy/kubernetes.yaml
 # Set both images and a CLUSTER_ID of your own (millrace storage random-uuid). Clients inside the cluster use millrace:9092.
-# Generated from the Helm chart by deploy/helm/render-manifest; see deploy/kubernetes.md.
+# Generated from the Helm chart by deploy/helm/render-manifest; see deploy/docs/kubernetes.md.
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

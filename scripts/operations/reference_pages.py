@@ -1,4 +1,4 @@
-"""Generates deploy/configuration.md, metrics.md and compatibility.md from the binary that TEST_BINARY names."""
+"""Generates deploy/docs/configuration.md, metrics.md and compatibility.md from the binary that TEST_BINARY names."""
 import argparse
 import difflib
 import fnmatch
@@ -186,7 +186,7 @@ def main() -> None:
     only_checks = parser.parse_args().check
     stale = []
     for name, text in generate().items():
-        file = paths.ROOT / "deploy" / name
+        file = paths.ROOT / "deploy" / "docs" / name
         if not only_checks:
             file.write_text(text)
         elif (committed := file.read_text()) != text:

@@ -1,4 +1,4 @@
-"""`millrace cluster balance`, `replication-factor` and `decommission`, and automatic balancing, by deploy/balancing.md.
+"""`millrace cluster balance`, `replication-factor` and `decommission`, and automatic balancing, by deploy/docs/balancing.md.
 
 grow       3 brokers grow to 5 under load; a stalled run is cancelled; the controller, a target and the command are killed
 automatic  over SASL, the controller fills a new broker, after a restart of another and across a failover, and undoes no decommissioning;

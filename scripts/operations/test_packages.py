@@ -37,7 +37,7 @@ def check_load_generator(root: pathlib.Path) -> None:
     for pages in (unpacked / "share/doc/millrace", root / "usr/share/doc/millrace"):
         assert "millrace-bench headline" in (pages / "benchmarking.md").read_text()
         for page in ("README.md", "cluster.md", "benchmarking.md", "RESULTS.md"):
-            links = re.findall(r"\]\(((?:\.\./(?:bench|deploy)/)?[\w-]+\.md)", (pages / page).read_text())
+            links = re.findall(r"\]\(((?:\.\./(?:\.\./bench|deploy/docs)/)?[\w-]+\.md)", (pages / page).read_text())
             assert all((pages / link).exists() for link in links), f"{pages / page} links to a missing page: {links}"
 
 

@@ -1,4 +1,4 @@
-"""Runs the backup, restore and repair commands of deploy/README.md as they are written."""
+"""Runs the backup, restore and repair commands of deploy/docs/README.md as they are written."""
 from __future__ import annotations
 
 import os
@@ -27,7 +27,7 @@ from harness import (
     wait_for_isr,
 )
 
-MANUAL = paths.SCRIPTS.parent / "deploy" / "README.md"
+MANUAL = paths.SCRIPTS.parent / "deploy" / "docs" / "README.md"
 DIRECTORY_IDS = {1: "AAAAAAAAQACAAAAAAAABAQ", 2: "AAAAAAAAQACAAAAAAAACAg", 3: "AAAAAAAAQACAAAAAAAADAw"}
 SINGLE_BATCHES = ("-X", "batch.num.messages=1")
 

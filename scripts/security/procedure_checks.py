@@ -1,4 +1,4 @@
-"""What must hold in a cluster at the end of a procedure of deploy/securing.md."""
+"""What must hold in a cluster at the end of a procedure of deploy/docs/securing.md."""
 import ssl
 import uuid
 

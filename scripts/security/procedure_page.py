@@ -1,4 +1,4 @@
-"""Runs the blocks of deploy/securing.md on loopback, with other host names, ports and directories. `Node` stands in for systemd."""
+"""Runs the blocks of deploy/docs/securing.md on loopback, with other host names, ports and directories. `Node` stands in for systemd."""
 from __future__ import annotations
 
 import os
@@ -11,7 +11,7 @@ import paths
 from node_check import CheckedProcess
 from servers import Servers, until
 
-PAGE = paths.ROOT / "deploy" / "securing.md"
+PAGE = paths.ROOT / "deploy" / "docs" / "securing.md"
 NODE_IDS, SEPARATE_CONTROLLER_IDS = (1, 2, 3), (4, 5, 6)
 PLAINTEXT, CONTROLLER, CLIENT, INTERNAL, QUORUM = range(9092, 9097)
 BROKER_LISTENERS, CONTROLLER_LISTENERS = ("PLAINTEXT", "CLIENT", "INTERNAL"), ("CONTROLLER", "QUORUM")

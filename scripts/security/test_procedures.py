@@ -1,4 +1,4 @@
-"""The procedures of deploy/securing.md, run as they are written on three nodes under load."""
+"""The procedures of deploy/docs/securing.md, run as they are written on three nodes under load."""
 import functools
 import shutil
 
@@ -11,7 +11,7 @@ from procedure_page import CONTROLLER, QUORUM, Machine, Node, Site, blocks
 from servers import Servers
 
 VOTERS, BOOTSTRAP_SERVERS = "controller.quorum.voters", "controller.quorum.bootstrap.servers"
-# The cluster of "Create a cluster" in deploy/cluster.md, from which the second procedure starts.
+# The cluster of "Create a cluster" in deploy/docs/cluster.md, from which the second procedure starts.
 PLAINTEXT_NODE = """node.id=$ID
 process.roles=broker,controller
 log.dirs=/var/lib/millrace

@@ -1,6 +1,6 @@
 //! The states of a replica, and the response of each to every request that reads or writes its log. Pure.
 //!
-//! `deploy/replica-states.md` has the same table. It does not depend on `metadata.version`, or on the client's leader epoch.
+//! `deploy/docs/replica-states.md` has the same table. It does not depend on `metadata.version`, or on the client's leader epoch.
 
 use protocol::error_code::ErrorCode;
 
@@ -100,7 +100,7 @@ mod tests {
 
     #[test]
     fn the_manual_has_the_same_table() {
-        let manual = include_str!("../../../deploy/replica-states.md");
+        let manual = include_str!("../../../deploy/docs/replica-states.md");
         for (state, name) in [
             (ReplicaState::Leader, "leader"),
             (ReplicaState::FullLeader, "full leader"),

@@ -1,4 +1,4 @@
-"""A replica responds as deploy/replica-states.md says, to clients that send no leader epoch."""
+"""A replica responds as deploy/docs/replica-states.md says, to clients that send no leader epoch."""
 
 import contextlib
 import resource

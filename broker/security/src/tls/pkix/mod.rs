@@ -1,7 +1,7 @@
 //! Validation of a peer's certificate chain (RFC 5280, section 6) with the result of Java's PKIX trust manager. Pure.
 //!
 //! webpki implements the profile of the public web, which differs in both directions: it rejects version 1 and leaves with
-//! CA:TRUE, and it ignores key usage and lets any trusted certificate sign. `deploy/security.md` lists where this module is
+//! CA:TRUE, and it ignores key usage and lets any trusted certificate sign. `deploy/docs/security.md` lists where this module is
 //! stricter than Java.
 
 mod certificate;

@@ -1,4 +1,4 @@
-//! What a broker can be expected to write to a disk that has been measured. Pure; `deploy/disk-throughput.md` explains
+//! What a broker can be expected to write to a disk that has been measured. Pure; `deploy/docs/disk-throughput.md` explains
 //! the model.
 
 use std::time::Duration;
