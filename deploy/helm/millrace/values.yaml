@@ -24,7 +24,7 @@ brokers:
   # Settings of the nodes that are brokers.
   config: {}
   # A broker runs one shard for each CPU of its limit. millrace.memory.bytes defaults to three quarters of the memory
-  # limit; allow at least 256Mi for each CPU (deploy/docs/memory.md).
+  # limit; allow at least 256Mi for each CPU (deploy/docs/sizing.md).
   resources:
     limits: {cpu: "2", memory: 2Gi}
   storage:

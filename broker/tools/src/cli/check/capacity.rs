@@ -1,5 +1,5 @@
-//! What a broker can be expected to write to a disk that has been measured. Pure; `deploy/docs/disk-throughput.md` explains
-//! the model.
+//! What a broker can be expected to write to a disk that has been measured. Pure; `deploy/docs/sizing.md` explains the
+//! model.
 
 use std::time::Duration;
 
