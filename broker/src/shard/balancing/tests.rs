@@ -165,13 +165,18 @@ fn equal_partitions_end_with_even_leaders() {
     }
 }
 
+/// Noise can carry an imbalance over its threshold at any time, but a pair of moves that undo each other would repeat
+/// every few minutes.
 #[test]
 fn skewed_partitions_stop_moving() {
     for seed in 0..40 {
         let mut broker = Broker::random(seed, |random| 0.6 * random.f64().powi(4));
         let replicas = broker.topics.iter().flatten().count();
-        let moves = broker.run(2 * HOUR).len();
-        assert!(moves <= replicas, "seed {seed}: {moves} moves");
-        assert_eq!(broker.run(HOUR), [], "seed {seed}");
+        let early = broker.run(HOUR);
+        assert!(early.len() <= replicas, "seed {seed}: {early:?}");
+        let late = broker.run(5 * HOUR);
+        let moved: BTreeSet<_> = late.iter().map(|next| next.id).collect();
+        assert!(late.len() <= 4, "seed {seed}: {late:?}");
+        assert_eq!(moved.len(), late.len(), "seed {seed}: {late:?}");
     }
 }
