@@ -6,6 +6,8 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use anyhow::anyhow;
+
 use crate::arguments::{
     Command, CompareArguments, DEFAULT_SLO, PayloadsArguments, RunArguments, SearchArguments,
     SelfTestArguments, TargetArguments, WorkerArguments,
@@ -44,13 +46,13 @@ consumerConfig: {auto.commit.interval.ms: '500'}
 
 #[derive(Debug)]
 pub(crate) enum Failure {
-    Usage(String),
-    Other(String),
+    Usage(anyhow::Error),
+    Other(anyhow::Error),
 }
 
-impl<E: std::error::Error> From<E> for Failure {
+impl<E: Into<anyhow::Error>> From<E> for Failure {
     fn from(error: E) -> Self {
-        Self::Other(error.to_string())
+        Self::Other(error.into())
     }
 }
 
@@ -62,12 +64,8 @@ pub(crate) fn execute(command: Command) -> Result<ExitCode, Failure> {
         Command::Verify(arguments) => verify(&arguments),
         Command::Worker(arguments) => worker(&arguments),
         Command::Payloads(arguments) => print_payloads(&arguments),
-        Command::Headline(arguments) => {
-            headline::run(&arguments, &*interruption()?).map_err(Failure::Other)
-        }
-        Command::Scale(arguments) => {
-            scale::run(&arguments, &*interruption()?).map_err(Failure::Other)
-        }
+        Command::Headline(arguments) => Ok(headline::run(&arguments, &*interruption()?)?),
+        Command::Scale(arguments) => Ok(scale::run(&arguments, &*interruption()?)?),
         Command::List => list(),
         Command::Show(arguments) => {
             let workload = presets::find(&arguments.name, arguments.full);
@@ -93,10 +91,10 @@ fn list() -> Result<ExitCode, Failure> {
 }
 
 fn quick(target: &TargetArguments) -> Result<ExitCode, Failure> {
-    let config = target.security.read().map_err(Failure::Other)?;
-    let mut workload = presets::find("quick", false).map_err(Failure::Other)?;
+    let config = target.security.read()?;
+    let mut workload = presets::find("quick", false)?;
     client_config::apply_known(&config.properties, &mut workload);
-    let options = target.options(&config, None).map_err(Failure::Other)?;
+    let options = target.options(&config, None)?;
     run_one(&workload, &options)
 }
 
@@ -105,7 +103,7 @@ fn run(arguments: &RunArguments) -> Result<ExitCode, Failure> {
     let wants_highest_rate =
         workload.producer_rate == 0.0 && !workload.is_closed() && workload.producers() > 0;
     if wants_highest_rate {
-        let slo = DEFAULT_SLO.parse().map_err(Failure::Other)?;
+        let slo = DEFAULT_SLO.parse()?;
         let plan = SearchPlan {
             slo: &slo,
             from: 5000.0,
@@ -120,12 +118,11 @@ fn run(arguments: &RunArguments) -> Result<ExitCode, Failure> {
 
 /// The workload and the run's options.
 fn resolve(arguments: &RunArguments, base: Workload) -> Result<(Workload, RunOptions), Failure> {
-    let config = arguments.target.security.read().map_err(Failure::Other)?;
+    let config = arguments.target.security.read()?;
     let read = arguments.load.workload(base, &config.properties);
     let (mut workload, bootstrap) = read.map_err(Failure::Usage)?;
-    payloads::load(&mut workload).map_err(Failure::Other)?;
-    let options = arguments.target.options(&config, bootstrap);
-    Ok((workload, options.map_err(Failure::Other)?))
+    payloads::load(&mut workload)?;
+    Ok((workload, arguments.target.options(&config, bootstrap)?))
 }
 
 fn run_one(workload: &Workload, options: &RunOptions) -> Result<ExitCode, Failure> {
@@ -218,7 +215,7 @@ fn search_with(
 }
 
 fn verify(arguments: &RunArguments) -> Result<ExitCode, Failure> {
-    let base = Workload::parse(VERIFICATION).map_err(Failure::Other)?;
+    let base = Workload::parse(VERIFICATION)?;
     let (workload, options) = resolve(arguments, base)?;
     let (interrupted, mut live) = begin(&options)?;
     let verified = verify::verify(&workload, &options, &mut live, &interrupted)?;
@@ -232,10 +229,10 @@ fn verify(arguments: &RunArguments) -> Result<ExitCode, Failure> {
 }
 
 fn worker(arguments: &WorkerArguments) -> Result<ExitCode, Failure> {
-    let secret = Secret::read(&arguments.secret_file).map_err(Failure::Other)?;
-    let config = arguments.security.read().map_err(Failure::Other)?;
+    let secret = Secret::read(&arguments.secret_file)?;
+    let config = arguments.security.read()?;
     let listener = TcpListener::bind(&arguments.listen)
-        .map_err(|error| Failure::Other(format!("--listen {}: {error}", arguments.listen)))?;
+        .map_err(|error| anyhow!("--listen {}: {error}", arguments.listen))?;
     print(&format!("listening on {}\n", listener.local_addr()?))?;
     let json = arguments.json;
     let print_part = move |results: &Results| {
@@ -259,7 +256,7 @@ fn print_payloads(arguments: &PayloadsArguments) -> Result<ExitCode, Failure> {
         .load
         .workload(Workload::default(), &Settings::new());
     let (mut workload, _) = read.map_err(Failure::Usage)?;
-    payloads::load(&mut workload).map_err(Failure::Other)?;
+    payloads::load(&mut workload)?;
     let mut out = io::BufWriter::new(io::stdout().lock());
     let written = crate::load::write_payloads(&workload, arguments.count, &mut out);
     match written.and_then(|()| out.flush()) {

@@ -4,6 +4,8 @@
 //! `arguments` parses the command line, `workload` describes a load, `load` generates it, `run`
 //! coordinates a run, `remote` spreads it over several machines, and `report` presents the results.
 //! `local` starts brokers for the commands that bring their own.
+//!
+//! Errors are printed without their sources, so each message includes its cause.
 
 mod arguments;
 mod client;
@@ -40,7 +42,7 @@ fn main() -> ExitCode {
     drop(host::raise(Resource::Descriptors, OPEN_FILES));
     match commands::execute(command) {
         Ok(code) => code,
-        Err(commands::Failure::Usage(why)) => wrong_usage(&arguments::conflict(&why)),
+        Err(commands::Failure::Usage(why)) => wrong_usage(&arguments::conflict(&why.to_string())),
         Err(commands::Failure::Other(why)) => {
             drop(writeln!(io::stderr(), "millrace-bench: {why}"));
             ExitCode::FAILURE

@@ -60,6 +60,14 @@ fn load(broker: &Arc<FakeBroker>, seconds: &str, report: &Path) -> Command {
     load
 }
 
+fn wait_for_records(broker: &FakeBroker, count: i64) {
+    let have_arrived = (0..1200).any(|_| {
+        thread::sleep(Duration::from_millis(50));
+        broker.produced() >= count
+    });
+    assert!(have_arrived, "only {} records", broker.produced());
+}
+
 fn check_report(directory: &Path) {
     for file in FILES {
         let text = std::fs::read_to_string(directory.join(file)).unwrap();
@@ -122,7 +130,7 @@ fn an_interrupted_run_reports_what_was_measured() {
     let broker = FakeBroker::start(Fault::None, NEWEST);
     let report = tempfile::tempdir().unwrap();
     let running = load(&broker, "60s", report.path()).spawn().unwrap();
-    thread::sleep(Duration::from_secs(2));
+    wait_for_records(&broker, 2000);
     let pid = running.id().to_string();
     assert!(
         Command::new("kill")
@@ -145,7 +153,7 @@ fn a_broker_that_goes_away_ends_the_run_with_a_report() {
     let broker = FakeBroker::start(Fault::None, NEWEST);
     let report = tempfile::tempdir().unwrap();
     let running = load(&broker, "30s", report.path()).spawn().unwrap();
-    thread::sleep(Duration::from_secs(1));
+    wait_for_records(&broker, 1000);
     broker.stop();
     let (code, output) = code_and_text(&running.wait_with_output().unwrap());
     assert!(

@@ -9,11 +9,12 @@ mod fake_broker;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{BufRead, BufReader, Lines};
-use std::net::TcpStream;
+use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
-use std::process::{Child, ChildStdout, Command, Output, Stdio};
+use std::process::{Child, ChildStderr, ChildStdout, Command, Output, Stdio};
 
 use serde_json::Value;
+use socket2::{Domain, Socket, Type};
 use tempfile::NamedTempFile;
 
 use fake_broker::{FakeBroker, Fault, TOPIC};
@@ -25,6 +26,7 @@ struct Worker {
     process: Child,
     address: String,
     output: Lines<BufReader<ChildStdout>>,
+    log: Lines<BufReader<ChildStderr>>,
 }
 
 impl Worker {
@@ -32,11 +34,13 @@ impl Worker {
         let mut command = Command::new(env!("CARGO_BIN_EXE_millrace-bench"));
         command.args(["worker", "--listen", "127.0.0.1:0", "--json"]);
         command.arg("--secret-file").arg(secret);
-        let mut process = command.stdout(Stdio::piped()).spawn().unwrap();
+        command.stdout(Stdio::piped()).stderr(Stdio::piped());
+        let mut process = command.spawn().unwrap();
         let mut output = BufReader::new(process.stdout.take().unwrap()).lines();
         let line = output.next().unwrap().unwrap();
         Self {
             address: line.strip_prefix("listening on ").unwrap().to_owned(),
+            log: BufReader::new(process.stderr.take().unwrap()).lines(),
             process,
             output,
         }
@@ -158,13 +162,20 @@ fn an_interrupted_verification_reports_no_loss_and_no_success() {
 #[test]
 fn a_worker_that_cannot_take_part_gives_one_line() {
     let (broker, secret) = (FakeBroker::start(Fault::None, NEWEST), file_with(SECRET));
-    let worker = Worker::start(secret.path());
+    let mut worker = Worker::start(secret.path());
     let (other, short) = (
         file_with("another secret of enough bytes"),
         file_with("short"),
     );
+    // It does not listen, and keeps other processes from its port.
+    let bound = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
+    bound
+        .bind(&SocketAddr::from(([127, 0, 0, 1], 0)).into())
+        .unwrap();
+    let closed = bound.local_addr().unwrap().as_socket().unwrap().to_string();
+    let refused = format!("worker {closed}: cannot connect");
     for (address, secret, reason) in [
-        ("127.0.0.1:1", &secret, "worker 127.0.0.1:1: cannot connect"),
+        (&closed, &secret, refused.as_str()),
         (&worker.address, &other, "the shared secrets differ"),
         (&worker.address, &short, "must have 16 to"),
     ] {
@@ -178,4 +189,6 @@ fn a_worker_that_cannot_take_part_gives_one_line() {
         );
     }
     assert_eq!(broker.produced(), 0);
+    let logged = worker.log.next().unwrap().unwrap();
+    assert!(logged.ends_with("the shared secrets differ"), "{logged}");
 }

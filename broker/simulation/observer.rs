@@ -13,10 +13,8 @@ use metadata::delta::MetadataDelta;
 use metadata::difference::change_between;
 use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
-use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
-use protocol::messages::broker_registration_request::{
-    BrokerRegistrationRequest, Feature, Listener,
-};
+use protocol::messages::broker_registration_request::{Feature, Listener};
+use protocol::messages::{BrokerHeartbeatRequest, BrokerRegistrationRequest};
 use protocol::types::Uuid;
 use quorum::link::incarnation::{NO_EPOCH, successor_epoch};
 use quorum::{

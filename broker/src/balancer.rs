@@ -41,7 +41,7 @@ pub(crate) fn start(
             });
             image.recv_timeout(SHARD_TIMEOUT).ok()
         };
-        tools::cli::balance_automatically(&settings, &security, &active_image);
+        operations::auto_balance::balance_automatically(&settings, &security, &active_image);
     };
     let thread = thread::Builder::new().name(String::from("balancer"));
     if let Err(error) = thread.spawn(run) {

@@ -14,16 +14,14 @@ use bytes::Bytes;
 use protocol::codec::{Message, Reader, Request, Writer};
 use protocol::error_code::ErrorCode;
 use protocol::frame::{RequestHeader, ResponseHeader};
-use protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
-use protocol::messages::describe_configs_request::{
-    DescribeConfigsRequest, DescribeConfigsResource,
-};
-use protocol::messages::describe_log_dirs_request::DescribeLogDirsRequest;
 use protocol::messages::incremental_alter_configs_request::{
-    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
+    AlterConfigsResource, AlterableConfig,
 };
-use protocol::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
-use protocol::messages::produce_response::PartitionProduceResponse;
+use protocol::messages::{
+    CreatableTopic, CreateTopicsRequest, DescribeConfigsRequest, DescribeConfigsResource,
+    DescribeLogDirsRequest, IncrementalAlterConfigsRequest, PartitionProduceData,
+    PartitionProduceResponse, ProduceRequest, TopicProduceData,
+};
 use protocol::records::{BatchBuilder, BatchOptions};
 use tempfile::TempDir;
 

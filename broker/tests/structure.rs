@@ -186,6 +186,44 @@ fn no_crate_has_more_than_a_quarter_of_the_rust() {
     );
 }
 
+/// The packages that `package` depends on, also indirectly and in its tests.
+fn dependencies_of<'a>(package: &'a str, lock_file: &'a str) -> BTreeSet<&'a str> {
+    let mut reached = BTreeSet::new();
+    let mut pending = vec![package];
+    while let Some(next) = pending.pop() {
+        let name = format!("name = \"{next}\"\n");
+        let entries = lock_file.split("[[package]]\n");
+        let lines = entries
+            .filter(|entry| entry.starts_with(&name))
+            .flat_map(str::lines);
+        let named = lines.filter_map(|line| line.strip_prefix(" \"")?.split(['"', ' ']).next());
+        pending.extend(named.filter(|name| reached.insert(*name)));
+    }
+    reached
+}
+
+#[test]
+fn the_server_does_not_depend_on_the_command_line() {
+    let lock_file = fs::read_to_string(root().join("Cargo.lock")).unwrap();
+    assert!(dependencies_of("millrace", &lock_file).contains("clap"));
+    let mut wrong = Vec::new();
+    for package in ["millrace-admin", "millrace-operations", "millrace-console"] {
+        let dependencies = dependencies_of(package, &lock_file);
+        assert!(dependencies.contains("millrace-protocol"), "{package}");
+        let forbidden = ["millrace-tools", "clap"].into_iter();
+        let found = forbidden.filter(|name| dependencies.contains(name));
+        wrong.extend(found.map(|name| format!("{package} depends on {name}")));
+    }
+    // Only `main` may, to dispatch the commands.
+    for (path, text) in sources_of(&root().join("broker")) {
+        let uses_it = text.contains("tools::") || text.contains("clap::");
+        if uses_it && !path.ends_with("src/main.rs") {
+            wrong.push(format!("{}: uses the command line", path.display()));
+        }
+    }
+    assert_none(&wrong);
+}
+
 /// For each top-level folder of a crate, the others that it imports.
 fn imports_between_folders(folder: &Path) -> BTreeMap<String, BTreeSet<String>> {
     let src = folder.join("src");

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use anyhow::{Context as _, Result};
 use clap::Args;
 
 use crate::workload::arrivals::{Arrivals, Profile};
@@ -142,7 +143,7 @@ impl LoadArguments {
         &self,
         base: Workload,
         client_properties: &Settings,
-    ) -> Result<(Workload, Option<String>), String> {
+    ) -> Result<(Workload, Option<String>)> {
         let (mut workload, preset_min_isr) = self.named(base)?;
         client_config::apply_known(client_properties, &mut workload);
         let mut bootstrap = None;
@@ -173,7 +174,7 @@ impl LoadArguments {
 
     /// Returns the named workload. A preset's `min.insync.replicas` is returned separately, because
     /// it depends on the final replication factor.
-    fn named(&self, base: Workload) -> Result<(Workload, Option<i16>), String> {
+    fn named(&self, base: Workload) -> Result<(Workload, Option<i16>)> {
         let Some(name) = &self.workload else {
             return Ok((base, None));
         };
@@ -286,8 +287,8 @@ fn put_all(settings: &mut Settings, pairs: &[(String, String)]) {
     settings.extend(pairs.iter().cloned());
 }
 
-pub(super) fn pair(text: &str) -> Result<(String, String), String> {
-    let (name, value) = text.split_once('=').ok_or("NAME=VALUE")?;
+pub(super) fn pair(text: &str) -> Result<(String, String)> {
+    let (name, value) = text.split_once('=').context("NAME=VALUE")?;
     Ok((name.trim().to_owned(), value.trim().to_owned()))
 }
 

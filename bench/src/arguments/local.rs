@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use anyhow::{Context as _, Result, bail};
 use clap::builder::RangedU64ValueParser;
 use clap::{Args, ValueEnum};
 use serde::Serialize;
@@ -110,16 +111,16 @@ fn up_to(max: usize) -> RangedU64ValueParser<usize> {
     RangedU64ValueParser::new().range(1..=max as u64)
 }
 
-fn fraction(text: &str) -> Result<f64, String> {
+fn fraction(text: &str) -> Result<f64> {
     let number = text.parse().ok();
     let fraction = number.filter(|number| *number > 0.0 && *number <= 1.0);
-    fraction.ok_or_else(|| "expected a number above 0 and at most 1".to_owned())
+    fraction.context("expected a number above 0 and at most 1")
 }
 
-fn broker_setting(text: &str) -> Result<(String, String), String> {
+fn broker_setting(text: &str) -> Result<(String, String)> {
     let (name, value) = pair(text)?;
     if RESERVED_SETTINGS.contains(&name.as_str()) {
-        return Err(format!("{name} is set by this command"));
+        bail!("{name} is set by this command");
     }
     Ok((name, value))
 }
@@ -130,7 +131,7 @@ mod tests {
 
     #[test]
     fn a_fraction_is_above_zero_and_at_most_one() {
-        assert_eq!((fraction("0.1"), fraction("1")), (Ok(0.1), Ok(1.0)));
+        assert_eq!(["0.1", "1"].map(|text| fraction(text).unwrap()), [0.1, 1.0]);
         for text in ["0", "-1", "1.5", "NaN", "half"] {
             assert!(fraction(text).is_err(), "{text}");
         }
@@ -143,7 +144,12 @@ mod tests {
             "log.dirs=/var/lib/millrace",
             " listeners =PLAINTEXT://:9092",
         ] {
-            assert!(broker_setting(text).unwrap_err().contains("set by this"));
+            assert!(
+                broker_setting(text)
+                    .unwrap_err()
+                    .to_string()
+                    .contains("set by this")
+            );
         }
     }
 }

@@ -186,14 +186,16 @@ pub(crate) fn conflict(why: &str) -> clap::Error {
 
 #[cfg(test)]
 mod tests {
+    use anyhow::{Result, bail};
+
     use super::*;
     use crate::workload::{Settings, Workload};
 
-    fn workload(line: &str) -> Result<Workload, String> {
+    fn workload(line: &str) -> Result<Workload> {
         let words = format!("millrace-bench run {line}");
-        let command = parse(words.split_whitespace()).map_err(|error| error.to_string())?;
+        let command = parse(words.split_whitespace())?;
         let Command::Run(arguments) = command else {
-            return Err("another command".to_owned());
+            bail!("another command");
         };
         let read = arguments
             .load
@@ -227,7 +229,12 @@ mod tests {
             (parsed.name.as_str(), parsed.producers_per_topic),
             ("singles", 7)
         );
-        assert!(workload("no-such-preset").unwrap_err().contains("list"));
+        assert!(
+            workload("no-such-preset")
+                .unwrap_err()
+                .to_string()
+                .contains("list")
+        );
     }
 
     #[test]
@@ -247,7 +254,7 @@ mod tests {
             ("--record-size huge", "no number"),
             ("--nonsense", "unexpected argument"),
         ] {
-            let error = workload(line).unwrap_err();
+            let error = workload(line).unwrap_err().to_string();
             assert!(error.contains(reason), "{line}: {error}");
         }
     }

@@ -4,6 +4,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use anyhow::{Result, anyhow};
 use clap::Args;
 
 use super::load::pair;
@@ -98,9 +99,9 @@ pub(crate) struct WorkerArguments {
 }
 
 impl SecurityArguments {
-    pub(crate) fn read(&self) -> Result<CommandConfig, String> {
+    pub(crate) fn read(&self) -> Result<CommandConfig> {
         let read = CommandConfig::read(self.command_config.as_deref(), &self.command_property);
-        read.map_err(|error| format!("--command-config: {error:#}"))
+        read.map_err(|error| anyhow!("--command-config: {error:#}"))
     }
 }
 
@@ -111,7 +112,7 @@ impl TargetArguments {
         &self,
         config: &CommandConfig,
         of_driver: Option<String>,
-    ) -> Result<RunOptions, String> {
+    ) -> Result<RunOptions> {
         let of_properties = config.properties.get("bootstrap.servers").cloned();
         let bootstrap = self.bootstrap.clone().or(of_driver).or(of_properties);
         let mut faults = self.fault.clone();

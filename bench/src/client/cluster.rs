@@ -10,18 +10,12 @@ use std::time::Duration;
 
 use client::{Connection, ConnectionError, ResponseError};
 use protocol::error_code::ErrorCode;
-use protocol::messages::create_topics_request::{
-    CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
+use protocol::messages::{
+    CreatableTopic, CreatableTopicConfig, CreateTopicsRequest, DeleteTopicState,
+    DeleteTopicsRequest, DescribeConfigsRequest, DescribeConfigsResource, ListOffsetsPartition,
+    ListOffsetsRequest, ListOffsetsTopic, MetadataRequest, MetadataRequestTopic, MetadataResponse,
+    MetadataResponseTopic,
 };
-use protocol::messages::delete_topics_request::{DeleteTopicState, DeleteTopicsRequest};
-use protocol::messages::describe_configs_request::{
-    DescribeConfigsRequest, DescribeConfigsResource,
-};
-use protocol::messages::list_offsets_request::{
-    ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
-};
-use protocol::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
-use protocol::messages::metadata_response::{MetadataResponse, MetadataResponseTopic};
 use protocol::types::Uuid;
 use runtime::ring::Ring;
 use runtime::{clock, tasks};

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use anyhow::Result;
 use client::Security;
 use config::client_properties::{Properties, complete, read_properties, to_layers};
 use config::load::process_environment;
@@ -15,10 +16,7 @@ pub(crate) struct CommandConfig {
 
 impl CommandConfig {
     /// Reads the file, if there is one. `overrides` take precedence over it.
-    pub(crate) fn read(
-        path: Option<&Path>,
-        overrides: &[(String, String)],
-    ) -> anyhow::Result<Self> {
+    pub(crate) fn read(path: Option<&Path>, overrides: &[(String, String)]) -> Result<Self> {
         let mut properties = path.map(read_properties).transpose()?.unwrap_or_default();
         properties.extend(overrides.iter().cloned());
         let properties = complete(properties, &process_environment())?;

@@ -6,8 +6,7 @@ use std::time::Duration;
 use client::{Connection, ConnectionError, ResponseError};
 use protocol::codec::Request;
 use protocol::error_code::ErrorCode;
-use protocol::messages::find_coordinator_request::FindCoordinatorRequest;
-use protocol::messages::init_producer_id_request::InitProducerIdRequest;
+use protocol::messages::{FindCoordinatorRequest, InitProducerIdRequest};
 use runtime::ring::Ring;
 use runtime::{clock, tasks};
 

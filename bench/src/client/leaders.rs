@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use client::Connection;
-use protocol::messages::metadata_response::{MetadataResponse, MetadataResponseBroker};
+use protocol::messages::{MetadataResponse, MetadataResponseBroker};
 use runtime::ring::Ring;
 use runtime::{clock, tasks};
 

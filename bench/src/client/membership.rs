@@ -8,23 +8,15 @@ use bytes::Bytes;
 use client::ResponseError;
 use protocol::codec::{DecodeError, Message, Reader, Writer};
 use protocol::error_code::ErrorCode;
-use protocol::messages::data::consumer_protocol_assignment::{
-    ConsumerProtocolAssignment, TopicPartition,
+use protocol::messages::data::consumer_protocol_assignment::TopicPartition;
+use protocol::messages::data::{ConsumerProtocolAssignment, ConsumerProtocolSubscription};
+use protocol::messages::{
+    HeartbeatRequest, JoinGroupRequest, JoinGroupRequestProtocol, JoinGroupResponse,
+    LeaveGroupRequest, MemberIdentity, OffsetCommitRequest, OffsetCommitRequestPartition,
+    OffsetCommitRequestTopic, OffsetCommitResponse, OffsetFetchRequest, OffsetFetchRequestGroup,
+    OffsetFetchRequestTopic, OffsetFetchRequestTopics, OffsetFetchResponse, SyncGroupRequest,
+    SyncGroupRequestAssignment,
 };
-use protocol::messages::data::consumer_protocol_subscription::ConsumerProtocolSubscription;
-use protocol::messages::heartbeat_request::HeartbeatRequest;
-use protocol::messages::join_group_request::{JoinGroupRequest, JoinGroupRequestProtocol};
-use protocol::messages::join_group_response::JoinGroupResponse;
-use protocol::messages::leave_group_request::{LeaveGroupRequest, MemberIdentity};
-use protocol::messages::offset_commit_request::{
-    OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
-};
-use protocol::messages::offset_commit_response::OffsetCommitResponse;
-use protocol::messages::offset_fetch_request::{
-    OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
-};
-use protocol::messages::offset_fetch_response::OffsetFetchResponse;
-use protocol::messages::sync_group_request::{SyncGroupRequest, SyncGroupRequestAssignment};
 use protocol::types::Uuid;
 use runtime::{clock, tasks};
 

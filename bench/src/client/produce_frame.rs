@@ -114,7 +114,7 @@ impl Frame {
 #[cfg(test)]
 mod tests {
     use protocol::codec::{Message, Reader, Request};
-    use protocol::messages::produce_request::ProduceRequest;
+    use protocol::messages::ProduceRequest;
 
     use super::*;
 

@@ -2,6 +2,8 @@
 
 use std::str::FromStr;
 
+use anyhow::{Context as _, Result, anyhow};
+
 use super::Comparison;
 use super::metrics::METRICS;
 
@@ -18,15 +20,15 @@ struct Limit {
 pub(crate) struct Limits(Vec<Limit>);
 
 impl FromStr for Limits {
-    type Err = String;
+    type Err = anyhow::Error;
 
-    fn from_str(text: &str) -> Result<Self, String> {
+    fn from_str(text: &str) -> Result<Self> {
         let limits = text.split(',').map(|text| {
-            let invalid = || format!("'{text}' is no limit such as throughput<-3% or p99>+10%");
+            let invalid = || anyhow!("'{text}' is no limit such as throughput<-3% or p99>+10%");
             let operator_at = text.find(['<', '>']).ok_or_else(invalid)?;
             let (name, value) = (text[..operator_at].trim(), &text[operator_at + 1..]);
             let metric = METRICS.iter().find(|metric| metric.name == name);
-            let metric = metric.ok_or_else(|| {
+            let metric = metric.with_context(|| {
                 let names: Vec<&str> = METRICS.iter().map(|metric| metric.name).collect();
                 format!("'{name}' is none of {}", names.join(", "))
             })?;
@@ -38,7 +40,7 @@ impl FromStr for Limits {
                 fraction: percent / 100.0,
             })
         });
-        Ok(Self(limits.collect::<Result<_, String>>()?))
+        Ok(Self(limits.collect::<Result<_>>()?))
     }
 }
 

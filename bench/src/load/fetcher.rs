@@ -10,8 +10,8 @@ use std::time::Duration;
 use client::{Connection, ConnectionError, ResponseError};
 use foldhash::{HashMap, HashMapExt};
 use protocol::error_code::ErrorCode;
-use protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
-use protocol::messages::fetch_response::FetchResponse;
+use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use protocol::messages::{FetchRequest, FetchResponse};
 use runtime::tasks;
 
 use super::context::Context;

@@ -4,7 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use client::{Connection, ConnectionError};
-use protocol::messages::api_versions_request::ApiVersionsRequest;
+use protocol::messages::ApiVersionsRequest;
 use runtime::tasks;
 
 use super::context::Context;

@@ -14,8 +14,7 @@ use client::{Connection, ConnectionError, ReadHalf, ResponseError, WriteHalf};
 use futures_lite::future;
 use protocol::error_code::ErrorCode;
 use protocol::frame::RequestHeader;
-use protocol::messages::produce_request::ProduceRequest;
-use protocol::messages::produce_response::{PartitionProduceResponse, ProduceResponse};
+use protocol::messages::{PartitionProduceResponse, ProduceRequest, ProduceResponse};
 use runtime::ring::SendPart;
 use runtime::tasks;
 

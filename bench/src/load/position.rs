@@ -258,7 +258,7 @@ impl Position {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use protocol::messages::fetch_response::AbortedTransaction;
+    use protocol::messages::AbortedTransaction;
     use protocol::records::{BatchBuilder, BatchOptions};
 
     use super::super::stamp::{STAMP_BYTES, rest_crc};

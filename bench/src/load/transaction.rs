@@ -7,11 +7,9 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 
 use client::ResponseError;
-use protocol::messages::add_partitions_to_txn_request::{
-    AddPartitionsToTxnRequest, AddPartitionsToTxnTopic,
+use protocol::messages::{
+    AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, AddPartitionsToTxnTopic, EndTxnRequest,
 };
-use protocol::messages::add_partitions_to_txn_response::AddPartitionsToTxnResponse;
-use protocol::messages::end_txn_request::EndTxnRequest;
 
 use super::context::Context;
 use super::producer::Producer;

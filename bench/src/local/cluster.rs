@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use anyhow::{Result, anyhow, bail};
 use runtime::ring::{Ring, RingOptions};
 use runtime::{clock, tasks};
 
@@ -48,7 +49,7 @@ pub(super) struct Cluster<'a> {
 
 impl<'a> Cluster<'a> {
     /// Starts brokers on empty directories, and waits until they are ready.
-    pub(super) fn start(site: &'a Site<'a>, layout: Layout) -> Result<Self, String> {
+    pub(super) fn start(site: &'a Site<'a>, layout: Layout) -> Result<Self> {
         Self::start_with(site, layout, None, Settings::new())
     }
 
@@ -58,21 +59,21 @@ impl<'a> Cluster<'a> {
         layout: Layout,
         kafka: Option<&'a Kafka>,
         settings: Settings,
-    ) -> Result<Self, String> {
+    ) -> Result<Self> {
         site.check_interrupted()?;
         let journal_bytes = layout.all_shards() as u64 * JOURNAL_BYTES;
         if journal_bytes > site.usable_bytes() {
-            return Err(format!(
+            bail!(
                 "too little disk space for the journals of {} shards, {} MiB",
                 layout.all_shards(),
                 journal_bytes >> 20
-            ));
+            );
         }
         let ports = free_ports(layout.brokers);
-        let ports = ports.map_err(|error| format!("no free port on {HOST}: {error}"))?;
+        let ports = ports.map_err(|error| anyhow!("no free port on {HOST}: {error}"))?;
         let id = cluster_id();
         let directory = site.directory.join(&id);
-        fs::create_dir(&directory).map_err(|error| format!("{}: {error}", directory.display()))?;
+        fs::create_dir(&directory).map_err(|error| anyhow!("{}: {error}", directory.display()))?;
         let mut cluster = Self {
             site,
             layout,
@@ -89,7 +90,7 @@ impl<'a> Cluster<'a> {
     }
 
     /// Starts the brokers on the data that they have, and waits until they are ready.
-    pub(super) fn launch(&mut self) -> Result<(), String> {
+    pub(super) fn launch(&mut self) -> Result<()> {
         for index in 0..self.layout.brokers {
             if let Some(placement) = &self.placement {
                 affinity::restrict_to(&placement.brokers[index])?;
@@ -99,7 +100,7 @@ impl<'a> Cluster<'a> {
                 None => self.site.binary.display().to_string(),
             };
             let broker = self.spawn(index);
-            let broker = broker.map_err(|error| format!("cannot start {binary}: {error}"))?;
+            let broker = broker.map_err(|error| anyhow!("cannot start {binary}: {error}"))?;
             self.brokers.push(broker);
         }
         if let Some(placement) = &self.placement {
@@ -139,7 +140,7 @@ impl<'a> Cluster<'a> {
 
     /// Confines all threads of each broker to one core for each shard. Returns whether the generator
     /// runs on other cores.
-    pub(super) fn confine_brokers(&self) -> Result<bool, String> {
+    pub(super) fn confine_brokers(&self) -> Result<bool> {
         let Some(placement) = &self.placement else {
             return Ok(false);
         };
@@ -149,7 +150,7 @@ impl<'a> Cluster<'a> {
         Ok(self.layout.busy_threads() <= self.site.cores.count)
     }
 
-    fn wait_until_ready(&mut self) -> Result<(), String> {
+    fn wait_until_ready(&mut self) -> Result<()> {
         let ring = new_ring()?;
         let began = clock::monotonic();
         for index in 0..self.ports.len() {
@@ -193,7 +194,7 @@ impl<'a> Cluster<'a> {
     }
 
     /// Fails with the end of its log if a broker has exited.
-    pub(super) fn check_running(&mut self) -> Result<(), String> {
+    pub(super) fn check_running(&mut self) -> Result<()> {
         for index in 0..self.brokers.len() {
             if let Ok(Some(status)) = self.brokers[index].try_wait() {
                 return Err(self.failure(index, &format!("has stopped ({status})")));
@@ -213,11 +214,11 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    fn failure(&self, index: usize, what: &str) -> String {
+    fn failure(&self, index: usize, what: &str) -> anyhow::Error {
         let id = index + 1;
         match log_tail(&self.log_path(index)) {
-            Ok(tail) if !tail.is_empty() => format!("broker {id} {what}; its log ends with:{tail}"),
-            Ok(_) | Err(_) => format!("broker {id} {what}, and has logged nothing"),
+            Ok(tail) if !tail.is_empty() => anyhow!("broker {id} {what}; its log ends with:{tail}"),
+            Ok(_) | Err(_) => anyhow!("broker {id} {what}, and has logged nothing"),
         }
     }
 
@@ -239,8 +240,8 @@ impl Drop for Cluster<'_> {
     }
 }
 
-pub(super) fn new_ring() -> Result<Ring, String> {
-    Ring::new(&RingOptions::default()).map_err(|error| format!("no ring: {error}"))
+pub(super) fn new_ring() -> Result<Ring> {
+    Ring::new(&RingOptions::default()).map_err(|error| anyhow!("no ring: {error}"))
 }
 
 /// 16 random bytes in URL-safe base64, whose last digit holds only two bits.

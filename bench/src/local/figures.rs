@@ -1,5 +1,7 @@
 //! Computes and formats the figures of local runs. Pure.
 
+use anyhow::{Result, bail};
+
 use crate::run::outcome::Outcome;
 use crate::workload::Workload;
 use crate::workload::units::to_whole;
@@ -28,12 +30,12 @@ pub(super) fn is_shortened(outcome: &Outcome, planned: &Workload) -> bool {
 }
 
 /// The CPU time of all brokers. Fails if the run was too short to divide by it or by its records.
-pub(super) fn broker_cpu_seconds(outcome: &Outcome) -> Result<f64, String> {
+pub(super) fn broker_cpu_seconds(outcome: &Outcome) -> Result<f64> {
     let seconds = outcome.broker.map_or(0.0, |cost| cost.cpu_seconds());
     if seconds > 0.0 && outcome.counts.acked > 0 {
         return Ok(seconds);
     }
-    Err("the run was too short to measure: no acknowledged record or no CPU time".to_owned())
+    bail!("the run was too short to measure: no acknowledged record or no CPU time")
 }
 
 pub(super) fn p99_ms(outcome: &Outcome) -> f64 {

@@ -5,6 +5,8 @@ use std::io;
 use std::path::{self, Path, PathBuf};
 use std::process::Command;
 
+use anyhow::{Context as _, Result, anyhow};
+
 use crate::workload::Settings;
 
 /// The collector's options of Kafka's start script, and twice its heap.
@@ -26,7 +28,7 @@ pub(super) struct Kafka {
 
 impl Kafka {
     /// `directory` is an unpacked release, or the directory of its jars.
-    pub(super) fn find(directory: &Path) -> Result<Self, String> {
+    pub(super) fn find(directory: &Path) -> Result<Self> {
         let in_directory = |libraries: PathBuf| {
             let mut files = fs::read_dir(&libraries).ok()?.flatten();
             let version = files.find_map(|file| version_of(file.file_name().to_str()?))?;
@@ -36,10 +38,11 @@ impl Kafka {
         let found = [directory.join("libs"), directory.to_owned()]
             .into_iter()
             .find_map(in_directory);
-        let kafka = found
-            .ok_or_else(|| format!("--kafka {}: found no libs/kafka_*.jar", directory.display()))?;
+        let kafka = found.with_context(|| {
+            format!("--kafka {}: found no libs/kafka_*.jar", directory.display())
+        })?;
         let java = kafka.java().arg("-version").output();
-        java.map_err(|error| format!("--kafka needs java, in JAVA_HOME or on PATH: {error}"))?;
+        java.map_err(|error| anyhow!("--kafka needs java, in JAVA_HOME or on PATH: {error}"))?;
         Ok(kafka)
     }
 

@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
+use anyhow::{Result, bail};
 use runtime::clock;
 
 use super::cluster::Cluster;
@@ -25,11 +26,7 @@ const RETRY_SHARE: f64 = 0.6;
 
 /// Runs a workload on a new cluster. If it runs out of disk space, a shorter one is run instead:
 /// the outcome has the workload that was measured.
-pub(super) fn measure(
-    site: &Site<'_>,
-    layout: Layout,
-    workload: &Workload,
-) -> Result<Outcome, String> {
+pub(super) fn measure(site: &Site<'_>, layout: Layout, workload: &Workload) -> Result<Outcome> {
     let mut workload = workload.clone();
     for _ in 0..ATTEMPTS {
         let mut cluster = Cluster::start(site, layout)?;
@@ -41,7 +38,7 @@ pub(super) fn measure(
         let completed = completed_share(&outcome, since(began));
         workload = shortened(&workload, completed * RETRY_SHARE);
     }
-    Err("too little disk space, even for a shorter load: choose a disk with --data DIR".to_owned())
+    bail!("too little disk space, even for a shorter load: choose a disk with --data DIR")
 }
 
 fn completed_share(outcome: &Outcome, elapsed: Duration) -> f64 {
@@ -62,7 +59,7 @@ pub(super) fn run(
     cluster: &mut Cluster<'_>,
     workload: &Workload,
     deadline: Option<Duration>,
-) -> Result<Outcome, String> {
+) -> Result<Outcome> {
     let options = cluster.options();
     let outcome = supervised(cluster, deadline, |stop| {
         run_once(workload, &options, &mut Live::silent(), stop)
@@ -77,7 +74,7 @@ pub(super) fn supervised<T>(
     cluster: &mut Cluster<'_>,
     deadline: Option<Duration>,
     load: impl FnOnce(&AtomicBool) -> Result<T, SetupError>,
-) -> Result<T, String> {
+) -> Result<T> {
     let site = cluster.site;
     let should_stop = || {
         let is_late = deadline.is_some_and(|deadline| clock::monotonic() >= deadline);
@@ -86,7 +83,7 @@ pub(super) fn supervised<T>(
     let result = watched(should_stop, load);
     cluster.check_running()?;
     site.check_interrupted()?;
-    result.map_err(|error| error.to_string())
+    Ok(result?)
 }
 
 pub(super) fn must_stop(site: &Site<'_>) -> bool {
@@ -94,13 +91,13 @@ pub(super) fn must_stop(site: &Site<'_>) -> bool {
 }
 
 /// Fails with the outcome's complaints and its first error.
-pub(super) fn check(outcome: &Outcome) -> Result<(), String> {
+pub(super) fn check(outcome: &Outcome) -> Result<()> {
     let mut complaints = outcome.complaints();
     if complaints.is_empty() {
         return Ok(());
     }
     complaints.extend(outcome.failures.by_message.keys().next().cloned());
-    Err(complaints.join("; "))
+    bail!(complaints.join("; "))
 }
 
 /// Runs `load` with a flag that another thread sets as soon as `should_stop` returns true.

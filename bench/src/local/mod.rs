@@ -17,18 +17,18 @@ pub(crate) mod time;
 use std::io::{self, Write};
 use std::process::ExitCode;
 
+use anyhow::{Result, anyhow};
 use serde::Serialize;
 
 use crate::run::INTERRUPTED;
 
-fn to_json(results: &impl Serialize) -> Result<String, String> {
-    let json = serde_json::to_string_pretty(results);
-    Ok(json.map_err(|error| error.to_string())? + "\n")
+fn to_json(results: &impl Serialize) -> Result<String> {
+    Ok(serde_json::to_string_pretty(results)? + "\n")
 }
 
-fn print(text: &str) -> Result<(), String> {
+fn print(text: &str) -> Result<()> {
     let written = io::stdout().write_all(text.as_bytes());
-    written.map_err(|error| format!("standard output: {error}"))
+    written.map_err(|error| anyhow!("standard output: {error}"))
 }
 
 fn exit_code(is_interrupted: bool, has_failed: bool) -> ExitCode {

@@ -1,12 +1,14 @@
 //! The production workload of `headline` and `scale`, sized for this machine. Pure.
 
+use anyhow::Result;
+
 use crate::workload::{Workload, presets};
 
 /// The preset `production-throughput`. A large machine gets more clients and partitions, so that
 /// every generator thread and every shard has work.
-pub(super) fn workload(cores: usize, full: bool) -> Result<Workload, String> {
+pub(super) fn workload(cores: usize, full: bool) -> Result<Workload> {
     let preset = presets::find("production-throughput", full)?;
-    let cores = u32::try_from(cores).map_err(|error| error.to_string())?;
+    let cores = u32::try_from(cores)?;
     let partitions = preset.partitions_per_topic.max(cores + cores / 2);
     let outstanding = |batches: u32| batches * partitions / preset.partitions_per_topic;
     Ok(Workload {
@@ -30,6 +32,6 @@ mod tests {
         let wide = workload(128, false).unwrap();
         assert_eq!((wide.producers(), wide.partitions_per_topic), (128, 192));
         assert_eq!(wide.duration(), preset.duration());
-        assert_eq!(wide.check(), Ok(()));
+        wide.check().unwrap();
     }
 }

@@ -8,6 +8,7 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{self, Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use anyhow::{Context as _, Result, anyhow, bail};
 use host::file_system::FileSystem;
 use serde::Serialize;
 
@@ -44,13 +45,10 @@ pub(super) struct Site<'a> {
 }
 
 impl<'a> Site<'a> {
-    pub(super) fn open(
-        arguments: &LocalArguments,
-        interrupted: &'a AtomicBool,
-    ) -> Result<Self, String> {
+    pub(super) fn open(arguments: &LocalArguments, interrupted: &'a AtomicBool) -> Result<Self> {
         let binary = find_broker(arguments.broker.as_deref())?;
         let allowed = host::cores::allowed();
-        let allowed = allowed.map_err(|error| format!("cannot list the cores: {error}"))?;
+        let allowed = allowed.map_err(|error| anyhow!("cannot list the cores: {error}"))?;
         let environment = Environment::read();
         let directory = create_directory(&arguments.data)?;
         let file_system = FileSystem::of(&directory).kind;
@@ -72,12 +70,12 @@ impl<'a> Site<'a> {
             interrupted,
         };
         if let Some(free) = free.filter(|free| *free < FREE_BYTES_MIN) {
-            return Err(format!(
+            bail!(
                 "{} has {} MiB free, and {} MiB are needed: choose another disk with --data DIR",
                 arguments.data.display(),
                 free >> 20,
                 FREE_BYTES_MIN >> 20
-            ));
+            );
         }
         if !arguments.quiet {
             let path = site.directory.display();
@@ -99,9 +97,9 @@ impl<'a> Site<'a> {
         self.interrupted.load(Ordering::Relaxed)
     }
 
-    pub(super) fn check_interrupted(&self) -> Result<(), String> {
+    pub(super) fn check_interrupted(&self) -> Result<()> {
         if self.is_interrupted() {
-            return Err("interrupted".to_owned());
+            bail!("interrupted");
         }
         Ok(())
     }
@@ -127,10 +125,10 @@ impl Machine {
     }
 }
 
-fn find_broker(given: Option<&Path>) -> Result<PathBuf, String> {
+fn find_broker(given: Option<&Path>) -> Result<PathBuf> {
     if let Some(file) = given {
         let found = path::absolute(file).ok().filter(|file| file.is_file());
-        return found.ok_or_else(|| format!("--broker {}: no such file", file.display()));
+        return found.with_context(|| format!("--broker {}: no such file", file.display()));
     }
     let beside = env::current_exe().ok();
     let beside = beside.map(|own| own.with_file_name(BROKER_BINARY));
@@ -138,19 +136,18 @@ fn find_broker(given: Option<&Path>) -> Result<PathBuf, String> {
     let on_path = env::split_paths(&search_path).filter(|directory| directory.is_absolute());
     let on_path = on_path.map(|directory| directory.join(BROKER_BINARY));
     let mut candidates = beside.into_iter().chain(on_path);
-    candidates.find(|file| file.is_file()).ok_or_else(|| {
+    candidates.find(|file| file.is_file()).context(
         "the broker's binary, millrace, is neither beside this program nor on PATH: build it with \
-         `cargo build --release`, or name it with --broker FILE"
-            .to_owned()
-    })
+         `cargo build --release`, or name it with --broker FILE",
+    )
 }
 
 /// Fails rather than use a directory that exists, so that only our own files are ever removed.
-fn create_directory(parent: &Path) -> Result<PathBuf, String> {
+fn create_directory(parent: &Path) -> Result<PathBuf> {
     let failed = |why: &dyn std::fmt::Display| {
         let parent = path::absolute(parent).unwrap_or_else(|_| parent.to_owned());
         let parent = parent.display();
-        format!("cannot create a directory in {parent}: {why}; choose another with --data DIR")
+        anyhow!("cannot create a directory in {parent}: {why}; choose another with --data DIR")
     };
     let name = format!("millrace-bench-{:08x}", fastrand::u32(..));
     let directory = path::absolute(parent.join(name)).map_err(|error| failed(&error))?;
@@ -207,7 +204,12 @@ mod tests {
         let [first, second] = [(); 2].map(|()| create_directory(parent.path()).unwrap());
         assert!(first != second && first.is_dir());
         let missing = parent.path().join("missing");
-        assert!(create_directory(&missing).unwrap_err().contains("--data"));
+        assert!(
+            create_directory(&missing)
+                .unwrap_err()
+                .to_string()
+                .contains("--data")
+        );
         assert!(!missing.exists());
     }
 

@@ -8,6 +8,8 @@ use std::ops::Range;
 use std::thread;
 use std::time::Duration;
 
+use anyhow::{Result, anyhow, bail};
+
 use super::machine::{MachineSample, Utilization};
 use super::now;
 use super::process::Cost;
@@ -25,10 +27,10 @@ pub(crate) struct Sources<'a> {
 
 impl Sources<'_> {
     /// Reads every source once. Returns the number of shards of each Millrace broker.
-    pub(crate) fn check(self) -> Result<Vec<usize>, String> {
+    pub(crate) fn check(self) -> Result<Vec<usize>> {
         let mut shards = Vec::new();
         for pid in self.pids {
-            Cost::of(*pid).map_err(|error| format!("--broker-pid {pid}: {error}"))?;
+            Cost::of(*pid).map_err(|error| anyhow!("--broker-pid {pid}: {error}"))?;
             shards.push(shard_threads(*pid));
         }
         shards.extend(scrape_all(self.metrics)?.iter().map(|scrape| scrape.shards));
@@ -50,7 +52,7 @@ struct Sample {
     during: Range<u64>,
     of_processes: Cost,
     machine: MachineSample,
-    scrapes: Result<Vec<Scrape>, String>,
+    scrapes: Result<Vec<Scrape>>,
 }
 
 #[derive(Debug)]
@@ -162,13 +164,13 @@ impl<'a> BrokerMeter<'a> {
     }
 }
 
-fn usage_between(from: Sample, until: Sample, targets: &[String]) -> Result<Cost, String> {
+fn usage_between(from: Sample, until: Sample, targets: &[String]) -> Result<Cost> {
     let elapsed = Duration::from_nanos(until.during.start.saturating_sub(from.during.end));
     let mut total = until.of_processes - from.of_processes;
     let scrapes = from.scrapes?.into_iter().zip(until.scrapes?);
     for (target, (first, last)) in targets.iter().zip(scrapes) {
         if last.has_restarted_since(&first, elapsed) {
-            return Err(format!("{target} restarted during the run"));
+            bail!("{target} restarted during the run");
         }
         total = total + (last.cost - first.cost);
     }
@@ -176,15 +178,15 @@ fn usage_between(from: Sample, until: Sample, targets: &[String]) -> Result<Cost
 }
 
 /// Scrapes all targets at the same time.
-fn scrape_all(targets: &[String]) -> Result<Vec<Scrape>, String> {
+fn scrape_all(targets: &[String]) -> Result<Vec<Scrape>> {
     thread::scope(|scope| {
         let mut running = Vec::new();
         for target in targets {
             running.push((target, scope.spawn(|| Scrape::of(target))));
         }
         let finished = running.into_iter().map(|(target, thread)| {
-            let scraped = thread.join().unwrap_or_else(|_| Err("panicked".to_owned()));
-            scraped.map_err(|why| format!("--broker-metrics {target}: {why}"))
+            let scraped = thread.join().unwrap_or_else(|_| Err(anyhow!("panicked")));
+            scraped.map_err(|why| anyhow!("--broker-metrics {target}: {why}"))
         });
         finished.collect()
     })

@@ -4,6 +4,7 @@
 use std::io::{BufRead, BufReader, Read};
 use std::time::Duration;
 
+use anyhow::{Context as _, Result, bail};
 use ureq::Agent;
 
 use super::process::Cost;
@@ -31,9 +32,9 @@ pub(crate) struct Scrape {
 
 impl Scrape {
     /// Scrapes a URL, or `/metrics` at `host:port`.
-    pub(crate) fn of(target: &str) -> Result<Self, String> {
+    pub(crate) fn of(target: &str) -> Result<Self> {
         if target.starts_with("https://") {
-            return Err("only http is supported".to_owned());
+            bail!("only http is supported");
         }
         let address = target.strip_prefix("http://").unwrap_or(target);
         let address = address.trim_end_matches('/');
@@ -50,16 +51,16 @@ impl Scrape {
             .build()
             .new_agent()
             .get(format!("http://{address}{path}"));
-        let response = request.call().map_err(|error| error.to_string())?;
+        let response = request.call()?;
         let body = response.into_body().into_reader().take(RESPONSE_BYTES_MAX);
         Self::parse(BufReader::new(body))
     }
 
-    fn parse(text: impl BufRead) -> Result<Self, String> {
+    fn parse(text: impl BufRead) -> Result<Self> {
         let mut scrape = Self::default();
         let mut cpu_seconds = None;
         for line in text.lines() {
-            let line = line.map_err(|error| error.to_string())?;
+            let line = line?;
             let Some((name, value)) = sample(&line) else {
                 continue;
             };
@@ -76,7 +77,7 @@ impl Scrape {
             }
         }
         scrape.cost.scraped_seconds =
-            cpu_seconds.ok_or_else(|| format!("the response has no metric {CPU}"))?;
+            cpu_seconds.with_context(|| format!("the response has no metric {CPU}"))?;
         Ok(scrape)
     }
 
@@ -106,7 +107,7 @@ fn sample(line: &str) -> Option<(&str, f64)> {
 mod tests {
     use super::*;
 
-    fn parse(text: &str) -> Result<Scrape, String> {
+    fn parse(text: &str) -> Result<Scrape> {
         Scrape::parse(text.as_bytes())
     }
 
@@ -120,7 +121,7 @@ mod tests {
         let scrape = parse(text).unwrap();
         assert_eq!(scrape.cost.cpu_seconds(), 12.5);
         assert_eq!((scrape.cost.rss_bytes, scrape.shards), (1_500_000, 2));
-        assert!(parse("<html>").unwrap_err().contains(CPU));
+        assert!(parse("<html>").unwrap_err().to_string().contains(CPU));
     }
 
     #[test]

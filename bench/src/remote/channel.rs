@@ -1,30 +1,28 @@
-//! The connection between a coordinator and a worker: JSON messages, encrypted and authenticated
-//! with keys that only holders of the shared secret can derive. Shell.
+//! The connection between a coordinator and a worker: JSON messages over TLS, each after its length. Shell.
 //!
-//! Each side first sends [`MAGIC`] and a random nonce. The key of each direction is the HMAC of both
-//! nonces under the secret. Every later frame is a length and a ChaCha20-Poly1305 ciphertext whose
-//! nonce counts the frames. The coordinator's first frame is empty and proves that it has the
-//! secret; the worker sends nothing encrypted before that.
+//! Both sides send [`MAGIC`] before the handshake, so that the port of another service gives an error at once.
 
-use std::io::{self, ErrorKind, Read, Write};
+use std::io::{self, BufRead as _, BufReader, ErrorKind, Read, Write};
 use std::net::{Shutdown, TcpStream};
+use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
-use aws_lc_rs::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, MAX_TAG_LEN, Nonce, UnboundKey};
-use aws_lc_rs::{hmac, rand};
 use runtime::clock;
+use rustls::Connection;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::secret::Secret;
+use super::tls::{self, Role};
 
-const MAGIC: &[u8; 8] = b"MRBENCH1";
-const NONCE_BYTES: usize = 32;
+const MAGIC: &[u8; 8] = b"MRBENCH2";
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Both sides send several messages a second, so this much silence means that the peer is gone.
 const SILENCE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The largest message is the ledger, with about 150 bytes for each producer and partition.
 const FRAME_BYTES_MAX: u32 = 2 << 30;
+/// What one TLS record holds. A large message is encrypted in such pieces, so that it does not block the reader.
+const PIECE_BYTES: usize = 16 << 10;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ChannelError {
@@ -53,7 +51,12 @@ impl From<io::Error> for ChannelError {
             ErrorKind::ConnectionReset,
             ErrorKind::BrokenPipe,
         ];
-        if closed.contains(&error.kind()) {
+        let of_tls = error.get_ref().and_then(|inner| inner.downcast_ref());
+        if of_tls.is_some_and(tls::is_rejection) {
+            Self::Authentication
+        } else if of_tls == Some(&rustls::Error::DecryptError) {
+            Self::Corrupt
+        } else if closed.contains(&error.kind()) {
             Self::Closed
         } else if [ErrorKind::WouldBlock, ErrorKind::TimedOut].contains(&error.kind()) {
             Self::Timeout
@@ -63,168 +66,157 @@ impl From<io::Error> for ChannelError {
     }
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Role {
-    Coordinator,
-    Worker,
-}
+#[expect(
+    clippy::disallowed_types,
+    reason = "the reader and the writer have a thread each, and neither holds it while it waits for the socket"
+)]
+type Session = std::sync::Mutex<Connection>;
 
-/// One direction of a connection.
 #[derive(Debug)]
-struct Direction {
+pub(super) struct Writer {
     stream: TcpStream,
-    key: LessSafeKey,
-    frames: u64,
+    session: Arc<Session>,
 }
 
 #[derive(Debug)]
-pub(super) struct Writer(Direction);
-
-#[derive(Debug)]
-pub(super) struct Reader(Direction);
+pub(super) struct Reader {
+    stream: BufReader<TcpStream>,
+    session: Arc<Session>,
+}
 
 /// Authenticates both sides to each other.
 pub(super) fn open(
-    mut stream: TcpStream,
+    stream: TcpStream,
     secret: &Secret,
     role: Role,
 ) -> Result<(Reader, Writer), ChannelError> {
-    let deadline = clock::monotonic() + HANDSHAKE_TIMEOUT;
     stream.set_nodelay(true)?;
     stream.set_write_timeout(Some(SILENCE_TIMEOUT))?;
-    let mut own_nonce = [0; NONCE_BYTES];
-    rand::fill(&mut own_nonce).map_err(|_| io::Error::other("no random numbers"))?;
-    stream.write_all(&[MAGIC.as_slice(), &own_nonce].concat())?;
-    match read_before(&stream, deadline) {
-        Ok(magic) if magic == *MAGIC => {}
-        Ok(_) | Err(ChannelError::Closed) => return Err(ChannelError::OtherProtocol),
+    let mut handshake = WithDeadline {
+        stream: &stream,
+        deadline: clock::monotonic() + HANDSHAKE_TIMEOUT,
+    };
+    handshake.write_all(MAGIC)?;
+    let mut magic = [0; MAGIC.len()];
+    match handshake.read_exact(&mut magic).map_err(ChannelError::from) {
+        Ok(()) if magic == *MAGIC => {}
+        Ok(()) | Err(ChannelError::Closed) => return Err(ChannelError::OtherProtocol),
         Err(error) => return Err(error),
     }
-    let peer_nonce: [u8; NONCE_BYTES] = read_before(&stream, deadline)?;
-    let peer_role = match role {
-        Role::Coordinator => Role::Worker,
-        Role::Worker => Role::Coordinator,
+    let mut connection = tls::connection(secret, role).map_err(io::Error::other)?;
+    while connection.is_handshaking() {
+        connection.complete_io(&mut handshake)?;
+    }
+    stream.set_read_timeout(Some(SILENCE_TIMEOUT))?;
+    let session = Arc::new(Session::new(connection));
+    let reader = Reader {
+        stream: BufReader::new(stream.try_clone()?),
+        session: Arc::clone(&session),
     };
-    let sending_key = key(secret, role, &own_nonce, &peer_nonce)?;
-    let receiving_key = key(secret, peer_role, &peer_nonce, &own_nonce)?;
-    let mut writer = Writer(Direction::new(stream.try_clone()?, sending_key));
-    let mut reader = Reader(Direction::new(stream, receiving_key));
-    if role == Role::Coordinator {
-        writer.send_frame(Vec::new())?;
-    }
-    reader.receive_proof(deadline)?;
-    if role == Role::Worker {
-        writer.send_frame(Vec::new())?;
-    }
-    reader.0.stream.set_read_timeout(Some(SILENCE_TIMEOUT))?;
-    Ok((reader, writer))
+    Ok((reader, Writer { stream, session }))
 }
 
-/// The key for the frames that `sender` sends.
-fn key(
-    secret: &Secret,
-    sender: Role,
-    sender_nonce: &[u8],
-    receiver_nonce: &[u8],
-) -> Result<LessSafeKey, ChannelError> {
-    let label: &[u8] = match sender {
-        Role::Coordinator => b"coordinator",
-        Role::Worker => b"worker",
-    };
-    let secret = hmac::Key::new(hmac::HMAC_SHA256, secret.bytes());
-    let derived = hmac::sign(&secret, &[label, sender_nonce, receiver_nonce].concat());
-    let key = UnboundKey::new(&CHACHA20_POLY1305, derived.as_ref());
-    Ok(LessSafeKey::new(key.map_err(io::Error::other)?))
-}
-
-/// Reads `N` bytes. A peer that sends them one by one cannot extend the deadline.
-fn read_before<const N: usize>(
-    mut stream: &TcpStream,
+/// A peer that sends its bytes one by one cannot extend the deadline.
+struct WithDeadline<'a> {
+    stream: &'a TcpStream,
     deadline: Duration,
-) -> Result<[u8; N], ChannelError> {
-    let mut bytes = [0; N];
-    for byte in bytes.chunks_mut(1) {
-        let left = deadline.saturating_sub(clock::monotonic());
-        if left.is_zero() {
-            return Err(ChannelError::Timeout);
-        }
-        stream.set_read_timeout(Some(left))?;
-        stream.read_exact(byte)?;
-    }
-    Ok(bytes)
 }
 
-impl Direction {
-    fn new(stream: TcpStream, key: LessSafeKey) -> Self {
-        Self {
-            stream,
-            key,
-            frames: 0,
+impl Read for WithDeadline<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let left = self.deadline.saturating_sub(clock::monotonic());
+        if left.is_zero() {
+            return Err(ErrorKind::TimedOut.into());
         }
+        self.stream.set_read_timeout(Some(left))?;
+        self.stream.read(buffer)
+    }
+}
+
+impl Write for WithDeadline<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.stream.write(bytes)
     }
 
-    fn next_nonce(&mut self) -> Nonce {
-        let mut nonce = [0; 12];
-        nonce[4..].copy_from_slice(&self.frames.to_be_bytes());
-        self.frames += 1;
-        Nonce::assume_unique_for_key(nonce)
+    /// After a failure rustls writes only once, and its alert may be the last of several buffers.
+    fn write_vectored(&mut self, buffers: &[io::IoSlice<'_>]) -> io::Result<usize> {
+        self.stream.write_vectored(buffers)
     }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.stream.flush()
+    }
+}
+
+fn lock(session: &Session) -> io::Result<MutexGuard<'_, Connection>> {
+    session
+        .lock()
+        .map_err(|_| io::Error::other("the connection's other thread panicked"))
 }
 
 impl Writer {
     pub(super) fn send(&mut self, message: &impl Serialize) -> Result<(), ChannelError> {
-        self.send_frame(serde_json::to_vec(message)?)
-    }
-
-    fn send_frame(&mut self, mut frame: Vec<u8>) -> Result<(), ChannelError> {
-        let nonce = self.0.next_nonce();
-        let key = &self.0.key;
-        key.seal_in_place_append_tag(nonce, Aad::empty(), &mut frame)
-            .map_err(io::Error::other)?;
+        let mut frame = serde_json::to_vec(message)?;
         let length = u32::try_from(frame.len()).ok();
         let length = length.filter(|length| *length <= FRAME_BYTES_MAX);
         frame.splice(..0, length.ok_or(ChannelError::TooLarge)?.to_be_bytes());
-        Ok(self.0.stream.write_all(&frame)?)
+        for piece in frame.chunks(PIECE_BYTES) {
+            let records = self.encrypt(piece)?;
+            self.stream.write_all(&records)?;
+        }
+        Ok(())
+    }
+
+    fn encrypt(&self, piece: &[u8]) -> io::Result<Vec<u8>> {
+        let mut connection = lock(&self.session)?;
+        connection.writer().write_all(piece)?;
+        let mut records = Vec::new();
+        while connection.wants_write() {
+            connection.write_tls(&mut records)?;
+        }
+        Ok(records)
     }
 
     /// Closes both directions, which also ends a read on another thread.
     pub(super) fn close(&self) {
-        drop(self.0.stream.shutdown(Shutdown::Both));
+        drop(self.stream.shutdown(Shutdown::Both));
     }
 }
 
 impl Reader {
     pub(super) fn receive<T: DeserializeOwned>(&mut self) -> Result<T, ChannelError> {
         let mut length = [0; size_of::<u32>()];
-        self.0.stream.read_exact(&mut length)?;
+        self.read_exact(&mut length)?;
         let length = u32::from_be_bytes(length);
         if length > FRAME_BYTES_MAX {
             return Err(ChannelError::TooLarge);
         }
-        let mut frame = Vec::new();
-        let mut body = (&self.0.stream).take(u64::from(length));
-        if body.read_to_end(&mut frame)? < length as usize {
+        let mut message = Vec::new();
+        if self
+            .by_ref()
+            .take(u64::from(length))
+            .read_to_end(&mut message)?
+            < length as usize
+        {
             return Err(ChannelError::Closed);
         }
-        let message = self.decrypt(&mut frame).ok_or(ChannelError::Corrupt)?;
-        Ok(serde_json::from_slice(message)?)
+        Ok(serde_json::from_slice(&message)?)
     }
+}
 
-    /// Receives the peer's empty first frame. A worker with another secret closes the connection.
-    fn receive_proof(&mut self, deadline: Duration) -> Result<(), ChannelError> {
-        const LENGTH_BYTES: usize = size_of::<u32>();
-        let mut frame: [u8; LENGTH_BYTES + MAX_TAG_LEN] =
-            match read_before(&self.0.stream, deadline) {
-                Err(ChannelError::Closed) => return Err(ChannelError::Authentication),
-                read => read?,
-            };
-        let proof = self.decrypt(&mut frame[LENGTH_BYTES..]);
-        proof.map(drop).ok_or(ChannelError::Authentication)
-    }
-
-    fn decrypt<'a>(&mut self, frame: &'a mut [u8]) -> Option<&'a mut [u8]> {
-        let nonce = self.0.next_nonce();
-        self.0.key.open_in_place(nonce, Aad::empty(), frame).ok()
+impl Read for Reader {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        loop {
+            let decrypted = lock(&self.session)?.reader().read(buffer);
+            if !matches!(&decrypted, Err(error) if error.kind() == ErrorKind::WouldBlock) {
+                return decrypted;
+            }
+            let mut received = self.stream.fill_buf()?;
+            let mut connection = lock(&self.session)?;
+            let taken = connection.read_tls(&mut received)?;
+            self.stream.consume(taken);
+            connection.process_new_packets().map_err(io::Error::other)?;
+        }
     }
 }
 
@@ -270,14 +262,52 @@ mod tests {
     }
 
     #[test]
-    fn messages_arrive_and_a_repeated_frame_is_rejected() {
+    fn a_handshake_that_is_not_completed_times_out() {
+        let (_stream, worker) = connect(|mut stream| {
+            stream.write_all(MAGIC).unwrap();
+            stream
+        });
+        assert!(matches!(worker, Err(ChannelError::Timeout)));
+    }
+
+    #[test]
+    fn messages_arrive_and_a_repeated_record_is_rejected() {
         let (coordinator, worker) = connect_with(SECRET);
         let ((_, mut writer), (mut reader, _)) = (coordinator.unwrap(), worker.unwrap());
-        writer.send(&"start").unwrap();
+        let record = writer.encrypt(b"\0\0\0\x07\"start\"").unwrap();
+        assert!(!record.windows(5).any(|bytes| bytes == b"start"));
+        writer.stream.write_all(&record).unwrap();
         assert_eq!(reader.receive::<String>().unwrap(), "start");
-        writer.0.frames -= 1;
-        writer.send(&"start").unwrap();
+        writer.stream.write_all(&record).unwrap();
         let repeated = reader.receive::<String>();
         assert!(matches!(repeated, Err(ChannelError::Corrupt)));
+    }
+
+    #[test]
+    fn messages_larger_than_the_sockets_buffers_cross_each_other() {
+        let (coordinator, worker) = connect_with(SECRET);
+        let message = &"m".repeat(16 << 20);
+        thread::scope(|scope| {
+            for (mut reader, mut writer) in [coordinator.unwrap(), worker.unwrap()] {
+                // A busy machine can take longer than `SILENCE_TIMEOUT` to serialize the message.
+                let timeout = Some(Duration::from_secs(120));
+                writer.stream.set_read_timeout(timeout).unwrap();
+                writer.stream.set_write_timeout(timeout).unwrap();
+                scope.spawn(move || writer.send(message).unwrap());
+                scope.spawn(move || assert!(reader.receive::<String>().unwrap() == *message));
+            }
+        });
+    }
+
+    #[test]
+    fn closing_ends_the_reads_of_both_sides() {
+        let (coordinator, worker) = connect_with(SECRET);
+        let ((own_reader, writer), (peer_reader, _)) = (coordinator.unwrap(), worker.unwrap());
+        let reads = [own_reader, peer_reader]
+            .map(|mut reader| thread::spawn(move || reader.receive::<String>()));
+        writer.close();
+        for read in reads {
+            assert!(matches!(read.join().unwrap(), Err(ChannelError::Closed)));
+        }
     }
 }

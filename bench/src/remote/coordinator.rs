@@ -7,13 +7,16 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use super::channel::{self, ChannelError, Reader, Role, Writer};
+use anyhow::{Result, anyhow};
+
+use super::channel::{self, ChannelError, Reader, Writer};
 pub(crate) use super::clock::error_between_workers;
 use super::clock::{RoundTrip, WorkerClock};
 use super::messages::{
     Assignment, Body, Greeting, Orders, Part, Request, Response, Totals, VERSION,
 };
 use super::secret::Secret;
+use super::tls::Role;
 use crate::client::connector::{Connector, security_protocol};
 use crate::load::plan::{Control, Setup};
 use crate::load::thread::Message;
@@ -70,7 +73,7 @@ struct Shared {
 
 impl Workers {
     /// Connects to all workers at the same time. The error names one that cannot take part.
-    pub(crate) fn reserve(&self, connector: &Connector) -> Result<Vec<Reserved>, String> {
+    pub(crate) fn reserve(&self, connector: &Connector) -> Result<Vec<Reserved>> {
         thread::scope(|scope| {
             let mut connecting = Vec::new();
             for address in &self.addresses {
@@ -80,7 +83,7 @@ impl Workers {
             let reserved = connecting.into_iter().map(|(address, thread)| {
                 let panicked = |_| Err(WorkerError::Connect(io::Error::other("panicked")));
                 let reserved = thread.join().unwrap_or_else(panicked);
-                reserved.map_err(|error| format!("worker {address}: {error}"))
+                reserved.map_err(|error| anyhow!("worker {address}: {error}"))
             });
             reserved.collect()
         })
@@ -123,7 +126,7 @@ impl Reserved {
         threads: usize,
         setup: &Setup,
         control: &Arc<Control>,
-        mut deliver: impl FnMut(Result<Message, String>) + Send + 'static,
+        mut deliver: impl FnMut(Result<Message>) + Send + 'static,
     ) -> Running {
         let Self {
             mut reader,
@@ -151,7 +154,7 @@ impl Reserved {
             });
             shared.is_closed.store(true, Ordering::Relaxed);
             if let Err(error) = received {
-                deliver(Err(error.to_string()));
+                deliver(Err(error.into()));
             }
         });
         running
@@ -216,7 +219,7 @@ fn receive_all(
     clock: &mut WorkerClock,
     control: &Control,
     shared: &Shared,
-    deliver: &mut impl FnMut(Result<Message, String>),
+    deliver: &mut impl FnMut(Result<Message>),
 ) -> Result<(), ChannelError> {
     let mut counted = Totals::default();
     loop {

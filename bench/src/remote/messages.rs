@@ -4,6 +4,7 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use anyhow::Result;
 use protocol::types::Uuid;
 use serde::{Deserialize, Serialize};
 
@@ -110,7 +111,7 @@ impl Assignment {
     }
 
     /// The setup on the worker's clock, with the worker's credentials.
-    pub(super) fn into_setup(self, security: client::Security) -> Result<Setup, String> {
+    pub(super) fn into_setup(self, security: client::Security) -> Result<Setup> {
         let topics = self.topics.into_iter().map(|topic| Topic {
             name: topic.name,
             id: Uuid::from_bytes(topic.id),

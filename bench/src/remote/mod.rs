@@ -6,4 +6,5 @@ mod clock;
 pub(crate) mod coordinator;
 mod messages;
 pub(crate) mod secret;
+mod tls;
 pub(crate) mod worker;

@@ -5,7 +5,9 @@ use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 
-/// An eavesdropper can test guesses offline, so a short password is not enough.
+use anyhow::{Result, anyhow, bail};
+
+/// Anyone who poses as a worker can test guesses offline, so a short password is not enough.
 const BYTES_MIN: usize = 16;
 const BYTES_MAX: usize = 4096;
 
@@ -19,8 +21,8 @@ impl fmt::Debug for Secret {
 }
 
 impl Secret {
-    pub(crate) fn read(path: &Path) -> Result<Self, String> {
-        let failed = |why: &dyn fmt::Display| format!("--secret-file {}: {why}", path.display());
+    pub(crate) fn read(path: &Path) -> Result<Self> {
+        let failed = |why: &dyn fmt::Display| anyhow!("--secret-file {}: {why}", path.display());
         let mut bytes = Vec::new();
         let file = File::open(path).map_err(|error| failed(&error))?;
         let read = file.take(BYTES_MAX as u64 + 1).read_to_end(&mut bytes);
@@ -29,15 +31,17 @@ impl Secret {
     }
 
     /// A byte order mark and surrounding whitespace, which editors add, are not part of the secret.
-    pub(super) fn new(content: &[u8]) -> Result<Self, String> {
+    pub(super) fn new(content: &[u8]) -> Result<Self> {
         let without_mark = content.strip_prefix("\u{feff}".as_bytes());
         let secret = without_mark.unwrap_or(content).trim_ascii();
         if secret.len() < BYTES_MIN || content.len() > BYTES_MAX {
-            return Err(format!(
+            bail!(
                 "the secret must have {BYTES_MIN} to {BYTES_MAX} bytes; \
                  `head -c 24 /dev/urandom | base64` prints one"
-            ));
+            );
         }
+        // The first random number takes 0.1 s of CPU time, which must not count against a handshake's timeout.
+        aws_lc_rs::rand::fill(&mut [0]).map_err(|_| anyhow!("no random numbers"))?;
         Ok(Self(secret.to_vec()))
     }
 

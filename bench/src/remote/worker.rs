@@ -11,9 +11,12 @@ use std::sync::mpsc::{self, Receiver, Sender};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use super::channel::{self, ChannelError, Reader, Role, Writer};
+use anyhow::Result;
+
+use super::channel::{self, ChannelError, Reader, Writer};
 use super::messages::{Assignment, Body, Greeting, Request, Response, Totals, VERSION};
 use super::secret::Secret;
+use super::tls::Role;
 use crate::client::connector::security_protocol;
 use crate::load::generator;
 use crate::load::plan::{self, Control};
@@ -135,7 +138,7 @@ impl Worker {
                     log(&format!("{peer}: starting a run"));
                     match self.start(*assignment, &control, out.clone()) {
                         Ok(started) => load = Some(started),
-                        Err(why) => drop(out.send(Body::Load(Message::Failed(why)))),
+                        Err(why) => drop(out.send(Body::Load(Message::Failed(why.to_string())))),
                     }
                 }
                 Ok(Request::Start(_)) => break ChannelError::OtherProtocol,
@@ -158,7 +161,7 @@ impl Worker {
         assignment: Assignment,
         control: &Arc<Control>,
         out: Sender<Body>,
-    ) -> Result<Load, String> {
+    ) -> Result<Load> {
         let part = assignment.part;
         let setup = Arc::new(assignment.into_setup(self.security.clone())?);
         let all_shares = plan::shares(&setup, part.workers * part.threads).into_iter();

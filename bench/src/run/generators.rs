@@ -4,6 +4,8 @@ use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver};
 use std::thread::JoinHandle;
 
+use anyhow::Result;
+
 use super::options::RunOptions;
 use super::outcome::WorkerPart;
 use super::setup::SetupError;
@@ -14,7 +16,7 @@ use crate::load::thread::Message;
 use crate::remote::coordinator::Running;
 
 /// The index of a generator, and its message or the reason why it was lost.
-pub(super) type Event = (usize, Result<Message, String>);
+pub(super) type Event = (usize, Result<Message>);
 
 #[derive(Debug)]
 enum Process {
@@ -29,7 +31,7 @@ pub(super) struct Generator {
     pub(super) is_ready: bool,
     pub(super) producers_done: bool,
     /// The results, or the reason why there will be none.
-    pub(super) end: Option<Result<Results, String>>,
+    pub(super) end: Option<Result<Results>>,
 }
 
 impl Generator {
@@ -83,7 +85,7 @@ pub(super) fn start(
         ));
     };
     let reserved = workers.reserve(&options.connector);
-    let reserved = reserved.map_err(SetupError::Generator)?;
+    let reserved = reserved.map_err(|why| SetupError::Generator(why.to_string()))?;
     let fewest_cores = reserved.iter().map(|worker| worker.cores).min();
     let threads = threads_for(fewest_cores.unwrap_or(1), reserved.len());
     let mut generators = Vec::new();
@@ -109,7 +111,7 @@ pub(super) fn finish(generators: Vec<Generator>) -> (Results, Vec<WorkerPart>) {
     for generator in generators {
         let (results, lost) = match generator.end {
             Some(Ok(results)) => (results, None),
-            Some(Err(why)) => (Results::default(), Some(why)),
+            Some(Err(why)) => (Results::default(), Some(why.to_string())),
             None => (Results::default(), Some("it sent no results".to_owned())),
         };
         match generator.process {

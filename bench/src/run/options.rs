@@ -3,6 +3,8 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use anyhow::{Context as _, Result};
+
 use crate::client::connector::Connector;
 use crate::measure::brokers::Sources;
 use crate::remote::coordinator::Workers;
@@ -65,11 +67,11 @@ pub(crate) struct Fault {
 }
 
 impl std::str::FromStr for Fault {
-    type Err = String;
+    type Err = anyhow::Error;
 
     /// `30s: kill -9 1234`
-    fn from_str(text: &str) -> Result<Self, String> {
-        let (at, command) = text.split_once(':').ok_or("TIME: COMMAND")?;
+    fn from_str(text: &str) -> Result<Self> {
+        let (at, command) = text.split_once(':').context("TIME: COMMAND")?;
         Ok(Self {
             at: crate::workload::units::duration(at)?,
             command: command.trim().to_owned(),

@@ -193,7 +193,7 @@ impl Runner<'_> {
     }
 
     /// Ends the run, because without this worker the load is not the one that was requested.
-    fn handle_loss(&mut self, index: usize, why: String) -> Result<(), SetupError> {
+    fn handle_loss(&mut self, index: usize, why: anyhow::Error) -> Result<(), SetupError> {
         let text = self.generators[index].label(&format!("lost: {why}"));
         if self.began == 0 {
             return Err(SetupError::Generator(text));

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, Write};
 
+use anyhow::anyhow;
 use client::Connection;
 use runtime::clock;
 use runtime::ring::{Ring, RingOptions};
@@ -24,7 +25,7 @@ use crate::workload::client_config::{ConsumerConfig, ProducerConfig};
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SetupError {
     #[error("the workload is not possible: {0}")]
-    Workload(String),
+    Workload(anyhow::Error),
     #[error("no ring: {0}")]
     Ring(#[from] runtime::ring::RingError),
     #[error(transparent)]
@@ -32,7 +33,7 @@ pub(crate) enum SetupError {
     #[error("{0}")]
     Generator(String),
     #[error("{0}")]
-    BrokerCost(String),
+    BrokerCost(anyhow::Error),
     #[error(
         "the workload needs security.protocol={needed}, but the connection is {actual}: see --command-config"
     )]
@@ -70,7 +71,7 @@ pub(crate) fn prepare<'a>(
     let is_endless = workload.records.is_none() && workload.producers() > 0;
     if options.until_steady.is_some() && !(is_endless && workload.profile == Profile::Constant) {
         let why = "--until-steady needs producers, a duration and a constant profile";
-        return Err(SetupError::Workload(why.to_owned()));
+        return Err(SetupError::Workload(anyhow!(why)));
     }
     if let Some(needed) = workload.security_protocol.clone()
         && needed != security_protocol(&options.connector.security)

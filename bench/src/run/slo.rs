@@ -3,6 +3,8 @@
 use std::fmt;
 use std::str::FromStr;
 
+use anyhow::{Result, anyhow};
+
 use super::outcome::{Ended, Outcome};
 use crate::workload::units;
 
@@ -75,10 +77,10 @@ impl Limit {
 }
 
 impl FromStr for Slo {
-    type Err = String;
+    type Err = anyhow::Error;
 
     /// `p99<20ms,errors=0,backlog<1s`
-    fn from_str(text: &str) -> Result<Self, String> {
+    fn from_str(text: &str) -> Result<Self> {
         let limits = text.split(',').map(limit).collect::<Result<_, _>>()?;
         Ok(Self {
             limits,
@@ -87,9 +89,9 @@ impl FromStr for Slo {
     }
 }
 
-fn limit(text: &str) -> Result<Limit, String> {
+fn limit(text: &str) -> Result<Limit> {
     let invalid =
-        || format!("'{text}' is no limit such as p99<20ms, e2e.p99.9<1s, errors=0 or backlog<1s");
+        || anyhow!("'{text}' is no limit such as p99<20ms, e2e.p99.9<1s, errors=0 or backlog<1s");
     let (name, value) = text.split_once(['<', '=']).ok_or_else(invalid)?;
     let name = name.trim();
     if name == "errors" {

@@ -3,8 +3,9 @@
 
 use std::sync::atomic::AtomicBool;
 
-use protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
-use protocol::messages::join_group_request::JoinGroupRequest;
+use anyhow::{Result, anyhow};
+use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use protocol::messages::{FetchRequest, JoinGroupRequest};
 use runtime::ring::{Ring, RingOptions};
 use runtime::tasks;
 
@@ -190,9 +191,9 @@ async fn read_one(
     topic: &Topic,
     partition: usize,
     offset: i64,
-) -> Result<(), String> {
+) -> Result<()> {
     let leader = &topic.leaders[partition];
-    let failed = |error: &dyn std::fmt::Display| format!("{} at {offset}: {error}", topic.name);
+    let failed = |error: &dyn std::fmt::Display| anyhow!("{} at {offset}: {error}", topic.name);
     let mut connection = connector
         .open(ring, leader)
         .await

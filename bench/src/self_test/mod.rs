@@ -35,7 +35,7 @@ pub(crate) enum SelfTestError {
     #[error("the sink: {0}")]
     Sink(#[from] std::io::Error),
     #[error("{0}")]
-    Workload(String),
+    Workload(anyhow::Error),
 }
 
 /// One line of the test.

@@ -15,23 +15,12 @@ use protocol::api_key::ApiKey;
 use protocol::codec::{Message, Reader, Request, Writer};
 use protocol::error_code::ErrorCode;
 use protocol::frame::{RequestHeader, ResponseHeader};
-use protocol::messages::api_versions_request::ApiVersionsRequest;
-use protocol::messages::api_versions_response::{ApiVersion, ApiVersionsResponse};
-use protocol::messages::create_topics_request::CreateTopicsRequest;
-use protocol::messages::create_topics_response::CreateTopicsResponse;
-use protocol::messages::init_producer_id_request::InitProducerIdRequest;
-use protocol::messages::init_producer_id_response::InitProducerIdResponse;
-use protocol::messages::list_offsets_request::ListOffsetsRequest;
-use protocol::messages::list_offsets_response::{
-    ListOffsetsPartitionResponse, ListOffsetsResponse, ListOffsetsTopicResponse,
-};
-use protocol::messages::metadata_request::MetadataRequest;
-use protocol::messages::metadata_response::{
+use protocol::messages::{
+    ApiVersion, ApiVersionsRequest, ApiVersionsResponse, CreateTopicsRequest, CreateTopicsResponse,
+    InitProducerIdRequest, InitProducerIdResponse, ListOffsetsPartitionResponse,
+    ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopicResponse, MetadataRequest,
     MetadataResponse, MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
-};
-use protocol::messages::produce_request::ProduceRequest as ProduceApi;
-use protocol::messages::produce_response::{
-    PartitionProduceResponse, ProduceResponse, TopicProduceResponse,
+    PartitionProduceResponse, ProduceRequest as ProduceApi, ProduceResponse, TopicProduceResponse,
 };
 use protocol::produce::ProduceRequest;
 use protocol::records::{BatchHeader, check_crc};

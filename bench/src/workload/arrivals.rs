@@ -4,6 +4,7 @@
 use std::fmt;
 use std::str::FromStr;
 
+use anyhow::{Context as _, Result, bail};
 use serde::{Deserialize, Serialize};
 
 use super::units;
@@ -24,14 +25,14 @@ pub(crate) enum Arrivals {
 }
 
 impl FromStr for Arrivals {
-    type Err = String;
+    type Err = anyhow::Error;
 
-    fn from_str(text: &str) -> Result<Self, String> {
+    fn from_str(text: &str) -> Result<Self> {
         match text {
             "fixed" => Ok(Self::Fixed),
             "poisson" => Ok(Self::Poisson),
             "closed" => Ok(Self::Closed),
-            _ => Err(format!("'{text}' is not fixed, poisson or closed")),
+            _ => bail!("'{text}' is not fixed, poisson or closed"),
         }
     }
 }
@@ -70,35 +71,35 @@ impl Profile {
 }
 
 impl FromStr for Profile {
-    type Err = String;
+    type Err = anyhow::Error;
 
-    fn from_str(text: &str) -> Result<Self, String> {
+    fn from_str(text: &str) -> Result<Self> {
         let factor = |text: &str| match units::quantity(text) {
             Ok(factor) if factor > 0.0 => Ok(factor),
-            Ok(_) | Err(_) => Err(format!("'{text}' is not a factor above 0")),
+            Ok(_) | Err(_) => bail!("'{text}' is not a factor above 0"),
         };
         let words: Vec<&str> = text.split_whitespace().collect();
         match words.as_slice() {
             ["constant"] => Ok(Self::Constant),
             ["ramp", range] => {
-                let (from, to) = range.split_once("..").ok_or("ramp FROM..TO")?;
+                let (from, to) = range.split_once("..").context("ramp FROM..TO")?;
                 Ok(Self::Ramp(factor(from)?, factor(to)?))
             }
             ["steps", steps] => {
-                let steps: Result<Vec<f64>, String> = steps.split(',').map(factor).collect();
+                let steps: Result<Vec<f64>> = steps.split(',').map(factor).collect();
                 Ok(Self::Steps(steps?))
             }
             ["sine", amplitude, period] => {
                 let (amplitude, period) = (factor(amplitude)?, factor(period)?);
                 if amplitude >= 1.0 {
-                    return Err("the amplitude of a sine must be below 1".to_owned());
+                    bail!("the amplitude of a sine must be below 1");
                 }
                 Ok(Self::Sine(amplitude, period))
             }
-            _ => Err(format!(
+            _ => bail!(
                 "'{text}' is not a profile: constant, 'ramp FROM..TO', 'steps A,B,C' or \
                  'sine AMPLITUDE SECONDS', in factors of the rate"
-            )),
+            ),
         }
     }
 }
@@ -118,9 +119,9 @@ impl fmt::Display for Profile {
 }
 
 impl TryFrom<String> for Profile {
-    type Error = String;
+    type Error = anyhow::Error;
 
-    fn try_from(text: String) -> Result<Self, String> {
+    fn try_from(text: String) -> Result<Self> {
         text.parse()
     }
 }

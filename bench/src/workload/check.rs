@@ -1,5 +1,7 @@
 //! The rules between the fields of a workload. Pure.
 
+use anyhow::{Result, bail};
+
 use super::client_config::{ConsumerConfig, ProducerConfig};
 use super::content::Content;
 use super::sizes::Sizes;
@@ -11,7 +13,7 @@ const SECURITY_PROTOCOLS: [&str; 4] = ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SA
 
 impl Workload {
     /// Validates the workload as a whole.
-    pub(crate) fn check(&self) -> Result<(), String> {
+    pub(crate) fn check(&self) -> Result<()> {
         let producer = ProducerConfig::new(&self.producer_config)?;
         ConsumerConfig::new(&self.consumer_config)?;
         self.check_topology()?;
@@ -20,45 +22,45 @@ impl Workload {
             && !SECURITY_PROTOCOLS.contains(&protocol.as_str())
         {
             let protocols = SECURITY_PROTOCOLS.join(", ");
-            return Err(format!("securityProtocol must be one of {protocols}"));
+            bail!("securityProtocol must be one of {protocols}");
         }
         if !self.producer_rate.is_finite() || self.producer_rate < 0.0 {
-            return Err("the rate must not be negative".to_owned());
+            bail!("the rate must not be negative");
         }
         if self.records.is_none() && self.duration().is_zero() {
-            return Err("the run has neither a duration nor a number of records".to_owned());
+            bail!("the run has neither a duration nor a number of records");
         }
         for (name, ratio) in [
             ("abortRatio", self.abort_ratio),
             ("tombstoneRatio", self.tombstone_ratio),
         ] {
             if !(0.0..=1.0).contains(&ratio) {
-                return Err(format!("{name} must be between 0 and 1"));
+                bail!("{name} must be between 0 and 1");
             }
         }
         if producer.transactional_id.is_some() {
             if self.transaction_records == 0 {
-                return Err("a transaction must have at least one record".to_owned());
+                bail!("a transaction must have at least one record");
             }
             if !self.is_closed() {
-                return Err("transactional producers need arrivals: closed".to_owned());
+                bail!("transactional producers need arrivals: closed");
             }
         }
         if self.headers > 100 {
-            return Err("a record can have at most 100 headers".to_owned());
+            bail!("a record can have at most 100 headers");
         }
         Ok(())
     }
 
-    fn check_values(&self) -> Result<(), String> {
+    fn check_values(&self) -> Result<()> {
         match (&self.payload_file, &self.payload_lines) {
-            (Some(_), Some(_)) => Err("set only one of payloadFile and payloadLines".to_owned()),
+            (Some(_), Some(_)) => bail!("set only one of payloadFile and payloadLines"),
             (None, None) if self.content == Content::Json => match self.sizes() {
                 Sizes::Fixed(largest) | Sizes::Uniform(_, largest)
                     if (largest as usize) < events::BYTES_MIN =>
                 {
                     let smallest = events::BYTES_MIN;
-                    Err(format!("JSON records need at least {smallest} bytes"))
+                    bail!("JSON records need at least {smallest} bytes")
                 }
                 Sizes::Fixed(_) | Sizes::Uniform(..) | Sizes::Normal(..) | Sizes::Lognormal(..) => {
                     Ok(())
@@ -68,11 +70,11 @@ impl Workload {
         }
     }
 
-    fn check_topology(&self) -> Result<(), String> {
+    fn check_topology(&self) -> Result<()> {
         let topics = u64::from(self.topics());
         let partitions = topics * u64::from(self.partitions_per_topic);
         if topics == 0 || partitions == 0 || partitions > PARTITIONS_MAX {
-            return Err(format!("between 1 and {PARTITIONS_MAX} partitions in all"));
+            bail!("between 1 and {PARTITIONS_MAX} partitions in all");
         }
         let readers = u64::from(self.subscriptions_per_topic)
             .saturating_mul(u64::from(self.consumer_per_subscription));
@@ -80,12 +82,10 @@ impl Workload {
         let actors = topics.saturating_mul(each);
         let actors = actors.saturating_add(u64::from(self.idle_connections));
         if actors == 0 {
-            return Err("there are neither producers nor consumers".to_owned());
+            bail!("there are neither producers nor consumers");
         }
         if actors > ACTORS_MAX {
-            return Err(format!(
-                "{ACTORS_MAX} producers, consumers and connections at most"
-            ));
+            bail!("{ACTORS_MAX} producers, consumers and connections at most");
         }
         Ok(())
     }
@@ -110,7 +110,11 @@ mod tests {
             ("producerConfig: {acks: 7}", "acks"),
             ("producerConfig: {transactional.id: t}", "closed"),
         ] {
-            let error = Workload::parse(text).unwrap().check().unwrap_err();
+            let error = Workload::parse(text)
+                .unwrap()
+                .check()
+                .unwrap_err()
+                .to_string();
             assert!(error.contains(reason), "{text}: {error}");
         }
         assert!(Workload::default().check().is_ok());

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use anyhow::{Context as _, Result, anyhow, bail};
 use protocol::records::Compression;
 
 use super::Workload;
@@ -102,37 +103,37 @@ pub(crate) struct ConsumerConfig {
 struct Settings(BTreeMap<String, String>);
 
 impl Settings {
-    fn take<T: std::str::FromStr>(&mut self, name: &str, default: T) -> Result<T, String> {
+    fn take<T: std::str::FromStr>(&mut self, name: &str, default: T) -> Result<T> {
         let Some(text) = self.0.remove(name) else {
             return Ok(default);
         };
         text.trim()
             .parse()
-            .map_err(|_| format!("{name} cannot be '{text}'"))
+            .map_err(|_| anyhow!("{name} cannot be '{text}'"))
     }
 
     /// Rejects the settings that are left, unless they are known to have no effect. The errors have
     /// no values, which may be passwords.
-    fn reject_unknown(&self, of: &str) -> Result<(), String> {
+    fn reject_unknown(&self, of: &str) -> Result<()> {
         let is_security = |(name, value): &(&String, &String)| match name.as_str() {
             "security.protocol" => !value.eq_ignore_ascii_case("PLAINTEXT"),
             name => name.starts_with("ssl.") || name.starts_with("sasl."),
         };
         if let Some((name, _)) = self.0.iter().find(is_security) {
-            return Err(format!(
+            bail!(
                 "{name} is a security setting: put it in a file and pass that with --command-config"
-            ));
+            );
         }
         let mut unknown = self.0.keys();
         let unknown = unknown.find(|name| !WITHOUT_EFFECT.contains(&name.as_str()));
         match unknown {
-            Some(name) => Err(format!("{name} is not a supported {of} setting")),
+            Some(name) => bail!("{name} is not a supported {of} setting"),
             None => Ok(()),
         }
     }
 
     /// Takes the levels of all codecs, and returns that of `codec`.
-    fn take_level(&mut self, codec: &str) -> Result<Option<i32>, String> {
+    fn take_level(&mut self, codec: &str) -> Result<Option<i32>> {
         let mut chosen = None;
         for name in ["gzip", "lz4", "zstd"] {
             let level = self.take(&format!("compression.{name}.level"), i32::MIN)?;
@@ -145,7 +146,7 @@ impl Settings {
 }
 
 /// Whether `parse` reads this setting: given no other, it either takes it or rejects it.
-fn is_read<T>(parse: fn(&mut Settings) -> Result<T, String>, name: &str, value: &str) -> bool {
+fn is_read<T>(parse: fn(&mut Settings) -> Result<T>, name: &str, value: &str) -> bool {
     let mut settings = Settings([(name.to_owned(), value.to_owned())].into());
     parse(&mut settings).is_err() || settings.0.is_empty()
 }
@@ -153,20 +154,20 @@ fn is_read<T>(parse: fn(&mut Settings) -> Result<T, String>, name: &str, value: 
 impl ProducerConfig {
     /// # Errors
     /// A setting that is unknown, has an invalid value, or conflicts with another one.
-    pub(crate) fn new(settings: &BTreeMap<String, String>) -> Result<Self, String> {
+    pub(crate) fn new(settings: &BTreeMap<String, String>) -> Result<Self> {
         let mut settings = Settings(settings.clone());
         let config = Self::parse(&mut settings)?;
         settings.reject_unknown("producer")?;
         Ok(config)
     }
 
-    fn parse(settings: &mut Settings) -> Result<Self, String> {
+    fn parse(settings: &mut Settings) -> Result<Self> {
         let acks = settings.take("acks", "all".to_owned())?;
         let acks = match acks.as_str() {
             "all" | "-1" => -1,
             "1" => 1,
             "0" => 0,
-            other => return Err(format!("acks cannot be '{other}': all, 1 or 0")),
+            other => bail!("acks cannot be '{other}': all, 1 or 0"),
         };
         let transactional_id = settings.0.remove("transactional.id");
         let explicit = settings.0.contains_key("enable.idempotence");
@@ -174,13 +175,13 @@ impl ProducerConfig {
         let allows_idempotence = acks == -1 && in_flight <= IDEMPOTENT_IN_FLIGHT_MAX;
         let idempotent = settings.take("enable.idempotence", allows_idempotence)?;
         if in_flight == 0 {
-            return Err("max.in.flight.requests.per.connection must be at least 1".to_owned());
+            bail!("max.in.flight.requests.per.connection must be at least 1");
         }
         if idempotent && !allows_idempotence {
-            return Err(format!(
+            bail!(
                 "enable.idempotence needs acks=all and max.in.flight.requests.per.connection of \
                  {IDEMPOTENT_IN_FLIGHT_MAX} at most"
-            ));
+            );
         }
         if transactional_id.is_some() && !idempotent {
             let why = if explicit {
@@ -188,7 +189,7 @@ impl ProducerConfig {
             } else {
                 "acks=all"
             };
-            return Err(format!("transactional.id needs {why}"));
+            bail!("transactional.id needs {why}");
         }
         let codec = settings.take("compression.type", "none".to_owned())?;
         let compression = compression(&codec)?;
@@ -206,7 +207,7 @@ impl ProducerConfig {
             transactional_id,
         };
         if !(0.0..=3.6e6).contains(&config.linger_ms) {
-            return Err("linger.ms must be between 0 and one hour".to_owned());
+            bail!("linger.ms must be between 0 and one hour");
         }
         Ok(config)
     }
@@ -215,34 +216,32 @@ impl ProducerConfig {
 impl ConsumerConfig {
     /// # Errors
     /// A setting that is unknown or has an invalid value.
-    pub(crate) fn new(settings: &BTreeMap<String, String>) -> Result<Self, String> {
+    pub(crate) fn new(settings: &BTreeMap<String, String>) -> Result<Self> {
         let mut settings = Settings(settings.clone());
         let config = Self::parse(&mut settings)?;
         if let Some(strategies) = settings.0.remove(ASSIGNMENT_STRATEGY) {
             // A group whose members all have the same list uses the first.
             let preferred = strategies.split(',').next().unwrap_or_default();
             if !RANGE_ASSIGNOR.contains(&preferred.trim()) {
-                return Err(format!(
-                    "{ASSIGNMENT_STRATEGY} cannot be '{strategies}': only range is supported"
-                ));
+                bail!("{ASSIGNMENT_STRATEGY} cannot be '{strategies}': only range is supported");
             }
         }
         settings.reject_unknown("consumer")?;
         Ok(config)
     }
 
-    fn parse(settings: &mut Settings) -> Result<Self, String> {
+    fn parse(settings: &mut Settings) -> Result<Self> {
         let isolation = settings.take("isolation.level", "read_uncommitted".to_owned())?;
         let read_committed = match isolation.as_str() {
             "read_committed" => true,
             "read_uncommitted" => false,
-            other => return Err(format!("isolation.level cannot be '{other}'")),
+            other => bail!("isolation.level cannot be '{other}'"),
         };
         let reset = settings.take("auto.offset.reset", "latest".to_owned())?;
         let from_beginning = match reset.as_str() {
             "earliest" => true,
             "latest" => false,
-            other => return Err(format!("auto.offset.reset cannot be '{other}'")),
+            other => bail!("auto.offset.reset cannot be '{other}'"),
         };
         Ok(Self {
             fetch_min_bytes: settings.take("fetch.min.bytes", 1)?,
@@ -258,25 +257,25 @@ impl ConsumerConfig {
     }
 }
 
-fn compression(name: &str) -> Result<Compression, String> {
+fn compression(name: &str) -> Result<Compression> {
     if name == "none" {
         return Ok(Compression::None);
     }
     let mut codecs = (0..8).filter_map(Compression::from_id);
     codecs
         .find(|codec| codec.name() == name)
-        .ok_or_else(|| format!("compression.type cannot be '{name}'"))
+        .with_context(|| format!("compression.type cannot be '{name}'"))
 }
 
 /// `name=value` lines or pairs, as properties files have them.
-pub(crate) fn properties(text: &str) -> Result<BTreeMap<String, String>, String> {
+pub(crate) fn properties(text: &str) -> Result<BTreeMap<String, String>> {
     let lines = text.lines().map(str::trim).zip(1..);
     let settings = lines.filter(|(line, _)| !line.is_empty() && !line.starts_with(['#', '!']));
     settings
         .map(|(line, number)| {
-            let (name, value) = line
-                .split_once('=')
-                .ok_or_else(|| format!("line {number} of a list of settings is not NAME=VALUE"))?;
+            let (name, value) = line.split_once('=').with_context(|| {
+                format!("line {number} of a list of settings is not NAME=VALUE")
+            })?;
             Ok((name.trim().to_owned(), value.trim().to_owned()))
         })
         .collect()
@@ -286,7 +285,7 @@ pub(crate) fn properties(text: &str) -> Result<BTreeMap<String, String>, String>
 mod tests {
     use super::*;
 
-    fn producer(text: &str) -> Result<ProducerConfig, String> {
+    fn producer(text: &str) -> Result<ProducerConfig> {
         ProducerConfig::new(&properties(&text.replace(' ', "\n")).unwrap())
     }
 
@@ -361,8 +360,11 @@ mod tests {
     fn security_settings_are_rejected_without_their_values() {
         for name in ["security.protocol", "ssl.key.password", "sasl.jaas.config"] {
             let settings = properties(&format!("a=1\n{name}=secret")).unwrap();
-            let of_producer = ProducerConfig::new(&settings).unwrap_err();
-            assert_eq!(ConsumerConfig::new(&settings).unwrap_err(), of_producer);
+            let of_producer = ProducerConfig::new(&settings).unwrap_err().to_string();
+            assert_eq!(
+                ConsumerConfig::new(&settings).unwrap_err().to_string(),
+                of_producer
+            );
             assert!(of_producer.starts_with(name) && of_producer.ends_with("--command-config"));
             assert!(!of_producer.contains("secret"));
         }
@@ -370,6 +372,7 @@ mod tests {
         assert!(
             !properties("password: secret")
                 .unwrap_err()
+                .to_string()
                 .contains("secret")
         );
     }
@@ -381,7 +384,12 @@ mod tests {
         };
         assert!(consumer("range,roundrobin").is_ok());
         assert!(consumer("org.apache.kafka.clients.consumer.RangeAssignor").is_ok());
-        assert!(consumer("roundrobin").unwrap_err().contains("only range"));
+        assert!(
+            consumer("roundrobin")
+                .unwrap_err()
+                .to_string()
+                .contains("only range")
+        );
     }
 
     #[test]
@@ -394,7 +402,7 @@ mod tests {
             ("batch.sise=1", "batch.sise"),
             ("max.in.flight.requests.per.connection=0", "max.in.flight"),
         ] {
-            let error = producer(text).unwrap_err();
+            let error = producer(text).unwrap_err().to_string();
             assert!(error.contains(named), "{text}: {error}");
         }
         assert!(producer("retries=5 compression.type=zstd compression.zstd.level=3").is_ok());

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
+use anyhow::{Result, bail};
 use serde::{Deserialize, Serialize};
 
 /// Words of the text content.
@@ -57,9 +58,9 @@ impl Content {
 }
 
 impl FromStr for Content {
-    type Err = String;
+    type Err = anyhow::Error;
 
-    fn from_str(text: &str) -> Result<Self, String> {
+    fn from_str(text: &str) -> Result<Self> {
         match text.split_whitespace().collect::<Vec<_>>().as_slice() {
             ["random"] => Ok(Self::Random),
             ["zeros"] => Ok(Self::Zeros),
@@ -67,11 +68,9 @@ impl FromStr for Content {
             ["json"] => Ok(Self::Json),
             ["ratio", ratio] => match ratio.parse() {
                 Ok(ratio) if (0.0..=1.0).contains(&ratio) => Ok(Self::Ratio(ratio)),
-                Ok(_) | Err(_) => Err(format!("'{ratio}' is not a fraction between 0 and 1")),
+                Ok(_) | Err(_) => bail!("'{ratio}' is not a fraction between 0 and 1"),
             },
-            _ => Err(format!(
-                "'{text}' is not random, zeros, text, json or 'ratio R'"
-            )),
+            _ => bail!("'{text}' is not random, zeros, text, json or 'ratio R'"),
         }
     }
 }
@@ -89,9 +88,9 @@ impl fmt::Display for Content {
 }
 
 impl TryFrom<String> for Content {
-    type Error = String;
+    type Error = anyhow::Error;
 
-    fn try_from(text: String) -> Result<Self, String> {
+    fn try_from(text: String) -> Result<Self> {
         text.parse()
     }
 }

@@ -3,6 +3,7 @@
 
 use std::path::Path;
 
+use anyhow::{Result, anyhow};
 use serde::Deserialize;
 
 use super::{Settings, Workload, client_config};
@@ -18,16 +19,16 @@ struct Driver {
 }
 
 /// Puts a driver file's settings into the workload; returns the bootstrap servers that it names.
-pub(crate) fn apply(path: &Path, workload: &mut Workload) -> Result<Option<String>, String> {
+pub(crate) fn apply(path: &Path, workload: &mut Workload) -> Result<Option<String>> {
     let text = std::fs::read_to_string(path);
-    let text = text.map_err(|error| format!("{}: {error}", path.display()))?;
-    merge(&text, workload).map_err(|error| format!("{}: {error}", path.display()))
+    let text = text.map_err(|error| anyhow!("{}: {error}", path.display()))?;
+    merge(&text, workload).map_err(|error| anyhow!("{}: {error}", path.display()))
 }
 
-fn merge(text: &str, workload: &mut Workload) -> Result<Option<String>, String> {
+fn merge(text: &str, workload: &mut Workload) -> Result<Option<String>> {
     // The snippet of an error quotes the file, which may hold passwords.
     let driver = serde_saphyr::from_str::<Driver>(text);
-    let driver = driver.map_err(|error| error.without_snippet().to_string())?;
+    let driver = driver.map_err(|error| anyhow!("{}", error.without_snippet()))?;
     if driver.replication_factor.is_some() {
         workload.replication_factor = driver.replication_factor;
     }
@@ -83,7 +84,9 @@ consumerConfig: |
     #[test]
     fn a_syntax_error_does_not_quote_the_file() {
         let text = "commonConfig: |\n  ssl.key.password=secret\nreplicationFactor: [\n";
-        let error = merge(text, &mut Workload::default()).unwrap_err();
+        let error = merge(text, &mut Workload::default())
+            .unwrap_err()
+            .to_string();
         assert!(
             error.contains("line") && !error.contains("secret"),
             "{error}"

@@ -5,6 +5,7 @@ use std::fmt;
 use std::rc::Rc;
 use std::str::FromStr;
 
+use anyhow::{Result, bail};
 use serde::{Deserialize, Serialize};
 
 use super::units;
@@ -108,9 +109,9 @@ impl KeySource {
 }
 
 impl FromStr for Keys {
-    type Err = String;
+    type Err = anyhow::Error;
 
-    fn from_str(text: &str) -> Result<Self, String> {
+    fn from_str(text: &str) -> Result<Self> {
         let words: Vec<&str> = text.split_whitespace().collect();
         match words.as_slice() {
             ["none" | "NO_KEY"] => Ok(Self::None),
@@ -124,18 +125,18 @@ impl FromStr for Keys {
                 Ok(Self::Zipf(cardinality(count)?, exponent))
             }
             ["sequential"] => Ok(Self::Sequential),
-            _ => Err(format!(
+            _ => bail!(
                 "'{text}' is not a key distribution: none, 'round-robin N', 'uniform N', \
                  'zipf S N' or sequential"
-            )),
+            ),
         }
     }
 }
 
-fn cardinality(text: &str) -> Result<u32, String> {
+fn cardinality(text: &str) -> Result<u32> {
     let count = units::whole(text)?;
     if !(1..=CARDINALITY_MAX).contains(&count) {
-        return Err(format!("between 1 and {CARDINALITY_MAX} keys"));
+        bail!("between 1 and {CARDINALITY_MAX} keys");
     }
     Ok(u32::try_from(count).unwrap_or(u32::MAX))
 }
@@ -153,9 +154,9 @@ impl fmt::Display for Keys {
 }
 
 impl TryFrom<String> for Keys {
-    type Error = String;
+    type Error = anyhow::Error;
 
-    fn try_from(text: String) -> Result<Self, String> {
+    fn try_from(text: String) -> Result<Self> {
         text.parse()
     }
 }

@@ -3,14 +3,16 @@
 //! The file is UTF-8. A line ends with LF, CRLF or CR. Byte order marks and blank lines are
 //! skipped.
 
+use anyhow::{Result, anyhow, bail};
+
 const UTF8_BOM: &[u8] = b"\xef\xbb\xbf";
 const UTF16_BOMS: [&[u8]; 2] = [b"\xff\xfe", b"\xfe\xff"];
 
 /// Returns the records of a file, each followed by LF. If the bytes are not the whole file
 /// (`is_cut`), their unfinished last line is left out.
-pub(super) fn parse(bytes: &[u8], is_cut: bool, line_max: u64) -> Result<String, String> {
+pub(super) fn parse(bytes: &[u8], is_cut: bool, line_max: u64) -> Result<String> {
     if UTF16_BOMS.iter().any(|mark| bytes.starts_with(mark)) {
-        return Err("line 1: the file is UTF-16; save it as UTF-8".to_owned());
+        bail!("line 1: the file is UTF-16; save it as UTF-8");
     }
     let mut records = String::with_capacity(bytes.len() + 1);
     let mut rest = bytes;
@@ -22,9 +24,9 @@ pub(super) fn parse(bytes: &[u8], is_cut: bool, line_max: u64) -> Result<String,
             break;
         }
         let (line, ending) = rest.split_at(end.unwrap_or(rest.len()));
-        let text = text_of(line, line_max).map_err(|why| format!("line {number}: {why}"))?;
+        let text = text_of(line, line_max).map_err(|why| anyhow!("line {number}: {why}"))?;
         if end.is_none() && is_cut {
-            return Err(format!("line {number}: too long for a record"));
+            bail!("line {number}: too long for a record");
         }
         if !text.trim().is_empty() {
             records.push_str(text);
@@ -34,25 +36,23 @@ pub(super) fn parse(bytes: &[u8], is_cut: bool, line_max: u64) -> Result<String,
         rest = ending.get(ending_bytes..).unwrap_or_default();
     }
     if records.is_empty() {
-        return Err("the file has only blank lines".to_owned());
+        bail!("the file has only blank lines");
     }
     Ok(records)
 }
 
-fn text_of(line: &[u8], line_max: u64) -> Result<&str, String> {
+fn text_of(line: &[u8], line_max: u64) -> Result<&str> {
     // Files that were concatenated have a mark at the start of each part.
     let line = line.strip_prefix(UTF8_BOM).unwrap_or(line);
     if line.contains(&0) {
-        return Err("contains a NUL byte; the file must be UTF-8 text".to_owned());
+        bail!("contains a NUL byte; the file must be UTF-8 text");
     }
     if line.len() as u64 > line_max {
-        return Err(format!(
-            "longer than the {line_max} bytes that max.request.size leaves for a line"
-        ));
+        bail!("longer than the {line_max} bytes that max.request.size leaves for a line");
     }
     str::from_utf8(line).map_err(|error| {
         let column = error.valid_up_to() + 1;
-        format!("invalid UTF-8 at byte {column}; the file must be UTF-8 text")
+        anyhow!("invalid UTF-8 at byte {column}; the file must be UTF-8 text")
     })
 }
 
@@ -71,15 +71,20 @@ mod tests {
             "\n\na é\n \t\r\n b\t\n\n",
         ] {
             let records = parse(file.as_bytes(), false, 4);
-            assert_eq!(records.as_deref(), Ok("a é\n b\t\n"), "{file:?}");
+            assert_eq!(records.unwrap(), "a é\n b\t\n", "{file:?}");
         }
     }
 
     #[test]
     fn a_cut_file_loses_its_unfinished_line() {
-        assert_eq!(parse(b"one\ntw\xc3", true, 9).as_deref(), Ok("one\n"));
-        assert_eq!(parse(b"one\ntwo\n", true, 9).as_deref(), Ok("one\ntwo\n"));
-        assert!(parse(b"one", true, 9).unwrap_err().contains("too long"));
+        assert_eq!(parse(b"one\ntw\xc3", true, 9).unwrap(), "one\n");
+        assert_eq!(parse(b"one\ntwo\n", true, 9).unwrap(), "one\ntwo\n");
+        assert!(
+            parse(b"one", true, 9)
+                .unwrap_err()
+                .to_string()
+                .contains("too long")
+        );
     }
 
     #[test]
@@ -93,7 +98,7 @@ mod tests {
             (b"\xfe\xff\0a", "line 1: the file is UTF-16"),
         ];
         for (file, expected) in files {
-            let error = parse(file, false, 4).unwrap_err();
+            let error = parse(file, false, 4).unwrap_err().to_string();
             assert!(error.starts_with(expected), "{error}");
         }
     }

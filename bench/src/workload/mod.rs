@@ -20,6 +20,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use anyhow::{Result, anyhow};
 use serde::{Deserialize, Serialize};
 
 use arrivals::{Arrivals, Profile};
@@ -157,11 +158,11 @@ impl Default for Workload {
 impl Workload {
     /// Reads a workload file, ours or the OpenMessaging Benchmark's. A payload file is looked for
     /// beside it and one folder above, where that benchmark has them.
-    pub(crate) fn read(path: &Path) -> Result<Self, String> {
+    pub(crate) fn read(path: &Path) -> Result<Self> {
         let text = std::fs::read_to_string(path);
-        let text = text.map_err(|error| format!("{}: {error}", path.display()))?;
+        let text = text.map_err(|error| anyhow!("{}: {error}", path.display()))?;
         let mut workload =
-            Self::parse(&text).map_err(|error| format!("{}: {error}", path.display()))?;
+            Self::parse(&text).map_err(|error| anyhow!("{}: {error}", path.display()))?;
         let directory = path.parent().unwrap_or_else(|| Path::new(""));
         let files = [&mut workload.payload_file, &mut workload.payload_lines];
         for file in files.into_iter().flatten().filter(|file| !file.exists()) {
@@ -174,8 +175,8 @@ impl Workload {
         Ok(workload)
     }
 
-    pub(crate) fn parse(text: &str) -> Result<Self, String> {
-        let mut workload: Self = serde_saphyr::from_str(text).map_err(|error| error.to_string())?;
+    pub(crate) fn parse(text: &str) -> Result<Self> {
+        let mut workload: Self = serde_saphyr::from_str(text)?;
         if workload.use_randomized_payloads {
             workload.content = Content::Ratio(workload.random_bytes_ratio);
         }
@@ -272,7 +273,9 @@ warmupDurationMinutes: 1
 
     #[test]
     fn a_key_that_does_not_exist_is_named() {
-        let error = Workload::parse("topics: 1\nproducerrate: 5\n").unwrap_err();
+        let error = Workload::parse("topics: 1\nproducerrate: 5\n")
+            .unwrap_err()
+            .to_string();
         assert!(error.contains("producerrate"), "{error}");
         assert!(Workload::parse("topics: many").is_err());
     }

@@ -9,6 +9,7 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::Duration;
 
+use anyhow::{Result, bail};
 use serde::{Deserialize, Serialize};
 
 use super::client_config::ProducerConfig;
@@ -49,10 +50,10 @@ enum Serialized {
 ///
 /// # Errors
 /// One line with the file, and why it cannot be used.
-pub(crate) fn load(workload: &mut Workload) -> Result<(), String> {
+pub(crate) fn load(workload: &mut Workload) -> Result<()> {
     read_once(workload);
     if let Payloads::Invalid(why) = &workload.payloads {
-        return Err(why.clone());
+        bail!("{why}");
     }
     Ok(())
 }
@@ -67,28 +68,24 @@ pub(crate) fn read_once(workload: &mut Workload) {
         (None, Some(path)) => (path, read_value(path)),
         (None, None) => return,
     };
-    workload.payloads = read.unwrap_or_else(|why| Payloads::Invalid(about(path, &why)));
+    workload.payloads = read.unwrap_or_else(|why| Payloads::Invalid(about(path, &why.to_string())));
 }
 
-fn read_value(path: &Path) -> Result<Payloads, String> {
+fn read_value(path: &Path) -> Result<Payloads> {
     let bytes = read_start(path)?;
     if bytes.len() > FILE_BYTES_MAX {
-        return Err(format!(
-            "larger than {FILE_MIB_MAX} MiB, the limit for one value"
-        ));
+        bail!("larger than {FILE_MIB_MAX} MiB, the limit for one value");
     }
     Ok(Payloads::Value(bytes.into()))
 }
 
-fn read_lines(path: &Path, workload: &Workload) -> Result<Payloads, String> {
+fn read_lines(path: &Path, workload: &Workload) -> Result<Payloads> {
     let request_max = ProducerConfig::new(&workload.producer_config)?.max_request_size;
     let line_max = request_max.saturating_sub(LINE_PREFIX_BYTES as u64);
     let mut bytes = read_start(path)?;
     let is_cut = bytes.len() > FILE_BYTES_MAX;
     if is_cut && !path.is_file() {
-        return Err(format!(
-            "the stream does not end within {FILE_MIB_MAX} MiB; limit it or use a regular file"
-        ));
+        bail!("the stream does not end within {FILE_MIB_MAX} MiB; limit it or use a regular file");
     }
     bytes.truncate(FILE_BYTES_MAX);
     let records = lines::parse(&bytes, is_cut, line_max)?;
@@ -102,7 +99,7 @@ fn read_lines(path: &Path, workload: &Workload) -> Result<Payloads, String> {
 }
 
 /// Reads up to one byte more than the limit.
-fn read_start(path: &Path) -> Result<Vec<u8>, String> {
+fn read_start(path: &Path) -> Result<Vec<u8>> {
     let mut bytes = Vec::new();
     let read = thread::scope(|scope| {
         let (_reading, finished) = mpsc::channel::<()>();
@@ -114,11 +111,10 @@ fn read_start(path: &Path) -> Result<Vec<u8>, String> {
         let file = File::open(path)?;
         file.take(FILE_BYTES_MAX as u64 + 1).read_to_end(&mut bytes)
     });
-    match read {
-        Ok(0) => Err("the file is empty".to_owned()),
-        Ok(_) => Ok(bytes),
-        Err(error) => Err(error.to_string()),
+    if read? == 0 {
+        bail!("the file is empty");
     }
+    Ok(bytes)
 }
 
 fn about(path: &Path, what: &str) -> String {
@@ -205,9 +201,9 @@ mod tests {
             ..Workload::default()
         };
         let (mut early, mut late) = (unread.clone(), unread);
-        let error = load(&mut early).unwrap_err();
+        let error = load(&mut early).unwrap_err().to_string();
         std::fs::write(&path, "one\r\ntwo").unwrap();
-        assert_eq!(load(&mut early), Err(error));
+        assert_eq!(load(&mut early).unwrap_err().to_string(), error);
         load(&mut late).unwrap();
         std::fs::remove_file(&path).unwrap();
         load(&mut late).unwrap();
@@ -220,7 +216,12 @@ mod tests {
         std::fs::write(&file, "one\ntwo\n").unwrap();
         file.as_file().set_len(1 << 30).unwrap();
         let lines = read_lines(file.path(), &Workload::default());
-        assert_eq!(lines, Ok(Payloads::Lines("one\ntwo\n".into())));
-        assert!(read_value(file.path()).unwrap_err().contains("64 MiB"));
+        assert_eq!(lines.unwrap(), Payloads::Lines("one\ntwo\n".into()));
+        assert!(
+            read_value(file.path())
+                .unwrap_err()
+                .to_string()
+                .contains("64 MiB")
+        );
     }
 }

@@ -1,6 +1,8 @@
 //! Named workloads, for published figures and for what users ask most. Pure.
 //! Every one has a size for two cores, and the size it was published with where there is one.
 
+use anyhow::{Result, bail};
+
 use super::Workload;
 
 struct Preset {
@@ -362,12 +364,12 @@ pub(crate) fn list() -> impl Iterator<Item = (&'static str, &'static str)> {
 }
 
 /// A workload by its name, for two cores or at the published size.
-pub(crate) fn find(name: &str, full: bool) -> Result<Workload, String> {
+pub(crate) fn find(name: &str, full: bool) -> Result<Workload> {
     let named = |presets: &'static [Preset]| presets.iter().find(|preset| preset.name == name);
     let (preset, mut workload) = match (named(PRESETS), named(PRODUCTION)) {
         (Some(preset), _) => (preset, Workload::default()),
         (None, Some(preset)) => (preset, Workload::parse(PRODUCTION_BASE)?),
-        (None, None) => return Err(format!("there is no preset '{name}': see `list`")),
+        (None, None) => bail!("there is no preset '{name}': see `list`"),
     };
     overlay(preset.yaml, &mut workload)?;
     if full && !preset.full.is_empty() {
@@ -378,16 +380,13 @@ pub(crate) fn find(name: &str, full: bool) -> Result<Workload, String> {
 }
 
 /// Overrides the workload's fields with those of a YAML text.
-fn overlay(text: &str, workload: &mut Workload) -> Result<(), String> {
-    let texts = [workload.to_yaml().as_str(), text].map(|yaml| {
-        let read = serde_saphyr::from_str::<serde_json::Map<String, serde_json::Value>>(yaml);
-        read.map_err(|error| error.to_string())
-    });
+fn overlay(text: &str, workload: &mut Workload) -> Result<()> {
+    let texts = [workload.to_yaml().as_str(), text]
+        .map(serde_saphyr::from_str::<serde_json::Map<String, serde_json::Value>>);
     let [below, above] = texts;
     let mut fields = below?;
     fields.extend(above?);
-    let read = serde_json::from_value(serde_json::Value::Object(fields));
-    *workload = read.map_err(|error| error.to_string())?;
+    *workload = serde_json::from_value(serde_json::Value::Object(fields))?;
     Ok(())
 }
 
@@ -432,11 +431,18 @@ mod tests {
         for (name, _) in list() {
             for full in [false, true] {
                 let workload = find(name, full).unwrap_or_else(|error| panic!("{name}: {error}"));
-                assert_eq!(workload.check(), Ok(()), "{name}");
+                workload
+                    .check()
+                    .unwrap_or_else(|error| panic!("{name}: {error}"));
                 assert_eq!(workload.name, name);
             }
         }
-        assert!(find("none", false).unwrap_err().contains("list"));
+        assert!(
+            find("none", false)
+                .unwrap_err()
+                .to_string()
+                .contains("list")
+        );
     }
 
     #[test]

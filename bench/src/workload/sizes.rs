@@ -3,6 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
+use anyhow::{Context as _, Result, bail};
 use serde::{Deserialize, Serialize};
 
 use super::units;
@@ -42,17 +43,17 @@ fn gauss(random: &mut fastrand::Rng) -> f64 {
 }
 
 impl FromStr for Sizes {
-    type Err = String;
+    type Err = anyhow::Error;
 
-    fn from_str(text: &str) -> Result<Self, String> {
+    fn from_str(text: &str) -> Result<Self> {
         let words: Vec<&str> = text.split_whitespace().collect();
         match words.as_slice() {
             [size] => Ok(Self::Fixed(bytes(size)?)),
             ["uniform", range] => {
-                let (low, high) = range.split_once("..").ok_or("uniform LOW..HIGH")?;
+                let (low, high) = range.split_once("..").context("uniform LOW..HIGH")?;
                 let (low, high) = (bytes(low)?, bytes(high)?);
                 if low > high {
-                    return Err(format!("the range {low}..{high} is empty"));
+                    bail!("the range {low}..{high} is empty");
                 }
                 Ok(Self::Uniform(low, high))
             }
@@ -63,22 +64,22 @@ impl FromStr for Sizes {
             ["lognormal", median, sigma] => {
                 let sigma = units::quantity(sigma)?;
                 if sigma > 5.0 {
-                    return Err("sigma must be at most 5".to_owned());
+                    bail!("sigma must be at most 5");
                 }
                 Ok(Self::Lognormal(f64::from(bytes(median)?), sigma))
             }
-            _ => Err(format!(
+            _ => bail!(
                 "'{text}' is not a size: BYTES, 'uniform LOW..HIGH', 'normal MEAN DEVIATION' or \
                  'lognormal MEDIAN SIGMA'"
-            )),
+            ),
         }
     }
 }
 
-fn bytes(text: &str) -> Result<u32, String> {
+fn bytes(text: &str) -> Result<u32> {
     let bytes = units::whole(text)?;
     if bytes > VALUE_BYTES_MAX {
-        return Err(format!("a record can have at most {VALUE_BYTES_MAX} bytes"));
+        bail!("a record can have at most {VALUE_BYTES_MAX} bytes");
     }
     Ok(u32::try_from(bytes).unwrap_or(u32::MAX))
 }
@@ -95,9 +96,9 @@ impl fmt::Display for Sizes {
 }
 
 impl TryFrom<String> for Sizes {
-    type Error = String;
+    type Error = anyhow::Error;
 
-    fn try_from(text: String) -> Result<Self, String> {
+    fn try_from(text: String) -> Result<Self> {
         text.parse()
     }
 }
@@ -122,7 +123,7 @@ mod tests {
         ] {
             assert_eq!(text.parse::<Sizes>().unwrap().to_string(), text);
         }
-        assert_eq!("1KiB".parse(), Ok(Sizes::Fixed(1024)));
+        assert_eq!("1KiB".parse::<Sizes>().unwrap(), Sizes::Fixed(1024));
         for text in [
             "",
             "uniform 5..1",

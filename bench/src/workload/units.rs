@@ -3,6 +3,8 @@
 
 use std::time::Duration;
 
+use anyhow::{Result, anyhow, bail};
+
 const SUFFIXES: [(&str, f64); 10] = [
     ("kib", 1024.0),
     ("mib", 1_048_576.0),
@@ -34,11 +36,11 @@ impl Rate {
 }
 
 /// `200k/s`, `200000`, `500MB/s`.
-pub(crate) fn rate(text: &str) -> Result<Rate, String> {
+pub(crate) fn rate(text: &str) -> Result<Rate> {
     let amount = text.strip_suffix("/s").unwrap_or(text);
     let number = quantity(amount)?;
     if number <= 0.0 {
-        return Err(format!("'{text}' is no rate: it must be above 0"));
+        bail!("'{text}' is no rate: it must be above 0");
     }
     let unit = amount.trim_start_matches(|c: char| c.is_ascii_digit() || c == '.' || c == '_');
     let unit = unit.trim().to_ascii_lowercase();
@@ -50,17 +52,17 @@ pub(crate) fn rate(text: &str) -> Result<Rate, String> {
 }
 
 /// `100`, `16KiB`, `1M`.
-pub(crate) fn whole(text: &str) -> Result<u64, String> {
+pub(crate) fn whole(text: &str) -> Result<u64> {
     let number = quantity(text)?;
     if number > 9e15 {
-        return Err(format!("'{text}' is too large"));
+        bail!("'{text}' is too large");
     }
     Ok(to_whole(number))
 }
 
 /// `1.5k` and the like; not negative.
-pub(crate) fn quantity(text: &str) -> Result<f64, String> {
-    let invalid = || format!("'{text}' is no number such as 1000, 200k or 16KiB");
+pub(crate) fn quantity(text: &str) -> Result<f64> {
+    let invalid = || anyhow!("'{text}' is no number such as 1000, 200k or 16KiB");
     let lower = text.trim().to_ascii_lowercase().replace('_', "");
     let mut suffixes = SUFFIXES.iter();
     let found = suffixes.find_map(|(suffix, factor)| {
@@ -76,8 +78,8 @@ pub(crate) fn quantity(text: &str) -> Result<f64, String> {
 }
 
 /// `20s`, `500ms`, `2m`, `1h`, or seconds.
-pub(crate) fn duration(text: &str) -> Result<Duration, String> {
-    let invalid = || format!("'{text}' is no time such as 500ms, 20s, 2m or 1h");
+pub(crate) fn duration(text: &str) -> Result<Duration> {
+    let invalid = || anyhow!("'{text}' is no time such as 500ms, 20s, 2m or 1h");
     let text = text.trim();
     let unit_at = text.find(|c: char| c.is_ascii_alphabetic());
     let (number, unit) = text.split_at(unit_at.unwrap_or(text.len()));
@@ -118,7 +120,7 @@ mod tests {
             ("1_000", 1000),
             ("7b", 7),
         ] {
-            assert_eq!(whole(text), Ok(expected), "{text}");
+            assert_eq!(whole(text).unwrap(), expected, "{text}");
         }
         for text in ["", "k", "-1", "nan", "1x", "1e40"] {
             assert!(whole(text).is_err(), "{text}");
@@ -127,9 +129,9 @@ mod tests {
 
     #[test]
     fn rates_are_of_records_or_of_bytes() {
-        assert_eq!(rate("200k/s"), Ok(Rate::Records(200_000.0)));
-        assert_eq!(rate("50000"), Ok(Rate::Records(50_000.0)));
-        assert_eq!(rate("500MB/s"), Ok(Rate::Bytes(5e8)));
+        assert_eq!(rate("200k/s").unwrap(), Rate::Records(200_000.0));
+        assert_eq!(rate("50000").unwrap(), Rate::Records(50_000.0));
+        assert_eq!(rate("500MB/s").unwrap(), Rate::Bytes(5e8));
         assert_eq!(Rate::Bytes(5e8).records(1000.0), 500_000.0);
         assert!(rate("0").is_err() && rate("fast").is_err());
     }
@@ -142,7 +144,11 @@ mod tests {
             ("2m", 120_000),
             ("3", 3000),
         ] {
-            assert_eq!(duration(text), Ok(Duration::from_millis(millis)), "{text}");
+            assert_eq!(
+                duration(text).unwrap(),
+                Duration::from_millis(millis),
+                "{text}"
+            );
         }
         for text in ["", "-1s", "1d", "s"] {
             assert!(duration(text).is_err(), "{text}");

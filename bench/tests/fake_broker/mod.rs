@@ -20,21 +20,13 @@ use protocol::api_key::ApiKey;
 use protocol::codec::{Message, Reader, Request, Writer};
 use protocol::error_code::ErrorCode;
 use protocol::frame::{RequestHeader, ResponseHeader};
-use protocol::messages::api_versions_request::ApiVersionsRequest;
-use protocol::messages::api_versions_response::{ApiVersion, ApiVersionsResponse};
-use protocol::messages::fetch_request::FetchRequest;
-use protocol::messages::fetch_response::{FetchResponse, FetchableTopicResponse, PartitionData};
-use protocol::messages::list_offsets_request::ListOffsetsRequest;
-use protocol::messages::list_offsets_response::{
-    ListOffsetsPartitionResponse, ListOffsetsResponse, ListOffsetsTopicResponse,
-};
-use protocol::messages::metadata_request::MetadataRequest;
-use protocol::messages::metadata_response::{
-    MetadataResponse, MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
-};
-use protocol::messages::produce_request::ProduceRequest;
-use protocol::messages::produce_response::{
-    PartitionProduceResponse, ProduceResponse, TopicProduceResponse,
+use protocol::messages::fetch_response::PartitionData;
+use protocol::messages::{
+    ApiVersion, ApiVersionsRequest, ApiVersionsResponse, FetchRequest, FetchResponse,
+    FetchableTopicResponse, ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse,
+    ListOffsetsTopicResponse, MetadataRequest, MetadataResponse, MetadataResponseBroker,
+    MetadataResponsePartition, MetadataResponseTopic, PartitionProduceResponse, ProduceRequest,
+    ProduceResponse, TopicProduceResponse,
 };
 use protocol::records::{BatchBuilder, BatchHeader, BatchOptions, check_crc, patch_base_offset};
 use protocol::types::Uuid;

@@ -4,6 +4,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use admin::cluster::Cluster;
+use admin::cluster::configs::Kind;
+use admin::cluster::limits::MemoryLimit;
+use admin::partial::from_reachable_brokers;
+use admin::records::producer::Producer;
+use admin::{consumers, sizes, views};
 use anyhow::{Context as _, anyhow};
 use client::{ConnectionError, Credentials};
 use hyper::StatusCode;
@@ -12,12 +18,6 @@ use sasl::{Mechanism, Secret};
 use schemas::{Decoder, Decoding};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use tools::cluster::Cluster;
-use tools::cluster::configs::Kind;
-use tools::cluster::limits::MemoryLimit;
-use tools::partial::from_reachable_brokers;
-use tools::records::producer::Producer;
-use tools::{consumers, sizes, views};
 
 use crate::messages::{Download, Search};
 use crate::response_limit::to_json;
@@ -264,7 +264,7 @@ fn execute(
 }
 
 impl Reset {
-    fn plan(&self, cluster: &mut Cluster) -> anyhow::Result<tools::cluster::offsets::Offsets> {
+    fn plan(&self, cluster: &mut Cluster) -> anyhow::Result<admin::cluster::offsets::Offsets> {
         let topic = self.topic.as_ref().map(|topic| topic.0.clone());
         cluster.plan_reset(&self.group.0, topic.as_slice(), self.to.parse()?)
     }

@@ -1,10 +1,10 @@
 //! The cluster's health report, with its long lists cut to what a page shows. Shell.
 
+use admin::cluster::Cluster;
 use anyhow::{Result, ensure};
+use operations::health;
 use runtime::clock;
 use serde_json::{Value, json};
-use tools::cluster::Cluster;
-use tools::health;
 
 /// For the topics, the moves and the throttles.
 const ROWS_MAX: usize = 100;

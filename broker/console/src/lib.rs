@@ -17,11 +17,11 @@ mod threads;
 
 use std::net::{IpAddr, SocketAddr};
 
+use admin::cluster::ConnectOptions;
+use operations::health::Obstacle;
 use sasl::Mechanism;
 use security::tls::https::Https;
 use serde_json::Value;
-use tools::cluster::ConnectOptions;
-use tools::health::Obstacle;
 
 pub use self::server::serve;
 

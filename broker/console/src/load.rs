@@ -1,10 +1,11 @@
 //! The status of every broker, for the page of the load. Shell.
 
+use admin::broker_status;
+use admin::cluster::Cluster;
+use admin::partial::from_reachable_brokers;
 use anyhow::Result;
+use operations::health;
 use serde_json::{Value, json};
-use tools::cluster::Cluster;
-use tools::partial::from_reachable_brokers;
-use tools::{broker_status, health};
 
 /// For a user who may not describe the cluster, the result has only the field `not_authorized`, with the reason.
 pub(crate) fn report(cluster: &mut Cluster) -> Result<Value> {

@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use hyper::StatusCode;
+use operations::health::Obstacle;
 use tokio::time::{Instant, sleep, timeout_at};
-use tools::health::Obstacle;
 
 use crate::Node;
 use crate::threads::Threads;

@@ -9,18 +9,16 @@ use metadata::acls::{
 use metadata::address_range::AddressRange;
 use metadata::image::ClusterImage;
 use metadata::records::CIDR_HOSTS;
+use metadata::uuid::random_id;
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
-use protocol::messages::create_acls_request::{AclCreation, CreateAclsRequest};
-use protocol::messages::create_acls_response::{AclCreationResult, CreateAclsResponse};
-use protocol::messages::delete_acls_request::{DeleteAclsFilter, DeleteAclsRequest};
-use protocol::messages::delete_acls_response::{
-    DeleteAclsFilterResult, DeleteAclsMatchingAcl, DeleteAclsResponse,
+use protocol::messages::metadata::RemoveAccessControlEntryRecord;
+use protocol::messages::{
+    AclCreation, AclCreationResult, CreateAclsRequest, CreateAclsResponse, DeleteAclsFilter,
+    DeleteAclsFilterResult, DeleteAclsMatchingAcl, DeleteAclsRequest, DeleteAclsResponse,
 };
-use protocol::messages::metadata::remove_access_control_entry_record::RemoveAccessControlEntryRecord;
 use protocol::releases::name_of;
 
-use super::topics::new_id;
 use super::{OPERATION_RECORDS_MAX, Outcome, Random};
 
 /// Creates ACLs. One that already exists succeeds without a new record.
@@ -72,7 +70,7 @@ pub fn create_acls(
             [&creation.resource_name, &creation.principal, &creation.host],
         )) {
             let acl = Acl {
-                id: new_id(random),
+                id: random_id(random),
                 resource_type: creation.resource_type,
                 resource_name: creation.resource_name.clone(),
                 pattern_type: creation.resource_pattern_type,

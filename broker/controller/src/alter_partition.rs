@@ -7,10 +7,11 @@ use metadata::delta::merge_partition_change;
 use metadata::image::{ClusterImage, PartitionImage, TopicImage};
 use metadata::records::MetadataRecord;
 use protocol::error_code::ErrorCode;
-use protocol::messages::alter_partition_request::{
-    AlterPartitionRequest, BrokerState, PartitionData,
+use protocol::messages::alter_partition_request::PartitionData;
+use protocol::messages::{
+    AlterPartitionRequest, AlterPartitionResponse, BrokerState,
+    alter_partition_response as response,
 };
-use protocol::messages::alter_partition_response::{self as response, AlterPartitionResponse};
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 

@@ -3,7 +3,7 @@
 
 use metadata::image::{BrokerImage, ClusterImage, NO_LEADER, PartitionImage};
 use metadata::records::MetadataRecord;
-use protocol::messages::metadata::broker_registration_change_record::BrokerRegistrationChangeRecord;
+use protocol::messages::metadata::BrokerRegistrationChangeRecord;
 
 use crate::ControllerSettings;
 use crate::partition_change::without;

@@ -9,11 +9,10 @@ use metadata::records::MetadataRecord;
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 use protocol::messages::alter_client_quotas_request::{
-    AlterClientQuotasRequest, EntityData as RequestEntity, EntryData as Entry, OpData,
+    EntityData as RequestEntity, EntryData as Entry,
 };
-use protocol::messages::alter_client_quotas_response::{
-    AlterClientQuotasResponse, EntityData, EntryData,
-};
+use protocol::messages::alter_client_quotas_response::{EntityData, EntryData};
+use protocol::messages::{AlterClientQuotasRequest, AlterClientQuotasResponse, OpData};
 use security::quota::limits::{
     CONNECTIONS, FETCHED_BYTES, MUTATIONS, PRODUCED_BYTES, REQUEST_PERCENTAGE,
 };

@@ -18,13 +18,11 @@ use metadata::topic_names;
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 use protocol::messages::incremental_alter_configs_request::{
-    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
+    AlterConfigsResource, AlterableConfig,
 };
-use protocol::messages::incremental_alter_configs_response::{
-    AlterConfigsResourceResponse, IncrementalAlterConfigsResponse,
-};
-use protocol::messages::metadata::clear_elr_record::ClearElrRecord;
-use protocol::messages::metadata::config_record::ConfigRecord;
+use protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
+use protocol::messages::metadata::{ClearElrRecord, ConfigRecord};
+use protocol::messages::{IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse};
 
 use crate::client_metrics_configs::check_client_metrics;
 use crate::features::ELR;
@@ -47,32 +45,24 @@ pub fn incremental_alter_configs(
     settings: &ControllerSettings,
     forwarded: bool,
 ) -> Outcome<IncrementalAlterConfigsResponse> {
-    let keys = request
+    let (records, errors) = alter_resources(
+        image,
+        &request.resources,
+        |resource| (resource.resource_type, &resource.resource_name),
+        |resource| alter_resource(image, resource, settings, forwarded),
+        request.validate_only,
+    );
+    let responses = request
         .resources
         .iter()
-        .map(|resource| (resource.resource_type, resource.resource_name.as_str()));
-    let duplicates = duplicate_resources(keys);
-    let mut records = Vec::new();
-    let mut responses = Vec::new();
-    for resource in &request.resources {
-        let key = (resource.resource_type, resource.resource_name.as_str());
-        let altered = if duplicates.contains(&key) {
-            Err(duplicate_resource_error())
-        } else {
-            alter_resource(image, resource, settings, forwarded)
-        };
-        let error = push_or_reject(&mut records, altered);
-        responses.push(AlterConfigsResourceResponse {
+        .zip(errors)
+        .map(|(resource, error)| AlterConfigsResourceResponse {
             error_code: error.code.code(),
             error_message: error.message,
             resource_type: resource.resource_type,
             resource_name: resource.resource_name.clone(),
-        });
-    }
-    records.extend(cleared_eligible_leaders(image, &records));
-    if request.validate_only {
-        records.clear();
-    }
+        })
+        .collect();
     (
         records,
         IncrementalAlterConfigsResponse {
@@ -82,9 +72,40 @@ pub fn incremental_alter_configs(
     )
 }
 
+/// The records of a request, and the outcome for each of its resources. `key` is the type and the name of a resource.
+pub(crate) fn alter_resources<R>(
+    image: &ClusterImage,
+    resources: &[R],
+    key: impl Fn(&R) -> (i8, &str),
+    alter: impl Fn(&R) -> Result<Vec<MetadataRecord>, ApiError>,
+    validate_only: bool,
+) -> (Vec<MetadataRecord>, Vec<ApiError>) {
+    let mut seen = HashSet::new();
+    let keys = resources.iter().map(&key);
+    let duplicates: HashSet<_> = keys.filter(|key| !seen.insert(*key)).collect();
+    let mut records = Vec::new();
+    let mut errors = Vec::new();
+    for resource in resources {
+        let altered = if duplicates.contains(&key(resource)) {
+            Err(ApiError::new(
+                ErrorCode::InvalidRequest,
+                "Each resource must appear at most once.",
+            ))
+        } else {
+            alter(resource)
+        };
+        errors.push(push_or_reject(&mut records, altered));
+    }
+    records.extend(cleared_eligible_leaders(image, &records));
+    if validate_only {
+        records.clear();
+    }
+    (records, errors)
+}
+
 /// Clears the eligible leader replicas (ELR) wherever `min.insync.replicas` changes, because they were based on
 /// the old value.
-pub(crate) fn cleared_eligible_leaders(
+fn cleared_eligible_leaders(
     image: &ClusterImage,
     records: &[MetadataRecord],
 ) -> Vec<MetadataRecord> {
@@ -107,20 +128,6 @@ pub(crate) fn cleared_eligible_leaders(
         ClearElrRecord { topic_name }.into()
     };
     records.iter().filter_map(minimum).map(cleared).collect()
-}
-
-pub(crate) fn duplicate_resources<'a>(
-    keys: impl Iterator<Item = (i8, &'a str)>,
-) -> HashSet<(i8, &'a str)> {
-    let mut seen = HashSet::new();
-    keys.filter(|key| !seen.insert(*key)).collect()
-}
-
-pub(crate) fn duplicate_resource_error() -> ApiError {
-    ApiError::new(
-        ErrorCode::InvalidRequest,
-        "Each resource must appear at most once.",
-    )
 }
 
 pub(crate) fn duplicate_keys_error() -> ApiError {

@@ -6,11 +6,9 @@ use metadata::image::{ClusterImage, TopicImage};
 use metadata::records::MetadataRecord;
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
-use protocol::messages::create_partitions_request::{
-    CreatePartitionsRequest, CreatePartitionsTopic,
-};
-use protocol::messages::create_partitions_response::{
-    CreatePartitionsResponse, CreatePartitionsTopicResult,
+use protocol::messages::{
+    CreatePartitionsRequest, CreatePartitionsResponse, CreatePartitionsTopic,
+    CreatePartitionsTopicResult,
 };
 
 use crate::{OPERATION_RECORDS_MAX, Outcome, Random, TopicLimits, placement};

@@ -3,19 +3,16 @@
 use config::access::TokenSettings;
 use metadata::image::ClusterImage;
 use metadata::records::{DELEGATION_TOKENS, MetadataRecord};
+use metadata::uuid::random_id;
 use protocol::error_code::ErrorCode;
-use protocol::messages::create_delegation_token_request::CreateDelegationTokenRequest;
-use protocol::messages::create_delegation_token_response::CreateDelegationTokenResponse;
-use protocol::messages::expire_delegation_token_request::ExpireDelegationTokenRequest;
-use protocol::messages::expire_delegation_token_response::ExpireDelegationTokenResponse;
-use protocol::messages::metadata::delegation_token_record::DelegationTokenRecord;
-use protocol::messages::metadata::remove_delegation_token_record::RemoveDelegationTokenRecord;
-use protocol::messages::renew_delegation_token_request::RenewDelegationTokenRequest;
-use protocol::messages::renew_delegation_token_response::RenewDelegationTokenResponse;
+use protocol::messages::metadata::{DelegationTokenRecord, RemoveDelegationTokenRecord};
+use protocol::messages::{
+    CreateDelegationTokenRequest, CreateDelegationTokenResponse, ExpireDelegationTokenRequest,
+    ExpireDelegationTokenResponse, RenewDelegationTokenRequest, RenewDelegationTokenResponse,
+};
 use security::delegation_token::{self, is_expired};
 use security::principal::Principal;
 
-use super::topics::new_id;
 use super::{Outcome, Random};
 
 /// Limits the size of a token's principals, because any user can create tokens and every node stores them.
@@ -56,7 +53,7 @@ impl Tokens<'_> {
             issue_timestamp: self.now_ms,
             max_timestamp,
             expiration_timestamp: max_timestamp.min(self.now_ms.saturating_add(settings.expiry_ms)),
-            token_id: new_id(random).to_string(),
+            token_id: random_id(random).to_string(),
         };
         let names = token
             .renewers

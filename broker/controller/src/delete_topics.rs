@@ -6,9 +6,10 @@ use metadata::image::{ClusterImage, TopicImage};
 use metadata::records::MetadataRecord;
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
-use protocol::messages::delete_topics_request::{DeleteTopicState, DeleteTopicsRequest};
-use protocol::messages::delete_topics_response::{DeletableTopicResult, DeleteTopicsResponse};
-use protocol::messages::metadata::remove_topic_record::RemoveTopicRecord;
+use protocol::messages::metadata::RemoveTopicRecord;
+use protocol::messages::{
+    DeletableTopicResult, DeleteTopicState, DeleteTopicsRequest, DeleteTopicsResponse,
+};
 use protocol::types::Uuid;
 
 use crate::{ControllerSettings, Outcome};

@@ -7,10 +7,8 @@ use metadata::image::{ClusterImage, NO_LEADER, PartitionImage};
 use metadata::records::MetadataRecord;
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
-use protocol::messages::elect_leaders_request::ElectLeadersRequest;
-use protocol::messages::elect_leaders_response::{
-    ElectLeadersResponse, PartitionResult, ReplicaElectionResult,
-};
+use protocol::messages::elect_leaders_response::PartitionResult;
+use protocol::messages::{ElectLeadersRequest, ElectLeadersResponse, ReplicaElectionResult};
 
 use crate::partition_change::Election;
 use crate::replication_rules::{ReplicationRules, brokers_in_maintenance};

@@ -7,11 +7,9 @@ use metadata::image::{
 };
 use metadata::records::{CONTROLLER_REGISTRATION, ELIGIBLE_LEADERS, MetadataRecord};
 use protocol::error_code::ErrorCode;
-use protocol::messages::metadata::config_record::ConfigRecord;
-use protocol::messages::metadata::feature_level_record::FeatureLevelRecord;
-use protocol::messages::update_features_request::{FeatureUpdateKey, UpdateFeaturesRequest};
-use protocol::messages::update_features_response::{
-    UpdatableFeatureResult, UpdateFeaturesResponse,
+use protocol::messages::metadata::{ConfigRecord, FeatureLevelRecord};
+use protocol::messages::{
+    FeatureUpdateKey, UpdatableFeatureResult, UpdateFeaturesRequest, UpdateFeaturesResponse,
 };
 
 use crate::configs::MIN_ISR;
@@ -382,7 +380,7 @@ fn check_update(
 
 #[cfg(test)]
 mod tests {
-    use protocol::messages::metadata::register_controller_record::RegisterControllerRecord;
+    use protocol::messages::metadata::RegisterControllerRecord;
 
     use super::*;
     use crate::fixtures::{apply, cluster, settings};

@@ -12,10 +12,8 @@ use metadata::config_catalog::ConfigCatalog;
 use metadata::delta::MetadataDelta;
 use metadata::image::ClusterImage;
 use metadata::records::MetadataRecord;
-use protocol::messages::broker_registration_request::{
-    BrokerRegistrationRequest, Feature, Listener,
-};
-use protocol::messages::create_topics_request::CreatableTopic;
+use protocol::messages::broker_registration_request::{Feature, Listener};
+use protocol::messages::{BrokerRegistrationRequest, CreatableTopic};
 use protocol::types::Uuid;
 
 use crate::initial_features::bootstrap_records;

@@ -4,8 +4,7 @@
 use metadata::image::{BrokerImage, ClusterImage};
 use metadata::records::{CORDONED_DIRECTORIES, DIRECTORIES};
 use protocol::error_code::ErrorCode;
-use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
-use protocol::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
+use protocol::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
 use protocol::types::Uuid;
 
 use crate::broker_changes::change_broker;

@@ -6,15 +6,13 @@ use std::collections::HashSet;
 use metadata::image::ClusterImage;
 use metadata::records::MetadataRecord;
 use protocol::api_error::ApiError;
-use protocol::messages::alter_configs_request::{AlterConfigsRequest, AlterConfigsResource};
-use protocol::messages::alter_configs_response::{
-    AlterConfigsResourceResponse, AlterConfigsResponse,
-};
+use protocol::messages::alter_configs_request::AlterConfigsResource;
+use protocol::messages::alter_configs_response::AlterConfigsResourceResponse;
+use protocol::messages::{AlterConfigsRequest, AlterConfigsResponse};
 
 use crate::configs::{
-    Changes, check_changes, check_resource, cleared_eligible_leaders, duplicate_keys_error,
-    duplicate_resource_error, duplicate_resources, named_resource, no_null_values, push_or_reject,
-    records_of,
+    Changes, alter_resources, check_changes, check_resource, duplicate_keys_error, named_resource,
+    no_null_values, records_of,
 };
 use crate::{ControllerSettings, Outcome};
 
@@ -24,32 +22,24 @@ pub fn alter_configs(
     settings: &ControllerSettings,
     forwarded: bool,
 ) -> Outcome<AlterConfigsResponse> {
-    let keys = request
+    let (records, errors) = alter_resources(
+        image,
+        &request.resources,
+        |resource| (resource.resource_type, &resource.resource_name),
+        |resource| replace_resource(image, resource, settings, forwarded),
+        request.validate_only,
+    );
+    let responses = request
         .resources
         .iter()
-        .map(|resource| (resource.resource_type, resource.resource_name.as_str()));
-    let duplicates = duplicate_resources(keys);
-    let mut records = Vec::new();
-    let mut responses = Vec::new();
-    for resource in &request.resources {
-        let key = (resource.resource_type, resource.resource_name.as_str());
-        let altered = if duplicates.contains(&key) {
-            Err(duplicate_resource_error())
-        } else {
-            replace_resource(image, resource, settings, forwarded)
-        };
-        let error = push_or_reject(&mut records, altered);
-        responses.push(AlterConfigsResourceResponse {
+        .zip(errors)
+        .map(|(resource, error)| AlterConfigsResourceResponse {
             error_code: error.code.code(),
             error_message: error.message,
             resource_type: resource.resource_type,
             resource_name: resource.resource_name.clone(),
-        });
-    }
-    records.extend(cleared_eligible_leaders(image, &records));
-    if request.validate_only {
-        records.clear();
-    }
+        })
+        .collect();
     (
         records,
         AlterConfigsResponse {

@@ -7,8 +7,7 @@
 use metadata::image::ClusterImage;
 use metadata::records::MetadataRecord;
 use metadata::snapshot::partition_record;
-use protocol::messages::metadata::no_op_record::NoOpRecord;
-use protocol::messages::metadata::producer_ids_record::ProducerIdsRecord;
+use protocol::messages::metadata::{NoOpRecord, ProducerIdsRecord};
 
 /// How many records count as lost when that is not known.
 pub const LOST_RECORDS_MAX: usize = 100_000;

@@ -7,9 +7,9 @@ use std::time::Duration;
 use metadata::image::ClusterImage;
 use metadata::records::MetadataRecord;
 use protocol::error_code::ErrorCode;
-use protocol::messages::create_partitions_response::CreatePartitionsResponse;
-use protocol::messages::create_topics_response::{CreatableTopicResult, CreateTopicsResponse};
-use protocol::messages::delete_topics_response::DeleteTopicsResponse;
+use protocol::messages::{
+    CreatableTopicResult, CreatePartitionsResponse, CreateTopicsResponse, DeleteTopicsResponse,
+};
 use security::quota::rate::{Rate, throttle_time_ms};
 
 /// From these API versions on, topics over the quota are rejected. Older clients are only throttled.

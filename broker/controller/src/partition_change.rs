@@ -5,7 +5,7 @@
 use std::iter;
 
 use metadata::image::{NO_LEADER, PartitionImage};
-use protocol::messages::metadata::partition_change_record::PartitionChangeRecord;
+use protocol::messages::metadata::PartitionChangeRecord;
 use protocol::types::Uuid;
 
 use crate::replication_rules::ReplicationRules;

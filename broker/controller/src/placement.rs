@@ -4,7 +4,7 @@
 use metadata::image::{BrokerImage, ClusterImage, directories};
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
-use protocol::messages::metadata::partition_record::PartitionRecord;
+use protocol::messages::metadata::PartitionRecord;
 use protocol::types::Uuid;
 
 use crate::Random;

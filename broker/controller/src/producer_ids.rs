@@ -2,9 +2,8 @@
 
 use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
-use protocol::messages::allocate_producer_ids_request::AllocateProducerIdsRequest;
-use protocol::messages::allocate_producer_ids_response::AllocateProducerIdsResponse;
-use protocol::messages::metadata::producer_ids_record::ProducerIdsRecord;
+use protocol::messages::metadata::ProducerIdsRecord;
+use protocol::messages::{AllocateProducerIdsRequest, AllocateProducerIdsResponse};
 
 use crate::Outcome;
 

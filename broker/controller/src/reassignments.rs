@@ -7,15 +7,11 @@ use metadata::image::{ClusterImage, PartitionImage, TopicImage};
 use metadata::records::MetadataRecord;
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
-use protocol::messages::alter_partition_reassignments_request::{
-    AlterPartitionReassignmentsRequest, ReassignablePartition,
-};
-use protocol::messages::alter_partition_reassignments_response::{
-    AlterPartitionReassignmentsResponse, ReassignablePartitionResponse, ReassignableTopicResponse,
-};
-use protocol::messages::list_partition_reassignments_request::ListPartitionReassignmentsRequest;
-use protocol::messages::list_partition_reassignments_response::{
-    ListPartitionReassignmentsResponse, OngoingPartitionReassignment, OngoingTopicReassignment,
+use protocol::messages::{
+    AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse,
+    ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse,
+    OngoingPartitionReassignment, OngoingTopicReassignment, ReassignablePartition,
+    ReassignablePartitionResponse, ReassignableTopicResponse,
 };
 
 use crate::partition_change::{PartitionChange, without};

@@ -9,15 +9,13 @@ use metadata::image::{ClusterImage, METADATA_VERSION, PartitionImage, directorie
 use metadata::records::{CONTROLLER_REGISTRATION, DIRECTORIES, MetadataRecord};
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
-use protocol::messages::broker_registration_request::{self, BrokerRegistrationRequest};
-use protocol::messages::broker_registration_response::BrokerRegistrationResponse;
-use protocol::messages::controller_registration_request::ControllerRegistrationRequest;
-use protocol::messages::controller_registration_response::ControllerRegistrationResponse;
-use protocol::messages::metadata::register_broker_record::{
-    BrokerEndpoint, BrokerFeature, RegisterBrokerRecord,
+use protocol::messages::metadata::{
+    BrokerEndpoint, BrokerFeature, ControllerEndpoint, ControllerFeature, RegisterBrokerRecord,
+    RegisterControllerRecord,
 };
-use protocol::messages::metadata::register_controller_record::{
-    ControllerEndpoint, ControllerFeature, RegisterControllerRecord,
+use protocol::messages::{
+    BrokerRegistrationRequest, BrokerRegistrationResponse, ControllerRegistrationRequest,
+    ControllerRegistrationResponse, broker_registration_request,
 };
 
 use crate::broker_changes::partition_changes;

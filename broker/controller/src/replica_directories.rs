@@ -6,10 +6,10 @@ use std::collections::HashSet;
 use metadata::image::{ClusterImage, NO_LEADER, directories};
 use metadata::records::MetadataRecord;
 use protocol::error_code::ErrorCode;
-use protocol::messages::assign_replicas_to_dirs_request::AssignReplicasToDirsRequest;
 use protocol::messages::assign_replicas_to_dirs_response::{
-    AssignReplicasToDirsResponse, DirectoryData, PartitionData, TopicData,
+    DirectoryData, PartitionData, TopicData,
 };
+use protocol::messages::{AssignReplicasToDirsRequest, AssignReplicasToDirsResponse};
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 

@@ -6,14 +6,11 @@ use metadata::image::ClusterImage;
 use metadata::records::MetadataRecord;
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
-use protocol::messages::alter_user_scram_credentials_request::{
-    AlterUserScramCredentialsRequest, ScramCredentialUpsertion,
+use protocol::messages::metadata::{RemoveUserScramCredentialRecord, UserScramCredentialRecord};
+use protocol::messages::{
+    AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse,
+    AlterUserScramCredentialsResult, ScramCredentialUpsertion,
 };
-use protocol::messages::alter_user_scram_credentials_response::{
-    AlterUserScramCredentialsResponse, AlterUserScramCredentialsResult,
-};
-use protocol::messages::metadata::remove_user_scram_credential_record::RemoveUserScramCredentialRecord;
-use protocol::messages::metadata::user_scram_credential_record::UserScramCredentialRecord;
 use sasl::scram::{ITERATIONS, Scram};
 
 use crate::Outcome;

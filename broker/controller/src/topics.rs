@@ -12,15 +12,14 @@ use metadata::config_catalog::{check_durability, check_values, effective_topic};
 use metadata::image::{ClusterImage, METADATA_TOPIC, ResourceType, is_internal_topic};
 use metadata::records::MetadataRecord;
 use metadata::topic_names;
+use metadata::uuid::random_id;
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
-use protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
-use protocol::messages::create_topics_response::{
-    CreatableTopicConfigs, CreatableTopicResult, CreateTopicsResponse,
+use protocol::messages::metadata::{ConfigRecord, PartitionRecord, TopicRecord};
+use protocol::messages::{
+    CreatableTopic, CreatableTopicConfigs, CreatableTopicResult, CreateTopicsRequest,
+    CreateTopicsResponse,
 };
-use protocol::messages::metadata::config_record::ConfigRecord;
-use protocol::messages::metadata::partition_record::PartitionRecord;
-use protocol::messages::metadata::topic_record::TopicRecord;
 use protocol::types::Uuid;
 
 use crate::{ControllerSettings, OPERATION_RECORDS_MAX, Outcome, Random, placement};
@@ -150,7 +149,7 @@ fn create_topic(
         .map_err(|text| ApiError::new(ErrorCode::InvalidConfig, text))?;
     tiering::check_topic(None, &configs, layers)
         .map_err(|text| ApiError::new(ErrorCode::InvalidConfig, text))?;
-    let id = new_id(random);
+    let id = random_id(random);
     let replicas = if topic.assignments.is_empty() {
         automatic_replicas(image, topic, settings, random)?
     } else {
@@ -285,19 +284,6 @@ fn manual_replicas(
         return Err(ApiError::new(ErrorCode::InvalidReplicaAssignment, text));
     }
     Ok(by_partition.into_values().collect())
-}
-
-/// A random version 4 UUID. Ids that begin with a dash are skipped, because they look like command-line
-/// options.
-pub(crate) fn new_id(random: Random<'_>) -> Uuid {
-    loop {
-        let bits = (u128::from(random()) << 64) | u128::from(random());
-        let version_4 = (bits & !(0xf << 76) & !(0x3 << 62)) | (0x4 << 76) | (0x2 << 62);
-        let id = Uuid::from_u128(version_4);
-        if !id.to_string().starts_with('-') {
-            return id;
-        }
-    }
 }
 
 fn push_records(records: &mut Vec<MetadataRecord>, topic: &CreatableTopic, created: NewTopic) {

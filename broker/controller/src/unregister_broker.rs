@@ -4,9 +4,8 @@ use metadata::image::ClusterImage;
 use metadata::records::MetadataRecord;
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
-use protocol::messages::metadata::unregister_broker_record::UnregisterBrokerRecord;
-use protocol::messages::unregister_broker_request::UnregisterBrokerRequest;
-use protocol::messages::unregister_broker_response::UnregisterBrokerResponse;
+use protocol::messages::metadata::UnregisterBrokerRecord;
+use protocol::messages::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 
 use crate::broker_changes::partition_changes;
 use crate::replication_rules::ReplicationRules;

@@ -4,9 +4,8 @@ use metadata::image::ClusterImage;
 use metadata::records::CONTROLLER_UNREGISTRATION;
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
-use protocol::messages::metadata::unregister_controller_record::UnregisterControllerRecord;
-use protocol::messages::unregister_controller_request::UnregisterControllerRequest;
-use protocol::messages::unregister_controller_response::UnregisterControllerResponse;
+use protocol::messages::metadata::UnregisterControllerRecord;
+use protocol::messages::{UnregisterControllerRequest, UnregisterControllerResponse};
 
 use crate::{ControllerSettings, Outcome};
 
@@ -48,7 +47,7 @@ fn check(image: &ClusterImage, id: i32, active_id: i32) -> Result<(), ApiError> 
 #[cfg(test)]
 mod tests {
     use metadata::image::METADATA_VERSION;
-    use protocol::messages::metadata::register_controller_record::RegisterControllerRecord;
+    use protocol::messages::metadata::RegisterControllerRecord;
 
     use super::*;
     use crate::features::level_record;

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use protocol::messages::delete_acls_request::DeleteAclsFilter as AclFilter;
-use protocol::messages::describe_acls_request::DescribeAclsRequest;
-use protocol::messages::describe_acls_response::{
-    AclDescription, DescribeAclsResource, DescribeAclsResponse,
+use protocol::messages::{
+    AclDescription, DeleteAclsFilter as AclFilter, DescribeAclsRequest, DescribeAclsResource,
+    DescribeAclsResponse,
 };
 
 use super::acls::{ANY, Acl, AclsImage, MATCH, covers};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-pub use protocol::messages::metadata::access_control_entry_record::AccessControlEntryRecord as Acl;
+pub use protocol::messages::metadata::AccessControlEntryRecord as Acl;
 use protocol::types::Uuid;
 
 use super::buckets::BucketMap;

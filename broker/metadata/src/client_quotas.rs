@@ -5,13 +5,11 @@ use std::sync::Arc;
 
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
-use protocol::messages::describe_client_quotas_request::{
-    ComponentData, DescribeClientQuotasRequest,
+use protocol::messages::describe_client_quotas_response::{EntityData, EntryData};
+use protocol::messages::metadata::{ClientQuotaRecord, client_quota_record};
+use protocol::messages::{
+    ComponentData, DescribeClientQuotasRequest, DescribeClientQuotasResponse, ValueData,
 };
-use protocol::messages::describe_client_quotas_response::{
-    DescribeClientQuotasResponse, EntityData, EntryData, ValueData,
-};
-use protocol::messages::metadata::client_quota_record::{self, ClientQuotaRecord};
 
 use crate::buckets::BucketMap;
 use crate::image::ChangedAt;

@@ -6,13 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use protocol::messages::metadata::broker_registration_change_record::BrokerRegistrationChangeRecord;
-use protocol::messages::metadata::config_record::ConfigRecord;
-use protocol::messages::metadata::feature_level_record::FeatureLevelRecord;
-use protocol::messages::metadata::partition_change_record::PartitionChangeRecord;
-use protocol::messages::metadata::partition_record::PartitionRecord;
-use protocol::messages::metadata::register_broker_record::RegisterBrokerRecord;
-use protocol::messages::metadata::topic_record::TopicRecord;
+use protocol::messages::metadata::{
+    BrokerRegistrationChangeRecord, ConfigRecord, FeatureLevelRecord, PartitionChangeRecord,
+    PartitionRecord, RegisterBrokerRecord, TopicRecord,
+};
 use protocol::types::Uuid;
 
 use crate::image::{

@@ -2,10 +2,7 @@
 
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
-use protocol::messages::describe_cluster_request::DescribeClusterRequest;
-use protocol::messages::describe_cluster_response::{
-    DescribeClusterBroker, DescribeClusterResponse,
-};
+use protocol::messages::{DescribeClusterBroker, DescribeClusterRequest, DescribeClusterResponse};
 
 use crate::describe_topics::{DescribeContext, controller_id};
 use crate::image::{ClusterImage, NO_LEADER};

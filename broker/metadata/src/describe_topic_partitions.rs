@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use protocol::error_code::ErrorCode;
-use protocol::messages::describe_topic_partitions_request::DescribeTopicPartitionsRequest;
-use protocol::messages::describe_topic_partitions_response::{
-    Cursor, DescribeTopicPartitionsResponse, DescribeTopicPartitionsResponsePartition,
-    DescribeTopicPartitionsResponseTopic,
+use protocol::messages::describe_topic_partitions_response::Cursor;
+use protocol::messages::{
+    DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse,
+    DescribeTopicPartitionsResponsePartition, DescribeTopicPartitionsResponseTopic,
 };
 
 use crate::describe_topics::{DescribeContext, offline_replicas};

@@ -9,8 +9,7 @@ use config::dynamic::{ConfigMap, DynamicConfigs};
 use config::internal_topics::{GROUP_OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC};
 use protocol::addressing::TopicRef;
 use protocol::error_code::ErrorCode;
-use protocol::messages::metadata::delegation_token_record::DelegationTokenRecord;
-use protocol::messages::metadata::register_controller_record::RegisterControllerRecord;
+use protocol::messages::metadata::{DelegationTokenRecord, RegisterControllerRecord};
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 

@@ -21,3 +21,4 @@ pub mod scram_credentials;
 pub mod snapshot;
 pub mod topic_names;
 pub mod transactions;
+pub mod uuid;

@@ -4,33 +4,16 @@
 
 use bytes::Bytes;
 use protocol::codec::{DecodeError, Message, Reader, Writer};
-use protocol::messages::metadata::abort_transaction_record::AbortTransactionRecord;
-use protocol::messages::metadata::access_control_entry_record::AccessControlEntryRecord;
-use protocol::messages::metadata::begin_transaction_record::BeginTransactionRecord;
-use protocol::messages::metadata::broker_registration_change_record::BrokerRegistrationChangeRecord;
-use protocol::messages::metadata::clear_elr_record::ClearElrRecord;
-use protocol::messages::metadata::client_quota_record::ClientQuotaRecord;
-use protocol::messages::metadata::config_record::ConfigRecord;
-use protocol::messages::metadata::delegation_token_record::DelegationTokenRecord;
-use protocol::messages::metadata::end_transaction_record::EndTransactionRecord;
-use protocol::messages::metadata::feature_level_record::FeatureLevelRecord;
-use protocol::messages::metadata::fence_broker_record::FenceBrokerRecord;
-use protocol::messages::metadata::no_op_record::NoOpRecord;
-use protocol::messages::metadata::partition_change_record::PartitionChangeRecord;
-use protocol::messages::metadata::partition_record::PartitionRecord;
-use protocol::messages::metadata::producer_ids_record::ProducerIdsRecord;
-use protocol::messages::metadata::register_broker_record::RegisterBrokerRecord;
-use protocol::messages::metadata::register_controller_record::RegisterControllerRecord;
-use protocol::messages::metadata::remove_access_control_entry_record::RemoveAccessControlEntryRecord;
-use protocol::messages::metadata::remove_delegation_token_record::RemoveDelegationTokenRecord;
-use protocol::messages::metadata::remove_topic_record::RemoveTopicRecord;
-use protocol::messages::metadata::remove_user_scram_credential_record::RemoveUserScramCredentialRecord;
-use protocol::messages::metadata::topic_record::TopicRecord;
-use protocol::messages::metadata::unfence_broker_record::UnfenceBrokerRecord;
-use protocol::messages::metadata::unregister_broker_record::UnregisterBrokerRecord;
-use protocol::messages::metadata::unregister_controller_record::UnregisterControllerRecord;
-use protocol::messages::metadata::user_scram_credential_record::UserScramCredentialRecord;
-use protocol::messages::metadata::zk_migration_state_record::ZkMigrationStateRecord;
+use protocol::messages::metadata::{
+    AbortTransactionRecord, AccessControlEntryRecord, BeginTransactionRecord,
+    BrokerRegistrationChangeRecord, ClearElrRecord, ClientQuotaRecord, ConfigRecord,
+    DelegationTokenRecord, EndTransactionRecord, FeatureLevelRecord, FenceBrokerRecord, NoOpRecord,
+    PartitionChangeRecord, PartitionRecord, ProducerIdsRecord, RegisterBrokerRecord,
+    RegisterControllerRecord, RemoveAccessControlEntryRecord, RemoveDelegationTokenRecord,
+    RemoveTopicRecord, RemoveUserScramCredentialRecord, TopicRecord, UnfenceBrokerRecord,
+    UnregisterBrokerRecord, UnregisterControllerRecord, UserScramCredentialRecord,
+    ZkMigrationStateRecord,
+};
 
 const FRAME_VERSION: u32 = 1;
 

@@ -6,12 +6,11 @@ use std::sync::Arc;
 
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
-use protocol::messages::describe_user_scram_credentials_request::DescribeUserScramCredentialsRequest;
-use protocol::messages::describe_user_scram_credentials_response::{
-    CredentialInfo, DescribeUserScramCredentialsResponse, DescribeUserScramCredentialsResult,
+use protocol::messages::metadata::{RemoveUserScramCredentialRecord, UserScramCredentialRecord};
+use protocol::messages::{
+    CredentialInfo, DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse,
+    DescribeUserScramCredentialsResult,
 };
-use protocol::messages::metadata::remove_user_scram_credential_record::RemoveUserScramCredentialRecord;
-use protocol::messages::metadata::user_scram_credential_record::UserScramCredentialRecord;
 use sasl::scram::Credential as ScramCredential;
 
 use crate::buckets::BucketMap;

@@ -1,15 +1,10 @@
 //! Converts an image to the records of a metadata snapshot. Pure. Applying them to an empty image gives an
 //! equal image apart from its position, which a test checks.
 
-use protocol::messages::metadata::config_record::ConfigRecord;
-use protocol::messages::metadata::feature_level_record::FeatureLevelRecord;
-use protocol::messages::metadata::partition_record::PartitionRecord;
-use protocol::messages::metadata::producer_ids_record::ProducerIdsRecord;
-use protocol::messages::metadata::register_broker_record::{
-    BrokerEndpoint, BrokerFeature, RegisterBrokerRecord,
+use protocol::messages::metadata::{
+    BrokerEndpoint, BrokerFeature, ConfigRecord, FeatureLevelRecord, PartitionRecord,
+    ProducerIdsRecord, RegisterBrokerRecord, TopicRecord, ZkMigrationStateRecord,
 };
-use protocol::messages::metadata::topic_record::TopicRecord;
-use protocol::messages::metadata::zk_migration_state_record::ZkMigrationStateRecord;
 use protocol::types::Uuid;
 
 use crate::image::{BrokerImage, ClusterImage, METADATA_VERSION, PartitionImage, TopicImage};

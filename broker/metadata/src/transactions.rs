@@ -57,10 +57,9 @@ impl MetadataTransactions {
 mod tests {
     use std::sync::Arc;
 
-    use protocol::messages::metadata::abort_transaction_record::AbortTransactionRecord;
-    use protocol::messages::metadata::begin_transaction_record::BeginTransactionRecord;
-    use protocol::messages::metadata::end_transaction_record::EndTransactionRecord;
-    use protocol::messages::metadata::feature_level_record::FeatureLevelRecord;
+    use protocol::messages::metadata::{
+        AbortTransactionRecord, BeginTransactionRecord, EndTransactionRecord, FeatureLevelRecord,
+    };
 
     use super::*;
     use crate::image::ClusterImage;

@@ -166,7 +166,7 @@ mod tests {
     use metadata::image::ClusterImage;
     use proptest::prelude::*;
     use proptest::test_runner::RngSeed;
-    use protocol::messages::metadata::remove_access_control_entry_record::RemoveAccessControlEntryRecord;
+    use protocol::messages::metadata::RemoveAccessControlEntryRecord;
     use protocol::types::Uuid;
 
     use super::*;

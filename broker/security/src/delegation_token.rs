@@ -7,7 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use config::access::TokenSettings;
 use metadata::image::ClusterImage;
-use protocol::messages::metadata::delegation_token_record::DelegationTokenRecord;
+use protocol::messages::metadata::DelegationTokenRecord;
 use sasl::Secret;
 
 use super::principal::Principal;

@@ -4,8 +4,8 @@
 use std::rc::Rc;
 
 use protocol::error_code::ErrorCode;
-use protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
-use protocol::messages::produce_request::ProduceRequest;
+use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use protocol::messages::{FetchRequest, ProduceRequest};
 use protocol::partition_id::PartitionId;
 use protocol::records::BatchOptions;
 use runtime::tasks;

@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use protocol::error_code::ErrorCode;
-use protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
-use protocol::messages::fetch_response::{FetchResponse, PartitionData};
+use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use protocol::messages::fetch_response::PartitionData;
+use protocol::messages::{FetchRequest, FetchResponse};
 use protocol::partition_id::PartitionId;
 use protocol::records::{BatchIter, ControlRecord, ControlType, RecordIter, check_crc, records_of};
 

@@ -5,12 +5,11 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 use protocol::error_code::ErrorCode;
-use protocol::messages::heartbeat_request::HeartbeatRequest;
-use protocol::messages::join_group_request::{JoinGroupRequest, JoinGroupRequestProtocol};
-use protocol::messages::offset_commit_request::{
-    OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+use protocol::messages::{
+    HeartbeatRequest, JoinGroupRequest, JoinGroupRequestProtocol, OffsetCommitRequest,
+    OffsetCommitRequestPartition, OffsetCommitRequestTopic, SyncGroupRequest,
+    SyncGroupRequestAssignment,
 };
-use protocol::messages::sync_group_request::{SyncGroupRequest, SyncGroupRequestAssignment};
 use protocol::partition_id::PartitionId;
 
 use super::Client;

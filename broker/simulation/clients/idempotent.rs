@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 use protocol::error_code::ErrorCode;
-use protocol::messages::init_producer_id_request::InitProducerIdRequest;
+use protocol::messages::InitProducerIdRequest;
 use protocol::partition_id::PartitionId;
 use protocol::records::BatchOptions;
 

@@ -23,7 +23,7 @@ use std::time::Duration;
 
 use client::Connection;
 use protocol::codec::Request;
-use protocol::messages::metadata_request::MetadataRequest;
+use protocol::messages::MetadataRequest;
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use runtime::ring::Ring;

@@ -4,8 +4,9 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 use protocol::error_code::ErrorCode;
-use protocol::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
-use protocol::messages::produce_response::PartitionProduceResponse;
+use protocol::messages::{
+    PartitionProduceData, PartitionProduceResponse, ProduceRequest, TopicProduceData,
+};
 use protocol::partition_id::PartitionId;
 use protocol::records::{BatchBuilder, BatchOptions};
 use runtime::clock;

@@ -6,15 +6,10 @@ use std::rc::Rc;
 
 use protocol::codec::Request;
 use protocol::error_code::ErrorCode;
-use protocol::messages::add_offsets_to_txn_request::AddOffsetsToTxnRequest;
-use protocol::messages::add_partitions_to_txn_request::{
-    AddPartitionsToTxnRequest, AddPartitionsToTxnTopic,
-};
-use protocol::messages::end_txn_request::EndTxnRequest;
-use protocol::messages::find_coordinator_request::FindCoordinatorRequest;
-use protocol::messages::init_producer_id_request::InitProducerIdRequest;
-use protocol::messages::txn_offset_commit_request::{
-    TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
+use protocol::messages::{
+    AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, AddPartitionsToTxnTopic, EndTxnRequest,
+    FindCoordinatorRequest, InitProducerIdRequest, TxnOffsetCommitRequest,
+    TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
 use protocol::partition_id::PartitionId;
 use protocol::records::BatchOptions;

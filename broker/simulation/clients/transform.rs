@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use protocol::error_code::ErrorCode;
-use protocol::messages::offset_fetch_request::{OffsetFetchRequest, OffsetFetchRequestGroup};
+use protocol::messages::{OffsetFetchRequest, OffsetFetchRequestGroup};
 use protocol::partition_id::PartitionId;
 
 use super::Client;
@@ -35,13 +35,12 @@ impl Client {
             require_stable: true,
             ..Default::default()
         };
-        let code_of =
-            |response: &protocol::messages::offset_fetch_response::OffsetFetchResponse| {
-                let group = &response.groups[0];
-                let partitions = group.topics.iter().flat_map(|topic| &topic.partitions);
-                let mut codes = partitions.map(|partition| partition.error_code);
-                codes.find(|code| *code != 0).unwrap_or(group.error_code)
-            };
+        let code_of = |response: &protocol::messages::OffsetFetchResponse| {
+            let group = &response.groups[0];
+            let partitions = group.topics.iter().flat_map(|topic| &topic.partitions);
+            let mut codes = partitions.map(|partition| partition.error_code);
+            codes.find(|code| *code != 0).unwrap_or(group.error_code)
+        };
         let pending =
             self.call_coordinator((CoordinatorType::Group, group), (&request, 9), code_of);
         let (response, code) = pending.await;

@@ -8,10 +8,9 @@ use metadata::acl_filter::describe_acls;
 use metadata::acls::UNKNOWN;
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
-use protocol::messages::create_acls_request::CreateAclsRequest;
-use protocol::messages::delete_acls_request::DeleteAclsRequest;
-use protocol::messages::describe_acls_request::DescribeAclsRequest;
-use protocol::messages::describe_acls_response::DescribeAclsResponse;
+use protocol::messages::{
+    CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest, DescribeAclsResponse,
+};
 
 use crate::api::common::forwarding::send_to_controller;
 use crate::api::{Call, CloseReason, Outcome};

@@ -7,8 +7,7 @@ use config::internal_topics::GROUP_OFFSETS_TOPIC;
 use coordinator::txn::partitions::PartitionsRequest;
 use coordinator::txn::transaction::{ProducerIdentity, Topics, TransactionVersion};
 use protocol::error_code::ErrorCode;
-use protocol::messages::add_offsets_to_txn_request::AddOffsetsToTxnRequest;
-use protocol::messages::add_offsets_to_txn_response::AddOffsetsToTxnResponse;
+use protocol::messages::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
 
 use crate::api::common::producer_fencing;
 use crate::api::{Call, CloseReason, Outcome};

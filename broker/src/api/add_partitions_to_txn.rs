@@ -12,12 +12,10 @@ use coordinator::txn::transaction::{ProducerIdentity, Topics, TransactionVersion
 use metadata::acls::Operation::Write;
 use metadata::image::{ClusterImage, is_internal_topic};
 use protocol::error_code::ErrorCode;
-use protocol::messages::add_partitions_to_txn_request::{
-    AddPartitionsToTxnRequest, AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
-};
-use protocol::messages::add_partitions_to_txn_response::{
-    AddPartitionsToTxnPartitionResult, AddPartitionsToTxnResponse, AddPartitionsToTxnResult,
-    AddPartitionsToTxnTopicResult,
+use protocol::messages::{
+    AddPartitionsToTxnPartitionResult, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse,
+    AddPartitionsToTxnResult, AddPartitionsToTxnTopic, AddPartitionsToTxnTopicResult,
+    AddPartitionsToTxnTransaction,
 };
 
 use crate::api::common::producer_fencing;

@@ -2,7 +2,8 @@
 
 use metadata::acls::Operation::AlterConfigs;
 use protocol::api_error::ApiError;
-use protocol::messages::alter_configs_request::{AlterConfigsRequest, AlterConfigsResource};
+use protocol::messages::AlterConfigsRequest;
+use protocol::messages::alter_configs_request::AlterConfigsResource;
 use protocol::messages::alter_configs_response::AlterConfigsResourceResponse;
 
 use super::{Call, CloseReason, Outcome};

@@ -8,9 +8,8 @@ use metadata::client_metrics::software::has_valid_software;
 use metadata::image::ClusterImage;
 use protocol::api_key::ApiKey;
 use protocol::error_code::ErrorCode;
-use protocol::messages::api_versions_request::ApiVersionsRequest;
-use protocol::messages::api_versions_response::{
-    ApiVersion, ApiVersionsResponse, FinalizedFeatureKey,
+use protocol::messages::{
+    ApiVersion, ApiVersionsRequest, ApiVersionsResponse, FinalizedFeatureKey,
 };
 use quorum::link::supported_features;
 

@@ -5,10 +5,8 @@ use std::rc::Rc;
 use coordinator::group::Groups;
 use metadata::acls::Operation::Describe;
 use protocol::error_code::ErrorCode;
-use protocol::messages::consumer_group_describe_request::ConsumerGroupDescribeRequest;
-use protocol::messages::consumer_group_describe_response::{
-    ConsumerGroupDescribeResponse, DescribedGroup,
-};
+use protocol::messages::consumer_group_describe_response::DescribedGroup;
+use protocol::messages::{ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse};
 
 use crate::api::common::chunked_response::ChunkedListResponse;
 use crate::api::common::group_coordinator::authorize_group_topic;

@@ -16,8 +16,7 @@ use metadata::image::ClusterImage;
 use protocol::api_error::ApiError;
 use protocol::api_key::ApiKey;
 use protocol::error_code::ErrorCode;
-use protocol::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
-use protocol::messages::consumer_group_heartbeat_response::ConsumerGroupHeartbeatResponse;
+use protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 use security::principal::Caller;
 
 use crate::api::common::authorization::RequestAuthorizer;

@@ -8,17 +8,13 @@ use controller::delegation_tokens::{owner, response_with_principals};
 use metadata::acls::Operation::{CreateTokens, Describe, DescribeTokens};
 use metadata::acls::Resource;
 use protocol::error_code::ErrorCode;
-use protocol::messages::create_delegation_token_request::CreateDelegationTokenRequest;
-use protocol::messages::create_delegation_token_response::CreateDelegationTokenResponse;
-use protocol::messages::describe_delegation_token_request::DescribeDelegationTokenRequest;
-use protocol::messages::describe_delegation_token_response::{
+use protocol::messages::metadata::DelegationTokenRecord;
+use protocol::messages::{
+    CreateDelegationTokenRequest, CreateDelegationTokenResponse, DescribeDelegationTokenRequest,
     DescribeDelegationTokenResponse, DescribedDelegationToken, DescribedDelegationTokenRenewer,
+    ExpireDelegationTokenRequest, ExpireDelegationTokenResponse, RenewDelegationTokenRequest,
+    RenewDelegationTokenResponse,
 };
-use protocol::messages::expire_delegation_token_request::ExpireDelegationTokenRequest;
-use protocol::messages::expire_delegation_token_response::ExpireDelegationTokenResponse;
-use protocol::messages::metadata::delegation_token_record::DelegationTokenRecord;
-use protocol::messages::renew_delegation_token_request::RenewDelegationTokenRequest;
-use protocol::messages::renew_delegation_token_response::RenewDelegationTokenResponse;
 use security::delegation_token::{self, is_owner_or_renewer, owner_and_renewers};
 use security::principal::{USER, kind_and_name};
 

@@ -9,8 +9,7 @@ use coordinator::group::Groups;
 use coordinator::group::share::ShareGroup;
 use metadata::acls::Operation::Delete;
 use protocol::error_code::ErrorCode;
-use protocol::messages::delete_groups_request::DeleteGroupsRequest;
-use protocol::messages::delete_groups_response::{DeletableGroupResult, DeleteGroupsResponse};
+use protocol::messages::{DeletableGroupResult, DeleteGroupsRequest, DeleteGroupsResponse};
 
 use crate::api::common::forwarding::take_denied;
 use crate::api::share_group_offsets::delete_states;

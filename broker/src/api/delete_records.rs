@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use metadata::acls::Operation::Delete;
 use protocol::error_code::ErrorCode;
-use protocol::messages::delete_records_request::DeleteRecordsRequest;
-use protocol::messages::delete_records_response::{
-    DeleteRecordsPartitionResult, DeleteRecordsResponse, DeleteRecordsTopicResult,
+use protocol::messages::{
+    DeleteRecordsPartitionResult, DeleteRecordsRequest, DeleteRecordsResponse,
+    DeleteRecordsTopicResult,
 };
 use protocol::partition_id::PartitionId;
 use runtime::clock;

@@ -14,16 +14,12 @@ use metadata::describe_topic_partitions::describe_topic_partitions;
 use metadata::image::ResourceType;
 use metadata::scram_credentials::describe_user_scram_credentials;
 use protocol::error_code::ErrorCode;
-use protocol::messages::describe_client_quotas_request::DescribeClientQuotasRequest;
-use protocol::messages::describe_cluster_request::DescribeClusterRequest;
-use protocol::messages::describe_cluster_response::DescribeClusterResponse;
-use protocol::messages::describe_configs_request::DescribeConfigsRequest;
-use protocol::messages::describe_configs_response::{
-    DescribeConfigsResponse, DescribeConfigsResult,
+use protocol::messages::{
+    DescribeClientQuotasRequest, DescribeClusterRequest, DescribeClusterResponse,
+    DescribeConfigsRequest, DescribeConfigsResponse, DescribeConfigsResult,
+    DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponseTopic,
+    DescribeUserScramCredentialsRequest,
 };
-use protocol::messages::describe_topic_partitions_request::DescribeTopicPartitionsRequest;
-use protocol::messages::describe_topic_partitions_response::DescribeTopicPartitionsResponseTopic;
-use protocol::messages::describe_user_scram_credentials_request::DescribeUserScramCredentialsRequest;
 use quorum::ControlHandle;
 
 use crate::api::common::chunked_response::ChunkedListResponse;

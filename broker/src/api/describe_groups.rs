@@ -5,8 +5,8 @@ use std::rc::Rc;
 use coordinator::group::Groups;
 use metadata::acls::Operation::Describe;
 use protocol::error_code::ErrorCode;
-use protocol::messages::describe_groups_request::DescribeGroupsRequest;
-use protocol::messages::describe_groups_response::{DescribeGroupsResponse, DescribedGroup};
+use protocol::messages::describe_groups_response::DescribedGroup;
+use protocol::messages::{DescribeGroupsRequest, DescribeGroupsResponse};
 
 use crate::api::common::chunked_response::ChunkedListResponse;
 use crate::api::{Call, CloseReason, Outcome};

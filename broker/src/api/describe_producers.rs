@@ -9,9 +9,9 @@ use metadata::acls::Operation::Read;
 use metadata::topic_names;
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
-use protocol::messages::describe_producers_request::DescribeProducersRequest;
-use protocol::messages::describe_producers_response::{
-    DescribeProducersResponse, PartitionResponse, ProducerState, TopicResponse,
+use protocol::messages::{
+    DescribeProducersRequest, DescribeProducersResponse, PartitionResponse, ProducerState,
+    TopicResponse,
 };
 use protocol::partition_id::PartitionId;
 use storage::log;

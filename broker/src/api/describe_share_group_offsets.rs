@@ -9,10 +9,8 @@ use coordinator::share::state::{NO_OFFSET, Operation, ShareKey};
 use metadata::acls::Operation::Describe;
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
-use protocol::messages::describe_share_group_offsets_request::{
+use protocol::messages::{
     DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequestTopic as RequestedTopic,
-};
-use protocol::messages::describe_share_group_offsets_response::{
     DescribeShareGroupOffsetsResponse, DescribeShareGroupOffsetsResponseGroup as Group,
     DescribeShareGroupOffsetsResponsePartition as Partition,
     DescribeShareGroupOffsetsResponseTopic as Topic,

@@ -5,10 +5,8 @@ use std::rc::Rc;
 use coordinator::txn::transactions::Transactions;
 use metadata::acls::Operation::Describe;
 use protocol::error_code::ErrorCode;
-use protocol::messages::describe_transactions_request::DescribeTransactionsRequest;
-use protocol::messages::describe_transactions_response::{
-    DescribeTransactionsResponse, TransactionState,
-};
+use protocol::messages::describe_transactions_response::TransactionState;
+use protocol::messages::{DescribeTransactionsRequest, DescribeTransactionsResponse};
 
 use crate::api::common::chunked_response::ChunkedListResponse;
 use crate::api::{Call, CloseReason, Outcome};

@@ -6,8 +6,7 @@
 use coordinator::txn::end::EndRequest;
 use coordinator::txn::transaction::{ProducerIdentity, TransactionVersion};
 use protocol::error_code::ErrorCode;
-use protocol::messages::end_txn_request::EndTxnRequest;
-use protocol::messages::end_txn_response::EndTxnResponse;
+use protocol::messages::{EndTxnRequest, EndTxnResponse};
 
 use crate::api::common::producer_fencing;
 use crate::api::{Call, CloseReason, Outcome};

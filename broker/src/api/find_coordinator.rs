@@ -9,8 +9,7 @@ use coordinator::share::state::ShareKey;
 use metadata::acls::Operation::{ClusterAction, Describe};
 use metadata::image::BrokerEndpoint;
 use protocol::error_code::ErrorCode;
-use protocol::messages::find_coordinator_request::FindCoordinatorRequest;
-use protocol::messages::find_coordinator_response::{Coordinator, FindCoordinatorResponse};
+use protocol::messages::{Coordinator, FindCoordinatorRequest, FindCoordinatorResponse};
 
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator_runtime::{internal_topic, key};

@@ -4,8 +4,7 @@ use std::rc::Rc;
 
 use coordinator::group::Groups;
 use protocol::error_code::ErrorCode;
-use protocol::messages::heartbeat_request::HeartbeatRequest;
-use protocol::messages::heartbeat_response::HeartbeatResponse;
+use protocol::messages::{HeartbeatRequest, HeartbeatResponse};
 
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator_runtime;

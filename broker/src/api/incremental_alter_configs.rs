@@ -10,11 +10,9 @@ use metadata::acls::Operation::AlterConfigs;
 use metadata::image::ResourceType;
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
-use protocol::messages::incremental_alter_configs_request::{
-    AlterConfigsResource, IncrementalAlterConfigsRequest,
-};
+use protocol::messages::incremental_alter_configs_request::AlterConfigsResource;
 use protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
-use protocol::messages::incremental_alter_configs_response::IncrementalAlterConfigsResponse;
+use protocol::messages::{IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse};
 
 use crate::api::common::broker_configs;
 use crate::api::common::cordoned_dirs;

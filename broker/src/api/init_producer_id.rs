@@ -8,8 +8,7 @@ use std::rc::Rc;
 use coordinator::txn::init::InitRequest;
 use coordinator::txn::transaction::ProducerIdentity;
 use protocol::error_code::ErrorCode;
-use protocol::messages::init_producer_id_request::InitProducerIdRequest;
-use protocol::messages::init_producer_id_response::InitProducerIdResponse;
+use protocol::messages::{InitProducerIdRequest, InitProducerIdResponse};
 
 use crate::api::{Call, CloseReason, Outcome};
 use crate::shard::Shard;

@@ -11,8 +11,7 @@ use coordinator::group::classic::delayed::DelayedResponse;
 use coordinator::group::classic::requests::check_join;
 use coordinator::group::classic::{JoinRequest, Protocol, join_error_response};
 use protocol::error_code::ErrorCode;
-use protocol::messages::join_group_request::JoinGroupRequest;
-use protocol::messages::join_group_response::JoinGroupResponse;
+use protocol::messages::{JoinGroupRequest, JoinGroupResponse};
 
 use crate::api::common::member_identity::{java_address, random_uuid};
 use crate::api::{Call, CloseReason, HandlerResult};

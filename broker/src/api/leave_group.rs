@@ -8,8 +8,7 @@ use std::rc::Rc;
 use coordinator::group::Groups;
 use coordinator::group::classic::LeavingMember;
 use protocol::error_code::ErrorCode;
-use protocol::messages::leave_group_request::LeaveGroupRequest;
-use protocol::messages::leave_group_response::{LeaveGroupResponse, MemberResponse};
+use protocol::messages::{LeaveGroupRequest, LeaveGroupResponse, MemberResponse};
 
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator_runtime;

@@ -3,10 +3,7 @@
 
 use metadata::image::{ClusterImage, ResourceType};
 use protocol::error_code::ErrorCode;
-use protocol::messages::list_config_resources_request::ListConfigResourcesRequest;
-use protocol::messages::list_config_resources_response::{
-    ConfigResource, ListConfigResourcesResponse,
-};
+use protocol::messages::{ConfigResource, ListConfigResourcesRequest, ListConfigResourcesResponse};
 
 use crate::api::{Call, CloseReason, Outcome};
 

@@ -7,8 +7,7 @@ use coordinator::group::describe::ListFilter;
 use metadata::acls::Operation::Describe;
 use metadata::acls::Resource;
 use protocol::error_code::ErrorCode;
-use protocol::messages::list_groups_request::ListGroupsRequest;
-use protocol::messages::list_groups_response::{ListGroupsResponse, ListedGroup};
+use protocol::messages::{ListGroupsRequest, ListGroupsResponse, ListedGroup};
 
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator_runtime;

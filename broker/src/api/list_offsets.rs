@@ -12,10 +12,9 @@ use std::time::Duration;
 use coordinator::group::common::lists::by_key;
 use metadata::acls::Operation::Describe;
 use protocol::error_code::ErrorCode;
-use protocol::messages::list_offsets_request::ListOffsetsTopic;
-use protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsRequest};
-use protocol::messages::list_offsets_response::{
-    ListOffsetsPartitionResponse, ListOffsetsResponse, ListOffsetsTopicResponse,
+use protocol::messages::{
+    ListOffsetsPartition, ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse,
+    ListOffsetsTopic, ListOffsetsTopicResponse,
 };
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;

@@ -10,8 +10,8 @@ use coordinator::txn::transactions::Transactions;
 use metadata::acls::Operation::Describe;
 use metadata::acls::Resource;
 use protocol::error_code::ErrorCode;
-use protocol::messages::list_transactions_request::ListTransactionsRequest;
-use protocol::messages::list_transactions_response::{ListTransactionsResponse, TransactionState};
+use protocol::messages::list_transactions_response::TransactionState;
+use protocol::messages::{ListTransactionsRequest, ListTransactionsResponse};
 use runtime::clock;
 
 use crate::api::{Call, CloseReason, Outcome};

@@ -7,21 +7,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::rc::Rc;
 
+use admin::broker_status::{StatusRequest, StatusResponse};
 use host::directory::{Volume, volume};
 use host::log_dir::LogDir;
 use metadata::image::ClusterImage;
 use metadata::records::CORDONED_DIRECTORIES;
 use protocol::error_code::ErrorCode;
-use protocol::messages::alter_replica_log_dirs_request::AlterReplicaLogDirsRequest;
-use protocol::messages::alter_replica_log_dirs_response::{
-    AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult, AlterReplicaLogDirsResponse,
-};
-use protocol::messages::describe_log_dirs_request::DescribeLogDirsRequest;
-use protocol::messages::describe_log_dirs_response::{
-    DescribeLogDirsPartition, DescribeLogDirsResponse, DescribeLogDirsResult, DescribeLogDirsTopic,
+use protocol::messages::{
+    AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult, AlterReplicaLogDirsRequest,
+    AlterReplicaLogDirsResponse, DescribeLogDirsPartition, DescribeLogDirsRequest,
+    DescribeLogDirsResponse, DescribeLogDirsResult, DescribeLogDirsTopic,
 };
 use protocol::partition_id::PartitionId;
-use tools::broker_status::{StatusRequest, StatusResponse};
 
 use crate::api::{Call, CloseReason, Outcome};
 use crate::disks::{self, moves};

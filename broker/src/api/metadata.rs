@@ -8,10 +8,9 @@ use metadata::acls::Operation::Describe;
 use metadata::acls::{Operation, Resource};
 use metadata::describe_topics::{describe_topics, missing_topics};
 use metadata::image::ClusterImage;
-use protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
-use protocol::messages::metadata_request::MetadataRequest;
-use protocol::messages::metadata_response::{
-    MetadataResponse, MetadataResponseBroker, MetadataResponseTopic,
+use protocol::messages::{
+    CreatableTopic, CreateTopicsRequest, MetadataRequest, MetadataResponse, MetadataResponseBroker,
+    MetadataResponseTopic,
 };
 use protocol::types::Uuid;
 

@@ -61,13 +61,13 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use ::metadata::describe_topics::DescribeContext;
+use admin::broker_status::Traffic;
 use bytes::Bytes;
 use host::logging::names::api_name;
 use protocol::api_key::ApiKey;
 use protocol::codec::{DecodeError, Reader, Request};
 use protocol::frame::RequestHeader;
 use security::principal::Caller;
-use tools::broker_status::Traffic;
 
 use crate::api::common::authorization::RequestAuthorizer;
 use crate::api::common::error_codes::ErrorCodes;

@@ -6,20 +6,13 @@
 
 use std::rc::Rc;
 
-use coordinator::group::offset_commit::{
-    CommitResult, Committer, OffsetToCommit, TOPIC_IDS_FROM_VERSION,
-};
+use coordinator::group::offset_commit::{CommitResult, Committer, OffsetToCommit};
 use coordinator::group::{GroupDecision, Groups};
 use coordinator::machine::Now;
-use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
-use protocol::messages::offset_commit_request::{OffsetCommitRequest, OffsetCommitRequestTopic};
-use protocol::messages::offset_commit_response::{
-    OffsetCommitResponse, OffsetCommitResponsePartition, OffsetCommitResponseTopic,
-};
+use protocol::messages::{OffsetCommitRequest, OffsetCommitResponse};
 
-use crate::api::common::authorization::RequestAuthorizer;
-use crate::api::common::committed_offsets::{RequestedCommit, collect_offsets, fill_in_results};
+use crate::api::common::committed_offsets::{RequestedTopic, fill_in_results};
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator_runtime;
 use crate::coordinator_runtime::long_request::{ENTRIES_PER_PART, LongRequest};
@@ -29,77 +22,50 @@ use crate::shard::Shard;
 pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: OffsetCommitRequest = call.request()?;
     let shard = &call.connection.shard;
-    let version = call.header.api_version;
     let committer = Committer {
         group_id: request.group_id,
         member_id: request.member_id,
         group_instance_id: request.group_instance_id,
         generation_or_epoch: request.generation_id_or_member_epoch,
-        version,
+        version: call.header.api_version,
     };
-    let mut offsets = Vec::new();
-    let mut response = OffsetCommitResponse::default();
+    let commit = |offsets| commit(shard, committer, request.retention_time_ms, offsets);
+    let topics = commit_topics(&call, request.topics, commit).await;
+    Ok(call.respond(&OffsetCommitResponse {
+        topics,
+        ..Default::default()
+    }))
+}
+
+/// Returns the topics of the response. `commit` gets the offsets of the partitions that exist, if there are any, and
+/// the offset of the image in which they exist.
+pub(crate) async fn commit_topics<T, F>(
+    call: &Call,
+    topics: Vec<T>,
+    commit: impl FnOnce((Vec<OffsetToCommit>, i64)) -> F,
+) -> Vec<T::Response>
+where
+    T: RequestedTopic,
+    F: Future<Output = Result<Vec<ErrorCode>, ErrorCode>>,
+{
+    let shard = &call.connection.shard;
     let image = shard.image();
-    for topic in request.topics {
-        response.topics.extend(collect_topic(
-            call.authorizer(),
-            &image,
-            topic,
-            version,
-            &mut offsets,
-        ));
+    let (mut offsets, mut responses) = (Vec::new(), Vec::new());
+    for topic in topics {
+        let known = match topic.id(call.header.api_version) {
+            Some(id) => call.authorizer().readable_topic_by_id(&image, id),
+            None => call.authorizer().readable_topic(&image, topic.name()),
+        };
+        responses.extend(topic.collect_offsets(known, &mut offsets));
     }
     if !offsets.is_empty() {
         let count = offsets.len();
-        let image_offset = image.applied.offset;
-        let retention_ms = request.retention_time_ms;
-        let committed = commit(shard, committer, retention_ms, (offsets, image_offset)).await;
+        let committed = commit((offsets, image.applied.offset)).await;
         let outcomes = committed.unwrap_or_else(|error| vec![error; count]);
         shard.long_work.pieces().spend(count).await;
-        let partitions = response
-            .topics
-            .iter_mut()
-            .flat_map(|topic| &mut topic.partitions);
-        fill_in_results(
-            partitions.map(|partition| &mut partition.error_code),
-            &outcomes,
-        );
+        fill_in_results(responses.iter_mut().flat_map(T::error_codes), &outcomes);
     }
-    Ok(call.respond(&response))
-}
-
-/// Adds the topic's offsets to `offsets`, and returns its part of the response.
-fn collect_topic(
-    authorizer: RequestAuthorizer<'_>,
-    image: &ClusterImage,
-    topic: OffsetCommitRequestTopic,
-    version: i16,
-    offsets: &mut Vec<OffsetToCommit>,
-) -> Option<OffsetCommitResponseTopic> {
-    let known = if version >= TOPIC_IDS_FROM_VERSION {
-        authorizer.readable_topic_by_id(image, topic.topic_id)
-    } else {
-        authorizer.readable_topic(image, &topic.name)
-    };
-    let requested = topic
-        .partitions
-        .into_iter()
-        .map(|partition| RequestedCommit {
-            partition: partition.partition_index,
-            offset: partition.committed_offset,
-            leader_epoch: partition.committed_leader_epoch,
-            metadata: partition.committed_metadata,
-        });
-    let partition_response = |partition_index, error: ErrorCode| OffsetCommitResponsePartition {
-        partition_index,
-        error_code: error.into(),
-    };
-    let partitions = collect_offsets(known, requested, offsets, partition_response)?;
-    Some(OffsetCommitResponseTopic {
-        name: topic.name,
-        topic_id: topic.topic_id,
-        partitions,
-    })
+    responses
 }
 
 async fn commit(

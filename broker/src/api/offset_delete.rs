@@ -8,9 +8,9 @@ use coordinator::group::Groups;
 use coordinator::group::delete::OffsetsToDelete;
 use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
-use protocol::messages::offset_delete_request::{OffsetDeleteRequest, OffsetDeleteRequestTopic};
-use protocol::messages::offset_delete_response::{
-    OffsetDeleteResponse, OffsetDeleteResponsePartition, OffsetDeleteResponseTopic,
+use protocol::messages::{
+    OffsetDeleteRequest, OffsetDeleteRequestTopic, OffsetDeleteResponse,
+    OffsetDeleteResponsePartition, OffsetDeleteResponseTopic,
 };
 
 use crate::api::common::authorization::RequestAuthorizer;

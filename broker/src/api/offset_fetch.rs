@@ -13,10 +13,8 @@ use metadata::acls::Operation::Describe;
 use metadata::image::ClusterImage;
 use protocol::codec::STRING_BYTES_MAX;
 use protocol::error_code::ErrorCode;
-use protocol::messages::offset_fetch_request::{
+use protocol::messages::{
     OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
-};
-use protocol::messages::offset_fetch_response::{
     OffsetFetchResponse, OffsetFetchResponseGroup, OffsetFetchResponsePartition,
     OffsetFetchResponsePartitions, OffsetFetchResponseTopic, OffsetFetchResponseTopics,
 };

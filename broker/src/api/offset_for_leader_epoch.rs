@@ -6,11 +6,10 @@ use std::rc::Rc;
 
 use metadata::acls::Operation::{ClusterAction, Describe};
 use protocol::error_code::ErrorCode;
-use protocol::messages::offset_for_leader_epoch_request::{
-    OffsetForLeaderEpochRequest, OffsetForLeaderPartition,
-};
-use protocol::messages::offset_for_leader_epoch_response::{
-    EpochEndOffset, OffsetForLeaderEpochResponse, OffsetForLeaderTopicResult,
+use protocol::messages::offset_for_leader_epoch_response::EpochEndOffset;
+use protocol::messages::{
+    OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse, OffsetForLeaderPartition,
+    OffsetForLeaderTopicResult,
 };
 use protocol::partition_id::PartitionId;
 

@@ -12,6 +12,7 @@ use std::pin::Pin;
 use std::rc::Rc;
 use std::time::Duration;
 
+use admin::broker_status::Traffic;
 use bytes::Bytes;
 use config::topic::TopicConfig;
 use coordinator::txn::transaction::ProducerIdentity;
@@ -27,7 +28,6 @@ use runtime::clock;
 use smallvec::SmallVec;
 use storage::journal::space::append_bytes;
 use storage::log::Appended;
-use tools::broker_status::Traffic;
 
 use crate::api::common::batch_validation;
 use crate::api::common::leader_hints::{leader_hint, node_endpoints};

@@ -2,10 +2,9 @@
 //! Pure.
 
 use protocol::error_code::ErrorCode;
-use protocol::messages::sasl_authenticate_request::SaslAuthenticateRequest;
-use protocol::messages::sasl_authenticate_response::SaslAuthenticateResponse;
-use protocol::messages::sasl_handshake_request::SaslHandshakeRequest;
-use protocol::messages::sasl_handshake_response::SaslHandshakeResponse;
+use protocol::messages::{
+    SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse,
+};
 
 use crate::api::{Call, CloseReason, Outcome};
 

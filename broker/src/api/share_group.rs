@@ -5,12 +5,12 @@ use coordinator::group::share::{ShareGroup, heartbeat};
 use metadata::acls::Operation::{Describe, Read};
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
-use protocol::messages::share_group_describe_request::ShareGroupDescribeRequest;
-use protocol::messages::share_group_describe_response::{
-    DescribedGroup, ShareGroupDescribeResponse,
+use protocol::messages::share_group_describe_response::DescribedGroup;
+use protocol::messages::{
+    ShareGroupDescribeRequest, ShareGroupDescribeResponse,
+    ShareGroupHeartbeatRequest as HeartbeatRequest,
+    ShareGroupHeartbeatResponse as HeartbeatResponse,
 };
-use protocol::messages::share_group_heartbeat_request::ShareGroupHeartbeatRequest as HeartbeatRequest;
-use protocol::messages::share_group_heartbeat_response::ShareGroupHeartbeatResponse as HeartbeatResponse;
 
 use crate::api::common::group_coordinator;
 use crate::api::common::group_descriptions::describe_all;

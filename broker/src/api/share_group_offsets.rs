@@ -8,13 +8,10 @@ use coordinator::share::state::NO_OFFSET;
 use metadata::acls::Operation::{Delete, Read};
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
-use protocol::messages::alter_share_group_offsets_request::AlterShareGroupOffsetsRequest;
-use protocol::messages::alter_share_group_offsets_response::{
-    AlterShareGroupOffsetsResponse, AlterShareGroupOffsetsResponsePartition as AlteredPartition,
-    AlterShareGroupOffsetsResponseTopic as AlteredTopic,
-};
-use protocol::messages::delete_share_group_offsets_request::DeleteShareGroupOffsetsRequest;
-use protocol::messages::delete_share_group_offsets_response::{
+use protocol::messages::{
+    AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse,
+    AlterShareGroupOffsetsResponsePartition as AlteredPartition,
+    AlterShareGroupOffsetsResponseTopic as AlteredTopic, DeleteShareGroupOffsetsRequest,
     DeleteShareGroupOffsetsResponse, DeleteShareGroupOffsetsResponseTopic as DeletedTopic,
 };
 use protocol::partition_id::PartitionId;

@@ -8,12 +8,9 @@ use std::sync::Arc;
 use coordinator::convert_state_batches;
 use coordinator::share::state::{Operation, ShareKey, State, StateBatch};
 use metadata::acls::Operation::ClusterAction;
-use protocol::messages::delete_share_group_state_request::DeleteShareGroupStateRequest;
-use protocol::messages::initialize_share_group_state_request::InitializeShareGroupStateRequest;
-use protocol::messages::read_share_group_state_request::ReadShareGroupStateRequest;
-use protocol::messages::read_share_group_state_summary_request::ReadShareGroupStateSummaryRequest;
-use protocol::messages::write_share_group_state_request::WriteShareGroupStateRequest;
 use protocol::messages::{
+    DeleteShareGroupStateRequest, InitializeShareGroupStateRequest, ReadShareGroupStateRequest,
+    ReadShareGroupStateSummaryRequest, WriteShareGroupStateRequest,
     delete_share_group_state_response as delete,
     initialize_share_group_state_response as initialize, read_share_group_state_response as read,
     read_share_group_state_summary_response as summarize,

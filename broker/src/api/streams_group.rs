@@ -9,13 +9,12 @@ use coordinator::group::streams::{
 use metadata::acls::Operation::{Describe, Read};
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
-use protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
-use protocol::messages::streams_group_describe_request::StreamsGroupDescribeRequest;
-use protocol::messages::streams_group_describe_response::{
-    DescribedGroup, StreamsGroupDescribeResponse,
+use protocol::messages::streams_group_describe_response::DescribedGroup;
+use protocol::messages::{
+    CreatableTopic, CreateTopicsRequest, StreamsGroupDescribeRequest, StreamsGroupDescribeResponse,
+    StreamsGroupHeartbeatRequest as HeartbeatRequest,
+    StreamsGroupHeartbeatResponse as HeartbeatResponse,
 };
-use protocol::messages::streams_group_heartbeat_request::StreamsGroupHeartbeatRequest as HeartbeatRequest;
-use protocol::messages::streams_group_heartbeat_response::StreamsGroupHeartbeatResponse as HeartbeatResponse;
 
 use crate::api::common::forwarding;
 use crate::api::common::group_coordinator;

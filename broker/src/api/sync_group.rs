@@ -9,8 +9,7 @@ use coordinator::group::Groups;
 use coordinator::group::classic::delayed::{DelayedResponse, Token};
 use coordinator::group::classic::{SyncRequest, sync_error_response};
 use protocol::error_code::ErrorCode;
-use protocol::messages::sync_group_request::SyncGroupRequest;
-use protocol::messages::sync_group_response::SyncGroupResponse;
+use protocol::messages::{SyncGroupRequest, SyncGroupResponse};
 
 use crate::api::{Call, CloseReason, HandlerResult};
 use crate::coordinator_runtime;

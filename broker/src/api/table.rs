@@ -1,17 +1,12 @@
 //! The table of the client APIs and their handlers. Shell.
 
 use protocol::api_key::ApiKey;
-use protocol::messages::add_raft_voter_request::AddRaftVoterRequest;
-use protocol::messages::alter_client_quotas_request::AlterClientQuotasRequest;
-use protocol::messages::alter_partition_reassignments_request::AlterPartitionReassignmentsRequest;
-use protocol::messages::alter_user_scram_credentials_request::AlterUserScramCredentialsRequest;
-use protocol::messages::describe_quorum_request::DescribeQuorumRequest;
-use protocol::messages::elect_leaders_request::ElectLeadersRequest;
-use protocol::messages::list_partition_reassignments_request::ListPartitionReassignmentsRequest;
-use protocol::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
-use protocol::messages::unregister_broker_request::UnregisterBrokerRequest;
-use protocol::messages::unregister_controller_request::UnregisterControllerRequest;
-use protocol::messages::update_features_request::UpdateFeaturesRequest;
+use protocol::messages::{
+    AddRaftVoterRequest, AlterClientQuotasRequest, AlterPartitionReassignmentsRequest,
+    AlterUserScramCredentialsRequest, DescribeQuorumRequest, ElectLeadersRequest,
+    ListPartitionReassignmentsRequest, RemoveRaftVoterRequest, UnregisterBrokerRequest,
+    UnregisterControllerRequest, UpdateFeaturesRequest,
+};
 
 use super::{
     acls, add_offsets_to_txn, add_partitions_to_txn, alter_configs, api_versions,

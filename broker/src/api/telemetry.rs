@@ -4,10 +4,10 @@
 use metadata::client_metrics::instances::Push;
 use metadata::client_metrics::subscriptions::{ClientAttributes, ClientSubscription};
 use protocol::error_code::ErrorCode;
-use protocol::messages::get_telemetry_subscriptions_request::GetTelemetrySubscriptionsRequest;
-use protocol::messages::get_telemetry_subscriptions_response::GetTelemetrySubscriptionsResponse;
-use protocol::messages::push_telemetry_request::PushTelemetryRequest;
-use protocol::messages::push_telemetry_response::PushTelemetryResponse;
+use protocol::messages::{
+    GetTelemetrySubscriptionsRequest, GetTelemetrySubscriptionsResponse, PushTelemetryRequest,
+    PushTelemetryResponse,
+};
 use protocol::records::{Compression, decompress};
 use protocol::types::Uuid;
 use runtime::clock;

@@ -5,12 +5,10 @@ use host::memory::{self, Pressure};
 use metadata::acls::Operation::{Alter, Create, Delete, Describe, DescribeConfigs};
 use metadata::acls::Resource;
 use protocol::error_code::ErrorCode;
-use protocol::messages::create_partitions_request::CreatePartitionsRequest;
-use protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
-use protocol::messages::create_topics_request::CreateTopicsRequest;
-use protocol::messages::create_topics_response::CreatableTopicResult;
-use protocol::messages::delete_topics_request::{DeleteTopicState, DeleteTopicsRequest};
-use protocol::messages::delete_topics_response::DeletableTopicResult;
+use protocol::messages::{
+    CreatableTopicResult, CreatePartitionsRequest, CreatePartitionsTopicResult,
+    CreateTopicsRequest, DeletableTopicResult, DeleteTopicState, DeleteTopicsRequest,
+};
 use protocol::types::Uuid;
 
 use super::{Call, CloseReason, Outcome};

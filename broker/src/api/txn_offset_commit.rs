@@ -9,22 +9,14 @@ use std::rc::Rc;
 
 use config::internal_topics::GROUP_OFFSETS_TOPIC;
 use coordinator::group::Groups;
-use coordinator::group::offset_commit::{Committer, OffsetToCommit, TXN_TOPIC_IDS_FROM_VERSION};
+use coordinator::group::offset_commit::{Committer, OffsetToCommit};
 use coordinator::machine::{Decision, Transaction};
 use coordinator::txn::transaction::ProducerIdentity;
-use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
-use protocol::messages::txn_offset_commit_request::{
-    TxnOffsetCommitRequest, TxnOffsetCommitRequestTopic,
-};
-use protocol::messages::txn_offset_commit_response::{
-    TxnOffsetCommitResponse, TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
-};
+use protocol::messages::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
 use protocol::partition_id::PartitionId;
 
-use crate::api::common::authorization::RequestAuthorizer;
-use crate::api::common::committed_offsets::{RequestedCommit, collect_offsets, fill_in_results};
-use crate::api::offset_commit::commit_in_parts;
+use crate::api::offset_commit::{commit_in_parts, commit_topics};
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator_runtime::{CoordinatorLocation, active, image_since, locate};
 use crate::partition::Admission;
@@ -57,68 +49,12 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
         },
         client: ClientCapability::of_offset_commit(version),
     };
-    let mut offsets = Vec::new();
-    let mut response = TxnOffsetCommitResponse::default();
-    let image = shard.image();
-    for topic in request.topics {
-        response.topics.extend(collect_topic(
-            call.authorizer(),
-            &image,
-            topic,
-            version,
-            &mut offsets,
-        ));
-    }
-    if !offsets.is_empty() {
-        let count = offsets.len();
-        let image_offset = image.applied.offset;
-        let committed = commit(shard, committer, txn_context, (offsets, image_offset)).await;
-        let outcomes = committed.unwrap_or_else(|error| vec![error; count]);
-        shard.long_work.pieces().spend(count).await;
-        let partitions = response
-            .topics
-            .iter_mut()
-            .flat_map(|topic| &mut topic.partitions);
-        fill_in_results(
-            partitions.map(|partition| &mut partition.error_code),
-            &outcomes,
-        );
-    }
-    Ok(call.respond(&response))
-}
-
-/// Adds the topic's offsets to `offsets`, and returns its part of the response.
-fn collect_topic(
-    authorizer: RequestAuthorizer<'_>,
-    image: &ClusterImage,
-    topic: TxnOffsetCommitRequestTopic,
-    version: i16,
-    offsets: &mut Vec<OffsetToCommit>,
-) -> Option<TxnOffsetCommitResponseTopic> {
-    let known = if version >= TXN_TOPIC_IDS_FROM_VERSION {
-        authorizer.readable_topic_by_id(image, topic.topic_id)
-    } else {
-        authorizer.readable_topic(image, &topic.name)
-    };
-    let requested = topic
-        .partitions
-        .into_iter()
-        .map(|partition| RequestedCommit {
-            partition: partition.partition_index,
-            offset: partition.committed_offset,
-            leader_epoch: partition.committed_leader_epoch,
-            metadata: partition.committed_metadata,
-        });
-    let partition_response = |partition_index, error: ErrorCode| TxnOffsetCommitResponsePartition {
-        partition_index,
-        error_code: error.into(),
-    };
-    let partitions = collect_offsets(known, requested, offsets, partition_response)?;
-    Some(TxnOffsetCommitResponseTopic {
-        name: topic.name,
-        topic_id: topic.topic_id,
-        partitions,
-    })
+    let commit = |offsets| commit(shard, committer, txn_context, offsets);
+    let topics = commit_topics(&call, request.topics, commit).await;
+    Ok(call.respond(&TxnOffsetCommitResponse {
+        topics,
+        ..Default::default()
+    }))
 }
 
 async fn commit(

@@ -5,10 +5,9 @@
 
 use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
-use protocol::messages::write_txn_markers_request::{WritableTxnMarker, WriteTxnMarkersRequest};
-use protocol::messages::write_txn_markers_response::{
-    WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
-    WriteTxnMarkersResponse,
+use protocol::messages::{
+    WritableTxnMarker, WritableTxnMarkerPartitionResult, WritableTxnMarkerResult,
+    WritableTxnMarkerTopicResult, WriteTxnMarkersRequest, WriteTxnMarkersResponse,
 };
 use protocol::partition_id::PartitionId;
 use storage::log::transactions::{Marker, TransactionEnd};

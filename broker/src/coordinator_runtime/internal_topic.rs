@@ -8,9 +8,7 @@ use config::cluster::ClusterSettings;
 use config::internal_topics::InternalTopic;
 use metadata::image::{ClusterImage, TopicImage};
 use protocol::codec::Message as _;
-use protocol::messages::create_topics_request::{
-    CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
-};
+use protocol::messages::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 

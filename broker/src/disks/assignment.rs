@@ -10,8 +10,9 @@ use std::time::Duration;
 use metadata::delta::ImageChange;
 use metadata::image::directories::{MIGRATING, UNASSIGNED};
 use metadata::records::DIRECTORIES;
+use protocol::messages::AssignReplicasToDirsRequest;
 use protocol::messages::assign_replicas_to_dirs_request::{
-    AssignReplicasToDirsRequest, DirectoryData, PartitionData, TopicData,
+    DirectoryData, PartitionData, TopicData,
 };
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;

@@ -3,9 +3,9 @@
 
 use std::cell::{Cell, RefCell};
 
+use admin::broker_status::{Ranking, Traffic};
 use foldhash::HashMap;
 use protocol::partition_id::PartitionId;
-use tools::broker_status::{Ranking, Traffic};
 
 use super::window::{ClientName, Window};
 use crate::partition::Partition;

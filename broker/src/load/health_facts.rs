@@ -1,8 +1,8 @@
 //! The part of a broker's status that the health check reads. Shell.
 
+use admin::broker_status::HealthFacts;
 use host::memory::{Pressure, pressure};
-use tools::broker_status::HealthFacts;
-use tools::health::default_replication_factors;
+use operations::health::default_replication_factors;
 
 use crate::shard::Shard;
 

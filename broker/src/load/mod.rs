@@ -9,8 +9,8 @@ mod window;
 use std::future::ready;
 use std::rc::Rc;
 
+use admin::broker_status::{BrokerStatus, Load, diagnose};
 use runtime::ring::Feature;
-use tools::broker_status::{BrokerStatus, Load, diagnose};
 
 use self::window::Windows;
 use crate::shard::Shard;

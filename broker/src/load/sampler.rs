@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
 
+use admin::broker_status::{Ranking, Traffic};
 use host::cpu::{self, Quota};
 use host::thread_time;
 use runtime::{clock, tasks};
 use storage::store::Purpose;
-use tools::broker_status::{Ranking, Traffic};
 
 use super::window::{DiskCounts, LISTED, Lag, Sample};
 use crate::metrics::meters::truncate_name;

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, VecDeque};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use metadata::image::ClusterImage;
-use protocol::partition_id::PartitionId;
-use tools::broker_status::{
+use admin::broker_status::{
     ClientLoad, CpuQuota, DiskLoad, Load, PartitionLoad, Ranking, ShardLoad, SlowFollower, Traffic,
 };
+use metadata::image::ClusterImage;
+use protocol::partition_id::PartitionId;
 
 const SAMPLES: usize = 2;
 /// How many partitions and clients the load lists.

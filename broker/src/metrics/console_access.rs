@@ -4,6 +4,7 @@ use std::cell::LazyCell;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _, UdpSocket};
 use std::sync::{Arc, Weak};
 
+use admin::cluster::ConnectOptions;
 use anyhow::{Context as _, ensure};
 use arc_swap::ArcSwap;
 use config::Settings;
@@ -22,7 +23,6 @@ use security::principal::Principal;
 use security::tls::TlsServer;
 use security::tls::client::console_config;
 use security::{ListenerSecurity, Security};
-use tools::cluster::ConnectOptions;
 
 type Candidate<'a> = (&'a Listener, &'a ListenerSecurity);
 

@@ -20,11 +20,11 @@ use host::process_metrics::ProcessMetric;
 use host::usage::ProcessUsage;
 use host::{memory, systemd};
 use metadata::image::ClusterImage;
+use operations::health::Obstacle;
 use runtime::{clock, tasks};
 use security::SharedSecurity;
 use security::tls::https::Https;
 use serde_json::{Value, json};
-use tools::health::Obstacle;
 
 use crate::metrics::console_access::TlsClients;
 use crate::metrics::exposition::Exposition;

@@ -14,10 +14,8 @@ use host::logging::lists::PartitionSet;
 use host::logging::names::error_name;
 use protocol::codec::Message as _;
 use protocol::error_code::ErrorCode;
-use protocol::messages::alter_partition_request::{
-    AlterPartitionRequest, BrokerState, PartitionData, TopicData,
-};
-use protocol::messages::alter_partition_response::AlterPartitionResponse;
+use protocol::messages::alter_partition_request::{PartitionData, TopicData};
+use protocol::messages::{AlterPartitionRequest, AlterPartitionResponse, BrokerState};
 use protocol::partition_id::PartitionId;
 
 use crate::partition::followers::Isr;

@@ -3,6 +3,7 @@
 
 use std::rc::Rc;
 
+use admin::broker_status::Traffic;
 use anyhow::{Context as _, ensure};
 use bytes::Bytes;
 use host::process_metrics::ProcessMetric;
@@ -12,7 +13,6 @@ use protocol::records::{
 };
 use runtime::{clock, tasks};
 use storage::log::{AppendError, Log, Origin, batch_rules, gap};
-use tools::broker_status::Traffic;
 
 use crate::maintenance::high_watermarks;
 use crate::partition::{Partition, ReplicaState};

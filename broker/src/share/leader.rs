@@ -15,7 +15,7 @@ use futures_lite::future;
 use metadata::delta::ImageChange;
 use metadata::image::ResourceType;
 use protocol::error_code::ErrorCode;
-use protocol::messages::share_fetch_response::AcquiredRecords;
+use protocol::messages::AcquiredRecords;
 use protocol::partition_id::PartitionId;
 use runtime::{clock, tasks};
 use storage::log::LogPart;

@@ -11,11 +11,11 @@ use bytes::Bytes;
 use config::internal_topics::REMOTE_LOG_METADATA_TOPIC;
 use metadata::image::{ClusterImage, TopicImage};
 use protocol::error_code::ErrorCode;
-use protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
-use protocol::messages::list_offsets_request::{
-    ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
+use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use protocol::messages::{
+    FetchRequest, ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic, PartitionProduceData,
+    ProduceRequest, TopicProduceData,
 };
-use protocol::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use protocol::partition_id::PartitionId;
 use protocol::records::{
     BatchBuilder, BatchHeader, BatchIter, BatchOptions, RecordIter, records_of,

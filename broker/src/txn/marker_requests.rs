@@ -7,10 +7,9 @@ use std::time::Duration;
 use futures_lite::future;
 use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
-use protocol::messages::write_txn_markers_request::{
-    WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
+use protocol::messages::{
+    WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest, WriteTxnMarkersResponse,
 };
-use protocol::messages::write_txn_markers_response::WriteTxnMarkersResponse;
 use protocol::partition_id::PartitionId;
 use runtime::tasks;
 use storage::log::transactions::Marker;

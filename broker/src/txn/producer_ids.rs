@@ -8,7 +8,7 @@ use std::task::{Poll, Waker};
 
 use protocol::codec::Message as _;
 use protocol::error_code::ErrorCode;
-use protocol::messages::allocate_producer_ids_request::AllocateProducerIdsRequest;
+use protocol::messages::AllocateProducerIdsRequest;
 
 use crate::shard::Shard;
 

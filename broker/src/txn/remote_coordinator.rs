@@ -7,10 +7,10 @@ use coordinator::txn::partitions::PartitionsRequest;
 use coordinator::txn::transaction::{Topics, TransactionVersion};
 use metadata::image::METADATA_VERSION;
 use protocol::error_code::ErrorCode;
-use protocol::messages::add_partitions_to_txn_request::{
-    AddPartitionsToTxnRequest, AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
+use protocol::messages::{
+    AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, AddPartitionsToTxnTopic,
+    AddPartitionsToTxnTransaction,
 };
-use protocol::messages::add_partitions_to_txn_response::AddPartitionsToTxnResponse;
 
 use crate::coordinator_runtime::key;
 use crate::replication::peers;
@@ -127,7 +127,7 @@ pub(crate) fn check(code: i16) -> Result<(), ErrorCode> {
 
 #[cfg(test)]
 mod tests {
-    use protocol::messages::add_partitions_to_txn_response::{
+    use protocol::messages::{
         AddPartitionsToTxnPartitionResult, AddPartitionsToTxnResult, AddPartitionsToTxnTopicResult,
     };
 

@@ -1,25 +1,16 @@
 //! Requests that change or describe the cluster: names, counts, replicas, settings.
 
 use protocol::error_code::ErrorCode;
-use protocol::messages::create_partitions_request::{
-    CreatePartitionsRequest, CreatePartitionsTopic,
-};
-use protocol::messages::create_topics_request::{
-    CreatableReplicaAssignment, CreatableTopic, CreateTopicsRequest,
-};
-use protocol::messages::delete_topics_request::{DeleteTopicState, DeleteTopicsRequest};
-use protocol::messages::describe_configs_request::{
-    DescribeConfigsRequest, DescribeConfigsResource,
-};
-use protocol::messages::describe_topic_partitions_request::{
-    Cursor, DescribeTopicPartitionsRequest,
-};
-use protocol::messages::find_coordinator_request::FindCoordinatorRequest;
+use protocol::messages::describe_topic_partitions_request::Cursor;
 use protocol::messages::incremental_alter_configs_request::{
-    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
+    AlterConfigsResource, AlterableConfig,
 };
-use protocol::messages::init_producer_id_request::InitProducerIdRequest;
-use protocol::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
+use protocol::messages::{
+    CreatableReplicaAssignment, CreatableTopic, CreatePartitionsRequest, CreatePartitionsTopic,
+    CreateTopicsRequest, DeleteTopicState, DeleteTopicsRequest, DescribeConfigsRequest,
+    DescribeConfigsResource, DescribeTopicPartitionsRequest, FindCoordinatorRequest,
+    IncrementalAlterConfigsRequest, InitProducerIdRequest, MetadataRequest, MetadataRequestTopic,
+};
 use protocol::types::Uuid;
 
 use crate::broker::{Broker, CANARY_TOPIC};

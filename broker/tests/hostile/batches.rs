@@ -2,9 +2,8 @@
 
 use bytes::Bytes;
 use protocol::error_code::ErrorCode;
-use protocol::messages::init_producer_id_request::InitProducerIdRequest;
-use protocol::messages::list_offsets_request::{
-    ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
+use protocol::messages::{
+    InitProducerIdRequest, ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
 };
 use protocol::records::{
     BatchBuilder, BatchHeader, BatchOptions, Compression, TimestampType, compress,
@@ -525,8 +524,7 @@ fn many_producers_are_bounded_by_the_setting() {
         client.send_request(9, &request);
         if producer_id % 30 == 29 {
             for _ in 0..30 {
-                let response =
-                    client.response::<protocol::messages::produce_request::ProduceRequest>(9);
+                let response = client.response::<protocol::messages::ProduceRequest>(9);
                 assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
             }
         }

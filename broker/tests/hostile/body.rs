@@ -185,10 +185,7 @@ fn non_canonical_primitives_are_decoded() {
     client.send_frame(&frame);
     let mut reader = protocol::codec::Reader::new(client.frame());
     assert_eq!(reader.i32(), Ok(1));
-    let response = <m::metadata_response::MetadataResponse as protocol::codec::Message>::decode(
-        &mut reader,
-        1,
-    );
+    let response = <m::MetadataResponse as protocol::codec::Message>::decode(&mut reader, 1);
     let code = response.unwrap().topics[0].error_code;
     assert_eq!(code, ErrorCode::InvalidTopicException.code());
     broker.assert_healthy();

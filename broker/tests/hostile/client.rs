@@ -8,8 +8,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use protocol::codec::{Message, Reader, Request};
 use protocol::frame::ResponseHeader;
+use protocol::messages::PartitionProduceResponse;
 use protocol::messages::fetch_response::PartitionData;
-use protocol::messages::produce_response::PartitionProduceResponse;
 use rustls::ClientConnection;
 use socket2::SockRef;
 

@@ -2,29 +2,17 @@
 
 use bytes::Bytes;
 use protocol::error_code::ErrorCode;
-use protocol::messages::alter_client_quotas_request::{
-    AlterClientQuotasRequest, EntityData, EntryData, OpData,
+use protocol::messages::alter_client_quotas_request::{EntityData, EntryData};
+use protocol::messages::elect_leaders_request::TopicPartitions;
+use protocol::messages::{
+    AclCreation, AlterClientQuotasRequest, AlterPartitionReassignmentsRequest,
+    AlterUserScramCredentialsRequest, CreateAclsRequest, DeleteRecordsPartition,
+    DeleteRecordsRequest, DeleteRecordsTopic, DescribableLogDirTopic, DescribeClientQuotasRequest,
+    DescribeLogDirsRequest, DescribeUserScramCredentialsRequest, ElectLeadersRequest,
+    FeatureUpdateKey, GetTelemetrySubscriptionsRequest, OpData, PushTelemetryRequest,
+    ReassignablePartition, ReassignableTopic, ScramCredentialUpsertion, UnregisterBrokerRequest,
+    UpdateFeaturesRequest,
 };
-use protocol::messages::alter_partition_reassignments_request::{
-    AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
-};
-use protocol::messages::alter_user_scram_credentials_request::{
-    AlterUserScramCredentialsRequest, ScramCredentialUpsertion,
-};
-use protocol::messages::create_acls_request::{AclCreation, CreateAclsRequest};
-use protocol::messages::delete_records_request::{
-    DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,
-};
-use protocol::messages::describe_client_quotas_request::DescribeClientQuotasRequest;
-use protocol::messages::describe_log_dirs_request::{
-    DescribableLogDirTopic, DescribeLogDirsRequest,
-};
-use protocol::messages::describe_user_scram_credentials_request::DescribeUserScramCredentialsRequest;
-use protocol::messages::elect_leaders_request::{ElectLeadersRequest, TopicPartitions};
-use protocol::messages::get_telemetry_subscriptions_request::GetTelemetrySubscriptionsRequest;
-use protocol::messages::push_telemetry_request::PushTelemetryRequest;
-use protocol::messages::unregister_broker_request::UnregisterBrokerRequest;
-use protocol::messages::update_features_request::{FeatureUpdateKey, UpdateFeaturesRequest};
 use protocol::types::Uuid;
 
 use crate::broker::{Broker, CANARY_TOPIC};

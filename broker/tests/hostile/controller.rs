@@ -6,17 +6,14 @@ use bytes::Bytes;
 use protocol::api_key::ApiKey;
 use protocol::codec::{Message as _, Request, Writer};
 use protocol::error_code::ErrorCode;
-use protocol::messages::allocate_producer_ids_request::AllocateProducerIdsRequest;
-use protocol::messages::alter_partition_request::AlterPartitionRequest;
-use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
-use protocol::messages::broker_registration_request::BrokerRegistrationRequest;
-use protocol::messages::data::default_principal_data::DefaultPrincipalData;
-use protocol::messages::describe_quorum_request::{
-    DescribeQuorumRequest, PartitionData, TopicData,
+use protocol::messages::data::DefaultPrincipalData;
+use protocol::messages::describe_quorum_request::{PartitionData, TopicData};
+use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use protocol::messages::{
+    AllocateProducerIdsRequest, AlterPartitionRequest, BrokerHeartbeatRequest,
+    BrokerRegistrationRequest, DescribeQuorumRequest, EnvelopeRequest, FetchRequest,
+    FetchSnapshotRequest,
 };
-use protocol::messages::envelope_request::EnvelopeRequest;
-use protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
-use protocol::messages::fetch_snapshot_request::FetchSnapshotRequest;
 use protocol::types::Uuid;
 
 use crate::broker::Broker;

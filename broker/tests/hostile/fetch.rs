@@ -1,14 +1,11 @@
 //! Fetch: sizes, offsets, epochs, sessions, and clients that claim to be followers.
 
 use protocol::error_code::ErrorCode;
-use protocol::messages::delete_records_request::{
-    DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,
-};
-use protocol::messages::delete_topics_request::DeleteTopicsRequest;
-use protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic, ReplicaState};
+use protocol::messages::fetch_request::{FetchPartition, FetchTopic, ReplicaState};
 use protocol::messages::fetch_response::PartitionData;
-use protocol::messages::list_offsets_request::{
-    ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
+use protocol::messages::{
+    DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic, DeleteTopicsRequest,
+    FetchRequest, ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
 };
 use protocol::types::Uuid;
 

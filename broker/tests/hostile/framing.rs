@@ -4,9 +4,7 @@ use std::net::TcpStream;
 use std::time::Duration;
 
 use protocol::api_key::ApiKey;
-use protocol::messages::api_versions_request::ApiVersionsRequest;
-use protocol::messages::produce_request::ProduceRequest;
-use protocol::messages::produce_response::ProduceResponse;
+use protocol::messages::{ApiVersionsRequest, ProduceRequest, ProduceResponse};
 
 use crate::broker::{Broker, CANARY_TOPIC, now, pause};
 use crate::client::Reply;

@@ -3,16 +3,12 @@
 
 use bytes::Bytes;
 use protocol::error_code::ErrorCode;
-use protocol::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
-use protocol::messages::find_coordinator_request::FindCoordinatorRequest;
-use protocol::messages::heartbeat_request::HeartbeatRequest;
-use protocol::messages::join_group_request::{JoinGroupRequest, JoinGroupRequestProtocol};
-use protocol::messages::join_group_response::JoinGroupResponse;
-use protocol::messages::leave_group_request::LeaveGroupRequest;
-use protocol::messages::offset_commit_request::{
-    OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+use protocol::messages::{
+    ConsumerGroupHeartbeatRequest, FindCoordinatorRequest, HeartbeatRequest, JoinGroupRequest,
+    JoinGroupRequestProtocol, JoinGroupResponse, LeaveGroupRequest, OffsetCommitRequest,
+    OffsetCommitRequestPartition, OffsetCommitRequestTopic, SyncGroupRequest,
+    SyncGroupRequestAssignment,
 };
-use protocol::messages::sync_group_request::{SyncGroupRequest, SyncGroupRequestAssignment};
 use protocol::types::Uuid;
 
 use crate::broker::{Broker, CANARY_TOPIC, eventually};

@@ -1,8 +1,6 @@
 //! A follower's connection moves to the shard of its partitions, whatever it sends around the move.
 
-use protocol::messages::api_versions_request::ApiVersionsRequest;
-use protocol::messages::create_acls_request::{AclCreation, CreateAclsRequest};
-use protocol::messages::fetch_request::FetchRequest;
+use protocol::messages::{AclCreation, ApiVersionsRequest, CreateAclsRequest, FetchRequest};
 
 use crate::broker::Broker;
 use crate::{requests, secured};

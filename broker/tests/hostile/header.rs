@@ -3,8 +3,7 @@
 use protocol::api_key::ApiKey;
 use protocol::codec::{Reader, Writer};
 use protocol::error_code::ErrorCode;
-use protocol::messages::api_versions_request::ApiVersionsRequest;
-use protocol::messages::api_versions_response::ApiVersionsResponse;
+use protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
 
 use crate::broker::Broker;
 use crate::requests;

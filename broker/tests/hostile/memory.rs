@@ -4,11 +4,10 @@ use bytes::Bytes;
 use protocol::api_key::ApiKey;
 use protocol::error_code::ErrorCode;
 use protocol::messages::fetch_request::FetchTopic;
-use protocol::messages::offset_commit_request::{
-    OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+use protocol::messages::{
+    OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic, ProduceRequest,
+    ProduceResponse,
 };
-use protocol::messages::produce_request::ProduceRequest;
-use protocol::messages::produce_response::ProduceResponse;
 use protocol::records::{BatchOptions, TimestampType};
 
 use crate::broker::{Broker, CANARY_TOPIC};

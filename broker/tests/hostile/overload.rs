@@ -3,7 +3,7 @@
 use std::net::TcpStream;
 use std::time::Duration;
 
-use protocol::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
+use protocol::messages::{MetadataRequest, MetadataRequestTopic};
 
 use crate::broker::{Broker, now, pause};
 use crate::client::{Client, Reply};

@@ -2,14 +2,10 @@
 
 use protocol::api_key::ApiKey;
 use protocol::error_code::ErrorCode;
-use protocol::messages::api_versions_request::ApiVersionsRequest;
-use protocol::messages::delete_topics_request::DeleteTopicsRequest;
-use protocol::messages::fetch_request::FetchRequest;
-use protocol::messages::list_offsets_request::{
-    ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
+use protocol::messages::{
+    ApiVersionsRequest, DeleteTopicsRequest, FetchRequest, ListOffsetsPartition,
+    ListOffsetsRequest, ListOffsetsTopic, PartitionProduceResponse, ProduceRequest,
 };
-use protocol::messages::produce_request::ProduceRequest;
-use protocol::messages::produce_response::PartitionProduceResponse;
 use protocol::types::Uuid;
 
 use crate::broker::{Broker, CANARY_TOPIC};

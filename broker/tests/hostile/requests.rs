@@ -4,11 +4,11 @@ use bytes::Bytes;
 use protocol::api_key::ApiKey;
 use protocol::codec::{Request, Writer};
 use protocol::frame::RequestHeader;
-use protocol::messages::create_topics_request::{
-    CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
+use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use protocol::messages::{
+    CreatableTopic, CreatableTopicConfig, CreateTopicsRequest, FetchRequest, PartitionProduceData,
+    ProduceRequest, TopicProduceData,
 };
-use protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
-use protocol::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use protocol::records::{BatchBuilder, BatchOptions};
 
 /// A key and a value; either may be null.

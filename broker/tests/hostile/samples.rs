@@ -43,48 +43,46 @@ pub(crate) fn sample<R: Request>(request: &R) -> Vec<Sample> {
 
 fn data() -> Vec<Sample> {
     let batch = requests::batch(&[(None, None)]);
-    let partition = m::list_offsets_request::ListOffsetsTopic {
+    let partition = m::ListOffsetsTopic {
         name: CANARY_TOPIC.to_owned(),
         partitions: vec![Default::default()],
     };
-    let epoch = m::offset_for_leader_epoch_request::OffsetForLeaderTopic {
+    let epoch = m::OffsetForLeaderTopic {
         topic: CANARY_TOPIC.to_owned(),
         partitions: vec![Default::default()],
     };
     [
         sample(&requests::produce(CANARY_TOPIC, -1, vec![(0, Some(batch))])),
         sample(&requests::fetch(CANARY_TOPIC, 0)),
-        sample(&m::list_offsets_request::ListOffsetsRequest {
+        sample(&m::ListOffsetsRequest {
             topics: vec![partition],
             ..Default::default()
         }),
-        sample(
-            &m::offset_for_leader_epoch_request::OffsetForLeaderEpochRequest {
-                topics: vec![epoch],
-                ..Default::default()
-            },
-        ),
-        sample(&m::init_producer_id_request::InitProducerIdRequest::default()),
+        sample(&m::OffsetForLeaderEpochRequest {
+            topics: vec![epoch],
+            ..Default::default()
+        }),
+        sample(&m::InitProducerIdRequest::default()),
     ]
     .concat()
 }
 
 fn lookups() -> Vec<Sample> {
-    let topic = m::metadata_request::MetadataRequestTopic {
+    let topic = m::MetadataRequestTopic {
         name: Some(CANARY_TOPIC.to_owned()),
         ..Default::default()
     };
     [
-        sample(&m::metadata_request::MetadataRequest {
+        sample(&m::MetadataRequest {
             topics: Some(vec![topic]),
             ..Default::default()
         }),
-        sample(&m::find_coordinator_request::FindCoordinatorRequest {
+        sample(&m::FindCoordinatorRequest {
             key: "group".to_owned(),
             coordinator_keys: vec!["group".to_owned()],
             ..Default::default()
         }),
-        sample(&m::api_versions_request::ApiVersionsRequest {
+        sample(&m::ApiVersionsRequest {
             client_software_name: "a".to_owned(),
             client_software_version: "1".to_owned(),
             ..Default::default()
@@ -95,11 +93,11 @@ fn lookups() -> Vec<Sample> {
 
 fn admin() -> Vec<Sample> {
     let absent = "absent".to_owned();
-    let topic = m::delete_topics_request::DeleteTopicState {
+    let topic = m::DeleteTopicState {
         name: Some(absent.clone()),
         ..Default::default()
     };
-    let partitions = m::create_partitions_request::CreatePartitionsTopic {
+    let partitions = m::CreatePartitionsTopic {
         name: absent.clone(),
         count: 2,
         assignments: Some(vec![Default::default()]),
@@ -120,22 +118,20 @@ fn admin() -> Vec<Sample> {
             1,
             &[("retention.ms", "1")],
         )),
-        sample(&m::delete_topics_request::DeleteTopicsRequest {
+        sample(&m::DeleteTopicsRequest {
             topics: vec![topic],
             topic_names: vec![absent],
             ..Default::default()
         }),
-        sample(&m::create_partitions_request::CreatePartitionsRequest {
+        sample(&m::CreatePartitionsRequest {
             topics: vec![partitions],
             ..Default::default()
         }),
-        sample(
-            &m::incremental_alter_configs_request::IncrementalAlterConfigsRequest {
-                resources: vec![increment],
-                ..Default::default()
-            },
-        ),
-        sample(&m::alter_configs_request::AlterConfigsRequest {
+        sample(&m::IncrementalAlterConfigsRequest {
+            resources: vec![increment],
+            ..Default::default()
+        }),
+        sample(&m::AlterConfigsRequest {
             resources: vec![alteration],
             ..Default::default()
         }),
@@ -144,7 +140,7 @@ fn admin() -> Vec<Sample> {
 }
 
 fn descriptions() -> Vec<Sample> {
-    let resource = m::describe_configs_request::DescribeConfigsResource {
+    let resource = m::DescribeConfigsResource {
         resource_type: 2,
         resource_name: CANARY_TOPIC.to_owned(),
         configuration_keys: Some(vec!["retention.ms".to_owned()]),
@@ -153,34 +149,28 @@ fn descriptions() -> Vec<Sample> {
         name: CANARY_TOPIC.to_owned(),
     };
     [
-        sample(&m::describe_configs_request::DescribeConfigsRequest {
+        sample(&m::DescribeConfigsRequest {
             resources: vec![resource],
             ..Default::default()
         }),
-        sample(&m::describe_cluster_request::DescribeClusterRequest::default()),
-        sample(
-            &m::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest {
-                group_id: "group".to_owned(),
-                member_id: "member".to_owned(),
-                rebalance_timeout_ms: 1_000,
-                subscribed_topic_names: Some(vec![CANARY_TOPIC.to_owned()]),
-                topic_partitions: Some(Vec::new()),
-                ..Default::default()
-            },
-        ),
-        sample(
-            &m::consumer_group_describe_request::ConsumerGroupDescribeRequest {
-                group_ids: vec!["group".to_owned()],
-                ..Default::default()
-            },
-        ),
-        sample(
-            &m::describe_topic_partitions_request::DescribeTopicPartitionsRequest {
-                topics: vec![topic],
-                cursor: Some(Default::default()),
-                ..Default::default()
-            },
-        ),
+        sample(&m::DescribeClusterRequest::default()),
+        sample(&m::ConsumerGroupHeartbeatRequest {
+            group_id: "group".to_owned(),
+            member_id: "member".to_owned(),
+            rebalance_timeout_ms: 1_000,
+            subscribed_topic_names: Some(vec![CANARY_TOPIC.to_owned()]),
+            topic_partitions: Some(Vec::new()),
+            ..Default::default()
+        }),
+        sample(&m::ConsumerGroupDescribeRequest {
+            group_ids: vec!["group".to_owned()],
+            ..Default::default()
+        }),
+        sample(&m::DescribeTopicPartitionsRequest {
+            topics: vec![topic],
+            cursor: Some(Default::default()),
+            ..Default::default()
+        }),
     ]
     .concat()
 }
@@ -190,53 +180,47 @@ fn cluster_admin() -> Vec<Sample> {
         topic: CANARY_TOPIC.to_owned(),
         partitions: vec![0],
     };
-    let reassigned = m::alter_partition_reassignments_request::ReassignableTopic {
+    let reassigned = m::ReassignableTopic {
         name: CANARY_TOPIC.to_owned(),
         partitions: vec![Default::default()],
     };
-    let listed = m::list_partition_reassignments_request::ListPartitionReassignmentsTopics {
+    let listed = m::ListPartitionReassignmentsTopics {
         name: CANARY_TOPIC.to_owned(),
         partition_indexes: vec![0],
     };
-    let deleted = m::delete_records_request::DeleteRecordsTopic {
+    let deleted = m::DeleteRecordsTopic {
         name: CANARY_TOPIC.to_owned(),
         partitions: vec![Default::default()],
     };
-    let described = m::describe_log_dirs_request::DescribableLogDirTopic {
+    let described = m::DescribableLogDirTopic {
         topic: CANARY_TOPIC.to_owned(),
         partitions: vec![0],
     };
-    let moved = m::alter_replica_log_dirs_request::AlterReplicaLogDir {
+    let moved = m::AlterReplicaLogDir {
         path: "/".to_owned(),
         topics: vec![Default::default()],
     };
     [
-        sample(&m::delete_records_request::DeleteRecordsRequest {
+        sample(&m::DeleteRecordsRequest {
             topics: vec![deleted],
             ..Default::default()
         }),
-        sample(&m::describe_log_dirs_request::DescribeLogDirsRequest {
+        sample(&m::DescribeLogDirsRequest {
             topics: Some(vec![described]),
         }),
-        sample(
-            &m::alter_replica_log_dirs_request::AlterReplicaLogDirsRequest { dirs: vec![moved] },
-        ),
-        sample(&m::elect_leaders_request::ElectLeadersRequest {
+        sample(&m::AlterReplicaLogDirsRequest { dirs: vec![moved] }),
+        sample(&m::ElectLeadersRequest {
             topic_partitions: Some(vec![election]),
             ..Default::default()
         }),
-        sample(
-            &m::alter_partition_reassignments_request::AlterPartitionReassignmentsRequest {
-                topics: vec![reassigned],
-                ..Default::default()
-            },
-        ),
-        sample(
-            &m::list_partition_reassignments_request::ListPartitionReassignmentsRequest {
-                topics: Some(vec![listed]),
-                ..Default::default()
-            },
-        ),
+        sample(&m::AlterPartitionReassignmentsRequest {
+            topics: vec![reassigned],
+            ..Default::default()
+        }),
+        sample(&m::ListPartitionReassignmentsRequest {
+            topics: Some(vec![listed]),
+            ..Default::default()
+        }),
     ]
     .concat()
 }
@@ -247,19 +231,17 @@ fn nodes_and_features() -> Vec<Sample> {
         partitions: vec![Default::default()],
     };
     [
-        sample(&m::describe_quorum_request::DescribeQuorumRequest {
+        sample(&m::DescribeQuorumRequest {
             topics: vec![quorum],
         }),
-        sample(&m::unregister_broker_request::UnregisterBrokerRequest { broker_id: 77 }),
-        sample(
-            &m::unregister_controller_request::UnregisterControllerRequest { controller_id: 77 },
-        ),
-        sample(&m::add_raft_voter_request::AddRaftVoterRequest {
+        sample(&m::UnregisterBrokerRequest { broker_id: 77 }),
+        sample(&m::UnregisterControllerRequest { controller_id: 77 }),
+        sample(&m::AddRaftVoterRequest {
             listeners: vec![Default::default()],
             ..Default::default()
         }),
-        sample(&m::remove_raft_voter_request::RemoveRaftVoterRequest::default()),
-        sample(&m::update_features_request::UpdateFeaturesRequest {
+        sample(&m::RemoveRaftVoterRequest::default()),
+        sample(&m::UpdateFeaturesRequest {
             feature_updates: vec![Default::default()],
             ..Default::default()
         }),
@@ -273,49 +255,39 @@ fn quotas_and_credentials() -> Vec<Sample> {
         ops: vec![Default::default()],
     };
     [
-        sample(
-            &m::describe_client_quotas_request::DescribeClientQuotasRequest {
-                components: vec![Default::default()],
-                ..Default::default()
-            },
-        ),
-        sample(&m::alter_client_quotas_request::AlterClientQuotasRequest {
+        sample(&m::DescribeClientQuotasRequest {
+            components: vec![Default::default()],
+            ..Default::default()
+        }),
+        sample(&m::AlterClientQuotasRequest {
             entries: vec![quota],
             ..Default::default()
         }),
-        sample(
-            &m::describe_user_scram_credentials_request::DescribeUserScramCredentialsRequest {
-                users: Some(vec![Default::default()]),
-            },
-        ),
-        sample(
-            &m::alter_user_scram_credentials_request::AlterUserScramCredentialsRequest {
-                deletions: vec![Default::default()],
-                upsertions: vec![Default::default()],
-            },
-        ),
-        sample(
-            &m::get_telemetry_subscriptions_request::GetTelemetrySubscriptionsRequest::default(),
-        ),
-        sample(&m::push_telemetry_request::PushTelemetryRequest::default()),
-        sample(
-            &m::list_config_resources_request::ListConfigResourcesRequest {
-                resource_types: vec![2],
-            },
-        ),
+        sample(&m::DescribeUserScramCredentialsRequest {
+            users: Some(vec![Default::default()]),
+        }),
+        sample(&m::AlterUserScramCredentialsRequest {
+            deletions: vec![Default::default()],
+            upsertions: vec![Default::default()],
+        }),
+        sample(&m::GetTelemetrySubscriptionsRequest::default()),
+        sample(&m::PushTelemetryRequest::default()),
+        sample(&m::ListConfigResourcesRequest {
+            resource_types: vec![2],
+        }),
     ]
     .concat()
 }
 
 fn security() -> Vec<Sample> {
-    let acl = m::create_acls_request::AclCreation {
+    let acl = m::AclCreation {
         resource_type: 2,
         resource_pattern_type: 3,
         operation: 3,
         permission_type: 3,
         ..Default::default()
     };
-    let filter = m::delete_acls_request::DeleteAclsFilter {
+    let filter = m::DeleteAclsFilter {
         resource_type_filter: 2,
         pattern_type_filter: 3,
         operation: 3,
@@ -323,54 +295,50 @@ fn security() -> Vec<Sample> {
         ..Default::default()
     };
     [
-        sample(&m::describe_acls_request::DescribeAclsRequest {
+        sample(&m::DescribeAclsRequest {
             resource_type_filter: 2,
             pattern_type_filter: 3,
             operation: 3,
             permission_type: 3,
             ..Default::default()
         }),
-        sample(&m::create_acls_request::CreateAclsRequest {
+        sample(&m::CreateAclsRequest {
             creations: vec![acl],
         }),
-        sample(&m::delete_acls_request::DeleteAclsRequest {
+        sample(&m::DeleteAclsRequest {
             filters: vec![filter],
         }),
-        sample(&m::sasl_handshake_request::SaslHandshakeRequest::default()),
-        sample(&m::sasl_authenticate_request::SaslAuthenticateRequest::default()),
-        sample(
-            &m::create_delegation_token_request::CreateDelegationTokenRequest {
-                renewers: vec![Default::default()],
-                ..Default::default()
-            },
-        ),
-        sample(&m::renew_delegation_token_request::RenewDelegationTokenRequest::default()),
-        sample(&m::expire_delegation_token_request::ExpireDelegationTokenRequest::default()),
-        sample(
-            &m::describe_delegation_token_request::DescribeDelegationTokenRequest {
-                owners: Some(vec![Default::default()]),
-            },
-        ),
+        sample(&m::SaslHandshakeRequest::default()),
+        sample(&m::SaslAuthenticateRequest::default()),
+        sample(&m::CreateDelegationTokenRequest {
+            renewers: vec![Default::default()],
+            ..Default::default()
+        }),
+        sample(&m::RenewDelegationTokenRequest::default()),
+        sample(&m::ExpireDelegationTokenRequest::default()),
+        sample(&m::DescribeDelegationTokenRequest {
+            owners: Some(vec![Default::default()]),
+        }),
     ]
     .concat()
 }
 
 /// Uses an unknown member id, so that no response waits for a rebalance.
 fn members() -> Vec<Sample> {
-    let protocol = m::join_group_request::JoinGroupRequestProtocol {
+    let protocol = m::JoinGroupRequestProtocol {
         name: "range".to_owned(),
         ..Default::default()
     };
-    let assignment = m::sync_group_request::SyncGroupRequestAssignment {
+    let assignment = m::SyncGroupRequestAssignment {
         member_id: "member".to_owned(),
         ..Default::default()
     };
-    let identity = m::leave_group_request::MemberIdentity {
+    let identity = m::MemberIdentity {
         member_id: "member".to_owned(),
         ..Default::default()
     };
     [
-        sample(&m::join_group_request::JoinGroupRequest {
+        sample(&m::JoinGroupRequest {
             group_id: "group".to_owned(),
             session_timeout_ms: 10_000,
             rebalance_timeout_ms: 1_000,
@@ -379,20 +347,20 @@ fn members() -> Vec<Sample> {
             protocols: vec![protocol],
             ..Default::default()
         }),
-        sample(&m::sync_group_request::SyncGroupRequest {
+        sample(&m::SyncGroupRequest {
             group_id: "group".to_owned(),
             generation_id: 1,
             member_id: "member".to_owned(),
             assignments: vec![assignment],
             ..Default::default()
         }),
-        sample(&m::heartbeat_request::HeartbeatRequest {
+        sample(&m::HeartbeatRequest {
             group_id: "group".to_owned(),
             generation_id: 1,
             member_id: "member".to_owned(),
             ..Default::default()
         }),
-        sample(&m::leave_group_request::LeaveGroupRequest {
+        sample(&m::LeaveGroupRequest {
             group_id: "group".to_owned(),
             member_id: "member".to_owned(),
             members: vec![identity],
@@ -402,38 +370,38 @@ fn members() -> Vec<Sample> {
 }
 
 fn committed_offsets() -> Vec<Sample> {
-    let commit = m::offset_commit_request::OffsetCommitRequestTopic {
+    let commit = m::OffsetCommitRequestTopic {
         name: CANARY_TOPIC.to_owned(),
         partitions: vec![Default::default()],
         ..Default::default()
     };
-    let topic = m::offset_fetch_request::OffsetFetchRequestTopic {
+    let topic = m::OffsetFetchRequestTopic {
         name: CANARY_TOPIC.to_owned(),
         partition_indexes: vec![0],
     };
-    let group = m::offset_fetch_request::OffsetFetchRequestGroup {
+    let group = m::OffsetFetchRequestGroup {
         group_id: "group".to_owned(),
         ..Default::default()
     };
-    let delete = m::offset_delete_request::OffsetDeleteRequestTopic {
+    let delete = m::OffsetDeleteRequestTopic {
         name: CANARY_TOPIC.to_owned(),
         partitions: vec![Default::default()],
     };
     [
-        sample(&m::offset_commit_request::OffsetCommitRequest {
+        sample(&m::OffsetCommitRequest {
             group_id: "group".to_owned(),
             generation_id_or_member_epoch: 1,
             member_id: "member".to_owned(),
             topics: vec![commit],
             ..Default::default()
         }),
-        sample(&m::offset_fetch_request::OffsetFetchRequest {
+        sample(&m::OffsetFetchRequest {
             group_id: "group".to_owned(),
             topics: Some(vec![topic]),
             groups: vec![group],
             ..Default::default()
         }),
-        sample(&m::offset_delete_request::OffsetDeleteRequest {
+        sample(&m::OffsetDeleteRequest {
             group_id: "group".to_owned(),
             topics: vec![delete],
         }),
@@ -443,15 +411,15 @@ fn committed_offsets() -> Vec<Sample> {
 
 fn groups() -> Vec<Sample> {
     [
-        sample(&m::describe_groups_request::DescribeGroupsRequest {
+        sample(&m::DescribeGroupsRequest {
             groups: vec!["group".to_owned()],
             ..Default::default()
         }),
-        sample(&m::list_groups_request::ListGroupsRequest {
+        sample(&m::ListGroupsRequest {
             states_filter: Vec::new(),
             types_filter: Vec::new(),
         }),
-        sample(&m::delete_groups_request::DeleteGroupsRequest {
+        sample(&m::DeleteGroupsRequest {
             groups_names: vec!["group".to_owned()],
         }),
     ]
@@ -459,49 +427,47 @@ fn groups() -> Vec<Sample> {
 }
 
 fn transactions() -> Vec<Sample> {
-    let topic = m::add_partitions_to_txn_request::AddPartitionsToTxnTopic {
+    let topic = m::AddPartitionsToTxnTopic {
         name: CANARY_TOPIC.to_owned(),
         partitions: vec![0],
     };
-    let transaction = m::add_partitions_to_txn_request::AddPartitionsToTxnTransaction {
+    let transaction = m::AddPartitionsToTxnTransaction {
         transactional_id: "transaction".to_owned(),
         topics: vec![topic.clone()],
         ..Default::default()
     };
-    let commit = m::txn_offset_commit_request::TxnOffsetCommitRequestTopic {
+    let commit = m::TxnOffsetCommitRequestTopic {
         name: CANARY_TOPIC.to_owned(),
         partitions: vec![Default::default()],
         ..Default::default()
     };
-    let marker = m::write_txn_markers_request::WritableTxnMarker {
-        topics: vec![m::write_txn_markers_request::WritableTxnMarkerTopic {
+    let marker = m::WritableTxnMarker {
+        topics: vec![m::WritableTxnMarkerTopic {
             name: "missing".to_owned(),
             partition_indexes: vec![0],
         }],
         ..Default::default()
     };
     [
-        sample(
-            &m::add_partitions_to_txn_request::AddPartitionsToTxnRequest {
-                transactions: vec![transaction],
-                v3_and_below_transactional_id: "transaction".to_owned(),
-                v3_and_below_topics: vec![topic],
-                ..Default::default()
-            },
-        ),
-        sample(&m::add_offsets_to_txn_request::AddOffsetsToTxnRequest {
+        sample(&m::AddPartitionsToTxnRequest {
+            transactions: vec![transaction],
+            v3_and_below_transactional_id: "transaction".to_owned(),
+            v3_and_below_topics: vec![topic],
+            ..Default::default()
+        }),
+        sample(&m::AddOffsetsToTxnRequest {
             transactional_id: "transaction".to_owned(),
             group_id: "group".to_owned(),
             ..Default::default()
         }),
-        sample(&m::end_txn_request::EndTxnRequest {
+        sample(&m::EndTxnRequest {
             transactional_id: "transaction".to_owned(),
             ..Default::default()
         }),
-        sample(&m::write_txn_markers_request::WriteTxnMarkersRequest {
+        sample(&m::WriteTxnMarkersRequest {
             markers: vec![marker],
         }),
-        sample(&m::txn_offset_commit_request::TxnOffsetCommitRequest {
+        sample(&m::TxnOffsetCommitRequest {
             transactional_id: "transaction".to_owned(),
             group_id: "group".to_owned(),
             topics: vec![commit],
@@ -517,15 +483,13 @@ fn producer_descriptions() -> Vec<Sample> {
         partition_indexes: vec![0],
     };
     [
-        sample(&m::describe_producers_request::DescribeProducersRequest {
+        sample(&m::DescribeProducersRequest {
             topics: vec![topic],
         }),
-        sample(
-            &m::describe_transactions_request::DescribeTransactionsRequest {
-                transactional_ids: vec!["transaction".to_owned()],
-            },
-        ),
-        sample(&m::list_transactions_request::ListTransactionsRequest {
+        sample(&m::DescribeTransactionsRequest {
+            transactional_ids: vec!["transaction".to_owned()],
+        }),
+        sample(&m::ListTransactionsRequest {
             transactional_id_pattern: Some("t.*".to_owned()),
             ..Default::default()
         }),

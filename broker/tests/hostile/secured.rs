@@ -7,8 +7,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, LazyLock};
 
 use protocol::api_key::ApiKey;
-use protocol::messages::sasl_authenticate_request::SaslAuthenticateRequest;
-use protocol::messages::sasl_handshake_request::SaslHandshakeRequest;
+use protocol::messages::{SaslAuthenticateRequest, SaslHandshakeRequest};
 use rcgen::{CertifiedKey, KeyPair};
 use rustls::{ClientConfig, ClientConnection, RootCertStore};
 use sasl::Mechanism;

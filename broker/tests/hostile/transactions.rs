@@ -1,15 +1,10 @@
 //! Transactional requests with wrong producer ids, epochs, timeouts and group members.
 
 use protocol::error_code::ErrorCode;
-use protocol::messages::add_partitions_to_txn_request::{
-    AddPartitionsToTxnRequest, AddPartitionsToTxnTopic,
-};
-use protocol::messages::end_txn_request::EndTxnRequest;
-use protocol::messages::find_coordinator_request::FindCoordinatorRequest;
-use protocol::messages::init_producer_id_request::InitProducerIdRequest;
-use protocol::messages::init_producer_id_response::InitProducerIdResponse;
-use protocol::messages::txn_offset_commit_request::{
-    TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
+use protocol::messages::{
+    AddPartitionsToTxnRequest, AddPartitionsToTxnTopic, EndTxnRequest, FindCoordinatorRequest,
+    InitProducerIdRequest, InitProducerIdResponse, TxnOffsetCommitRequest,
+    TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
 
 use crate::broker::{Broker, CANARY_TOPIC, eventually};

@@ -15,7 +15,7 @@ use bytes::Bytes;
 use protocol::api_key::ApiKey;
 use protocol::codec::{DecodeError, Message, Reader, Request, Writer};
 use protocol::frame::{RequestHeader, ResponseHeader};
-use protocol::messages::api_versions_request::ApiVersionsRequest;
+use protocol::messages::ApiVersionsRequest;
 use runtime::clock;
 use runtime::extent::ExtentPool;
 use runtime::ring::{Ring, SendPart, Socket};

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use protocol::messages::api_versions_request::ApiVersionsRequest;
+use protocol::messages::ApiVersionsRequest;
 
 /// The first version of `ApiVersions` that names the expected node (KIP-1242).
 pub(crate) const IDENTITY_FROM_VERSION: i16 = 5;

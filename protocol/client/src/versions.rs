@@ -9,8 +9,7 @@ use std::collections::BTreeMap;
 use protocol::api_key::{ApiKey, VersionRange};
 use protocol::codec::{Message, Request};
 use protocol::error_code::ErrorCode;
-use protocol::messages::api_versions_request::ApiVersionsRequest;
-use protocol::messages::api_versions_response::ApiVersionsResponse;
+use protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
 
 use super::connection::{Connection, ConnectionError};
 use super::identity::NodeIdentity;
@@ -102,8 +101,7 @@ fn is_rejected(frame: &[u8]) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use protocol::messages::api_versions_response::ApiVersion;
-    use protocol::messages::produce_request::ProduceRequest;
+    use protocol::messages::{ApiVersion, ProduceRequest};
 
     use super::*;
 

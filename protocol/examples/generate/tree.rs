@@ -94,8 +94,7 @@ fn table(sources: &[Source]) -> Result<String, Box<dyn Error>> {
         for message in &source.messages {
             let name = message.name();
             let group = if source.group.is_empty() { "" } else { "::" };
-            let module = snake_case(name);
-            let path = format!("messages{group}{}::{module}::{name}", source.group);
+            let path = format!("messages{group}{}::{name}", source.group);
             let make = if message.kind == Kind::Request {
                 "request"
             } else {

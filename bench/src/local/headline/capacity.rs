@@ -5,6 +5,8 @@ use std::fs::File;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use anyhow::{Context as _, Result, anyhow, bail};
+
 use super::results::Measured;
 use crate::local::cluster::Cluster;
 use crate::local::figures::{broker_cpu_seconds, grouped, shortened};
@@ -58,9 +60,9 @@ pub(super) fn measure(
     layout: Layout,
     scale: f64,
     kafka: Option<&Kafka>,
-) -> Result<Measured, String> {
+) -> Result<Measured> {
     let mut cluster = Cluster::start_with(site, layout, kafka, settings(BROKER_SETTINGS))?;
-    let directory = File::open(&site.directory).map_err(|error| error.to_string())?;
+    let directory = File::open(&site.directory)?;
     let mut workload = shortened(&workload(site, layout)?, scale);
     let warm_up_seconds = kafka.map_or(0.0, |_| KAFKA_WARM_UP_SECONDS * scale);
     let mut writeback = Ok(());
@@ -84,9 +86,9 @@ pub(super) fn measure(
             let from = found.last().map_or(estimate, |last| last.rate);
             found.push(search_from(&mut cluster, &workload, from)?);
         }
-        Ok::<_, String>((found, caveats))
+        anyhow::Ok((found, caveats))
     })?;
-    writeback.map_err(|error| format!("cannot write back Apache Kafka's page cache: {error}"))?;
+    writeback.map_err(|error| anyhow!("cannot write back Apache Kafka's page cache: {error}"))?;
     found.sort_by(|one, other| one.rate.total_cmp(&other.rate));
     let median = &found[SEARCHES / 2];
     if median.limit == limit::GENERATOR {
@@ -112,7 +114,7 @@ fn settings<const N: usize>(pairs: [(&str, &str); N]) -> Settings {
 }
 
 /// The production load with one replica, and a retention that fits the disk.
-fn workload(site: &Site<'_>, layout: Layout) -> Result<Workload, String> {
+fn workload(site: &Site<'_>, layout: Layout) -> Result<Workload> {
     let preset = production::workload(layout.busy_threads(), false)?;
     let segments = u64::from(preset.partitions_per_topic) * SPACE_IN_SEGMENTS;
     let bytes = (site.usable_bytes() / segments).clamp(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX);
@@ -132,13 +134,12 @@ fn warm_up(
     workload: &mut Workload,
     seconds_min: f64,
     scale: f64,
-) -> Result<Outcome, String> {
+) -> Result<Outcome> {
     let options = RunOptions {
         until_steady: Some(STEADY_WITHIN.mul_f64(scale)),
         ..cluster.options()
     };
-    let prepared = setup::prepare(workload, &options);
-    let (mut setup, target, created) = prepared.map_err(|error| error.to_string())?;
+    let (mut setup, target, created) = setup::prepare(workload, &options)?;
     workload.existing_topics.clone_from(&created.names);
     setup.workload.warmup_duration_minutes = seconds_min / 60.0;
     let outcome = supervised(cluster, |stop| {
@@ -148,11 +149,7 @@ fn warm_up(
     Ok(outcome)
 }
 
-fn search_from(
-    cluster: &mut Cluster<'_>,
-    workload: &Workload,
-    from: f64,
-) -> Result<Capacity, String> {
+fn search_from(cluster: &mut Cluster<'_>, workload: &Workload, from: f64) -> Result<Capacity> {
     let plan = SearchPlan {
         slo: &SLO.parse()?,
         from,
@@ -166,9 +163,9 @@ fn search_from(
     })?;
     let mut steps = found.steps.iter();
     if let Some(violation) = steps.find_map(|step| step.outcome.violations().pop()) {
-        return Err(violation);
+        bail!(violation);
     }
-    let best = &found.steps[found.best.ok_or_else(|| format!("no rate meets {SLO}"))?];
+    let best = &found.steps[found.best.with_context(|| format!("no rate meets {SLO}"))?];
     let outcome = &best.outcome;
     let cpu_seconds = broker_cpu_seconds(outcome)? + outcome.utilization.kernel_cpu_seconds;
     Ok(Capacity {
@@ -182,12 +179,12 @@ fn search_from(
 fn supervised<T>(
     cluster: &mut Cluster<'_>,
     run: impl FnOnce(&AtomicBool) -> Result<T, setup::SetupError>,
-) -> Result<T, String> {
+) -> Result<T> {
     let (result, was_stopped) = load::supervised(cluster, None, |stop| {
         Ok((run(stop)?, stop.load(Ordering::Relaxed)))
     })?;
     if was_stopped {
-        return Err("too little disk space: choose another disk with --data DIR".to_owned());
+        bail!("too little disk space: choose another disk with --data DIR");
     }
     Ok(result)
 }

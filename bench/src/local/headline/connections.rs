@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use anyhow::{Result, anyhow};
 use client::Connection;
 use host::Resource;
 use runtime::ring::Ring;
@@ -22,10 +23,10 @@ const CONNECTIONS: u64 = 10_000;
 /// How long the broker gets to finish its startup.
 const SETTLE_TIME: Duration = Duration::from_secs(2);
 
-pub(super) fn measure(site: &Site<'_>, layout: Layout, scale: f64) -> Result<Measured, String> {
+pub(super) fn measure(site: &Site<'_>, layout: Layout, scale: f64) -> Result<Measured> {
     let descriptors = CONNECTIONS + host::DESCRIPTORS_MIN;
     let allowance = host::raise(Resource::Descriptors, descriptors);
-    let allowance = allowance.map_err(|error| format!("the limit of open files: {error}"))?;
+    let allowance = allowance.map_err(|error| anyhow!("the limit of open files: {error}"))?;
     let count = match allowance.hard {
         Some(limit) if limit < descriptors => CONNECTIONS.min(limit / 4),
         Some(_) | None => CONNECTIONS,
@@ -34,8 +35,8 @@ pub(super) fn measure(site: &Site<'_>, layout: Layout, scale: f64) -> Result<Mea
     let options = cluster.options();
     let rss_bytes = || {
         let cost = Cost::of(options.broker_pids[0]);
-        let cost = cost.map_err(|error| format!("the broker's memory: {error}"))?;
-        Ok::<_, String>(cost.rss_bytes)
+        let cost = cost.map_err(|error| anyhow!("the broker's memory: {error}"))?;
+        anyhow::Ok(cost.rss_bytes)
     };
     let ring = new_ring()?;
     sleep(SETTLE_TIME.mul_f64(scale));
@@ -45,7 +46,7 @@ pub(super) fn measure(site: &Site<'_>, layout: Layout, scale: f64) -> Result<Mea
         site.check_interrupted()?;
         let opened = tasks::block_on(&ring, Box::pin(open(&ring, &options.connector)));
         cluster.check_running()?;
-        connections.push(opened.map_err(|error| format!("connection {number}: {error}"))?);
+        connections.push(opened.map_err(|error| anyhow!("connection {number}: {error}"))?);
     }
     let growth = rss_bytes()?.saturating_sub(before);
     let shortage = allowance

@@ -1,5 +1,7 @@
 //! The steps of `headline` that are plain loads, with the workloads of `scripts/compare`. Shell.
 
+use anyhow::{Result, bail};
+
 use super::results::Measured;
 use crate::local::figures::{broker_cpu_seconds, grouped, is_shortened, median, p99_ms, shortened};
 use crate::local::layout::Layout;
@@ -16,7 +18,7 @@ const LATENCY_RATE: f64 = 54_000.0;
 /// Below this share of the offered rate, the latency is that of a growing queue.
 const SUSTAINED_SHARE: f64 = 0.95;
 
-pub(super) fn small(site: &Site<'_>, layout: Layout, scale: f64) -> Result<Measured, String> {
+pub(super) fn small(site: &Site<'_>, layout: Layout, scale: f64) -> Result<Measured> {
     let workload = shortened(&timed("small-batches", 2.0, 6.0)?, scale);
     let runs = (0..SMALL_RUNS).map(|_| load::measure(site, layout, &workload));
     let runs = runs.collect::<Result<Vec<_>, _>>()?;
@@ -27,7 +29,7 @@ pub(super) fn small(site: &Site<'_>, layout: Layout, scale: f64) -> Result<Measu
     throughput(&runs, &workload, conditions)
 }
 
-pub(super) fn production(site: &Site<'_>, layout: Layout, scale: f64) -> Result<Measured, String> {
+pub(super) fn production(site: &Site<'_>, layout: Layout, scale: f64) -> Result<Measured> {
     let whole = Workload {
         warmup_duration_minutes: 3.0 / 60.0,
         test_duration_minutes: 8.0 / 60.0,
@@ -47,12 +49,12 @@ pub(super) fn production(site: &Site<'_>, layout: Layout, scale: f64) -> Result<
     throughput(&[outcome], &workload, conditions)
 }
 
-pub(super) fn latency(site: &Site<'_>, layout: Layout, scale: f64) -> Result<Measured, String> {
+pub(super) fn latency(site: &Site<'_>, layout: Layout, scale: f64) -> Result<Measured> {
     let mut workload = shortened(&timed("fixed-rate-latency", 5.0, 20.0)?, scale);
     workload.producer_rate = LATENCY_RATE;
     let outcome = load::measure(site, layout, &workload)?;
     if outcome.series.response.is_empty() {
-        return Err("no record was acknowledged during the measurement".to_owned());
+        bail!("no record was acknowledged during the measurement");
     }
     let mut caveats = caveats(&outcome, &workload);
     if outcome.records_rate() < LATENCY_RATE * SUSTAINED_SHARE {
@@ -72,7 +74,7 @@ pub(super) fn latency(site: &Site<'_>, layout: Layout, scale: f64) -> Result<Mea
 }
 
 /// A preset that runs for a fixed time.
-fn timed(preset: &str, warm_up_seconds: f64, seconds: f64) -> Result<Workload, String> {
+fn timed(preset: &str, warm_up_seconds: f64, seconds: f64) -> Result<Workload> {
     Ok(Workload {
         records: None,
         warmup_duration_minutes: warm_up_seconds / 60.0,
@@ -82,13 +84,9 @@ fn timed(preset: &str, warm_up_seconds: f64, seconds: f64) -> Result<Workload, S
 }
 
 /// The medians of records per CPU second and of records per second.
-fn throughput(
-    runs: &[Outcome],
-    planned: &Workload,
-    conditions: String,
-) -> Result<Measured, String> {
+fn throughput(runs: &[Outcome], planned: &Workload, conditions: String) -> Result<Measured> {
     let per_cpu_second = |run: &Outcome| Ok(run.records() as f64 / broker_cpu_seconds(run)?);
-    let per_cpu_second: Result<Vec<f64>, String> = runs.iter().map(per_cpu_second).collect();
+    let per_cpu_second: Result<Vec<f64>> = runs.iter().map(per_cpu_second).collect();
     let per_second = runs.iter().map(Outcome::records_rate);
     let mut caveats: Vec<_> = runs.iter().flat_map(|run| caveats(run, planned)).collect();
     caveats.sort_unstable();

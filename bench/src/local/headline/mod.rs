@@ -10,6 +10,7 @@ mod results;
 use std::process::ExitCode;
 use std::sync::atomic::AtomicBool;
 
+use anyhow::Result;
 use clap::ValueEnum as _;
 
 use super::kafka::Kafka;
@@ -26,10 +27,7 @@ const PRODUCERS_MIN: usize = 8;
 const KAFKA_SECONDS: f64 = 220.0;
 const PRODUCTION_BROKERS: usize = 3;
 
-pub(crate) fn run(
-    arguments: &HeadlineArguments,
-    interrupted: &AtomicBool,
-) -> Result<ExitCode, String> {
+pub(crate) fn run(arguments: &HeadlineArguments, interrupted: &AtomicBool) -> Result<ExitCode> {
     let kafka = arguments.kafka.as_deref().map(Kafka::find).transpose()?;
     let site = Site::open(&arguments.local, interrupted)?;
     let mut steps = Step::value_variants().to_vec();
@@ -70,7 +68,7 @@ pub(crate) fn run(
     Ok(super::exit_code(results.interrupted, results.has_failed()))
 }
 
-fn measure(step: Step, site: &Site<'_>, layout: Layout, scale: f64) -> Result<Measured, String> {
+fn measure(step: Step, site: &Site<'_>, layout: Layout, scale: f64) -> Result<Measured> {
     match step {
         Step::Small => loads::small(site, layout, scale),
         Step::Latency => loads::latency(site, layout, scale),

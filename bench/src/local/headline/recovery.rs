@@ -3,9 +3,10 @@
 
 use std::time::Duration;
 
+use anyhow::{Context as _, Result, anyhow, bail};
 use client::{Connection, ResponseError};
-use protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
-use protocol::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use protocol::messages::{FetchRequest, PartitionProduceData, ProduceRequest, TopicProduceData};
 use protocol::records::{BatchBuilder, BatchOptions};
 use runtime::ring::Ring;
 use runtime::{clock, tasks};
@@ -41,8 +42,6 @@ const DOWN_TIME: Duration = Duration::from_secs(2);
 const READY_TIMEOUT: Duration = Duration::from_secs(120);
 const REQUEST_TIMEOUT_MS: i32 = 30_000;
 
-type AnyError = Box<dyn std::error::Error>;
-
 /// The load during which the broker was killed.
 #[derive(Debug)]
 struct Killed {
@@ -54,13 +53,12 @@ struct Killed {
     outcome: Outcome,
 }
 
-pub(super) fn measure(site: &Site<'_>, layout: Layout, scale: f64) -> Result<Measured, String> {
+pub(super) fn measure(site: &Site<'_>, layout: Layout, scale: f64) -> Result<Measured> {
     let mut cluster = Cluster::start(site, layout)?;
     let ring = new_ring()?;
     let partitions = to_whole(PARTITIONS * scale).max(PARTITIONS_MIN);
     let connector = cluster.options().connector;
-    let created = tasks::block_on(&ring, Box::pin(create(&ring, &connector, partitions)));
-    created.map_err(|error| error.to_string())?;
+    tasks::block_on(&ring, Box::pin(create(&ring, &connector, partitions)))?;
     let workload = Workload {
         existing_topics: vec![TOPIC.to_owned()],
         ..Workload::parse(LOAD)?
@@ -77,7 +75,7 @@ pub(super) fn measure(site: &Site<'_>, layout: Layout, scale: f64) -> Result<Mea
         cluster.check_running()?;
         site.check_interrupted()?;
         if since(began) > READY_TIMEOUT {
-            return Err(format!("no record is accepted after the restart: {error}"));
+            bail!("no record is accepted after the restart: {error}");
         }
         sleep(RETRY_BACKOFF);
     }
@@ -108,7 +106,7 @@ pub(super) fn measure(site: &Site<'_>, layout: Layout, scale: f64) -> Result<Mea
     })
 }
 
-async fn create(ring: &Ring, connector: &Connector, partitions: u64) -> Result<(), AnyError> {
+async fn create(ring: &Ring, connector: &Connector, partitions: u64) -> Result<()> {
     let new = NewTopics {
         names: vec![TOPIC.to_owned()],
         partitions: i32::try_from(partitions)?,
@@ -121,7 +119,7 @@ async fn create(ring: &Ring, connector: &Connector, partitions: u64) -> Result<(
     Ok(())
 }
 
-fn fill(cluster: &mut Cluster<'_>, workload: &Workload, bytes: f64) -> Result<Outcome, String> {
+fn fill(cluster: &mut Cluster<'_>, workload: &Workload, bytes: f64) -> Result<Outcome> {
     let bytes = bytes.min(cluster.site.usable_bytes() as f64 * FILL_SHARE);
     let records = to_whole((bytes / f64::from(workload.message_size)).ceil());
     let workload = Workload {
@@ -131,20 +129,16 @@ fn fill(cluster: &mut Cluster<'_>, workload: &Workload, bytes: f64) -> Result<Ou
     load::run(cluster, &workload, Some(clock::monotonic() + FILL_TIME_MAX))
 }
 
-fn kill_under_load(
-    cluster: &mut Cluster<'_>,
-    workload: &Workload,
-    scale: f64,
-) -> Result<Killed, String> {
+fn kill_under_load(cluster: &mut Cluster<'_>, workload: &Workload, scale: f64) -> Result<Killed> {
     let site = cluster.site;
     let options = RunOptions {
         give_up: Duration::ZERO,
         ..cluster.options()
     };
-    let (setup, target, _) = setup::prepare(workload, &options).map_err(|why| why.to_string())?;
+    let (setup, target, _) = setup::prepare(workload, &options)?;
     let (run, topic, starts) = (setup.run, setup.topics[0].clone(), setup.ends[0].clone());
     let kill_at = clock::monotonic() + LOAD_TIME.mul_f64(scale.max(0.25));
-    let mut running = Err("the load ended before the broker was killed".to_owned());
+    let mut running = Err(anyhow!("the load ended before the broker was killed"));
     let kill_when_due = || {
         let is_due = clock::monotonic() >= kill_at || load::must_stop(site);
         if is_due {
@@ -162,12 +156,12 @@ fn kill_under_load(
         run,
         topic,
         starts,
-        outcome: outcome.map_err(|error| error.to_string())?,
+        outcome: outcome?,
     })
 }
 
 /// Writes one record to partition 0 and reads it.
-async fn probe(ring: &Ring, connector: &Connector, topic: &Topic) -> Result<(), AnyError> {
+async fn probe(ring: &Ring, connector: &Connector, topic: &Topic) -> Result<()> {
     let mut connection = connector.open_any(ring).await?;
     let offset = write_record(&mut connection, topic).await?;
     let request = FetchRequest {
@@ -187,15 +181,15 @@ async fn probe(ring: &Ring, connector: &Connector, topic: &Topic) -> Result<(), 
     };
     let topics = connection.call(&request).await?.responses;
     let read = topics.iter().flat_map(|topic| &topic.partitions).next();
-    let read = read.ok_or("the Fetch response is empty")?;
+    let read = read.context("the Fetch response is empty")?;
     ResponseError::check(read.error_code)?;
     let records = read.records.as_ref().filter(|records| !records.is_empty());
-    records.ok_or("the record was written, but cannot be read")?;
+    records.context("the record was written, but cannot be read")?;
     Ok(())
 }
 
 /// Returns the record's offset.
-async fn write_record(connection: &mut Connection, topic: &Topic) -> Result<i64, AnyError> {
+async fn write_record(connection: &mut Connection, topic: &Topic) -> Result<i64> {
     let mut batch = BatchBuilder::new(BatchOptions::default());
     batch.append(clock::now_ms(), None, Some(b"ready"), &[]);
     let request = ProduceRequest {
@@ -213,25 +207,24 @@ async fn write_record(connection: &mut Connection, topic: &Topic) -> Result<i64,
     };
     let topics = connection.call(&request).await?.responses;
     let mut partitions = topics.iter().flat_map(|topic| &topic.partition_responses);
-    let written = partitions.next().ok_or("the Produce response is empty")?;
+    let written = partitions.next().context("the Produce response is empty")?;
     ResponseError::check(written.error_code)?;
     Ok(written.base_offset)
 }
 
 /// Checks that each log still reaches the end of the fill, and reads back the killed load.
-fn verify(cluster: &Cluster<'_>, killed: &Killed) -> Result<(), String> {
+fn verify(cluster: &Cluster<'_>, killed: &Killed) -> Result<()> {
     let options = cluster.options();
     let reading = Workload {
         producers_per_topic: 0,
         subscriptions_per_topic: 1,
         ..killed.outcome.workload.clone()
     };
-    let prepared = setup::prepare(&reading, &options);
-    let (mut setup, target, _) = prepared.map_err(|error| error.to_string())?;
+    let (mut setup, target, _) = setup::prepare(&reading, &options)?;
     let ends = killed.starts.iter().zip(&setup.ends[0]);
     let lost: i64 = ends.map(|(before, after)| (before - after).max(0)).sum();
     if lost > 0 {
-        return Err(format!("{lost} records were acknowledged and lost"));
+        bail!("{lost} records were acknowledged and lost");
     }
     setup.run = killed.run;
     setup.starts[0].clone_from(&killed.starts);
@@ -246,5 +239,5 @@ fn verify(cluster: &Cluster<'_>, killed: &Killed) -> Result<(), String> {
         expected,
     );
     site.check_interrupted()?;
-    load::check(&read.map_err(|error| error.to_string())?)
+    load::check(&read?)
 }

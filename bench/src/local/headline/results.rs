@@ -1,5 +1,6 @@
 //! The results of `headline`, beside the published figures. Pure.
 
+use anyhow::Result;
 use clap::ValueEnum as _;
 use serde::Serialize;
 
@@ -132,7 +133,7 @@ impl Results {
         &mut self,
         step: Step,
         layout: Layout,
-        measured: Result<Measured, String>,
+        measured: Result<Measured>,
     ) -> Vec<String> {
         let (result, values) = StepResult::new(step, layout, measured);
         let published = published::rows();
@@ -161,7 +162,7 @@ impl Results {
         &mut self,
         version: String,
         layout: Layout,
-        measured: Result<Measured, String>,
+        measured: Result<Measured>,
     ) {
         let (step, values) = StepResult::new(Step::Capacity, layout, measured);
         let figures = self.figures.iter_mut();
@@ -260,8 +261,8 @@ impl Figure {
 
 impl StepResult {
     /// Also returns the step's values.
-    fn new(name: Step, layout: Layout, measured: Result<Measured, String>) -> (Self, Vec<f64>) {
-        let error = measured.as_ref().err().cloned();
+    fn new(name: Step, layout: Layout, measured: Result<Measured>) -> (Self, Vec<f64>) {
+        let error = measured.as_ref().err().map(ToString::to_string);
         let measured = measured.unwrap_or_default();
         let result = Self {
             name,
@@ -292,6 +293,8 @@ impl StepResult {
 
 #[cfg(test)]
 mod tests {
+    use anyhow::anyhow;
+
     use super::*;
 
     #[test]
@@ -315,7 +318,7 @@ mod tests {
         };
         results.add(Step::Small, layout, Ok(small));
         assert!(!results.has_failed());
-        results.add(Step::Recovery, layout, Err("3 records lost".to_owned()));
+        results.add(Step::Recovery, layout, Err(anyhow!("3 records lost")));
         assert!(results.has_failed());
         let text = results.to_text();
         for expected in [

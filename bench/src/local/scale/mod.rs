@@ -11,6 +11,8 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::sync::atomic::AtomicBool;
 
+use anyhow::{Result, anyhow};
+
 use super::figures::grouped;
 use super::layout::{Layout, counted};
 use super::progress::Progress;
@@ -26,10 +28,7 @@ const OVERHEAD_SECONDS: f64 = 6.0;
 /// A guess for a load that ends after a number of records.
 const UNTIMED_SECONDS: f64 = 10.0;
 
-pub(crate) fn run(
-    arguments: &ScaleArguments,
-    interrupted: &AtomicBool,
-) -> Result<ExitCode, String> {
+pub(crate) fn run(arguments: &ScaleArguments, interrupted: &AtomicBool) -> Result<ExitCode> {
     let cores = host::cores::count() as usize;
     let default = production::workload(cores, arguments.load.full)?;
     let (mut workload, _) = arguments.load.workload(default, &Settings::new())?;
@@ -37,7 +36,7 @@ pub(crate) fn run(
     let brokers = plan::adapt(&mut workload, arguments.brokers)?;
     let site = Site::open(&arguments.local, interrupted)?;
     if let Some(directory) = &arguments.report {
-        files::prepare(directory).map_err(|error| error.to_string())?;
+        files::prepare(directory)?;
     }
     let threads = arguments.local.threads;
     let layouts = plan::layouts(&workload, &arguments.shards, brokers, threads, cores);
@@ -71,7 +70,7 @@ fn sample(
     workload: &Workload,
     progress: &Progress,
     step: usize,
-) -> Result<Sample, String> {
+) -> Result<Sample> {
     let title = counted(layout.shards, "shard");
     let outcome = progress.during(step, &title, || load::measure(site, layout, workload));
     let sample = outcome.and_then(|outcome| Sample::new(&outcome, workload, layout));
@@ -91,14 +90,14 @@ fn expected_seconds(workload: &Workload) -> f64 {
     workload.warm_up().as_secs_f64() + measured + OVERHEAD_SECONDS
 }
 
-fn write_report(directory: &Path, results: &Results) -> Result<(), String> {
+fn write_report(directory: &Path, results: &Results) -> Result<()> {
     let page = directory.join("scale.html");
     let json = directory.join("scale.json");
     for (path, content) in [
         (&json, super::to_json(results)?),
         (&page, html::page(results)),
     ] {
-        fs::write(path, content).map_err(|error| format!("{}: {error}", path.display()))?;
+        fs::write(path, content).map_err(|error| anyhow!("{}: {error}", path.display()))?;
     }
     drop(writeln!(io::stderr(), "report: {}", page.display()));
     Ok(())

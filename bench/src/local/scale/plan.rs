@@ -1,32 +1,32 @@
 //! Decides which clusters a scaling run starts, and whether they can run its workload. Pure.
 
+use anyhow::{Result, bail};
+
 use crate::arguments::BROKERS_MAX;
 use crate::local::layout::{self, Layout};
 use crate::workload::Workload;
 use crate::workload::arrivals::Arrivals;
 
 /// Makes a workload without a rate a closed loop, and returns the number of brokers.
-pub(super) fn adapt(workload: &mut Workload, brokers: Option<usize>) -> Result<usize, String> {
+pub(super) fn adapt(workload: &mut Workload, brokers: Option<usize>) -> Result<usize> {
     let name = &workload.name;
     if let Some(protocol) = &workload.security_protocol {
-        return Err(format!(
+        bail!(
             "{name} needs {protocol}, but `scale` starts brokers without TLS or SASL: choose \
              another preset, or use `run --command-config FILE` with a secured cluster"
-        ));
+        );
     }
     if !workload.existing_topics.is_empty() || workload.producers() == 0 {
-        return Err(
-            "`scale` starts empty brokers: it needs producers, and takes no --topic".into(),
-        );
+        bail!("`scale` starts empty brokers: it needs producers, and takes no --topic");
     }
     let replicas = workload.replication_factor.unwrap_or(1);
     let replicas = usize::try_from(replicas).unwrap_or(1).max(1);
     let brokers = brokers.unwrap_or_else(|| replicas.min(BROKERS_MAX));
     if brokers < replicas {
-        return Err(format!(
+        bail!(
             "{name} has {replicas} replicas, more than the brokers: add --replication-factor \
              {brokers}"
-        ));
+        );
     }
     if workload.producer_rate == 0.0 {
         workload.arrivals = Arrivals::Closed;
@@ -68,21 +68,31 @@ mod tests {
     #[test]
     fn there_are_as_many_brokers_as_replicas() {
         let mut workload = presets::find("production-throughput", false).unwrap();
-        assert_eq!(adapt(&mut workload, None), Ok(3));
-        assert_eq!(adapt(&mut workload, Some(5)), Ok(5));
-        let error = adapt(&mut workload, Some(1)).unwrap_err();
+        assert_eq!(adapt(&mut workload, None).unwrap(), 3);
+        assert_eq!(adapt(&mut workload, Some(5)).unwrap(), 5);
+        let error = adapt(&mut workload, Some(1)).unwrap_err().to_string();
         assert!(error.contains("--replication-factor 1"), "{error}");
         let mut without_rate = Workload::default();
-        assert_eq!(adapt(&mut without_rate, None), Ok(1));
+        assert_eq!(adapt(&mut without_rate, None).unwrap(), 1);
         assert!(without_rate.is_closed());
     }
 
     #[test]
     fn workloads_that_need_another_cluster_are_rejected() {
         let mut secured = presets::find("production-tls", false).unwrap();
-        assert!(adapt(&mut secured, None).unwrap_err().contains("SASL_SSL"));
+        assert!(
+            adapt(&mut secured, None)
+                .unwrap_err()
+                .to_string()
+                .contains("SASL_SSL")
+        );
         let mut existing = Workload::parse("existingTopics: [orders]").unwrap();
-        assert!(adapt(&mut existing, None).unwrap_err().contains("--topic"));
+        assert!(
+            adapt(&mut existing, None)
+                .unwrap_err()
+                .to_string()
+                .contains("--topic")
+        );
     }
 
     #[test]

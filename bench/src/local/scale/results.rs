@@ -1,5 +1,6 @@
 //! The results of a scaling run: medians, speed-up, efficiency, and what limited each row. Pure.
 
+use anyhow::Result;
 use serde::Serialize;
 
 use crate::local::figures::{broker_cpu_seconds, is_shortened, median, p99_ms};
@@ -71,11 +72,7 @@ pub(super) struct Results {
 }
 
 impl Sample {
-    pub(super) fn new(
-        outcome: &Outcome,
-        planned: &Workload,
-        layout: Layout,
-    ) -> Result<Self, String> {
+    pub(super) fn new(outcome: &Outcome, planned: &Workload, layout: Layout) -> Result<Self> {
         let cpu_seconds = broker_cpu_seconds(outcome)?;
         let written_bytes = outcome.broker.map_or(0, |cost| cost.written_bytes);
         Ok(Self {
@@ -155,7 +152,7 @@ impl Results {
         }
     }
 
-    pub(super) fn add(&mut self, layout: Layout, runs: Result<Vec<Sample>, String>) {
+    pub(super) fn add(&mut self, layout: Layout, runs: Result<Vec<Sample>>) {
         let median = runs.as_deref().ok().map(Sample::median);
         let own = median.map(|median| (layout, median));
         let base = self.measured().next().or(own);
@@ -169,7 +166,7 @@ impl Results {
             speed_up,
             efficiency: speed_up.zip(growth).map(|(gain, growth)| gain / growth),
             limits: median.map_or_else(Vec::new, |median| self.limits(layout, &median)),
-            error: runs.as_ref().err().cloned(),
+            error: runs.as_ref().err().map(ToString::to_string),
             runs: runs.unwrap_or_default(),
         });
     }
@@ -219,6 +216,8 @@ impl Results {
 
 #[cfg(test)]
 pub(super) mod tests {
+    use anyhow::anyhow;
+
     use super::*;
 
     /// Three brokers on 16 cores: a failed row, a busy one, a waiting one and a crowded one.
@@ -227,7 +226,7 @@ pub(super) mod tests {
         machine.environment.cores = 16;
         let mut results = Results::new(machine, Workload::parse(workload).unwrap(), 3);
         let layout = |shards| Layout::new(3, shards, None, 16);
-        results.add(layout(1), Err("broker 2 <stopped>".to_owned()));
+        results.add(layout(1), Err(anyhow!("broker 2 <stopped>")));
         for (shards, rate, shards_busy) in [(2, 1000.0, 0.9), (4, 1500.0, 0.4), (8, 500.0, 0.5)] {
             let run = |factor: f64| Sample {
                 records_per_second: rate * factor,

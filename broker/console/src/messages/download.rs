@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use admin::cluster::Cluster;
+use admin::cluster::offsets::LATEST;
+use admin::records::reader::Consumed;
 use anyhow::{Context as _, Result, ensure};
 use schemas::{Decoder, Subject};
 use serde::Deserialize;
-use tools::cluster::Cluster;
-use tools::cluster::offsets::LATEST;
-use tools::records::reader::Consumed;
 
 use super::reading::{BATCH_BYTES_MAX, read_offsets};
 use super::rendering::{decode_with_schema, has_all_headers};

@@ -11,12 +11,12 @@ mod rendering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use admin::cluster::offsets::{Offsets, Position};
+use admin::cluster::{Cluster, TopicPartition};
 use anyhow::{Result, ensure};
 use schemas::{Decoder, Decoding};
 use serde::Deserialize;
 use serde_json::Value;
-use tools::cluster::offsets::{Offsets, Position};
-use tools::cluster::{Cluster, TopicPartition};
 
 pub(crate) use self::download::Download;
 use self::rendering::Renderer;

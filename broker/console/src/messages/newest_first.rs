@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use admin::cluster::offsets::{EARLIEST, LATEST, Offsets, Position};
+use admin::cluster::{Cluster, TopicPartition};
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
-use tools::cluster::offsets::{EARLIEST, LATEST, Offsets, Position};
-use tools::cluster::{Cluster, TopicPartition};
 
 use super::merge::{Merge, Scanned};
 use super::reading::{FETCH_WAIT_MS, bounded_reader, read_offsets};

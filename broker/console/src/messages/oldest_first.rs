@@ -1,9 +1,9 @@
 //! A page of a search that goes forwards, partition by partition. Shell.
 
+use admin::cluster::offsets::{LATEST, Offsets};
+use admin::cluster::{Cluster, TopicPartition};
 use anyhow::Result;
 use serde_json::{Value, json};
-use tools::cluster::offsets::{LATEST, Offsets};
-use tools::cluster::{Cluster, TopicPartition};
 
 use super::reading::{FETCH_WAIT_MS, bounded_reader};
 use super::rendering::Renderer;

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use admin::cluster::Cluster;
+use admin::cluster::offsets::Offsets;
+use admin::records::reader::{Consumed, Reader};
 use anyhow::Result;
-use tools::cluster::Cluster;
-use tools::cluster::offsets::Offsets;
-use tools::records::reader::{Consumed, Reader};
 
 pub(super) const FETCH_WAIT_MS: u16 = 100;
 /// Limits a batch, because the console uses the broker's memory.

@@ -3,11 +3,11 @@
 
 use std::time::Duration;
 
+use admin::records::reader::Consumed;
 use anyhow::{Result, ensure};
 use runtime::clock;
 use schemas::{Decoded, Decoder, Decoding, Subject};
 use serde_json::{Value, json};
-use tools::records::reader::Consumed;
 
 use super::Search;
 

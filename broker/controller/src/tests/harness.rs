@@ -9,21 +9,14 @@ use bytes::Bytes;
 use metadata::delta::MetadataDelta;
 use metadata::image::{ClusterImage, NO_LEADER, PartitionImage, ResourceType};
 use metadata::records::MetadataRecord;
-use protocol::messages::alter_partition_reassignments_request::{
-    AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
+use protocol::messages::alter_partition_request::{PartitionData, TopicData};
+use protocol::messages::elect_leaders_request::TopicPartitions;
+use protocol::messages::metadata::{ConfigRecord, FeatureLevelRecord, TopicRecord};
+use protocol::messages::{
+    AlterPartitionReassignmentsRequest, AlterPartitionRequest, BrokerHeartbeatRequest,
+    BrokerHeartbeatResponse, BrokerRegistrationRequest, BrokerRegistrationResponse, BrokerState,
+    ElectLeadersRequest, ReassignablePartition, ReassignableTopic, alter_partition_response,
 };
-use protocol::messages::alter_partition_request::{
-    AlterPartitionRequest, BrokerState, PartitionData, TopicData,
-};
-use protocol::messages::alter_partition_response;
-use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
-use protocol::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
-use protocol::messages::broker_registration_request::BrokerRegistrationRequest;
-use protocol::messages::broker_registration_response::BrokerRegistrationResponse;
-use protocol::messages::elect_leaders_request::{ElectLeadersRequest, TopicPartitions};
-use protocol::messages::metadata::config_record::ConfigRecord;
-use protocol::messages::metadata::feature_level_record::FeatureLevelRecord;
-use protocol::messages::metadata::topic_record::TopicRecord;
 use protocol::types::Uuid;
 
 use crate::ControllerContext;

@@ -6,10 +6,9 @@ use metadata::delta::ImageChange;
 use metadata::difference::change_between;
 use metadata::image::TopicImage;
 use metadata::records::MetadataRecord;
-use protocol::messages::metadata::partition_change_record::PartitionChangeRecord;
-use protocol::messages::metadata::partition_record::PartitionRecord;
-use protocol::messages::metadata::remove_topic_record::RemoveTopicRecord;
-use protocol::messages::metadata::topic_record::TopicRecord;
+use protocol::messages::metadata::{
+    PartitionChangeRecord, PartitionRecord, RemoveTopicRecord, TopicRecord,
+};
 use protocol::types::Uuid;
 
 use crate::fixtures::{apply, cluster};

@@ -9,17 +9,12 @@ use metadata::describe_topic_partitions::describe_topic_partitions;
 use metadata::describe_topics::{DescribeContext, describe_topics, missing_topics};
 use metadata::image::{ClusterImage, LogPosition};
 use protocol::error_code::ErrorCode;
-use protocol::messages::create_topics_request::CreateTopicsRequest;
-use protocol::messages::describe_cluster_request::DescribeClusterRequest;
-use protocol::messages::describe_configs_request::{
-    DescribeConfigsRequest, DescribeConfigsResource,
+use protocol::messages::describe_topic_partitions_request::{Cursor, TopicRequest};
+use protocol::messages::metadata::{PartitionChangeRecord, RemoveTopicRecord};
+use protocol::messages::{
+    CreateTopicsRequest, DescribeClusterRequest, DescribeConfigsRequest, DescribeConfigsResource,
+    DescribeTopicPartitionsRequest, MetadataRequest, MetadataRequestTopic,
 };
-use protocol::messages::describe_topic_partitions_request::{
-    Cursor, DescribeTopicPartitionsRequest, TopicRequest,
-};
-use protocol::messages::metadata::partition_change_record::PartitionChangeRecord;
-use protocol::messages::metadata::remove_topic_record::RemoveTopicRecord;
-use protocol::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
 use protocol::types::Uuid;
 
 use crate::fixtures::{apply, cluster, settings, topic};

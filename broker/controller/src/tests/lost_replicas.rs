@@ -3,8 +3,9 @@
 use host::log_dir::withdrawn_id;
 use metadata::image::NO_LEADER;
 use metadata::image::directories::LOST;
+use protocol::messages::AssignReplicasToDirsRequest;
 use protocol::messages::assign_replicas_to_dirs_request::{
-    AssignReplicasToDirsRequest, DirectoryData, PartitionData, TopicData,
+    DirectoryData, PartitionData, TopicData,
 };
 use protocol::types::Uuid;
 

@@ -5,8 +5,9 @@ use std::time::Duration;
 use config::maintenance::MAINTENANCE_BROKERS;
 use metadata::image::{NO_LEADER, ResourceType};
 use protocol::error_code::ErrorCode;
+use protocol::messages::IncrementalAlterConfigsRequest;
 use protocol::messages::incremental_alter_configs_request::{
-    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
+    AlterConfigsResource, AlterableConfig,
 };
 
 use crate::configs::{APPEND, SUBTRACT, incremental_alter_configs};

@@ -16,18 +16,14 @@ use metadata::image::{ClusterImage, ConfigResource, LogPosition, ResourceType};
 use metadata::snapshot::image_records;
 use proptest::prelude::*;
 use protocol::error_code::ErrorCode;
-use protocol::messages::alter_configs_request::{self as alter, AlterConfigsRequest};
-use protocol::messages::broker_registration_request::BrokerRegistrationRequest;
-use protocol::messages::create_partitions_request::{
-    CreatePartitionsRequest, CreatePartitionsTopic,
-};
-use protocol::messages::create_topics_request::{
-    CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
-};
-use protocol::messages::create_topics_response::CreatableTopicResult;
-use protocol::messages::delete_topics_request::{DeleteTopicState, DeleteTopicsRequest};
 use protocol::messages::incremental_alter_configs_request::{
-    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
+    AlterConfigsResource, AlterableConfig,
+};
+use protocol::messages::{
+    AlterConfigsRequest, BrokerRegistrationRequest, CreatableReplicaAssignment, CreatableTopic,
+    CreatableTopicConfig, CreatableTopicResult, CreatePartitionsRequest, CreatePartitionsTopic,
+    CreateTopicsRequest, DeleteTopicState, DeleteTopicsRequest, IncrementalAlterConfigsRequest,
+    alter_configs_request as alter,
 };
 use protocol::types::Uuid;
 

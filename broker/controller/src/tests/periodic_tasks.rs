@@ -5,7 +5,7 @@ use std::time::Duration;
 use config::layers::Layers;
 use metadata::config_catalog::ConfigCatalog;
 use metadata::image::{NO_LEADER, ResourceType};
-use protocol::messages::metadata::config_record::ConfigRecord;
+use protocol::messages::metadata::ConfigRecord;
 
 use crate::broker_changes::fence_broker;
 use crate::fixtures::settings;

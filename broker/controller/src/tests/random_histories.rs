@@ -82,9 +82,7 @@ fn run(harness: &mut Harness, periodic_tasks: &mut PeriodicTasks, step: Step) {
         Step::Elect(index, kind) => drop(harness.elect(index, kind)),
         Step::Reassign(index, replicas) => drop(harness.reassign(index, replicas.as_deref())),
         Step::Unregister(id) => {
-            let request = protocol::messages::unregister_broker_request::UnregisterBrokerRequest {
-                broker_id: id,
-            };
+            let request = protocol::messages::UnregisterBrokerRequest { broker_id: id };
             let records = unregister_broker(&harness.image, &request, &settings()).0;
             harness.write(&records);
         }

@@ -6,17 +6,15 @@ use metadata::describe_cluster::describe_controllers;
 use metadata::image::NO_LEADER;
 use protocol::error_code::ErrorCode;
 use protocol::messages::alter_partition_request::PartitionData;
-use protocol::messages::assign_replicas_to_dirs_request::{
-    self, AssignReplicasToDirsRequest, DirectoryData,
-};
-use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
-use protocol::messages::broker_registration_request::BrokerRegistrationRequest;
-use protocol::messages::controller_registration_request::{self, ControllerRegistrationRequest};
-use protocol::messages::describe_cluster_request::DescribeClusterRequest;
+use protocol::messages::assign_replicas_to_dirs_request::{self, DirectoryData};
 use protocol::messages::incremental_alter_configs_request::{
-    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
+    AlterConfigsResource, AlterableConfig,
 };
-use protocol::messages::list_partition_reassignments_request::ListPartitionReassignmentsRequest;
+use protocol::messages::{
+    AssignReplicasToDirsRequest, BrokerHeartbeatRequest, BrokerRegistrationRequest,
+    ControllerRegistrationRequest, DescribeClusterRequest, IncrementalAlterConfigsRequest,
+    ListPartitionReassignmentsRequest, controller_registration_request,
+};
 use protocol::types::Uuid;
 
 use crate::broker_changes::{fence_broker, shut_down_local_broker};

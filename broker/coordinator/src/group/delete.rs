@@ -4,7 +4,7 @@
 use std::rc::Rc;
 
 use protocol::error_code::ErrorCode;
-use protocol::messages::coordinator::offset_commit_key::OffsetCommitKey;
+use protocol::messages::coordinator::OffsetCommitKey;
 
 use crate::group::consumer::fence;
 use crate::group::consumer::requests::of_group;

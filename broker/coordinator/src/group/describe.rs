@@ -3,8 +3,8 @@
 use std::ops::Bound;
 
 use protocol::error_code::ErrorCode;
+use protocol::messages::ListedGroup;
 use protocol::messages::describe_groups_response::DescribedGroup;
-use protocol::messages::list_groups_response::ListedGroup;
 use protocol::partition_id::PartitionId;
 
 use crate::group::consumer::embedded::PROTOCOL_TYPE;

@@ -18,12 +18,10 @@ use controller::topics::create_topics;
 use metadata::image::ClusterImage;
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
-use protocol::messages::create_topics_request::CreateTopicsRequest;
-use protocol::messages::delete_topics_request::DeleteTopicsRequest;
-use protocol::messages::heartbeat_request::HeartbeatRequest;
-use protocol::messages::join_group_response::JoinGroupResponse;
-use protocol::messages::leave_group_response::MemberResponse;
-use protocol::messages::sync_group_response::SyncGroupResponse;
+use protocol::messages::{
+    CreateTopicsRequest, DeleteTopicsRequest, HeartbeatRequest, JoinGroupResponse, MemberResponse,
+    SyncGroupResponse,
+};
 
 use crate::group::classic::delayed::{DelayedResponse, Token};
 use crate::group::classic::{ClassicGroup, JoinRequest, LeavingMember, Protocol, SyncRequest};

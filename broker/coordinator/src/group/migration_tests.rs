@@ -8,13 +8,11 @@ use metadata::image::ClusterImage;
 use protocol::api_error::ApiError;
 use protocol::codec::{Message, Writer};
 use protocol::error_code::ErrorCode;
-use protocol::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
-use protocol::messages::consumer_group_heartbeat_response::ConsumerGroupHeartbeatResponse;
-use protocol::messages::create_topics_request::CreateTopicsRequest;
-use protocol::messages::data::consumer_protocol_assignment::{
-    ConsumerProtocolAssignment, TopicPartition,
+use protocol::messages::data::consumer_protocol_assignment::TopicPartition;
+use protocol::messages::data::{ConsumerProtocolAssignment, ConsumerProtocolSubscription};
+use protocol::messages::{
+    ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, CreateTopicsRequest,
 };
-use protocol::messages::data::consumer_protocol_subscription::ConsumerProtocolSubscription;
 
 use crate::group::classic::{JoinRequest, Protocol, State};
 use crate::group::common::client::ClientInfo;

@@ -47,8 +47,7 @@ use std::time::Duration;
 use config::groups::GroupSettings;
 use foldhash::{HashMap, HashSet};
 use metadata::image::ClusterImage;
-use protocol::messages::coordinator::offset_commit_key::OffsetCommitKey;
-use protocol::messages::coordinator::offset_commit_value::OffsetCommitValue;
+use protocol::messages::coordinator::{OffsetCommitKey, OffsetCommitValue};
 
 use self::classic::ClassicGroup;
 use self::consumer::group::ConsumerGroup;

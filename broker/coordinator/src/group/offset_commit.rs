@@ -5,8 +5,7 @@ use std::sync::Arc;
 
 use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
-use protocol::messages::coordinator::offset_commit_key::OffsetCommitKey;
-use protocol::messages::coordinator::offset_commit_value::OffsetCommitValue;
+use protocol::messages::coordinator::{OffsetCommitKey, OffsetCommitValue};
 use protocol::types::Uuid;
 
 use crate::group::record::GroupRecord;

@@ -9,8 +9,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use metadata::image::ClusterImage;
-use protocol::messages::coordinator::offset_commit_key::OffsetCommitKey;
-use protocol::messages::coordinator::offset_commit_value::OffsetCommitValue;
+use protocol::messages::coordinator::{OffsetCommitKey, OffsetCommitValue};
 use protocol::types::Uuid;
 
 use crate::group::offsets::{CommittedOffset, NEVER};

@@ -4,11 +4,9 @@
 
 use bytes::Bytes;
 use protocol::codec::{DecodeError, Message, Reader};
-use protocol::messages::coordinator::group_metadata_key::GroupMetadataKey;
-use protocol::messages::coordinator::group_metadata_value::GroupMetadataValue;
-use protocol::messages::coordinator::legacy_offset_commit_key::LegacyOffsetCommitKey;
-use protocol::messages::coordinator::offset_commit_key::OffsetCommitKey;
-use protocol::messages::coordinator::offset_commit_value::OffsetCommitValue;
+use protocol::messages::coordinator::{
+    GroupMetadataKey, GroupMetadataValue, LegacyOffsetCommitKey, OffsetCommitKey, OffsetCommitValue,
+};
 
 use crate::codec::{TAGGED_VALUES_METADATA_VERSION, decode_value, versioned};
 use crate::group::consumer::records::{ConsumerRecord, is_consumer_key};

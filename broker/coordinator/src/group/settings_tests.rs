@@ -10,8 +10,8 @@ use config::layers::Layers;
 use controller::fixtures;
 use metadata::image::{ConfigResource, ResourceType};
 use protocol::error_code::ErrorCode;
-use protocol::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest as Request;
-use protocol::messages::metadata::config_record::ConfigRecord;
+use protocol::messages::ConsumerGroupHeartbeatRequest as Request;
+use protocol::messages::metadata::ConfigRecord;
 
 use crate::group::classic::JoinRequest;
 use crate::group::classic::requests::check_join;

@@ -25,8 +25,7 @@ macro_rules! stored_records {
             use bytes::Bytes;
             use protocol::codec::{DecodeError, Message, Reader};
             // The keys of all record types have one of these two layouts.
-            use protocol::messages::coordinator::share_group_member_metadata_key::ShareGroupMemberMetadataKey as MemberKey;
-            use protocol::messages::coordinator::share_group_metadata_key::ShareGroupMetadataKey as GroupKey;
+            use protocol::messages::coordinator::{ShareGroupMemberMetadataKey as MemberKey, ShareGroupMetadataKey as GroupKey};
             use $crate::machine::EncodedRecord;
             use $crate::codec::{decode_value, versioned};
             use $crate::group::record::GroupRecord;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 use protocol::error_code::ErrorCode;
-use protocol::messages::join_group_response::JoinGroupResponse;
+use protocol::messages::JoinGroupResponse;
 
 use crate::group::Kind;
 use crate::group::classic::delayed::DelayedResponse;

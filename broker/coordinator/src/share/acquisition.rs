@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use config::share_groups::DeliveryRules;
-use protocol::messages::share_fetch_response::AcquiredRecords;
+use protocol::messages::AcquiredRecords;
 
 /// A record with fewer deliveries is never throttled.
 const THROTTLED_FROM_MIN: i16 = 2;

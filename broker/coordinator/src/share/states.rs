@@ -12,10 +12,9 @@ use config::share_groups::ShareGroupSettings;
 use metadata::image::ClusterImage;
 use protocol::codec::{DecodeError, Message as _, Reader};
 use protocol::error_code::ErrorCode;
-use protocol::messages::coordinator::share_snapshot_key::ShareSnapshotKey;
-use protocol::messages::coordinator::share_snapshot_value::ShareSnapshotValue;
-use protocol::messages::coordinator::share_update_key::ShareUpdateKey;
-use protocol::messages::coordinator::share_update_value::{self, ShareUpdateValue};
+use protocol::messages::coordinator::{
+    ShareSnapshotKey, ShareSnapshotValue, ShareUpdateKey, ShareUpdateValue, share_update_value,
+};
 use protocol::partition_id::PartitionId;
 
 use crate::codec::{decode_value, versioned};

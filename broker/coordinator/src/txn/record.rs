@@ -2,10 +2,7 @@
 
 use bytes::Bytes;
 use protocol::codec::{DecodeError, Message, Reader};
-use protocol::messages::coordinator::transaction_log_key::TransactionLogKey;
-use protocol::messages::coordinator::transaction_log_value::{
-    PartitionsSchema, TransactionLogValue,
-};
+use protocol::messages::coordinator::{PartitionsSchema, TransactionLogKey, TransactionLogValue};
 
 use crate::codec::{TAGGED_VALUES_METADATA_VERSION, decode_value, versioned};
 use crate::machine::EncodedRecord;

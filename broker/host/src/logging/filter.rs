@@ -15,9 +15,20 @@ const CRATE_TARGETS: [(&str, &str); 7] = [
     ("millrace::security", "millrace_security"),
 ];
 
+/// Targets that filters may name from earlier releases, each with the module that now logs their lines.
+const MOVED_TARGETS: [(&str, &str); 2] = [
+    (
+        "tools::cli::cluster::auto_balance",
+        "operations::auto_balance",
+    ),
+    ("tools::scripts", "tools::kafka_scripts"),
+];
+
 /// Parses a list of `level` and `target=level`.
 pub(super) fn parse(filter: &str) -> Result<EnvFilter, ParseError> {
-    let mut directives = vec![filter.to_owned()];
+    // Of two directives for one target, the later one applies.
+    let mut directives = for_moved_targets(filter);
+    directives.push(filter.to_owned());
     for directive in filter.split(',') {
         for (logger, target) in CRATE_TARGETS {
             if let Some(rest) = directive.trim_start().strip_prefix(logger) {
@@ -26,6 +37,28 @@ pub(super) fn parse(filter: &str) -> Result<EnvFilter, ParseError> {
         }
     }
     EnvFilter::builder().parse(directives.join(","))
+}
+
+/// Repeats each directive that applied to a moved target, or to a module within it, for its present name.
+fn for_moved_targets(filter: &str) -> Vec<String> {
+    let mut given: Vec<_> = filter
+        .split(',')
+        .map(|directive| directive.split_once('=').unwrap_or((directive, "trace")))
+        .map(|(target, level)| (target.trim(), level))
+        .filter(|(target, _)| !target.is_empty())
+        .collect();
+    given.sort_by_key(|(target, _)| target.len());
+    let mut directives = Vec::new();
+    for (target, level) in given {
+        for (former, present) in MOVED_TARGETS {
+            if former.starts_with(target) {
+                directives.push(format!("{present}={level}"));
+            } else if let Some(rest) = target.strip_prefix(former) {
+                directives.push(format!("{present}{rest}={level}"));
+            }
+        }
+    }
+    directives
 }
 
 #[cfg(test)]
@@ -41,5 +74,28 @@ mod tests {
             assert!(!enabled!(target: "millrace_coordinator::group::classic", Level::WARN));
             assert!(!enabled!(target: "millrace_security", Level::INFO));
         });
+    }
+
+    #[test]
+    fn a_former_target_applies_to_the_module_that_has_moved() {
+        for (filter, logs_info) in [
+            ("info", true),
+            ("info,tools=warn", false),
+            ("warn,tools", true),
+            ("warn,tools::cli::cluster=info,tools=off", true),
+            (
+                "warn,tools::cli::cluster::auto_balance::internal_topics=info",
+                true,
+            ),
+            ("warn,tools::scripts=info", false),
+            ("warn,operations::auto_balance=info,tools=off", true),
+        ] {
+            let subscriber = tracing_subscriber::registry().with(super::parse(filter).unwrap());
+            let is_enabled = tracing::subscriber::with_default(
+                subscriber,
+                || enabled!(target: "operations::auto_balance::internal_topics", Level::INFO),
+            );
+            assert_eq!(is_enabled, logs_info, "{filter}");
+        }
     }
 }

@@ -182,7 +182,8 @@ impl Visit for JsonFields {
     }
 }
 
-/// Writes a JSON string, with its quotes.
+/// Writes a JSON string, with its quotes. Unlike `serde_json`, it also escapes the C1 controls, the line separators and
+/// the characters that change the direction of text.
 fn write_json_text(writer: &mut dyn fmt::Write, text: &str) -> fmt::Result {
     writer.write_char('"')?;
     for c in text.chars() {

@@ -11,6 +11,7 @@ use protocol::records::Compression;
 use protocol::types::Uuid;
 
 use crate::client_metrics::subscriptions::ClientSubscription;
+use crate::uuid::version_4;
 
 /// The maximum number of instances on one shard. The oldest is evicted first.
 const INSTANCES_MAX: usize = 16_384;
@@ -50,10 +51,8 @@ impl ClientInstances {
     /// Generates an id for a client that has none.
     pub fn new_id(&mut self) -> Uuid {
         self.ids_generated += 1;
-        let half = |part: u8| u128::from(self.random.hash_one((self.ids_generated, part)));
-        let bits = (half(0) << 64) | half(1);
-        // version 4, variant 2
-        Uuid::from_u128((bits & !(0xf << 76) & !(0x3 << 62)) | (0x4 << 76) | (0x2 << 62))
+        let half = |part: u8| self.random.hash_one((self.ids_generated, part));
+        version_4(half(0), half(1))
     }
 
     /// Records a `GetTelemetrySubscriptions` request.

@@ -1,6 +1,6 @@
 //! Validates the client software name and version in `ApiVersions`. Pure.
 
-use protocol::messages::api_versions_request::ApiVersionsRequest;
+use protocol::messages::ApiVersionsRequest;
 
 const NAMED_FROM_VERSION: i16 = 3;
 

@@ -22,7 +22,7 @@ use controller::{ControllerContext, ControllerSettings, Random};
 use metadata::delta::{ApplyError, MetadataDelta};
 use metadata::image::{ClusterImage, LogPosition};
 use metadata::records::MetadataRecord;
-use protocol::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
+use protocol::messages::BrokerHeartbeatResponse;
 use raft::{Batch, Position};
 use runtime::clock;
 

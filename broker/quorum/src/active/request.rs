@@ -23,39 +23,18 @@ use controller::{ControllerContext, Outcome, Random};
 use metadata::image::ClusterImage;
 use protocol::api_key::ApiKey;
 use protocol::codec::Request;
-use protocol::messages::add_raft_voter_request::AddRaftVoterRequest;
-use protocol::messages::allocate_producer_ids_request::AllocateProducerIdsRequest;
-use protocol::messages::alter_client_quotas_request::AlterClientQuotasRequest;
-use protocol::messages::alter_configs_request::AlterConfigsRequest;
-use protocol::messages::alter_partition_reassignments_request::AlterPartitionReassignmentsRequest;
-use protocol::messages::alter_partition_request::AlterPartitionRequest;
-use protocol::messages::alter_user_scram_credentials_request::AlterUserScramCredentialsRequest;
-use protocol::messages::assign_replicas_to_dirs_request::AssignReplicasToDirsRequest;
-use protocol::messages::begin_quorum_epoch_request::BeginQuorumEpochRequest;
-use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
-use protocol::messages::broker_registration_request::BrokerRegistrationRequest;
-use protocol::messages::controller_registration_request::ControllerRegistrationRequest;
-use protocol::messages::create_acls_request::CreateAclsRequest;
-use protocol::messages::create_delegation_token_request::CreateDelegationTokenRequest;
-use protocol::messages::create_partitions_request::CreatePartitionsRequest;
-use protocol::messages::create_topics_request::CreateTopicsRequest;
-use protocol::messages::delete_acls_request::DeleteAclsRequest;
-use protocol::messages::delete_topics_request::DeleteTopicsRequest;
-use protocol::messages::describe_quorum_request::DescribeQuorumRequest;
-use protocol::messages::elect_leaders_request::ElectLeadersRequest;
-use protocol::messages::end_quorum_epoch_request::EndQuorumEpochRequest;
-use protocol::messages::expire_delegation_token_request::ExpireDelegationTokenRequest;
-use protocol::messages::fetch_request::FetchRequest;
-use protocol::messages::fetch_snapshot_request::FetchSnapshotRequest;
-use protocol::messages::incremental_alter_configs_request::IncrementalAlterConfigsRequest;
-use protocol::messages::list_partition_reassignments_request::ListPartitionReassignmentsRequest;
-use protocol::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
-use protocol::messages::renew_delegation_token_request::RenewDelegationTokenRequest;
-use protocol::messages::unregister_broker_request::UnregisterBrokerRequest;
-use protocol::messages::unregister_controller_request::UnregisterControllerRequest;
-use protocol::messages::update_features_request::UpdateFeaturesRequest;
-use protocol::messages::update_raft_voter_request::UpdateRaftVoterRequest;
-use protocol::messages::vote_request::VoteRequest;
+use protocol::messages::{
+    AddRaftVoterRequest, AllocateProducerIdsRequest, AlterClientQuotasRequest, AlterConfigsRequest,
+    AlterPartitionReassignmentsRequest, AlterPartitionRequest, AlterUserScramCredentialsRequest,
+    AssignReplicasToDirsRequest, BeginQuorumEpochRequest, BrokerHeartbeatRequest,
+    BrokerRegistrationRequest, ControllerRegistrationRequest, CreateAclsRequest,
+    CreateDelegationTokenRequest, CreatePartitionsRequest, CreateTopicsRequest, DeleteAclsRequest,
+    DeleteTopicsRequest, DescribeQuorumRequest, ElectLeadersRequest, EndQuorumEpochRequest,
+    ExpireDelegationTokenRequest, FetchRequest, FetchSnapshotRequest,
+    IncrementalAlterConfigsRequest, ListPartitionReassignmentsRequest, RemoveRaftVoterRequest,
+    RenewDelegationTokenRequest, UnregisterBrokerRequest, UnregisterControllerRequest,
+    UpdateFeaturesRequest, UpdateRaftVoterRequest, VoteRequest,
+};
 
 /// A request of an API that the controller handles.
 pub trait ControllerApi: Request {

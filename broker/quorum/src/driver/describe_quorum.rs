@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use metadata::image::{ClusterImage, METADATA_TOPIC};
 use protocol::error_code::ErrorCode;
-use protocol::messages::describe_quorum_request::DescribeQuorumRequest;
 use protocol::messages::describe_quorum_response::{
-    DescribeQuorumResponse, Listener, Node, PartitionData, ReplicaState, TopicData,
+    Listener, PartitionData, ReplicaState, TopicData,
 };
+use protocol::messages::{DescribeQuorumRequest, DescribeQuorumResponse, Node};
 use protocol::types::Uuid;
 use raft::{Progress, ReplicaKey, Status, Voter};
 

@@ -6,11 +6,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use protocol::error_code::ErrorCode;
-use protocol::messages::begin_quorum_epoch_response::BeginQuorumEpochResponse;
-use protocol::messages::end_quorum_epoch_response::EndQuorumEpochResponse;
-use protocol::messages::fetch_response::FetchResponse;
-use protocol::messages::fetch_snapshot_response::FetchSnapshotResponse;
-use protocol::messages::vote_response::VoteResponse;
+use protocol::messages::{
+    BeginQuorumEpochResponse, EndQuorumEpochResponse, FetchResponse, FetchSnapshotResponse,
+    VoteResponse,
+};
 use raft::{Input, Outcome, Snapshot};
 
 use crate::active::call::{ControllerCall, Reply};

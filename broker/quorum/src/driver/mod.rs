@@ -30,7 +30,7 @@ use metadata::delta::ApplyError;
 use metadata::image::LogPosition;
 use metadata::records::MetadataRecord;
 use metadata::snapshot::image_records;
-use protocol::messages::metadata::abort_transaction_record::AbortTransactionRecord;
+use protocol::messages::metadata::AbortTransactionRecord;
 use protocol::types::Uuid;
 use raft::{
     Batch, EpochState, Input, Node, Output, Position, Quorum, RecoveryError, RoleKind, Snapshot,

@@ -16,6 +16,7 @@ use host::random::random_source;
 use metadata::delta;
 use metadata::image::{ClusterImage, directories};
 use metadata::records::MetadataRecord;
+use metadata::uuid::{random_id, version_4};
 use protocol::types::Uuid;
 use raft::{Batch, Node, Quorum, RandomSource, RecoveredState, Snapshot, Voter};
 use runtime::clock;
@@ -212,9 +213,9 @@ fn cluster_id_of(configured: &[ControllerAddress]) -> Option<String> {
     let text = voters.join(",");
     let half = |seed: u64| {
         let state = foldhash::fast::FixedState::with_seed(seed);
-        u128::from(state.hash_one(text.as_bytes()))
+        state.hash_one(text.as_bytes())
     };
-    Some(version_4((half(1) << 64) | half(2)).to_string())
+    Some(version_4(half(1), half(2)).to_string())
 }
 
 /// The topics that these batches delete. Their remaining files may be removed.
@@ -352,20 +353,6 @@ pub(crate) fn recover_quorums(
         0 => (configured.clone(), configured),
         _ => (configured, snapshot_quorum),
     })
-}
-
-pub fn random_id(random: &mut impl FnMut() -> u64) -> Uuid {
-    loop {
-        let id = version_4((u128::from(random()) << 64) | u128::from(random()));
-        if !id.to_string().starts_with('-') {
-            return id;
-        }
-    }
-}
-
-/// Sets the version and variant bits of a random (version 4) UUID.
-fn version_4(bits: u128) -> Uuid {
-    Uuid::from_u128((bits & !(0xf << 76) & !(0x3 << 62)) | (0x4 << 76) | (0x2 << 62))
 }
 
 struct RandomFn<F>(F);

@@ -3,12 +3,10 @@
 
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
-use protocol::messages::add_raft_voter_request::AddRaftVoterRequest;
-use protocol::messages::add_raft_voter_response::AddRaftVoterResponse;
-use protocol::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
-use protocol::messages::remove_raft_voter_response::RemoveRaftVoterResponse;
-use protocol::messages::update_raft_voter_request::UpdateRaftVoterRequest;
-use protocol::messages::update_raft_voter_response::{CurrentLeader, UpdateRaftVoterResponse};
+use protocol::messages::{
+    AddRaftVoterRequest, AddRaftVoterResponse, CurrentLeader, RemoveRaftVoterRequest,
+    RemoveRaftVoterResponse, UpdateRaftVoterRequest, UpdateRaftVoterResponse,
+};
 use protocol::types::Uuid;
 use raft::{ChangeError, Endpoint, EpochState, ReplicaKey, Voter, VoterSet};
 

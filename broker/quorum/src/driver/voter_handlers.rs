@@ -5,10 +5,9 @@ use std::time::Duration;
 
 use controller::features;
 use protocol::api_error::ApiError;
-use protocol::messages::add_raft_voter_request::AddRaftVoterRequest;
-use protocol::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
-use protocol::messages::update_features_response::UpdateFeaturesResponse;
-use protocol::messages::update_raft_voter_request::UpdateRaftVoterRequest;
+use protocol::messages::{
+    AddRaftVoterRequest, RemoveRaftVoterRequest, UpdateFeaturesResponse, UpdateRaftVoterRequest,
+};
 use raft::{ChangeError, ChangeResult, Input, Quorum, Voter, VoterChange};
 
 use crate::active::call::{ControllerCall, Reply};

@@ -144,7 +144,7 @@ fn is_metadata_version(record: &MetadataRecord) -> bool {
 mod tests {
     use std::sync::Arc;
 
-    use protocol::messages::metadata::feature_level_record::FeatureLevelRecord;
+    use protocol::messages::metadata::FeatureLevelRecord;
     use protocol::types::Uuid;
     use raft::VoterSet;
 

@@ -139,7 +139,7 @@ fn configured_voter(id: i32, address: &ControllerAddress, listener: &str) -> Vot
 #[cfg(test)]
 mod tests {
     use metadata::image::BrokerEndpoint;
-    use protocol::messages::metadata::feature_level_record::FeatureLevelRecord;
+    use protocol::messages::metadata::FeatureLevelRecord;
     use protocol::types::Uuid;
 
     use super::*;

@@ -13,7 +13,7 @@ use config::Settings;
 use config::effective::Listener;
 use host::resolver::resolve;
 use metadata::image::{BrokerImage, ClusterImage};
-use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
+use protocol::messages::BrokerHeartbeatRequest;
 use protocol::messages::broker_registration_request::Feature;
 
 use crate::active::BrokerIdAndEpoch;

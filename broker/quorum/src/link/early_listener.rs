@@ -22,13 +22,10 @@ use protocol::api_key::ApiKey;
 use protocol::codec::{Message as _, Reader, Request};
 use protocol::error_code::ErrorCode;
 use protocol::frame::RequestHeader;
-use protocol::messages::api_versions_request::ApiVersionsRequest;
-use protocol::messages::api_versions_response::{ApiVersion, ApiVersionsResponse};
-use protocol::messages::begin_quorum_epoch_request::BeginQuorumEpochRequest;
-use protocol::messages::end_quorum_epoch_request::EndQuorumEpochRequest;
-use protocol::messages::fetch_request::FetchRequest;
-use protocol::messages::fetch_snapshot_request::FetchSnapshotRequest;
-use protocol::messages::vote_request::VoteRequest;
+use protocol::messages::{
+    ApiVersion, ApiVersionsRequest, ApiVersionsResponse, BeginQuorumEpochRequest,
+    EndQuorumEpochRequest, FetchRequest, FetchSnapshotRequest, VoteRequest,
+};
 use runtime::clock;
 use runtime::ring::{AcceptStream, Listener, Ring, Socket};
 use runtime::tasks::{self, Task};

@@ -7,8 +7,7 @@ use bytes::Bytes;
 use protocol::codec::{DecodeError, Message as _, Reader, Request, Writer};
 use protocol::error_code::ErrorCode;
 use protocol::frame::{RequestHeader, ResponseHeader};
-use protocol::messages::envelope_request::EnvelopeRequest;
-use protocol::messages::envelope_response::EnvelopeResponse;
+use protocol::messages::{EnvelopeRequest, EnvelopeResponse};
 use security::principal::Requester;
 
 #[derive(Debug, thiserror::Error)]
@@ -69,8 +68,7 @@ pub(super) fn unwrap<R: Request>(
 
 #[cfg(test)]
 mod tests {
-    use protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
-    use protocol::messages::create_topics_response::CreateTopicsResponse;
+    use protocol::messages::{CreatableTopic, CreateTopicsRequest, CreateTopicsResponse};
     use security::principal::{Caller, Principal};
 
     use super::*;

@@ -11,10 +11,8 @@ use futures_lite::future;
 use metadata::image::METADATA_TOPIC;
 use protocol::codec::Request;
 use protocol::error_code::ErrorCode;
-use protocol::messages::describe_quorum_request::{
-    DescribeQuorumRequest, PartitionData, TopicData,
-};
-use protocol::messages::envelope_request::EnvelopeRequest;
+use protocol::messages::describe_quorum_request::{PartitionData, TopicData};
+use protocol::messages::{DescribeQuorumRequest, EnvelopeRequest};
 use runtime::{clock, tasks};
 use security::principal::Requester;
 

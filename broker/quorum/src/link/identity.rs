@@ -4,9 +4,9 @@ use std::path::Path;
 
 use host::log_dir::{LogDirs, ids};
 use host::random::random_source;
+use metadata::uuid::random_id;
 
 use super::JoinError;
-use crate::driver::startup::random_id;
 use crate::format::meta_properties::MetaProperties;
 
 /// The directory's identity, or a new one for an unused directory. Only reads.

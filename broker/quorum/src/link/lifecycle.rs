@@ -11,9 +11,9 @@ use futures_lite::future;
 use host::log_dir::{LogDir, LogDirs, ids};
 use host::logging::names::error_name;
 use protocol::error_code::ErrorCode;
-use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
-use protocol::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
-use protocol::messages::broker_registration_request::BrokerRegistrationRequest;
+use protocol::messages::{
+    BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerRegistrationRequest,
+};
 use protocol::types::Uuid;
 use runtime::{clock, tasks};
 

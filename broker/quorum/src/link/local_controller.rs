@@ -12,9 +12,7 @@ use host::logging::names::error_name;
 use metadata::image::{ClusterImage, KRAFT_VERSION};
 use metadata::records::CONTROLLER_REGISTRATION;
 use protocol::error_code::ErrorCode;
-use protocol::messages::api_versions_request::ApiVersionsRequest;
-use protocol::messages::controller_registration_request::ControllerRegistrationRequest;
-use protocol::messages::vote_request::VoteRequest;
+use protocol::messages::{ApiVersionsRequest, ControllerRegistrationRequest, VoteRequest};
 use runtime::tasks;
 
 use super::controllers::{

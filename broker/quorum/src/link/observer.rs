@@ -11,13 +11,12 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 use metadata::image::{LogPosition, METADATA_TOPIC, METADATA_TOPIC_ID};
 use protocol::error_code::ErrorCode;
-use protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic, ReplicaState};
-use protocol::messages::fetch_response::{FetchResponse, PartitionData};
-use protocol::messages::fetch_snapshot_request::{
-    FetchSnapshotRequest, PartitionSnapshot, SnapshotId, TopicSnapshot,
-};
-use protocol::messages::fetch_snapshot_response::{
-    FetchSnapshotResponse, PartitionSnapshot as SnapshotChunk,
+use protocol::messages::fetch_request::{FetchPartition, FetchTopic, ReplicaState};
+use protocol::messages::fetch_response::PartitionData;
+use protocol::messages::fetch_snapshot_request::{PartitionSnapshot, SnapshotId, TopicSnapshot};
+use protocol::messages::fetch_snapshot_response::PartitionSnapshot as SnapshotChunk;
+use protocol::messages::{
+    FetchRequest, FetchResponse, FetchSnapshotRequest, FetchSnapshotResponse,
 };
 use protocol::types::Uuid;
 use raft::Position;

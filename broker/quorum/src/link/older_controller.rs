@@ -1,7 +1,7 @@
 //! Keeps the meaning of a client's request that is forwarded to a controller with older API versions. Pure.
 
 use protocol::codec::{Reader, Request, Writer};
-use protocol::messages::update_features_response::UpdateFeaturesResponse;
+use protocol::messages::UpdateFeaturesResponse;
 
 /// The first version of `UpdateFeatures` whose response has no result for each feature.
 const NO_RESULTS_FROM_VERSION: i16 = 2;
@@ -40,8 +40,7 @@ pub(super) fn report_failed_update(response: &mut UpdateFeaturesResponse, versio
 
 #[cfg(test)]
 mod tests {
-    use protocol::messages::alter_partition_reassignments_request::AlterPartitionReassignmentsRequest;
-    use protocol::messages::update_features_response::UpdatableFeatureResult;
+    use protocol::messages::{AlterPartitionReassignmentsRequest, UpdatableFeatureResult};
 
     use super::*;
 

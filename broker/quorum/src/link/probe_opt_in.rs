@@ -4,7 +4,7 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use protocol::messages::broker_registration_request::BrokerRegistrationRequest;
+use protocol::messages::BrokerRegistrationRequest;
 use runtime::tasks;
 
 use super::controllers::{CallError, Transport};

@@ -3,12 +3,12 @@
 
 use controller::features;
 use metadata::image::BrokerEndpoint;
-use protocol::messages::api_versions_response::SupportedFeatureKey;
-use protocol::messages::broker_registration_request::{
-    BrokerRegistrationRequest, Feature, Listener,
-};
+use protocol::messages::broker_registration_request::{Feature, Listener};
 use protocol::messages::controller_registration_request::{
-    ControllerRegistrationRequest, Feature as ControllerFeature, Listener as ControllerListener,
+    Feature as ControllerFeature, Listener as ControllerListener,
+};
+use protocol::messages::{
+    BrokerRegistrationRequest, ControllerRegistrationRequest, SupportedFeatureKey,
 };
 use protocol::types::Uuid;
 

@@ -3,7 +3,7 @@
 use controller::features::SUPPORTED;
 use metadata::image::{ClusterImage, METADATA_VERSION};
 use protocol::error_code::ErrorCode;
-use protocol::messages::describe_acls_request::DescribeAclsRequest;
+use protocol::messages::DescribeAclsRequest;
 use protocol::releases;
 
 /// The states `MIGRATION` and `PRE_MIGRATION`, in which the active controller must also write to ZooKeeper.
@@ -147,9 +147,9 @@ pub(super) fn has_authorizer(error: i16) -> bool {
 mod tests {
     use controller::fixtures::{apply, cluster};
     use metadata::snapshot::image_records;
-    use protocol::messages::metadata::access_control_entry_record::AccessControlEntryRecord;
-    use protocol::messages::metadata::feature_level_record::FeatureLevelRecord;
-    use protocol::messages::metadata::zk_migration_state_record::ZkMigrationStateRecord;
+    use protocol::messages::metadata::{
+        AccessControlEntryRecord, FeatureLevelRecord, ZkMigrationStateRecord,
+    };
 
     use super::*;
 

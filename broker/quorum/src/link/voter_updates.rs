@@ -1,10 +1,9 @@
 //! Decides which voter request a controller must send to keep its endpoints up to date or to join the quorum
 //! automatically. Pure.
 
-use protocol::messages::add_raft_voter_request::{self, AddRaftVoterRequest};
-use protocol::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
-use protocol::messages::update_raft_voter_request::{
-    self, KRaftVersionFeature, UpdateRaftVoterRequest,
+use protocol::messages::{
+    AddRaftVoterRequest, KRaftVersionFeature, RemoveRaftVoterRequest, UpdateRaftVoterRequest,
+    add_raft_voter_request, update_raft_voter_request,
 };
 use raft::{Quorum, ReplicaKey, Voter};
 

@@ -173,8 +173,7 @@ impl Batch {
 pub(crate) mod tests {
     use proptest::prelude::*;
     use protocol::codec::Writer;
-    use protocol::messages::metadata::begin_transaction_record::BeginTransactionRecord;
-    use protocol::messages::metadata::no_op_record::NoOpRecord;
+    use protocol::messages::metadata::{BeginTransactionRecord, NoOpRecord};
     use protocol::records::{BatchBuilder, BatchOptions};
 
     use super::*;

@@ -215,8 +215,7 @@ fn is_change(entry: &Entry) -> bool {
 pub(crate) mod tests {
     use controller::fixtures::cluster;
     use metadata::snapshot::image_records;
-    use protocol::messages::metadata::feature_level_record::FeatureLevelRecord;
-    use protocol::messages::metadata::no_op_record::NoOpRecord;
+    use protocol::messages::metadata::{FeatureLevelRecord, NoOpRecord};
 
     use super::*;
     use crate::log::batches::split;

@@ -6,9 +6,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use metadata::image::BrokerEndpoint;
 use protocol::codec::{DecodeError, Message as _, Reader, Writer};
-use protocol::messages::data::voters_record::{
-    Endpoint as EndpointRecord, KRaftVersionFeature, Voter as VoterRecord, VotersRecord,
-};
+use protocol::messages::data::voters_record::Voter as VoterRecord;
+use protocol::messages::data::{Endpoint as EndpointRecord, KRaftVersionFeature, VotersRecord};
 use protocol::records::{BatchBuilder, BatchOptions, ControlRecord};
 use protocol::types::Uuid;
 use raft::{DirectoryId, Endpoint, Quorum, ReplicaKey, Voter, VoterSet};

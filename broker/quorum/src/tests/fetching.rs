@@ -9,11 +9,10 @@ use config::cluster::ControllerAddress;
 use controller::fixtures::topic;
 use metadata::image::{BrokerEndpoint, METADATA_TOPIC};
 use protocol::error_code::ErrorCode;
-use protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic, ReplicaState};
+use protocol::messages::fetch_request::{FetchPartition, FetchTopic, ReplicaState};
 use protocol::messages::fetch_response::PartitionData;
-use protocol::messages::fetch_snapshot_request::{
-    FetchSnapshotRequest, PartitionSnapshot, SnapshotId, TopicSnapshot,
-};
+use protocol::messages::fetch_snapshot_request::{PartitionSnapshot, SnapshotId, TopicSnapshot};
+use protocol::messages::{FetchRequest, FetchSnapshotRequest};
 use protocol::records::{BatchIter, ControlRecord, records_of};
 use protocol::types::Uuid;
 

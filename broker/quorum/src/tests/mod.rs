@@ -17,15 +17,16 @@ use config::layers::Layers;
 use controller::fixtures::{settings, topic};
 use host::random::random_source;
 use metadata::image::{BrokerEndpoint, ClusterImage};
-use protocol::messages::allocate_producer_ids_request::AllocateProducerIdsRequest;
-use protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
-use protocol::messages::delete_topics_request::DeleteTopicsRequest;
+use metadata::uuid::random_id;
+use protocol::messages::{
+    AllocateProducerIdsRequest, CreatableTopic, CreateTopicsRequest, DeleteTopicsRequest,
+};
 
 use crate::active::call::Reply;
 use crate::active::request::{ControlRequest, ControlResponse, ControllerApi as _};
 use crate::driver::QuorumEvent;
 use crate::driver::queue::ControlHandle;
-use crate::driver::startup::{ControlError, random_id};
+use crate::driver::startup::ControlError;
 use crate::driver::thread::{Control, ControlOptions};
 use crate::link::registration::{broker_registration, controller_registration};
 use crate::log::markers;

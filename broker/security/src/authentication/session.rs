@@ -15,12 +15,10 @@ use protocol::api_key::ApiKey;
 use protocol::codec::{Message as _, Reader, Request, Writer};
 use protocol::error_code::ErrorCode;
 use protocol::frame::{RequestHeader, ResponseHeader};
-use protocol::messages::api_versions_request::ApiVersionsRequest;
-use protocol::messages::api_versions_response::ApiVersionsResponse;
-use protocol::messages::sasl_authenticate_request::SaslAuthenticateRequest;
-use protocol::messages::sasl_authenticate_response::SaslAuthenticateResponse;
-use protocol::messages::sasl_handshake_request::SaslHandshakeRequest;
-use protocol::messages::sasl_handshake_response::SaslHandshakeResponse;
+use protocol::messages::{
+    ApiVersionsRequest, ApiVersionsResponse, SaslAuthenticateRequest, SaslAuthenticateResponse,
+    SaslHandshakeRequest, SaslHandshakeResponse,
+};
 use sasl::{Denied, Mechanism};
 
 use super::exchange::{AuthenticationContext, Identity, Progress, SaslExchange, kerberos_progress};

@@ -12,10 +12,9 @@ use config::listener_config::ListenerConfig;
 use metadata::image::ClusterImage;
 use protocol::codec::{Request, Writer};
 use protocol::frame::RequestHeader;
-use protocol::messages::api_versions_request::ApiVersionsRequest;
-use protocol::messages::metadata_request::MetadataRequest;
-use protocol::messages::sasl_authenticate_request::SaslAuthenticateRequest;
-use protocol::messages::sasl_handshake_request::SaslHandshakeRequest;
+use protocol::messages::{
+    ApiVersionsRequest, MetadataRequest, SaslAuthenticateRequest, SaslHandshakeRequest,
+};
 use sasl::Mechanism;
 use serde_json::{Value, json};
 

@@ -117,9 +117,7 @@ impl EncodedList {
 
 #[cfg(test)]
 mod tests {
-    use protocol::messages::describe_configs_response::{
-        DescribeConfigsResponse, DescribeConfigsResult,
-    };
+    use protocol::messages::{DescribeConfigsResponse, DescribeConfigsResult};
 
     use super::*;
 

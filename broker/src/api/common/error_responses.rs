@@ -6,42 +6,20 @@ use controller::acls::{create_acls_error, delete_acls_error};
 use protocol::api_error::ApiError;
 use protocol::codec::Request;
 use protocol::error_code::ErrorCode;
-use protocol::messages::alter_client_quotas_request::AlterClientQuotasRequest;
 use protocol::messages::alter_client_quotas_response::{EntityData, EntryData};
-use protocol::messages::alter_partition_reassignments_request::AlterPartitionReassignmentsRequest;
-use protocol::messages::alter_partition_reassignments_response::{
-    ReassignablePartitionResponse, ReassignableTopicResponse,
-};
-use protocol::messages::alter_replica_log_dirs_request::AlterReplicaLogDirsRequest;
-use protocol::messages::alter_replica_log_dirs_response::{
-    AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult,
-};
-use protocol::messages::alter_user_scram_credentials_request::AlterUserScramCredentialsRequest;
-use protocol::messages::alter_user_scram_credentials_response::AlterUserScramCredentialsResult;
-use protocol::messages::create_acls_request::CreateAclsRequest;
-use protocol::messages::delete_acls_request::DeleteAclsRequest;
-use protocol::messages::describe_client_quotas_request::DescribeClientQuotasRequest;
-use protocol::messages::describe_user_scram_credentials_request::DescribeUserScramCredentialsRequest;
-use protocol::messages::describe_user_scram_credentials_response::DescribeUserScramCredentialsResult;
-use protocol::messages::elect_leaders_request::ElectLeadersRequest;
-use protocol::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
-use protocol::messages::init_producer_id_request::InitProducerIdRequest;
-use protocol::messages::join_group_request::JoinGroupRequest;
-use protocol::messages::list_partition_reassignments_request::ListPartitionReassignmentsRequest;
-use protocol::messages::list_partition_reassignments_response::{
-    OngoingPartitionReassignment, OngoingTopicReassignment,
-};
-use protocol::messages::offset_commit_request::OffsetCommitRequest;
-use protocol::messages::offset_commit_response::{
-    OffsetCommitResponsePartition, OffsetCommitResponseTopic,
-};
-use protocol::messages::txn_offset_commit_request::TxnOffsetCommitRequest;
-use protocol::messages::txn_offset_commit_response::{
-    TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
-};
-use protocol::messages::write_txn_markers_request::WriteTxnMarkersRequest;
-use protocol::messages::write_txn_markers_response::{
-    WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
+use protocol::messages::elect_leaders_response::PartitionResult;
+use protocol::messages::{
+    AlterClientQuotasRequest, AlterPartitionReassignmentsRequest,
+    AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult, AlterReplicaLogDirsRequest,
+    AlterUserScramCredentialsRequest, AlterUserScramCredentialsResult, CreateAclsRequest,
+    DeleteAclsRequest, DescribeClientQuotasRequest, DescribeUserScramCredentialsRequest,
+    DescribeUserScramCredentialsResult, ElectLeadersRequest, InitProducerIdRequest,
+    JoinGroupRequest, ListPartitionReassignmentsRequest, OffsetCommitRequest,
+    OffsetCommitResponsePartition, OffsetCommitResponseTopic, OngoingPartitionReassignment,
+    OngoingTopicReassignment, ReassignablePartitionResponse, ReassignableTopicResponse,
+    ReplicaElectionResult, TxnOffsetCommitRequest, TxnOffsetCommitResponsePartition,
+    TxnOffsetCommitResponseTopic, WritableTxnMarkerPartitionResult, WritableTxnMarkerResult,
+    WritableTxnMarkerTopicResult, WriteTxnMarkersRequest,
 };
 
 use crate::api::common::error_codes::ErrorCodes;
@@ -52,8 +30,8 @@ pub(crate) trait ErrorResponse: Request<Response: ErrorCodes> {
 
 /// Implements `ErrorResponse` for responses with a top-level error code. `with` names the field for the error message.
 macro_rules! top_level_error {
-    ($($module:ident::$request:ident $(with $message:ident)?,)*) => {$(
-        impl ErrorResponse for protocol::messages::$module::$request {
+    ($($request:ident $(with $message:ident)?,)*) => {$(
+        impl ErrorResponse for protocol::messages::$request {
             fn error_response(self, error: ErrorCode) -> Self::Response {
                 Self::Response {
                     error_code: error.code(),
@@ -66,42 +44,42 @@ macro_rules! top_level_error {
 }
 
 top_level_error! {
-    add_offsets_to_txn_request::AddOffsetsToTxnRequest,
-    add_partitions_to_txn_request::AddPartitionsToTxnRequest,
-    add_raft_voter_request::AddRaftVoterRequest with error_message,
-    allocate_producer_ids_request::AllocateProducerIdsRequest,
-    alter_partition_request::AlterPartitionRequest,
-    assign_replicas_to_dirs_request::AssignReplicasToDirsRequest,
-    begin_quorum_epoch_request::BeginQuorumEpochRequest,
-    broker_heartbeat_request::BrokerHeartbeatRequest,
-    broker_registration_request::BrokerRegistrationRequest,
-    consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest,
-    controller_registration_request::ControllerRegistrationRequest with error_message,
-    create_delegation_token_request::CreateDelegationTokenRequest,
-    describe_acls_request::DescribeAclsRequest with error_message,
-    describe_cluster_request::DescribeClusterRequest with error_message,
-    describe_log_dirs_request::DescribeLogDirsRequest,
-    describe_quorum_request::DescribeQuorumRequest with error_message,
-    end_quorum_epoch_request::EndQuorumEpochRequest,
-    end_txn_request::EndTxnRequest,
-    envelope_request::EnvelopeRequest,
-    expire_delegation_token_request::ExpireDelegationTokenRequest,
-    fetch_request::FetchRequest,
-    fetch_snapshot_request::FetchSnapshotRequest,
-    heartbeat_request::HeartbeatRequest,
-    leave_group_request::LeaveGroupRequest,
-    list_config_resources_request::ListConfigResourcesRequest,
-    offset_delete_request::OffsetDeleteRequest,
-    remove_raft_voter_request::RemoveRaftVoterRequest with error_message,
-    renew_delegation_token_request::RenewDelegationTokenRequest,
-    share_acknowledge_request::ShareAcknowledgeRequest,
-    share_fetch_request::ShareFetchRequest,
-    sync_group_request::SyncGroupRequest,
-    unregister_broker_request::UnregisterBrokerRequest with error_message,
-    unregister_controller_request::UnregisterControllerRequest with error_message,
-    update_features_request::UpdateFeaturesRequest with error_message,
-    update_raft_voter_request::UpdateRaftVoterRequest,
-    vote_request::VoteRequest,
+    AddOffsetsToTxnRequest,
+    AddPartitionsToTxnRequest,
+    AddRaftVoterRequest with error_message,
+    AllocateProducerIdsRequest,
+    AlterPartitionRequest,
+    AssignReplicasToDirsRequest,
+    BeginQuorumEpochRequest,
+    BrokerHeartbeatRequest,
+    BrokerRegistrationRequest,
+    ConsumerGroupHeartbeatRequest,
+    ControllerRegistrationRequest with error_message,
+    CreateDelegationTokenRequest,
+    DescribeAclsRequest with error_message,
+    DescribeClusterRequest with error_message,
+    DescribeLogDirsRequest,
+    DescribeQuorumRequest with error_message,
+    EndQuorumEpochRequest,
+    EndTxnRequest,
+    EnvelopeRequest,
+    ExpireDelegationTokenRequest,
+    FetchRequest,
+    FetchSnapshotRequest,
+    HeartbeatRequest,
+    LeaveGroupRequest,
+    ListConfigResourcesRequest,
+    OffsetDeleteRequest,
+    RemoveRaftVoterRequest with error_message,
+    RenewDelegationTokenRequest,
+    ShareAcknowledgeRequest,
+    ShareFetchRequest,
+    SyncGroupRequest,
+    UnregisterBrokerRequest with error_message,
+    UnregisterControllerRequest with error_message,
+    UpdateFeaturesRequest with error_message,
+    UpdateRaftVoterRequest,
+    VoteRequest,
 }
 
 fn message_of(error: ErrorCode) -> Option<String> {

@@ -2,22 +2,21 @@
 
 use std::net::IpAddr;
 
+use metadata::uuid::version_4;
 use security::principal::java_host;
 
 use crate::shard::Shard;
 
 /// A random UUID as Java writes it.
 pub(crate) fn random_uuid(shard: &Shard) -> String {
-    let (high, low) = (shard.random(), shard.random());
-    let high = (high & !0xf000) | 0x4000;
-    let low = (low & !(0b11 << 62)) | (0b10 << 62);
+    let bits = version_4(shard.random(), shard.random()).to_u128();
     format!(
         "{:08x}-{:04x}-{:04x}-{:04x}-{:012x}",
-        high >> 32,
-        (high >> 16) & 0xffff,
-        high & 0xffff,
-        low >> 48,
-        low & 0xffff_ffff_ffff
+        bits >> 96,
+        (bits >> 80) & 0xffff,
+        (bits >> 64) & 0xffff,
+        (bits >> 48) & 0xffff,
+        bits & 0xffff_ffff_ffff
     )
 }
 

@@ -8,52 +8,22 @@ use metadata::acls::Operation::{
 };
 use protocol::api_key::ApiKey;
 use protocol::error_code::ErrorCode;
-use protocol::messages::add_offsets_to_txn_request::AddOffsetsToTxnRequest;
-use protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnRequest;
-use protocol::messages::add_raft_voter_request::AddRaftVoterRequest;
-use protocol::messages::allocate_producer_ids_request::AllocateProducerIdsRequest;
-use protocol::messages::alter_client_quotas_request::AlterClientQuotasRequest;
-use protocol::messages::alter_partition_reassignments_request::AlterPartitionReassignmentsRequest;
-use protocol::messages::alter_partition_request::AlterPartitionRequest;
-use protocol::messages::alter_replica_log_dirs_request::AlterReplicaLogDirsRequest;
-use protocol::messages::alter_user_scram_credentials_request::AlterUserScramCredentialsRequest;
-use protocol::messages::assign_replicas_to_dirs_request::AssignReplicasToDirsRequest;
-use protocol::messages::begin_quorum_epoch_request::BeginQuorumEpochRequest;
-use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
-use protocol::messages::broker_registration_request::BrokerRegistrationRequest;
-use protocol::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
-use protocol::messages::controller_registration_request::ControllerRegistrationRequest;
-use protocol::messages::create_acls_request::CreateAclsRequest;
-use protocol::messages::delete_acls_request::DeleteAclsRequest;
-use protocol::messages::describe_acls_request::DescribeAclsRequest;
-use protocol::messages::describe_client_quotas_request::DescribeClientQuotasRequest;
-use protocol::messages::describe_cluster_request::DescribeClusterRequest;
-use protocol::messages::describe_log_dirs_request::DescribeLogDirsRequest;
-use protocol::messages::describe_quorum_request::DescribeQuorumRequest;
-use protocol::messages::describe_user_scram_credentials_request::DescribeUserScramCredentialsRequest;
-use protocol::messages::elect_leaders_request::ElectLeadersRequest;
-use protocol::messages::end_quorum_epoch_request::EndQuorumEpochRequest;
-use protocol::messages::end_txn_request::EndTxnRequest;
-use protocol::messages::envelope_request::EnvelopeRequest;
-use protocol::messages::fetch_request::FetchRequest;
-use protocol::messages::fetch_snapshot_request::FetchSnapshotRequest;
-use protocol::messages::heartbeat_request::HeartbeatRequest;
-use protocol::messages::init_producer_id_request::InitProducerIdRequest;
-use protocol::messages::join_group_request::JoinGroupRequest;
-use protocol::messages::leave_group_request::LeaveGroupRequest;
-use protocol::messages::list_config_resources_request::ListConfigResourcesRequest;
-use protocol::messages::list_partition_reassignments_request::ListPartitionReassignmentsRequest;
-use protocol::messages::offset_commit_request::OffsetCommitRequest;
-use protocol::messages::offset_delete_request::OffsetDeleteRequest;
-use protocol::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
-use protocol::messages::sync_group_request::SyncGroupRequest;
-use protocol::messages::txn_offset_commit_request::TxnOffsetCommitRequest;
-use protocol::messages::unregister_broker_request::UnregisterBrokerRequest;
-use protocol::messages::unregister_controller_request::UnregisterControllerRequest;
-use protocol::messages::update_features_request::UpdateFeaturesRequest;
-use protocol::messages::update_raft_voter_request::UpdateRaftVoterRequest;
-use protocol::messages::vote_request::VoteRequest;
-use protocol::messages::write_txn_markers_request::WriteTxnMarkersRequest;
+use protocol::messages::{
+    AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, AddRaftVoterRequest,
+    AllocateProducerIdsRequest, AlterClientQuotasRequest, AlterPartitionReassignmentsRequest,
+    AlterPartitionRequest, AlterReplicaLogDirsRequest, AlterUserScramCredentialsRequest,
+    AssignReplicasToDirsRequest, BeginQuorumEpochRequest, BrokerHeartbeatRequest,
+    BrokerRegistrationRequest, ConsumerGroupHeartbeatRequest, ControllerRegistrationRequest,
+    CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest, DescribeClientQuotasRequest,
+    DescribeClusterRequest, DescribeLogDirsRequest, DescribeQuorumRequest,
+    DescribeUserScramCredentialsRequest, ElectLeadersRequest, EndQuorumEpochRequest, EndTxnRequest,
+    EnvelopeRequest, FetchRequest, FetchSnapshotRequest, HeartbeatRequest, InitProducerIdRequest,
+    JoinGroupRequest, LeaveGroupRequest, ListConfigResourcesRequest,
+    ListPartitionReassignmentsRequest, OffsetCommitRequest, OffsetDeleteRequest,
+    RemoveRaftVoterRequest, SyncGroupRequest, TxnOffsetCommitRequest, UnregisterBrokerRequest,
+    UnregisterControllerRequest, UpdateFeaturesRequest, UpdateRaftVoterRequest, VoteRequest,
+    WriteTxnMarkersRequest,
+};
 
 use crate::api::add_partitions_to_txn::BATCHED_FROM_VERSION;
 use crate::api::common::authorization::RequestAuthorizer;

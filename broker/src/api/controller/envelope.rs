@@ -11,9 +11,8 @@ use protocol::api_key::ApiKey;
 use protocol::codec::{Message as _, Reader};
 use protocol::error_code::ErrorCode;
 use protocol::frame::RequestHeader;
-use protocol::messages::data::default_principal_data::DefaultPrincipalData;
-use protocol::messages::envelope_request::EnvelopeRequest;
-use protocol::messages::envelope_response::EnvelopeResponse;
+use protocol::messages::data::DefaultPrincipalData;
+use protocol::messages::{EnvelopeRequest, EnvelopeResponse};
 use security::principal::{Caller, Principal};
 
 use crate::api::{Call, CloseReason, HandlerResult, Outcome};

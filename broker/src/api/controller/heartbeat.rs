@@ -7,7 +7,7 @@
 use std::rc::Rc;
 
 use protocol::error_code::ErrorCode;
-use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
+use protocol::messages::BrokerHeartbeatRequest;
 use quorum::active::BrokerIdAndEpoch;
 use quorum::link::dead_broker;
 

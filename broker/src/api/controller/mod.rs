@@ -6,27 +6,15 @@ mod heartbeat;
 mod registration;
 
 use protocol::api_key::ApiKey;
-use protocol::messages::add_raft_voter_request::AddRaftVoterRequest;
-use protocol::messages::allocate_producer_ids_request::AllocateProducerIdsRequest;
-use protocol::messages::alter_client_quotas_request::AlterClientQuotasRequest;
-use protocol::messages::alter_partition_reassignments_request::AlterPartitionReassignmentsRequest;
-use protocol::messages::alter_partition_request::AlterPartitionRequest;
-use protocol::messages::alter_user_scram_credentials_request::AlterUserScramCredentialsRequest;
-use protocol::messages::assign_replicas_to_dirs_request::AssignReplicasToDirsRequest;
-use protocol::messages::begin_quorum_epoch_request::BeginQuorumEpochRequest;
-use protocol::messages::controller_registration_request::ControllerRegistrationRequest;
-use protocol::messages::describe_quorum_request::DescribeQuorumRequest;
-use protocol::messages::elect_leaders_request::ElectLeadersRequest;
-use protocol::messages::end_quorum_epoch_request::EndQuorumEpochRequest;
-use protocol::messages::fetch_request::FetchRequest;
-use protocol::messages::fetch_snapshot_request::FetchSnapshotRequest;
-use protocol::messages::list_partition_reassignments_request::ListPartitionReassignmentsRequest;
-use protocol::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
-use protocol::messages::unregister_broker_request::UnregisterBrokerRequest;
-use protocol::messages::unregister_controller_request::UnregisterControllerRequest;
-use protocol::messages::update_features_request::UpdateFeaturesRequest;
-use protocol::messages::update_raft_voter_request::UpdateRaftVoterRequest;
-use protocol::messages::vote_request::VoteRequest;
+use protocol::messages::{
+    AddRaftVoterRequest, AllocateProducerIdsRequest, AlterClientQuotasRequest,
+    AlterPartitionReassignmentsRequest, AlterPartitionRequest, AlterUserScramCredentialsRequest,
+    AssignReplicasToDirsRequest, BeginQuorumEpochRequest, ControllerRegistrationRequest,
+    DescribeQuorumRequest, ElectLeadersRequest, EndQuorumEpochRequest, FetchRequest,
+    FetchSnapshotRequest, ListPartitionReassignmentsRequest, RemoveRaftVoterRequest,
+    UnregisterBrokerRequest, UnregisterControllerRequest, UpdateFeaturesRequest,
+    UpdateRaftVoterRequest, VoteRequest,
+};
 
 pub(crate) use self::heartbeat::check_if_dead;
 use super::{

@@ -5,7 +5,7 @@
 //! process can register without waiting.
 
 use metadata::image::BrokerImage;
-use protocol::messages::broker_registration_request::BrokerRegistrationRequest;
+use protocol::messages::BrokerRegistrationRequest;
 use quorum::active::BrokerIdAndEpoch;
 use quorum::link::dead_broker::shutdown_heartbeat;
 

@@ -1,12 +1,12 @@
 //! Builds the response to a fetch from memory slices and file ranges; nothing is copied. Shell.
 
+use admin::broker_status::Traffic;
 use protocol::addressing::{LeaderHint, TopicRef};
 use protocol::error_code::ErrorCode;
 use protocol::fetch::{FetchOutcome, FetchPiece, FetchRequest, FetchResponse};
 use protocol::partition_id::PartitionId;
 use storage::log::LogSlice;
 use storage::log::aborted::AbortedTransaction;
-use tools::broker_status::Traffic;
 
 use super::TOPIC_IDS_FROM_VERSION;
 use super::budget::Budget;

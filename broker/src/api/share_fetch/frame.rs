@@ -1,7 +1,8 @@
 //! Encodes a `ShareFetch` response around its records, which are sent from the log like those of a `Fetch`. Pure.
 
 use protocol::codec::Writer;
-use protocol::messages::share_fetch_response::{PartitionData, ShareFetchResponse};
+use protocol::messages::ShareFetchResponse;
+use protocol::messages::share_fetch_response::PartitionData;
 use storage::log::LogPart;
 
 use crate::net::response::{Part, Response};
@@ -82,9 +83,8 @@ fn encode_partition(writer: &mut Writer, partition: &PartitionData, records_byte
 mod tests {
     use bytes::Bytes;
     use protocol::codec::Message;
-    use protocol::messages::share_fetch_response::{
-        AcquiredRecords, LeaderIdAndEpoch, NodeEndpoint, ShareFetchableTopicResponse,
-    };
+    use protocol::messages::share_fetch_response::{LeaderIdAndEpoch, NodeEndpoint};
+    use protocol::messages::{AcquiredRecords, ShareFetchableTopicResponse};
 
     use super::*;
 

@@ -11,17 +11,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use admin::broker_status::Traffic;
 use config::share_groups::DeliveryRules;
 use coordinator::share::acknowledgement::{self, Acknowledgements};
 use coordinator::share::window::{AcquireLimits, Holder};
 use metadata::acls::Operation::Read;
 use protocol::addressing::TopicRef;
 use protocol::error_code::ErrorCode;
-use protocol::messages::share_acknowledge_request::ShareAcknowledgeRequest;
-use protocol::messages::share_fetch_request::ShareFetchRequest;
+use protocol::messages::{ShareAcknowledgeRequest, ShareFetchRequest};
 use protocol::partition_id::PartitionId;
 use runtime::{clock, tasks};
-use tools::broker_status::Traffic;
 
 use super::share_group::{MEMBER_ID_MAX, check_offered};
 use super::{Call, CloseReason, HandlerResult, Outcome};

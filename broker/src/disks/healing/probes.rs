@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use protocol::error_code::ErrorCode;
-use protocol::messages::offset_for_leader_epoch_request::{
+use protocol::messages::{
     OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
 };
 use runtime::{clock, tasks};

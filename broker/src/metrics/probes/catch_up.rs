@@ -60,8 +60,7 @@ mod tests {
     use metadata::delta;
     use metadata::image::directories::LOST;
     use metadata::records::MetadataRecord;
-    use protocol::messages::metadata::partition_record::PartitionRecord;
-    use protocol::messages::metadata::topic_record::TopicRecord;
+    use protocol::messages::metadata::{PartitionRecord, TopicRecord};
     use protocol::types::Uuid;
 
     use super::*;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use config::Settings;
 use controller::configs::MIN_ISR;
 use metadata::image::{BrokerImage, ClusterImage, ConfigResource, TopicImage};
-use tools::health::{Broker, BrokerState, Evidence, Quorum, Topic};
+use operations::health::{Broker, BrokerState, Evidence, Quorum, Topic};
 
 /// `settings` includes the dynamic broker configs.
 pub(in crate::metrics) fn min_isr_of(

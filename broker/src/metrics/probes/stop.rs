@@ -1,4 +1,4 @@
-//! Checks the other nodes for `/safe-to-stop`, in the same order as `tools::health::gather`: the brokers, then the
+//! Checks the other nodes for `/safe-to-stop`, in the same order as `operations::health::gather`: the brokers, then the
 //! quorum, then the metadata. Shell; runs on one shard.
 
 use std::collections::BTreeSet;
@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use config::Settings;
 use metadata::image::ClusterImage;
+use operations::health::{Obstacle, Quorum, QuorumCheck, Removal, obstacles_to};
 use protocol::api_key::ApiKey;
 use protocol::error_code::ErrorCode;
 use protocol::messages::describe_quorum_response::PartitionData;
 use runtime::{clock, tasks};
-use tools::health::{Obstacle, Quorum, QuorumCheck, Removal, obstacles_to};
 
 use super::evidence::evidence_of;
 use crate::replication::peers;

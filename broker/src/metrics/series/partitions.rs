@@ -5,8 +5,8 @@ use std::sync::Arc;
 use config::listeners::HostPort;
 use host::process_metrics::ProcessMetric;
 use metadata::image::{PartitionImage, TopicImage};
+use operations::health::{Condition, effective_min_isr, is_under_replicated};
 use protocol::partition_id::PartitionId;
-use tools::health::{Condition, effective_min_isr, is_under_replicated};
 
 use super::partition_label;
 use crate::metrics::exposition::Exposition;

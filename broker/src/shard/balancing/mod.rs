@@ -11,10 +11,10 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
+use admin::broker_status::Load;
 use metadata::image::TopicImage;
 use protocol::partition_id::PartitionId;
 use runtime::{clock, tasks};
-use tools::broker_status::Load;
 
 use self::history::History;
 use self::rules::{Cause, Move, Planner, Replica, ShardLoad};
@@ -102,7 +102,7 @@ async fn propose(shard: &Rc<Shard>, history: &mut History) -> BTreeMap<Cause, Mo
 
 /// The load of each shard, and the weights of the busiest partitions.
 fn loads(shard: &Shard, load: &Load) -> (Vec<ShardLoad>, BTreeMap<PartitionId, f64>) {
-    let of_shard = |load: &tools::broker_status::ShardLoad| ShardLoad {
+    let of_shard = |load: &admin::broker_status::ShardLoad| ShardLoad {
         busy: load.busy,
         weight: load.appended_per_second.weight(),
         busiest_replica: 0.0,

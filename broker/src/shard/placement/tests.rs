@@ -8,9 +8,7 @@ use fastrand::Rng;
 use metadata::delta::{ImageChange, MetadataDelta};
 use metadata::image::{ClusterImage, TopicImage};
 use metadata::records::MetadataRecord;
-use protocol::messages::metadata::partition_record::PartitionRecord;
-use protocol::messages::metadata::remove_topic_record::RemoveTopicRecord;
-use protocol::messages::metadata::topic_record::TopicRecord;
+use protocol::messages::metadata::{PartitionRecord, RemoveTopicRecord, TopicRecord};
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 

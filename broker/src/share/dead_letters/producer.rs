@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use protocol::error_code::ErrorCode;
-use protocol::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use protocol::messages::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use protocol::partition_id::PartitionId;
 use protocol::records::{ProduceRules, ValidBatch};
 use runtime::{clock, tasks};

@@ -11,9 +11,7 @@ use coordinator::share::state::ShareKey;
 use metadata::image::{ClusterImage, ConfigResource, TopicImage};
 use protocol::codec::Message as _;
 use protocol::error_code::ErrorCode;
-use protocol::messages::create_topics_request::{
-    CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
-};
+use protocol::messages::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
 use protocol::partition_id::PartitionId;
 
 use super::Failure;

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use crate::commands::arguments::{ClientCommand, ConfigCommand};
+use crate::client_commands::arguments::{ClientCommand, ConfigCommand};
 use clap::{Args, Parser, Subcommand};
 use config::load::Override;
 
@@ -141,7 +141,7 @@ pub(crate) enum StorageCommand {
     /// Print a random UUID for use as a cluster id
     RandomUuid,
     #[command(flatten)]
-    Release(crate::scripts::releases::ReleaseCommand),
+    Release(crate::kafka_scripts::releases::ReleaseCommand),
 }
 
 /// The options of `kafka-storage.sh format`.

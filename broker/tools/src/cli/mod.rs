@@ -23,6 +23,8 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use admin::package;
+use admin::text::with_causes;
 use arguments::{Command, CommandLine, ConfigArguments, StartArguments};
 use clap::{CommandFactory as _, Parser};
 use config::Settings;
@@ -33,10 +35,7 @@ use host::logging;
 use host::owner::Owner;
 use host::{cores, host_name, memory};
 
-pub use self::cluster::auto_balance::balance_automatically;
-use crate::package;
-use crate::scripts::{SCRIPTS, server};
-use crate::text::with_causes;
+use crate::kafka_scripts::{SCRIPTS, server};
 
 /// Exit code for a failure at startup or at run time. A clean shutdown exits with 0.
 const FAILED: u8 = 1;
@@ -48,8 +47,8 @@ pub fn run(start: impl FnOnce(Settings) -> anyhow::Result<()>) -> ExitCode {
     let mut line: Vec<_> = env::args_os().collect();
     let program = PathBuf::from(line.first().cloned().unwrap_or_default());
     let is_invoked_as = |name: &str| program.file_stem().is_some_and(|stem| stem == name);
-    if let Some((name, run)) = SCRIPTS.iter().find(|script| is_invoked_as(script.0)) {
-        return run(name, &line);
+    if let Some((name, runner)) = SCRIPTS.iter().find(|script| is_invoked_as(script.0)) {
+        return runner.run(name, &line);
     }
     let is_daemon =
         is_invoked_as("kafka-server-start") && line.get(1).is_some_and(|word| word == "-daemon");

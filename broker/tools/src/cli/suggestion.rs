@@ -3,9 +3,8 @@
 
 use std::ffi::OsString;
 
+use admin::text::join;
 use clap::Command;
-
-use crate::text::join;
 
 /// The Jaro similarity above which a word counts as a misspelling of a command.
 const SIMILARITY_MIN: f64 = 0.8;

@@ -4,15 +4,15 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use admin::cluster::offsets::{Offsets, Position};
+use admin::cluster::{Cluster, TopicPartition};
+use admin::records::membership::{Membership, is_rebalance};
+use admin::records::reader::{Consumed, Reader};
+use admin::text::some_of;
 use anyhow::Result;
 use runtime::clock;
 
-use crate::cluster::offsets::{Offsets, Position};
-use crate::cluster::{Cluster, TopicPartition};
 use crate::output::Interruption;
-use crate::records::membership::{Membership, is_rebalance};
-use crate::records::reader::{Consumed, Reader};
-use crate::text::some_of;
 use crate::topic_pattern::TopicPattern;
 
 /// The interval of heartbeats, commits and checks for new partitions.

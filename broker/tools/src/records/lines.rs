@@ -5,11 +5,10 @@ use std::iter;
 use std::mem;
 use std::thread;
 
+use admin::cluster::Cluster;
+use admin::records::producer::Producer;
 use anyhow::{Context as _, Result, ensure};
 use protocol::records::Header;
-
-use crate::cluster::Cluster;
-use crate::records::producer::Producer;
 
 const BUFFERED_LINES_MAX: usize = 4096;
 

@@ -1,11 +1,5 @@
-//! Writing and reading records.
+//! The loops of the commands that consume records until a signal arrives, or produce them from standard input.
 
-pub(crate) mod acquired;
 pub(crate) mod consumer;
 pub(crate) mod lines;
-mod membership;
-pub mod producer;
-mod producer_config;
-pub mod reader;
 pub(crate) mod share_consumer;
-mod transaction;

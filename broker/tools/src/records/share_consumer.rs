@@ -3,24 +3,21 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use admin::cluster::Cluster;
+use admin::cluster::error::{BrokerError, check, check_with_message, is_refusal};
+use admin::records::acquired::{Acknowledgement, acknowledge_acquired};
+use admin::records::reader::Consumed;
 use anyhow::Result;
 use protocol::error_code::ErrorCode;
-use protocol::messages::share_acknowledge_request::{
-    AcknowledgePartition, AcknowledgeTopic, ShareAcknowledgeRequest,
+use protocol::messages::share_fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
+use protocol::messages::{
+    AcknowledgePartition, AcknowledgeTopic, ShareAcknowledgeRequest, ShareFetchRequest,
+    ShareFetchResponse, ShareGroupHeartbeatRequest,
 };
-use protocol::messages::share_fetch_request::{
-    FetchPartition, FetchTopic, ForgottenTopic, ShareFetchRequest,
-};
-use protocol::messages::share_fetch_response::ShareFetchResponse;
-use protocol::messages::share_group_heartbeat_request::ShareGroupHeartbeatRequest;
 use protocol::types::Uuid;
 use runtime::clock;
 
-use crate::cluster::Cluster;
-use crate::cluster::error::{BrokerError, check, check_with_message, is_refusal};
 use crate::output::Interruption;
-use crate::records::acquired::{Acknowledgement, acknowledge_acquired};
-use crate::records::reader::Consumed;
 
 const WAIT: Duration = Duration::from_millis(200);
 const FETCH_BYTES: i32 = 4 << 20;

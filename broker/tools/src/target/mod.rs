@@ -6,6 +6,7 @@ pub(crate) mod profile_store;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use admin::cluster::{Cluster, ConnectOptions};
 use anyhow::Result;
 use clap::Args;
 use config::client_properties::{Properties, complete, read_properties, to_layers};
@@ -14,7 +15,6 @@ use security::outbound;
 
 use self::profile::{Choice, REGISTRY_URL, SERVERS};
 use self::profile_store::ProfileStore;
-use crate::cluster::{Cluster, ConnectOptions};
 use crate::text::pair;
 
 /// The client property that holds the name of the profile in use.

@@ -1,10 +1,9 @@
 //! The rules of profiles: which one applies, how options override it, and its text. A profile is the properties of a Java
 //! client, stored under a name. Pure.
 
+use admin::text::address;
 use anyhow::{Context as _, Result, ensure};
 use config::client_properties::Properties;
-
-use crate::text::address;
 
 pub(crate) const SERVERS: &str = "bootstrap.servers";
 pub(crate) const REGISTRY_URL: &str = "schema.registry.url";

@@ -5,13 +5,13 @@ use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::PathBuf;
 use std::{env, io};
 
+use admin::text::join;
 use anyhow::{Context as _, Result, bail, ensure};
 use config::client_properties::{Properties, read_properties};
 use config::environment::PROFILE_VARIABLE;
 use storage::durable_file;
 
 use super::profile::{check_name, file_text};
-use crate::text::join;
 
 const SUFFIX: &str = ".properties";
 /// The file that has the name of the current profile.

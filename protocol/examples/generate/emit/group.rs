@@ -32,8 +32,28 @@ pub(crate) fn group(group: &str, sources: &[&Source]) -> String {
     for module in modules {
         text += &format!("pub mod {module};\n");
     }
+    text += &re_exports(sources);
     if group == "metadata" {
         text += &record_enum(sources);
+    }
+    text
+}
+
+/// Re-exports every message, and each nested structure whose name is unique in the folder.
+fn re_exports(sources: &[&Source]) -> String {
+    let messages = || sources.iter().flat_map(|source| &source.messages);
+    let is_unique = |name: &str| {
+        let structures = messages().flat_map(|message| &message.structs);
+        structures.filter(|other| other.name == name).count() == 1
+    };
+    let mut text = String::from("\n");
+    for message in messages() {
+        let names: Vec<&str> = (message.structs.iter())
+            .map(|structure| structure.name.as_str())
+            .filter(|name| *name == message.name() || is_unique(name))
+            .collect();
+        let module = snake_case(message.name());
+        text += &format!("pub use self::{module}::{{{}}};\n", names.join(", "));
     }
     text
 }
@@ -63,9 +83,8 @@ fn record_enum(sources: &[&Source]) -> String {
     };
     let mut text = String::from(
         "\nuse crate::api_key::VersionRange;\n\
-         use crate::codec::{DecodeError, Message, Reader, Writer};\n\n",
+         use crate::codec::{DecodeError, Message, Reader, Writer};\n",
     );
-    text += &list(&|_, name| format!("use {}::{name};\n", snake_case(name)));
     let _ = write!(
         text,
         "\n/// A record of the cluster metadata log.\n\

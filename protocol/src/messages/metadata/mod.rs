@@ -28,36 +28,38 @@ pub mod unregister_controller_record;
 pub mod user_scram_credential_record;
 pub mod zk_migration_state_record;
 
+pub use self::abort_transaction_record::AbortTransactionRecord;
+pub use self::access_control_entry_record::AccessControlEntryRecord;
+pub use self::begin_transaction_record::BeginTransactionRecord;
+pub use self::broker_registration_change_record::BrokerRegistrationChangeRecord;
+pub use self::clear_elr_record::ClearElrRecord;
+pub use self::client_quota_record::{ClientQuotaRecord, EntityData};
+pub use self::config_record::ConfigRecord;
+pub use self::delegation_token_record::DelegationTokenRecord;
+pub use self::end_transaction_record::EndTransactionRecord;
+pub use self::feature_level_record::FeatureLevelRecord;
+pub use self::fence_broker_record::FenceBrokerRecord;
+pub use self::no_op_record::NoOpRecord;
+pub use self::partition_change_record::PartitionChangeRecord;
+pub use self::partition_record::PartitionRecord;
+pub use self::producer_ids_record::ProducerIdsRecord;
+pub use self::register_broker_record::{BrokerEndpoint, BrokerFeature, RegisterBrokerRecord};
+pub use self::register_controller_record::{
+    ControllerEndpoint, ControllerFeature, RegisterControllerRecord,
+};
+pub use self::remove_access_control_entry_record::RemoveAccessControlEntryRecord;
+pub use self::remove_delegation_token_record::RemoveDelegationTokenRecord;
+pub use self::remove_topic_record::RemoveTopicRecord;
+pub use self::remove_user_scram_credential_record::RemoveUserScramCredentialRecord;
+pub use self::topic_record::TopicRecord;
+pub use self::unfence_broker_record::UnfenceBrokerRecord;
+pub use self::unregister_broker_record::UnregisterBrokerRecord;
+pub use self::unregister_controller_record::UnregisterControllerRecord;
+pub use self::user_scram_credential_record::UserScramCredentialRecord;
+pub use self::zk_migration_state_record::ZkMigrationStateRecord;
+
 use crate::api_key::VersionRange;
 use crate::codec::{DecodeError, Message, Reader, Writer};
-
-use abort_transaction_record::AbortTransactionRecord;
-use access_control_entry_record::AccessControlEntryRecord;
-use begin_transaction_record::BeginTransactionRecord;
-use broker_registration_change_record::BrokerRegistrationChangeRecord;
-use clear_elr_record::ClearElrRecord;
-use client_quota_record::ClientQuotaRecord;
-use config_record::ConfigRecord;
-use delegation_token_record::DelegationTokenRecord;
-use end_transaction_record::EndTransactionRecord;
-use feature_level_record::FeatureLevelRecord;
-use fence_broker_record::FenceBrokerRecord;
-use no_op_record::NoOpRecord;
-use partition_change_record::PartitionChangeRecord;
-use partition_record::PartitionRecord;
-use producer_ids_record::ProducerIdsRecord;
-use register_broker_record::RegisterBrokerRecord;
-use register_controller_record::RegisterControllerRecord;
-use remove_access_control_entry_record::RemoveAccessControlEntryRecord;
-use remove_delegation_token_record::RemoveDelegationTokenRecord;
-use remove_topic_record::RemoveTopicRecord;
-use remove_user_scram_credential_record::RemoveUserScramCredentialRecord;
-use topic_record::TopicRecord;
-use unfence_broker_record::UnfenceBrokerRecord;
-use unregister_broker_record::UnregisterBrokerRecord;
-use unregister_controller_record::UnregisterControllerRecord;
-use user_scram_credential_record::UserScramCredentialRecord;
-use zk_migration_state_record::ZkMigrationStateRecord;
 
 /// A record of the cluster metadata log.
 #[derive(Debug, Clone, PartialEq)]

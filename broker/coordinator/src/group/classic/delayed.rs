@@ -1,8 +1,7 @@
 //! Delayed responses to `JoinGroup` and `SyncGroup`. Pure values.
 
 use protocol::error_code::ErrorCode;
-use protocol::messages::join_group_response::JoinGroupResponse;
-use protocol::messages::sync_group_response::SyncGroupResponse;
+use protocol::messages::{JoinGroupResponse, SyncGroupResponse};
 
 use crate::group::classic::{join_error_response, sync_error_response};
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use protocol::error_code::ErrorCode;
-use protocol::messages::join_group_response::JoinGroupResponse;
+use protocol::messages::JoinGroupResponse;
 
 use super::member::{Member, MemberId, Protocol, Session, millis, protocol_bytes};
 use super::{ClassicGroup, Context, State};

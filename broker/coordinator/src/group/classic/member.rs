@@ -4,9 +4,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use protocol::messages::coordinator::group_metadata_value::MemberMetadata;
-use protocol::messages::describe_groups_response::DescribedGroupMember;
-use protocol::messages::join_group_response::JoinGroupResponseMember;
+use protocol::messages::coordinator::MemberMetadata;
+use protocol::messages::{DescribedGroupMember, JoinGroupResponseMember};
 
 use crate::group::classic::delayed::Token;
 

@@ -25,9 +25,8 @@ use std::time::Duration;
 use config::groups::GroupSettings;
 use foldhash::HashMap;
 use protocol::error_code::ErrorCode;
-use protocol::messages::coordinator::group_metadata_value::GroupMetadataValue;
-use protocol::messages::join_group_response::JoinGroupResponse;
-use protocol::messages::sync_group_response::SyncGroupResponse;
+use protocol::messages::coordinator::GroupMetadataValue;
+use protocol::messages::{JoinGroupResponse, SyncGroupResponse};
 
 pub use self::join::JoinRequest;
 pub use self::member::Protocol;

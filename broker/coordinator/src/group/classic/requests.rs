@@ -3,8 +3,7 @@
 use config::groups::GroupSettings;
 use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
-use protocol::messages::heartbeat_request::HeartbeatRequest;
-use protocol::messages::leave_group_response::MemberResponse;
+use protocol::messages::{HeartbeatRequest, MemberResponse};
 
 use crate::group::classic::delayed::{DelayedResponse, Reply};
 use crate::group::classic::{

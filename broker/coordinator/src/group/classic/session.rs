@@ -4,7 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use protocol::error_code::ErrorCode;
-use protocol::messages::leave_group_response::MemberResponse;
+use protocol::messages::MemberResponse;
 
 use super::{ClassicGroup, Context, MemberId, State};
 use crate::group::common::rebalance_log::{Cause, Reason, log_timed_out};

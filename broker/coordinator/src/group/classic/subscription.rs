@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use protocol::codec::{Message, Reader};
-use protocol::messages::data::consumer_protocol_subscription::ConsumerProtocolSubscription;
+use protocol::messages::data::ConsumerProtocolSubscription;
 
 use super::{CONSUMER_PROTOCOL, ClassicGroup};
 

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use foldhash::HashMap;
 use protocol::error_code::ErrorCode;
-use protocol::messages::sync_group_response::SyncGroupResponse;
+use protocol::messages::SyncGroupResponse;
 
 use super::{ClassicGroup, Context, State};
 use crate::group::classic::delayed::Token;

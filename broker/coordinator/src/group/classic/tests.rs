@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use protocol::error_code::ErrorCode;
-use protocol::messages::join_group_response::JoinGroupResponse;
+use protocol::messages::JoinGroupResponse;
 
 use super::{JoinRequest, State};
 use crate::group::harness::{Harness, joining, protocol, settings};

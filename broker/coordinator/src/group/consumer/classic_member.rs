@@ -10,10 +10,8 @@ use std::collections::BTreeSet;
 
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
-use protocol::messages::data::consumer_protocol_subscription::ConsumerProtocolSubscription;
-use protocol::messages::join_group_response::JoinGroupResponse;
-use protocol::messages::leave_group_response::MemberResponse;
-use protocol::messages::sync_group_response::SyncGroupResponse;
+use protocol::messages::data::ConsumerProtocolSubscription;
+use protocol::messages::{JoinGroupResponse, MemberResponse, SyncGroupResponse};
 
 use crate::group::classic::{JoinRequest, LeavingMember, Protocol, SyncRequest};
 use crate::group::common::member_timers::{Timer, TimerChange};

@@ -9,10 +9,8 @@ use metadata::image::ClusterImage;
 use protocol::codec::{DecodeError, Message, Reader};
 use protocol::embedded::{decode, encode};
 use protocol::messages::consumer_group_heartbeat_request::TopicPartitions as ReportedPartitions;
-use protocol::messages::data::consumer_protocol_assignment::{
-    ConsumerProtocolAssignment, TopicPartition,
-};
-use protocol::messages::data::consumer_protocol_subscription::ConsumerProtocolSubscription;
+use protocol::messages::data::consumer_protocol_assignment::TopicPartition;
+use protocol::messages::data::{ConsumerProtocolAssignment, ConsumerProtocolSubscription};
 
 use crate::group::consumer::member::{Member, Owned};
 

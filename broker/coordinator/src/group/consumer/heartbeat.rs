@@ -6,11 +6,12 @@ use std::collections::BTreeSet;
 use config::consumer_groups::Settings;
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
-use protocol::messages::consumer_group_heartbeat_request::{
-    ConsumerGroupHeartbeatRequest as Request, TopicPartitions as ReportedPartitions,
-};
+use protocol::messages::consumer_group_heartbeat_request::TopicPartitions as ReportedPartitions;
 use protocol::messages::consumer_group_heartbeat_response::{
-    Assignment as ResponseAssignment, ConsumerGroupHeartbeatResponse as Response, TopicPartitions,
+    Assignment as ResponseAssignment, TopicPartitions,
+};
+use protocol::messages::{
+    ConsumerGroupHeartbeatRequest as Request, ConsumerGroupHeartbeatResponse as Response,
 };
 
 use crate::group::common::member_timers::Timer;

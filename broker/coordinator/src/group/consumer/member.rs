@@ -4,8 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use protocol::messages::consumer_group_heartbeat_request::TopicPartitions as ReportedPartitions;
-use protocol::messages::coordinator::consumer_group_current_member_assignment_value as current;
-use protocol::messages::coordinator::consumer_group_member_metadata_value as metadata;
+use protocol::messages::coordinator::{
+    consumer_group_current_member_assignment_value as current,
+    consumer_group_member_metadata_value as metadata,
+};
 use protocol::types::Uuid;
 
 /// The epoch that a member sends to leave the group permanently.

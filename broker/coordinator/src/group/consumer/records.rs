@@ -5,21 +5,20 @@
 
 use bytes::Bytes;
 use protocol::codec::{DecodeError, Message, Reader};
-use protocol::messages::coordinator::consumer_group_current_member_assignment_key::ConsumerGroupCurrentMemberAssignmentKey as CurrentKey;
-use protocol::messages::coordinator::consumer_group_current_member_assignment_value::ConsumerGroupCurrentMemberAssignmentValue as CurrentValue;
-use protocol::messages::coordinator::consumer_group_member_metadata_key::ConsumerGroupMemberMetadataKey as MemberKey;
-use protocol::messages::coordinator::consumer_group_member_metadata_value::ConsumerGroupMemberMetadataValue as MemberValue;
-use protocol::messages::coordinator::consumer_group_metadata_key::ConsumerGroupMetadataKey as GroupKey;
-use protocol::messages::coordinator::consumer_group_metadata_value::ConsumerGroupMetadataValue as GroupValue;
-use protocol::messages::coordinator::consumer_group_partition_metadata_key::ConsumerGroupPartitionMetadataKey as PartitionsKey;
-use protocol::messages::coordinator::consumer_group_regular_expression_key::ConsumerGroupRegularExpressionKey as PatternKey;
-use protocol::messages::coordinator::consumer_group_regular_expression_value::ConsumerGroupRegularExpressionValue as PatternValue;
-use protocol::messages::coordinator::consumer_group_target_assignment_member_key::ConsumerGroupTargetAssignmentMemberKey as TargetKey;
-use protocol::messages::coordinator::consumer_group_target_assignment_member_value::{
-    ConsumerGroupTargetAssignmentMemberValue as TargetValue, TopicPartition,
+use protocol::messages::coordinator::consumer_group_target_assignment_member_value::TopicPartition;
+use protocol::messages::coordinator::{
+    ConsumerGroupCurrentMemberAssignmentKey as CurrentKey,
+    ConsumerGroupCurrentMemberAssignmentValue as CurrentValue,
+    ConsumerGroupMemberMetadataKey as MemberKey, ConsumerGroupMemberMetadataValue as MemberValue,
+    ConsumerGroupMetadataKey as GroupKey, ConsumerGroupMetadataValue as GroupValue,
+    ConsumerGroupPartitionMetadataKey as PartitionsKey,
+    ConsumerGroupRegularExpressionKey as PatternKey,
+    ConsumerGroupRegularExpressionValue as PatternValue,
+    ConsumerGroupTargetAssignmentMemberKey as TargetKey,
+    ConsumerGroupTargetAssignmentMemberValue as TargetValue,
+    ConsumerGroupTargetAssignmentMetadataKey as TargetEpochKey,
+    ConsumerGroupTargetAssignmentMetadataValue as TargetEpochValue,
 };
-use protocol::messages::coordinator::consumer_group_target_assignment_metadata_key::ConsumerGroupTargetAssignmentMetadataKey as TargetEpochKey;
-use protocol::messages::coordinator::consumer_group_target_assignment_metadata_value::ConsumerGroupTargetAssignmentMetadataValue as TargetEpochValue;
 
 use crate::codec::{decode_value, versioned};
 use crate::group::consumer::assignor::Assignment;

@@ -11,9 +11,9 @@ use metadata::image::ClusterImage;
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 use protocol::messages::consumer_group_describe_response::DescribedGroup;
-use protocol::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
-use protocol::messages::consumer_group_heartbeat_response::ConsumerGroupHeartbeatResponse;
-use protocol::messages::leave_group_response::MemberResponse;
+use protocol::messages::{
+    ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, MemberResponse,
+};
 
 use crate::group::admission::require_memory;
 use crate::group::classic::delayed::{DelayedResponse, Reply, Token};

@@ -9,9 +9,9 @@ use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 use protocol::messages::coordinator::share_group_current_member_assignment_value as current;
 use protocol::messages::coordinator::share_group_target_assignment_member_value::TopicPartition;
-use protocol::messages::share_group_heartbeat_request::ShareGroupHeartbeatRequest as Request;
-use protocol::messages::share_group_heartbeat_response::{
-    Assignment, ShareGroupHeartbeatResponse as Response, TopicPartitions,
+use protocol::messages::share_group_heartbeat_response::{Assignment, TopicPartitions};
+use protocol::messages::{
+    ShareGroupHeartbeatRequest as Request, ShareGroupHeartbeatResponse as Response,
 };
 
 use super::assignor::{self, Subscriber};

@@ -16,12 +16,12 @@ use std::time::Duration;
 use config::group_overrides::Membership;
 use config::groups::GroupSettings;
 use metadata::image::ClusterImage;
-use protocol::messages::coordinator::share_group_current_member_assignment_value::ShareGroupCurrentMemberAssignmentValue as Current;
-use protocol::messages::coordinator::share_group_member_metadata_value::ShareGroupMemberMetadataValue as Member;
-use protocol::messages::coordinator::share_group_metadata_value::ShareGroupMetadataValue as Epoch;
-use protocol::messages::coordinator::share_group_state_partition_metadata_value::ShareGroupStatePartitionMetadataValue as States;
-use protocol::messages::coordinator::share_group_target_assignment_member_value::ShareGroupTargetAssignmentMemberValue as Target;
-use protocol::messages::coordinator::share_group_target_assignment_metadata_value::ShareGroupTargetAssignmentMetadataValue as Assigned;
+use protocol::messages::coordinator::{
+    ShareGroupCurrentMemberAssignmentValue as Current, ShareGroupMemberMetadataValue as Member,
+    ShareGroupMetadataValue as Epoch, ShareGroupStatePartitionMetadataValue as States,
+    ShareGroupTargetAssignmentMemberValue as Target,
+    ShareGroupTargetAssignmentMetadataValue as Assigned,
+};
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 

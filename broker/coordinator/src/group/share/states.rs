@@ -17,9 +17,8 @@ use std::time::Duration;
 use metadata::image::{ClusterImage, TopicImage};
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
-use protocol::messages::coordinator::share_group_state_partition_metadata_value::{
-    TopicInfo, TopicPartitionsInfo,
-};
+use protocol::messages::coordinator::TopicPartitionsInfo;
+use protocol::messages::coordinator::share_group_state_partition_metadata_value::TopicInfo;
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 

@@ -9,8 +9,8 @@ use protocol::messages::streams_group_describe_response::{
     Assignment, DescribedGroup, Endpoint, KeyValue, Member, Subtopology, TaskIds, TopicInfo,
     Topology,
 };
-use protocol::messages::streams_group_heartbeat_response::{
-    self as response, EndpointToPartitions, TopicPartition,
+use protocol::messages::{
+    EndpointToPartitions, TopicPartition, streams_group_heartbeat_response as response,
 };
 
 use super::StreamsGroup;

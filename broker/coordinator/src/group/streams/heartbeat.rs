@@ -4,12 +4,13 @@ use std::rc::Rc;
 
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
-use protocol::messages::coordinator::streams_group_metadata_value::LastAssignmentConfig;
-use protocol::messages::coordinator::streams_group_target_assignment_member_value as target;
-use protocol::messages::create_topics_request::CreatableTopic;
-use protocol::messages::streams_group_heartbeat_request::StreamsGroupHeartbeatRequest as Request;
-use protocol::messages::streams_group_heartbeat_response::{
-    Status, StreamsGroupHeartbeatResponse as Response, TaskIds,
+use protocol::messages::coordinator::{
+    LastAssignmentConfig, streams_group_target_assignment_member_value as target,
+};
+use protocol::messages::streams_group_heartbeat_response::TaskIds;
+use protocol::messages::{
+    CreatableTopic, Status, StreamsGroupHeartbeatRequest as Request,
+    StreamsGroupHeartbeatResponse as Response,
 };
 
 use super::assignor::{self, Candidate};

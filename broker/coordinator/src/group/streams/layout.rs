@@ -7,9 +7,9 @@ use std::rc::Rc;
 use metadata::image::ClusterImage;
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
-use protocol::messages::coordinator::streams_group_topology_value::{Subtopology, TopicInfo};
-use protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
-use protocol::messages::streams_group_heartbeat_response::Status;
+use protocol::messages::coordinator::Subtopology;
+use protocol::messages::coordinator::streams_group_topology_value::TopicInfo;
+use protocol::messages::{CreatableTopic, CreatableTopicConfig, Status};
 
 use super::request::TASKS_MAX;
 use super::tasks::Tasks;

@@ -20,14 +20,12 @@ use std::time::Duration;
 use config::group_overrides::Membership;
 use config::groups::GroupSettings;
 use metadata::image::ClusterImage;
-use protocol::messages::coordinator::streams_group_current_member_assignment_value::StreamsGroupCurrentMemberAssignmentValue as Current;
-use protocol::messages::coordinator::streams_group_member_metadata_value::{
-    Endpoint, StreamsGroupMemberMetadataValue as Member,
+use protocol::messages::coordinator::{
+    Endpoint, StreamsGroupCurrentMemberAssignmentValue as Current,
+    StreamsGroupMemberMetadataValue as Member, StreamsGroupMetadataValue as Epoch,
+    StreamsGroupTargetAssignmentMemberValue as Target,
+    StreamsGroupTargetAssignmentMetadataValue as Assigned, StreamsGroupTopologyValue as Topology,
 };
-use protocol::messages::coordinator::streams_group_metadata_value::StreamsGroupMetadataValue as Epoch;
-use protocol::messages::coordinator::streams_group_target_assignment_member_value::StreamsGroupTargetAssignmentMemberValue as Target;
-use protocol::messages::coordinator::streams_group_target_assignment_metadata_value::StreamsGroupTargetAssignmentMetadataValue as Assigned;
-use protocol::messages::coordinator::streams_group_topology_value::StreamsGroupTopologyValue as Topology;
 
 use self::layout::Layout;
 use self::task_offsets::TaskOffsets;

@@ -6,12 +6,12 @@ use metadata::image::is_internal_topic;
 use metadata::topic_names;
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
-use protocol::messages::coordinator::streams_group_member_metadata_value::{Endpoint, KeyValue};
-use protocol::messages::coordinator::streams_group_topology_value::{
-    CopartitionGroup, Subtopology, TopicConfig, TopicInfo,
+use protocol::messages::coordinator::streams_group_topology_value::TopicInfo;
+use protocol::messages::coordinator::{
+    CopartitionGroup, Endpoint, KeyValue, Subtopology, TopicConfig,
 };
-use protocol::messages::streams_group_heartbeat_request::{
-    self as sent, StreamsGroupHeartbeatRequest as Request,
+use protocol::messages::{
+    StreamsGroupHeartbeatRequest as Request, streams_group_heartbeat_request as sent,
 };
 
 use super::tasks::{self, Tasks};

@@ -3,7 +3,7 @@
 
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
-use protocol::messages::streams_group_heartbeat_request::StreamsGroupHeartbeatRequest as Request;
+use protocol::messages::StreamsGroupHeartbeatRequest as Request;
 
 use super::reconcile::STABLE;
 use super::request::STATIC_LEAVE_EPOCH;

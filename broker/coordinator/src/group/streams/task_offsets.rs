@@ -5,9 +5,9 @@ use std::rc::Rc;
 
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
-use protocol::messages::streams_group_describe_response as described;
-use protocol::messages::streams_group_heartbeat_request::{
-    StreamsGroupHeartbeatRequest as Request, TaskOffset,
+use protocol::messages::streams_group_heartbeat_request::TaskOffset;
+use protocol::messages::{
+    StreamsGroupHeartbeatRequest as Request, streams_group_describe_response as described,
 };
 
 use super::layout::Layout;

@@ -6,19 +6,16 @@ use std::time::Duration;
 use bytes::Bytes;
 use metadata::image::{METADATA_TOPIC, METADATA_TOPIC_ID};
 use protocol::error_code::ErrorCode;
-use protocol::messages::begin_quorum_epoch_request::BeginQuorumEpochRequest;
-use protocol::messages::begin_quorum_epoch_response::{self, BeginQuorumEpochResponse};
-use protocol::messages::end_quorum_epoch_request::EndQuorumEpochRequest;
-use protocol::messages::end_quorum_epoch_response::{self, EndQuorumEpochResponse};
-use protocol::messages::fetch_request::FetchRequest;
 use protocol::messages::fetch_response::{
-    self, EpochEndOffset, FetchResponse, FetchableTopicResponse, LeaderIdAndEpoch, PartitionData,
-    SnapshotId,
+    self, EpochEndOffset, LeaderIdAndEpoch, PartitionData, SnapshotId,
 };
-use protocol::messages::fetch_snapshot_request::FetchSnapshotRequest;
-use protocol::messages::fetch_snapshot_response::{self, FetchSnapshotResponse, PartitionSnapshot};
-use protocol::messages::vote_request::VoteRequest;
-use protocol::messages::vote_response::{self, VoteResponse};
+use protocol::messages::fetch_snapshot_response::{self, PartitionSnapshot};
+use protocol::messages::{
+    BeginQuorumEpochRequest, BeginQuorumEpochResponse, EndQuorumEpochRequest,
+    EndQuorumEpochResponse, FetchRequest, FetchResponse, FetchSnapshotRequest,
+    FetchSnapshotResponse, FetchableTopicResponse, VoteRequest, VoteResponse,
+    begin_quorum_epoch_response, end_quorum_epoch_response, vote_response,
+};
 use protocol::types::Uuid;
 use raft::{Outcome, Position, ReplicaKey, Request, Response};
 
@@ -45,20 +42,17 @@ fn check_cluster(given: Option<&str>, expected: &str) -> Result<(), ErrorCode> {
     }
 }
 
-/// Returns the request's only partition, which must be the metadata partition.
-fn metadata_partition<'a, T, P>(
-    topics: &'a [T],
-    name: impl Fn(&T) -> &str,
-    partitions: impl Fn(&'a T) -> &'a [P],
-    index: impl Fn(&P) -> i32,
-) -> Result<&'a P, ErrorCode> {
-    let [topic] = topics else {
-        return Err(ErrorCode::InvalidRequest);
+/// The request's only partition, which must be the metadata partition. `$name` and `$index` are the fields that say so.
+macro_rules! metadata_partition {
+    ($request:ident, $name:ident, $index:ident) => {
+        match $request.topics.as_slice() {
+            [topic] if topic.$name == METADATA_TOPIC => match topic.partitions.as_slice() {
+                [partition] if partition.$index == 0 => Ok(partition),
+                _ => Err(ErrorCode::InvalidRequest),
+            },
+            _ => Err(ErrorCode::InvalidRequest),
+        }
     };
-    match partitions(topic) {
-        [partition] if name(topic) == METADATA_TOPIC && index(partition) == 0 => Ok(partition),
-        _ => Err(ErrorCode::InvalidRequest),
-    }
 }
 
 /// The voter that the request is addressed to, if it names one.
@@ -92,6 +86,26 @@ macro_rules! endpoints {
     };
 }
 
+/// Builds a response to `Vote`, `BeginQuorumEpoch` or `EndQuorumEpoch`. `$more` is a further field of its partition.
+macro_rules! election_response {
+    ($type:ident, $module:ident, $response:ident, $leader:ident $(, $more:ident)?) => {
+        $type {
+            topics: vec![$module::TopicData {
+                topic_name: METADATA_TOPIC.to_owned(),
+                partitions: vec![$module::PartitionData {
+                    partition_index: 0,
+                    error_code: error_of(&$response.outcome),
+                    leader_id: id_of($leader),
+                    leader_epoch: $response.epoch,
+                    $($more,)?
+                }],
+            }],
+            node_endpoints: endpoints!($leader, $module),
+            ..Default::default()
+        }
+    };
+}
+
 fn error_of(outcome: &Outcome) -> i16 {
     let code = if let Outcome::Rejected(refusal) = outcome {
         code_of(*refusal)
@@ -105,12 +119,7 @@ fn error_of(outcome: &Outcome) -> i16 {
 /// The top-level error code for the response.
 pub(crate) fn vote(request: &VoteRequest, cluster_id: &str) -> Result<Request, ErrorCode> {
     check_cluster(request.cluster_id.as_deref(), cluster_id)?;
-    let partition_request = metadata_partition(
-        &request.topics,
-        |topic| &topic.topic_name,
-        |topic| &topic.partitions,
-        |partition| partition.partition_index,
-    )?;
+    let partition_request = metadata_partition!(request, topic_name, partition_index)?;
     Ok(Request::Vote(raft::VoteRequest {
         epoch: partition_request.replica_epoch,
         candidate: replica_key(
@@ -127,21 +136,8 @@ pub(crate) fn vote(request: &VoteRequest, cluster_id: &str) -> Result<Request, E
 }
 
 pub(crate) fn build_vote_response(response: &Response, leader: Option<&Leader>) -> VoteResponse {
-    let partition = vote_response::PartitionData {
-        partition_index: 0,
-        error_code: error_of(&response.outcome),
-        leader_id: id_of(leader),
-        leader_epoch: response.epoch,
-        vote_granted: response.outcome == Outcome::Vote { granted: true },
-    };
-    VoteResponse {
-        topics: vec![vote_response::TopicData {
-            topic_name: METADATA_TOPIC.to_owned(),
-            partitions: vec![partition],
-        }],
-        node_endpoints: endpoints!(leader, vote_response),
-        ..Default::default()
-    }
+    let vote_granted = response.outcome == Outcome::Vote { granted: true };
+    election_response!(VoteResponse, vote_response, response, leader, vote_granted)
 }
 
 /// # Errors
@@ -151,12 +147,7 @@ pub(crate) fn begin_epoch(
     cluster_id: &str,
 ) -> Result<Request, ErrorCode> {
     check_cluster(request.cluster_id.as_deref(), cluster_id)?;
-    let partition_request = metadata_partition(
-        &request.topics,
-        |topic| &topic.topic_name,
-        |topic| &topic.partitions,
-        |partition| partition.partition_index,
-    )?;
+    let partition_request = metadata_partition!(request, topic_name, partition_index)?;
     Ok(Request::BeginEpoch {
         epoch: partition_request.leader_epoch,
         leader: partition_request.leader_id,
@@ -168,20 +159,12 @@ pub(crate) fn build_begin_epoch_response(
     response: &Response,
     leader: Option<&Leader>,
 ) -> BeginQuorumEpochResponse {
-    let partition = begin_quorum_epoch_response::PartitionData {
-        partition_index: 0,
-        error_code: error_of(&response.outcome),
-        leader_id: id_of(leader),
-        leader_epoch: response.epoch,
-    };
-    BeginQuorumEpochResponse {
-        topics: vec![begin_quorum_epoch_response::TopicData {
-            topic_name: METADATA_TOPIC.to_owned(),
-            partitions: vec![partition],
-        }],
-        node_endpoints: endpoints!(leader, begin_quorum_epoch_response),
-        ..Default::default()
-    }
+    election_response!(
+        BeginQuorumEpochResponse,
+        begin_quorum_epoch_response,
+        response,
+        leader
+    )
 }
 
 /// # Errors
@@ -191,12 +174,7 @@ pub(crate) fn end_epoch(
     cluster_id: &str,
 ) -> Result<Request, ErrorCode> {
     check_cluster(request.cluster_id.as_deref(), cluster_id)?;
-    let partition_request = metadata_partition(
-        &request.topics,
-        |topic| &topic.topic_name,
-        |topic| &topic.partitions,
-        |partition| partition.partition_index,
-    )?;
+    let partition_request = metadata_partition!(request, topic_name, partition_index)?;
     let candidates = partition_request.preferred_candidates.iter();
     let mut successors: Vec<ReplicaKey> = candidates
         .map(|candidate| replica_key(candidate.candidate_id, candidate.candidate_directory_id))
@@ -216,20 +194,12 @@ pub(crate) fn build_end_epoch_response(
     response: &Response,
     leader: Option<&Leader>,
 ) -> EndQuorumEpochResponse {
-    let partition = end_quorum_epoch_response::PartitionData {
-        partition_index: 0,
-        error_code: error_of(&response.outcome),
-        leader_id: id_of(leader),
-        leader_epoch: response.epoch,
-    };
-    EndQuorumEpochResponse {
-        topics: vec![end_quorum_epoch_response::TopicData {
-            topic_name: METADATA_TOPIC.to_owned(),
-            partitions: vec![partition],
-        }],
-        node_endpoints: endpoints!(leader, end_quorum_epoch_response),
-        ..Default::default()
-    }
+    election_response!(
+        EndQuorumEpochResponse,
+        end_quorum_epoch_response,
+        response,
+        leader
+    )
 }
 
 /// # Errors
@@ -316,12 +286,7 @@ pub(crate) fn fetch_snapshot(
     cluster_id: &str,
 ) -> Result<Request, ErrorCode> {
     check_cluster(request.cluster_id.as_deref(), cluster_id)?;
-    let partition_request = metadata_partition(
-        &request.topics,
-        |topic| &topic.name,
-        |topic| &topic.partitions,
-        |partition| partition.partition,
-    )?;
+    let partition_request = metadata_partition!(request, name, partition)?;
     Ok(Request::FetchSnapshot {
         replica: replica_key(request.replica_id, partition_request.replica_directory_id),
         epoch: partition_request.current_leader_epoch,

@@ -3,18 +3,14 @@
 use bytes::Bytes;
 use host::logging::names::error_name;
 use metadata::image::{METADATA_TOPIC, METADATA_TOPIC_ID};
-use protocol::messages::begin_quorum_epoch_request::{self, BeginQuorumEpochRequest};
-use protocol::messages::begin_quorum_epoch_response::BeginQuorumEpochResponse;
-use protocol::messages::end_quorum_epoch_request::{self, EndQuorumEpochRequest};
-use protocol::messages::end_quorum_epoch_response::EndQuorumEpochResponse;
-use protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic, ReplicaState};
-use protocol::messages::fetch_response::FetchResponse;
-use protocol::messages::fetch_snapshot_request::{
-    self, FetchSnapshotRequest, PartitionSnapshot, TopicSnapshot,
+use protocol::messages::fetch_request::{FetchPartition, FetchTopic, ReplicaState};
+use protocol::messages::fetch_snapshot_request::{self, PartitionSnapshot, TopicSnapshot};
+use protocol::messages::{
+    BeginQuorumEpochRequest, BeginQuorumEpochResponse, EndQuorumEpochRequest,
+    EndQuorumEpochResponse, FetchRequest, FetchResponse, FetchSnapshotRequest,
+    FetchSnapshotResponse, VoteRequest, VoteResponse, begin_quorum_epoch_request,
+    end_quorum_epoch_request, vote_request,
 };
-use protocol::messages::fetch_snapshot_response::FetchSnapshotResponse;
-use protocol::messages::vote_request::{self, VoteRequest};
-use protocol::messages::vote_response::VoteResponse;
 use protocol::types::Uuid;
 use raft::{Endpoint, Outcome, Position, ReplicaKey, Request, Response};
 

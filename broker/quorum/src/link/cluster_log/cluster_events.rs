@@ -186,7 +186,7 @@ mod tests {
     use controller::fixtures::cluster;
     use metadata::delta::after;
     use metadata::difference::change_between;
-    use protocol::messages::metadata::config_record::ConfigRecord;
+    use protocol::messages::metadata::ConfigRecord;
 
     use super::*;
 

@@ -9,7 +9,7 @@ use config::cluster::{ClusterSettings, ControllerAddress, QuorumTimeouts};
 use config::layers::Layers;
 use metadata::image::BrokerEndpoint;
 use protocol::api_key::ApiKey;
-use protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
+use protocol::messages::{CreatableTopic, CreateTopicsRequest};
 use runtime::clock;
 use runtime::ring::RingOptions;
 use security::principal::{Caller, Principal, Requester};

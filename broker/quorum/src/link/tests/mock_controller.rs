@@ -13,32 +13,19 @@ use protocol::api_key::ApiKey;
 use protocol::codec::{Message, Reader, Request, Writer};
 use protocol::error_code::ErrorCode;
 use protocol::frame::{RequestHeader, ResponseHeader};
-use protocol::messages::api_versions_request::ApiVersionsRequest;
-use protocol::messages::api_versions_response::{ApiVersion, ApiVersionsResponse};
-use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
-use protocol::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
-use protocol::messages::broker_registration_request::BrokerRegistrationRequest;
-use protocol::messages::broker_registration_response::BrokerRegistrationResponse;
-use protocol::messages::create_topics_request::CreateTopicsRequest;
-use protocol::messages::create_topics_response::{CreatableTopicResult, CreateTopicsResponse};
-use protocol::messages::describe_acls_request::DescribeAclsRequest;
-use protocol::messages::describe_acls_response::DescribeAclsResponse;
-use protocol::messages::describe_cluster_request::DescribeClusterRequest;
-use protocol::messages::describe_cluster_response::DescribeClusterResponse;
-use protocol::messages::describe_quorum_request::DescribeQuorumRequest;
-use protocol::messages::describe_quorum_response::{
-    DescribeQuorumResponse, PartitionData as QuorumPartition, TopicData,
+use protocol::messages::describe_quorum_response::{PartitionData as QuorumPartition, TopicData};
+use protocol::messages::fetch_response::{LeaderIdAndEpoch, PartitionData};
+use protocol::messages::metadata::{
+    BrokerRegistrationChangeRecord, FeatureLevelRecord, RegisterBrokerRecord, TopicRecord,
 };
-use protocol::messages::envelope_request::EnvelopeRequest;
-use protocol::messages::envelope_response::EnvelopeResponse;
-use protocol::messages::fetch_request::FetchRequest;
-use protocol::messages::fetch_response::{
-    FetchResponse, FetchableTopicResponse, LeaderIdAndEpoch, PartitionData,
+use protocol::messages::{
+    ApiVersion, ApiVersionsRequest, ApiVersionsResponse, BrokerHeartbeatRequest,
+    BrokerHeartbeatResponse, BrokerRegistrationRequest, BrokerRegistrationResponse,
+    CreatableTopicResult, CreateTopicsRequest, CreateTopicsResponse, DescribeAclsRequest,
+    DescribeAclsResponse, DescribeClusterRequest, DescribeClusterResponse, DescribeQuorumRequest,
+    DescribeQuorumResponse, EnvelopeRequest, EnvelopeResponse, FetchRequest, FetchResponse,
+    FetchableTopicResponse,
 };
-use protocol::messages::metadata::broker_registration_change_record::BrokerRegistrationChangeRecord;
-use protocol::messages::metadata::feature_level_record::FeatureLevelRecord;
-use protocol::messages::metadata::register_broker_record::RegisterBrokerRecord;
-use protocol::messages::metadata::topic_record::TopicRecord;
 use protocol::types::Uuid;
 
 use crate::log::batches::tests::batch;

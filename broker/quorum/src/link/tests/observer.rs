@@ -8,11 +8,12 @@ use metadata::records::MetadataRecord;
 use proptest::prelude::*;
 use protocol::error_code::ErrorCode;
 use protocol::messages::fetch_response::{
-    EpochEndOffset, FetchResponse, FetchableTopicResponse, LeaderIdAndEpoch, NodeEndpoint,
-    PartitionData, SnapshotId,
+    EpochEndOffset, LeaderIdAndEpoch, NodeEndpoint, PartitionData, SnapshotId,
 };
-use protocol::messages::fetch_snapshot_response as snapshot;
-use protocol::messages::metadata::feature_level_record::FeatureLevelRecord;
+use protocol::messages::metadata::FeatureLevelRecord;
+use protocol::messages::{
+    FetchResponse, FetchableTopicResponse, fetch_snapshot_response as snapshot,
+};
 use protocol::types::Uuid;
 
 use super::super::observer::{

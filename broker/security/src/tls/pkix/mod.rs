@@ -13,6 +13,8 @@ mod name_constraints;
 mod policies;
 mod signatures;
 mod subtrees;
+#[cfg(test)]
+mod tests;
 
 use rustls::crypto::WebPkiSupportedAlgorithms;
 use rustls::pki_types::{CertificateDer, UnixTime};

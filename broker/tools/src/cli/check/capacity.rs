@@ -3,9 +3,8 @@
 
 use std::time::Duration;
 
+use admin::views::Table;
 use serde_json::{Value, json};
-
-use crate::views::Table;
 
 /// The default `batch.size` of Java's producer.
 const DEFAULT_BATCH_BYTES: u64 = 16 << 10;

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use std::{io, process, thread};
 
+use admin::text::size;
 use anyhow::{Context as _, Result, anyhow, ensure};
 use host::directory::{LOCK_FILE, volume};
 use host::file_system::FileSystem;
@@ -15,7 +16,7 @@ use runtime::clock;
 use super::arguments::CheckArguments;
 use super::capacity::Measurement;
 use crate::cli::print_error;
-use crate::text::size;
+use crate::tables::print_table;
 
 /// The size of a small operation, and the alignment that direct I/O needs.
 const BLOCK_BYTES: usize = 4 << 10;
@@ -57,7 +58,7 @@ pub(super) fn run(arguments: &CheckArguments) -> Result<()> {
     print_error(&format!("measuring for about {seconds} s"));
     let measurement = measure(&file, file_bytes, time)
         .with_context(|| format!("cannot measure {}", directory.display()))?;
-    measurement.table().print(arguments.host.json)
+    print_table(&measurement.table(), arguments.host.json)
 }
 
 /// The file has no name, so the kernel frees it however this process ends.

@@ -4,10 +4,10 @@ use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
+use admin::text::join;
 use host::cores;
 
 use super::tuning::{Disk, KernelSetting, Persistence, SYSCTLS};
-use crate::text::join;
 
 const CLOCKS: &str = "/sys/devices/system/clocksource/clocksource0";
 const SLOW_CLOCKS: [&str; 3] = ["hpet", "acpi_pm", "xen"];

@@ -9,6 +9,7 @@ mod tuning;
 
 use std::path::Path;
 
+use admin::views::Table;
 use anyhow::ensure;
 use host::directory::volume;
 use host::file_system::FileSystem;
@@ -17,7 +18,7 @@ use runtime::ring::{Ring, RingOptions};
 use serde_json::json;
 
 use self::arguments::CheckArguments;
-use crate::views::Table;
+use crate::tables::print_table;
 
 /// Exit code when there is at least one recommendation.
 const HAS_ADVICE: u8 = 3;
@@ -72,12 +73,12 @@ pub(super) fn check(arguments: &CheckArguments) -> anyhow::Result<u8> {
                 .map(|value| format!("`millrace tune` sets {value}: {}", setting.reason)),
         });
     }
-    Table::new(
+    let table = Table::new(
         &["check", "found", "advice"],
         all.iter()
             .map(|check| json!([check.name, check.found, check.advice])),
-    )
-    .print(arguments.host.json)?;
+    );
+    print_table(&table, arguments.host.json)?;
     Ok(if all.iter().any(|check| check.advice.is_some()) {
         HAS_ADVICE
     } else {

@@ -4,6 +4,7 @@ use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::Path;
 
+use admin::views::Table;
 use anyhow::{Result, ensure};
 use serde_json::json;
 
@@ -11,7 +12,7 @@ use super::arguments::TuneArguments;
 use super::kernel;
 use super::tuning::boot_files;
 use crate::cli::FAILED;
-use crate::views::Table;
+use crate::tables::print_table;
 
 pub(in crate::cli) fn run(arguments: &TuneArguments) -> Result<u8> {
     let data = &arguments.host.data;
@@ -50,7 +51,8 @@ pub(in crate::cli) fn run(arguments: &TuneArguments) -> Result<u8> {
             rows.push(json!([path.display().to_string(), null, null, outcome]));
         }
     }
-    Table::new(&["file", "found", "better", "outcome"], rows).print(arguments.host.json)?;
+    let table = Table::new(&["file", "found", "better", "outcome"], rows);
+    print_table(&table, arguments.host.json)?;
     Ok(code)
 }
 

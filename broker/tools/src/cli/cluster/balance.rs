@@ -1,24 +1,25 @@
 //! `millrace cluster balance` and `cluster replication-factor`: show a plan, and execute it on request. Shell.
 
+use admin::cluster::{ANY, Cluster};
 use anyhow::{Result, bail, ensure};
 use controller::configs::MIN_ISR;
 use host::escape::escaped;
+use operations::describe::{check_topics_visible, describe_assignments, describe_sizes};
+use operations::health::{UnsafeRemoval, check_removal};
+use operations::reassign::min_isr::{min_isrs, refused_writes};
+use operations::reassign::plan::{plan, removal_by_starting};
+use operations::reassign::requests::due_elections;
+use operations::reassign::task::{Task, Topics, matches_pattern};
+use operations::reassign::{Executor, Outcome, explain};
+use operations::sizes::Sizes;
+use operations::state::ClusterState;
 use planner::Goal;
 
-use super::describe::{check_topics_visible, describe_assignments, describe_sizes};
 use super::reassign::arguments::{BalanceArguments, PlanArguments, ReplicationFactorArguments};
-use super::reassign::min_isr::{min_isrs, refused_writes};
-use super::reassign::plan::{plan, removal_by_starting};
 use super::reassign::preview::Preview;
 use super::reassign::printer::{INTERRUPTED, Printer};
-use super::reassign::requests::due_elections;
-use super::reassign::task::{Task, Topics, matches_pattern};
-use super::reassign::{Executor, Outcome, explain};
-use super::sizes::Sizes;
-use super::state::ClusterState;
+use super::reassign::run_until_signal;
 use crate::cli::row::Row;
-use crate::cluster::{ANY, Cluster};
-use crate::health::{UnsafeRemoval, check_removal};
 
 pub(super) fn balance(cluster: &mut Cluster, arguments: &BalanceArguments) -> Result<()> {
     let task = Task {
@@ -139,7 +140,7 @@ fn execute(
     // Any broker will do if the bootstrap server fails meanwhile.
     cluster.prefer_other_brokers(ANY)?;
     let executor = Executor::new(task, arguments.pace.pace());
-    match executor.run_until_signal(cluster, &mut |event| printer.event(event))? {
+    match run_until_signal(executor, cluster, &mut |event| printer.event(event))? {
         Outcome::Complete { lacks_space } => {
             ensure!(
                 !lacks_space,

@@ -6,24 +6,24 @@ use std::collections::BTreeSet;
 use std::io::{self, Write as _};
 use std::time::Duration;
 
+use admin::cluster::Cluster;
+use admin::cluster::error::check_with_message;
+use admin::text::{join, some_of};
 use anyhow::{anyhow, bail, ensure};
+use operations::describe::describe_cluster;
+use operations::health::{Removal, check_removal};
+use operations::reassign::plan::Blocked;
+use operations::reassign::task::Task;
+use operations::reassign::{Event, Executor, Outcome, explain};
+use operations::state::ClusterState;
 use planner::{Goal, Obstacle};
 use protocol::error_code::ErrorCode;
-use protocol::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
-use protocol::messages::unregister_broker_request::UnregisterBrokerRequest;
+use protocol::messages::{RemoveRaftVoterRequest, UnregisterBrokerRequest};
 
-use super::describe::describe_cluster;
 use super::reassign::arguments::DecommissionArguments;
-use super::reassign::plan::Blocked;
 use super::reassign::printer::{INTERRUPTED, Printer};
-use super::reassign::task::Task;
-use super::reassign::{Event, Executor, Outcome, explain};
-use super::state::ClusterState;
+use super::reassign::run_until_signal;
 use crate::cli::print_error;
-use crate::cluster::Cluster;
-use crate::cluster::error::check_with_message;
-use crate::health::{Removal, check_removal};
-use crate::text::{join, some_of};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A controller with auto-join enabled rejoins the voters within this time.
@@ -143,7 +143,7 @@ fn move_partitions(cluster: &mut Cluster, arguments: &DecommissionArguments) -> 
     };
     let mut executor = Executor::new(task, arguments.pace.pace());
     executor.needs_throttle = arguments.pace.has_chosen_rate();
-    match executor.run_until_signal(cluster, &mut report)? {
+    match run_until_signal(executor, cluster, &mut report)? {
         Outcome::Complete { .. } => Ok(()),
         Outcome::Interrupted => bail!(INTERRUPTED),
         Outcome::Blocked(blocked) => bail!(explain_blocked(blocked)),

@@ -2,18 +2,14 @@
 //! decommissions nodes, puts brokers in maintenance, collects a support bundle, and recovers a lost quorum. Shell.
 
 pub(crate) mod arguments;
-pub(super) mod auto_balance;
 mod balance;
 mod bundle;
 mod decommission;
-pub(super) mod describe;
 mod local_node;
 mod maintenance;
 mod prepare;
 pub(super) mod reassign;
 mod recover_quorum;
-pub(super) mod sizes;
-pub(super) mod state;
 mod status;
 mod status_text;
 mod up;
@@ -21,11 +17,12 @@ mod up;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use admin::cluster::Cluster;
+use admin::cluster::denial::Access;
+use admin::cluster::error::is_denial;
+use operations::describe::describe_assignments;
+
 use self::arguments::ClusterCommand;
-use self::describe::describe_assignments;
-use crate::cluster::Cluster;
-use crate::cluster::denial::Access;
-use crate::cluster::error::is_denial;
 use crate::target::Target;
 
 /// Exit code of `status` for an unhealthy cluster, or a node that must not be stopped.

@@ -12,7 +12,7 @@ use config::Settings;
 use config::monitoring::HTTP_LISTENER;
 use host::cores;
 use host::random::random_source;
-use quorum::driver::startup::random_id;
+use metadata::uuid::random_id;
 use quorum::format::meta_properties::MetaProperties;
 use storage::durable_file;
 

@@ -3,20 +3,20 @@
 
 use std::time::Duration;
 
+use admin::cluster::Cluster;
+use admin::cluster::error::{check_with_message, is_refusal};
+use admin::cluster::probe::PROBE_TIMEOUT;
+use admin::text::{join, some_of};
 use anyhow::{Result, bail};
 use client::ConnectionError;
+use operations::describe::{check_topics_visible, describe_assignments, describe_sizes};
+use operations::health::{Removal, Report, gather, obstacles_to, report};
 use protocol::error_code::ErrorCode;
 use runtime::clock;
 
 use super::arguments::StatusArguments;
-use super::describe::{check_topics_visible, describe_assignments, describe_sizes};
 use super::status_text::{report_text, stop_text};
 use crate::cli::{print, print_error};
-use crate::cluster::Cluster;
-use crate::cluster::error::{check_with_message, is_refusal};
-use crate::cluster::probe::PROBE_TIMEOUT;
-use crate::health::{Removal, Report, gather, obstacles_to, report};
-use crate::text::{join, some_of};
 
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 /// The least time between two lines that say what `--wait` waits for.

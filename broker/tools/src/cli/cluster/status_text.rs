@@ -1,11 +1,12 @@
 //! The output of `millrace cluster status`, as tables or as JSON lines. Pure.
 
-use crate::cli::row::{Row, table};
-use crate::health::{
+use admin::text::{join, size};
+use operations::health::{
     BrokerReport, Controller, Move, Obstacle, PartitionReport, Problem, Report, Throttle,
     TopicReport,
 };
-use crate::text::{join, size};
+
+use crate::cli::row::{Row, table};
 
 /// The most rows in a table of topics, partitions, moves or throttles. JSON has all.
 const LISTED_MAX: usize = 20;

@@ -8,19 +8,19 @@ use std::process::{Child, Command, ExitStatus};
 use std::thread;
 use std::time::Duration;
 
+use admin::cluster::{Cluster, ConnectOptions};
+use admin::text::address;
 use anyhow::{Context as _, bail};
 use config::listeners::HostPort;
 use host::child;
 use host::directory::{DirectoryError, DirectoryLock};
-use protocol::messages::describe_cluster_request::DescribeClusterRequest;
+use protocol::messages::DescribeClusterRequest;
 use runtime::clock;
 use signal_hook::consts::{SIGCHLD, SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 
 use super::arguments::UpArguments;
 use super::prepare::{self, NodeDirectory};
-use crate::cluster::{Cluster, ConnectOptions};
-use crate::text::address;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const LOCK_TIMEOUT: Duration = Duration::from_secs(30);

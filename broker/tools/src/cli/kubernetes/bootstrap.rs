@@ -3,9 +3,8 @@
 //! An empty volume does not show whether the cluster is new or the volume was lost, and a node that does not respond
 //! may have data. So the cluster is created only when every other node reports an empty volume too.
 
+use admin::text::some_of;
 use clap::Args;
-
-use crate::text::some_of;
 
 /// The nodes of a cluster, by their HTTP addresses.
 #[derive(Args, Clone, Debug)]

@@ -8,12 +8,12 @@ use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, TcpStream};
 use std::thread;
 use std::time::Duration;
 
+use admin::text::address;
 use anyhow::Context as _;
 use ureq::Agent;
 
 use super::bootstrap::{Decision, Members, PeerState, decide};
 use crate::cli::print_error;
-use crate::text::address;
 
 /// The response is the node's address, because a stale DNS record may lead to another node.
 const UNFORMATTED_PATH: &str = "/unformatted";

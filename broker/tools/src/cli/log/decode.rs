@@ -10,7 +10,7 @@ use coordinator::txn::record::TransactionRecord;
 use metadata::records::MetadataRecord;
 
 use super::arguments::Decoder;
-use crate::scripts::dump_log::decoders::is_sensitive_config;
+use crate::kafka_scripts::dump_log::decoders::is_sensitive_config;
 
 impl Decoder {
     /// Resolves `Auto` from the name of the partition directory.

@@ -14,10 +14,11 @@ mod verify;
 use std::io::{self, BufWriter, StdoutLock, Write as _};
 use std::process::ExitCode;
 
+use admin::text::with_causes;
+
 use self::arguments::LogCommand;
 use self::target::Target;
 use super::row::Row;
-use crate::text::with_causes;
 
 /// Exit code when corruption was found or a repair is needed.
 const CORRUPT: u8 = 3;

@@ -5,6 +5,8 @@ use std::fs::{self, File};
 use std::io::Write as _;
 use std::path::Path;
 
+use admin::cluster::Cluster;
+use admin::text::join;
 use anyhow::{Context as _, Result, bail};
 
 use super::arguments::CheckArguments;
@@ -14,8 +16,6 @@ use super::survey::Survey;
 use super::{inspect, readiness, settings};
 use crate::cli::print;
 use crate::cli::row::{Row, table};
-use crate::cluster::Cluster;
-use crate::text::join;
 
 /// Exit code when something blocks the migration.
 const BLOCKED: u8 = 3;

@@ -2,24 +2,24 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use admin::cluster::Cluster;
+use admin::cluster::configs::Kind;
+use admin::cluster::error::check;
+use admin::cluster::offsets::EARLIEST;
 use anyhow::{Context as _, Result};
 use metadata::image::METADATA_VERSION;
-use protocol::messages::api_versions_request::ApiVersionsRequest;
-use protocol::messages::api_versions_response::ApiVersionsResponse;
-use protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
-use protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
-use protocol::messages::fetch_response::FetchResponse;
-
-use super::survey::{KafkaBroker, MessageFormats, Survey, is_millrace};
-use crate::cli::cluster::describe::{
+use operations::describe::{
     check_topics_visible, describe_assignments, describe_cluster, describe_sizes,
 };
-use crate::cli::cluster::sizes::Sizes;
-use crate::cli::cluster::state::{ClusterState, Partition};
-use crate::cluster::Cluster;
-use crate::cluster::configs::Kind;
-use crate::cluster::error::check;
-use crate::cluster::offsets::EARLIEST;
+use operations::sizes::Sizes;
+use operations::state::{ClusterState, Partition};
+use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use protocol::messages::{
+    ApiVersionsRequest, ApiVersionsResponse, DescribeConfigsResourceResult, FetchRequest,
+    FetchResponse,
+};
+
+use super::survey::{KafkaBroker, MessageFormats, Survey, is_millrace};
 
 /// The partitions whose first batches are fetched at once.
 const FETCHES_MAX: usize = 50;

@@ -12,9 +12,10 @@ mod settings;
 mod survey;
 mod targets;
 
+use admin::cluster::denial::Access;
+
 use self::arguments::MigrateCommand;
 use super::cluster::{reassigning, with_cluster};
-use crate::cluster::denial::Access;
 
 /// Runs a `migrate` subcommand, and returns the exit code.
 pub(super) fn run(command: &MigrateCommand) -> anyhow::Result<u8> {

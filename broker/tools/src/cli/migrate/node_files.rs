@@ -2,11 +2,11 @@
 
 use std::fmt::Write as _;
 
+use admin::text::join;
 use config::listeners::Endpoint;
 
 use super::settings::carried_over;
 use super::survey::{KafkaBroker, Survey, Values, elements};
-use crate::text::join;
 
 const VOTERS: &str = "controller.quorum.voters";
 const BOOTSTRAP_SERVERS: &str = "controller.quorum.bootstrap.servers";
@@ -205,7 +205,7 @@ mod tests {
     use protocol::types::Uuid;
 
     use super::*;
-    use crate::cli::cluster::state::{Controller, Quorum};
+    use operations::state::{Controller, Quorum};
 
     /// The files for broker and voter 1, and the dedicated voter 2, as a node reads them.
     fn files(

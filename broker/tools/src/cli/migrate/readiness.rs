@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use admin::text::{join, some_of};
 use controller::features::SUPPORTED;
 use metadata::image::METADATA_VERSION;
+use operations::state::{ClusterState, Partition};
 
 use super::finding::{Finding, Level, Subject};
 use super::survey::{MessageFormats, Survey, level_name};
-use crate::cli::cluster::state::{ClusterState, Partition};
-use crate::text::{join, some_of};
 
 pub(super) const NOT_KRAFT: &str = "the cluster uses ZooKeeper, or a release before 3.3: migrate it to KRaft first, or copy it with MirrorMaker 2";
 /// A static voter is replaced by an empty one, so the others must be a majority.

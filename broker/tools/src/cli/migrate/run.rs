@@ -2,20 +2,21 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use admin::cluster::Cluster;
+use admin::text::join;
 use anyhow::{Result, bail, ensure};
+use operations::reassign::plan::{Traffic, plan, traffic};
+use operations::reassign::task::Task;
+use operations::reassign::{Executor, Outcome};
+use operations::sizes::Sizes;
+use operations::state::ClusterState;
 use planner::Goal;
 
 use super::arguments::RunArguments;
 use super::{inspect, readiness, targets};
-use crate::cli::cluster::reassign::plan::{Traffic, plan, traffic};
 use crate::cli::cluster::reassign::printer::{INTERRUPTED, Printer};
-use crate::cli::cluster::reassign::task::Task;
-use crate::cli::cluster::reassign::{Executor, Outcome};
-use crate::cli::cluster::sizes::Sizes;
-use crate::cli::cluster::state::ClusterState;
+use crate::cli::cluster::reassign::run_until_signal;
 use crate::cli::row::Row;
-use crate::cluster::Cluster;
-use crate::text::join;
 
 pub(super) fn run(cluster: &mut Cluster, arguments: &RunArguments) -> Result<()> {
     ensure!(
@@ -52,7 +53,7 @@ pub(super) fn run(cluster: &mut Cluster, arguments: &RunArguments) -> Result<()>
     }
 
     let executor = executor(arguments, &brokers);
-    match executor.run_until_signal(cluster, &mut |event| printer.event(event))? {
+    match run_until_signal(executor, cluster, &mut |event| printer.event(event))? {
         Outcome::Complete { .. } => {
             let brokers = join(&brokers, ",");
             let text = format!("all partitions are on brokers {brokers}");

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use admin::text::{join, some_of};
 use config::Settings;
 use config::effective::Machine;
 use config::layers::Layers;
@@ -13,7 +14,6 @@ use sasl::Mechanism;
 
 use super::finding::{Finding, Level, Subject};
 use super::survey::{KafkaBroker, Values};
-use crate::text::{join, some_of};
 
 /// The SASL settings that name a class. Only the behaviour of Apache Kafka's own classes is built in.
 const SASL_CLASSES: [&str; 4] = [

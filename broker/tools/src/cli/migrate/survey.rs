@@ -4,11 +4,10 @@ use std::collections::BTreeMap;
 
 use config::layers::Source;
 use config::table;
-use protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
+use operations::reassign::throttle_values::RATES;
+use operations::state::ClusterState;
+use protocol::messages::DescribeConfigsResourceResult;
 use protocol::releases::{NAMES, OLDEST};
-
-use crate::cli::cluster::reassign::throttle_values::RATES;
-use crate::cli::cluster::state::ClusterState;
 
 /// Broker configs by name. The value of a secret is `None`, as is any other that Kafka does not reveal.
 pub(super) type Values = BTreeMap<String, Option<String>>;
@@ -168,7 +167,7 @@ pub(super) fn is_millrace(configs: &[DescribeConfigsResourceResult]) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use protocol::messages::describe_configs_response::DescribeConfigsSynonym;
+    use protocol::messages::DescribeConfigsSynonym;
 
     use super::*;
 

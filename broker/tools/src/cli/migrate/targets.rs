@@ -2,14 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use admin::text::{join, size, some_of};
 use anyhow::{Result, bail, ensure};
+use operations::reassign::plan::{Blocked, Traffic};
+use operations::sizes::Sizes;
+use operations::state::ClusterState;
 use planner::Obstacle;
 
 use super::arguments::TargetArguments;
-use crate::cli::cluster::reassign::plan::{Blocked, Traffic};
-use crate::cli::cluster::sizes::Sizes;
-use crate::cli::cluster::state::ClusterState;
-use crate::text::{join, size, some_of};
 
 /// The brokers that the arguments name, or the available ones that run the wanted software.
 pub(super) fn select(
@@ -105,8 +105,8 @@ mod tests {
     use planner::Goal;
 
     use super::*;
-    use crate::cli::cluster::reassign::plan::{plan, traffic};
-    use crate::cli::cluster::reassign::task::Task;
+    use operations::reassign::plan::{plan, traffic};
+    use operations::reassign::task::Task;
 
     #[test]
     fn targets_are_chosen_by_software_unless_a_broker_is_down() {

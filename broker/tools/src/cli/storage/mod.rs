@@ -10,16 +10,16 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use admin::text::with_causes;
 use config::Settings;
 use host::random::random_source;
-use quorum::driver::startup::random_id;
+use metadata::uuid::random_id;
 use quorum::format::data_dirs;
 use quorum::format::meta_properties::MetaProperties;
 
 pub(super) use self::format::format;
 use super::arguments::{StartArguments, StorageCommand};
 use super::{FAILED, configure_like_service, fail, fail_invalid_config, print};
-use crate::text::with_causes;
 
 /// Scripts written for Kafka run `format` at every startup, some before they write the
 /// configuration file.

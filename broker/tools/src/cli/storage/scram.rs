@@ -9,7 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use controller::scram_credentials::upsert;
 use metadata::records::MetadataRecord;
-use protocol::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
+use protocol::messages::ScramCredentialUpsertion;
 use sasl::Mechanism;
 
 const ITERATIONS: i32 = 4_096;

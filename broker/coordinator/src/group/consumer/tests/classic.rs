@@ -1,11 +1,9 @@
 //! Members of the classic protocol in a consumer group.
 
 use protocol::codec::{Message, Reader, Writer};
-use protocol::messages::data::consumer_protocol_assignment::ConsumerProtocolAssignment;
-use protocol::messages::data::consumer_protocol_subscription::{
-    ConsumerProtocolSubscription, TopicPartition,
-};
-use protocol::messages::join_group_response::JoinGroupResponse;
+use protocol::messages::JoinGroupResponse;
+use protocol::messages::data::consumer_protocol_subscription::TopicPartition;
+use protocol::messages::data::{ConsumerProtocolAssignment, ConsumerProtocolSubscription};
 
 use super::*;
 use crate::group::classic::delayed::Token;

@@ -285,8 +285,7 @@ fn invalid_requests_are_rejected_before_they_reach_the_group() {
 
 #[test]
 fn the_hash_over_topics_is_kafkas() {
-    use protocol::messages::metadata::partition_record::PartitionRecord;
-    use protocol::messages::metadata::topic_record::TopicRecord;
+    use protocol::messages::metadata::{PartitionRecord, TopicRecord};
 
     use crate::group::common::metadata_hash::hash_topics;
 

@@ -18,11 +18,11 @@ use metadata::image::ClusterImage;
 use protocol::api_error::ApiError;
 use protocol::codec::Reader;
 use protocol::error_code::ErrorCode;
-use protocol::messages::consumer_group_heartbeat_request::{
-    ConsumerGroupHeartbeatRequest as Request, TopicPartitions,
+use protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
+use protocol::messages::{
+    ConsumerGroupHeartbeatRequest as Request, ConsumerGroupHeartbeatResponse as Response,
+    CreateTopicsRequest,
 };
-use protocol::messages::consumer_group_heartbeat_response::ConsumerGroupHeartbeatResponse as Response;
-use protocol::messages::create_topics_request::CreateTopicsRequest;
 use protocol::types::Uuid;
 
 use super::fence;

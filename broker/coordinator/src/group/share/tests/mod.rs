@@ -8,8 +8,8 @@ use std::time::Duration;
 use controller::fixtures;
 use metadata::records::MetadataRecord;
 use protocol::error_code::ErrorCode;
-use protocol::messages::metadata::partition_record::PartitionRecord;
-use protocol::messages::share_group_heartbeat_request::ShareGroupHeartbeatRequest;
+use protocol::messages::ShareGroupHeartbeatRequest;
+use protocol::messages::metadata::PartitionRecord;
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 

@@ -11,8 +11,8 @@ use controller::fixtures;
 use metadata::image::ResourceType;
 use metadata::records::MetadataRecord;
 use protocol::error_code::ErrorCode;
-use protocol::messages::metadata::config_record::ConfigRecord;
-use protocol::messages::share_group_heartbeat_request::ShareGroupHeartbeatRequest;
+use protocol::messages::ShareGroupHeartbeatRequest;
+use protocol::messages::metadata::ConfigRecord;
 
 use super::send_heartbeat;
 use crate::group::common::client::ClientInfo;

@@ -6,10 +6,11 @@ use controller::fixtures;
 use controller::topics::create_topics;
 use protocol::error_code::ErrorCode;
 use protocol::messages::coordinator::streams_group_current_member_assignment_value::TaskIds;
-use protocol::messages::create_topics_request::CreateTopicsRequest;
 use protocol::messages::streams_group_heartbeat_request::{
-    CopartitionGroup, KeyValue, StreamsGroupHeartbeatRequest as Request, Subtopology, TaskOffset,
-    TopicInfo,
+    KeyValue, Subtopology, TaskOffset, TopicInfo,
+};
+use protocol::messages::{
+    CopartitionGroup, CreateTopicsRequest, StreamsGroupHeartbeatRequest as Request,
 };
 
 use super::{describe, heartbeat, moving, reading, send, send_heartbeat, with_topology};

@@ -9,10 +9,12 @@ use std::time::Duration;
 use protocol::error_code::ErrorCode;
 use protocol::messages::streams_group_describe_response::DescribedGroup;
 use protocol::messages::streams_group_heartbeat_request::{
-    CopartitionGroup, StreamsGroupHeartbeatRequest as Request, Subtopology, TaskIds, TopicInfo,
-    Topology,
+    Subtopology, TaskIds, TopicInfo, Topology,
 };
-use protocol::messages::streams_group_heartbeat_response::StreamsGroupHeartbeatResponse as Response;
+use protocol::messages::{
+    CopartitionGroup, StreamsGroupHeartbeatRequest as Request,
+    StreamsGroupHeartbeatResponse as Response,
+};
 
 use super::assignor::{Candidate, assign};
 use super::layout::{Layout, SubtopologyLayout};

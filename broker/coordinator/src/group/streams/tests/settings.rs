@@ -9,11 +9,11 @@ use config::layers::Layers;
 use config::streams_groups::StreamsGroupSettings;
 use controller::fixtures;
 use protocol::error_code::ErrorCode;
-use protocol::messages::metadata::config_record::ConfigRecord;
-use protocol::messages::streams_group_heartbeat_request::{
-    StreamsGroupHeartbeatRequest as Request, Subtopology, TopicInfo,
+use protocol::messages::metadata::ConfigRecord;
+use protocol::messages::streams_group_heartbeat_request::{Subtopology, TopicInfo};
+use protocol::messages::{
+    StreamsGroupHeartbeatRequest as Request, StreamsGroupHeartbeatResponse as Response,
 };
-use protocol::messages::streams_group_heartbeat_response::StreamsGroupHeartbeatResponse as Response;
 
 use super::{describe, heartbeat, reading, respond, send, send_heartbeat, with_topology};
 use crate::group::harness::{GROUP, Harness, settings};

@@ -13,23 +13,24 @@ use std::path::PathBuf;
 use std::time::Duration;
 use std::{fmt, mem};
 
+use admin::cluster::configs::Kind;
+use admin::cluster::denial::Access;
+use admin::cluster::error::check;
+use admin::cluster::{ANY, Cluster};
+use admin::text::{time, with_causes};
+use admin::{broker_status, views};
 use anyhow::{Context as _, Result, anyhow};
 use host::escape::escaped;
+use operations::describe::{check_topics_visible, describe_assignments, describe_sizes};
+use operations::health;
+use operations::health::QuorumCheck;
 use runtime::clock;
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use self::redaction::{described_configs, shown_config};
 use super::arguments::BundleArguments;
-use super::describe::{check_topics_visible, describe_assignments, describe_sizes};
 use crate::cli::print_error;
-use crate::cluster::configs::Kind;
-use crate::cluster::denial::Access;
-use crate::cluster::error::check;
-use crate::cluster::{ANY, Cluster};
-use crate::health::QuorumCheck;
-use crate::text::{time, with_causes};
-use crate::{broker_status, health, views};
 
 /// Exit code if the bundle was written without some of its parts.
 const INCOMPLETE: u8 = 3;

@@ -5,10 +5,10 @@
 
 use std::collections::BTreeMap;
 
-use protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
+use admin::cluster::configs::source_name;
+use protocol::messages::DescribeConfigsResourceResult;
 use serde::Serialize;
 
-use crate::cluster::configs::source_name;
 use crate::target::profile::{HIDDEN, shown_value};
 
 /// What begins or ends the parts of a URL that can have credentials: user information, path, query, fragment, parameters.

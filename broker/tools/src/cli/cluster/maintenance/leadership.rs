@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use crate::cli::cluster::state::{ClusterState, Partition};
+use admin::text::join;
+use operations::state::{ClusterState, Partition};
+
 use crate::cli::row::{Row, table};
-use crate::text::join;
 
 #[derive(Debug)]
 pub(super) struct Leadership {

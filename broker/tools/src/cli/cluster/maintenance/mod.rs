@@ -6,27 +6,28 @@ mod leadership;
 use std::iter;
 use std::time::Duration;
 
+use admin::cluster::configs::Kind;
+use admin::cluster::denial::Access;
+use admin::cluster::error::{BrokerError, check_with_message, is_denial, is_refusal};
+use admin::cluster::{ANY, Cluster};
+use admin::text::{join, some_of, with_causes};
 use anyhow::{Context as _, Result, bail, ensure};
 use config::maintenance::MAINTENANCE_BROKERS;
 use controller::configs::{APPEND, SUBTRACT};
+use operations::describe::{check_topics_visible, describe_assignments, describe_sizes};
+use operations::reassign::requests::elect_preferred_leaders;
+use operations::state::ClusterState;
 use protocol::error_code::ErrorCode;
+use protocol::messages::IncrementalAlterConfigsRequest;
 use protocol::messages::incremental_alter_configs_request::{
-    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
+    AlterConfigsResource, AlterableConfig,
 };
 use runtime::clock;
 
 use self::leadership::Leadership;
 use super::arguments::{MaintenanceArguments, MaintenanceCommand};
-use super::describe::{check_topics_visible, describe_assignments, describe_sizes};
-use super::reassign::requests::elect_preferred_leaders;
-use super::state::ClusterState;
 use super::with_cluster;
 use crate::cli::{print, print_error};
-use crate::cluster::configs::Kind;
-use crate::cluster::denial::Access;
-use crate::cluster::error::{BrokerError, check_with_message, is_denial, is_refusal};
-use crate::cluster::{ANY, Cluster};
-use crate::text::{join, some_of, with_causes};
 
 /// Exit code of `start` if the broker still leads a partition.
 const STILL_LEADS: u8 = 3;

@@ -5,8 +5,8 @@ use std::time::Duration;
 use clap::builder::RangedI64ValueParser;
 use clap::{Args, value_parser};
 use config::setting::size_unit;
+use operations::reassign::{Pace, STALL_TIMEOUT};
 
-use super::{Pace, STALL_TIMEOUT};
 use crate::target::Target;
 
 /// The default disk limit, in percent.

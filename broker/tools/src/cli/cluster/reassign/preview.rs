@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use super::plan::{Move, Plan, Traffic, traffic};
+use admin::text::{join, size};
+use operations::reassign::plan::{Move, Plan, Traffic, traffic};
+use operations::sizes::Sizes;
+use operations::state::ClusterState;
+
 use super::printer::{Printer, estimate};
-use crate::cli::cluster::sizes::Sizes;
-use crate::cli::cluster::state::ClusterState;
 use crate::cli::row::{Cell, Row};
-use crate::text::{join, size};
 
 #[derive(Debug)]
 pub(in crate::cli) struct Preview<'a> {

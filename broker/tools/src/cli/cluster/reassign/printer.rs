@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
+use admin::text::size;
+use operations::reassign::Event;
+use operations::reassign::progress::Progress;
 use runtime::clock;
 
-use super::Event;
-use super::progress::Progress;
 use crate::cli::row::{Row, table};
 use crate::cli::{print, print_error};
 use crate::output::SIGTERM_GRACE;
-use crate::text::size;
 
 /// The error of a command that a signal has stopped.
 pub(crate) const INTERRUPTED: &str =

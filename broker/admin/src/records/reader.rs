@@ -1,0 +1,261 @@
+//! Reads partitions from their leaders. Shell.
+
+use std::mem;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use protocol::error_code::ErrorCode;
+use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use protocol::messages::{FetchRequest, fetch_response};
+use protocol::records::{
+    BatchHeader, BatchIter, DECOMPRESSED_BYTES_MAX, Record, StoredRecords, TimestampType,
+    check_crc, records_of,
+};
+use serde_json::{Value, json};
+
+use crate::cluster::error::check;
+use crate::cluster::limits::check_repetition;
+use crate::cluster::offsets::{Offsets, Position};
+use crate::cluster::{Cluster, TopicPartition, by_topic};
+use crate::text::time;
+
+const FETCH_BYTES: i32 = 4 << 20;
+const PARTITION_BYTES: i32 = 1 << 20;
+
+/// A record that was read.
+#[derive(Debug)]
+pub struct Consumed<'a> {
+    pub topic_partition: &'a TopicPartition,
+    pub offset: i64,
+    pub timestamp: i64,
+    pub batch: &'a BatchHeader,
+    pub record: Record<'a>,
+}
+
+impl Consumed<'_> {
+    /// The record as JSON. Bytes that are not UTF-8 appear as `{"base64": ...}`. The key, the value and the headers
+    /// together are each limited to about `bytes_max`.
+    pub fn json(&self, bytes_max: usize) -> Value {
+        const HEADER_BYTES: usize = 128;
+        let shown = |bytes: &[u8]| match str::from_utf8(bytes) {
+            Ok(text) => text[..text.floor_char_boundary(bytes_max)].into(),
+            Err(_) => json!({"base64": STANDARD.encode(&bytes[..bytes.len().min(bytes_max)])}),
+        };
+        let headers = self.record.headers.into_iter().scan(0, |taken, header| {
+            let has_room = *taken < bytes_max;
+            *taken += HEADER_BYTES + header.key.len() + header.value.map_or(0, <[u8]>::len);
+            has_room.then(|| json!([shown(header.key), header.value.map(shown)]))
+        });
+        let headers: Vec<_> = headers.collect();
+        json!({
+            "topic": self.topic_partition.0, "partition": self.topic_partition.1, "offset": self.offset, "time": time(self.timestamp),
+            "key": self.record.key.map(shown), "value": self.record.value.map(shown), "headers": headers,
+        })
+    }
+}
+
+/// A callback that receives a record and returns whether it wants more.
+pub type RecordCallback<'a> = &'a mut dyn FnMut(&Consumed<'_>) -> Result<bool>;
+
+#[derive(Debug)]
+pub struct Reader {
+    /// The next offset of each partition.
+    pub positions: Offsets,
+    /// The offset before which reading stops, for the partitions that have one.
+    pub ends: Offsets,
+    /// The maximum decompressed size of a batch.
+    pub batch_bytes_max: usize,
+    /// How many leaders one poll fetches from, chosen at random.
+    pub leaders_max: usize,
+    /// If set, a poll finds nothing while all partitions are offline, instead of failing after the retries.
+    pub waits_for_leaders: bool,
+    /// The last poll found records, so the next does not wait: an idle leader must not delay a busy one.
+    had_records: bool,
+}
+
+impl Reader {
+    pub fn new(positions: Offsets) -> Self {
+        Self {
+            positions,
+            ends: Offsets::new(),
+            batch_bytes_max: DECOMPRESSED_BYTES_MAX,
+            leaders_max: usize::MAX,
+            waits_for_leaders: false,
+            had_records: true,
+        }
+    }
+
+    /// The positions that have not reached their ends.
+    pub fn unfinished(&self) -> impl Iterator<Item = (&TopicPartition, &i64)> {
+        let positions = self.positions.iter();
+        positions.filter(|(partition, position)| {
+            self.ends.get(partition).is_none_or(|end| *position < end)
+        })
+    }
+
+    /// Fetches once. Returns false if the callback wants no more. Honors the property `isolation.level`.
+    pub fn poll(
+        &mut self,
+        cluster: &mut Cluster,
+        wait_ms: u16,
+        on_record: RecordCallback<'_>,
+    ) -> Result<bool> {
+        if self.unfinished().next().is_none() {
+            cluster.pause(Duration::from_millis(wait_ms.into()));
+        }
+        let wait_ms = if mem::take(&mut self.had_records) {
+            0
+        } else {
+            wait_ms
+        };
+        for (topic_partition, data) in cluster.retrying(|cluster| self.fetch(cluster, wait_ms))? {
+            let Some(position) = self.positions.get(&topic_partition) else {
+                continue;
+            };
+            if data.error_code != 0 {
+                let nearest = cluster.resolve_position(
+                    &[topic_partition],
+                    Position::Offset(*position),
+                    &Offsets::new(),
+                )?;
+                self.positions.extend(nearest);
+            } else if !self.deliver(&topic_partition, data, on_record)? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Fetches from the leaders. The only error code that can remain in the result is `OFFSET_OUT_OF_RANGE`.
+    fn fetch(
+        &self,
+        cluster: &mut Cluster,
+        wait_ms: u16,
+    ) -> Result<Vec<(TopicPartition, fetch_response::PartitionData)>> {
+        let isolation_level =
+            (cluster.property("isolation.level") == Some("read_committed")).into();
+        let partition_max_bytes = cluster.number("max.partition.fetch.bytes", PARTITION_BYTES)?;
+        // An offline partition must not hold up the others.
+        let mut online = Vec::from_iter(self.unfinished());
+        online.retain(|(topic_partition, _)| !cluster.is_offline(topic_partition));
+        if online.is_empty() && self.unfinished().next().is_some() {
+            if !self.waits_for_leaders {
+                check(ErrorCode::LeaderNotAvailable.code())?;
+            }
+            cluster.pause(Duration::from_millis(wait_ms.into()));
+        }
+        let entries = online.into_iter().map(|(topic_partition, offset)| {
+            (
+                topic_partition,
+                FetchPartition {
+                    partition: topic_partition.1,
+                    fetch_offset: *offset,
+                    partition_max_bytes,
+                    ..Default::default()
+                },
+            )
+        });
+        let mut requests = cluster.for_leaders(entries, |mut entries| {
+            fastrand::shuffle(&mut entries); // the first partitions may fill the response
+            let mut topics = by_topic(entries, |topic, partitions| FetchTopic {
+                topic,
+                partitions,
+                ..Default::default()
+            });
+            fastrand::shuffle(&mut topics);
+            FetchRequest {
+                max_wait_ms: wait_ms.into(),
+                min_bytes: 1,
+                max_bytes: FETCH_BYTES,
+                isolation_level,
+                topics,
+                ..Default::default()
+            }
+        })?;
+        fastrand::shuffle(&mut requests);
+        requests.truncate(self.leaders_max);
+        let mut found = Vec::new();
+        for response in cluster.call_all(&requests)? {
+            check(response.error_code)?;
+            check_repetition(
+                response
+                    .responses
+                    .iter()
+                    .map(|topic| (topic.partitions.len(), topic.topic.len())),
+            )?;
+            for topic in response.responses {
+                for data in topic.partitions {
+                    if data.error_code != ErrorCode::OffsetOutOfRange.code() {
+                        check(data.error_code)?;
+                    }
+                    found.push(((topic.topic.clone(), data.partition_index), data));
+                }
+            }
+        }
+        found.sort_by(|one, other| one.0.cmp(&other.0));
+        Ok(found)
+    }
+
+    fn deliver(
+        &mut self,
+        topic_partition: &TopicPartition,
+        data: fetch_response::PartitionData,
+        on_record: RecordCallback<'_>,
+    ) -> Result<bool> {
+        let end = self.ends.get(topic_partition).copied().unwrap_or(i64::MAX);
+        let position = self.positions.entry(topic_partition.clone()).or_default();
+        let mut aborted = data.aborted_transactions.unwrap_or_default();
+        let records = data.records.unwrap_or_default();
+        for (_, header, batch) in BatchIter::new(&records) {
+            self.had_records = true;
+            if header.base_offset >= end {
+                *position = end.max(*position);
+                break;
+            }
+            check_crc(batch, &header)?;
+            let covers_batch = |txn: &fetch_response::AbortedTransaction| {
+                txn.producer_id == header.producer_id && txn.first_offset <= header.last_offset()
+            };
+            if header.is_control() {
+                aborted.retain(|txn| !covers_batch(txn));
+            } else if !(header.is_transactional() && aborted.iter().any(covers_batch)) {
+                let unreadable = || {
+                    let index = topic_partition.1;
+                    let first = header.base_offset;
+                    let last = header.last_offset();
+                    format!("cannot read offsets {first} to {last} of partition {index}")
+                };
+                let payload =
+                    records_of(batch, &header, self.batch_bytes_max).with_context(unreadable)?;
+                for record in StoredRecords::new(&header, &payload) {
+                    let record = record.with_context(unreadable)?;
+                    let offset = header.base_offset + i64::from(record.offset_delta);
+                    if !(*position..end).contains(&offset) {
+                        continue;
+                    }
+                    let timestamp = match header.timestamp_type() {
+                        TimestampType::CreateTime => {
+                            header.base_timestamp.wrapping_add(record.timestamp_delta)
+                        }
+                        TimestampType::LogAppendTime => header.max_timestamp,
+                    };
+                    let wants_more = on_record(&Consumed {
+                        topic_partition,
+                        offset,
+                        timestamp,
+                        batch: &header,
+                        record,
+                    })?;
+                    *position = offset + 1;
+                    if !wants_more {
+                        return Ok(false);
+                    }
+                }
+            }
+            *position = header.next_offset().min(end).max(*position);
+        }
+        Ok(true)
+    }
+}

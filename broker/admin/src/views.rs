@@ -1,0 +1,353 @@
+//! Cluster state as tables, shared by the command line and the console. Shell.
+
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use runtime::clock;
+use serde_json::{Value, json};
+
+use crate::cluster::Cluster;
+use crate::cluster::acls::{OPERATIONS, PATTERNS, PERMISSIONS, RESOURCES};
+use crate::cluster::configs::{DEFAULT_SOURCE, Kind, source_name};
+use crate::cluster::groups::Progress;
+use crate::cluster::limits::{MemoryLimit, check_repetition, row_bytes};
+use crate::cluster::offsets::{EARLIEST, LATEST, Offsets};
+
+/// The group list omits lags above this many groups, because each lag takes two requests.
+const GROUPS_WITH_LAG_MAX: usize = 200;
+/// A call with a deadline spends at most this long on lags, and lists the remaining groups without them.
+const LAGS_TIME: Duration = Duration::from_secs(3);
+
+#[derive(Debug)]
+pub struct Table {
+    pub columns: &'static [&'static str],
+    /// Arrays, with a value for each column.
+    pub rows: Vec<Value>,
+}
+
+impl Table {
+    pub fn new(columns: &'static [&'static str], rows: impl IntoIterator<Item = Value>) -> Self {
+        Self {
+            columns,
+            rows: rows.into_iter().collect(),
+        }
+    }
+
+    /// Fails at the row that exceeds the limit.
+    fn within(
+        memory: MemoryLimit,
+        columns: &'static [&'static str],
+        rows: impl IntoIterator<Item = Value>,
+    ) -> Result<Self> {
+        let mut bytes = 0;
+        let rows = rows.into_iter().map(|row| {
+            bytes += row_bytes(&row);
+            memory.check("the table", bytes).map(|()| row)
+        });
+        let rows = rows.collect::<Result<_>>()?;
+        Ok(Self { columns, rows })
+    }
+}
+
+impl From<Table> for Value {
+    fn from(table: Table) -> Self {
+        let mut value = json!({"columns": table.columns});
+        value["rows"] = Self::Array(table.rows);
+        value
+    }
+}
+
+pub fn brokers(cluster: &mut Cluster) -> Result<Table> {
+    let topics = cluster.all_topics()?;
+    let partitions = || topics.values().flat_map(|topic| &topic.partitions);
+    let rows = cluster.brokers()?.into_iter().map(|(id, broker)| {
+        let leaders = partitions()
+            .filter(|partition| partition.leader_id == id)
+            .count();
+        let replicas = partitions()
+            .filter(|partition| partition.replica_nodes.contains(&id))
+            .count();
+        json!([
+            id,
+            format!("{}:{}", broker.host, broker.port),
+            broker.rack,
+            leaders,
+            replicas
+        ])
+    });
+    Ok(Table::new(
+        &["broker", "address", "rack", "leaders", "replicas"],
+        rows,
+    ))
+}
+
+pub fn topics(cluster: &mut Cluster) -> Result<Table> {
+    let rows = cluster.all_topics()?.into_iter().map(|(name, topic)| {
+        let all = &topic.partitions;
+        let under_replicated = all
+            .iter()
+            .filter(|partition| partition.isr_nodes.len() < partition.replica_nodes.len())
+            .count();
+        let offline = all
+            .iter()
+            .filter(|partition| partition.leader_id < 0)
+            .count();
+        json!([
+            name,
+            all.len(),
+            all.first().map(|partition| partition.replica_nodes.len()),
+            under_replicated,
+            offline
+        ])
+    });
+    Table::within(
+        cluster.memory,
+        &[
+            "topic",
+            "partitions",
+            "replicas",
+            "under_replicated",
+            "offline",
+        ],
+        rows,
+    )
+}
+
+pub fn partitions(cluster: &mut Cluster, name: &str) -> Result<Table> {
+    let topic = cluster.topic(name)?;
+    let topic_partitions = cluster.partitions_of(name)?;
+    let online = cluster.with_leader(topic_partitions)?;
+    let starts = cluster.offsets_at(&online, EARLIEST)?;
+    let ends = cluster.offsets_at(&online, LATEST)?;
+    let rows = topic.partitions.iter().map(|partition| {
+        let topic_partition = &(name.to_owned(), partition.partition_index);
+        let leader = (partition.leader_id >= 0).then_some(partition.leader_id);
+        json!([
+            topic_partition.1,
+            leader,
+            partition.replica_nodes,
+            partition.isr_nodes,
+            starts.get(topic_partition),
+            ends.get(topic_partition)
+        ])
+    });
+    Table::within(
+        cluster.memory,
+        &["partition", "leader", "replicas", "in_sync", "start", "end"],
+        rows,
+    )
+}
+
+/// The configs of a resource, with non-default values first.
+pub fn configs(
+    cluster: &mut Cluster,
+    kind: Kind,
+    name: &str,
+    with_defaults: bool,
+) -> Result<Table> {
+    let mut all = cluster.configs(kind, name)?;
+    all.retain(|config| with_defaults || config.config_source != DEFAULT_SOURCE);
+    all.sort_by_key(|config| config.config_source == DEFAULT_SOURCE);
+    let source = |code| {
+        source_name(code)
+            .trim_end_matches("_CONFIG")
+            .replace('_', " ")
+            .to_lowercase()
+    };
+    Ok(Table::new(
+        &["setting", "value", "source"],
+        all.iter()
+            .map(|config| json!([config.name, config.value, source(config.config_source)])),
+    ))
+}
+
+pub fn groups(cluster: &mut Cluster) -> Result<Table> {
+    let groups = cluster.groups()?;
+    let deadline = cluster.deadline;
+    cluster.deadline = deadline.map(|end| end.min(clock::monotonic() + LAGS_TIME));
+    let rows = groups.iter().map(|group| {
+        // a principal that may list a group is not necessarily authorized to read its offsets
+        let progress = (groups.len() <= GROUPS_WITH_LAG_MAX)
+            .then(|| cluster.progress(&group.group_id, &[]).ok())
+            .flatten();
+        let lag = progress.and_then(|partitions| {
+            partitions
+                .values()
+                .filter_map(Progress::lag)
+                .reduce(i64::saturating_add)
+        });
+        json!([group.group_id, group.group_type, group.group_state, lag])
+    });
+    let table = Table::new(&["group", "type", "state", "lag"], rows);
+    cluster.deadline = deadline;
+    Ok(table)
+}
+
+pub fn group(cluster: &mut Cluster, name: &str) -> Result<Table> {
+    let group = cluster.group(name)?;
+    let progress = cluster.progress(name, group.as_ref().map_or(&[], |group| &group.members))?;
+    if group.is_none() && progress.is_empty() {
+        return share_group(cluster, name);
+    }
+    let rows = progress.iter().map(|((topic, index), row)| {
+        let (client, host) = row
+            .member
+            .map(|member| (&member.client_id, &member.host))
+            .unzip();
+        json!([
+            topic,
+            index,
+            row.committed,
+            row.end,
+            row.lag(),
+            client,
+            host
+        ])
+    });
+    Ok(Table::new(
+        &[
+            "topic",
+            "partition",
+            "committed",
+            "end",
+            "lag",
+            "client",
+            "host",
+        ],
+        rows,
+    ))
+}
+
+fn share_group(cluster: &mut Cluster, name: &str) -> Result<Table> {
+    // the request fails for other kinds of groups, and on brokers without share groups
+    let offsets = cluster.share_offsets(name).unwrap_or_default();
+    ensure!(!offsets.is_empty(), "there is no consumer group {name:?}");
+    let rows = offsets.iter().map(|((topic, index), partition)| {
+        let known = |number: i64| (partition.error_code == 0 && number >= 0).then_some(number);
+        json!([
+            topic,
+            index,
+            known(partition.start_offset),
+            known(partition.lag)
+        ])
+    });
+    Table::within(
+        cluster.memory,
+        &["topic", "partition", "start", "lag"],
+        rows,
+    )
+}
+
+pub fn offsets(offsets: &Offsets) -> Table {
+    Table::new(
+        &["topic", "partition", "offset"],
+        offsets
+            .iter()
+            .map(|(topic_partition, offset)| json!([topic_partition.0, topic_partition.1, offset])),
+    )
+}
+
+pub fn acls(cluster: &mut Cluster) -> Result<Table> {
+    let resources = cluster.acls(None)?;
+    check_repetition(
+        resources
+            .iter()
+            .map(|resource| (resource.acls.len(), resource.resource_name.len())),
+    )?;
+    let rows = resources.iter().flat_map(|resource| {
+        let kind = RESOURCES.name(resource.resource_type);
+        let pattern = PATTERNS.name(resource.pattern_type);
+        resource.acls.iter().map(move |acl| {
+            json!([
+                acl.principal,
+                PERMISSIONS.name(acl.permission_type),
+                OPERATIONS.name(acl.operation),
+                kind,
+                resource.resource_name,
+                pattern,
+                acl.host
+            ])
+        })
+    });
+    Table::within(
+        cluster.memory,
+        &[
+            "principal",
+            "permission",
+            "operation",
+            "resource",
+            "name",
+            "pattern",
+            "host",
+        ],
+        rows,
+    )
+}
+
+pub fn quotas(cluster: &mut Cluster) -> Result<Table> {
+    let entries = cluster.quotas(Vec::new())?;
+    let rows = entries.iter().flat_map(|entry| {
+        let name = move |kind: &str| {
+            entry
+                .entity
+                .iter()
+                .find(|entity| entity.entity_type == kind)
+                .map(|entity| entity.entity_name.as_deref().unwrap_or("(default)"))
+        };
+        entry.values.iter().map(move |quota| {
+            json!([
+                name("user"),
+                name("client-id"),
+                name("ip"),
+                quota.key,
+                quota.value
+            ])
+        })
+    });
+    Table::within(
+        cluster.memory,
+        &["user", "client", "address", "quota", "limit"],
+        rows,
+    )
+}
+
+pub fn log_dirs(cluster: &mut Cluster) -> Result<Table> {
+    let mut rows = Vec::new();
+    for broker in cluster.brokers()?.into_keys() {
+        for dir in cluster.log_dirs(broker)? {
+            let sizes: Vec<_> = dir
+                .topics
+                .iter()
+                .flat_map(|topic| &topic.partitions)
+                .map(|partition| partition.partition_size)
+                .collect();
+            let state = match (dir.error_code, dir.is_cordoned) {
+                (0, false) => "online",
+                (0, true) => "cordoned",
+                _ => "offline",
+            };
+            let known = |bytes: i64| (bytes >= 0).then_some(bytes);
+            rows.push(json!([
+                broker,
+                dir.log_dir,
+                state,
+                sizes.len(),
+                sizes.iter().sum::<i64>(),
+                known(dir.usable_bytes),
+                known(dir.total_bytes)
+            ]));
+        }
+    }
+    Ok(Table::new(
+        &[
+            "broker",
+            "directory",
+            "state",
+            "replicas",
+            "log_bytes",
+            "free_bytes",
+            "total_bytes",
+        ],
+        rows,
+    ))
+}

@@ -1,0 +1,112 @@
+//! The problems of a broker's disks and memory. Pure.
+
+use admin::broker_status::{BrokerStatus, HealthFacts, Limit, LimitKind};
+use admin::text::size;
+use serde::Serialize;
+
+use super::problem::{Problem, ProblemKind};
+
+/// A disk is nearly full if less than this part of it is free above the reserve,
+const HEADROOM_ONE_IN: u64 = 10;
+/// and less than this, because a small part of a large disk is still much space.
+const HEADROOM_BYTES_MAX: u64 = 2 << 30;
+
+/// What a broker reports about itself.
+#[derive(Clone, Debug, Default)]
+pub struct BrokerDetails {
+    /// The online log directories whose sizes are known.
+    pub disks: Vec<Disk>,
+    /// `None` for Apache Kafka.
+    pub status: Option<BrokerStatus>,
+    /// Why the status is missing, if its request failed or it is invalid.
+    pub status_error: Option<String>,
+}
+
+/// A log directory and the space of its file system.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Disk {
+    pub directory: String,
+    pub total_bytes: u64,
+    pub free_bytes: u64,
+}
+
+impl Disk {
+    /// The part that the broker cannot use, rounded up. It includes the blocks that the file system reserves.
+    pub fn used_percent(&self) -> u64 {
+        let free_percent = self.free_bytes.saturating_mul(100) / self.total_bytes.max(1);
+        100_u64.saturating_sub(free_percent)
+    }
+
+    fn is_full(&self, facts: Option<&HealthFacts>) -> bool {
+        self.free_bytes == 0
+            || facts.is_some_and(|facts| facts.full_directories.contains(&self.directory))
+    }
+
+    fn problem(&self, broker: i32, facts: &HealthFacts) -> Option<Problem> {
+        let reserve = facts.disk_reserve_bytes;
+        let headroom = (self.total_bytes / HEADROOM_ONE_IN).min(HEADROOM_BYTES_MAX);
+        let (kind, text) = if self.is_full(Some(facts)) {
+            (ProblemKind::DiskFull, "rejects writes for lack of space")
+        } else if self.free_bytes < reserve.saturating_add(headroom) {
+            (ProblemKind::DiskFilling, "is running out of space")
+        } else {
+            return None;
+        };
+        let reserved = match reserve {
+            0 => String::new(),
+            _ => format!(", and millrace.disk.reserve.bytes is {}", size(reserve)),
+        };
+        Some(kind.with(format!(
+            "broker {broker} {text}: {} has {} of {} free{reserved}. Reduce retention, move partitions or enlarge the disk",
+            self.directory,
+            size(self.free_bytes),
+            size(self.total_bytes)
+        )))
+    }
+}
+
+impl BrokerDetails {
+    /// Directories may share a file system, so their sizes are not added.
+    pub(super) fn fullest_disk(&self) -> Option<&Disk> {
+        self.disks.iter().max_by_key(|disk| disk.used_percent())
+    }
+
+    pub(super) fn has_full_disk(&self) -> bool {
+        let facts = self.status.as_ref().map(|status| &status.health);
+        self.disks.iter().any(|disk| disk.is_full(facts))
+    }
+
+    pub(super) fn problems(&self, broker: i32) -> Vec<Problem> {
+        let unknown = BrokerStatus::default();
+        let status = self.status.as_ref().unwrap_or(&unknown);
+        let disks = self.disks.iter();
+        let mut problems =
+            Vec::from_iter(disks.filter_map(|disk| disk.problem(broker, &status.health)));
+        if status.health.is_memory_exhausted {
+            problems.push(ProblemKind::MemoryExhausted.with(format!(
+                "broker {broker} refuses new partitions, groups and transactional ids for lack of memory. Delete unused topics or groups, or give it more memory"
+            )));
+        }
+        problems.extend(self.status_error.iter().map(|error| {
+            ProblemKind::UnknownStatus.with(format!(
+                "the memory and the disk reserve of broker {broker} were not checked: {error}"
+            ))
+        }));
+        let limits = status.limits.iter();
+        problems.extend(limits.filter_map(|limit| limit_problem(broker, limit)));
+        problems
+    }
+}
+
+/// The other limits are matters of throughput, which `millrace top` shows.
+fn limit_problem(broker: i32, limit: &Limit) -> Option<Problem> {
+    let kind = if limit.kind == LimitKind::Memory {
+        ProblemKind::MemoryPressure
+    } else if matches!(limit.kind, LimitKind::DiskBandwidth | LimitKind::DiskIops) {
+        ProblemKind::DiskSaturated
+    } else {
+        return None;
+    };
+    let (description, advice) = (&limit.description, &limit.advice);
+    Some(kind.with(format!("broker {broker}: {description} {advice}")))
+}
