@@ -2,12 +2,14 @@
 
 from harness.admin import Admin
 from harness.cluster import Cluster
-from harness.connection import Connection, Fields, error_codes, fetch_request, produce_request
+from harness.commands import json_rows, millrace, run
+from harness.connection import AuthenticationError, Connection, Fields, error_codes, fetch_request, produce_request
 from harness.disk import Disk
 from harness.kafka_node import KafkaNode
 from harness.load import VerifiedLoad
 from harness.node import BROKER, COMBINED, CONTROLLER, Limits, Node
 from harness.records import Batch, batches, record_batch
+from harness.secured_cluster import SecuredCluster
 from harness.units import GIB, KIB, MIB
 from harness.waiting import TIMEOUT, Background, wait_until
 
@@ -20,6 +22,7 @@ __all__ = [
     "MIB",
     "TIMEOUT",
     "Admin",
+    "AuthenticationError",
     "Background",
     "Batch",
     "Cluster",
@@ -29,11 +32,15 @@ __all__ = [
     "KafkaNode",
     "Limits",
     "Node",
+    "SecuredCluster",
     "VerifiedLoad",
     "batches",
     "error_codes",
     "fetch_request",
+    "json_rows",
+    "millrace",
     "produce_request",
     "record_batch",
+    "run",
     "wait_until",
 ]

@@ -8,6 +8,8 @@ from harness.waiting import TIMEOUT, wait_until
 
 TOPIC_RESOURCE, BROKER_RESOURCE = 2, 4
 GROUP, TRANSACTION = 0, 1
+PREFERRED, UNCLEAN = 0, 1
+ELECTION_NOT_NEEDED = 84
 MAX_DEFAULT_REPLICAS = 3
 TIMEOUT_MS = int(TIMEOUT * 1000)
 
@@ -23,9 +25,8 @@ class Admin:
             return connection.call(api, version, request)
 
     def checked_call(self, api: str, version: int, request: Fields) -> Fields:
-        response = self.call(api, version, request)
-        assert not error_codes(response), f"{api} failed: {response}"
-        return response
+        with self._running_brokers()[0].connect() as connection:
+            return connection.checked_call(api, version, request)
 
     def create_topic(
         self,
@@ -86,6 +87,29 @@ class Admin:
 
     def isr(self, topic: str, partition: int = 0) -> set[int]:
         return set(self.partitions(topic)[partition]["isr_nodes"])
+
+    def wait_for_isr(self, topic: str, isr: set[int], leader: int | None = None, partition: int = 0) -> None:
+        """Without `leader`, any member of the ISR may lead."""
+
+        def check() -> bool:
+            state = self.partitions(topic)[partition]
+            if set(state["isr_nodes"]) != isr or state["leader_id"] not in (isr if leader is None else {leader}):
+                raise LookupError(state)
+            return True
+
+        what = f"{topic}-{partition} has the ISR {isr} and the leader {leader}"
+        wait_until(check, what, retry_on=(LookupError, ConnectionError))
+
+    def elect_leader(self, topic: str, partition: int = 0, election: int = PREFERRED) -> None:
+        """Fails unless there is an election, or none is needed."""
+        partitions = [{"topic": topic, "partitions": [partition]}]
+        request = {"election_type": election, "topic_partitions": partitions, "timeout_ms": TIMEOUT_MS}
+        response = self.call("ElectLeaders", 2, request)
+        assert error_codes(response) <= {ELECTION_NOT_NEEDED}, f"ElectLeaders failed: {response}"
+
+    def broker_ids(self) -> set[int]:
+        """Of the unfenced brokers."""
+        return {broker["node_id"] for broker in self.call("Metadata", 12, {"topics": []})["brokers"]}
 
     def coordinator(self, key: str, key_type: int = GROUP) -> Node:
         def find() -> Node | None:

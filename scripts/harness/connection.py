@@ -11,6 +11,8 @@ import paths
 import schema
 from harness.units import MIB
 from harness.waiting import TIMEOUT
+from logins import Login
+from sasl_client import SaslClient
 
 Fields = dict[str, Any]
 
@@ -24,14 +26,23 @@ PRODUCE_VERSION, FETCH_VERSION = 12, 12
 LATEST, EARLIEST = -1, -2
 
 
-class Connection:
-    """Raises ConnectionError when the node closes it, and TimeoutError when the node does not respond."""
+class AuthenticationError(ConnectionError):
+    pass
+
+
+class Connection(SaslClient):
+    """Raises ConnectionError when the node closes it, and TimeoutError when the node does not respond.
+
+    `source` is the loopback address that it comes from."""
 
     def __init__(
         self,
         port: int,
         tls: ssl.SSLContext | None = None,
         *,
+        host: str = HOST,
+        login: Login | None = None,
+        source: str | None = None,
         client_id: str = "test",
         timeout: float = TIMEOUT,
         receive_buffer: int | None = None,
@@ -44,10 +55,14 @@ class Connection:
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if receive_buffer:
             self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, receive_buffer)
+        if source:
+            self.socket.bind((source, 0))
         if tls:
-            self.socket = tls.wrap_socket(self.socket, server_hostname=HOST)
+            self.socket = tls.wrap_socket(self.socket, server_hostname=host)
         try:
-            self.socket.connect((HOST, port))
+            self.socket.connect((host, port))
+            if login and (response := self.authenticate(login))["error_code"]:
+                raise AuthenticationError(f"{login.user} with {login.mechanism}: {response}")
         except OSError:
             self.close()
             raise
@@ -64,6 +79,11 @@ class Connection:
     def call(self, api: str, version: int, request: Fields | bytes) -> Fields:
         self.send(api, version, request)
         return self.receive()
+
+    def checked_call(self, api: str, version: int, request: Fields) -> Fields:
+        response = self.call(api, version, request)
+        assert not error_codes(response), f"{api} failed: {response}"
+        return response
 
     def send(self, api: str, version: int, request: Fields | bytes) -> None:
         """Does not read the response. Bytes are sent as the body, unchanged."""

@@ -6,23 +6,25 @@ import os
 import re
 import signal
 import ssl
-import urllib.error
-import urllib.request
 from collections.abc import Iterator
 from pathlib import Path
+from typing import NamedTuple
 
 import paths
+from harness import http_client, ports
 from harness.cgroup import Cgroup
+from harness.commands import run
 from harness.connection import HOST, Connection
 from harness.disk import Disk, allocated_bytes, mounted
 from harness.metrics import Metrics
 from harness.units import KIB
 from harness.waiting import TIMEOUT, Background, wait_until
+from logins import Login
 from node_check import CheckedProcess, Expectations
 from pausing import pause
 
 BROKER, CONTROLLER, COMBINED = "broker", "controller", "broker,controller"
-PORTS_PER_NODE = 3
+CLUSTER_ID = "MkU3OEVBNTcwNTJENDM2Qg"
 RSS_SAMPLE_SECONDS = 0.05
 
 
@@ -36,25 +38,70 @@ class Limits:
     cores: float | None = None
 
 
-class Node(CheckedProcess):
-    """A restart keeps the data, the log and the limits, and applies changes of `settings`."""
+class Listener(NamedTuple):
+    protocol: str
+    port: int
 
-    def __init__(self, node_id: int, roles: str, directory: Path, limits: Limits, base_port: int) -> None:
-        super().__init__(f"node-{node_id}", directory / f"node-{node_id}.log")
+
+class Node(CheckedProcess):
+    """A restart keeps the data, the log and the limits, and applies changes of `settings`. None omits a setting."""
+
+    is_kafka = False
+
+    def __init__(
+        self, node_id: int, name: str, roles: str, directory: Path, limits: Limits, cleanup: contextlib.ExitStack
+    ) -> None:
+        super().__init__(name, directory / f"{name}.log")
         self.id = node_id
         self.roles = roles
         self.binary = paths.MILLRACE
         self.limits = limits
-        first_port = base_port + PORTS_PER_NODE * (node_id - 1)
-        self.port, self.controller_port, self.http_port = range(first_port, first_port + PORTS_PER_NODE)
-        self.address = f"{HOST}:{self.port}"
+        self.host = HOST
+        self.port, self.controller_port, self.http_port = (ports.reserve(cleanup) for _ in range(3))
         self.data = directory / self.name / "data"
         self.settings: dict[str, object] = {}
+        # The first one is at `port`. The node binds those of its roles.
+        self.listeners: dict[str, Listener] = {}
+        # Before the command, such as ["env", "NAME=VALUE"].
+        self.prefix: list[str] = []
+        # Of `kafka-storage format`. With None, Millrace starts unformatted.
+        self.format_options: list[str] | None = None
+        self.jvm_options: list[str] = []
+        # What `connect` uses.
         self.tls: ssl.SSLContext | None = None
-        self.cgroup = Cgroup(self.name)
+        self.login: Login | None = None
+        self.cgroup = Cgroup(f"{name}-{self.port}")
         self._peak_rss = 0
+        self._cleanup = cleanup
+        self.set_protocols(("PLAINTEXT", "PLAINTEXT"), "PLAINTEXT")
+        self._set_up(cleanup)
 
-    def set_up(self, cleanup: contextlib.ExitStack) -> None:
+    @property
+    def address(self) -> str:
+        return f"{self.host}:{self.port}"
+
+    @property
+    def controller_address(self) -> str:
+        return f"{self.host}:{self.controller_port}"
+
+    @property
+    def http_address(self) -> str:
+        return f"{self.host}:{self.http_port}"
+
+    def set_protocols(self, first_listener: tuple[str, str], controller_protocol: str) -> None:
+        """`first_listener` is the name and the protocol of the listener at `port`."""
+        name, protocol = first_listener
+        own_ports = (self.port, self.controller_port)
+        added = {name: listener for name, listener in self.listeners.items() if listener.port not in own_ports}
+        controller = Listener(controller_protocol, self.controller_port)
+        self.listeners = {name: Listener(protocol, self.port), **added, "CONTROLLER": controller}
+
+    def add_listener(self, name: str, protocol: str) -> int:
+        """A further listener of the broker, before the cluster configures the node. Returns its port."""
+        self.listeners[name] = Listener(protocol, ports.reserve(self._cleanup))
+        return self.listeners[name].port
+
+    def _set_up(self, cleanup: contextlib.ExitStack) -> None:
         self.data.parent.mkdir()
         cleanup.callback(self.cgroup.remove)
         if self.limits.memory:
@@ -70,15 +117,25 @@ class Node(CheckedProcess):
     def launcher(self) -> list[str]:
         """A prefix that runs a command under the node's limits."""
         descriptors = ["prlimit", f"--nofile={self.limits.descriptors}"] if self.limits.descriptors else []
-        return self.cgroup.launcher() + descriptors
+        return self.cgroup.launcher() + descriptors + self.prefix
 
     def write_settings(self) -> str:
         """Returns the path of the file."""
         file = self.log.with_suffix(".properties")
-        file.write_text("".join(f"{name}={config_text(value)}\n" for name, value in self.settings.items()))
+        lines = [f"{name}={config_text(value)}\n" for name, value in self.settings.items() if value is not None]
+        file.write_text("".join(lines))
         return str(file)
 
+    def is_formatted(self) -> bool:
+        first_log_dir = str(self.settings["log.dirs"]).split(",")[0]
+        return Path(first_log_dir, "meta.properties").exists()
+
+    def format(self, *options: object) -> None:
+        run(*self._storage_tool(), "format", "-t", CLUSTER_ID, "-c", self.write_settings(), *options)
+
     def command(self) -> list[str]:
+        if self.format_options is not None and not self.is_formatted():
+            self.format(*self.format_options)
         return [*self.launcher(), str(self.binary), "start", self.write_settings()]
 
     def start(self) -> None:
@@ -114,15 +171,22 @@ class Node(CheckedProcess):
     def connect(
         self, *, client_id: str = "test", timeout: float = TIMEOUT, receive_buffer: int | None = None
     ) -> Connection:
-        return Connection(self.port, self.tls, client_id=client_id, timeout=timeout, receive_buffer=receive_buffer)
+        return Connection(
+            self.port,
+            self.tls,
+            host=self.host,
+            login=self.login,
+            client_id=client_id,
+            timeout=timeout,
+            receive_buffer=receive_buffer,
+        )
 
     def http(self, path: str) -> str:
         """The body of a GET. An error status raises OSError with the body."""
-        try:
-            with urllib.request.urlopen(f"http://{HOST}:{self.http_port}{path}", timeout=TIMEOUT) as response:
-                return response.read().decode()
-        except urllib.error.HTTPError as error:
-            raise OSError(f"{path}: {error.code} {error.read().decode()}") from None
+        response = http_client.request(self.http_address, path)
+        if response.status != 200:
+            raise OSError(f"{path}: {response.status} {response.body}")
+        return response.body
 
     def metrics(self) -> Metrics:
         return Metrics(self.http("/metrics"))
@@ -167,6 +231,9 @@ class Node(CheckedProcess):
         if found and self.limits.memory and self.oom_kills():
             found.append(f"{self.name}: killed by the kernel at its memory cap of {self.limits.memory} bytes")
         return found
+
+    def _storage_tool(self) -> list[str]:
+        return [str(self.binary), "storage"]
 
     def _sample_rss(self) -> None:
         if self.process and self.process.returncode is None:

@@ -5,7 +5,8 @@ from collections.abc import Callable
 from typing import Any
 
 import paths
-from logins import HASHES, Login, Scram
+from logins import Login
+from sasl_client import SaslClient
 from servers import until
 
 sys.path.append(str(paths.SCRIPTS / "differential"))
@@ -22,7 +23,7 @@ class LoginFailed(RuntimeError):
     pass
 
 
-class Caller(Side):
+class Caller(Side, SaslClient):
     """Connects for its first request, and again after a close. `source` is the loopback address that it comes from."""
     connection: Any
 
@@ -34,7 +35,7 @@ class Caller(Side):
         super().open(patience)
         if self.tls:
             self.connection = self.tls.wrap_socket(self.connection, server_hostname="localhost")
-        if self.login and (answer := self.log_in(self.login)).get("error_code") != 0:
+        if self.login and (answer := self.authenticate(self.login)).get("error_code") != 0:
             self.close()
             raise LoginFailed(f"{self.name}: {self.login.user} by {self.login.mechanism}: {answer}")
 
@@ -52,27 +53,6 @@ class Caller(Side):
             return "brokers" in self.call("Metadata", 1, {"topics": []}, patience)
         except LoginFailed:
             return False
-
-    def log_in(self, login: Login, version: int = 2) -> Fields:
-        """Authenticates, and returns the last response of the exchange."""
-        answer = self.call("SaslHandshake", 1, {"mechanism": login.mechanism})
-        if errors(answer):
-            return answer
-        if login.mechanism in HASHES:
-            return self.prove(Scram(login), version)
-        answer = self.authenticate(login.only_message(), version)
-        # a web token is refused in two steps
-        return self.authenticate(b"\1", version) if answer.get("auth_bytes") else answer
-
-    def prove(self, scram: Scram, version: int = 2) -> Fields:
-        answer = self.authenticate(scram.first, version)
-        if not errors(answer):
-            answer = self.authenticate(scram.final(answer["auth_bytes"]), version)
-            assert errors(answer) or answer["auth_bytes"] == scram.signature, f"{self.name}: a wrong signature of the broker"
-        return answer
-
-    def authenticate(self, message: bytes, version: int = 2) -> Fields:
-        return self.call("SaslAuthenticate", version, {"auth_bytes": message})
 
 
 def soon(what: str, check: Callable[[], object]) -> None:

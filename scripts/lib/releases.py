@@ -16,7 +16,7 @@ def class_path(release: str) -> str:
         return paths.JARS
     jars = paths.CACHE / "kafka" / release
     if not jars.exists():
-        raise RuntimeError(f"Apache Kafka {release} is not installed: run `scripts/install kafka-releases`")
+        raise RuntimeError(f"Apache Kafka {release} is not installed: run `scripts/install kafka-{release}`")
     return f"{jars}/*"
 
 

@@ -81,7 +81,9 @@ def test_the_measurement_begins_in_the_steady_state(cluster):
     assert_all_received(report)
 
 
-@pytest.mark.long
+@pytest.mark.release
+@pytest.mark.alone
+@pytest.mark.timeout(1800)
 def test_headline_measures_the_capacity_of_both_brokers(cluster):
     options = ["--only", "capacity", "--scale", "0.3", "--json", "--kafka", paths.CACHE / "jars"]
     command = [paths.BENCH, "headline", *options, "--broker", paths.MILLRACE, "--data", cluster.directory]

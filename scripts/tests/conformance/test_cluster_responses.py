@@ -6,7 +6,7 @@ import uuid
 
 import paths
 from compare import Known, differences
-from harness import Cluster, KafkaNode
+from harness import KafkaNode
 from harness.connection import MESSAGES
 from judge import Judge, reporter, summary
 from sequences import TOPIC, Run, fetch, produce, topic_at
@@ -14,7 +14,6 @@ from side import Ref, Side
 from values import QUEUE, Maker, batch
 
 KNOWN = Known(*(paths.SCRIPTS / f"differential/known-differences{suffix}.txt" for suffix in ("", "-cluster")))
-KAFKA_PORT = paths.FIRST_PORT + 20
 METADATA_TOPIC_ID = uuid.UUID(int=1)
 LEADER, FOLLOWER, STOPPED = NODE_IDS = 1, 2, 3
 COMPACT = {"cleanup.policy": "compact"}
@@ -87,16 +86,15 @@ class Comparison:
                 judge.ask(api, version, maker.request(version, odd_share=0) | NO_RACK.get(api, {}))
 
 
-def test_error_responses_equal_kafkas(cluster):
-    (directory := cluster.directory / "kafka").mkdir()
-    with Cluster(directory, KAFKA_PORT, KafkaNode) as kafka:
-        for each in (kafka, cluster):
-            start(each)
-        comparison = Comparison(cluster, kafka)
-        for step in (fill, wrong_broker, wrong_coordinator, replica_reads, rejected_batches, quorum_follower):
-            step(comparison)
-        for step in (paused_follower, stop_broker, descriptions, leader_epochs, unavailable_partitions):
-            step(comparison)
+def test_error_responses_equal_kafkas(cluster, new_cluster):
+    kafka = new_cluster(node_type=KafkaNode)
+    for each in (kafka, cluster):
+        start(each)
+    comparison = Comparison(cluster, kafka)
+    for step in (fill, wrong_broker, wrong_coordinator, replica_reads, rejected_batches, quorum_follower):
+        step(comparison)
+    for step in (paused_follower, stop_broker, descriptions, leader_epochs, unavailable_partitions):
+        step(comparison)
     unexplained = sum(map(summary, comparison.judges.values()))
     assert not unexplained, "the output lists the differences"
 

@@ -21,9 +21,13 @@ SHORT_SELECTION = "|".join(
 )
 
 
+@pytest.mark.needs("conformance")
 @pytest.mark.parametrize(
     ("selection", "runners"),
-    [pytest.param(SHORT_SELECTION, 1, id="short"), pytest.param("", 6, id="all", marks=pytest.mark.long)],
+    [
+        pytest.param(SHORT_SELECTION, 1, id="short"),
+        pytest.param("", 6, id="all", marks=[pytest.mark.release, pytest.mark.alone, pytest.mark.timeout(7200)]),
+    ],
 )
 def test_kafkas_integration_tests(request, selection, runners):
     if subprocess.run([*kafka_suite.ISOLATED, "true"]).returncode:

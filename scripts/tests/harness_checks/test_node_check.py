@@ -1,42 +1,43 @@
-"""A test fails when one of its nodes does, and a skip is not a pass."""
+"""A test fails when one of its nodes does."""
 
 import json
 import os
 import signal
-import subprocess
-import textwrap
 
 import pytest
 
-import paths
-from harness import TIMEOUT, wait_until
+from harness import wait_until
 from node_check import log_problems
+from tests.harness_checks.inner_run import run_tests
 
 ERROR = "2026-01-01T00:00:00.000Z ERROR storage: write failed"
 PANIC = "thread 'shard-0' (12) panicked at src/main.rs:1:1:\nindex out of bounds"
 
 
-def run_test(directory, body):
-    file = directory / "test_inner.py"
-    file.write_text("import os, signal, pytest\ndef test_inner(cluster):\n" + textwrap.indent(body, "    "))
-    environment = os.environ | {"TEST_DIR": str(directory)}
-    return subprocess.run(
-        [paths.SCRIPTS / "tests/run", file], capture_output=True, text=True, env=environment, timeout=2 * TIMEOUT
-    )
-
-
-def test_a_crash_fails_a_test_that_asserts_nothing(cluster):
-    result = run_test(
-        cluster.directory, "[node] = cluster.start()\nos.kill(node.pid, signal.SIGABRT)\nnode.process.wait()"
-    )
-    assert result.returncode == 1
+def test_a_crash_fails_a_test_that_asserts_nothing(directory):
+    body = "[node] = cluster.start()\n    os.kill(node.pid, signal.SIGABRT)\n    node.process.wait()"
+    result = run_tests(directory, f"import os, signal\ndef test_inner(cluster):\n    {body}", status=1)
     assert "node-1: unexpected exit with status -6" in result.stdout
 
 
-def test_a_skip_has_its_own_status(cluster):
-    result = run_test(cluster.directory, "pytest.skip('no such device')")
-    assert result.returncode == 77
-    assert "\nSKIP" in result.stdout
+def test_a_crash_in_the_cluster_of_a_module_fails_the_test_during_which_it_happens(directory):
+    source = """
+        import os, signal, pytest
+
+        @pytest.fixture(scope="module")
+        def node(new_module_cluster):
+            return new_module_cluster().start()[0]
+
+        def test_before(node):
+            pass
+
+        def test_during(node):
+            os.kill(node.pid, signal.SIGABRT)
+            node.process.wait()
+    """
+    result = run_tests(directory, source, status=1)
+    assert "::test_during - " in result.stdout
+    assert "1 failed, 1 passed" in result.stdout
 
 
 def test_a_restart_does_not_hide_an_exit(cluster):

@@ -57,7 +57,7 @@ def add_sasl_listener(node, port):
 def start_with_sasl(cluster, settings):
     """Returns the port of the SASL listener."""
     node = cluster.add()
-    port = node.http_port + 1
+    port = cluster.reserve_port()
     add_sasl_listener(node, port)
     cluster.start(settings=settings)
     return port
@@ -236,9 +236,9 @@ def test_delegation_tokens_expire_and_are_removed(cluster):
 
 def test_a_follower_uses_the_inter_broker_listener(cluster):
     leader, follower = cluster.add(), cluster.add(BROKER)
-    port = follower.http_port + 1
+    port = cluster.reserve_port()
     add_sasl_listener(leader, port)
-    add_sasl_listener(follower, port + 1)
+    add_sasl_listener(follower, cluster.reserve_port())
     cluster.start(settings={"sasl.mechanism.inter.broker.protocol": "PLAIN"})
     cluster.admin.create_topic("t", assignment=[[1, 2]], configs={"min.insync.replicas": 2})
 

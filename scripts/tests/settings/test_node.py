@@ -129,7 +129,7 @@ def test_a_connection_at_its_limit_reads_no_request(cluster, requests_max):
 def test_a_jaas_file_has_the_users_and_authentication_has_a_size_limit(cluster):
     node, jaas = cluster.add(), cluster.directory / "jaas.conf"
     jaas.write_text('KafkaServer { org.apache.kafka.common.security.plain.PlainLoginModule required user_a="b"; };')
-    sasl_port = node.http_port + 1
+    sasl_port = cluster.reserve_port()
     cluster.start(
         settings={
             "listeners": f"PLAINTEXT://{node.address},SASL://{HOST}:{sasl_port},CONTROLLER://{HOST}:{node.controller_port}",

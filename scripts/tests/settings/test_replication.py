@@ -76,7 +76,7 @@ def test_a_follower_backs_off_after_a_failed_fetch(cluster):
     with socket.create_server((HOST, 0)) as server:
         server.settimeout(TIMEOUT)
         for node in leader, follower:
-            port = follower.http_port + node.id
+            port = cluster.reserve_port()
             advertised_port = server.getsockname()[1] if node is leader else port
             node.settings |= {
                 "listeners": f"PLAINTEXT://{node.address},INTERNAL://{HOST}:{port}",

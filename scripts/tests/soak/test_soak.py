@@ -144,7 +144,11 @@ def leftovers(node, workload):
 
 
 @pytest.mark.parametrize(
-    "profile", [pytest.param(MINUTES, id="minutes"), pytest.param(HOUR, id="hour", marks=pytest.mark.long)]
+    "profile",
+    [
+        pytest.param(MINUTES, id="minutes"),
+        pytest.param(HOUR, id="hour", marks=[pytest.mark.release, pytest.mark.alone, pytest.mark.timeout(4800)]),
+    ],
 )
 def test_resources_level_off(cluster, pytestconfig, profile):
     seconds = pytestconfig.getoption("--soak-seconds") or profile.seconds

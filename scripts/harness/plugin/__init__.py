@@ -1,0 +1,13 @@
+"""The pytest plugin of the system tests."""
+
+import pytest
+
+pytest.register_assert_rewrite("tests")  # also the modules that tests share
+
+pytest_plugins = [
+    "harness.plugin.components",
+    "harness.plugin.fixtures",
+    "harness.plugin.isolation",
+    "harness.plugin.selection",
+    "harness.plugin.session",
+]

@@ -1,0 +1,13 @@
+"""Idempotent and transactional producers of real clients."""
+
+
+def test_transactions_behave_as_on_kafka(script):
+    script("test-transactions")
+
+
+def test_every_record_passes_a_chain_of_transactions_once(script):
+    script("test-exactly-once", "--rounds", 2, "--clients", "java")
+
+
+def test_an_idempotent_producer_writes_no_duplicate(script):
+    script("test-duplicates")
