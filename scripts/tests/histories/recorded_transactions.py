@@ -1,8 +1,8 @@
-"""Transactional producers of librdkafka, which has no transaction version 2, for test-histories.
-`recorded_transactions.py BOOTSTRAP HISTORY SEED LIMIT PRODUCERS`
+"""Transactional producers of librdkafka, which has no transaction version 2.
+
+`python -m tests.histories.recorded_transactions BOOTSTRAP HISTORY SEED LIMIT PRODUCERS`
 
 Each line of standard input makes them work without pauses for a moment; at the end of the input they finish."""
-from __future__ import annotations
 
 import collections
 import itertools
@@ -14,17 +14,15 @@ import sys
 import threading
 import time
 import zlib
-from collections.abc import Callable
 
-from confluent_kafka import KafkaError, KafkaException, Message, Producer
+from confluent_kafka import KafkaException, Producer
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "lib"))
-from history_record import Line, Record
+from tests.histories.recorder import Recorder
 
 TOPIC, PARTITIONS = "transacted", 3
 # Above the numbers that `operate` gives its clients.
 CLIENT_NUMBERS = itertools.count(1_000_000)
-# Mean seconds for which a transaction stays open after each send. A marker that comes late shows only in an open transaction.
+# Mean seconds for which a transaction stays open after each send. A late marker shows only in an open transaction.
 OPEN_SECONDS = 0.8
 RUSH_SECONDS = 0.5
 SETTINGS = {
@@ -44,21 +42,21 @@ SETTINGS = {
 class Pace:
     """When the producers pause, and when they stop."""
 
-    def __init__(self) -> None:
+    def __init__(self):
         self.changed = threading.Condition()
         self.rush_until = 0.0
         self.stopping = False
 
-    def pause(self, seconds: float) -> None:
+    def pause(self, seconds):
         with self.changed:
             self.changed.wait_for(lambda: self.stopping or time.monotonic() < self.rush_until, seconds)
 
-    def rush(self) -> None:
+    def rush(self):
         with self.changed:
             self.rush_until = time.monotonic() + RUSH_SECONDS
             self.changed.notify_all()
 
-    def stop(self) -> None:
+    def stop(self):
         with self.changed:
             self.stopping = True
             self.changed.notify_all()
@@ -67,14 +65,14 @@ class Pace:
 class Session:
     """One producer with a transactional id, until its first error that is not retriable."""
 
-    def __init__(self, bootstrap: str, transactional_id: str, record: Record, limit: float) -> None:
+    def __init__(self, bootstrap, transactional_id, recorder, limit):
         self.producer = Producer({"bootstrap.servers": bootstrap, "transactional.id": transactional_id, **SETTINGS})
-        self.identity: Line = {"client": next(CLIENT_NUMBERS), "id": transactional_id}
-        self.record = record
+        self.identity = {"client": next(CLIENT_NUMBERS), "id": transactional_id}
+        self.recorder = recorder
         self.limit = limit
-        self.sequences: collections.Counter[int] = collections.Counter()
+        self.sequences = collections.Counter()
 
-    def run(self, pace: Pace, chance: random.Random) -> None:
+    def run(self, pace, chance):
         if not self.call("init", self.producer.init_transactions):
             return
         for transaction in itertools.count(1):
@@ -85,57 +83,62 @@ class Session:
                 if not self.send(transaction, chance.sample(range(PARTITIONS), chance.randint(1, PARTITIONS))):
                     return
                 pace.pause(chance.uniform(0, 2 * OPEN_SECONDS))
-            kind, end = chance.choice([("commit", self.producer.commit_transaction), ("abort", self.producer.abort_transaction)])
+            ends = [("commit", self.producer.commit_transaction), ("abort", self.producer.abort_transaction)]
+            kind, end = chance.choice(ends)
             if not self.call(kind, end, transaction=transaction):
                 return
 
-    def call(self, kind: str, function: Callable[[float], None], **more: object) -> bool:
-        line = self.record.begin(kind, **self.identity, **more)
+    def call(self, kind, function, **fields):
+        line = self.recorder.begin(kind, **self.identity, **fields)
         try:
             function(self.limit)
         except KafkaException as failure:
-            self.record.finish(line, "info", error=str(failure))
+            self.recorder.finish(line, "info", error=str(failure))
             return False
-        self.record.finish(line)
+        self.recorder.finish(line)
         return True
 
-    def send(self, transaction: int, partitions: list[int]) -> bool:
+    def send(self, transaction, partitions):
         """One record to each of the partitions; whether all are acknowledged."""
-        sent = {partition: {"on": f"{TOPIC}-{partition}", "seq": self.sequences[partition], "at": -1, "phase": "info"}
-                for partition in partitions}
+        sent = {
+            partition: {"on": f"{TOPIC}-{partition}", "seq": self.sequences[partition], "at": -1, "phase": "info"}
+            for partition in partitions
+        }
         self.sequences.update(partitions)
-        line = self.record.begin("send", **self.identity, transaction=transaction, sent=list(sent.values()))
+        line = self.recorder.begin("send", **self.identity, transaction=transaction, sent=list(sent.values()))
 
-        def delivered(error: KafkaError | None, message: Message) -> None:
+        def delivered(error, message):
             outcome = {"error": str(error)} if error else {"at": message.offset(), "phase": "ok"}
             sent[message.partition()].update(outcome)
+
         try:
             for partition in partitions:
                 header = struct.pack(">iiq", self.identity["client"], partition, sent[partition]["seq"])
-                self.producer.produce(TOPIC, header + struct.pack(">I", zlib.crc32(header)), partition=partition, on_delivery=delivered)
+                value = header + struct.pack(">I", zlib.crc32(header))
+                self.producer.produce(TOPIC, value, partition=partition, on_delivery=delivered)
             self.producer.flush(self.limit)
         finally:
             acknowledged = all(one["phase"] == "ok" for one in sent.values())
-            self.record.finish(line, "ok" if acknowledged else "info")
+            self.recorder.finish(line, "ok" if acknowledged else "info")
         return acknowledged
 
 
-def main() -> None:
+def main():
     bootstrap, history, seed, limit = sys.argv[1], pathlib.Path(sys.argv[2]), int(sys.argv[3]), float(sys.argv[4])
     producers = int(sys.argv[5])
-    record, pace = Record(history), Pace()
+    recorder, pace = Recorder(history), Pace()
 
-    def work(number: int) -> None:
+    def work(number):
         chance = random.Random(seed * producers + number)
         while not pace.stopping:
             try:
-                Session(bootstrap, f"librdkafka-{number}", record, limit).run(pace, chance)
-            # Fenced, or the transaction has to be aborted, which the next session does. A fatal error that confluent-kafka raises
-            # between two delivery callbacks arrives as a SystemError.
+                Session(bootstrap, f"librdkafka-{number}", recorder, limit).run(pace, chance)
+            # Fenced, or the transaction has to be aborted, which the next session does. A fatal error that
+            # confluent-kafka raises between two delivery callbacks arrives as a SystemError.
             except (KafkaException, SystemError):
                 pace.pause(0.1)
 
-    def fail(failure: threading.ExceptHookArgs) -> None:
+    def fail(failure):
         threading.__excepthook__(failure)
         os._exit(2)
 
@@ -152,4 +155,5 @@ def main() -> None:
         worker.join()
 
 
-main()
+if __name__ == "__main__":
+    main()

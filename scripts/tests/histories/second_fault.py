@@ -1,16 +1,15 @@
 """A second fault that comes while a broker repairs a first one.
 
-It destroys no durable record, and the third broker stays untouched, so a correct cluster loses nothing. Writes may stop while it lasts."""
-from __future__ import annotations
+It destroys no durable record, and the third broker stays untouched, so a correct cluster loses nothing. Writes may
+stop while it lasts."""
 
 import os
-import random
 import signal
 import time
 
-from cluster_faults import Fault, Isolation, Kill, Pause, Power
+from tests.histories.cluster_faults import Isolation, Kill, Pause, Power
 
-KINDS: list[type[Fault]] = [Kill, Pause, Isolation, Power]
+KINDS = [Kill, Pause, Isolation, Power]
 # Not every repair has every step. The timeout is longer than the scrubber's interval.
 STEP_TIMEOUT_SECONDS = 4.0
 # Some steps take only milliseconds.
@@ -18,9 +17,11 @@ POLL_SECONDS = 0.002
 
 
 class SecondFault:
-    """Hits the repairing broker or its source, at once or when the broker logs a step of the repair. Created before the first begins."""
+    """Hits the repairing broker or its source, at once or when the broker logs a step of the repair.
 
-    def __init__(self, first: Fault, chance: random.Random, at_once: bool) -> None:
+    It is created before the first fault begins."""
+
+    def __init__(self, first, chance, at_once):
         self.first = first
         self.log_position = first.victim.log.stat().st_size
         self.step = None if at_once or chance.random() < 0.25 else chance.choice(first.repair_steps)
@@ -28,8 +29,8 @@ class SecondFault:
         self.kind = chance.choice(KINDS)
         self.chance = chance
 
-    def begin(self) -> None:
-        """The repairing broker is suspended meanwhile, so `interrupts_repair` still holds when the fault takes effect."""
+    def begin(self):
+        """The repairing broker is suspended meanwhile, so `interrupts_repair` still holds when the fault begins."""
         cluster, repairing = self.first.cluster, self.first.victim
         is_at_step = self.wait_for_step()
         os.kill(repairing.pid, signal.SIGSTOP)
@@ -39,10 +40,12 @@ class SecondFault:
         self.fault.begin()
         if self.hits_source or self.kind is Isolation:
             os.kill(repairing.pid, signal.SIGCONT)
-        moment = "after the repair" if not self.interrupts_repair else f"at '{self.step}'" if is_at_step else "before the repair ends"
+        moment = "after the repair"
+        if self.interrupts_repair:
+            moment = f"at '{self.step}'" if is_at_step else "before the repair ends"
         self.what = f"{self.fault.what} ({'the source, ' if self.hits_source else ''}{moment})"
 
-    def wait_for_step(self) -> bool:
+    def wait_for_step(self):
         if self.step is None:
             return False
         deadline = time.monotonic() + STEP_TIMEOUT_SECONDS
