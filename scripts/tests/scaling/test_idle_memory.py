@@ -1,0 +1,17 @@
+"""An idle broker with the default budgets needs little memory, however many shards it has."""
+
+import pytest
+
+from harness import wait_until
+from tests.scaling.sharded import CALLS, DEFAULT_JOURNALS, SHARDS, is_asleep
+
+MAX_RESIDENT_MIB = 400
+
+
+@pytest.mark.parametrize("shards", SHARDS)
+def test_an_idle_broker_is_small(cluster, shards):
+    [node] = cluster.start(shards=shards, settings=DEFAULT_JOURNALS)
+    assert len(node.metrics().values(CALLS)) == shards
+    wait_until(lambda: is_asleep(node), "the broker is idle")
+    print(f"{node.rss_mib():.0f} MiB are resident")
+    assert 0 < node.rss_mib() <= MAX_RESIDENT_MIB
