@@ -1,10 +1,10 @@
 """The old clients, how to start each, and what each can do without a Fetch below version 4."""
+
 import dataclasses
-import pathlib
 
 import paths
 
-HERE = pathlib.Path(__file__).resolve().parent
+DRIVERS = paths.SCRIPTS / "clients/old"
 INSTALLED = paths.CACHE / "old-clients"
 ALL_CODECS = ("none", "gzip", "snappy", "lz4")
 ADMINISTRATION = ("create", "configs", "delete")
@@ -20,28 +20,38 @@ class Client:
     actions: tuple[str, ...]
 
 
-def python(package: str, library: str) -> list[str]:
-    return ["env", f"PYTHONPATH={INSTALLED / package}", f"{INSTALLED}/python/bin/python", f"{HERE}/python/driver.py", library]
+def python(package, library):
+    interpreter = ["env", f"PYTHONPATH={INSTALLED / package}", f"{INSTALLED}/python/bin/python"]
+    return [*interpreter, f"{DRIVERS}/python/driver.py", library]
 
 
-def java(version: str) -> list[str]:
-    return ["java", "-Xmx128M", "-XX:TieredStopAtLevel=1", "-cp", f"{INSTALLED}/java-{version}/*:{INSTALLED}/classes", "OldDriver"]
+def java(version):
+    class_path = f"{INSTALLED}/java-{version}/*:{INSTALLED}/classes"
+    return ["java", "-Xmx128M", "-XX:TieredStopAtLevel=1", "-cp", class_path, "OldDriver"]
 
 
-def node(library: str) -> list[str]:
-    return ["env", f"NODE_PATH={INSTALLED}/node/node_modules", "node", f"{HERE}/node/driver.js", library]
+def node(library):
+    return ["env", f"NODE_PATH={INSTALLED}/node/node_modules", "node", f"{DRIVERS}/node/driver.js", library]
 
 
-def sarama(release: str, kafka_version: str) -> list[str]:
+def sarama(release, kafka_version):
     return [f"{INSTALLED}/sarama-{release}", kafka_version]
 
 
 CLIENTS = {
-    **{f"librdkafka-{version}": Client(python(f"confluent-kafka-{version}", "librdkafka"), ALL_CODECS, WITH_FETCH + ADMINISTRATION)
-       for version in ("0.11.6", "1.0.1", "1.7.0")},
+    **{
+        f"librdkafka-{version}": Client(
+            python(f"confluent-kafka-{version}", "librdkafka"), ALL_CODECS, WITH_FETCH + ADMINISTRATION
+        )
+        for version in ("0.11.6", "1.0.1", "1.7.0")
+    },
     "kafka-python-1.3.5": Client(python("kafka-python-1.3.5", "kafka-python"), ALL_CODECS[:3], WITHOUT_FETCH),
-    **{f"kafka-python-2.0.2@{version}": Client(python("kafka-python-2.0.2", f"kafka-python@{version}"), ALL_CODECS[:3], WITHOUT_FETCH)
-       for version in ("0.9", "0.10.1")},
+    **{
+        f"kafka-python-2.0.2@{version}": Client(
+            python("kafka-python-2.0.2", f"kafka-python@{version}"), ALL_CODECS[:3], WITHOUT_FETCH
+        )
+        for version in ("0.9", "0.10.1")
+    },
     "pykafka-2.8.0": Client(python("pykafka-2.8.0", "pykafka"), ALL_CODECS[:3], WITHOUT_FETCH),
     "java-0.10.0.1": Client(java("0.10.0.1"), ALL_CODECS, WITHOUT_FETCH),
     "java-0.10.2.2": Client(java("0.10.2.2"), ALL_CODECS, WITHOUT_FETCH),
