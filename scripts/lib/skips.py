@@ -5,7 +5,7 @@ import subprocess
 import sys
 from typing import NoReturn
 
-SKIPPED_STATUS = 77  # scripts/test reports the stage as skipped, and fails with --no-skips
+SKIPPED_STATUS = 77  # scripts/test reports the step as skipped, and fails with --no-skips
 
 
 class Skipped(Exception):
