@@ -15,7 +15,7 @@ import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** Old Java clients, for scripts/test-old-clients: {@code OldDriver BOOTSTRAP ACTION TOPIC [CODEC]}. */
+/** Old Java clients, for scripts/tests/old_clients: {@code OldDriver BOOTSTRAP ACTION TOPIC [CODEC]}. */
 public final class OldDriver {
     private static final int RECORDS = 20;
     private static final long COMMITTED_OFFSET = 7;

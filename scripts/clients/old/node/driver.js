@@ -1,4 +1,4 @@
-// Old Node.js clients, for scripts/test-old-clients: `driver.js LIBRARY BOOTSTRAP ACTION TOPIC [CODEC]`.
+// Old Node.js clients, for scripts/tests/old_clients: `driver.js LIBRARY BOOTSTRAP ACTION TOPIC [CODEC]`.
 const { once } = require('node:events');
 const { promisify } = require('node:util');
 

@@ -1,4 +1,4 @@
-"""Old Python clients, for scripts/test-old-clients: `driver.py LIBRARY BOOTSTRAP ACTION TOPIC [CODEC]`. Runs on Python 3.6."""
+"""Old Python clients, for scripts/tests/old_clients: `driver.py LIBRARY BOOTSTRAP ACTION TOPIC [CODEC]`. Runs on Python 3.6."""
 import importlib
 import sys
 from typing import TYPE_CHECKING

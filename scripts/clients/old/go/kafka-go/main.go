@@ -1,4 +1,4 @@
-// An old release of kafka-go, for scripts/test-old-clients: `kafka-go BOOTSTRAP ACTION TOPIC [CODEC]`.
+// An old release of kafka-go, for scripts/tests/old_clients: `kafka-go BOOTSTRAP ACTION TOPIC [CODEC]`.
 package main
 
 import (

@@ -1,4 +1,4 @@
-// Old releases of sarama, for scripts/test-old-clients: `sarama VERSION|default BOOTSTRAP ACTION TOPIC [CODEC]`.
+// Old releases of sarama, for scripts/tests/old_clients: `sarama VERSION|default BOOTSTRAP ACTION TOPIC [CODEC]`.
 // VERSION is the Kafka version that the client is told to assume.
 package main
 
