@@ -50,7 +50,7 @@ class Connection(SaslClient):
         self._client_id = client_id.encode()
         self._correlation_id = 0
         self._in_flight: collections.deque[tuple[int, str, int]] = collections.deque()
-        self.socket = socket.socket()
+        self.socket = socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET)
         self.socket.settimeout(timeout)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if receive_buffer:
