@@ -1,10 +1,11 @@
 """Arranges the tables of `millrace config --doc` by subject, as deploy/docs/configuration.md. Pure."""
+
 import re
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from page_text import page, table
+from pages.page_text import page, table
 
 # A setting belongs to the first subject whose pattern matches the start of its name.
 OWN_SUBJECTS = {
@@ -18,9 +19,11 @@ OWN_SUBJECTS = {
     "Limits": r"millrace\.(unauthenticated|.*\.max$)",
 }
 KAFKA_SUBJECTS = {
-    "Node and listeners": r"node|broker\.(id|rack)|process|cluster|config|listener|advertised|inter\.|security|controller\.listener",
+    "Node and listeners": r"node|broker\.(id|rack)|process|cluster|config|listener|advertised|inter\.|security"
+    r"|controller\.listener",
     "Connections and requests": r"socket|queued|fetch|max\.(connection|incremental|request)|connections\.max\.idle",
-    "Topics and records": r"auto\.create|delete\.topic|num\.partitions|default|(log\.|max\.)?message|max\.decompressed|compression",
+    "Topics and records": r"auto\.create|delete\.topic|num\.partitions|default|(log\.|max\.)?message"
+    r"|max\.decompressed|compression",
     "Tiered storage": r"(log\.)?(local|remote)|follower\.fetch",
     "Compaction": r"(log\.|min\.)?clean|delete\.retention|.*compaction",
     "Log directories, segments and retention": r"log|cordoned|segment|retention|index|file|flush",
@@ -49,7 +52,10 @@ EFFECTIVE = ("honoured", "mapped")
 WITHOUT_EFFECT = {
     "refused": ("Refused", "Any value other than Kafka's default fails the startup."),
     "later": ("Not implemented", "These are accepted and stored."),
-    "ignored": ("Ignored", "These are accepted. `millrace config --doc` has their defaults, and what they mean in Kafka."),
+    "ignored": (
+        "Ignored",
+        "These are accepted. `millrace config --doc` has their defaults, and what they mean in Kafka.",
+    ),
 }
 
 
@@ -65,7 +71,11 @@ class Setting:
     meaning: str
 
     def description(self) -> tuple[str, str, str]:
-        return self.type, self.default, f"{self.meaning} **In Millrace:** {self.reason}." if self.reason else self.meaning
+        return (
+            self.type,
+            self.default,
+            f"{self.meaning} **In Millrace:** {self.reason}." if self.reason else self.meaning,
+        )
 
 
 def parse(doc: str) -> list[Setting]:
@@ -82,13 +92,17 @@ def subject_of(setting: Setting) -> str:
     for subject, pattern in (OWN_SUBJECTS | KAFKA_SUBJECTS).items():
         if re.match(pattern, setting.name):
             return subject
-    raise SystemExit(f"{setting.name} has no subject; give it one in settings_page.py")
+    raise LookupError(f"{setting.name} has no subject; give it one in settings_page.py")
 
 
 def is_twin(setting: Setting, of_broker: Setting) -> bool:
     """Whether it is the broker's setting for one topic or group, with the same values."""
     if setting.scope == "Group":
-        return (f"group.{setting.name}", setting.type, setting.default) == (of_broker.name, of_broker.type, of_broker.default)
+        return (f"group.{setting.name}", setting.type, setting.default) == (
+            of_broker.name,
+            of_broker.type,
+            of_broker.default,
+        )
     return setting.scope == "Topic" and setting.description() == of_broker.description()
 
 
@@ -100,13 +114,17 @@ def tables(settings: list[Setting]) -> Iterator[str]:
         if setting not in twins.values():
             twin = f" ({twins[setting].scope.lower()}: `{twins[setting].name}`)" if setting in twins else ""
             rows[setting.scope, setting.change].append([f"`{setting.name}`{twin}", *setting.description()])
-    return (table([heading, "type", "default", "meaning"], rows[kind]) for kind, heading in TABLES.items() if kind in rows)
+    return (
+        table([heading, "type", "default", "meaning"], rows[kind]) for kind, heading in TABLES.items() if kind in rows
+    )
 
 
 def by_reason(settings: list[Setting]) -> str:
     names: defaultdict[str, list[str]] = defaultdict(list)
     for setting in settings:
-        names[setting.reason].append(f"`{setting.name}`" + ("" if setting.scope == "Broker" else f" ({setting.scope.lower()})"))
+        names[setting.reason].append(
+            f"`{setting.name}`" + ("" if setting.scope == "Broker" else f" ({setting.scope.lower()})")
+        )
     return "\n".join(f"* {reason[0].upper()}{reason[1:]}. {', '.join(listed)}" for reason, listed in names.items())
 
 
@@ -120,15 +138,23 @@ def settings_page(doc: str) -> str:
             paragraphs += [f"### {subject}", *tables([each for each in effective if subject_of(each) == subject])]
     paragraphs.append("## Settings without effect")
     for treatment, (heading, introduction) in WITHOUT_EFFECT.items():
-        paragraphs += [f"### {heading}", introduction, by_reason([each for each in settings if each.treatment == treatment])]
+        paragraphs += [
+            f"### {heading}",
+            introduction,
+            by_reason([each for each in settings if each.treatment == treatment]),
+        ]
     text = page(
         "Configuration reference",
-        "Every setting that Millrace knows: [its own](#millraces-own-settings), [Kafka's](#kafkas-settings), and those\n"
+        "Every setting that Millrace knows: [its own](#millraces-own-settings), [Kafka's](#kafkas-settings), "
+        "and those\n"
         "[without effect](#settings-without-effect). [Operating Millrace](README.md) says where settings come from.",
-        "A table's first heading says what its settings apply to. A read-only setting changes at a restart. `kafka-configs` changes the\n"
-        "others while the node runs, with a few [exceptions](differences.md). A name in parentheses is the same setting for one topic\n"
+        "A table's first heading says what its settings apply to. A read-only setting changes at a restart. "
+        "`kafka-configs` changes the\n"
+        "others while the node runs, with a few [exceptions](differences.md). "
+        "A name in parentheses is the same setting for one topic\n"
         "or group, which can always be changed.",
-        *paragraphs)
+        *paragraphs,
+    )
     if missing := [name for name in re.findall(r"(?m)^\| (`.*?`)", doc) if name not in text]:
-        raise SystemExit(f"configuration.md would lack {missing}")
+        raise LookupError(f"configuration.md would lack {missing}")
     return text
