@@ -1,4 +1,5 @@
 """Runs `millrace` as a user with a home directory of their own, through pipes or on a terminal."""
+
 import contextlib
 import json
 import os
@@ -11,7 +12,7 @@ import termios
 from typing import Any
 
 import paths
-from caller import PATIENCE, soon
+from harness import TIMEOUT, wait_until
 
 
 class CommandLine:
@@ -28,48 +29,58 @@ class CommandLine:
     def command(self, line: str) -> list[str]:
         return [str(paths.MILLRACE), *shlex.split(f"{line} {self.options}")]
 
-    def attempt(self, line: str, data: str | bytes = b"") -> subprocess.CompletedProcess[bytes]:
+    def attempt(
+        self, line: str, data: str | bytes = b"", status: int | None = None
+    ) -> subprocess.CompletedProcess[bytes]:
         given = data.encode() if isinstance(data, str) else data
-        return subprocess.run(self.command(line), input=given, capture_output=True, env=self.environment, cwd=self.home, timeout=90)
+        result = subprocess.run(
+            self.command(line), input=given, capture_output=True, env=self.environment, cwd=self.home, timeout=TIMEOUT
+        )
+        assert status in (None, result.returncode), result
+        return result
 
     def run(self, line: str, data: str | bytes = b"") -> str:
-        done = self.attempt(line, data)
-        assert done.returncode == 0, done
-        return done.stdout.decode()
+        return self.attempt(line, data, status=0).stdout.decode()
 
     def rows(self, line: str) -> list[dict[str, Any]]:
-        return json_lines(self.run(f"{line} --json").encode())
+        return json_lines(self.run(f"{line} --json"))
 
     def column(self, line: str, name: str) -> list[Any]:
         return [row[name] for row in self.rows(line)]
 
     def fails(self, line: str, *texts: str, data: str | bytes = b"", status: int = 1) -> bytes:
         """Each of the texts must be in the error message once. Returns what was printed nevertheless."""
-        done = self.attempt(line, data)
-        assert done.returncode == status and all(done.stderr.decode().count(text) == 1 for text in texts), (texts, done)
-        return done.stdout
+        result = self.attempt(line, data, status)
+        for text in texts:
+            assert result.stderr.decode().count(text) == 1, result
+        return result.stdout
 
     def create(self, topic: str, options: str = "") -> None:
         self.run(f"topic create {topic} {options}")
-        soon(f"{topic} has leaders", lambda: b'"end":0' in self.attempt(f"topic describe {topic} --json").stdout)
+        wait_until(lambda: b'"end":0' in self.attempt(f"topic describe {topic} --json").stdout, f"{topic} has leaders")
 
     def on_terminal(self, line: str, *passwords: str) -> str:
         """What a terminal shows. Each password is typed at a prompt, once the echo is off."""
         terminal, device = pty.openpty()
         shown = b""
-        with subprocess.Popen(["setsid", "--ctty", "--wait", *self.command(line)], stdin=device, stdout=device, stderr=device,
-                              env=self.environment) as process:
+        with subprocess.Popen(
+            ["setsid", "--ctty", "--wait", *self.command(line)],
+            stdin=device,
+            stdout=device,
+            stderr=device,
+            env=self.environment,
+        ) as process:
             os.close(device)
             try:
                 for number, password in enumerate(passwords, 1):
                     while shown.count(b": ") < number:
                         shown += read(terminal)
-                    soon("the echo is off", lambda: not termios.tcgetattr(terminal)[3] & termios.ECHO)
+                    wait_until(lambda: not termios.tcgetattr(terminal)[3] & termios.ECHO, "the echo is off")
                     os.write(terminal, f"{password}\n".encode())
                 with contextlib.suppress(OSError):  # the end of a terminal's output
                     while True:
                         shown += read(terminal)
-                assert process.wait(PATIENCE) == 0, shown
+                assert process.wait(TIMEOUT) == 0, shown
             finally:
                 process.kill()
                 os.close(terminal)
@@ -77,9 +88,11 @@ class CommandLine:
 
 
 def read(terminal: int) -> bytes:
-    assert select.select([terminal], [], [], PATIENCE)[0], "the command neither prints nor ends"
+    assert select.select([terminal], [], [], TIMEOUT)[0], "the command neither prints nor ends"
     return os.read(terminal, 4096)
 
 
-def json_lines(printed: bytes) -> list[dict[str, Any]]:
-    return [json.loads(line) for line in printed.splitlines()]
+def json_lines(printed: str | bytes) -> list[dict[str, Any]]:
+    # str.splitlines would also split at the separators of Unicode.
+    lines = (printed.encode() if isinstance(printed, str) else printed).splitlines()
+    return [json.loads(line) for line in lines]

@@ -1,10 +1,11 @@
-"""Command lines for the comparison with Apache Kafka's scripts. They run in order, on the cluster that test_scripts.py prepares.
+"""Command lines for the comparison with Apache Kafka's scripts. They run in order, in test_script_output.py.
 
 `$B` is the bootstrap option, `$C` that for the controller, `$D` a directory of input files, and `$X` a suffix that
 gives each tool its own names."""
+
 from dataclasses import replace
 
-from script_comparison import Line
+from tests.commands.script_comparison import Line
 
 NUMBERS = r"\d+(\.\d+)?"
 ID = r"[\w-]{22}"
@@ -43,9 +44,12 @@ QUICK_STARTS = [
     Line("topics $B --describe --exclude-internal"),
     change("console-producer $B --topic input$X", stdin="some words\n"),
     Line("console-consumer $B --topic input$X --from-beginning --max-messages 1"),
-    Line("console-consumer $B --topic counts --from-beginning --max-messages 2 --formatter-property print.key=true "
-         f"--formatter-property print.value=true --formatter-property key.deserializer={SERIALIZATION}.StringDeserializer "
-         f"--formatter-property value.deserializer={SERIALIZATION}.LongDeserializer"),
+    Line(
+        "console-consumer $B --topic counts --from-beginning --max-messages 2 --formatter-property print.key=true "
+        "--formatter-property print.value=true "
+        f"--formatter-property key.deserializer={SERIALIZATION}.StringDeserializer "
+        f"--formatter-property value.deserializer={SERIALIZATION}.LongDeserializer"
+    ),
 ]
 
 CONFIGURATION = [
@@ -54,8 +58,10 @@ CONFIGURATION = [
     change("configs $B --entity-type brokers --entity-name 1 --alter --delete-config log.cleaner.threads"),
     change("configs $B --entity-type brokers --entity-default --alter --add-config log.cleaner.threads=2"),
     Line("configs $B --entity-type brokers --entity-default --describe"),
-    change("topics $B --create --topic small$X --partitions 1 --replication-factor 1 --config max.message.bytes=64000 "
-           "--config flush.messages=1"),
+    change(
+        "topics $B --create --topic small$X --partitions 1 --replication-factor 1 --config max.message.bytes=64000 "
+        "--config flush.messages=1"
+    ),
     change("configs $B --entity-type topics --entity-name small$X --alter --add-config max.message.bytes=128000"),
     Line("configs $B --entity-type topics --entity-name small$X --describe"),
     change("configs $B --entity-type topics --entity-name small$X --alter --delete-config max.message.bytes"),
@@ -118,19 +124,27 @@ REASSIGNMENTS = [
     change(f"{REASSIGN} $D/replicate$X.json --execute"),
     Line(f"{REASSIGN} $D/replicate$X.json --verify"),
     Line("topics $B --topic moved$X --describe", varies=rf"(?<=TopicId: ){ID}|(?<=Isr: )[\d,]+"),
-    change("reassign-partitions $B --execute --reassignment-json-file $D/expand$X.json --throttle 50000000 "
-           "--replica-alter-log-dirs-throttle 100000000"),
-    change("reassign-partitions $B --additional --execute --reassignment-json-file $D/custom$X.json --throttle 700000000"),
+    change(
+        "reassign-partitions $B --execute --reassignment-json-file $D/expand$X.json --throttle 50000000 "
+        "--replica-alter-log-dirs-throttle 100000000"
+    ),
+    change(
+        "reassign-partitions $B --additional --execute --reassignment-json-file $D/custom$X.json --throttle 700000000"
+    ),
     Line("configs --describe $B --entity-type brokers"),
     Line("configs --describe $B --entity-type topics"),
     Line("reassign-partitions $B --verify --reassignment-json-file $D/custom$X.json"),
 ]
 
 QUOTA_LINES = [
-    change(f"configs $B --alter {QUOTAS} --entity-type users --entity-name ann$X --entity-type clients --entity-name app$X"),
+    change(
+        f"configs $B --alter {QUOTAS} --entity-type users --entity-name ann$X --entity-type clients --entity-name app$X"
+    ),
     change(f"configs $B --alter {QUOTAS} --entity-type users --entity-name ann$X"),
     change(f"configs $B --alter {QUOTAS} --entity-type clients --entity-name app$X"),
-    change(f"configs $B --alter {QUOTAS} --entity-type users --entity-name ann$X --entity-type clients --entity-default"),
+    change(
+        f"configs $B --alter {QUOTAS} --entity-type users --entity-name ann$X --entity-type clients --entity-default"
+    ),
     # A default applies to the tools too, so it is high.
     change("configs $B --alter --add-config producer_byte_rate=1000000000 --entity-type users --entity-default"),
     change("configs $B --alter --add-config consumer_byte_rate=1000000000 --entity-type clients --entity-default"),
@@ -145,23 +159,41 @@ QUOTA_LINES = [
 
 KRAFT = [
     change("storage format --cluster-id $CLUSTER --standalone --config $D/second$X.properties"),
-    change("storage format --cluster-id $CLUSTER --initial-controllers 7@localhost:1:3Db5QLSqSZieL3rJBUUegA "
-           "--config $D/third$X.properties"),
+    change(
+        "storage format --cluster-id $CLUSTER --initial-controllers 7@localhost:1:3Db5QLSqSZieL3rJBUUegA "
+        "--config $D/third$X.properties"
+    ),
     change("storage format --cluster-id $CLUSTER --config $D/fourth$X.properties --no-initial-controllers"),
     *variants(
-        change("storage format --cluster-id $CLUSTER --config $D/fourth$X.properties --no-initial-controllers --ignore-formatted"),
+        change(
+            "storage format --cluster-id $CLUSTER --config $D/fourth$X.properties --no-initial-controllers "
+            "--ignore-formatted"
+        ),
         change("storage format -t $CLUSTER --feature kraft.version=1 -c $D/static$X.properties", status=1),
     ),
     change("storage format --cluster-id $CLUSTER --config $D/fifth$X.properties"),
-    change("storage format -t $CLUSTER -c $D/sixth$X.properties --add-scram 'SCRAM-SHA-256=[name=\"admin\",password=\"secret\"]'"),
+    change(
+        "storage format -t $CLUSTER -c $D/sixth$X.properties "
+        '--add-scram \'SCRAM-SHA-256=[name="admin",password="secret"]\''
+    ),
     Line("features $C describe"),
     Line("metadata-quorum $B describe --status", varies=QUORUM_FIGURES),
     Line("metadata-quorum $B describe --replication", varies=QUORUM_FIGURES),
     Line("metadata-quorum --command-config $D/firstzq1.properties $B add-controller --dry-run"),
     Line("metadata-quorum --command-config $D/firstzq1.properties $C add-controller --dry-run"),
-    Line("metadata-quorum $B remove-controller --controller-id 7 --controller-directory-id 3Db5QLSqSZieL3rJBUUegA", status=1),
-    Line("metadata-quorum $C remove-controller --controller-id 7 --controller-directory-id 3Db5QLSqSZieL3rJBUUegA", status=1),
-    Line("metadata-quorum $B remove-controller --controller-id 7 --controller-directory-id 3Db5QLSqSZieL3rJBUUegA --unregister", status=1),
+    Line(
+        "metadata-quorum $B remove-controller --controller-id 7 --controller-directory-id 3Db5QLSqSZieL3rJBUUegA",
+        status=1,
+    ),
+    Line(
+        "metadata-quorum $C remove-controller --controller-id 7 --controller-directory-id 3Db5QLSqSZieL3rJBUUegA",
+        status=1,
+    ),
+    Line(
+        "metadata-quorum $B remove-controller --controller-id 7 "
+        "--controller-directory-id 3Db5QLSqSZieL3rJBUUegA --unregister",
+        status=1,
+    ),
     Line("features $B describe"),
     Line("features $B upgrade --release-version 4.4"),
     Line("features $B upgrade --feature kraft.version=1"),
@@ -171,64 +203,107 @@ KRAFT = [
 ]
 
 TIERED_STORAGE = [
-    change("topics --create --topic tiered$X $B --config remote.storage.enable=true --config local.retention.ms=1000 "
-           "--config retention.ms=3600000 --config segment.bytes=1048576 --config file.delete.delay.ms=1000"),
+    change(
+        "topics --create --topic tiered$X $B --config remote.storage.enable=true --config local.retention.ms=1000 "
+        "--config retention.ms=3600000 --config segment.bytes=1048576 --config file.delete.delay.ms=1000"
+    ),
     change(f"{PERFORMANCE} $B", varies=PERFORMANCE_FIGURES),
-    Line("console-consumer --topic tiered$X --from-beginning --max-messages 1 $B --formatter-property print.offset=true",
-         varies="[A-Z]{1024}"),
+    Line(
+        "console-consumer --topic tiered$X --from-beginning --max-messages 1 $B --formatter-property print.offset=true",
+        varies="[A-Z]{1024}",
+    ),
     *variants(change(f"{PERFORMANCE} --producer-props bootstrap.servers=$ADDRESS", varies=PERFORMANCE_FIGURES)),
-    change("configs $B --alter --entity-type topics --entity-name tiered$X "
-           "--add-config remote.storage.enable=true,remote.log.copy.disable=true,local.retention.ms=-2,local.retention.bytes=-2"),
-    change("configs $B --alter --entity-type topics --entity-name tiered$X "
-           "--add-config remote.storage.enable=false,remote.log.delete.on.disable=true"),
+    change(
+        "configs $B --alter --entity-type topics --entity-name tiered$X "
+        "--add-config remote.storage.enable=true,remote.log.copy.disable=true,"
+        "local.retention.ms=-2,local.retention.bytes=-2"
+    ),
+    change(
+        "configs $B --alter --entity-type topics --entity-name tiered$X "
+        "--add-config remote.storage.enable=false,remote.log.delete.on.disable=true"
+    ),
     change("topics --delete --topic tiered$X $B"),
 ]
 
 SECURITY = [
-    change("configs $B --entity-type brokers --entity-name 1 --alter "
-           "--add-config listener.name.plaintext.ssl.endpoint.identification.algorithm="),
+    change(
+        "configs $B --entity-type brokers --entity-name 1 --alter "
+        "--add-config listener.name.plaintext.ssl.endpoint.identification.algorithm="
+    ),
     change("console-producer $B --topic events$X --command-config $D/client.properties", stdin="third\n"),
-    Line("console-consumer $B --topic events$X --command-config $D/client.properties --from-beginning --max-messages 3"),
+    Line(
+        "console-consumer $B --topic events$X --command-config $D/client.properties --from-beginning --max-messages 3"
+    ),
     *variants(
         change("console-producer $B --topic events$X --producer.config $D/client.properties", stdin="fourth\n"),
-        Line("console-consumer $B --topic events$X --consumer.config $D/client.properties --from-beginning --max-messages 4 "
-             "--property print.offset=true"),
+        Line(
+            "console-consumer $B --topic events$X --consumer.config $D/client.properties --from-beginning "
+            "--max-messages 4 "
+            "--property print.offset=true"
+        ),
     ),
     change(f"configs $B --alter --add-config SCRAM-SHA-256=[iterations=8192,password=secret] {SCRAM_USER}"),
     Line(f"configs $B --describe {SCRAM_USER}"),
     change(f"configs $B --alter --delete-config SCRAM-SHA-256 {SCRAM_USER}"),
-    change("acls $B --add --allow-principal User:al$X --producer --resource-pattern-type prefixed --topic tenant.team."),
+    change(
+        "acls $B --add --allow-principal User:al$X --producer --resource-pattern-type prefixed --topic tenant.team."
+    ),
     change(f"acls $B --add {TWO_USERS} --operation Read --operation Write --topic guarded$X"),
-    change("acls $B --add --allow-principal User:* --allow-host * --deny-principal User:eve --deny-host 192.0.2.3 "
-           "--operation Read --topic guarded$X"),
+    change(
+        "acls $B --add --allow-principal User:* --allow-host * --deny-principal User:eve --deny-host 192.0.2.3 "
+        "--operation Read --topic guarded$X"
+    ),
     change("acls $B --add --allow-principal User:pat$X --allow-host 192.0.2.4 --producer --topic *"),
     change("acls $B --add --allow-principal User:jo$X --producer --topic guard --resource-pattern-type prefixed"),
     Line("acls $B --list --topic guarded$X"),
     Line("acls $B --list --topic *"),
     Line("acls $B --list --topic guarded$X --resource-pattern-type match"),
     change(f"acls $B --remove {TWO_USERS} --operation Read --operation Write --topic guarded$X --force"),
-    change("acls $B --remove --allow-principal User:jo$X --producer --topic guard --resource-pattern-type Prefixed --force"),
+    change(
+        "acls $B --remove --allow-principal User:jo$X --producer --topic guard --resource-pattern-type Prefixed --force"
+    ),
     Line("acls $B --list --topic guarded$X --resource-pattern-type match"),
     change("acls $B --add --allow-principal User:ben --producer --topic guarded$X"),
     change("acls $B --add --allow-principal User:ben --consumer --topic guarded$X --group readers$X"),
     *variants(
-        change("acls $B --command-config $D/client.properties --add --allow-principal User:cy --producer --topic guarded$X"),
-        change("acls $B --command-config $D/client.properties --add --allow-principal User:cy --consumer --topic guarded$X "
-               "--group readers$X"),
+        change(
+            "acls $B --command-config $D/client.properties --add --allow-principal User:cy --producer --topic guarded$X"
+        ),
+        change(
+            "acls $B --command-config $D/client.properties --add --allow-principal User:cy --consumer "
+            "--topic guarded$X "
+            "--group readers$X"
+        ),
         Line("acls $B --command-config $D/client.properties --list --topic guarded$X"),
-        change("acls $B --command-config $D/client.properties --add --allow-principal User:requester --operation CreateTokens "
-               "--user-principal owner$X"),
+        change(
+            "acls $B --command-config $D/client.properties --add --allow-principal User:requester "
+            "--operation CreateTokens "
+            "--user-principal owner$X"
+        ),
     ),
 ]
 
-# The examples of the documentation of Kafka 4.4, with our names, values and addresses. A consumer has `--max-messages`, a removal
-# `--force`, and `add-controller` `--dry-run`; `remove-controller` names an unknown controller.
-PROCEDURES = [*QUICK_STARTS, *CONFIGURATION, *TOPICS, *GROUPS, *REASSIGNMENTS, *QUOTA_LINES, *KRAFT, *TIERED_STORAGE, *SECURITY]
+# The examples of the documentation of Kafka 4.4, with our names, values and addresses. A consumer has `--max-messages`,
+# a removal `--force`, and `add-controller` `--dry-run`; `remove-controller` names an unknown controller.
+PROCEDURES = [
+    *QUICK_STARTS,
+    *CONFIGURATION,
+    *TOPICS,
+    *GROUPS,
+    *REASSIGNMENTS,
+    *QUOTA_LINES,
+    *KRAFT,
+    *TIERED_STORAGE,
+    *SECURITY,
+]
 DOCUMENTED = {line.text for line in PROCEDURES if not line.is_variant}
 
 INTERNAL = "console-consumer $B --partition 0 --from-beginning"
 COUNTS = "console-consumer $B --topic counts --partition 0 --from-beginning --max-messages 2"
-PRINTED = " ".join(f"--formatter-property print.{part}=true" for part in ("timestamp", "partition", "offset", "delivery", "headers", "key"))
+PRINTED = " ".join(
+    f"--formatter-property print.{part}=true"
+    for part in ("timestamp", "partition", "offset", "delivery", "headers", "key")
+)
 
 # Further options, and failures.
 FURTHER = [
@@ -259,36 +334,61 @@ FURTHER = [
     Line("consumer-groups $B --reset-offsets --group nobody --topic orders --shift-by 1 --execute", status=1),
     Line(f"{RESET} --to-datetime 2200-01-01T00:00:00.000 --dry-run"),
     Line(f"console-consumer $B --topic orders --partition 0 --offset 1 --max-messages 2 {PRINTED}"),
-    Line("console-consumer $B --topic counts --partition 0 --from-beginning --max-messages -1 --timeout-ms 2000 "
-         "--formatter-property print.key=true "
-         "--formatter-property print.value=false --enable-systest-events"),
+    Line(
+        "console-consumer $B --topic counts --partition 0 --from-beginning --max-messages -1 --timeout-ms 2000 "
+        "--formatter-property print.key=true "
+        "--formatter-property print.value=false --enable-systest-events"
+    ),
     *(Line(f"{COUNTS} --value-deserializer {SERIALIZATION}.{name}Deserializer") for name in ("Double", "Bytes")),
     Line(f"{COUNTS} --value-deserializer {SERIALIZATION}.IntegerDeserializer", status=1),
     Line(f"{COUNTS} --value-deserializer {SERIALIZATION}.IntegerDeserializer --skip-message-on-error"),
     Line(f"{COUNTS} --formatter {FORMATTERS}.NoOpMessageFormatter"),
-    Line(f"{INTERNAL} --topic __consumer_offsets --max-messages 20 --formatter {FORMATTERS}.OffsetsMessageFormatter",
-         contains="commitTimestamp"),
-    Line(f"{INTERNAL} --topic __consumer_offsets --max-messages 20 --formatter {FORMATTERS}.GroupMetadataMessageFormatter",
-         contains="subscription"),
-    change("producer-perf-test $B --topic input$X --num-records 5 --payload-monotonic --throughput -1 --transactional-id perf$X "
-           "--key-distribution range --record-key-range 2", varies=rf"(?m)^.* max latency\.\n|(?<= |\(){NUMBERS}"),
-    Line("console-consumer $B --topic input$X --from-beginning --max-messages 6 --isolation-level read_committed "
-         "--formatter-property print.key=true"),
-    Line(f"{INTERNAL} --topic __transaction_state --max-messages 4 --formatter {FORMATTERS}.TransactionLogMessageFormatter",
-         contains="CompleteCommit"),
+    Line(
+        f"{INTERNAL} --topic __consumer_offsets --max-messages 20 --formatter {FORMATTERS}.OffsetsMessageFormatter",
+        contains="commitTimestamp",
+    ),
+    Line(
+        f"{INTERNAL} --topic __consumer_offsets --max-messages 20 "
+        f"--formatter {FORMATTERS}.GroupMetadataMessageFormatter",
+        contains="subscription",
+    ),
+    change(
+        "producer-perf-test $B --topic input$X --num-records 5 --payload-monotonic --throughput -1 "
+        "--transactional-id perf$X "
+        "--key-distribution range --record-key-range 2",
+        varies=rf"(?m)^.* max latency\.\n|(?<= |\(){NUMBERS}",
+    ),
+    Line(
+        "console-consumer $B --topic input$X --from-beginning --max-messages 6 --isolation-level read_committed "
+        "--formatter-property print.key=true"
+    ),
+    Line(
+        f"{INTERNAL} --topic __transaction_state --max-messages 4 "
+        f"--formatter {FORMATTERS}.TransactionLogMessageFormatter",
+        contains="CompleteCommit",
+    ),
     Line("console-share-consumer $B --topic counts --group shared --timeout-ms 500"),
-    Line(f"{INTERNAL} --topic __consumer_offsets --timeout-ms 1000 --formatter {FORMATTERS}.ShareGroupMessageFormatter",
-         contains="initializedTopics"),
-    Line(f"{INTERNAL} --topic __share_group_state --max-messages 1 --formatter {FORMATTERS}.group.share.ShareGroupStateMessageFormatter",
-         contains="snapshotEpoch"),
-    Line("consumer-perf-test $B --include 'ord.*' --num-records 60 --date-format yyyy --fetch-size 100000",
-         varies=r"-?\d+\.\d+|Infinity|, \d+, \d+(?=, \d+\.)"),
+    Line(
+        f"{INTERNAL} --topic __consumer_offsets --timeout-ms 1000 --formatter {FORMATTERS}.ShareGroupMessageFormatter",
+        contains="initializedTopics",
+    ),
+    Line(
+        f"{INTERNAL} --topic __share_group_state --max-messages 1 "
+        f"--formatter {FORMATTERS}.group.share.ShareGroupStateMessageFormatter",
+        contains="snapshotEpoch",
+    ),
+    Line(
+        "consumer-perf-test $B --include 'ord.*' --num-records 60 --date-format yyyy --fetch-size 100000",
+        varies=r"-?\d+\.\d+|Infinity|, \d+, \d+(?=, \d+\.)",
+    ),
     Line("features $B describe --node-id 2"),
     Line("features $B upgrade --feature group.version=9 --dry-run", status=1),
     Line("features $B upgrade --release-version 4.4 --dry-run"),
     Line("features version-mapping --release-version 4.0"),
-    Line("features feature-dependencies --feature eligible.leader.replicas.version=1 --feature metadata.version=25 "
-         "--feature group.version=1"),
+    Line(
+        "features feature-dependencies --feature eligible.leader.replicas.version=1 --feature metadata.version=25 "
+        "--feature group.version=1"
+    ),
     Line("storage version-mapping"),
     Line("storage feature-dependencies -f kraft.version=1"),
     Line("storage info -c $D/firstzq1.properties"),
