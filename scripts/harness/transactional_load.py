@@ -153,6 +153,8 @@ def _transactional_producer(client_config: Fields, transactional_id: str) -> Ite
         "transaction.timeout.ms": 900_000,
         # Kafka 3.3 can lose a request when an ISR changes. By default the client waits as long as for a transaction.
         "socket.timeout.ms": 15_000,
+        # librdkafka's transactions stall when it bootstraps again, after it has lost every broker.
+        "metadata.recovery.strategy": "none",
     }
     producer = Producer(client_config | settings)
     try:
