@@ -1,0 +1,8 @@
+import pytest
+
+from tests.migration.mixed_cluster import MixedCluster
+
+
+@pytest.fixture
+def cluster(new_cluster):
+    return new_cluster(MixedCluster)
