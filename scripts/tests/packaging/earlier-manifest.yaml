@@ -1,4 +1,4 @@
-# deploy/kubernetes.yaml as it was before the Helm chart. test-chart upgrades a cluster that it has created.
+# deploy/kubernetes.yaml as it was before the Helm chart. A test upgrades a cluster that it has created.
 apiVersion: v1
 kind: Service
 metadata: {name: millrace}

@@ -1,4 +1,5 @@
-"""What kube-proxy or a load balancer does for one address of a Service: it forwards each connection to an endpoint."""
+"""One address of a Service. As kube-proxy or a load balancer, it forwards each connection to an endpoint."""
+
 import contextlib
 import socket
 import threading

@@ -1,6 +1,8 @@
-"""A client outside the cluster. Its first line of input is its configuration as JSON; then it produces with acks=all until the input ends.
+"""A program: a client in a network namespace that reaches no pod, where the harness's `VerifiedLoad` cannot run.
 
-It prints a line when the first record is acknowledged, and at the end the number of records, all of which it has read back."""
+Its first line of input is its configuration as JSON; then it produces with acks=all until the input ends. It prints a
+line when the first record is acknowledged, and at the end the number of records, all of which its group has read."""
+
 import json
 import select
 import sys
@@ -49,4 +51,5 @@ def main() -> None:
     print(len(sent))
 
 
-main()
+if __name__ == "__main__":
+    main()

@@ -1,18 +1,17 @@
-"""A stand-in for Kubernetes' control plane: StatefulSets, DNS, Services and disruption budgets. Pods are placed without a scheduler."""
+"""A stand-in for Kubernetes' control plane: StatefulSets, DNS, Services and disruption budgets, without a scheduler."""
+
 import concurrent.futures
+import contextlib
 import functools
+import pathlib
 import signal
 import threading
 
-import containers
-import kubernetes_api
-import network
-from caller import PATIENCE
-from helm_chart import NAMESPACE, Object, of_kind, selects
-from kubelet import Environment, Files, Node, Pod
-from node_access import output
-from servers import Servers, until
-from service_proxy import Address, ServiceProxy
+from harness import TIMEOUT, network, run, wait_until
+from tests.packaging import containers, kubernetes_api
+from tests.packaging.helm_chart import NAMESPACE, Object, of_kind, selects
+from tests.packaging.kubelet import Environment, Files, Node, Pod
+from tests.packaging.service_proxy import Address, ServiceProxy
 
 ZONE = "topology.kubernetes.io/zone"
 # A machine that reaches the nodes and the load balancers, but no pod.
@@ -21,17 +20,18 @@ POD_MACHINES = range(2, 11)
 FIRST_POD_HOST = 20
 # How long DNS keeps the former address of a pod.
 DNS_CACHE_SECONDS = 2
+API_ADDRESS = network.address_of(network.CLIENTS)
 CLUSTER_IP = network.address_of(250)
 NODES = [Node(f"node-{index}", f"10.78.0.{10 + index}", {ZONE: f"zone-{'abc'[index % 3]}"}) for index in range(6)]
 IMMUTABLE_FIELDS = ("selector", "serviceName", "podManagementPolicy", "volumeClaimTemplates")
 
 
-def create_network() -> None:
+def _create_network() -> None:
     network.Network([OUTSIDE, *POD_MACHINES])
-    output("ip", "address", "add", f"{CLUSTER_IP}/24", "dev", "bridge")
+    run("ip", "address", "add", f"{CLUSTER_IP}/24", "dev", "bridge")
     for index, node in enumerate(NODES):
-        output("ip", "address", "add", f"{node.address}/24", "dev", "bridge")
-        output("ip", "address", "add", f"{_load_balancer(index)}/24", "dev", "bridge")
+        run("ip", "address", "add", f"{node.address}/24", "dev", "bridge")
+        run("ip", "address", "add", f"{_load_balancer(index)}/24", "dev", "bridge")
     _set_address(OUTSIDE, "10.78.0.200")
 
 
@@ -40,40 +40,40 @@ def _load_balancer(index: int) -> str:
 
 
 def _set_address(machine: int, address: str) -> None:
-    output("ip", "-n", machine, "-batch", "-", data=f"address flush dev wire\naddress add {address}/24 dev wire\n")
+    run("ip", "-n", machine, "-batch", "-", data=f"address flush dev wire\naddress add {address}/24 dev wire\n")
 
 
 def ordinal_of(name: str) -> int:
     return int(name.rpartition("-")[2])
 
 
-class Cluster:
-    def __init__(self, servers: Servers) -> None:
-        image, dns = containers.image(servers), servers.directory / "dns"
+class Kubernetes:
+    def __init__(self, cleanup: contextlib.ExitStack, directory: pathlib.Path) -> None:
+        _create_network()
+        image, dns = containers.build_image(cleanup, directory), directory / "dns"
         dns.mkdir()
         (image / "etc/hosts").unlink(missing_ok=True)
         (image / "etc/hosts").symlink_to("/dns/hosts")
         (image / "etc/nsswitch.conf").write_text("hosts: files\n")
-        variables = {"KUBERNETES_SERVICE_HOST": kubernetes_api.ADDRESS, "KUBERNETES_SERVICE_PORT": str(kubernetes_api.PORT)}
-        self.shared = Environment(servers, image, dns, variables)
-        self.api = kubernetes_api.Api(servers.directory / "api")
+        variables = {"KUBERNETES_SERVICE_HOST": API_ADDRESS, "KUBERNETES_SERVICE_PORT": str(kubernetes_api.PORT)}
+        self.shared = Environment(directory, cleanup, image, dns, variables)
+        self.api = cleanup.enter_context(kubernetes_api.Api(directory / "api", API_ADDRESS))
         self.api.resources |= {f"/api/v1/nodes/{node.name}": {"metadata": {"labels": node.labels}} for node in NODES}
         self.shared.sources["configMap", "kube-root-ca.crt"] = {"ca.crt": self.api.certificate.read_text()}
-        self.outside_hosts = servers.directory / "outside-hosts"
-        self.outside_hosts.write_text("".join(f"{_load_balancer(index)} lb-{index}.example.test\n" for index in range(len(NODES))))
+        self.outside_hosts = directory / "outside-hosts"
+        self.outside_hosts.write_text(
+            "".join(f"{_load_balancer(index)} lb-{index}.example.test\n" for index in range(len(NODES)))
+        )
         self.objects: list[Object] = []
         self.pods: dict[str, Pod] = {}
         self.proxies: dict[Address, ServiceProxy] = {}
         self._former_machines: dict[str, int] = {}
         self._dns_updates: list[threading.Timer] = []
         self._dns_lock = threading.Lock()
+        cleanup.callback(self._close)
 
-    def __enter__(self) -> "Cluster":
-        return self
-
-    def __exit__(self, *_: object) -> None:
+    def _close(self) -> None:
         self._wait_for_dns()
-        self.api.__exit__()
         for proxy in self.proxies.values():
             proxy.close()
 
@@ -84,17 +84,24 @@ class Cluster:
 
     def templates(self) -> dict[str, Object]:
         """Of the pods that should exist, by their names."""
-        return {f"{name}-{ordinal}": found["spec"]["template"] for name, found in of_kind(self.objects, "StatefulSet").items()
-                for ordinal in range(found["spec"]["replicas"])}
+        return {
+            f"{name}-{ordinal}": found["spec"]["template"]
+            for name, found in of_kind(self.objects, "StatefulSet").items()
+            for ordinal in range(found["spec"]["replicas"])
+        }
 
     def store(self, objects: list[Object]) -> None:
         """Replaces the objects without acting on the StatefulSets."""
         before = of_kind(self.objects, "StatefulSet")
         for name, found in of_kind(objects, "StatefulSet").items():
             for field in IMMUTABLE_FIELDS if name in before else ():
-                assert found["spec"][field] == before[name]["spec"][field], f"{field} of StatefulSet {name} is immutable"
+                assert found["spec"][field] == before[name]["spec"][field], (
+                    f"{field} of StatefulSet {name} is immutable"
+                )
         self.objects = self.api.objects = objects
-        self.shared.sources |= {("configMap", name): found["data"] for name, found in of_kind(objects, "ConfigMap").items()}
+        self.shared.sources |= {
+            ("configMap", name): found["data"] for name, found in of_kind(objects, "ConfigMap").items()
+        }
         for name, service in of_kind(objects, "Service").items():
             self._expose(name, service["spec"])
         for pod in self.pods.values():
@@ -116,7 +123,7 @@ class Cluster:
         return outdated
 
     def schedule(self, name: str) -> Pod:
-        """A pod that has its address, and is not started. A replaced pod gets another address, if possible one that was used before."""
+        """A pod that is not started yet. A replaced pod gets another address, if possible one that was used before."""
         former = self._former_machines.get(name)
         machine = min(set(POD_MACHINES) - {pod.machine for pod in self.pods.values()} - {former})
         address = network.address_of(FIRST_POD_HOST + machine)
@@ -136,7 +143,7 @@ class Cluster:
     def wait_until_ready(self) -> None:
         self._wait_for_dns()
         for pod in self.pods.values():
-            until(f"{pod.name} is ready", pod.is_ready, 3 * PATIENCE, *(other.container for other in self.pods.values()))
+            wait_until(pod.is_ready, f"{pod.name} is ready", 2 * TIMEOUT, backoff=0.2)
             assert pod.passes("livenessProbe")
 
     def delete(self, name: str) -> None:
@@ -156,8 +163,11 @@ class Cluster:
     def may_evict(self, name: str) -> bool:
         budgets = [budget["spec"] for budget in of_kind(self.objects, "PodDisruptionBudget").values()]
         (budget,) = [budget for budget in budgets if selects(budget["selector"]["matchLabels"], self.pods[name].labels)]
-        covered = [other for other, template in self.templates().items()
-                   if selects(budget["selector"]["matchLabels"], template["metadata"]["labels"])]
+        covered = [
+            other
+            for other, template in self.templates().items()
+            if selects(budget["selector"]["matchLabels"], template["metadata"]["labels"])
+        ]
         unavailable = [other for other in covered if not ((pod := self.pods.get(other)) and pod.is_ready())]
         return len(unavailable) < budget["maxUnavailable"]
 
@@ -167,7 +177,9 @@ class Cluster:
 
     def _first_endpoint(self, service: Object) -> Address | None:
         (port,) = service["ports"]
-        return next(((pod.address, pod.port(port.get("targetPort", port["port"]))) for pod in self._endpoints(service)), None)
+        return next(
+            ((pod.address, pod.port(port.get("targetPort", port["port"]))) for pod in self._endpoints(service)), None
+        )
 
     def _expose(self, name: str, service: Object) -> None:
         if service.get("clusterIP") == "None":
@@ -203,7 +215,9 @@ class Cluster:
         governing = {name: found["spec"]["serviceName"] for name, found in of_kind(self.objects, "StatefulSet").items()}
         for name, service in of_kind(self.objects, "Service").items():
             if service["spec"].get("clusterIP") == "None":
-                endpoints = [pod for pod in self._endpoints(service["spec"]) if governing[pod.name.rpartition("-")[0]] == name]
+                endpoints = [
+                    pod for pod in self._endpoints(service["spec"]) if governing[pod.name.rpartition("-")[0]] == name
+                ]
                 records += [(pod.address, f"{pod.name}.{name}") for pod in endpoints]
             elif "type" not in service["spec"]:
                 records.append((CLUSTER_IP, name))

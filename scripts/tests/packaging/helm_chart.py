@@ -1,25 +1,34 @@
-"""Renders the Helm chart, and validates objects strictly against the schemas of Kubernetes and of the Prometheus operator."""
+"""Renders the Helm chart, and validates objects against the schemas of Kubernetes and of the Prometheus operator."""
+
 import functools
 import json
 from typing import Any
 
 import jsonschema
 import kubernetes_validate
-import paths
 import yaml
-from node_access import output
+
+import paths
+from harness import run
 
 HELM = paths.CACHE / "helm/bin/helm"
 CHART = paths.ROOT / "deploy/helm/millrace"
+MANIFEST = paths.ROOT / "deploy/kubernetes.yaml"
 RELEASE, NAMESPACE = "shop", "streaming"
 # The oldest that Chart.yaml allows, and the newest that has schemas.
 KUBERNETES_VERSIONS = ("1.27", "1.37")
 Object = dict[str, Any]
+# Values of the chart.
+TLS = {"enabled": True, "secretName": "certificate"}
+SASL = {"enabled": True, "secretName": "users"}
+LOAD_BALANCER = {"enabled": True, "type": "LoadBalancer"}
 
 
 def template(values: Object, *options: str, status: int = 0) -> str:
-    return output("env", "KUBECONFIG=/dev/null", HELM, "template", RELEASE, CHART, "--namespace", NAMESPACE, "--values", "-", *options,
-                  data=json.dumps(values), status=status)
+    """The objects as text, or the error message."""
+    command = [HELM, "template", RELEASE, CHART, "--namespace", NAMESPACE, "--values", "-", *options]
+    result = run(*command, data=json.dumps(values), status=status, environment={"KUBECONFIG": "/dev/null"})
+    return result.stderr if status else result.stdout
 
 
 def parse(text: str) -> list[Object]:
@@ -44,7 +53,8 @@ def problem_of(rendered: Object) -> str | None:
     try:
         if rendered["apiVersion"] == "monitoring.coreos.com/v1":
             jsonschema.Draft7Validator(_custom_schema(rendered["kind"])).validate(rendered)
-            rendered = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": rendered["metadata"]}  # a CRD leaves the metadata open
+            # A CRD leaves the metadata open.
+            rendered = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": rendered["metadata"]}
         for version in KUBERNETES_VERSIONS:
             kubernetes_validate.validate(rendered, version, strict=True)
     except jsonschema.ValidationError as error:

@@ -1,0 +1,33 @@
+"""TEST_PACKAGES may name a directory that deploy/package wrote. Otherwise each test packages the binaries itself."""
+
+import contextlib
+import os
+from pathlib import Path
+
+import pytest
+
+import paths
+from harness import run
+from tests.packaging.kubernetes_cluster import Kubernetes
+
+
+@pytest.fixture
+def cleanup(directory):
+    """Ends processes and mounts before the test's directory is deleted."""
+    with contextlib.ExitStack() as stack:
+        yield stack
+
+
+@pytest.fixture
+def packages(directory):
+    """A directory with the .deb, the tarball and SHA256SUMS."""
+    if given := os.environ.get("TEST_PACKAGES"):
+        return Path(given).resolve()
+    run(paths.ROOT / "deploy/package", paths.MILLRACE.parent, directory / "packages")
+    return directory / "packages"
+
+
+@pytest.fixture
+def kubernetes(cleanup, directory):
+    """For an `isolated` test that needs helm and rootfs."""
+    return Kubernetes(cleanup, directory)
