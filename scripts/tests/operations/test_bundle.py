@@ -52,7 +52,7 @@ def assert_no_secret(bundle):
 def start_with_users(cluster, roles=COMBINED):
     """Returns the node, and for each user the options of a command. Its plaintext listener is for a super user."""
     node = cluster.add(roles)
-    address = f"{HOST}:{node.http_port + 1}"
+    address = f"{HOST}:{cluster.reserve_port()}"
     controller = f",CONTROLLER://{HOST}:{node.controller_port}" if CONTROLLER in roles else ""
     node.settings["listeners"] = f"PLAINTEXT://{node.address},SASL://{address}{controller}"
     settings = {

@@ -10,7 +10,7 @@ import pytest
 
 import error_lines
 import paths
-from harness import BROKER, CONTROLLER, GIB, MIB, TIMEOUT, Cluster, Disk, KafkaNode, Limits, VerifiedLoad, wait_until
+from harness import BROKER, CONTROLLER, GIB, MIB, TIMEOUT, Disk, KafkaNode, Limits, VerifiedLoad, wait_until
 from harness.admin import TIMEOUT_MS
 
 STILL_LEADS = 3
@@ -145,11 +145,9 @@ def test_the_status_shows_maintenance_and_balancing_respects_it(cluster):
 
 @pytest.mark.long
 def test_kafkas_controller_is_named_as_the_obstacle(cluster):
-    with Cluster(cluster.directory, node_type=KafkaNode) as mixed:
-        [kafka] = mixed.start()
-        assert "cannot work in this cluster" in maintenance(kafka, "start", kafka.id, status=1).stderr
-        cluster.nodes.append(kafka)
-        [millrace] = cluster.start(1, roles=BROKER)
-        assert "cannot work in this cluster" in maintenance(millrace, "start", millrace.id, status=1).stderr
-        assert maintenance(millrace, "list").stdout == ""
-        millrace.stop()
+    cluster.add(node_type=KafkaNode)
+    [kafka] = cluster.start()
+    assert "cannot work in this cluster" in maintenance(kafka, "start", kafka.id, status=1).stderr
+    [millrace] = cluster.start(1, roles=BROKER)
+    assert "cannot work in this cluster" in maintenance(millrace, "start", millrace.id, status=1).stderr
+    assert maintenance(millrace, "list").stdout == ""

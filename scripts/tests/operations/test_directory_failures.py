@@ -1,0 +1,144 @@
+"""One of a broker's two log directories fails or hangs."""
+
+import contextlib
+import shutil
+import time
+
+import pytest
+
+import disks
+import error_lines
+from harness import BROKER, Node, VerifiedLoad, error_codes, kcat, wait_until
+from tests.operations.health_cluster import start_without_catching_up
+from tests.operations.log_directories import describe_log_dirs, directories_of, move
+
+STORAGE_ERROR = 56
+NO_LEADER = -1
+PARTITIONS = 4
+RECORDS_PER_SECOND = 100
+FAILURE_TIMEOUT = "log.dir.failure.timeout.ms"
+ADVICE = "Repair the disk and restart"
+
+
+@pytest.fixture
+def disk(cluster):
+    if reason := disks.missing():
+        pytest.skip(f"no loop-mounted file systems: {reason}")
+    disk = disks.Disk(cluster.directory)
+    yield disk
+    for node in cluster.nodes:
+        node.kill()
+    disk.unmount()
+
+
+@contextlib.contextmanager
+def frozen(disk):
+    disks.command("fsfreeze", "--freeze", disk.mount_point)
+    try:
+        yield
+    finally:
+        disks.command("fsfreeze", "--unfreeze", disk.mount_point)
+
+
+def start_with_disk(cluster, disk, node):
+    node.settings["log.dirs"] = f"{node.data},{disk.directory}"
+    cluster.start()
+
+
+def of_partitions(cluster, field):
+    return [partition[field] for _, partition in sorted(cluster.admin.partitions("t").items())]
+
+
+def isr_sizes(cluster):
+    return [len(isr) for isr in of_partitions(cluster, "isr_nodes")]
+
+
+def create_replicated_topic(cluster, node, disk):
+    """Broker 2 leads it, and broker 1 follows. Returns for each partition whether it is on the disk."""
+    cluster.admin.create_topic("t", assignment=[[2, 1]] * PARTITIONS)
+    is_on_disk = [log_dir == disk.directory for _, log_dir in sorted(directories_of(node, "t").items())]
+    assert len(is_on_disk) == PARTITIONS and set(is_on_disk) == {True, False}
+    return is_on_disk
+
+
+def wait_for_failover(cluster, is_on_disk):
+    leaders = [1 if has_failed else 2 for has_failed in is_on_disk]
+    wait_until(lambda: of_partitions(cluster, "leader_id") == leaders, "the disk's leaders move, and no others")
+
+
+def test_a_disk_fails_under_load_stays_away_is_repaired_and_is_replaced(cluster, disk):
+    admin = cluster.admin
+    first, node = cluster.add(), cluster.add(BROKER)
+    start_with_disk(cluster, disk, node)
+    is_on_disk = create_replicated_topic(cluster, node, disk)
+    shrunk, full = [1 if has_failed else 2 for has_failed in is_on_disk], [2] * PARTITIONS
+    admin.create_topic("single", configs={"flush.messages": 1}, assignment=[[node.id]])
+    values = [f"value {number}" for number in range(10)]
+    kcat.produce(first, "single", values, *kcat.IDEMPOTENT)
+    move(node, "single", disk.directory)
+
+    def leads_again():
+        admin.call("ElectLeaders", 2, {"topic_partitions": None})
+        return of_partitions(cluster, "leader_id") == [node.id] * PARTITIONS
+
+    with VerifiedLoad(cluster, "t", RECORDS_PER_SECOND) as load:
+        load.wait_for_progress()
+        node.expect_errors(*error_lines.FAILED_DISK)
+        disk.cut_power()
+        wait_for_failover(cluster, is_on_disk)
+        wait_until(lambda: isr_sizes(cluster) == shrunk, "only the disk's replicas leave the ISR")
+        load.wait_for_progress(PARTITIONS)
+        load.verify()
+        assert node.is_kafka or len(node.log_lines(ADVICE)) == 1
+
+        node.stop()
+        start_without_catching_up(node)
+        wait_until(lambda: isr_sizes(cluster) == shrunk, "the broker runs without the disk")
+        assert error_codes(describe_log_dirs(node)) == {STORAGE_ERROR}
+        assert admin.partitions("single")[0]["leader_id"] == NO_LEADER
+
+        node.stop()
+        disk.unmount()
+        disk.mount()
+        start_without_catching_up(node)
+        wait_until(lambda: isr_sizes(cluster) == full, "the repaired disk catches up")
+        assert kcat.consume(first, "single") == values
+
+        node.stop()
+        shutil.rmtree(disk.directory)
+        start_without_catching_up(node)
+        wait_until(lambda: isr_sizes(cluster) == full, "the new disk is filled")
+        wait_until(leads_again, "the broker leads again")
+        assert admin.partitions("single")[0]["leader_id"] == NO_LEADER
+    assert admin.start_offsets("t") == dict.fromkeys(range(PARTITIONS), 0)
+
+
+def test_a_frozen_disk_goes_offline_and_the_other_continues(cluster, disk):
+    cluster.expect_errors(*error_lines.HUNG_DISK)
+    cluster.add(node_type=Node)
+    node = cluster.add(BROKER, node_type=Node, settings={FAILURE_TIMEOUT: 3000})
+    start_with_disk(cluster, disk, node)
+    is_on_disk = create_replicated_topic(cluster, node, disk)
+    cluster.admin.coordinator("group")  # the load would create the offsets topic during the freeze
+    with VerifiedLoad(cluster, "t", RECORDS_PER_SECOND) as load:
+        load.wait_for_progress(40)
+        with frozen(disk):
+            wait_for_failover(cluster, is_on_disk)
+            load.wait_for_progress(40)
+            assert len(node.log_lines(ADVICE)) == 1
+
+
+def test_a_frozen_disk_with_the_only_replicas_stays_online(cluster, disk):
+    timeout_ms = 1000
+    cluster.expect_errors("log directory hangs")
+    node = cluster.add(node_type=Node, settings={FAILURE_TIMEOUT: timeout_ms})
+    start_with_disk(cluster, disk, node)
+    cluster.admin.create_topic("t", PARTITIONS)
+    assert disk.directory in directories_of(node, "t").values()
+    with VerifiedLoad(cluster, "t", RECORDS_PER_SECOND) as load:
+        load.wait_for_progress(40)
+        with frozen(disk):
+            wait_until(lambda: node.log_lines("log directory hangs"), "the broker logs the hang")
+            time.sleep(1.5 * timeout_ms / 1000)
+        described = describe_log_dirs(node)
+        assert len(described["results"]) == 2 and not error_codes(described), "the directory is offline"
