@@ -32,7 +32,13 @@ def log_of(replica: Path) -> dict[int, bytes]:
 
 def compare(partition: str, log_dirs: Mapping[int, Path], may_be_empty: bool = False) -> None:
     """The replicas of a partition such as `t-0`, in the log directories by node id, must have the same batches."""
-    (first_id, first), *others = ((node_id, log_of(log_dir / partition)) for node_id, log_dir in log_dirs.items())
+
+    def read(log_dir: Path) -> dict[int, bytes]:
+        assert log_dir.is_dir(), f"there is no log directory {log_dir}"
+        replica = log_dir / partition  # created with its first batch
+        return {} if may_be_empty and not replica.exists() else log_of(replica)
+
+    (first_id, first), *others = ((node_id, read(log_dir)) for node_id, log_dir in log_dirs.items())
     assert first or may_be_empty, f"{partition}: broker {first_id} has no batch"
     for node_id, other in others:
         differing = sorted(offset for offset in first.keys() | other.keys() if first.get(offset) != other.get(offset))
