@@ -21,14 +21,17 @@ from benchmarks.rivals import Options
 
 PUBLISHED_RUNS = 5
 FREE_GIGABYTES_MIN = 50
-# These print their figures, and take their own options. Each has its command and the components that it needs.
+# These print their figures, and take the options of scripts/tests/run.
 FEATURES = {
-    "background-work": (["tests/run", "-s", f"{paths.SCRIPTS}/benchmarks/test_background_latency.py"], "disks"),
-    "old-records": (["tests/run", "-s", f"{paths.SCRIPTS}/benchmarks/test_old_records_cost.py"], "clients"),
-    "java-producer": (["operations/run", "compare_producers"], "clients"),
-    "monitoring": (["operations/run", "compare_observed"], "browser"),
-    "share-groups": (["shares/run", "compare_share"], "clients"),
-    "tiered-storage": (["operations/run", "compare_tiers"], "minio"),
+    "background-work": "test_background_latency.py",
+    "failover": "test_failover.py",
+    "java-producer": "test_java_producer.py",
+    "many-locks": "test_many_locks.py",
+    "many-replicas": "test_many_replicas.py",
+    "monitoring": "test_monitoring_cost.py",
+    "old-records": "test_old_records_cost.py",
+    "share-groups": "test_share_groups.py",
+    "tiered-storage": "test_tiered_storage_cost.py",
 }
 
 
@@ -36,7 +39,7 @@ def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         "scripts/benchmark",
         description=__doc__,
-        epilog=f"scripts/benchmark FEATURE [OPTION...] prints the cost of one feature: {', '.join(FEATURES)}",
+        epilog=f"scripts/benchmark FEATURE [PYTEST_OPTION...] prints the cost of one feature: {', '.join(FEATURES)}",
     )
     parser.add_argument("sections", nargs="*", metavar="SECTION", help=", ".join(page.SECTIONS))
     parser.add_argument("--runs", type=int, default=PUBLISHED_RUNS, help="with another number, nothing is saved")
@@ -66,10 +69,9 @@ def build() -> None:
 
 
 def measure_feature(name: str, options: list[str]) -> None:
-    (program, *arguments), component = FEATURES[name]
-    subprocess.run([paths.SCRIPTS / "install", component], check=True)
     build()
-    os.execv(paths.SCRIPTS / program, [program, *arguments, *options])
+    runner = paths.SCRIPTS / "tests/run"
+    os.execv(runner, [runner, "-s", Path(__file__).with_name(FEATURES[name]), *options])
 
 
 def main() -> None:

@@ -19,7 +19,6 @@ MILLRACE, KAFKA, OTHER_BUILD = "Millrace", "Apache Kafka", "other build"
 CORES = os.sched_getaffinity(0)
 BROKER_CORE, GENERATOR_CORE = min(CORES), max(CORES)
 ON_GENERATOR_CORE = ["taskset", "-c", str(GENERATOR_CORE)]
-PORTS_PER_CLUSTER = 20
 SEGMENT_MIB = 64
 WARM_UP_SECONDS_MAX = 120
 WRITEBACK_INTERVAL_SECONDS = 2
@@ -44,6 +43,7 @@ class Options:
 
 class TunedKafkaNode(KafkaNode):
     java = (*JAVA_AS_SHIPPED, *JVM_OPTIONS)
+    log_level = "error"
 
     def command(self) -> list[str]:
         self.settings |= KAFKA_SETTINGS
@@ -144,7 +144,7 @@ def running(*rivals: Rival) -> Iterator[None]:
         for place, rival in enumerate(rivals):
             directory = fresh_directory(f"benchmark-{place}")
             stack.callback(shutil.rmtree, directory)
-            cluster = Cluster(directory, paths.FIRST_PORT + place * PORTS_PER_CLUSTER, rival.node_type)
+            cluster = Cluster(directory, rival.node_type)
             rival.start(stack.enter_context(cluster))
         yield
 
