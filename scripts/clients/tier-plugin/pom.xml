@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Aiven's tiered storage plugin with its file system backend, which test-tier-plugin loads into Apache Kafka. -->
+<!-- Aiven's tiered storage plugin with its file system backend, which tests/tiers loads into Apache Kafka. -->
 <project>
   <modelVersion>4.0.0</modelVersion>
   <groupId>millrace</groupId>

@@ -1,0 +1,13 @@
+"""The object store of a test."""
+
+import pytest
+
+from tests.tiers.tiers import PLUGIN_CLASS_PATH, Store
+
+
+@pytest.fixture
+def store(cluster):
+    if cluster.node_type.is_kafka and not PLUGIN_CLASS_PATH:
+        pytest.skip("Kafka needs a plugin for S3: set TEST_TIER_PLUGIN")
+    with Store(cluster) as started:
+        yield started
