@@ -76,10 +76,7 @@ def plant(node, connect, start):
 
 def console_shows_record(http_address, topic=TOPIC):
     search = {"topic": topic, "from": "start", "text": "", "live": False}
-    try:
-        response = http_client.request(http_address, "/api", {"call": {"messages": search}})
-    except OSError:  # the port is closed, or requires TLS
-        return False
+    response = http_client.request(http_address, "/api", {"call": {"messages": search}})
     return response.status == 200 and bool(json.loads(response.body)["records"])
 
 

@@ -5,12 +5,9 @@ import ssl
 import struct
 
 from harness.connection import API_KEYS, HOST, INT32, MESSAGES, NO_TAGGED_FIELDS
+from harness.frames import framed
 
 CORRELATION_ID, CLIENT_ID = 1, b"test"
-
-
-def framed(payload):
-    return INT32.pack(len(payload)) + payload
 
 
 def request_frame(api, version, request):

@@ -13,10 +13,10 @@ import pytest
 import paths
 from harness import TIMEOUT, Connection, run
 from harness.connection import API_KEYS, HOST
+from harness.frames import framed
 from skips import Skipped, mount_namespace
 from tests.security import chain_cases, constraint_cases
 from tests.security.chain_builder import in_pem, issue
-from tests.security.frames import framed
 from tests.security.probes import is_admitted, unverified_tls, wait_for_log
 from tests.security.startup import starts
 

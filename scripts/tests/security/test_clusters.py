@@ -63,7 +63,9 @@ def check_forwarded_requests(cluster, label):
             token = bob.checked_call("CreateDelegationToken", 3, messages.create_token())
         assert token["principal_name"] == token["token_requester_principal_name"] == "bob", node.name
         with cluster.connect(BOB, node=node, source=BOBS_HOST) as bob:
-            bob.checked_call("CreateTopics", 7, creation)
+            [created] = bob.call("CreateTopics", 7, creation)["topics"]
+            assert created["error_code"] == 0, node.name
+            assert created["topic_config_error_code"] == TOPIC_AUTHORIZATION_FAILED, node.name
         cluster.wait_for_user(Login.by_delegation(token))
         with cluster.connect(Login.by_delegation(token), node=node) as delegate:
             response = delegate.call("CreateDelegationToken", 3, messages.create_token())

@@ -32,14 +32,15 @@ def is_open(stream, sending=b""):
         return False
 
 
-def connect_until_one_waits(connect, listener):
+def connect_until_one_waits(connect, listener, served_at_least):
     """Returns the connections that are served, and the first that is neither served nor closed."""
     served = []
     for _ in range(2 * BROKER_LIMIT):
-        connection = connect(listener=listener, timeout=SILENCE_SECONDS)
+        connection = connect(listener=listener, timeout=TIMEOUT if len(served) < served_at_least else SILENCE_SECONDS)
         try:
             connection.call("ApiVersions", 0, {})
         except TimeoutError:
+            assert len(served) >= served_at_least
             connection.socket.settimeout(TIMEOUT)
             return served, connection
         served.append(connection)
@@ -105,13 +106,13 @@ def test_a_connection_waits_at_a_full_listener_or_broker(secured_cluster, connec
     listener_limit = "listener.name.brief.max.connections"
     secured_cluster.start(settings={listener_limit: LISTENER_LIMIT, "max.connections": BROKER_LIMIT})
     admin = connect(ADMIN)
-    served, waiting = connect_until_one_waits(connect, "BRIEF")
+    served, waiting = connect_until_one_waits(connect, "BRIEF", LISTENER_LIMIT)
     assert len(served) == LISTENER_LIMIT
     assert is_admitted(secured_cluster.connect, ADMIN), "a full listener blocks another one"
     admin.checked_call("IncrementalAlterConfigs", 1, messages.alter_broker_config(listener_limit, LISTENER_LIMIT + 1))
     assert waiting.receive()["api_keys"]
 
-    served, waiting = connect_until_one_waits(connect, "PLAINTEXT")
+    served, waiting = connect_until_one_waits(connect, "PLAINTEXT", BROKER_LIMIT // 2)
     served.pop().close()
     assert waiting.receive()["api_keys"]
     assert is_admitted(secured_cluster.connect, ADMIN, "NODES"), "a full broker keeps other brokers out"

@@ -14,9 +14,10 @@ from certificates import Authority
 from harness import TIMEOUT, Connection, acls, error_codes, run, wait_until
 from harness.acls import ALLOW, DENY, Acl, Operation, ResourceType
 from harness.connection import HOST, INT32
+from harness.frames import framed
 from harness.secured_cluster import ADMIN, ALICE, BOB
 from logins import PLAIN, Login
-from tests.security.frames import framed, read_response, request_frame
+from tests.security.frames import read_response, request_frame
 from tests.security.http_port import FORBIDDEN, OK, UNAUTHORIZED, expect, request, topics
 from tests.security.probes import is_admitted, wait_for_log
 from tests.security.startup import add_standalone, minimal_settings, starts
