@@ -1,6 +1,5 @@
 """A test that this machine cannot run is skipped, and its script exits with status 77. It never counts as passed."""
 import os
-import shutil
 import subprocess
 import sys
 from typing import NoReturn
@@ -15,13 +14,6 @@ class Skipped(Exception):
 def skip_script(reason: str) -> NoReturn:
     print(f"SKIP: {reason}")
     sys.exit(SKIPPED_STATUS)
-
-
-def skip_script_without(component: str, *programs: str) -> None:
-    """Skips the whole script if one of these programs of a component of scripts/install is missing."""
-    path = f"{os.environ['PATH']}:/usr/sbin:/sbin"
-    if missing := [program for program in programs if not shutil.which(program, path=path)]:
-        skip_script(f"not installed: {', '.join(missing)}; run `scripts/install {component}` as root")
 
 
 def mount_namespace() -> list[str]:

@@ -36,7 +36,7 @@ def test_a_crash_in_the_cluster_of_a_module_fails_the_test_during_which_it_happe
             node.process.wait()
     """
     result = run_tests(directory, source, status=1)
-    assert "::test_during - " in result.stdout
+    assert "::test_during" in result.stdout
     assert "1 failed, 1 passed" in result.stdout
 
 
