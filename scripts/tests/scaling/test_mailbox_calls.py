@@ -31,6 +31,8 @@ WARM_UP_REQUESTS = 3
 KEYED_BATCHES, KEYED_REQUESTS = 26, 40
 NEW_SESSION, NO_SESSION = 0, -1
 CHECKSUM_POSITION = 17  # the broker may set the fields before it
+# The balancer calls every shard every few seconds, so a slower machine would count more calls.
+NO_BALANCER = {"millrace.shard.balance.enable": False}
 
 
 def count_calls(cluster, shards, records, work):
@@ -77,7 +79,7 @@ def calls_per_delivery(cluster, shards, records, has_session):
 
 @pytest.mark.parametrize("shards", [*SHARDS, 32])
 def test_a_record_reaches_a_waiting_consumer_with_few_calls(cluster, shards):
-    cluster.start(shards=shards)
+    cluster.start(shards=shards, settings=NO_BALANCER)
     create_topic(cluster, partitions=PARTITIONS)
     in_session = calls_per_delivery(cluster, shards, SESSION_RECORDS, has_session=True)
     without_session = calls_per_delivery(cluster, shards, SESSIONLESS_RECORDS, has_session=False)
@@ -87,7 +89,7 @@ def test_a_record_reaches_a_waiting_consumer_with_few_calls(cluster, shards):
 
 @pytest.mark.parametrize("shards", SHARDS)
 def test_a_keyed_request_takes_one_call_for_each_shard_that_can_own_a_batch(cluster, shards):
-    leader, *_ = start_brokers(cluster, 3, shards, SLOW_FETCHERS)
+    leader, *_ = start_brokers(cluster, 3, shards, SLOW_FETCHERS | NO_BALANCER)
     create_topic(cluster, partitions=PARTITIONS, configs={"min.insync.replicas": 3})
     chance, led = random.Random(1), cluster.admin.leaders(TOPIC)[leader]
     with leader.connect() as producer:
