@@ -71,7 +71,7 @@ def build() -> None:
 def measure_feature(name: str, options: list[str]) -> None:
     build()
     runner = paths.SCRIPTS / "tests/run"
-    os.execv(runner, [runner, "-s", Path(__file__).with_name(FEATURES[name]), *options])
+    os.execl(runner, runner, "-s", Path(__file__).with_name(FEATURES[name]), *options)
 
 
 def main() -> None:
