@@ -8,9 +8,14 @@ from harness import Background, error_codes, messages, wait_until
 from tests.migration.mixed_cluster import TOPIC_ALREADY_EXISTS
 from traffic import Traffic
 
-# With several requests in flight, a new leader may reject the first and find the next out of sequence. librdkafka then
-# raises its epoch and resends records that the former leader had appended, which duplicates them.
-ONE_IN_FLIGHT = {"max.in.flight": 1, "fetch.wait.max.ms": 100, "topic.metadata.refresh.interval.ms": 1000}
+CLIENT_CONFIG = {
+    # With several requests in flight, a new leader may reject the first and find the next out of sequence. librdkafka
+    # then raises its epoch and resends records that the former leader had appended, which duplicates them.
+    "max.in.flight": 1,
+    "fetch.wait.max.ms": 100,
+    # An idle client has to learn of the new brokers before the old ones leave.
+    "topic.metadata.refresh.interval.ms": 1000,
+}
 SEED = 1
 TOPIC_INTERVAL_SECONDS = 0.2
 TOPIC_TIMEOUT_SECONDS = 5

@@ -1,5 +1,7 @@
 """A cluster with nodes of both Apache Kafka and Millrace."""
 
+import time
+
 from harness import BROKER, TIMEOUT, Cluster, Node, error_codes, wait_until
 from harness.admin import TIMEOUT_MS
 from harness.cluster import INTERNAL_TOPICS, NO_INITIAL_CONTROLLERS
@@ -77,18 +79,19 @@ class MixedCluster(Cluster):
     def quorum(self, node=None):
         """The metadata partition in a DescribeQuorum response."""
         request = {"topics": [{"topic_name": "__cluster_metadata", "partitions": [{"partition_index": 0}]}]}
-        response = self.call_until_accepted("DescribeQuorum", 2 if self._has_dynamic_quorum else 0, request, node)
+        response = self.call_until_accepted("DescribeQuorum", 2 if self._has_dynamic_quorum else 1, request, node)
         return response["topics"][0]["partitions"][0]
 
     def voters(self, node=None):
         return {voter["replica_id"]: voter for voter in self.quorum(node)["current_voters"]}
 
     def wait_for_voter(self, node):
-        """Returns when it has replicated a record that was written after the call."""
-        end = max(voter["log_end_offset"] for voter in self.voters().values())
+        """Returns when it has all that was committed before. The last fetch of its predecessor does not count."""
+        committed, began_ms = self.quorum()["high_watermark"], time.time() * 1000
 
         def has_caught_up():
-            return self.voters()[node.id]["log_end_offset"] > end
+            voter = self.voters()[node.id]
+            return voter["last_fetch_timestamp"] > began_ms and voter["log_end_offset"] >= committed
 
         wait_until(has_caught_up, f"voter {node.id} has caught up", JVM_TIMEOUT, 0.2, retry_on=(KeyError,))
 

@@ -20,7 +20,7 @@ from harness.acls import PREFIXED, TOPIC_AUTHORIZATION_FAILED, Acl, Operation, R
 from harness.admin import PREFERRED
 from harness.transactional_load import LongTransactions, TransactionalLoad, commit_offset, committed_offset
 from logins import PLAIN, SCRAM_256, Login
-from tests.migration.loads import ONE_IN_FLIGHT
+from tests.migration.loads import CLIENT_CONFIG
 from tests.migration.mixed_cluster import (
     JVM_TIMEOUT,
     SNAPSHOT_INTERVAL,
@@ -87,7 +87,7 @@ class TakeoverCluster(MixedCluster):
         addresses = {f"{node.host}:{node.listeners['CLIENTS'].port}" for node in self.brokers}
         return {
             **super().client_config(),
-            **ONE_IN_FLIGHT,
+            **CLIENT_CONFIG,
             "bootstrap.servers": ",".join(sorted(addresses)),
             "security.protocol": "SASL_PLAINTEXT",
             "sasl.mechanism": self.mechanism,

@@ -10,7 +10,7 @@ import pytest
 from certificates import PASSWORD, Authority
 from harness import BROKER, CONTROLLER, KIB, MIB, KafkaNode, VerifiedLoad, wait_until
 from logins import PLAIN, SECRET_MARK, Login
-from tests.migration.loads import ONE_IN_FLIGHT, recorded_producers
+from tests.migration.loads import CLIENT_CONFIG, recorded_producers
 from tests.migration.migrate_command import BackgroundRun, Operator, PrintedNode, findings, printed_files
 from tests.migration.tools import Tools
 from tests.old_formats.message_sets import message, now_ms, replace_log
@@ -227,7 +227,7 @@ def test_plugins_and_old_formats_are_reported_and_a_dynamic_voter_is_replaced(cl
     assert (operator.read_all("old"), operator.read_all("new")) == (["ancient"], ["first"])
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.timeout(1800)
 def test_three_nodes_in_racks_are_migrated_and_rolled_back_under_load(cluster, own_scripts):
     for rack in ("r1", "r2", "r3"):
@@ -247,7 +247,7 @@ def test_three_nodes_in_racks_are_migrated_and_rolled_back_under_load(cluster, o
     with (
         recorded_producers(cluster, "unique", rate=100),
         recorded_producers(cluster, "transactional", rate=100),
-        VerifiedLoad(cluster, "steady", record_bytes=10, client_config=cluster.client_config() | ONE_IN_FLIGHT),
+        VerifiedLoad(cluster, "steady", record_bytes=10, client_config=cluster.client_config() | CLIENT_CONFIG),
     ):
         consume_in_group(100)
         migrate_partitions(cluster, operator, brokers, controllers)

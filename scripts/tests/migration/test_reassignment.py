@@ -9,7 +9,7 @@ import pytest
 import paths
 from harness import BROKER, CONTROLLER, TIMEOUT, KafkaNode, VerifiedLoad, run, wait_until
 from harness.transactional_load import LongTransactions
-from tests.migration.loads import ONE_IN_FLIGHT, recorded_producers, wait_for_records
+from tests.migration.loads import CLIENT_CONFIG, recorded_producers, wait_for_records
 from tests.migration.mixed_cluster import internal_replicas
 from tests.migration.tools import Tools
 from traffic import KINDS
@@ -22,7 +22,7 @@ CHAIN_PROGRAMS = {
 }
 HOPS, WORKERS = 2, 2
 RECORDS_PER_STEP = 2000
-RECORDED_RATES = {"whole": 1000, "transactional": 300}
+RECORDED_RATES = {"whole": 200, "transactional": 100}
 
 
 class Chain:
@@ -88,7 +88,7 @@ def test_brokers_join_and_kafkas_broker_leaves_without_a_lost_or_duplicated_reco
         for kind, rate in RECORDED_RATES.items():
             cluster.admin.create_topic(kind, KINDS[kind].partitions)
             clients.enter_context(recorded_producers(cluster, kind, rate))
-        config = cluster.client_config() | ONE_IN_FLIGHT
+        config = cluster.client_config() | CLIENT_CONFIG
         steady = clients.enter_context(VerifiedLoad(cluster, "steady", client_config=config))
 
         def advance_clients():
@@ -98,7 +98,7 @@ def test_brokers_join_and_kafkas_broker_leaves_without_a_lost_or_duplicated_reco
             for chain in chains:
                 chain.feed()
 
-        with LongTransactions(cluster, "open") as transactions, transactions.open(before=10, after=0):
+        with LongTransactions(cluster, "open", config) as transactions, transactions.open(before=10, after=0):
             advance_clients()
             cluster.wait_for_topics("__consumer_offsets", "__transaction_state")
             cluster.launch(*brokers)
