@@ -24,6 +24,8 @@ SEGMENT_ID_BYTES, SEGMENT_ID_CHARACTERS = 16, 22
 OBJECTS_PER_SEGMENT = 3
 RETAINED = 600
 RECORDS_PER_SECOND, SENDS_PER_SECOND = 100, 10
+# Without a limit, a slower machine would have more segments to copy.
+RECORDS_BEFORE_FAULTS, RECORDS_PER_FAULT = 200, 500
 ROUNDS = int(os.environ.get("TEST_ROUNDS", "7"))
 FAULTS = ["leader", "store", "both", "leader", "pause", "both", "disk"]
 # Longer than the broker's session.
@@ -112,15 +114,17 @@ def test_faults_lose_no_record_and_leave_no_orphan_in_the_store(cluster, store):
     admin.create_topic("kept", configs=TIERED, assignment=[[2, 3, 4]])
     admin.create_topic("retained", configs=TIERED | {"retention.bytes": RETAINED * VALUE_BYTES}, assignment=[[2, 4, 3]])
     with Ledger(cluster.bootstrap, "retained") as retained, Ledger(cluster.bootstrap, "kept") as kept:
+        limit = RECORDS_BEFORE_FAULTS
 
         def send():
             for ledger in (kept, retained):
-                ledger.send(RECORDS_PER_SECOND // SENDS_PER_SECOND)
+                ledger.send(min(RECORDS_PER_SECOND // SENDS_PER_SECOND, limit - ledger.sent))
 
         with Background(send, 1 / SENDS_PER_SECOND):
             wait_until(store.objects, "a segment is copied")
             for fault in itertools.islice(itertools.cycle(FAULTS), ROUNDS):
                 wait_for_full_isrs(admin)
+                limit = kept.sent + RECORDS_PER_FAULT
                 inject(fault, admin.leader(chance.choice(["kept", "retained"])), store, chance)
         retained.write(RETAINED)
         kept.write(RETAINED)
