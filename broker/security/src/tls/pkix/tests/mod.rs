@@ -275,11 +275,15 @@ fn less_is_required_of_a_root_than_of_an_intermediate() {
 
 #[test]
 fn a_trusted_leaf_authenticates_only_itself() {
-    for pinned in [leaf(), version_1(), plain().extended_usage(CodeSigning)] {
+    for (pinned, rejection) in [
+        (leaf(), NO_PATH),
+        (version_1(), NO_PATH),
+        (plain().extended_usage(CodeSigning), "extended key usage"),
+    ] {
         let chain = [ca(), pinned];
         check_sent(&chain, &[1], &[1], VALID);
         check_sent(&chain[1..], &[0], &[0], VALID);
-        check_sent(&chain[1..], &[], &[0], NO_PATH);
+        check_sent(&chain[1..], &[], &[0], rejection);
     }
     check_sent(&[leaf().expired()], &[0], &[0], "Ok(PinnedOutsideValidity)");
     check_sent(&[ca(), leaf(), leaf()], &[0, 1], &[2, 1], NOT_A_CA);
