@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use admin::broker_status;
 use admin::cluster::Cluster;
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
 use config::balancing::BalancingSettings;
 use metadata::image::{ClusterImage, ConfigResource};
 use planner::{Goal, Obstacle};
@@ -37,6 +37,7 @@ impl Balancer<'_> {
         };
         let epochs = Vec::from_iter(image.brokers.values().map(|broker| broker.epoch));
         let settings = self.settings_in(&image);
+        let mut failures = Vec::new();
         for (topic, factor) in default_replication_factors(self.settings) {
             if !is_due(&image, &topic, factor) || configured.get(&topic) == Some(&epochs) {
                 continue;
@@ -50,11 +51,14 @@ impl Balancer<'_> {
                 statuses.push(broker_status::describe(cluster, *id)?);
             }
             if agreed_default(&topic, statuses.iter().map(Option::as_ref)) == Some(factor) {
-                self.add_replicas(cluster, &settings, &topic, factor)?;
+                // A smaller topic may have room where this one has none.
+                let added = self.add_replicas(cluster, &settings, &topic, factor);
+                failures.extend(added.err().map(|error| format!("{error:#}")));
             } else {
                 configured.insert(topic, epochs.clone());
             }
         }
+        ensure!(failures.is_empty(), "{}", failures.join("; "));
         Ok(())
     }
 
