@@ -35,6 +35,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// The most elections in one poll.
 const ELECTIONS_MAX: usize = 1000;
+const NOT_DESCRIBED: &str =
+    "cannot describe the cluster, so nothing was changed (see `millrace cluster status`)";
 const UNSUPPORTED: &str = "maintenance cannot work in this cluster: it needs Millrace as the active controller and as \
     one broker, and Apache Kafka or an earlier release of Millrace has refused it. Nothing was changed. A controlled \
     shutdown also moves leadership off a broker";
@@ -64,7 +66,7 @@ pub(super) fn run(command: &MaintenanceCommand) -> Result<u8> {
 
 fn start(cluster: &mut Cluster, arguments: &MaintenanceArguments) -> Result<u8> {
     let id = arguments.id;
-    let before = describe(cluster)?;
+    let before = describe(cluster).context(NOT_DESCRIBED)?;
     check_known(&before, id)?;
     alter_list(cluster, &before.state, APPEND, id)?;
     let after = poll(cluster, arguments, |_, now| Ok(now.is_drained(id)))?;
@@ -91,7 +93,7 @@ fn start(cluster: &mut Cluster, arguments: &MaintenanceArguments) -> Result<u8> 
 
 fn end(cluster: &mut Cluster, arguments: &MaintenanceArguments) -> Result<()> {
     let id = arguments.id;
-    let before = describe(cluster)?;
+    let before = describe(cluster).context(NOT_DESCRIBED)?;
     check_known(&before, id)?;
     alter_list(cluster, &before.state, SUBTRACT, id)?;
     let after = poll(cluster, arguments, |cluster, now| {
