@@ -179,6 +179,8 @@ impl Shard {
                     Some(Err(OpenFailure::Retriable)) => shard.open_deleted(&topic, index).await,
                     Some(Err(OpenFailure::Offline)) | None => None,
                 };
+                // A config change skips a log that is being opened.
+                shard.reconfigure_log(id);
                 shard.healing.wake();
                 if let Some(log) = log {
                     remove_log(log).await;

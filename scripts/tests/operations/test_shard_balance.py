@@ -9,6 +9,7 @@ import pytest
 import paths
 from harness import BROKER, Cluster, Node, VerifiedLoad, record_batch, wait_until
 from harness.raw_load import flooding
+from harness.topic_settings import SINGLE_BATCHES
 
 ENABLE, DELAY = "millrace.shard.balance.enable", "millrace.shard.balance.delay.ms"
 MOVED, BUSY = "millrace_shard_moved_replicas_total", "millrace_shard_busy_seconds_total"
@@ -43,13 +44,18 @@ def leaders_by_shard(cluster: Cluster, node: Node, topic: str) -> list[int]:
     return [shards.count(shard) for shard in range(len(node.metrics().values(MOVED)))]
 
 
+def empty_first_shard(cluster: Cluster, node: Node, target: Node, partitions: int) -> None:
+    for partition, shard in shards_of(node, "t", range(partitions)).items():
+        if shard == 0:
+            cluster.admin.reassign("t", [target.id], partition)
+    uneven = [0, partitions // 2]
+    wait_until(lambda: node.metrics().values("millrace_shard_replicas") == uneven, "one shard has lost its replicas")
+
+
 def test_leaders_are_evened_out_after_a_reassignment(cluster: Cluster) -> None:
     first, second = cluster.start(2, settings={ENABLE: False, DELAY: 0})
     cluster.admin.create_topic("t", assignment=[[first.id]] * 8)
-    for partition, shard in shards_of(first, "t", range(8)).items():
-        if shard == 0:
-            cluster.admin.reassign("t", [second.id], partition)
-    wait_until(lambda: first.metrics().values("millrace_shard_replicas") == [0, 4], "one shard has lost its replicas")
+    empty_first_shard(cluster, first, second, 8)
     with VerifiedLoad(cluster, "t") as load:
         assert not growth_within(cluster.brokers, MOVED, LONGER_THAN_A_CHECK)
         cluster.admin.alter_brokers({ENABLE: True, DELAY: HOUR_MS})
@@ -61,17 +67,38 @@ def test_leaders_are_evened_out_after_a_reassignment(cluster: Cluster) -> None:
     assert first.metric(MOVED) == len(first.log_lines("moved replica to another shard")) == 2
 
 
-@pytest.mark.long
+@pytest.mark.parametrize(
+    ("damage", "reason"),
+    [
+        (lambda replica: min(replica.glob("*.log")).unlink(), "segment 0 is missing"),
+        (lambda replica: (replica / "partition.metadata").unlink(), "partition.metadata"),
+        (lambda replica: (replica / "partition.offsets").write_text("junk"), "offsets"),
+    ],
+    ids=["segment", "metadata", "offsets"],
+)
+def test_a_replica_that_could_not_be_opened_stays_and_serves(cluster, damage, reason):
+    first, second = cluster.start(2, settings={ENABLE: False, DELAY: 0, "millrace.scrub.bytes.per.second": 0})
+    cluster.admin.create_topic("t", assignment=[[first.id]] * 4, configs=SINGLE_BATCHES)
+    empty_first_shard(cluster, first, second, 4)
+    kept = cluster.admin.leaders("t")[first]
+    replicas = [first.data / f"t-{partition}" for partition in kept]
+    wait_until(lambda: all(any(replica.glob("*.snapshot")) for replica in replicas), "the first segments are sealed")
+    for replica in replicas:
+        damage(replica)
+    cluster.admin.alter_brokers({ENABLE: True})
+    wait_until(lambda: first.log_lines(f"WARN .* cannot move .*{reason}"), "a move is refused")
+    assert shards_of(first, "t", kept) == dict.fromkeys(kept, 1)
+
+
+@pytest.mark.release
+@pytest.mark.alone
 def test_a_leader_stays_while_its_follower_lags(cluster: Cluster) -> None:
     """The ISR keeps the follower for 30 s, and commits nothing meanwhile."""
     cluster.add()
     cluster.add(BROKER)
     leader, follower = cluster.start(settings={ENABLE: False, DELAY: 0, "broker.session.timeout.ms": 60_000})
     cluster.admin.create_topic("t", assignment=[[leader.id, follower.id]] * 4)
-    shards = shards_of(leader, "t", range(4))
-    for partition in (partition for partition, shard in shards.items() if shard == 0):
-        cluster.admin.reassign("t", [follower.id], partition)
-    wait_until(lambda: leader.metrics().values("millrace_shard_replicas") == [0, 2], "the topic is uneven")
+    empty_first_shard(cluster, leader, follower, 4)
     with leader.connect() as connection:
         with follower.paused():
             for partition in cluster.admin.leaders("t")[leader]:
@@ -81,7 +108,8 @@ def test_a_leader_stays_while_its_follower_lags(cluster: Cluster) -> None:
         wait_until(lambda: leader.metric(MOVED) == 1, "the replica moves when the follower is back")
 
 
-@pytest.mark.long
+@pytest.mark.release
+@pytest.mark.alone
 def test_three_brokers_grow_to_five(cluster: Cluster) -> None:
     old = cluster.start(3, shards=4, settings={DELAY: 10_000})
     cluster.admin.create_topic("t", 96)
@@ -99,7 +127,8 @@ def test_three_brokers_grow_to_five(cluster: Cluster) -> None:
     assert any(node.metric(MOVED) for node in old)
 
 
-@pytest.mark.long
+@pytest.mark.release
+@pytest.mark.alone
 def test_two_hot_partitions_are_separated(cluster: Cluster) -> None:
     [node] = cluster.start(shards=4, settings=FREQUENT_RETENTION)
     cluster.admin.create_topic("t", 8, configs=SMALL_LOGS)
@@ -115,7 +144,8 @@ def test_two_hot_partitions_are_separated(cluster: Cluster) -> None:
     assert leaders_by_shard(cluster, node, "t") == [2, 2, 2, 2]
 
 
-@pytest.mark.long
+@pytest.mark.release
+@pytest.mark.alone
 def test_an_even_load_causes_no_move(cluster: Cluster) -> None:
     cluster.start(3, shards=4, settings={DELAY: 15_000, **FREQUENT_RETENTION})
     cluster.admin.create_topic("t", 18, configs=SMALL_LOGS)

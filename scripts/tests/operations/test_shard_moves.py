@@ -23,7 +23,7 @@ from harness import (
 )
 from harness.admin import TRANSACTION
 from harness.connection import PRODUCE_VERSION
-from harness.topic_settings import EAGER, SINGLE_BATCHES
+from harness.topic_settings import EAGER, SINGLE_BATCHES, Topic, alter_topic
 
 MOVED = "millrace_shard_moved_replicas_total"
 
@@ -107,6 +107,22 @@ def test_the_verification_of_a_transaction_outlasts_a_move(cluster: Cluster) -> 
                 wait_for_moves(leader, 3)
             assert not error_codes(connection.receive())
             call("EndTxn", producer | {"committed": True})
+
+
+def test_a_config_change_reaches_a_replica_that_is_moving(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    """There are many partitions, since the next move of a replica would correct its config."""
+    monkeypatch.setenv("TEST_SHARD_MOVES_MS", "1")
+    [node] = cluster.start()
+    topic = Topic(cluster, "t", {}, partitions=60)
+    request = produce_request("t", dict.fromkeys(range(60), record_batch([b"x"])))
+    with node.connect() as connection:
+        for timestamp_type in ["LogAppendTime", "CreateTime"] * 15:
+            wait_for_moves(node, 1)
+            alter_topic(cluster, topic, {"message.timestamp.type": timestamp_type})
+            [response] = connection.call("Produce", PRODUCE_VERSION, request)["responses"]
+            assert not error_codes(response)
+            have_append_time = {partition["log_append_time_ms"] > 0 for partition in response["partition_responses"]}
+            assert have_append_time == {timestamp_type == "LogAppendTime"}
 
 
 def test_the_former_shard_may_still_delete_old_segments(cluster: Cluster) -> None:

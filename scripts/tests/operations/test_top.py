@@ -110,7 +110,8 @@ def test_the_load_needs_describe_on_the_cluster(cluster: Cluster) -> None:
     assert "needs Describe on the cluster" in top(cluster)
 
 
-@pytest.mark.long
+@pytest.mark.release
+@pytest.mark.alone
 def test_a_cluster_with_room_has_no_limit(cluster: Cluster) -> None:
     cluster.start(3)
     cluster.admin.create_topic("t", 6)
@@ -124,7 +125,8 @@ def test_a_cluster_with_room_has_no_limit(cluster: Cluster) -> None:
         assert {client["client_id"] for client in status["load"]["clients"]} == {"rdkafka"}
 
 
-@pytest.mark.long
+@pytest.mark.release
+@pytest.mark.alone
 def test_a_hot_key(cluster: Cluster) -> None:
     [node] = cluster.start()
     cluster.admin.create_topic("t", 8, configs=RELAXED)
@@ -135,7 +137,8 @@ def test_a_hot_key(cluster: Cluster) -> None:
     wait_until(lambda: not statuses(cluster)[1]["limits"], "the limit goes away", NAMED_WITHIN_SECONDS)
 
 
-@pytest.mark.long
+@pytest.mark.release
+@pytest.mark.alone
 def test_tiny_batches(cluster: Cluster) -> None:
     [node] = cluster.start(shards=1)
     cluster.admin.create_topic("t", 4, configs=RELAXED)
@@ -145,7 +148,8 @@ def test_tiny_batches(cluster: Cluster) -> None:
     assert 'client "sensor"' in limit["advice"] and "linger.ms" in limit["advice"]
 
 
-@pytest.mark.long
+@pytest.mark.release
+@pytest.mark.alone
 def test_a_bandwidth_limit(cluster: Cluster) -> None:
     [node] = cluster.start(limits=OWN_DISK)
     cluster.admin.create_topic("t", 4)
@@ -155,7 +159,8 @@ def test_a_bandwidth_limit(cluster: Cluster) -> None:
     assert "partition t-2" in limit["description"] and 'client "backup"' in limit["description"]
 
 
-@pytest.mark.long
+@pytest.mark.release
+@pytest.mark.alone
 def test_an_iops_limit(cluster: Cluster) -> None:
     """Each request is a commit on every shard."""
     [node] = cluster.start(shards=4, limits=OWN_DISK)
@@ -166,7 +171,8 @@ def test_an_iops_limit(cluster: Cluster) -> None:
     assert 'client "sensor"' in limit["description"] and "IOPS" in limit["advice"]
 
 
-@pytest.mark.long
+@pytest.mark.release
+@pytest.mark.alone
 def test_a_cpu_quota(cluster: Cluster) -> None:
     [node] = cluster.start(limits=Limits(cores=0.2))
     cluster.admin.create_topic("t", 4, configs=RELAXED)
@@ -183,7 +189,8 @@ def test_a_cpu_quota(cluster: Cluster) -> None:
     assert cpu < 0.3 and busy > 0.7
 
 
-@pytest.mark.long
+@pytest.mark.release
+@pytest.mark.alone
 def test_a_slow_follower(cluster: Cluster) -> None:
     leader, _, slow = cluster.add(), cluster.add(), cluster.add(limits=Limits(disk=Disk()))
     cluster.start()

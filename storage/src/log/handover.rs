@@ -5,9 +5,14 @@
 
 use std::io;
 use std::rc::Rc;
+use std::sync::{Arc, Weak};
 
 use crate::log::Log;
+use crate::log::directory::segment_path;
+use crate::log::partition_dir::{DirectoryTopic, list, of_unknown_topic, read_offsets, topic_of};
 use crate::log::producers::Producers;
+use crate::log::segment::Stage;
+use crate::log::shared_file::SharedFile;
 use crate::log::transactions::Unsettled;
 
 /// What the files of a closed log do not say.
@@ -18,6 +23,8 @@ pub struct ClosedLog {
     /// A snapshot lacks the offsets of their last markers, by which a verified produce is checked.
     producers: Producers,
     unsettled: Unsettled,
+    /// Those that responses in flight refer to.
+    files: Vec<Weak<SharedFile>>,
 }
 
 impl Log {
@@ -56,6 +63,7 @@ impl Log {
         if self.has_failed() || is_truncated || self.state.borrow().listed.dirty {
             return Err(io::Error::other("the log has changed while it was flushed").into());
         }
+        self.check_files_for_opening()?;
         let released = release()?;
         // Responses in flight continue from the files.
         let before = self.state.borrow().memory_bytes();
@@ -67,19 +75,61 @@ impl Log {
         self.swaps.update(|count| count + 1);
         self.begin_deletion();
         let state = &mut *self.state.borrow_mut();
+        let mut files = self.inherited_files.take();
+        files.retain(|file| file.strong_count() > 0);
+        let own_files = state
+            .segments
+            .iter()
+            .filter_map(|segment| segment.files.records());
+        files.extend(
+            own_files
+                .filter(|file| Arc::strong_count(file) > 1)
+                .map(Arc::downgrade),
+        );
         let closed = ClosedLog {
             end_offset: state.end_offset,
             high_watermark: self.high_watermark.get(),
             producers: std::mem::take(&mut state.producers),
             unsettled: std::mem::take(&mut state.unsettled),
+            files,
         };
         Ok((closed, released))
+    }
+
+    /// An open log may serve without some of the files that the next owner needs to open it.
+    fn check_files_for_opening(&self) -> io::Result<()> {
+        if !self.dir.exists() {
+            return Ok(());
+        }
+        let (ring, dir) = (&self.store.ring, &self.dir.path);
+        let (bases, snapshots) = list(ring, dir)?;
+        for segment in &self.state.borrow().segments {
+            let base = segment.base_offset;
+            let is_complete = match (&segment.stage, bases.binary_search(&base)) {
+                (Stage::Sealed { .. }, listed) => listed.is_ok(),
+                (_, Ok(_)) => ring.file_info(&segment_path(dir, base))?.bytes >= segment.appended,
+                (_, Err(_)) => segment.appended == 0,
+            };
+            if !is_complete {
+                let reason = format!("the file of segment {base} is missing or too short");
+                return Err(io::Error::other(reason));
+            }
+        }
+        if topic_of(ring, dir)? != DirectoryTopic::Is(self.id.topic_id) {
+            return Err(of_unknown_topic());
+        }
+        let begins_remotely = read_offsets(ring, dir)?.has_remote_before(bases.first().copied());
+        if begins_remotely && snapshots.is_empty() {
+            return Err(io::Error::other("every .snapshot file is missing"));
+        }
+        Ok(())
     }
 
     /// Gives a log that has just been opened the producers, the high watermark and the last stable offset with which it was
     /// closed. Returns false if it is another log, because the replica was replaced in between.
     #[must_use]
     pub fn resume(&self, closed: ClosedLog) -> bool {
+        self.inherited_files.replace(closed.files);
         if self.end_offset() != closed.end_offset {
             return false;
         }

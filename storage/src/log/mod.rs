@@ -114,6 +114,7 @@ use self::latest_timestamps::LatestTimestamps;
 use self::read_range::ReadRequest;
 use self::replaceable::Replaceable;
 use self::segment::{Segment, Stage};
+use self::shared_file::SharedFile;
 use self::state::State;
 use self::watchers::Watchers;
 use crate::store::Store;
@@ -173,6 +174,8 @@ pub struct Log {
     truncating: Cell<usize>,
     /// How often the log was truncated.
     truncations: Cell<u64>,
+    /// The segment files of the log's former shards, which responses in flight may still read.
+    inherited_files: RefCell<Vec<std::sync::Weak<SharedFile>>>,
     /// A cache of the segments' timestamps, and the value of `swaps` that it is valid for.
     latest_timestamps: RefCell<(u64, LatestTimestamps)>,
     capture: RefCell<Capture>,
@@ -246,6 +249,7 @@ impl Log {
             swaps: Cell::default(),
             truncating: Cell::default(),
             truncations: Cell::default(),
+            inherited_files: RefCell::default(),
             latest_timestamps: RefCell::default(),
             capture: RefCell::default(),
             completing: Cell::default(),

@@ -3,7 +3,7 @@
 
 use std::cell::OnceCell;
 use std::ops::Range;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use crate::log::segment::Segment;
 use crate::log::shared_file::{SharedFile, Written};
@@ -39,9 +39,7 @@ impl SegmentFiles {
         }
     }
 
-    /// Must be called before the segment is truncated. Responses in flight read no more of the
-    /// file, because other records will take the same positions.
-    pub(super) fn invalidate(&mut self) {
+    fn invalidate(&mut self) {
         self.retire();
         if let Some(records) = self.records() {
             records.set_written(Written::default());
@@ -71,6 +69,17 @@ impl Segment {
 }
 
 impl Log {
+    /// Must be called before a truncation. Responses in flight read no more of the files, because
+    /// other records will take the same positions.
+    pub(super) fn invalidate_files(&self) {
+        for segment in &mut self.state.borrow_mut().segments {
+            segment.files.invalidate();
+        }
+        for file in self.inherited_files.take().iter().filter_map(Weak::upgrade) {
+            file.set_written(Written::default());
+        }
+    }
+
     /// Opens the segments with these base offsets that responses may refer to, so that those
     /// responses are completed after the segments have been retired.
     pub(super) async fn open_for_responses(&self, bases: Range<i64>) {

@@ -153,9 +153,7 @@ impl Log {
                 .await?;
         }
         self.swapping.set(true);
-        for segment in &mut self.state.borrow_mut().segments {
-            segment.files.invalidate();
-        }
+        self.invalidate_files();
         self.truncations.set(self.truncations.get() + 1);
         let state = self.truncate_files_when_there_is_space(truncation).await;
         let done = match state {

@@ -158,6 +158,34 @@ fn a_truncation_ends_earlier_reads_and_leaves_no_stale_pages() {
 }
 
 #[test]
+fn a_truncation_ends_the_reads_of_former_shards() {
+    let dir = tempfile::tempdir().unwrap();
+    write_log(dir.path(), config(1));
+    run(
+        dir.path(),
+        small_tail(),
+        async |Broker { store, .. }| {
+            let mut log = Log::open(&store, id(0), config(1)).await.unwrap();
+            let finished = log.read(13_000, 10_000, i64::MAX, true).await.unwrap();
+            let stalled = log.read(13_000, 10_000, i64::MAX, true).await.unwrap();
+            for _ in 0..2 {
+                let (closed, ()) = log.hand_over(|| std::io::Result::Ok(())).await.unwrap();
+                log = Log::open(&store, id(0), config(1)).await.unwrap();
+                assert!(log.resume(closed));
+            }
+            assert!(finished.to_vec(store.ring(), store.pool()).await.is_ok());
+            log.truncate(13_000).await.unwrap();
+            fill(&store, &log, 6_000, 211).await;
+            let error = stalled
+                .to_vec(store.ring(), store.pool())
+                .await
+                .unwrap_err();
+            assert!(!ReadError::from(error).is_corruption());
+        },
+    );
+}
+
+#[test]
 fn a_read_does_not_keep_the_tail_from_being_freed() {
     let dir = tempfile::tempdir().unwrap();
     run(

@@ -21,7 +21,7 @@ use self::rules::{Cause, Move, Planner, Replica, ShardLoad};
 use crate::coordinator_runtime::partition_name;
 use crate::load;
 use crate::shard::Shard;
-use crate::shard::moves::{is_movable, move_replica};
+use crate::shard::moves::{Obstacle, is_movable, move_replica};
 
 /// The shard that balances, for all.
 const BALANCER: usize = 0;
@@ -75,7 +75,10 @@ async fn run(shard: Rc<Shard>) {
                 tracing::info!(%partition, from, to, pause_ms, "moved replica to another shard, because {cause}");
             }
             Err(obstacle) => {
-                if history.refused(id, clock::monotonic()) == 1 {
+                let refusals = history.refused(id, clock::monotonic());
+                if matches!(obstacle, Obstacle::Close(_)) {
+                    tracing::warn!(%partition, from, to, "cannot move replica to another shard: {obstacle}");
+                } else if refusals == 1 {
                     tracing::info!(%partition, from, to, "cannot move replica to another shard now: {obstacle}");
                 }
             }

@@ -16,8 +16,8 @@ use crate::shard::Shard;
 pub(crate) enum Obstacle {
     #[error("{0}")]
     State(&'static str),
-    #[error("its log cannot be flushed: {0}")]
-    Flush(#[from] io::Error),
+    #[error("its log cannot be closed: {0}")]
+    Close(#[from] io::Error),
 }
 
 /// A coordinator that was loaded twice in one epoch could not fence the writes of its first instance. Tiered storage reads
