@@ -151,6 +151,7 @@ enum Next {
 async fn compact(shard: &Rc<Shard>, cleaner: &Cleaner, due: &Due) -> Next {
     let log = due.partition.log();
     let begun = clock::monotonic();
+    let truncations = log.truncations_count();
     let round = Box::pin(round(shard, cleaner, due));
     let is_expired = |base_offset| base_offset < log.segment_base(log.start_offset());
     match log
@@ -170,6 +171,8 @@ async fn compact(shard: &Rc<Shard>, cleaner: &Cleaner, due: &Due) -> Next {
         // Retention or a deletion changed the log during the round. The next round sees its new state.
         Err(CleanError::Superseded) => Next::Continue,
         Err(_) if log.is_deleted() => Next::Continue,
+        // A truncation removes the round's unfinished files, and perhaps its input.
+        Err(_) if log.truncations_count() != truncations => Next::Continue,
         Err(error) if error.corrupt_segment().is_some_and(is_expired) => Next::Continue,
         Err(error) if error.is_shortage() => {
             tracing::warn!(partition = %log.id(), "compaction failed and will be retried: {error}");

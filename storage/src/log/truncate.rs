@@ -103,6 +103,12 @@ impl Log {
         self.truncating.get() > 0
     }
 
+    /// How many truncations have begun to change the files.
+    #[must_use]
+    pub fn truncations_count(&self) -> u64 {
+        self.truncations.get()
+    }
+
     /// Waits until no truncation is in progress.
     pub async fn until_truncated(&self) {
         self.changed.until(|| !self.is_truncating()).await;
