@@ -75,7 +75,8 @@ func mayBeSaved(commits []*Operation, partition string, offset int64, asked *Ope
 	}
 	return slices.ContainsFunc(commits, func(o *Operation) bool {
 		// A commit that timed out may still wait in its connection, and take effect after one that was sent on a new connection.
-		mayBeLast := o.Phase == Unknown || !superseded(o.End)
+		// So may the first attempt of one that was sent again.
+		mayBeLast := o.Phase == Unknown || o.Resent || !superseded(o.End)
 		return o.Offsets[partition] == offset && o.Start < asked.End && mayBeLast
 	})
 }

@@ -208,6 +208,9 @@ func TestAGroupIsGivenWhatItCommittedLast(t *testing.T) {
 	assertFinding(t, Forgotten, with(before, with([]Operation{offsets(SaveOffsets, 1), offsets(LoadOffsets, -1)}, last...)...)...)
 	timedOut := ended(offsets(SaveOffsets, 1), Unknown)
 	assertFinding(t, "", with(before, with([]Operation{timedOut, offsets(SaveOffsets, 2), offsets(LoadOffsets, 1)}, last...)...)...)
+	resent := offsets(SaveOffsets, 1)
+	resent.Resent = true
+	assertFinding(t, "", with(before, with([]Operation{resent, offsets(SaveOffsets, 2), offsets(LoadOffsets, 1)}, last...)...)...)
 	unsure := ended(offsets(SaveOffsets, 2), Unknown)
 	unsure.Start, unsure.End = 60, forever
 	for _, offset := range []int64{1, 2} {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -43,13 +44,13 @@ func (g group) member(stop context.Context, random *rand.Rand) {
 		c := consumer{id: clients.Add(1)}
 		cut := &link.Link{}
 		own := &share{client: c.id, group: g.name, link: cut}
-		c.client = newClient(cut, append(g.options(), kgo.BlockRebalanceOnPoll(), kgo.OnPartitionsAssigned(own.changes(history.Own)),
+		c.client = newClient(cut, append(g.options(), kgo.WithHooks(&own.commits), kgo.BlockRebalanceOnPoll(), kgo.OnPartitionsAssigned(own.changes(history.Own)),
 			kgo.OnPartitionsRevoked(own.changes(history.Yield)), kgo.OnPartitionsLost(own.changes(history.Lose)))...)
 		var err error
 		for end := time.Now().Add(time.Duration(4+random.Intn(12)) * time.Second); err == nil && stop.Err() == nil && time.Now().Before(end); {
 			var count int
 			if count, err = c.poll(stop, time.Second, 0); count > 0 {
-				c.save(g.name)
+				c.save(g.name, &own.commits)
 			}
 			c.client.AllowRebalance()
 			pause(stop, random, 150*time.Millisecond)
@@ -73,7 +74,7 @@ func names(numbers []int32) []string {
 }
 
 // save commits what was read.
-func (c *consumer) save(group string) {
+func (c *consumer) save(group string, commits *commitCounter) {
 	offsets := c.client.UncommittedOffsets()
 	o := history.Operation{Client: c.id, Kind: history.SaveOffsets, ID: group, Offsets: map[string]int64{}}
 	for partition, offset := range offsets[written] {
@@ -82,12 +83,22 @@ func (c *consumer) save(group string) {
 	if len(o.Offsets) == 0 {
 		return
 	}
-	commit(c.client, o, offsets)
+	commits.commit(c.client, o, offsets)
+}
+
+// A commitCounter counts the OffsetCommit requests of a client, with its retries.
+type commitCounter struct{ sent atomic.Int64 }
+
+func (c *commitCounter) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
+	if key == kmsg.OffsetCommit.Int16() {
+		c.sent.Add(1)
+	}
 }
 
 // commit writes down an operation that ends well when the group's coordinator takes these offsets.
-func commit(client *kgo.Client, o history.Operation, offsets map[string]map[int32]kgo.EpochOffset) {
+func (c *commitCounter) commit(client *kgo.Client, o history.Operation, offsets map[string]map[int32]kgo.EpochOffset) {
 	o = recorder.Begin(o)
+	sentBefore := c.sent.Load()
 	limited, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	client.CommitOffsetsSync(limited, offsets, func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, answer *kmsg.OffsetCommitResponse, err error) {
@@ -102,6 +113,7 @@ func commit(client *kgo.Client, o history.Operation, offsets map[string]map[int3
 			o.Error = err.Error()
 		}
 	})
+	o.Resent = c.sent.Load()-sentBefore > 1
 	if o.Error != "" {
 		recorder.Finish(o, history.Unknown)
 		return

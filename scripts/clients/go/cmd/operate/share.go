@@ -15,6 +15,7 @@ type share struct {
 	client     int64
 	group      string
 	link       *link.Link
+	commits    commitCounter
 	member     string
 	partitions []int32
 }
@@ -47,7 +48,7 @@ func (s *share) note(client *kgo.Client, kind string, partitions []int32) {
 	_, generation := client.GroupMetadata()
 	o := history.Operation{Client: s.client, Kind: kind, ID: s.group, Generation: generation, Partitions: names(partitions)}
 	if kind == history.Yield {
-		commit(client, o, map[string]map[int32]kgo.EpochOffset{copied: {0: {Epoch: -1}}})
+		s.commits.commit(client, o, map[string]map[int32]kgo.EpochOffset{copied: {0: {Epoch: -1}}})
 		return
 	}
 	recorder.Note(o)
