@@ -295,7 +295,9 @@ class Restore(OperatorFault):
         return max(0, before - self.segment_bytes())
 
     def segment_bytes(self):
-        return sum(len(batch) for name in GROWING for batch in log_of(self.victim.data / name).values())
+        """In an early snapshot a replica may have no directory yet."""
+        replicas = [replica for name in GROWING for replica in self.victim.data.glob(name)]
+        return sum(len(batch) for replica in replicas for batch in log_of(replica).values())
 
 
 class Replacement(OperatorFault):
