@@ -151,7 +151,7 @@ proptest! {
 
 /// Writes the records and resulting partitions of each history, then the same for its snapshot.
 #[test]
-#[ignore = "scripts/test-metadata-records has Apache Kafka's controller read the file that this writes"]
+#[ignore = "scripts/tests/source has Apache Kafka's controller read the file that this writes"]
 fn write_histories_for_kafka() {
     let mut text = String::new();
     let mut runner = TestRunner::deterministic();
