@@ -16,6 +16,8 @@ COMMITS = ["b992135", "582ec24"]
 TOPIC, OFFSETS_TOPIC = "steady", "__consumer_offsets"
 REPLICAS = 3
 MAX_POLL_RECORDS = 1000
+# Only b992135 logs this, when it stops during a replica fetch.
+OLD_SHUTDOWN_ERROR = "what the leader sent is not appended: the store is being closed"
 SETTINGS = {
     "default.replication.factor": REPLICAS,
     "min.insync.replicas": 2,
@@ -45,6 +47,7 @@ def roll(cluster, load, binary):
 
 @pytest.mark.parametrize("commit", COMMITS)
 def test_clients_lose_nothing_in_an_upgrade_and_a_downgrade(cluster, commit):
+    cluster.expect_errors(OLD_SHUTDOWN_ERROR)
     for node_id, roles in enumerate([COMBINED, BROKER, BROKER, BROKER], start=1):
         cluster.add(roles, settings={"broker.rack": f"rack-{node_id}"}).binary = binary_of(commit)
     _, *replicas = cluster.start(settings=SETTINGS, dynamic_quorum=True)
