@@ -48,6 +48,7 @@ def boot(directory, version):
 
 
 @pytest.mark.release
+@pytest.mark.alone  # the guest's deadlines are in real time
 @pytest.mark.needs("systems", "qemu")
 @pytest.mark.parametrize("version", ["5.10", "6.1"])
 def test_a_broker_with_512_mib_and_one_core_loses_nothing_when_killed_under_load(directory, version):

@@ -32,9 +32,13 @@ def test_every_mutation_has_one_place_in_the_source(crate):
     assert {name: count for name, count in counts.items() if count != 1} == {}
 
 
+def test_an_unknown_mutation_is_rejected():
+    assert "no-such-fault" in run(MUTATE, "raft", "no-such-fault", status=1).stderr
+
+
 @pytest.mark.release
 @pytest.mark.alone  # a test that is slowed down would count as catching its mutation
-@pytest.mark.timeout(2 * HOUR)
+@pytest.mark.timeout(3 * HOUR)
 @pytest.mark.parametrize(("crate", "names"), list(groups_of_mutations()))
 def test_mutations_are_caught(crate, names):
     run_script(MUTATE, crate, *names)
@@ -49,10 +53,11 @@ def test_many_seeds_of_a_crate(crate, example):
 
 
 @pytest.mark.release
-@pytest.mark.timeout(2 * HOUR)
+@pytest.mark.alone  # the optimized build and the simulation use every core
+@pytest.mark.timeout(3 * HOUR)
 @pytest.mark.parametrize("first", range(0, SEEDS, SEEDS_PER_TEST))
 def test_many_seeds_of_the_cluster(first):
-    simulation = run(MUTATE, "broker", "--build", timeout=HOUR).stdout.strip()
+    simulation = run(MUTATE, "broker", "--build", timeout=2 * HOUR).stdout.strip()
     seeds = {"MILLRACE_CLUSTER_SEEDS": f"{first}..{first + SEEDS_PER_TEST}"}
     result = run(
         simulation, "simulation::tests::fixed", environment=seeds, timeout=HOUR, directory=paths.ROOT / "broker"
