@@ -478,7 +478,7 @@ pub(super) async fn round(
     let swap = async |group| log.swap(group).await;
     let cleaned = clean(ring, pool, &job, swap).await;
     match cleaned {
-        Ok(round) => Ok(log.note_cleaned(round.end_offset).await?),
+        Ok(round) => log.note_cleaned(&round).await,
         Err(error) => {
             log.discard_cleaned().await?;
             Err(error)

@@ -217,7 +217,7 @@ async fn round(shard: &Rc<Shard>, cleaner: &Cleaner, due: &Due) -> Result<Round,
     let running = cleaner.run(job, settings.threads, swap);
     let cleaned = shard.applying_settings(set_rate, running).await;
     match &cleaned {
-        Ok(round) => log.note_cleaned(round.end_offset).await?,
+        Ok(round) => log.note_cleaned(round).await?,
         Err(_) => log.discard_cleaned().await?,
     }
     cleaned

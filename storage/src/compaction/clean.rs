@@ -101,6 +101,8 @@ pub struct Round {
     pub records_before: u64,
     pub records_after: u64,
     pub keys_count: usize,
+    /// How often the log had been truncated.
+    pub(crate) truncations: u64,
 }
 
 /// Why a round was aborted. The log is unchanged, except for the groups already swapped in.
@@ -194,6 +196,7 @@ pub async fn clean(
     Ok(Round {
         end_offset,
         keys_count: keys.keys_count(),
+        truncations: job.truncations,
         ..cleaner.round
     })
 }

@@ -37,6 +37,9 @@ impl Log {
                 segment.first_timestamp = first.unwrap_or(segment.max_timestamp);
             }
         }
+        if self.is_truncating() {
+            return Ok(None); // the log lists its former segments until the truncation ends
+        }
         let stable = self.stable.get();
         Ok(plan::cleanable(&sealed, first_dirty, stable, lags, now_ms))
     }

@@ -14,7 +14,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::compaction::clean::{CleanError, CleanedGroup};
+use crate::compaction::clean::{CleanError, CleanedGroup, Round};
 use crate::log::Log;
 use crate::log::aborted::AbortedIndex;
 use crate::log::directory;
@@ -67,13 +67,19 @@ impl Log {
         Ok(())
     }
 
-    /// Records the end of a round: everything before `end_offset` is compacted.
+    /// Records the end of a round: everything before its end offset is compacted.
     ///
     /// # Errors
-    /// The partition's offsets cannot be written.
-    pub async fn note_cleaned(&self, end_offset: i64) -> io::Result<()> {
+    /// The log was truncated during the round, or the partition's offsets cannot be written.
+    pub async fn note_cleaned(&self, round: &Round) -> Result<(), CleanError> {
+        let _maintenance = self.maintenance.acquire().await;
+        if self.truncations.get() != round.truncations {
+            return Err(CleanError::Superseded);
+        }
+        let end_offset = round.end_offset;
         self.change_offsets(|offsets| offsets.first_dirty = offsets.first_dirty.max(end_offset))
-            .await
+            .await?;
+        Ok(())
     }
 
     /// Removes the files that an aborted round left behind.

@@ -87,7 +87,7 @@ async fn round(store: &Store, log: &Rc<Log>, now_ms: i64, limits: CleanLimits) -
     let job = job.await.unwrap();
     let swap = async |group| log.swap(group).await;
     let round = clean(store.ring(), store.pool(), &job, swap).await.unwrap();
-    log.note_cleaned(round.end_offset).await.unwrap();
+    log.note_cleaned(&round).await.unwrap();
     Some(round)
 }
 
@@ -201,6 +201,50 @@ fn a_record_with_an_offset_outside_its_batch_fails_the_round_and_removes_nothing
                 "the batch at offsets 0 to 0 cannot be read: record 0 has offset delta 63"
             );
             assert_eq!(records(&store, &log, 0).await, before);
+        },
+    );
+}
+
+#[test]
+fn no_round_begins_during_a_truncation() {
+    let dir = tempfile::tempdir().unwrap();
+    run(
+        dir.path(),
+        Setup::default(),
+        async |Broker { store, .. }| {
+            let log = open(&store).await;
+            fill(&store, &log, 1, 150).await;
+            settle().await;
+            let mut truncation = pin!(log.truncate(log.end_offset() / 2));
+            let begun = poll_fn(|context| Poll::Ready(truncation.as_mut().poll(context)));
+            assert!(begun.await.is_pending());
+            assert!(log.cleanable(&LAGS, NOW).await.unwrap().is_none());
+            truncation.await.unwrap();
+            assert!(round(&store, &log, NOW, LIMITS).await.is_some());
+        },
+    );
+}
+
+#[test]
+fn offsets_that_are_truncated_after_the_last_swap_do_not_count_as_compacted() {
+    let dir = tempfile::tempdir().unwrap();
+    run(
+        dir.path(),
+        Setup::default(),
+        async |Broker { store, .. }| {
+            let log = open(&store).await;
+            fill(&store, &log, 1, 150).await;
+            settle().await;
+            let cleanable = log.cleanable(&LAGS, NOW).await.unwrap().unwrap();
+            let job = log.clean_job(&cleanable, LIMITS, NOW, DELETE_RETENTION_MS);
+            let job = job.await.unwrap();
+            let swap = async |group| log.swap(group).await;
+            let round = clean(store.ring(), store.pool(), &job, swap).await.unwrap();
+            let truncated_to = round.end_offset / 2;
+            log.truncate(truncated_to).await.unwrap();
+            let noted = log.note_cleaned(&round).await;
+            assert!(matches!(noted, Err(CleanError::Superseded)));
+            assert!(log.compacted_below() <= truncated_to);
         },
     );
 }
