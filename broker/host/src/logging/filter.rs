@@ -3,16 +3,22 @@
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::ParseError;
 
-/// Loggers of the form `millrace::x`, each with the module path under which its crate logs. Operators use the logger's
-/// name, which does not depend on how the source is divided into crates.
-const CRATE_TARGETS: [(&str, &str); 7] = [
+/// Loggers, each with the module path under which its crate logs. Operators use the logger's name, which does not
+/// depend on how the source is divided into crates.
+const CRATE_TARGETS: [(&str, &str); 13] = [
+    ("millrace::control", "millrace_quorum"),
+    ("millrace::controller", "millrace_quorum::active"),
     ("millrace::group", "millrace_coordinator::group"),
     ("millrace::host", "millrace_host"),
+    ("millrace::limits", "millrace_host::system"),
     ("millrace::logging", "millrace_host::logging"),
+    ("millrace::metadata", "millrace_quorum::link"),
     ("millrace::quorum", "millrace_quorum"),
     ("millrace::quorum::observer", "millrace_quorum::link"),
     ("millrace::quorum::raft_driver", "millrace_quorum::driver"),
     ("millrace::security", "millrace_security"),
+    ("millrace_raft", "millrace_quorum::driver"),
+    ("millrace_storage", "storage"),
 ];
 
 /// Targets that filters may name from earlier releases, each with the module that now logs their lines.
@@ -73,6 +79,18 @@ mod tests {
             assert!(enabled!(target: "millrace_quorum::link", Level::DEBUG));
             assert!(!enabled!(target: "millrace_coordinator::group::classic", Level::WARN));
             assert!(!enabled!(target: "millrace_security", Level::INFO));
+        });
+    }
+
+    #[test]
+    fn the_loggers_that_stand_for_those_of_kafka_have_an_effect() {
+        let filter = "warn,millrace::controller=info,millrace_raft=debug,millrace_storage=error";
+        let subscriber = tracing_subscriber::registry().with(super::parse(filter).unwrap());
+        tracing::subscriber::with_default(subscriber, || {
+            assert!(enabled!(target: "millrace_quorum::active::decision_log", Level::INFO));
+            assert!(enabled!(target: "millrace_quorum::driver", Level::DEBUG));
+            assert!(!enabled!(target: "millrace_quorum::link", Level::INFO));
+            assert!(!enabled!(target: "storage::log", Level::WARN));
         });
     }
 
