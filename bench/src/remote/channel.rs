@@ -30,7 +30,9 @@ pub(crate) enum ChannelError {
     Closed,
     #[error("no response within the timeout")]
     Timeout,
-    #[error("the peer does not speak the protocol of millrace-bench workers")]
+    #[error(
+        "the peer does not speak the protocol of millrace-bench workers, or has another version"
+    )]
     OtherProtocol,
     #[error("authentication failed: the shared secrets differ")]
     Authentication,
