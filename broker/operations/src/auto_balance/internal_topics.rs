@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use admin::broker_status;
 use admin::cluster::Cluster;
+use admin::text::with_causes;
 use anyhow::{Result, bail, ensure};
 use config::balancing::BalancingSettings;
 use metadata::image::{ClusterImage, ConfigResource};
@@ -53,7 +54,7 @@ impl Balancer<'_> {
             if agreed_default(&topic, statuses.iter().map(Option::as_ref)) == Some(factor) {
                 // A smaller topic may have room where this one has none.
                 let added = self.add_replicas(cluster, &settings, &topic, factor);
-                failures.extend(added.err().map(|error| format!("{error:#}")));
+                failures.extend(added.err().as_ref().map(with_causes));
             } else {
                 configured.insert(topic, epochs.clone());
             }
