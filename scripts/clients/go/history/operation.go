@@ -71,7 +71,7 @@ type Operation struct {
 	ID          string            `json:"id,omitempty"`          // of transactions, or of a group
 	Generation  int32             `json:"generation,omitempty"`
 	Committed   bool              `json:"committed,omitempty"` // reads committed records only
-	Resent      bool              `json:"resent,omitempty"`    // the client sent this offset commit more than once
+	Resent      bool              `json:"resent,omitempty"`    // an attempt of this offset commit had no response
 	Last        bool              `json:"last,omitempty"`      // after everything, from beginning to end
 	Sent        []Sent            `json:"sent,omitempty"`
 	Seen        map[string][]Seen `json:"seen,omitempty"`

@@ -86,19 +86,25 @@ func (c *consumer) save(group string, commits *commitCounter) {
 	commits.commit(c.client, o, offsets)
 }
 
-// A commitCounter counts the OffsetCommit requests of a client, with its retries.
-type commitCounter struct{ sent atomic.Int64 }
+// A commitCounter counts the OffsetCommit requests of a client that have had no response.
+type commitCounter struct{ unanswered atomic.Int64 }
 
 func (c *commitCounter) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
 	if key == kmsg.OffsetCommit.Int16() {
-		c.sent.Add(1)
+		c.unanswered.Add(1)
+	}
+}
+
+func (c *commitCounter) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, err error) {
+	if key == kmsg.OffsetCommit.Int16() && err == nil {
+		c.unanswered.Add(-1)
 	}
 }
 
 // commit writes down an operation that ends well when the group's coordinator takes these offsets.
 func (c *commitCounter) commit(client *kgo.Client, o history.Operation, offsets map[string]map[int32]kgo.EpochOffset) {
 	o = recorder.Begin(o)
-	sentBefore := c.sent.Load()
+	unansweredBefore := c.unanswered.Load()
 	limited, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	client.CommitOffsetsSync(limited, offsets, func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, answer *kmsg.OffsetCommitResponse, err error) {
@@ -113,7 +119,7 @@ func (c *commitCounter) commit(client *kgo.Client, o history.Operation, offsets 
 			o.Error = err.Error()
 		}
 	})
-	o.Resent = c.sent.Load()-sentBefore > 1
+	o.Resent = c.unanswered.Load() > unansweredBefore
 	if o.Error != "" {
 		recorder.Finish(o, history.Unknown)
 		return
