@@ -465,10 +465,12 @@ fn spawn(index: usize, core: Option<usize>, start: ShardStart) -> anyhow::Result
     thread.with_context(|| format!("cannot start the thread of shard {index}"))
 }
 
-/// The crash tests make a debug build choose between journal and segment at random.
+/// The crash tests make the broker choose between journal and segment at random.
 fn crash_test_seed() -> Option<u64> {
     let seed = std::env::var("TEST_DIRECT_WRITES_SEED").ok()?;
-    seed.parse().ok().filter(|_| cfg!(debug_assertions))
+    let seed = seed.parse().ok()?;
+    tracing::warn!("TEST_DIRECT_WRITES_SEED is set: appends go to journal or segment at random");
+    Some(seed)
 }
 
 fn store_options(settings: &Settings, shard: u32, directory_locks: DirectoryLocks) -> StoreOptions {
