@@ -20,7 +20,7 @@ pytestmark = [pytest.mark.isolated, pytest.mark.needs("rootfs")]
 PORT = 9092
 KCAT = ["kcat", "-b", f"127.0.0.1:{PORT}", "-t", "kept"]
 ENABLED_UNIT = "/etc/systemd/system/multi-user.target.wants/millrace.service"
-LINK_TO_PAGE = re.compile(r"\]\(((?:\.\./(?:\.\./bench|deploy/docs)/)?[\w-]+\.md)")
+LINK_TO_PAGE = re.compile(r"\]\(([\w./-]+\.md)")
 
 
 @pytest.fixture
@@ -66,7 +66,7 @@ def check_documentation(node):
     [unpacked] = node.root.glob("opt/millrace-*")
     for pages in (unpacked / "share/doc/millrace", node.root / "usr/share/doc/millrace"):
         assert "millrace-bench headline" in (pages / "benchmarking.md").read_text()
-        texts = [(pages / page).read_text() for page in ("README.md", "cluster.md", "benchmarking.md", "RESULTS.md")]
+        texts = [page.read_text() for page in pages.glob("*.md")]
         links = set(LINK_TO_PAGE.findall("".join(texts)))
         assert links and [link for link in links if not (pages / link).exists()] == []
     node.shell("test -f /usr/share/doc/millrace/copyright")
