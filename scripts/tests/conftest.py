@@ -3,6 +3,9 @@ import pytest
 import paths
 from harness.commands import run_script
 
+# The optimizing compiler doubles the CPU time of a short-lived client.
+JAVA_OPTIONS = {"JAVA_TOOL_OPTIONS": "-XX:TieredStopAtLevel=1"}
+
 
 @pytest.fixture
 def script(directory):
@@ -10,7 +13,7 @@ def script(directory):
 
     def run(name, *arguments, epoll=False, environment=None):
         launcher = [paths.SCRIPTS / "without-io-uring"] if epoll else []
-        variables = {"TEST_DIR": str(directory), **(environment or {})}
+        variables = {"TEST_DIR": str(directory), **JAVA_OPTIONS, **(environment or {})}
         run_script(*launcher, paths.SCRIPTS / name, *arguments, environment=variables)
 
     return run
