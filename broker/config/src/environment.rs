@@ -274,7 +274,8 @@ fn log_target(logger: &str) -> Option<&'static str> {
         "kafka.controller" | "org.apache.kafka.controller" => Some("millrace::controller"),
         "kafka.network.RequestChannel$" | "kafka.request.logger" => Some("millrace::api"),
         AUDIT => Some(AUDIT),
-        "kafka.log" | "kafka.log.LogCleaner" => Some("millrace_storage"),
+        "kafka.log" => Some("millrace_storage"),
+        "kafka.log.LogCleaner" => Some("millrace::maintenance::compaction"),
         "org.apache.kafka.raft" => Some("millrace_raft"),
         _ => None,
     }
@@ -396,10 +397,10 @@ mod tests {
             ("KAFKA_LOG4J_ROOT_LOGLEVEL", "WARN"),
             (
                 "KAFKA_LOG4J_LOGGERS",
-                "kafka.controller=DEBUG,com.example=INFO",
+                "kafka.controller=DEBUG,com.example=INFO,kafka.log.LogCleaner=OFF",
             ),
         ]);
-        let filter = "warn,millrace::controller=debug";
+        let filter = "warn,millrace::controller=debug,millrace::maintenance::compaction=off";
         assert_eq!(
             found,
             [

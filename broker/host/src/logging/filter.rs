@@ -3,9 +3,9 @@
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::ParseError;
 
-/// Loggers, each with the module path under which its crate logs. Operators use the logger's name, which does not
-/// depend on how the source is divided into crates.
-const CRATE_TARGETS: [(&str, &str); 13] = [
+/// Loggers that are not named after a module, each with the module that logs its lines. Their names do not depend on
+/// how the source is divided into crates, or date from an earlier release.
+const ALIASES: [(&str, &str); 21] = [
     ("millrace::control", "millrace_quorum"),
     ("millrace::controller", "millrace_quorum::active"),
     ("millrace::group", "millrace_coordinator::group"),
@@ -17,12 +17,14 @@ const CRATE_TARGETS: [(&str, &str); 13] = [
     ("millrace::quorum::observer", "millrace_quorum::link"),
     ("millrace::quorum::raft_driver", "millrace_quorum::driver"),
     ("millrace::security", "millrace_security"),
+    ("millrace_console", "console"),
+    ("millrace_gssapi", "gssapi"),
+    ("millrace_operations", "operations"),
     ("millrace_raft", "millrace_quorum::driver"),
+    ("millrace_runtime", "runtime"),
     ("millrace_storage", "storage"),
-];
-
-/// Targets that filters may name from earlier releases, each with the module that now logs their lines.
-const MOVED_TARGETS: [(&str, &str); 2] = [
+    ("millrace_tier", "tier"),
+    ("millrace_tools", "tools"),
     (
         "tools::cli::cluster::auto_balance",
         "operations::auto_balance",
@@ -30,41 +32,27 @@ const MOVED_TARGETS: [(&str, &str); 2] = [
     ("tools::scripts", "tools::kafka_scripts"),
 ];
 
-/// Parses a list of `level` and `target=level`.
+/// Parses a list of `level` and `target=level`. A target applies to every module and alias that begins with it.
 pub(super) fn parse(filter: &str) -> Result<EnvFilter, ParseError> {
-    // Of two directives for one target, the later one applies.
-    let mut directives = for_moved_targets(filter);
-    directives.push(filter.to_owned());
-    for directive in filter.split(',') {
-        for (logger, target) in CRATE_TARGETS {
-            if let Some(rest) = directive.trim_start().strip_prefix(logger) {
-                directives.push(format!("{target}{rest}"));
-            }
-        }
-    }
-    EnvFilter::builder().parse(directives.join(","))
-}
-
-/// Repeats each directive that applied to a moved target, or to a module within it, for its present name.
-fn for_moved_targets(filter: &str) -> Vec<String> {
     let mut given: Vec<_> = filter
         .split(',')
         .map(|directive| directive.split_once('=').unwrap_or((directive, "trace")))
         .map(|(target, level)| (target.trim(), level))
-        .filter(|(target, _)| !target.is_empty())
         .collect();
     given.sort_by_key(|(target, _)| target.len());
-    let mut directives = Vec::new();
+    let (mut inherited, mut renamed) = (Vec::new(), Vec::new());
     for (target, level) in given {
-        for (former, present) in MOVED_TARGETS {
-            if former.starts_with(target) {
-                directives.push(format!("{present}={level}"));
-            } else if let Some(rest) = target.strip_prefix(former) {
-                directives.push(format!("{present}{rest}={level}"));
+        for (alias, module) in ALIASES {
+            if let Some(rest) = target.strip_prefix(alias) {
+                renamed.push(format!("{module}{rest}={level}"));
+            } else if alias.starts_with(target) && !module.starts_with(target) {
+                inherited.push(format!("{module}={level}"));
             }
         }
     }
-    directives
+    // Of two directives for one module, the later one applies.
+    let directives = [inherited, vec![filter.to_owned()], renamed].concat();
+    EnvFilter::builder().parse(directives.join(","))
 }
 
 #[cfg(test)]
@@ -91,6 +79,21 @@ mod tests {
             assert!(enabled!(target: "millrace_quorum::driver", Level::DEBUG));
             assert!(!enabled!(target: "millrace_quorum::link", Level::INFO));
             assert!(!enabled!(target: "storage::log", Level::WARN));
+        });
+    }
+
+    #[test]
+    fn millrace_applies_to_every_crate_without_a_level_of_its_own() {
+        let filter = "off,millrace_quorum=debug,tier=error,millrace_runtime=info,millrace=warn";
+        let subscriber = tracing_subscriber::registry().with(super::parse(filter).unwrap());
+        tracing::subscriber::with_default(subscriber, || {
+            assert!(enabled!(target: "storage::log", Level::WARN));
+            assert!(!enabled!(target: "storage::log", Level::INFO));
+            assert!(enabled!(target: "operations::auto_balance", Level::WARN));
+            assert!(enabled!(target: "millrace_quorum::link", Level::DEBUG));
+            assert!(!enabled!(target: "tier::store", Level::WARN));
+            assert!(enabled!(target: "runtime::ring", Level::INFO));
+            assert!(!enabled!(target: "hyper", Level::ERROR));
         });
     }
 

@@ -78,14 +78,14 @@ impl Loggers {
         names.map(|name| (name, self.level_of(name))).collect()
     }
 
-    /// The logger's own level, or that of its nearest ancestor.
+    /// The logger's own level, or that of its nearest ancestor. `millrace` is the ancestor of `millrace_storage`.
     fn level_of(&self, name: &str) -> &'static str {
         let mut part = name;
         loop {
             if let Some(level) = self.levels.get(part) {
                 return level;
             }
-            part = match part.rsplit_once("::") {
+            part = match part.rsplit_once("::").or_else(|| part.split_once('_')) {
                 Some((outer, _)) => outer,
                 None if part == ROOT => return "ERROR",
                 None => ROOT,
@@ -180,7 +180,8 @@ mod tests {
         let mut loggers = Loggers::read("warn");
         loggers.set("millrace", "TRACE").unwrap();
         assert_eq!(loggers.all()["millrace::net"], "TRACE");
-        assert_eq!(loggers.all()["millrace_raft"], "WARN");
+        assert_eq!(loggers.all()["millrace_raft"], "TRACE");
+        assert_eq!(loggers.all()[AUDIT], "WARN");
         loggers.set("millrace::net", "FATAL").unwrap();
         assert_eq!(loggers.filter(), "millrace=trace,millrace::net=off,warn");
         loggers.unset("millrace::net").unwrap();
