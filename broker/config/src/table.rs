@@ -1,6 +1,9 @@
 //! The table of settings: lookup, synonyms among broker settings, and suggestions for misspelt
 //! names. Pure; the rows are in `rows/`.
 
+use std::collections::HashMap;
+use std::sync::LazyLock;
+
 use super::listener_config::LISTENER_PREFIX;
 use super::rows;
 use super::setting::{Kind, Range, Setting, Treatment, Update};
@@ -39,9 +42,13 @@ pub fn client_metrics() -> impl Iterator<Item = &'static Setting> {
 
 /// The row of a broker setting, of a removed name, or of the family a name belongs to.
 pub fn find_broker(name: &str) -> Option<&'static Setting> {
-    broker()
-        .chain(rows::access::REMOVED_NAMES)
-        .find(|setting| setting.name == name)
+    static BY_NAME: LazyLock<HashMap<&str, &Setting>> = LazyLock::new(|| {
+        let rows = broker().chain(rows::access::REMOVED_NAMES);
+        rows.map(|setting| (setting.name, setting)).collect()
+    });
+    BY_NAME
+        .get(name)
+        .copied()
         .or_else(|| find_listener_setting(name))
         .or_else(|| {
             FAMILIES.iter().find(|family| {
@@ -195,7 +202,8 @@ mod tests {
 
     #[test]
     fn names_are_unique() {
-        let names: Vec<_> = broker().map(|setting| setting.name).collect();
+        let rows = broker().chain(rows::access::REMOVED_NAMES);
+        let names: Vec<_> = rows.map(|setting| setting.name).collect();
         assert_eq!(names.iter().collect::<BTreeSet<_>>().len(), names.len());
         let names: Vec<_> = topic().map(|setting| setting.name).collect();
         assert_eq!(names.iter().collect::<BTreeSet<_>>().len(), names.len());
