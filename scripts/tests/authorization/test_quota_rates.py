@@ -32,6 +32,9 @@ TOLERANCE = 0.1
 CONNECTIONS = (1, 8)
 BYTES, PERCENT, MUTATIONS, NEW_CONNECTIONS = 100_000, 5, 2, 10  # the limits, per second
 VALUE = bytes(20_000)
+# The quota does not count the event loop and io_uring's transfers, so a request must take much longer than they do.
+# A connection is muted for at most a second, so one request of each must also fit into a second's quota.
+MISSING_TOPICS = 4000
 
 
 @dataclasses.dataclass
@@ -119,8 +122,8 @@ def timed_load(cleanup, cluster, count):
     threads = [task for task in Path(f"/proc/{node.pid}/task").iterdir() if thread_name in (task / "comm").read_text()]
     assert threads
     # It costs the broker much. It costs the client little, which encodes it once and does not decode the response.
-    missing = {"topics": [{"name": f"missing-{number}"} for number in range(1000)], "allow_auto_topic_creation": False}
-    body = encode("Metadata", 9, missing)
+    missing = [{"name": f"missing-{number}"} for number in range(MISSING_TOPICS)]
+    body = encode("Metadata", 9, {"topics": missing, "allow_auto_topic_creation": False})
 
     def request_metadata(connection):
         connection.send("Metadata", 9, body)
