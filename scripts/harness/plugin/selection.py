@@ -1,4 +1,4 @@
-"""Which tests run: the long ones, one share of them, and those that have not passed yet."""
+"""Which tests run, and in what order: the long ones, one share of them, and those that have not passed yet."""
 
 from pathlib import Path
 
@@ -32,6 +32,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         omitted |= {item for item in items if item.nodeid in passed}
     config.hook.pytest_deselected(items=[item for item in items if item in omitted])
     items[:] = [item for item in items if item not in omitted]
+    items.sort(key=lambda item: not item.get_closest_marker("early"))
 
 
 class PassedTests:

@@ -43,6 +43,19 @@ def test_any_case_runs_by_its_name(directory):
     assert passed(run_tests(directory, SETS, "-v", test="::test_long[7]")) == ["test_long[7]"]
 
 
+def test_an_early_test_is_first_and_the_others_keep_their_order(directory):
+    source = """
+        import pytest
+
+        def test_b(): pass
+        def test_a(): pass
+
+        @pytest.mark.early
+        def test_c(): pass
+    """
+    assert passed(run_tests(directory, source, "-v")) == ["test_c", "test_b", "test_a"]
+
+
 def test_a_continued_run_repeats_all_that_has_not_passed(directory):
     source = """
         import pytest

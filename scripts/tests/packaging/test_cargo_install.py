@@ -34,9 +34,11 @@ def install(home):
     commit = run("git", "-C", paths.ROOT, "rev-parse", "HEAD").stdout.strip()
     # Outside the checkout, rustup would take the machine's default toolchain.
     toolchain = tomllib.loads((paths.ROOT / "rust-toolchain.toml").read_text())["toolchain"]["channel"]
+    # scripts/test sets the second one, and a user does not.
+    environment = {"RUSTUP_TOOLCHAIN": toolchain, "AWS_LC_SYS_NO_JITTER_ENTROPY": "0"}
     with tempfile.TemporaryDirectory(dir=home) as build:  # the programs share it, and must run without it
         command = [*command_of_the_readme(), "--rev", commit, "--root", home / "installed", "--target-dir", build]
-        run(*command, environment={"RUSTUP_TOOLCHAIN": toolchain}, timeout=BUILD_SECONDS, directory=home)
+        run(*command, environment=environment, timeout=BUILD_SECONDS, directory=home)
     return home / "installed/bin"
 
 

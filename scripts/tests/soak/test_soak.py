@@ -146,7 +146,7 @@ def leftovers(node, workload):
 @pytest.mark.parametrize(
     "profile",
     [
-        pytest.param(MINUTES, id="minutes"),
+        pytest.param(MINUTES, id="minutes", marks=pytest.mark.early),
         pytest.param(HOUR, id="hour", marks=[pytest.mark.release, pytest.mark.alone, pytest.mark.timeout(4800)]),
     ],
 )
