@@ -11,6 +11,9 @@ from harness import BROKER, MIB, KafkaNode, Node
 from tests.tiers.ledger import FIRST_TIME, Ledger
 from tests.tiers.tiers import PLUGIN, PLUGIN_CLASS_PATH, SETTINGS, TIERED, move, offset, wait_until_tiered
 
+# The plugin does not load in Apache Kafka 4.4, which has moved the class ByteBufferInputStream.
+RELEASE = "4.3"
+
 
 @pytest.fixture
 def settings(request, directory):
@@ -27,10 +30,10 @@ def settings(request, directory):
 
 
 @pytest.mark.long
-@pytest.mark.needs("minio" if PLUGIN_CLASS_PATH else "tier-plugin")
+@pytest.mark.needs("minio" if PLUGIN_CLASS_PATH else "tier-plugin", f"kafka-{RELEASE}")
 def test_tiered_partitions_move_between_kafka_and_millrace(cluster, settings):
     admin = cluster.admin
-    kafka, millrace = cluster.add(node_type=KafkaNode), cluster.add(BROKER, node_type=Node)
+    kafka, millrace = cluster.add(node_type=KafkaNode.of_release(RELEASE)), cluster.add(BROKER, node_type=Node)
     cluster.start(settings=settings)
     configs = TIERED | {"segment.bytes": 9 * MIB, "local.retention.ms": 1000}
     topics = ("transactional", "plain")
