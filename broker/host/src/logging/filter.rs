@@ -34,23 +34,21 @@ const ALIASES: [(&str, &str); 21] = [
 
 /// Parses a list of `level` and `target=level`. A target applies to every module and alias that begins with it.
 pub(super) fn parse(filter: &str) -> Result<EnvFilter, ParseError> {
-    let mut given: Vec<_> = filter
-        .split(',')
-        .map(|directive| directive.split_once('=').unwrap_or((directive, "trace")))
-        .map(|(target, level)| (target.trim(), level))
-        .collect();
-    given.sort_by_key(|(target, _)| target.len());
     let (mut inherited, mut renamed) = (Vec::new(), Vec::new());
-    for (target, level) in given {
+    for directive in filter.split(',') {
+        let (target, level) = directive.split_once('=').unwrap_or((directive, "trace"));
+        let target = target.trim();
         for (alias, module) in ALIASES {
             if let Some(rest) = target.strip_prefix(alias) {
                 renamed.push(format!("{module}{rest}={level}"));
             } else if alias.starts_with(target) && !module.starts_with(target) {
-                inherited.push(format!("{module}={level}"));
+                inherited.push((target.len(), format!("{module}={level}")));
             }
         }
     }
-    // Of two directives for one module, the later one applies.
+    // Of two directives for one module, the later one applies. So the nearest ancestor's must be the last.
+    inherited.sort_by_key(|(ancestor_length, _)| *ancestor_length);
+    let inherited = inherited.into_iter().map(|(_, text)| text).collect();
     let directives = [inherited, vec![filter.to_owned()], renamed].concat();
     EnvFilter::builder().parse(directives.join(","))
 }
@@ -94,6 +92,15 @@ mod tests {
             assert!(!enabled!(target: "tier::store", Level::WARN));
             assert!(enabled!(target: "runtime::ring", Level::INFO));
             assert!(!enabled!(target: "hyper", Level::ERROR));
+        });
+    }
+
+    #[test]
+    fn the_later_of_two_aliases_of_a_module_applies() {
+        let filter = super::parse("off,millrace::quorum::observer=off,millrace::metadata=info");
+        let subscriber = tracing_subscriber::registry().with(filter.unwrap());
+        tracing::subscriber::with_default(subscriber, || {
+            assert!(enabled!(target: "millrace_quorum::link", Level::INFO));
         });
     }
 
