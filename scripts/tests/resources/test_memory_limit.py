@@ -65,7 +65,9 @@ def test_a_consumer_that_is_2_gb_behind_reads_nothing_from_the_disk(cluster: Clu
         fetched = read_offsets(connection, "events", range(16), range(cluster.admin.end_offsets("events")[0]))
     from_disk = node.disk_bytes_read() - before
     print(f"{from_disk} of {fetched} bytes came from the disk")
-    assert fetched > 2 * GIB and from_disk == 0
+    assert fetched > 2 * GIB
+    assert node.metric("millrace_shard_disk_read_bytes_total") == 0
+    assert from_disk < MIB  # the kernel also counts the pages of the executable that it loads
 
 
 def wait_for_tail(node: Node, size: int) -> None:
