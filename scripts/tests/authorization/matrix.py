@@ -84,7 +84,9 @@ def create_acls_and_resources(pair):
 
 def compare(pair, listener, case):
     outcomes = {compare_as(pair, listener, case, profile) for profile in profiles(case)}
-    assert len(outcomes) > 1 or not case.permissions, f"{case.api}: {case.permissions} have no effect in Kafka"
+    # If resources without an ACL are open to everyone, a request that names no resource may always be allowed.
+    if not pair.clusters[0].nodes[0].settings["allow.everyone.if.no.acl.found"]:
+        assert len(outcomes) > 1 or not case.permissions, f"{case.api}: {case.permissions} have no effect in Kafka"
 
 
 def compare_as(pair, listener, case, profile):
