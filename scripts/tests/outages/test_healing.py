@@ -321,8 +321,11 @@ def test_no_replica_is_set_aside_for_a_corrupt_leader(cluster, shards):
     wait_until(lambda: leader.log_lines("replica cannot serve"), "the leader knows")
     wait_until(lambda: "all" in (leader.data / "t-0" / "corrupt-replica").read_text(), "it has recorded that")
     leader.settings["millrace.scrub.bytes.per.second"] = 0
-    leader.restart()
+    leader.stop()
+    # A follower that does not know yet would join the ISR, and become the leader.
     follower.spawn()
+    wait_until(lambda: follower.log_lines("replica cannot serve|is damaged"), "the follower knows")
+    leader.start()
     wait_until(lambda: follower.log_lines(f"is corrupt too|{SET_ASIDE}"), "the follower decides")
     assert not leader.log_lines(SET_ASIDE) + follower.log_lines(SET_ASIDE)
     wait_until(lambda: cluster.admin.isr("t") == {2, 3}, "both are in sync")
