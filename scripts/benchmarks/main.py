@@ -1,5 +1,4 @@
 """Measures the release build, and writes bench/RESULTS.md once every section has been measured with that build.
-The section rolling-restart is written at once, and leaves the others as they are.
 
 Without a name it measures the sections that are missing, so an interrupted run continues. All of them take about 90
 minutes, and need root, two cores, 50 GB of disk and an idle machine. TEST_BINARY and TEST_BENCH name other binaries."""
@@ -97,8 +96,6 @@ def main() -> None:
             continue
         if is_published:
             files[name].write_text(json.dumps(results))
-            if name in page.INDEPENDENT_SECTIONS:
-                page.write_section(name, results)
         print(page.SECTIONS[name].render(results), flush=True)
     if failed:
         sys.exit(f"bench/RESULTS.md is not generated anew; failed: {', '.join(failed)}")

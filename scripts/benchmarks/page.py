@@ -1,7 +1,5 @@
 """Writes bench/RESULTS.md and its chart."""
 
-import re
-
 import paths
 from benchmarks import (
     capacity,
@@ -28,8 +26,6 @@ SECTIONS = {
     "rolling-restart": rolling_restart,
     "headline": headline,
 }
-# These name their own machine, and no other part of the page is derived from them.
-INDEPENDENT_SECTIONS = {"rolling-restart"}
 PAGE = paths.ROOT / "bench/RESULTS.md"
 
 
@@ -69,15 +65,3 @@ def write(results: Fields) -> None:
     model = sizing.render(results["three-brokers"]["production"][MILLRACE])
     PAGE.write_text("\n".join([method(results["headline"][0]), *sections, model]))
     (paths.ROOT / "bench/latency.svg").write_text(chart.render(results["capacity"]))
-
-
-def write_section(name: str, results: Fields) -> None:
-    """Replaces one section, or adds it before the headline figures. The rest of the page stays as it is."""
-    text = SECTIONS[name].render(results)
-    parts = re.split(r"(?m)^(?=## )", PAGE.read_text())
-    headings = [part.partition("\n")[0] for part in parts]
-    if (heading := text.partition("\n")[0]) in headings:
-        parts[headings.index(heading)] = f"{text}\n"
-    else:
-        parts.insert(headings.index("## Headline figures"), f"{text}\n")
-    PAGE.write_text("".join(parts))

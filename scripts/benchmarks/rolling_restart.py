@@ -3,16 +3,13 @@
 import contextlib
 import json
 import os
-import platform
-import re
 import subprocess
 import sys
 import time
 from collections.abc import Iterator
-from pathlib import Path
 
 import paths
-from benchmarks.rivals import KAFKA, MILLRACE, SETTINGS, Options, Rival, TunedKafkaNode, in_turn, running
+from benchmarks.rivals import KAFKA, MILLRACE, SETTINGS, Options, Rival, Runs, TunedKafkaNode, in_turn, running
 from benchmarks.summary import spread, table
 from harness import TIMEOUT, Admin, Cluster, Fields, Node, wait_until
 
@@ -72,14 +69,13 @@ class Producer:
         raise RuntimeError("the Java producer failed")
 
 
-def measure(options: Options) -> Fields:
+def measure(options: Options) -> Runs:
     rivals: list[Rival] = [RestartedRival(MILLRACE), RestartedRival(KAFKA, TunedKafkaNode)]
     with running(*rivals), contextlib.closing(Producer()) as producer:
         for rival in reversed(rivals):
             with producer.sending(rival.cluster):
                 time.sleep(WARM_UP_SECONDS[rival.name])
-        runs = in_turn(rivals, options.runs, lambda rival: restart_all(rival, producer))
-    return {"runs": runs, "machine": machine()}
+        return in_turn(rivals, options.runs, lambda rival: restart_all(rival, producer))
 
 
 def restart_all(rival: Rival, producer: Producer) -> Fields:
@@ -114,17 +110,9 @@ def restart(cluster: Cluster, node: Node) -> None:
     wait_until(leads_again, "the preferred replicas lead")
 
 
-def machine() -> str:
-    model = re.search(r"^model name\s*: (.*)", Path("/proc/cpuinfo").read_text(), re.MULTILINE)
-    return f"{model[1] if model else platform.machine()}, {os.cpu_count()} cores, Linux {platform.release()}"
-
-
-def render(results: Fields) -> str:
-    runs = results["runs"]
+def render(runs: Runs) -> str:
     rows = [[name, *(spread(run[key] for run in each) for each in runs.values())] for name, key in FIGURES.items()]
     return f"""## Rolling restart
-
-This section may be from a later build than the others. It was measured on {results["machine"]}.
 
 The Java producer, with its defaults, sends {RATE:,} records of 1 KiB a second to {PARTITIONS} partitions
 with three replicas, `acks=all` and `min.insync.replicas={MIN_ISR}`. Latency counts from when a record was due.
