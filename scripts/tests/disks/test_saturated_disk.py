@@ -35,6 +35,7 @@ def test_the_broker_finds_the_limit_and_bypasses_the_journal(cluster: Cluster) -
 
 @pytest.mark.release
 @pytest.mark.alone
+@pytest.mark.timeout(1800)
 @pytest.mark.parametrize(("durability", "seconds"), [("durable", 300), ("relaxed", 60)])
 def test_twice_the_capacity_changes_no_leader_and_no_isr(cluster: Cluster, durability: str, seconds: int) -> None:
     disk = Disk(bytes_per_second=15_000_000, iops=3000, size=20 * GIB)  # the generator also sends its backlog
