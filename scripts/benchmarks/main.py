@@ -8,15 +8,17 @@ import hashlib
 import json
 import os
 import shutil
-import signal
 import subprocess
 import sys
 import traceback
 from pathlib import Path
 
+import pytest
+
 import paths
 from benchmarks import page
 from benchmarks.rivals import Options
+from harness.interrupts import interrupt_on_termination
 
 PUBLISHED_RUNS = 5
 FREE_GIGABYTES_MIN = 50
@@ -77,8 +79,7 @@ def main() -> None:
     if sys.argv[1:] and sys.argv[1] in FEATURES:
         measure_feature(sys.argv[1], sys.argv[2:])
     arguments = parse_arguments()
-    for ending in (signal.SIGTERM, signal.SIGHUP):
-        signal.signal(ending, signal.default_int_handler)
+    interrupt_on_termination()
     build()
     # The generator embeds the page, so only the broker identifies a build.
     saved = paths.CACHE / "benchmarks" / hashlib.sha256(paths.MILLRACE.read_bytes()).hexdigest()
@@ -90,7 +91,7 @@ def main() -> None:
     for name in arguments.sections or [name for name, file in files.items() if not (is_published and file.exists())]:
         try:
             results = page.SECTIONS[name].measure(options)
-        except (RuntimeError, AssertionError):
+        except (Exception, pytest.skip.Exception):  # the harness skips without a loop device or a cgroup
             traceback.print_exc()
             failed.append(name)
             continue

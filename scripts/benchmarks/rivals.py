@@ -12,8 +12,9 @@ from pathlib import Path
 
 import paths
 from benchmarks.loads import PARTITIONS, options_of
-from broker import JAVA_AS_SHIPPED, fresh_directory
+from broker import JAVA_AS_SHIPPED
 from harness import MIB, Background, Cluster, Disk, Fields, KafkaNode, Limits, Node, wait_until
+from harness.interrupts import reclaim_directory
 
 MILLRACE, KAFKA, OTHER_BUILD = "Millrace", "Apache Kafka", "other build"
 CORES = os.sched_getaffinity(0)
@@ -142,11 +143,19 @@ class Rival:
 def running(*rivals: Rival) -> Iterator[None]:
     with contextlib.ExitStack() as stack:
         for place, rival in enumerate(rivals):
-            directory = fresh_directory(f"benchmark-{place}")
+            directory = reclaim_directory(f"benchmark-{place}")
             stack.callback(shutil.rmtree, directory)
             cluster = Cluster(directory, rival.node_type)
             rival.start(stack.enter_context(cluster))
-        yield
+        try:
+            yield
+        except Exception:
+            for rival in rivals:  # their directories are too large to keep
+                for node in rival.cluster.nodes:
+                    print(f"{rival.name}, {node.name}:\n{node.log_tail()}", file=sys.stderr)
+            raise
+        for rival in rivals:
+            rival.cluster.check()
 
 
 @contextlib.contextmanager

@@ -87,7 +87,6 @@ def restart_all(rival: Rival, producer: Producer) -> Fields:
             restart(rival.cluster, node)
             durations.append(time.monotonic() - began)
             time.sleep(max(0, SECONDS_PER_BROKER - durations[-1]))
-    rival.cluster.check()
     figures["restart_seconds"] = max(durations)
     print(f"rolling restart, {rival.name}: {figures}", file=sys.stderr, flush=True)
     return figures

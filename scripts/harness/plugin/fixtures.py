@@ -9,8 +9,8 @@ from typing import TypeVar, cast
 
 import pytest
 
-from broker import fresh_directory
 from harness.cluster import DEFAULT_SHARDS, OPEN_CLUSTERS, Cluster
+from harness.interrupts import reclaim_directory
 from harness.kafka_node import KafkaNode
 from harness.node import Node
 from harness.secured_cluster import SecuredCluster
@@ -125,7 +125,7 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
 
 
 def _scratch_directory(request: pytest.FixtureRequest, name: str) -> Iterator[Path]:
-    directory = fresh_directory(re.sub(r"[\W_]+", "-", name, flags=re.ASCII).strip("-")[:MAX_DIRECTORY_NAME])
+    directory = reclaim_directory(re.sub(r"[\W_]+", "-", name, flags=re.ASCII).strip("-")[:MAX_DIRECTORY_NAME])
     yield directory
     if not request.node.stash.get(HAS_FAILED, False):
         shutil.rmtree(directory)

@@ -2,7 +2,6 @@
 
 import resource
 import shlex
-import signal
 import subprocess
 import sys
 from collections.abc import Sequence
@@ -11,6 +10,7 @@ import execnet
 import pytest
 
 import paths
+from harness.interrupts import interrupt_on_termination
 from harness.ports import PORTS_PER_PROCESS
 from skips import SKIPPED_STATUS
 
@@ -18,8 +18,7 @@ OWN_MOUNTS = ["unshare", "--mount"]
 
 
 def pytest_configure() -> None:
-    # An interrupted run must also remove the nodes, mounts and cgroups.
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    interrupt_on_termination()
     _, descriptors = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (descriptors, descriptors))
 
