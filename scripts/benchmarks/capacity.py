@@ -48,7 +48,7 @@ def render(results: dict[str, Runs]) -> str:
     for load, runs in results.items():
         for name, reports in runs.items():
             kafka = runs.get(COMPARED_WITH.get(name, ""))
-            ratio = number(median(rate, reports) / median(rate, kafka)) if kafka else ""
+            ratio = number(median(rate, reports) / median(rate, kafka)) if kafka and load == "production" else ""
             rates, costs = (spread(map(figure, reports)) for figure in (rate, cpu_micros))
             rows.append([f"`{load}`", name, rates, ratio, costs, limit(reports)])
     return f"""## Capacity
@@ -57,7 +57,8 @@ The highest rate that one broker on one core acknowledges and delivers to a cons
 `production` has keyed JSON in full lz4 batches; `sparse` has the same records from 200 producers, in small batches.
 A run is one `millrace-bench search`, which holds each rate for 3 s. Where the generator is the limit, the broker can
 do more. Apache Kafka's threads wait for each other on one core, so the ratios need not hold on a large machine.
-Its compiler also shares that core, and may still be at work during `sparse`: compare with its highest run there.
+`sparse` has no ratio, because short pauses can take Kafka past 100 ms long before its core is busy. Compare with
+its highest run there, with or without TLS.
 
 {table(["load", "broker", "records/s", "over Kafka", "CPU µs per record", "limit"], rows)}
 
