@@ -10,4 +10,5 @@ def run_tests(directory, source, *options, status=0, test=""):
     file = directory / "test_inner.py"
     file.write_text(textwrap.dedent(source))
     environment = {"TEST_DIR": str(directory)}
-    return run(paths.SCRIPTS / "tests/run", f"{file}{test}", *options, status=status, environment=environment)
+    runner = ["env", "--default-signal", paths.SCRIPTS / "tests/run"]  # this run may be under nohup
+    return run(*runner, f"{file}{test}", *options, status=status, environment=environment)

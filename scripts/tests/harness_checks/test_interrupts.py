@@ -12,10 +12,6 @@ from tests.harness_checks.inner_run import run_tests
 def test_a_signal_tears_down_the_fixtures(directory, name):
     source = f"""
         import signal
-        from harness.interrupts import interrupt_on_termination
-
-        signal.signal(signal.SIGHUP, signal.SIG_DFL)  # the outer run may be under nohup
-        interrupt_on_termination()
 
         def test_inner(directory):
             (directory / "data").touch()

@@ -34,7 +34,7 @@ def release(directory):
 
     def run_release(after_first_test="", status=0):
         variables = {"CARGO_TARGET_DIR": str(directory), "AFTER_FIRST_TEST": after_first_test}
-        command = "PATH=$PWD/bin:$PATH exec scripts/release"
+        command = "PATH=$PWD/bin:$PATH exec env --default-signal scripts/release"
         return run("bash", "-c", command, status=status, environment=variables, directory=checkout)
 
     return run_release
@@ -45,6 +45,7 @@ def release(directory):
     [
         pytest.param("exit 1", 1, False, id="failed"),
         pytest.param(KILL_RELEASE, -9, False, id="killed"),
+        pytest.param("touch notes", 1, False, id="untracked-file"),
         pytest.param(EDIT_AND_REVERT, 1, True, id="edited"),
         pytest.param(f"{EDIT_AND_REVERT}; {KILL_RELEASE}", -9, True, id="edited-and-killed"),
     ],
@@ -52,6 +53,7 @@ def release(directory):
 def test_a_passed_test_is_repeated_only_if_the_source_changed(directory, release, fault, status, is_repeated):
     assert "first" in release(fault, status).stdout.split()
     assert not list(directory.glob("releases/*/packages"))
+    run("git", "clean", "--force", directory=directory / "checkout")
     assert ("first" in release().stdout.split()) == is_repeated
     assert list(directory.glob("releases/*/packages/a.deb"))
 
@@ -60,6 +62,17 @@ def test_an_edit_keeps_the_results_of_earlier_runs(release):
     release("exit 1", status=1)
     release(EDIT_AND_REVERT, status=1)
     assert "first" not in release().stdout.split()
+
+
+def test_an_edit_after_ctrl_c_keeps_the_results(directory, release):
+    release("kill -INT $PPID $$", status=130)
+    run("bash", "-c", EDIT_AND_REVERT, directory=directory / "checkout")
+    assert "first" not in release().stdout.split()
+
+
+def test_nothing_is_released_if_git_cannot_check_the_source(directory, release):
+    release("echo corrupt >.git/index", status=1)
+    assert not list(directory.glob("releases/*/packages"))
 
 
 def test_no_release_starts_beside_the_tests_of_a_killed_one(directory, release):
