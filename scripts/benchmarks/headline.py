@@ -35,11 +35,13 @@ def render(results: list[Fields]) -> str:
         rows.append([first["label"], first["unit"], spread(each["value"] for each in figures), resource, kafka])
     caveats = {f"* `{step['name']}`: {caveat}\n" for step in steps for caveat in step["caveats"]}
     caveats |= {f"* {KAFKA}: {caveat}\n" for caveat in results[0]["kafka"]["caveats"]}
+    caveats |= {f"* {warning}\n" for result in results for warning in result["machine"]["warnings"]}
     notes = "\nAt least one run noted:\n\n" + "".join(sorted(caveats)) if caveats else ""
     return f"""## Headline figures
 
 {len(results)} runs of [`millrace-bench headline`](README.md#headline-figures), the first with `--kafka`. Except for the
-capacity, each broker has its default of one shard for each core, and shares the cores with the generator.
+capacity, each broker has its default of one shard for each core, and shares the cores with the generator. A run starts
+directly after the previous benchmark, which still counts in the load average.
 
 {table(["figure", "unit", MILLRACE, "limit", KAFKA], rows)}
 {notes}"""
