@@ -157,7 +157,10 @@ class Logs:
             return f"first_dirty_offset: {end_offset}\n" in (directory / "partition.offsets").read_text()
 
         self.cluster.admin.alter_topic(COMPACTED, {"cleanup.policy": "compact"})
-        wait_until(lambda: all(map(is_compacted, self.node.data.glob(f"{COMPACTED}-*"))), "the logs are compacted")
+        # The cleaner has the lowest priority, so on a busy machine each log takes seconds.
+        logs = [self.node.data / f"{COMPACTED}-{index}" for index in range(len(self.faults[COMPACTED]))]
+        while logs := [log for log in logs if not is_compacted(log)]:
+            wait_until(lambda: any(map(is_compacted, logs)), "another log is compacted")
 
     def _back_up(self) -> None:
         self.node.stop()
