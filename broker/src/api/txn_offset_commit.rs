@@ -49,7 +49,10 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
         },
         client: ClientCapability::of_offset_commit(version),
     };
-    let commit = |offsets| commit(shard, committer, txn_context, offsets);
+    let commit = |offsets| async move {
+        let committed = commit(shard, committer, txn_context, offsets).await;
+        committed.map_err(to_commit_error)
+    };
     let topics = commit_topics(&call, request.topics, commit).await;
     Ok(call.respond(&TxnOffsetCommitResponse {
         topics,
@@ -67,8 +70,7 @@ async fn commit(
         return Err(ErrorCode::InvalidGroupId);
     }
     let location = locate::<Groups>(shard, &committer.group_id)?;
-    let admission = admit_offsets(shard, location, &txn_context).await;
-    let admission = admission.map_err(to_commit_error)?;
+    let admission = admit_offsets(shard, location, &txn_context).await?;
     let transaction = Transaction {
         producer_id: txn_context.producer.id,
         producer_epoch: txn_context.producer.epoch,
@@ -120,11 +122,38 @@ async fn admit_offsets(
         .unwrap_or(Err(ErrorCode::UnknownServerError))
 }
 
-/// An offset commit reports this retriable error as `COORDINATOR_NOT_AVAILABLE`.
+/// Maps an error of the offsets partition to a coordinator error, as Kafka does. A client would take it for an error
+/// of the partitions whose offsets it commits, and would not look for the new coordinator.
 fn to_commit_error(error: ErrorCode) -> ErrorCode {
-    if error == ErrorCode::NotEnoughReplicas {
-        ErrorCode::CoordinatorNotAvailable
-    } else {
-        error
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "all other errors are returned unchanged"
+    )]
+    match error {
+        ErrorCode::NotLeaderOrFollower | ErrorCode::KafkaStorageError => ErrorCode::NotCoordinator,
+        ErrorCode::UnknownTopicOrPartition
+        | ErrorCode::NotEnoughReplicas
+        | ErrorCode::RequestTimedOut => ErrorCode::CoordinatorNotAvailable,
+        _ => error,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::error_code::ErrorCode::*;
+
+    use super::to_commit_error;
+
+    #[test]
+    fn only_errors_of_the_offsets_partition_become_coordinator_errors() {
+        for error in [NotLeaderOrFollower, KafkaStorageError] {
+            assert_eq!(to_commit_error(error), NotCoordinator);
+        }
+        for error in [UnknownTopicOrPartition, NotEnoughReplicas, RequestTimedOut] {
+            assert_eq!(to_commit_error(error), CoordinatorNotAvailable);
+        }
+        for error in [InvalidProducerEpoch, InvalidTxnState, TransactionAbortable] {
+            assert_eq!(to_commit_error(error), error);
+        }
     }
 }
