@@ -47,15 +47,13 @@ async fn list(
     let mut listed = Vec::new();
     let mut pieces = shard.long_work.pieces();
     for index in indexes {
-        match coordinator_runtime::active::<Groups>(&shard, index).await {
-            Ok(groups) => {
-                pieces.spend(groups.peek(Groups::len)).await;
-                listed.extend(
-                    groups
-                        .inspect(&shard, |groups| groups.list(&filter))
-                        .await?,
-                );
-            }
+        let of_partition = async {
+            let groups = coordinator_runtime::active::<Groups>(&shard, index).await?;
+            pieces.spend(groups.peek(Groups::len)).await;
+            groups.inspect(&shard, |groups| groups.list(&filter)).await
+        };
+        match of_partition.await {
+            Ok(groups) => listed.extend(groups),
             // This broker does not coordinate the partition at present.
             Err(ErrorCode::NotCoordinator) => {}
             Err(error) => return Err(error),

@@ -41,6 +41,10 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     };
     match list(&call.connection.shard, &filter).await {
         Ok(listed) => response.transaction_states = listed,
+        // Clients retry only this error. If the partition were omitted, `find-hanging` would report its transactions.
+        Err(ErrorCode::NotCoordinator) => {
+            response.error_code = ErrorCode::CoordinatorLoadInProgress.into();
+        }
         Err(error) => response.error_code = error.into(),
     }
     response.transaction_states.retain(|state| {

@@ -9,6 +9,11 @@ from tests.replication.clusters import call_until_accepted, start, start_brokers
 
 COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR = 14, 15, 16
 RETRIED = {COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR}
+# These go to every broker, so there is no other coordinator to find.
+RETRIED_BY_API = {
+    "ListGroups": {COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE},
+    "ListTransactions": {COORDINATOR_LOAD_IN_PROGRESS},
+}
 OFFSETS, TRANSACTIONS = "__consumer_offsets", "__transaction_state"
 COMMIT = {"group_id": "g", "topics": [{"name": "t", "partitions": [{"partition_index": 0, "committed_offset": 1}]}]}
 MOVES = 30
@@ -26,6 +31,8 @@ def begin_transaction(cluster, coordinator):
         ("TxnOffsetCommit", 3, producer | COMMIT),
         ("OffsetCommit", 8, COMMIT),
         ("OffsetFetch", 7, {"group_id": "g", "topics": None}),
+        ("ListGroups", 4, {}),
+        ("ListTransactions", 0, {}),
     ]
     for request in requests:
         call_until_accepted(coordinator, *request)
@@ -38,7 +45,7 @@ def test_coordinators_move_between_brokers(cluster):
 
     def repeat(connection, api, version, request):
         def step():
-            assert error_codes(connection.call(api, version, request)) <= RETRIED, api
+            assert error_codes(connection.call(api, version, request)) <= RETRIED_BY_API.get(api, RETRIED), api
 
         return Background(step)
 
@@ -63,5 +70,6 @@ def test_the_partitions_of_the_coordinators_are_offline(cluster):
         shutil.rmtree(coordinator.data / f"{topic}-0")
     start(coordinator)
     for api, version, request in requests:
-        (error,) = error_codes(cluster.admin.call(api, version, request))
-        assert error in RETRIED, api
+        errors = error_codes(cluster.admin.call(api, version, request))
+        assert errors <= RETRIED_BY_API.get(api, RETRIED), api
+        assert errors or api == "ListGroups", f"{api} succeeded without its partition"
