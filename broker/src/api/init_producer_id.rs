@@ -1,6 +1,6 @@
 //! `InitProducerId` (22), versions 0-5: ids for idempotent and transactional producers. Shell.
 //!
-//! The controller allocates blocks of ids. Each shard holds one block and requests the next when it is used up. A
+//! The controller allocates blocks of ids. The broker holds one block and requests the next when it is used up. A
 //! transactional id keeps its producer id, which its coordinator manages.
 
 use std::rc::Rc;
@@ -12,7 +12,7 @@ use protocol::messages::{InitProducerIdRequest, InitProducerIdResponse};
 
 use crate::api::{Call, CloseReason, Outcome};
 use crate::shard::Shard;
-use crate::txn::requests;
+use crate::txn::{producer_ids, requests};
 
 /// The value for "no producer id".
 const NONE: i64 = -1;
@@ -49,7 +49,7 @@ async fn init(
         return Err(ErrorCode::InvalidRequest);
     }
     let Some(transactional_id) = request.transactional_id else {
-        let id = shard.transactions.producer_ids.next(shard).await?;
+        let id = producer_ids::next(shard).await?;
         return Ok(ProducerIdentity { id, epoch: 0 });
     };
     if transactional_id.is_empty() {

@@ -1,73 +1,94 @@
-//! Allocates producer ids on a shard, from blocks that it requests from the controller. Shell.
+//! Allocates the broker's producer ids, from blocks that it requests from the controller. Shell.
 
 use std::cell::{Cell, RefCell};
-use std::collections::VecDeque;
 use std::ops::Range;
+use std::pin::pin;
 use std::rc::Rc;
-use std::task::{Poll, Waker};
+use std::time::Duration;
 
 use protocol::codec::Message as _;
 use protocol::error_code::ErrorCode;
 use protocol::messages::AllocateProducerIdsRequest;
+use runtime::event::Event;
+use runtime::tasks::{self, Elapsed};
 
 use crate::shard::Shard;
 
-/// One shard's current block of producer ids.
+/// The shard that holds the block for all shards, so that each can use it during a controller outage.
+const BLOCK_OWNER: usize = 0;
+
+/// How long clients wait for a requested block. After that they are told to retry.
+const BLOCK_WAIT: Duration = Duration::from_secs(5);
+
+/// The state of the request for the next block.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+enum BlockRequest {
+    #[default]
+    None,
+    InFlight,
+    /// In flight for longer than [`BLOCK_WAIT`].
+    Overdue,
+}
+
+/// The current block of producer ids. Only [`BLOCK_OWNER`] has one.
 #[derive(Debug, Default)]
 pub(crate) struct ProducerIds {
     block: RefCell<Range<i64>>,
-    is_request_in_flight: Cell<bool>,
-    waiters: RefCell<VecDeque<Waker>>,
+    request: Cell<BlockRequest>,
+    request_changed: Event,
 }
 
 impl ProducerIds {
-    /// Returns a producer id that is unique in the cluster.
-    ///
-    /// # Errors
-    /// `COORDINATOR_LOAD_IN_PROGRESS`, which is retriable, if the controller allocated no block.
-    pub(crate) async fn next(&self, shard: &Rc<Shard>) -> Result<i64, ErrorCode> {
-        loop {
-            if let Some(id) = self.block.borrow_mut().next() {
-                return Ok(id);
-            }
-            if self.is_request_in_flight.replace(true) {
-                self.wait_for_response().await;
-                continue;
-            }
-            let block = request_block(shard).await;
-            self.is_request_in_flight.set(false);
-            self.waiters.take().into_iter().for_each(Waker::wake);
-            self.block.replace(block?);
-        }
-    }
-
-    /// Waits for the response to the block request that another task has in flight.
-    async fn wait_for_response(&self) {
-        let mut has_waited = false;
-        std::future::poll_fn(|context| {
-            if std::mem::replace(&mut has_waited, true) {
-                return Poll::Ready(());
-            }
-            self.waiters.borrow_mut().push_back(context.waker().clone());
-            Poll::Pending
-        })
-        .await;
+    fn set_request(&self, request: BlockRequest) {
+        self.request.set(request);
+        self.request_changed.notify();
     }
 }
 
-async fn request_block(shard: &Rc<Shard>) -> Result<Range<i64>, ErrorCode> {
-    let broker_id = shard.settings.node_id;
-    let broker_epoch = shard.broker_epoch;
+/// Returns a producer id that is unique in the cluster.
+///
+/// # Errors
+/// `COORDINATOR_LOAD_IN_PROGRESS`, which is retriable, if the controller allocated no block in time.
+pub(crate) async fn next(shard: &Rc<Shard>) -> Result<i64, ErrorCode> {
+    let id = shard.call(BLOCK_OWNER, next_on_owner).await;
+    id.ok_or(ErrorCode::CoordinatorLoadInProgress)
+}
+
+async fn next_on_owner(shard: Rc<Shard>) -> Option<i64> {
+    let ids = &shard.transactions.producer_ids;
+    if ids.block.borrow().is_empty() && ids.request.get() == BlockRequest::None {
+        ids.set_request(BlockRequest::InFlight);
+        tasks::spawn(replace_block(Rc::clone(&shard))).detach();
+    }
+    let is_wait_over = || ids.request.get() != BlockRequest::InFlight;
+    ids.request_changed.until(is_wait_over).await;
+    ids.block.borrow_mut().next()
+}
+
+async fn replace_block(shard: Rc<Shard>) {
+    let ids = &shard.transactions.producer_ids;
+    let mut request = pin!(request_block(&shard));
+    let block = match tasks::timeout(BLOCK_WAIT, request.as_mut()).await {
+        Ok(block) => block,
+        Err(Elapsed) => {
+            tracing::warn!(
+                "new producers cannot start until the controller allocates producer ids"
+            );
+            ids.set_request(BlockRequest::Overdue);
+            request.await
+        }
+    };
+    ids.block.replace(block.unwrap_or_default());
+    ids.set_request(BlockRequest::None);
+}
+
+async fn request_block(shard: &Shard) -> Option<Range<i64>> {
     let request = AllocateProducerIdsRequest {
-        broker_id,
-        broker_epoch,
+        broker_id: shard.settings.node_id,
+        broker_epoch: shard.broker_epoch,
     };
     let newest = AllocateProducerIdsRequest::VERSIONS.max;
-    if let Some(block) = shard.send_to_controller(request, newest).await
-        && block.error_code == 0
-    {
-        let start = block.producer_id_start;
-        return Ok(start..start + i64::from(block.producer_id_len));
-    }
-    Err(ErrorCode::CoordinatorLoadInProgress) // retriable: the block comes later
+    let block = shard.send_to_controller(request, newest).await?;
+    let start = block.producer_id_start;
+    (block.error_code == 0).then(|| start..start + i64::from(block.producer_id_len))
 }

@@ -19,7 +19,7 @@ use crate::coordinator_runtime::{Coordinated, CoordinatorLocation, Coordinators,
 use crate::shard::Shard;
 use crate::txn::completions::Completions;
 use crate::txn::pending_markers::{self, PendingMarkers};
-use crate::txn::producer_ids::ProducerIds;
+use crate::txn::producer_ids::{self, ProducerIds};
 
 /// The transaction state of one shard.
 #[derive(Default)]
@@ -69,7 +69,7 @@ pub(crate) async fn init(
             InitOutcome::Ready(producer) => return Ok(producer),
             InitOutcome::Rejected(error) => return Err(error),
             InitOutcome::NeedsProducerId => {
-                fresh_id = Some(shard.transactions.producer_ids.next(shard).await?);
+                fresh_id = Some(producer_ids::next(shard).await?);
             }
         }
     }
@@ -95,7 +95,7 @@ pub(crate) async fn end(
             }
             EndOutcome::Rejected(error) => return Err(error),
             EndOutcome::NeedsProducerId => {
-                fresh_id = Some(shard.transactions.producer_ids.next(shard).await?);
+                fresh_id = Some(producer_ids::next(shard).await?);
             }
         }
     }
