@@ -13,6 +13,7 @@ use runtime::event::Event;
 use runtime::tasks::{self, Elapsed};
 
 use crate::shard::Shard;
+use crate::txn::remote_coordinator::check;
 
 /// The shard that holds the block for all shards, so that each can use it during a controller outage.
 const BLOCK_OWNER: usize = 0;
@@ -48,7 +49,8 @@ impl ProducerIds {
 /// Returns a producer id that is unique in the cluster.
 ///
 /// # Errors
-/// `COORDINATOR_LOAD_IN_PROGRESS`, which is retriable, if the controller allocated no block in time.
+/// `COORDINATOR_LOAD_IN_PROGRESS`, which is retriable, if the controller allocated no block in time, or other
+/// requests have used it up.
 pub(crate) async fn next(shard: &Rc<Shard>) -> Result<i64, ErrorCode> {
     let id = shard.call(BLOCK_OWNER, next_on_owner).await;
     id.ok_or(ErrorCode::CoordinatorLoadInProgress)
@@ -89,6 +91,10 @@ async fn request_block(shard: &Shard) -> Option<Range<i64>> {
     };
     let newest = AllocateProducerIdsRequest::VERSIONS.max;
     let block = shard.send_to_controller(request, newest).await?;
+    if let Err(error) = check(block.error_code) {
+        tracing::warn!(%error, "the controller refused to allocate producer ids");
+        return None;
+    }
     let start = block.producer_id_start;
-    (block.error_code == 0).then(|| start..start + i64::from(block.producer_id_len))
+    Some(start..start + i64::from(block.producer_id_len))
 }
