@@ -89,6 +89,7 @@ def elect(node, election=PREFERRED):
 def test_journal_entries_of_a_lost_directory_do_not_return_at_a_later_restart(cluster):
     cluster.expect_errors(*error_lines.OFFLINE_REPLICA)
     one, two = start_with_records(cluster, 2, LARGE)
+    wait_until(lambda: any(one.data.glob("t-0/*.log")), "the first flush has created a segment")
     one.kill()
     shutil.rmtree(one.data / "t-0")
     start(one)

@@ -120,7 +120,7 @@ def test_a_partition_moves_to_another_broker_while_it_is_written_to(cluster, nod
     controller, source, *_ = nodes
     cluster.admin.create_topic("t", assignment=[[2, 3]], configs=MIN_ISR_1)
     write(controller, 0)
-    assert (source.data / "t-0").exists()
+    wait_until((source.data / "t-0").exists, "the first flush has created the directory")
     plan = cluster.directory / "plan.json"
     plan.write_text(json.dumps({"version": 1, "partitions": [{"topic": "t", "partition": 0, "replicas": [4, 3]}]}))
     kafka_tools.run(REASSIGN, "--reassignment-json-file", str(plan), "--execute")

@@ -97,6 +97,7 @@ def test_journal_entries_outlast_a_startup_without_their_topic_and_directory(clu
     node.start()
     cluster.admin.create_topic("events")
     cluster.fill("events", MIB)
+    wait_until(lambda: any(node.data.glob("events-0/*.log")), "the first flush has created a segment")
     cluster.fill("events", 1000, batch_bytes=100)
     node.kill()
     metadata.rename(aside / "newer")
