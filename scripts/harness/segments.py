@@ -6,6 +6,7 @@ from pathlib import Path
 
 from harness.node import Node
 from harness.records import LOG_OVERHEAD
+from harness.waiting import wait_until
 
 OFFSET_AND_LENGTH = struct.Struct(">qi")
 
@@ -62,3 +63,8 @@ def corrupt_batch(replica: Path, base_offset: int) -> None:
     batch = batches_in(segment)[base_offset]
     content[content.index(batch) + len(batch) - 1] ^= 0xFF
     segment.write_bytes(content)
+
+
+def wait_for_segment(replica: Path) -> None:
+    """The first flush creates it and the replica's directory, possibly after the records are acknowledged."""
+    wait_until(lambda: any(replica.glob("*.log")), f"{replica} has a segment")

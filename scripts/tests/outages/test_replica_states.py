@@ -23,6 +23,7 @@ from harness import (
     wait_until,
 )
 from harness.cluster import SETTINGS as CLUSTER_SETTINGS
+from harness.segments import wait_for_segment
 
 pytestmark = pytest.mark.parametrize("shards", [4, pytest.param(1, marks=pytest.mark.long)])
 
@@ -121,7 +122,7 @@ def test_a_healing_replica_serves_no_consumer(cluster, shards):
     cluster.admin.alter_brokers({"follower.replication.throttled.rate": 1})
     cluster.fill("t", 8 * MIB)
     end = cluster.admin.end_offsets("t")[0]
-    wait_until(lambda: any(healing.data.glob("t-0/*.log")), "the first flush has created a segment")
+    wait_for_segment(healing.data / "t-0")
     (healing.data / "t-0").rename(cluster.directory / "lost")
 
     def is_copying() -> bool:
@@ -238,7 +239,7 @@ def test_a_broker_is_not_fenced_while_its_successor_is_silent(cluster, shards):
     cluster.admin.create_topic("healthy", assignment=[[2, 3]])
     two.expect_errors(*error_lines.DELETED_REPLICA)
     cluster.fill("t", MIB)
-    wait_until(lambda: any(two.data.glob("t-0/*.log")), "the first flush has created a segment")
+    wait_for_segment(two.data / "t-0")
     with silent.paused():
         (two.data / "t-0").rename(cluster.directory / "lost")
         wait_until(lambda: two.log_lines("requesting to be fenced"), "the broker resigns")

@@ -7,7 +7,7 @@ import time
 import error_lines
 from harness import MIB, Admin, VerifiedLoad, http_client, kcat, millrace, wait_until
 from harness.admin import PREFERRED, UNCLEAN
-from harness.segments import corrupt_batch, stop_and_compare
+from harness.segments import corrupt_batch, stop_and_compare, wait_for_segment
 from tests.replication.clusters import (
     MIN_ISR_2,
     NO_LEADER,
@@ -89,7 +89,7 @@ def elect(node, election=PREFERRED):
 def test_journal_entries_of_a_lost_directory_do_not_return_at_a_later_restart(cluster):
     cluster.expect_errors(*error_lines.OFFLINE_REPLICA)
     one, two = start_with_records(cluster, 2, LARGE)
-    wait_until(lambda: any(one.data.glob("t-0/*.log")), "the first flush has created a segment")
+    wait_for_segment(one.data / "t-0")
     one.kill()
     shutil.rmtree(one.data / "t-0")
     start(one)

@@ -8,6 +8,7 @@ import pytest
 
 import paths
 from harness import Admin, kcat, run, wait_until
+from harness.segments import wait_for_segment
 from tests.replication.clusters import (
     LEADER_ACK,
     MIN_ISR_2,
@@ -120,7 +121,7 @@ def test_a_partition_moves_to_another_broker_while_it_is_written_to(cluster, nod
     controller, source, *_ = nodes
     cluster.admin.create_topic("t", assignment=[[2, 3]], configs=MIN_ISR_1)
     write(controller, 0)
-    wait_until((source.data / "t-0").exists, "the first flush has created the directory")
+    wait_for_segment(source.data / "t-0")
     plan = cluster.directory / "plan.json"
     plan.write_text(json.dumps({"version": 1, "partitions": [{"topic": "t", "partition": 0, "replicas": [4, 3]}]}))
     kafka_tools.run(REASSIGN, "--reassignment-json-file", str(plan), "--execute")

@@ -9,6 +9,7 @@ from confluent_kafka import Producer
 import clock
 import paths
 from harness import BROKER, KIB, MIB, TIMEOUT, error_codes, record_batch, wait_until
+from harness.segments import wait_for_segment
 
 PROMPT_CLEANUP = {
     "log.initial.task.delay.ms": 0,
@@ -97,7 +98,7 @@ def test_journal_entries_outlast_a_startup_without_their_topic_and_directory(clu
     node.start()
     cluster.admin.create_topic("events")
     cluster.fill("events", MIB)
-    wait_until(lambda: any(node.data.glob("events-0/*.log")), "the first flush has created a segment")
+    wait_for_segment(node.data / "events-0")
     cluster.fill("events", 1000, batch_bytes=100)
     node.kill()
     metadata.rename(aside / "newer")
