@@ -332,12 +332,13 @@ impl SegmentWriter {
     /// sealed, closed or recovered. If the disk is full nothing is lost yet, but further appends
     /// are rejected.
     async fn reserve(&self, store: &Store, end: u64) {
-        if self.reserving.get() || end <= self.reserved.get() {
-            return;
-        }
         let Ok(file) = self.file(store).await else {
             return;
         };
+        // Checked after the wait for the file, during which a later write may have preallocated.
+        if self.reserving.get() || end <= self.reserved.get() {
+            return;
+        }
         self.reserving.set(true);
         let from = self.reserved.get();
         let step = step_bytes(end);
@@ -448,4 +449,64 @@ pub(crate) async fn write_at(
 pub fn is_full(error: &io::Error) -> bool {
     use io::ErrorKind::{QuotaExceeded, StorageFull};
     matches!(error.kind(), StorageFull | QuotaExceeded)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+    use std::sync::Arc;
+
+    use futures_lite::future::poll_once;
+    use protocol::types::Uuid;
+    use runtime::extent::PoolOptions;
+    use runtime::ring::RingOptions;
+    use runtime::tasks::block_on;
+
+    use super::*;
+    use crate::pacing::DiskPacer;
+    use crate::store::StoreOptions;
+
+    async fn open_store(ring: &Ring, data_dir: &Path) -> Rc<Store> {
+        let pool = ExtentPool::new(PoolOptions { idle_bytes_max: 0 });
+        let options = StoreOptions {
+            data_dir: data_dir.to_owned(),
+            journal_bytes: 1 << 20,
+            tail_bytes_max: 1 << 20,
+            late_tail_bytes_max: 0,
+            shard: 0,
+            directory_locks: Default::default(),
+            pacer: Arc::new(DiskPacer::new(None)),
+        };
+        let opened = Store::open(ring.clone(), pool, options, Arc::default());
+        opened.await.unwrap()
+    }
+
+    #[test]
+    fn a_write_that_waited_for_the_file_keeps_the_preallocation_of_a_later_write() {
+        let (earlier_end, later_end) = (4 << 10, 512 << 10);
+        let data_dir = tempfile::tempdir().unwrap();
+        let id = LogId {
+            topic_id: Uuid::from_bytes([7; 16]),
+            topic: Arc::from("topic"),
+            partition: 0,
+        };
+        let dir = PartitionDir::new(data_dir.path().join("topic-0"), id, false);
+        let writer = SegmentWriter::new(&Rc::new(dir), 0);
+        let ring = Ring::new(&RingOptions::default()).unwrap();
+
+        block_on(&ring, async {
+            let store = open_store(&ring, data_dir.path()).await;
+            let mut creation = pin!(writer.file(&store));
+            let mut earlier = pin!(writer.reserve(&store, earlier_end));
+            assert!(poll_once(&mut creation).await.is_none());
+            assert!(poll_once(&mut earlier).await.is_none());
+            creation.await.unwrap();
+            writer.reserve(&store, later_end).await;
+            earlier.await;
+        });
+
+        let expected = later_end + step_bytes(later_end);
+        assert_eq!(writer.reserved.get(), expected);
+        assert_eq!(writer.path().metadata().unwrap().len(), expected);
+    }
 }
