@@ -8,6 +8,8 @@ mod pending;
 mod role;
 mod state;
 pub(crate) mod table;
+#[cfg(test)]
+mod tests;
 mod transaction;
 
 use std::rc::Rc;
@@ -223,6 +225,10 @@ impl Partition {
             .log
             .aborted_transactions(offset, slice.end_offset)
             .await;
+        if offset < self.log.start_offset() {
+            // The slice stays readable after its segment is deleted, but its aborted transactions do not.
+            return Err(ErrorCode::OffsetOutOfRange);
+        }
         let aborted = aborted.map_err(|error| self.read_error(&error))?;
         Ok((slice, aborted))
     }

@@ -46,7 +46,8 @@ impl Log {
         all
     }
 
-    /// The aborted transactions that overlap `from..upto`, sorted by first offset.
+    /// The aborted transactions that overlap `from..upto`, sorted by first offset. Those before the
+    /// log start offset, as it is on return, may be missing.
     ///
     /// # Errors
     /// A file cannot be read.
