@@ -76,9 +76,7 @@ impl Store {
 
     async fn checkpoint_within_budget(&self) -> io::Result<()> {
         let _checkpointing = self.checkpointing.acquire().await;
-        if self.failed.get() {
-            return Err(io::Error::other("the journal failed")); // its lists are empty, its entries are needed
-        }
+        self.check_not_failed()?; // its lists are empty, its entries are needed
         let mark = self.journal.mark();
         let logs = self.take_dirty();
         let turns = Rc::new(Semaphore::new(LOGS_AT_ONCE_AT_LIMIT));
@@ -91,9 +89,10 @@ impl Store {
         })
         .await;
         self.note_all(&logs).await;
+        self.check_not_failed()?; // the notes may not be durable
         let (offline, others): (Vec<_>, Vec<_>) = unfinished
             .into_iter()
-            .partition(|(log, _)| log.is_offline() && !self.failed.get());
+            .partition(|(log, _)| log.is_offline());
         let salvaged = self.salvage(&offline, mark).await;
         let unfinished = match &salvaged {
             Ok(done) if *done => others,
@@ -115,6 +114,13 @@ impl Store {
         let left = logs.iter().filter(|log| !log.is_deleted()).count();
         self.grow_journal(left).await;
         self.grow_tails(left);
+        Ok(())
+    }
+
+    fn check_not_failed(&self) -> io::Result<()> {
+        if self.failed.get() {
+            return Err(io::Error::other("the journal failed"));
+        }
         Ok(())
     }
 
@@ -162,9 +168,7 @@ impl Store {
         }
         let reached = || self.failed.get() || self.journal.written_sequence() >= mark.sequence;
         self.events.room.until(reached).await;
-        if self.failed.get() {
-            return Err(io::Error::other("the journal failed"));
-        }
+        self.check_not_failed()?;
         let before = self.journal.written_sequence();
         let done = before == self.journal.mark().sequence
             && !offline.iter().any(|(log, _)| log.has_pending());

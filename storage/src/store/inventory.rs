@@ -5,7 +5,7 @@
 //! Waiting lines are batched, so many new partitions cost only a few writes.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
 
@@ -32,8 +32,8 @@ pub(super) struct ShardInventory {
     added: RefCell<BTreeSet<PartitionId>>,
     /// Partitions that came from another shard, whose file may list them.
     adopted: RefCell<BTreeSet<PartitionId>>,
-    /// Lines that no write has taken.
-    waiting: RefCell<BTreeSet<String>>,
+    /// The lines of each partition that are not durable yet, oldest first.
+    waiting: RefCell<BTreeMap<PartitionId, String>>,
     writing: Semaphore,
     /// Partitions removed since the file was last compacted.
     removals: Cell<usize>,
@@ -53,6 +53,27 @@ impl ShardInventory {
             removals: Cell::default(),
             file: RefCell::default(),
         }
+    }
+
+    fn add_waiting(&self, id: &LogId, line: &str) {
+        let mut waiting = self.waiting.borrow_mut();
+        let lines = waiting.entry(id.partition_id()).or_default();
+        let is_retry = lines.ends_with(line);
+        if !is_retry {
+            lines.push_str(line);
+        }
+    }
+
+    fn has_waiting(&self, id: &LogId) -> bool {
+        self.waiting.borrow().contains_key(&id.partition_id())
+    }
+
+    /// Keeps the lines that were added during the write.
+    fn remove_written(&self, written: &BTreeMap<PartitionId, String>) {
+        self.waiting.borrow_mut().retain(|id, lines| {
+            lines.drain(..written.get(id).map_or(0, String::len));
+            !lines.is_empty()
+        });
     }
 }
 
@@ -112,7 +133,7 @@ impl Store {
             return Ok(());
         }
         let lines = [Change::Removed, Change::Listed].map(|change| line(change, id));
-        self.write_line(lines.concat()).await?;
+        self.write_line(id, &lines.concat()).await?;
         self.inventory.added.borrow_mut().insert(id.partition_id());
         Ok(())
     }
@@ -134,7 +155,7 @@ impl Store {
 
     /// Durably records that a partition has a segment.
     pub(crate) async fn list(&self, id: &LogId) -> io::Result<()> {
-        self.write_line(line(Change::Listed, id)).await?;
+        self.write_line(id, &line(Change::Listed, id)).await?;
         self.inventory.added.borrow_mut().insert(id.partition_id());
         Ok(())
     }
@@ -142,14 +163,14 @@ impl Store {
     /// Removes a partition from the inventory, because its topic was deleted or its replica has
     /// moved. If the write fails, the next startup does it.
     pub(crate) async fn unlist(&self, id: &LogId) {
-        if !self.is_listed(id) {
+        if !self.is_listed(id) && !self.inventory.has_waiting(id) {
             return;
         }
         self.inventory.added.borrow_mut().remove(&id.partition_id());
         if let Some(found) = self.found(id) {
             self.inventory.deleted.borrow_mut().insert(found.id);
         }
-        if let Err(error) = self.write_line(line(Change::Removed, id)).await {
+        if let Err(error) = self.write_line(id, &line(Change::Removed, id)).await {
             tracing::warn!(
                 "{id}: failed to remove the partition from the inventory; the next startup does it: {error}"
             );
@@ -183,27 +204,25 @@ impl Store {
         write_file_over(&self.ring, &self.pool, &unfinished, &path, text.as_bytes()).await
     }
 
-    async fn write_line(&self, line: String) -> io::Result<()> {
+    /// After an error the line keeps waiting, and the next write retries it.
+    async fn write_line(&self, id: &LogId, line: &str) -> io::Result<()> {
         let inventory = &self.inventory;
-        inventory.waiting.borrow_mut().insert(line.clone());
+        inventory.add_waiting(id, line);
         let _writing = inventory.writing.acquire().await;
-        if !inventory.waiting.borrow().contains(&line) {
+        if !inventory.has_waiting(id) {
             return Ok(()); // another write included it
         }
-        let lines = inventory.waiting.take();
-        let written = self.append_lines(&lines).await;
-        if written.is_err() {
-            // The next write retries all these lines at the same position.
-            inventory.waiting.borrow_mut().extend(lines);
-        }
-        written
+        let lines = inventory.waiting.borrow().clone();
+        self.append_lines(&lines).await?;
+        inventory.remove_written(&lines);
+        Ok(())
     }
 
-    async fn append_lines(&self, lines: &BTreeSet<String>) -> io::Result<()> {
+    async fn append_lines(&self, lines: &BTreeMap<PartitionId, String>) -> io::Result<()> {
         let (file, end) = self.inventory_file().await?;
-        let bytes: usize = lines.iter().map(String::len).sum();
+        let bytes: usize = lines.values().map(String::len).sum();
         let mut block = self.pool.allocate(bytes);
-        for line in lines {
+        for line in lines.values() {
             let _all = block.append(line.as_bytes());
         }
         let slices = vec![block.freeze()];
@@ -229,5 +248,52 @@ impl Store {
         let end = self.ring.file_len(&file)?;
         *self.inventory.file.borrow_mut() = Some((file.clone(), end));
         Ok((file, end))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::inventory::Inventory;
+    use crate::store::fixtures::{log_id, with_store};
+
+    /// Runs `change` while the shard's file cannot be opened.
+    async fn while_unwritable<T>(store: &Store, change: impl Future<Output = T>) -> T {
+        let path = shard_path(store.data_dir(), 0);
+        std::fs::create_dir(&path).unwrap();
+        let result = change.await;
+        std::fs::remove_dir(&path).unwrap();
+        result
+    }
+
+    fn listed_in_file(store: &Store) -> Vec<i32> {
+        let mut inventory = Inventory::default();
+        assert!(inventory.add_lines(&std::fs::read(shard_path(store.data_dir(), 0)).unwrap()));
+        inventory.listed.keys().map(|id| id.index).collect()
+    }
+
+    #[test]
+    fn a_failed_listing_does_not_outlast_the_removal_of_its_partition() {
+        with_store(async |store| {
+            let failed = while_unwritable(&store, store.list(&log_id(0))).await;
+            failed.unwrap_err();
+            store.unlist(&log_id(0)).await;
+            store.list(&log_id(1)).await.unwrap();
+            assert_eq!(listed_in_file(&store), [1]);
+        });
+    }
+
+    #[test]
+    fn a_failed_removal_is_written_before_the_next_listing_of_its_partition() {
+        with_store(async |store| {
+            let listed = InventoryChanges {
+                is_added: true,
+                is_deleted: false,
+            };
+            store.adopt_inventory_changes(log_id(0).partition_id(), listed);
+            while_unwritable(&store, store.unlist(&log_id(0))).await;
+            store.list(&log_id(0)).await.unwrap();
+            assert_eq!(listed_in_file(&store), [0]);
+        });
     }
 }

@@ -9,6 +9,8 @@ mod deferred;
 mod deleted;
 mod directory_locks;
 mod eviction;
+#[cfg(test)]
+pub(crate) mod fixtures;
 mod flush;
 mod health;
 mod inventory;

@@ -4,7 +4,9 @@
 use std::fs::OpenOptions;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
+use std::pin::pin;
 
+use futures_lite::future::poll_once;
 use runtime::extent::{ExtentPool, PoolOptions};
 use runtime::ring::{Ring, RingOptions};
 use runtime::tasks::block_on;
@@ -149,6 +151,21 @@ fn records_that_only_a_note_marks_durable_are_not_truncated() {
             assert!(matches!(rejected, OpenError::Corrupt { .. }), "{rejected}");
         }
     }
+}
+
+#[test]
+fn a_store_that_fails_during_a_checkpoint_keeps_its_journal() {
+    let dir = tempfile::tempdir().unwrap();
+    run(dir.path(), Setup::default(), async |broker| {
+        let log = Log::create(&broker.store, id(0), LogConfig::default());
+        append_durably(&broker.store, &log, &batch(0, 3, 500)).await;
+        let mut checkpoint = pin!(broker.store.checkpoint());
+        assert!(poll_once(&mut checkpoint).await.is_none());
+        settle().await; // the segment is synced, and its note is not written yet
+        broker.store.abandon();
+        checkpoint.await.unwrap_err();
+    });
+    assert_eq!(records(dir.path()), [0, 1, 2]);
 }
 
 #[test]
