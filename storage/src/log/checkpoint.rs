@@ -249,6 +249,7 @@ impl Log {
         } = files;
         let base = point.segment_base;
         self.store.wait_to_write(POINT_OPERATIONS).await;
+        let _using = self.dir.enter()?;
         self.save_index(base, &index, None).await?;
         self.save_aborted(base, &aborted).await?;
         let has_epochs = self.save_epochs().await?;

@@ -131,7 +131,7 @@ impl Log {
     /// now on. Returns false if the segment was replaced or deleted in the meantime.
     #[must_use]
     pub fn mark_corrupt_ranges(&self, job: &ScrubJob, holes: &[Hole]) -> bool {
-        if self.swaps.get() != job.swaps || self.swapping.get() {
+        if self.is_swapped_since(job.swaps) {
             return false;
         }
         let mut state = self.state.borrow_mut();

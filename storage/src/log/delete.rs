@@ -16,7 +16,7 @@ const RETRY_AFTER: Duration = Duration::from_millis(200);
 
 impl Log {
     /// Takes the log offline because its topic was deleted. [`Self::delete`] does the rest,
-    /// possibly later; a new topic of the same name need not wait for it.
+    /// possibly later; a new topic of the same name waits only for the accesses in flight.
     pub fn begin_deletion(&self) {
         self.deleted.set(true);
         self.fail("deleted");

@@ -1,5 +1,5 @@
-//! The directory of a partition and the files of its unsealed segments. They are created by the
-//! first write and written with direct I/O. Shell.
+//! The files of a partition's unsealed segments. They are created by the first write and
+//! written with direct I/O. Shell.
 //!
 //! A full disk is not a failure. A direct write that ran out of space is retried until there is
 //! space, and meanwhile the store rejects new appends. If the process is out of file descriptors,
@@ -13,10 +13,10 @@ use std::rc::{Rc, Weak};
 use async_lock::Semaphore;
 use futures_lite::future::zip;
 
-use crate::log::partition_dir::make_dir;
+use crate::log::directory;
+use crate::log::directory_access::PartitionDir;
 use crate::log::preallocation::{SMALL_STEP_BYTES, step_bytes};
 use crate::log::segment::PageWrite;
-use crate::log::{LogId, directory};
 use crate::pacing::operations_of;
 use crate::store::{OpenFile, Purpose, Store};
 use crate::units::page_floor;
@@ -26,94 +26,6 @@ use runtime::ring::{File, FileOptions, Ring, WriteSync};
 
 /// What the syncs for a new segment file count as in the write budget.
 const NEW_FILE_OPERATIONS: u64 = 2;
-
-/// A partition's directory, created together with its first file.
-#[derive(Debug)]
-pub(crate) struct PartitionDir {
-    pub(crate) path: PathBuf,
-    id: LogId,
-    exists: Cell<bool>,
-    removed: Cell<bool>,
-    making: Semaphore,
-    /// Operations in flight that use the path. They must finish before a new topic reuses the name.
-    users: Cell<usize>,
-    unused: Event,
-}
-
-/// A guard held while the directory is accessed by path.
-#[derive(Debug)]
-pub(crate) struct DirUse<'a>(&'a PartitionDir);
-
-impl Drop for DirUse<'_> {
-    fn drop(&mut self) {
-        self.0.users.set(self.0.users.get() - 1);
-        self.0.unused.notify();
-    }
-}
-
-impl PartitionDir {
-    pub(crate) fn new(path: PathBuf, id: LogId, exists: bool) -> Self {
-        Self {
-            path,
-            id,
-            exists: Cell::new(exists),
-            removed: Cell::default(),
-            making: Semaphore::new(1),
-            users: Cell::default(),
-            unused: Event::default(),
-        }
-    }
-
-    /// Registers an access by path. Fails if the log is deleted.
-    pub(crate) fn enter(&self) -> io::Result<DirUse<'_>> {
-        self.check_not_removed()?;
-        self.users.set(self.users.get() + 1);
-        Ok(DirUse(self))
-    }
-
-    /// After the log is deleted, its path may belong to a new topic.
-    pub(super) fn check_not_removed(&self) -> io::Result<()> {
-        if self.removed.get() {
-            return Err(io::ErrorKind::NotFound.into());
-        }
-        Ok(())
-    }
-
-    /// Rejects all further accesses by path.
-    pub(crate) fn note_removed(&self) {
-        self.removed.set(true);
-    }
-
-    /// Waits until the accesses in flight have finished.
-    pub(crate) async fn wait_until_unused(&self) {
-        self.unused.until(|| self.users.get() == 0).await;
-    }
-
-    pub(crate) fn exists(&self) -> bool {
-        self.exists.get()
-    }
-
-    /// Makes the directory and its metadata file durable, unless that has been done.
-    pub(crate) async fn ensure(&self, store: &Store) -> io::Result<()> {
-        let _using = self.enter()?;
-        let _making = self.making.acquire().await;
-        if self.exists.get() {
-            return Ok(());
-        }
-        let ring = &store.ring;
-        let topic_id = self.id.topic_id;
-        let is_deleted = |topic_id| store.is_deleted_topic(topic_id);
-        let _locked = store.options.directory_locks.lock(&self.path).await;
-        let make = async || {
-            self.check_not_removed()?;
-            make_dir(ring, &store.pool, &self.path, topic_id, &is_deleted).await
-        };
-        ring.retry_on_shortage(make).await?;
-        ring.sync_dir(&store.options.data_dir).await?;
-        self.exists.set(true);
-        Ok(())
-    }
-}
 
 /// The file of an unsealed segment.
 #[derive(Debug)]
@@ -454,59 +366,30 @@ pub fn is_full(error: &io::Error) -> bool {
 #[cfg(test)]
 mod tests {
     use std::pin::pin;
-    use std::sync::Arc;
 
     use futures_lite::future::poll_once;
-    use protocol::types::Uuid;
-    use runtime::extent::PoolOptions;
-    use runtime::ring::RingOptions;
-    use runtime::tasks::block_on;
 
     use super::*;
-    use crate::pacing::DiskPacer;
-    use crate::store::StoreOptions;
-
-    async fn open_store(ring: &Ring, data_dir: &Path) -> Rc<Store> {
-        let pool = ExtentPool::new(PoolOptions { idle_bytes_max: 0 });
-        let options = StoreOptions {
-            data_dir: data_dir.to_owned(),
-            journal_bytes: 1 << 20,
-            tail_bytes_max: 1 << 20,
-            late_tail_bytes_max: 0,
-            shard: 0,
-            directory_locks: Default::default(),
-            pacer: Arc::new(DiskPacer::new(None)),
-        };
-        let opened = Store::open(ring.clone(), pool, options, Arc::default());
-        opened.await.unwrap()
-    }
+    use crate::log::{Log, LogConfig};
+    use crate::store::fixtures::{log_id, with_store};
 
     #[test]
     fn a_write_that_waited_for_the_file_keeps_the_preallocation_of_a_later_write() {
         let (earlier_end, later_end) = (4 << 10, 512 << 10);
-        let data_dir = tempfile::tempdir().unwrap();
-        let id = LogId {
-            topic_id: Uuid::from_bytes([7; 16]),
-            topic: Arc::from("topic"),
-            partition: 0,
-        };
-        let dir = PartitionDir::new(data_dir.path().join("topic-0"), id, false);
-        let writer = SegmentWriter::new(&Rc::new(dir), 0);
-        let ring = Ring::new(&RingOptions::default()).unwrap();
-
-        block_on(&ring, async {
-            let store = open_store(&ring, data_dir.path()).await;
+        with_store(async |store| {
+            let writer = Log::create(&store, log_id(0), LogConfig::default()).writer(0);
             let mut creation = pin!(writer.file(&store));
             let mut earlier = pin!(writer.reserve(&store, earlier_end));
             assert!(poll_once(&mut creation).await.is_none());
             assert!(poll_once(&mut earlier).await.is_none());
+
             creation.await.unwrap();
             writer.reserve(&store, later_end).await;
             earlier.await;
-        });
 
-        let expected = later_end + step_bytes(later_end);
-        assert_eq!(writer.reserved.get(), expected);
-        assert_eq!(writer.path().metadata().unwrap().len(), expected);
+            let expected = later_end + step_bytes(later_end);
+            assert_eq!(writer.reserved.get(), expected);
+            assert_eq!(writer.path().metadata().unwrap().len(), expected);
+        });
     }
 }

@@ -72,7 +72,7 @@ impl Log {
     }
 
     /// Returns the offset below which `retention` allows segments to be deleted. Those segments are
-    /// sealed on return.
+    /// sealed on return. A check that overlaps a swap or a truncation leaves them to the next one.
     ///
     /// # Errors
     /// An index cannot be read, or a segment cannot be sealed.
@@ -81,7 +81,12 @@ impl Log {
         retention: Retention,
         now_ms: i64,
     ) -> Result<Option<i64>, RetentionError> {
+        let swaps = self.swaps.get();
         let due = self.kept_from(retention, now_ms).await?;
+        if self.is_swapped_since(swaps) {
+            // A segment that was merged into another has no timestamp, and would count as expired.
+            return Ok(None);
+        }
         if due.is_some_and(|end_offset| self.roll_at(end_offset, now_ms)) {
             self.seal_rolled().await?;
         }

@@ -60,7 +60,7 @@ impl Log {
         segment: SegmentRef,
         act: impl FnOnce(&mut Segment) -> T,
     ) -> io::Result<T> {
-        let is_current = !self.swapping.get() && self.swaps.get() == segment.swaps;
+        let is_current = !self.is_swapped_since(segment.swaps);
         let mut state = self.state.borrow_mut();
         let found = state.by_base_mut(segment.base).filter(|_| is_current);
         found.map(act).ok_or_else(|| io::Error::other(Superseded))

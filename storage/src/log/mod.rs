@@ -18,6 +18,7 @@ mod corruption;
 mod delete;
 pub mod derived;
 pub(crate) mod directory;
+mod directory_access;
 pub(crate) mod disk;
 mod expire;
 pub mod gap;
@@ -109,7 +110,7 @@ pub use self::timestamps::TimestampOffset;
 pub use self::truncate::TruncateError;
 
 use self::checkpoint::Capture;
-use self::disk::PartitionDir;
+use self::directory_access::PartitionDir;
 use self::latest_timestamps::LatestTimestamps;
 use self::read_range::ReadRequest;
 use self::replaceable::Replaceable;
@@ -229,7 +230,12 @@ impl Log {
         let path = directory::partition_path(&store.options.data_dir, &id.topic, id.partition);
         let log = Rc::new_cyclic(|this| Self {
             this: this.clone(),
-            dir: Replaceable::new(Rc::new(PartitionDir::new(path, id.clone(), dir_exists))),
+            dir: Replaceable::new(Rc::new(PartitionDir::new(
+                store,
+                path,
+                id.clone(),
+                dir_exists,
+            ))),
             id,
             store: Replaceable::new(Rc::clone(store)),
             config: Cell::new(config),

@@ -19,7 +19,7 @@ use runtime::ring::{FileOptions, WriteSync, is_shortage};
 
 use crate::log::delete::remove_in_background;
 use crate::log::directory::{self, FUTURE_SUFFIX};
-use crate::log::disk::PartitionDir;
+use crate::log::directory_access::PartitionDir;
 use crate::log::partition_dir::{displace, make_dir, own_files, set_aside, topic_of};
 use crate::log::{DirectoryTopic, Log, LogId};
 use crate::store::Store;
@@ -168,6 +168,7 @@ impl Move {
         let ring = &source.ring;
         let target_dir = target_path(&self.target, &log.id);
         let was_listed = source.is_listed(&log.id);
+        old.wait_for_predecessor(&target_dir).await?;
         let locks = &source.options.directory_locks;
         // In sorted order, because a new topic of this name may move the other way.
         let _first = locks.lock(min(&old.path, &target_dir)).await;
@@ -303,8 +304,7 @@ impl Move {
     fn unreadable(&self, file: &Path, error: io::Error) -> io::Error {
         let log = &self.log;
         let name = file.file_name().unwrap_or_default().to_string_lossy();
-        let is_current =
-            log.swaps.get() == self.swaps && !log.swapping.get() && log.store.ring.exists(file);
+        let is_current = !log.is_swapped_since(self.swaps) && log.store.ring.exists(file);
         if is_current && !is_shortage(&error) {
             log.report_corruption(directory::offset_in(&name, "log"));
         }
@@ -319,8 +319,8 @@ impl Move {
         log.store.memory_freed(before);
         log.store.unregister(log);
         log.store.replace(Rc::clone(&self.target));
-        log.dir
-            .replace(Rc::new(PartitionDir::new(target_dir, log.id.clone(), true)));
+        let dir = PartitionDir::new(&self.target, target_dir, log.id.clone(), true);
+        log.dir.replace(Rc::new(dir));
         let memory = {
             let state = &mut *log.state.borrow_mut();
             state.close_files();

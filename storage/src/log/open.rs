@@ -109,8 +109,10 @@ impl Log {
         if store.attach_salvaged_entries(&id).await.map_err(io)? {
             return Err(OpenError::NeedsRecovery { path });
         }
+        // The load changes files, so a new topic of this name must not take the path meanwhile.
+        let _locked = store.options.directory_locks.lock(&path).await;
         if store.is_listed(&id) && !has_log(&store.ring, &path, id.topic_id).map_err(io)? {
-            return Err(OpenError::Missing { path });
+            return Err(OpenError::Missing { path: path.clone() });
         }
         match topic_of(&store.ring, &path).map_err(io)? {
             DirectoryTopic::Is(topic_id) if topic_id == id.topic_id => {}

@@ -85,6 +85,7 @@ impl Log {
             self.fail(&format!("sync of segment {base}: {error}"));
             return Err(error);
         }
+        let _using = self.dir.enter()?;
         let index_bytes = index.position + index.bytes.len() as u64;
         self.save_index(base, &index, Some(index_bytes)).await?;
         self.save_aborted(base, &aborted).await?;

@@ -95,12 +95,11 @@ impl Log {
         Ok(())
     }
 
-    /// Durably updates the partition's compaction offsets.
+    /// Durably updates the partition's compaction offsets. The caller holds `saving_offsets`.
     pub(super) async fn change_offsets(
         &self,
         change: impl FnOnce(&mut PartitionOffsets),
     ) -> io::Result<()> {
-        let _saving = self.saving_offsets.acquire().await;
         let mut offsets = self.offsets();
         change(&mut offsets);
         self.save_offsets(offsets).await?;

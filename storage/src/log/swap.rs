@@ -32,6 +32,9 @@ impl Log {
     /// return takes the log offline, and the next open completes the swap.
     pub async fn swap(&self, group: CleanedGroup) -> Result<(), CleanError> {
         let _maintenance = self.maintenance.acquire().await;
+        // Keeps retention from removing a segment of the group.
+        let _saving = self.saving_offsets.acquire().await;
+        let _using = self.dir.enter().map_err(|_| CleanError::Superseded)?;
         let base = group.bases[0];
         let dir = &self.dir.path;
         self.open_for_responses(base..group.end_offset).await;
@@ -73,6 +76,7 @@ impl Log {
     /// The log was truncated during the round, or the partition's offsets cannot be written.
     pub async fn note_cleaned(&self, round: &Round) -> Result<(), CleanError> {
         let _maintenance = self.maintenance.acquire().await;
+        let _saving = self.saving_offsets.acquire().await;
         if self.truncations.get() != round.truncations {
             return Err(CleanError::Superseded);
         }
@@ -97,7 +101,13 @@ impl Log {
         if self.deleted.get() || self.state.borrow().failed || !self.dir.exists() {
             return Ok(());
         }
+        let _using = self.dir.enter()?;
         remove_unfinished(&self.store.ring, &self.dir.path).await
+    }
+
+    /// Whether segments are being replaced or truncated, or have been since `swaps` was read.
+    pub(super) fn is_swapped_since(&self, swaps: u64) -> bool {
+        self.swapping.get() || self.swaps.get() != swaps
     }
 
     /// Whether the log still has the segments that a group was made of.

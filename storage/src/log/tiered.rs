@@ -93,7 +93,7 @@ impl Log {
         };
         let max_timestamp = self.newest_record_ms(base_offset).await?;
         self.check_segment_files(base_offset).await?;
-        if self.swaps.get() != swaps || self.swapping.get() || self.start_offset() >= end_offset {
+        if self.is_swapped_since(swaps) || self.start_offset() >= end_offset {
             return Ok(None);
         }
         let aborted = self

@@ -98,7 +98,8 @@ impl Log {
             let max = self.segment_max_timestamp(unread).await?;
             let state = self.state.borrow();
             let (_, latest) = &mut *self.latest_timestamps.borrow_mut();
-            if latest.end() == unread && state.by_base(unread).is_some() {
+            // A truncation may have made it the active segment meanwhile.
+            if latest.end() == unread && state.by_base(unread).is_some_and(Segment::is_sealed) {
                 latest.note(state.end_of(state.segment_of(unread)), max);
             }
         }

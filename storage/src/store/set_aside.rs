@@ -167,6 +167,7 @@ impl Store {
     /// The directory cannot be renamed.
     pub async fn set_aside(&self, id: &LogId) -> io::Result<Option<SetAside>> {
         let path = self.path_of(id);
+        let _locked = self.options.directory_locks.lock(&path).await;
         let mut renamed = None;
         if self.has_directory(id) {
             renamed = SetAside::parse(displace(&self.ring, &path, ASIDE_SUFFIX).await?);
@@ -204,7 +205,9 @@ impl Store {
         self.ring
             .unlink_if_there(&directory.path.join(ASIDE_EPOCH_FILE))
             .await?;
-        self.ring.rename(&directory.path, &self.path_of(id)).await?;
+        let path = self.path_of(id);
+        let _locked = self.options.directory_locks.lock(&path).await;
+        self.ring.rename(&directory.path, &path).await?;
         self.ring.sync_dir(&self.options.data_dir).await?;
         self.list(id).await
     }

@@ -27,12 +27,12 @@ use crate::harness::{
 
 const NOW: i64 = 1_000_000;
 const DELETE_RETENTION_MS: i64 = 500;
-const LAGS: Lags = Lags {
+pub(crate) const LAGS: Lags = Lags {
     min_compaction_lag_ms: 0,
     max_compaction_lag_ms: i64::MAX,
     min_cleanable_dirty_ratio: 0.0,
 };
-const LIMITS: CleanLimits = CleanLimits {
+pub(crate) const LIMITS: CleanLimits = CleanLimits {
     segment_bytes: 8_192,
     index_interval_bytes: 500,
     index_bytes_max: 1 << 20,

@@ -13,6 +13,7 @@ mod foreign;
 mod full_disk;
 mod harness;
 mod idempotence;
+mod interleavings;
 mod limits;
 mod lost_directory;
 mod model;
