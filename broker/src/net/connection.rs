@@ -642,6 +642,7 @@ async fn write_responses(
         return Some(write_half);
     }
     response_queue.close();
+    response_queue.discard_responses();
     write_half
         .end(&connection.shard, connection.tls_error.take())
         .await;

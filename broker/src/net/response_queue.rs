@@ -205,14 +205,24 @@ impl ResponseQueue {
         .await
     }
 
+    /// Drops the responses that will never be sent, except those of produces. The request that the reader is
+    /// handling may be waiting for their memory or permits.
+    pub(super) fn discard_responses(&self) {
+        self.state.borrow_mut().timings.clear();
+        let next = || self.state.borrow_mut().take_next();
+        let produces = std::iter::from_fn(next).filter(HandlerResult::is_produce);
+        let kept = produces
+            .map(|produce| (produce.held_bytes(), produce))
+            .collect();
+        self.state.borrow_mut().responses = kept;
+    }
+
     /// Waits for the produces whose responses will never be sent. They go on at the partitions' owners, so they stay
     /// charged to the request memory and to the connection limits until they are complete.
     pub(crate) async fn finish_produces(&self) {
-        self.state.borrow_mut().timings.clear();
-        let next = || self.state.borrow_mut().take_next();
-        let responses = std::iter::from_fn(next);
-        let produces: Vec<_> = responses.filter(HandlerResult::is_produce).collect();
-        for response in produces {
+        self.discard_responses();
+        let produces = std::mem::take(&mut self.state.borrow_mut().responses);
+        for (_, response) in produces {
             if let HandlerResult::Appended(outcome) = response {
                 drop(outcome.await);
             }

@@ -81,6 +81,16 @@ def test_a_client_that_does_not_read_a_large_response_makes_room(cluster):
         wait_until(lambda: node.log_lines("does not read its response"), "it is disconnected", timeout=30)
 
 
+def test_a_closed_connection_with_a_pipelined_request_releases_its_large_response(cluster):
+    [node] = cluster.start(settings=request_memory())
+    with node.connect(receive_buffer=4 * KIB) as stalled, node.connect() as reading:
+        stalled.send("DescribeConfigs", 4, describe_configs(300))
+        assert stalled.socket.recv(1)
+        stalled.send("DescribeConfigs", 4, describe_configs(20))  # waits for the memory of the first response
+        wait_until(lambda: node.log_lines("does not read its response"), "it is disconnected", timeout=30)
+        assert len(reading.call("DescribeConfigs", 4, describe_configs(20))["results"]) == 20
+
+
 def test_a_slow_reader_of_a_description_delays_only_descriptions(cluster):
     [node] = cluster.start(shards=1, settings=request_memory())
     cluster.admin.create_topic("events", 1100)
