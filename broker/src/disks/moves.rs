@@ -6,6 +6,7 @@ use std::io;
 use std::rc::Rc;
 use std::time::Duration;
 
+use futures_lite::future;
 use runtime::tasks;
 use storage::budget::yield_to_producers;
 use storage::log::{Log, Move};
@@ -18,6 +19,7 @@ use crate::shard::{Shard, append_order};
 
 /// How often a move checks whether the metadata has been updated and it can finish.
 const STEP: Duration = Duration::from_millis(100);
+const DELETION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
 pub(crate) struct MoveState {
@@ -94,6 +96,14 @@ fn is_lost(shard: &Shard, log: &Log) -> bool {
     assigned.is_some_and(|directory| shard.disks.with_id(directory).is_none())
 }
 
+/// Ends the wait of a queued move, whose state and directory the partition's next log may need.
+async fn fail_when_deleted<T>(log: &Log) -> io::Result<T> {
+    while !log.is_deleted() {
+        tasks::sleep(DELETION_CHECK_INTERVAL).await;
+    }
+    Err(io::Error::other("the replica was deleted"))
+}
+
 /// Ends early if `check` fails.
 async fn wait_for_throttle(
     shard: &Shard,
@@ -159,7 +169,8 @@ async fn attempt(
         let mut turn = None;
         loop {
             if turn.is_none() {
-                turn = Some(disks.copying.acquire(1).await);
+                let acquired = async { Ok(disks.copying.acquire(1).await) };
+                turn = Some(future::or(acquired, fail_when_deleted(log)).await?);
             }
             check()?;
             copy.catch_up(&pace).await?;
@@ -185,7 +196,7 @@ async fn attempt(
     disks.schedule_assignment_check();
     if moved.is_err() {
         // While the metadata names the target, keep the copy: it shows a restart that the log is still elsewhere.
-        while is_recorded() && !shard.stop.is_requested() {
+        while is_recorded() && !log.is_deleted() && !shard.stop.is_requested() {
             tasks::sleep(STEP).await;
         }
         if !shard.stop.is_requested() {

@@ -101,6 +101,27 @@ def test_moves_are_cancelled_and_completed_beside_a_producer_that_never_retries(
     assert ledger.verify() == ledger.sent
 
 
+def test_a_queued_move_ends_when_its_topic_is_deleted(cluster, log_dirs):
+    [node] = cluster.start(shards=1, settings={"log.dirs": ",".join(map(str, log_dirs))})
+    alter_broker(cluster, RATE, 1000)
+
+    def start_move(topic):
+        cluster.admin.create_topic(topic)
+        cluster.fill(topic, 16 * MIB, MIB // 2)
+        [target] = set(log_dirs) - {directories_of(node, topic)[0]}
+        assert not request_move(node, topic, target)
+        return wait_until(lambda: next(target.glob(f"{topic}-0*-future"), None), "the copy has a directory")
+
+    running = start_move("running")
+    wait_until(lambda: any(running.glob("*.log")), "the first move is copying")
+    queued = start_move("queued")
+
+    cluster.admin.delete_topic("queued")
+
+    wait_until(lambda: not queued.exists(), "the queued move leaves nothing", timeout=30)
+    assert running.exists()
+
+
 def test_kills_during_moves_lose_no_record_and_leave_one_log(cluster, node, log_dirs):
     history, chance = 600, random.Random(1)
     cluster.admin.create_topic("t", configs=SEGMENTS)

@@ -2,7 +2,6 @@
 //! superseded records. Shell; it reads sealed segments and writes its own files.
 
 use std::io;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -14,7 +13,7 @@ use thiserror::Error;
 
 use super::cleaned_transactions::CleanedTransactions;
 use super::key_map::KeyMap;
-use super::output::Output;
+use super::output::{Output, OutputDir};
 use super::plan::{Candidate, OutputSegment};
 use super::remains::{Parts, Remains};
 use super::retain::{LastWritten, Left, RetainRules};
@@ -30,7 +29,7 @@ use runtime::ring::{Ring, is_shortage};
 /// The input of a round, created by the log.
 #[derive(Debug, Clone)]
 pub struct CleanJob {
-    pub(crate) dir: PathBuf,
+    pub(crate) dir: OutputDir,
     pub(crate) pacer: Arc<DiskPacer>,
     /// All segments before the end of the cleanable range, oldest first.
     pub(crate) segments: Vec<Candidate>,
@@ -211,7 +210,7 @@ struct Cleaner<'a> {
 
 impl Cleaner<'_> {
     async fn scan(&self, segment: &Candidate) -> Result<SegmentScan, ScanError> {
-        let path = directory::segment_path(&self.job.dir, segment.base_offset);
+        let path = directory::segment_path(&self.job.dir.path, segment.base_offset);
         let base_offset = segment.base_offset;
         let bytes = segment.bytes;
         let scan = SegmentScan::open(self.ring, self.pool, &path, base_offset, bytes).await?;
@@ -307,7 +306,8 @@ impl Cleaner<'_> {
         // The retention of records without a timestamp counts from this time, so compaction must not renew it. The call
         // blocks its thread while the disk hangs, so a shard must not make it.
         let times = bases.iter().map(|base| self.job.modified_ms[base]);
-        let file = directory::cleaned(&directory::segment_path(dir, base_offset));
+        let file = directory::cleaned(&directory::segment_path(&dir.path, base_offset));
+        let _locked = dir.lock(self.ring).await?;
         self.ring.set_modified_ms(&file, times.fold(0, i64::max))?;
         Ok(CleanedGroup {
             bases,

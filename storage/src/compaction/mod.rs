@@ -12,7 +12,7 @@
 pub mod clean;
 pub mod cleaned_transactions;
 pub mod key_map;
-mod output;
+pub(crate) mod output;
 pub mod plan;
 pub mod remains;
 pub mod retain;

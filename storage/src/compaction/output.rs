@@ -5,10 +5,13 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use protocol::records::BatchHeader;
+use protocol::types::Uuid;
 
 use crate::log::aborted::{AbortedIndex, AbortedTransaction, Digest};
 use crate::log::directory;
 use crate::log::index::{BatchLocation, Index};
+use crate::log::partition_dir::{DirectoryTopic, topic_of};
+use crate::store::{DirectoryGuard, DirectoryLocks};
 use crate::units::{page_ceil, to_usize};
 use runtime::extent::{ExtentPool, PAGE_BYTES};
 use runtime::ring::{File, FileOptions, Ring, WriteSync};
@@ -17,10 +20,47 @@ use runtime::tasks::{self, Task};
 /// The size of one write.
 const WRITE_BYTES: usize = 1024 * 1024;
 
+/// The directory of the log. A round does not end when its topic is deleted, so a new topic of the
+/// same name may take the path at any time.
+#[derive(Debug, Clone)]
+pub(crate) struct OutputDir {
+    pub(crate) path: PathBuf,
+    pub(crate) topic_id: Uuid,
+    pub(crate) locks: DirectoryLocks,
+}
+
+impl OutputDir {
+    /// Keeps the directory in place while a file is changed by path. Fails if another topic has it.
+    pub(super) async fn lock(&self, ring: &Ring) -> io::Result<DirectoryGuard<'_>> {
+        let locked = self.locks.lock(&self.path).await;
+        match topic_of(ring, &self.path)? {
+            DirectoryTopic::Is(found) if found != self.topic_id => {
+                Err(io::ErrorKind::NotFound.into())
+            }
+            DirectoryTopic::Is(_) | DirectoryTopic::Nothing | DirectoryTopic::Unreadable => {
+                Ok(locked)
+            }
+        }
+    }
+
+    async fn create_file(&self, ring: &Ring, path: &Path, direct: bool) -> io::Result<File> {
+        let options = FileOptions {
+            write: true,
+            create: true,
+            direct,
+            ..Default::default()
+        };
+        let _locked = self.lock(ring).await?;
+        let file = ring.open(path, options).await?;
+        ring.truncate(&file, 0).await?;
+        Ok(file)
+    }
+}
+
 pub(super) struct Output {
     ring: Ring,
     pool: ExtentPool,
-    dir: PathBuf,
+    dir: OutputDir,
     base_offset: i64,
     index_interval_bytes: u64,
     file: File,
@@ -38,16 +78,16 @@ impl Output {
     pub(super) async fn create(
         ring: &Ring,
         pool: &ExtentPool,
-        dir: &Path,
+        dir: &OutputDir,
         base_offset: i64,
         index_interval_bytes: u64,
     ) -> io::Result<Self> {
-        let path = directory::cleaned(&directory::segment_path(dir, base_offset));
+        let path = directory::cleaned(&directory::segment_path(&dir.path, base_offset));
         Ok(Self {
-            file: create(ring, &path, true).await?,
+            file: dir.create_file(ring, &path, true).await?,
             ring: ring.clone(),
             pool: pool.clone(),
-            dir: dir.to_owned(),
+            dir: dir.clone(),
             base_offset,
             index_interval_bytes,
             index: Index::default(),
@@ -108,9 +148,9 @@ impl Output {
         self.ring.sync_all(&self.file).await?;
         let mut index = self.index.encode_from(0, self.base_offset);
         index.extend(self.index.encode_end(end_offset, self.base_offset));
-        let path = directory::index_path(&self.dir, self.base_offset);
+        let path = directory::index_path(&self.dir.path, self.base_offset);
         self.small(&path, &index).await?;
-        let path = directory::txn_index_path(&self.dir, self.base_offset);
+        let path = directory::txn_index_path(&self.dir.path, self.base_offset);
         self.small(&path, &self.aborted.encode_from(0)).await
     }
 
@@ -147,7 +187,8 @@ impl Output {
     }
 
     async fn small(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
-        let file = create(&self.ring, &directory::cleaned(path), false).await?;
+        let path = directory::cleaned(path);
+        let file = self.dir.create_file(&self.ring, &path, false).await?;
         if !bytes.is_empty() {
             let mut block = self.pool.allocate(bytes.len());
             let _all = block.append(bytes);
@@ -157,16 +198,4 @@ impl Output {
         }
         self.ring.sync_all(&file).await
     }
-}
-
-async fn create(ring: &Ring, path: &Path, direct: bool) -> io::Result<File> {
-    let options = FileOptions {
-        write: true,
-        create: true,
-        direct,
-        ..Default::default()
-    };
-    let file = ring.open(path, options).await?;
-    ring.truncate(&file, 0).await?;
-    Ok(file)
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use crate::budget::SharedRate;
 use crate::compaction::clean::{CleanError, CleanJob, CleanLimits};
+use crate::compaction::output::OutputDir;
 use crate::compaction::plan::{self, Candidate, Cleanable, Lags};
 use crate::compaction::retain::LastWritten;
 use crate::log::{Log, ReadError};
@@ -87,7 +88,11 @@ impl Log {
         let aborted = self.aborted_transactions(first.base_offset, last.end_offset);
         Ok(CleanJob {
             pacer: Arc::clone(self.store.pacer()),
-            dir: self.dir.path.clone(),
+            dir: OutputDir {
+                path: self.dir.path.clone(),
+                topic_id: self.id.topic_id,
+                locks: self.store.options.directory_locks.clone(),
+            },
             aborted: aborted.await?,
             modified_ms: (segments.iter())
                 .map(|segment| (segment.base_offset, self.modified_ms(segment.base_offset)))

@@ -70,6 +70,7 @@ impl Move {
         // A log without records may have no directory yet. After a crash the copy alone would look like a lost disk.
         log.dir.ensure(&log.store).await?;
         if !Self::was_started(&target, &log.id) {
+            let _locked = target.options.directory_locks.lock(&future).await;
             make_dir(ring, &target.pool, &future, log.id.topic_id, &|topic_id| {
                 target.is_deleted_topic(topic_id)
             })
@@ -336,11 +337,15 @@ impl Move {
         log.truncations.update(|count| count + 1);
     }
 
-    /// Removes the copy.
+    /// Removes the copy, unless that of a new topic of the same name has replaced it.
     ///
     /// # Errors
     /// As unlink(2).
     pub async fn abort(self) -> io::Result<()> {
-        self.target.remove_dir(&self.future).await
+        let _locked = self.target.options.directory_locks.lock(&self.future).await;
+        match topic_of(&self.target.ring, &self.future) {
+            Ok(DirectoryTopic::Is(found)) if found != self.log.id.topic_id => Ok(()),
+            Ok(_) | Err(_) => self.target.remove_dir(&self.future).await,
+        }
     }
 }

@@ -39,6 +39,7 @@ use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use thiserror::Error;
 
+pub(crate) use self::directory_locks::DirectoryGuard;
 pub use self::directory_locks::DirectoryLocks;
 pub use self::inventory::InventoryChanges;
 pub(crate) use self::open_files::OpenFile;

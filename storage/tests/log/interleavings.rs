@@ -1,5 +1,10 @@
 //! Pairs of operations on one log. The first is suspended at each of its waits in turn, and the second runs meanwhile.
 
+#![expect(
+    clippy::large_futures,
+    reason = "each test has one, with both operations"
+)]
+
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::rc::Rc;
@@ -10,7 +15,7 @@ use futures_lite::future::zip;
 use protocol::records::{BatchBuilder, BatchOptions};
 use protocol::types::Uuid;
 use runtime::{clock, tasks};
-use storage::compaction::clean::{CleanError, CleanLimits, CleanedGroup, clean};
+use storage::compaction::clean::{CleanError, CleanJob, CleanLimits, CleanedGroup, clean};
 use storage::log::retention::Retention;
 use storage::log::{Log, LogId};
 use storage::store::Store;
@@ -32,7 +37,8 @@ async fn completes_within(mut polls: usize, mut future: Pin<&mut impl Future>) -
         polls -= 1;
         match future.as_mut().poll(context) {
             Poll::Pending if polls > 0 => Poll::Pending,
-            polled => Poll::Ready(polled.is_ready()),
+            Poll::Pending => Poll::Ready(false),
+            Poll::Ready(_) => Poll::Ready(true),
         }
     })
     .await
@@ -100,14 +106,18 @@ async fn log_with(store: &Rc<Store>, id: LogId, timestamps: &[i64]) -> Rc<Log> {
     reopen(&log, store).await
 }
 
-/// Compacts the sealed segments into one, and stops before the swap.
-async fn merge_segments(store: &Store, log: &Log) -> Result<CleanedGroup, CleanError> {
+async fn merging_job(log: &Log) -> Result<CleanJob, CleanError> {
     let limits = CleanLimits {
         segment_bytes: 1 << 20,
         ..LIMITS
     };
     let cleanable = log.cleanable(&LAGS, 0).await.unwrap().unwrap();
-    let job = log.clean_job(&cleanable, limits, 0, 0).await?;
+    log.clean_job(&cleanable, limits, 0, 0).await
+}
+
+/// Compacts the sealed segments into one, and stops before the swap.
+async fn merge_segments(store: &Store, log: &Log) -> Result<CleanedGroup, CleanError> {
+    let job = merging_job(log).await?;
     let mut merged = None;
     let keep = async |group| {
         assert!(merged.replace(group).is_none());
@@ -171,6 +181,13 @@ fn a_segment_that_is_merged_during_a_retention_check_does_not_expire() {
     });
 }
 
+fn successor_of(old: &Log) -> LogId {
+    LogId {
+        topic_id: Uuid::from_bytes([8; 16]),
+        ..old.id().clone()
+    }
+}
+
 /// Deletes the topic of `old` during its `operation`, and checks that a new topic of the same name is intact.
 async fn recreate_during(
     store: &Rc<Store>,
@@ -178,10 +195,7 @@ async fn recreate_during(
     polls: usize,
     operation: impl Future,
 ) -> bool {
-    let new_id = LogId {
-        topic_id: Uuid::from_bytes([8; 16]),
-        ..old.id().clone()
-    };
+    let new_id = successor_of(old);
     let recreate = async {
         old.begin_deletion();
         store.note_deleted_topic(old.id().topic_id);
@@ -225,6 +239,26 @@ fn a_swap_of_a_deleted_topic_leaves_its_successor_intact() {
         let old = log_with(store, id, &[1; 3]).await;
         let merged = merge_segments(store, &old).await.unwrap();
         recreate_during(store, &old, polls, old.swap(merged)).await
+    });
+}
+
+#[test]
+fn a_round_of_a_deleted_topic_leaves_the_compacted_segment_of_its_successor_intact() {
+    let dir = tempfile::tempdir().unwrap();
+    run(dir.path(), Setup::default(), async |broker| {
+        let store = &broker.store;
+        let old = log_with(store, id(0), &[1; 2]).await;
+        let old_job = merging_job(&old).await.unwrap();
+        Rc::clone(&old).delete().await.unwrap();
+        let new = log_with(store, successor_of(&old), &[1; 4]).await;
+        let merged = merge_segments(store, &new).await.unwrap();
+
+        let swap_old = async |group| old.swap(group).await;
+        let old_round = clean(store.ring(), store.pool(), &old_job, swap_old).await;
+        old_round.unwrap_err();
+        new.swap(merged).await.unwrap();
+
+        assert_eq!(numbers_from(store, &new, 0).await, [0, 1, 2, 3]);
     });
 }
 
