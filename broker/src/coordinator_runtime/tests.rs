@@ -6,17 +6,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use controller::fixtures;
-use controller::topics::create_topics;
 use coordinator::group::Groups;
 use coordinator::group::offset_commit::{Committer, OffsetToCommit};
 use coordinator::machine::Transaction;
 use coordinator::txn::init::{InitOutcome, InitRequest};
 use coordinator::txn::transactions::Transactions;
 use metadata::delta::ImageChange;
-use metadata::image::{ClusterImage, PartitionImage};
+use metadata::image::PartitionImage;
 use metadata::records::MetadataRecord;
 use protocol::error_code::ErrorCode;
-use protocol::messages::CreateTopicsRequest;
 use protocol::messages::metadata::PartitionChangeRecord;
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
@@ -29,7 +27,7 @@ use super::running::Running;
 use crate::api::offset_commit::commit_in_parts;
 use crate::partition::Partition;
 use crate::partition::config::log_config;
-use crate::shard::fixtures::with_shard;
+use crate::shard::fixtures::{cluster_with, with_shard};
 use crate::shard::placement::Placement;
 use crate::shard::{Shard, append_order};
 use crate::txn::markers;
@@ -46,17 +44,6 @@ const COMMIT: Marker = Marker {
     },
     bumps_epoch: false,
 };
-
-/// A cluster with one topic, which has a replica on each broker.
-fn cluster_with(topic: &str, partitions: i32, brokers: i16) -> Arc<ClusterImage> {
-    let request = CreateTopicsRequest {
-        topics: vec![fixtures::topic(topic, partitions, brokers)],
-        ..Default::default()
-    };
-    let cluster = fixtures::cluster(brokers.into());
-    let records = create_topics(&cluster, &request, &fixtures::settings(), &mut || 7).0;
-    Arc::new(fixtures::apply(&cluster, &records))
-}
 
 /// Runs `body` with a single shard and the coordinator of one partition.
 fn with_coordinator<M: Coordinated, Fut: Future<Output = ()>>(

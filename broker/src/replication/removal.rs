@@ -8,15 +8,21 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
+use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::time::Duration;
 
 use metadata::image::TopicImage;
 use protocol::partition_id::PartitionId;
 use runtime::event::Event;
+use storage::log::LogId;
 
+use crate::disks::healing;
 use crate::partition::table::Removed;
 use crate::shard::{Shard, delete_log};
+
+const RETRY_BACKOFF: Duration = Duration::from_secs(5);
 
 /// The replicas of one shard that were reassigned and are not deleted yet.
 #[derive(Default)]
@@ -34,6 +40,15 @@ struct Replica {
 }
 
 impl Replica {
+    /// The id of its log, if that is open but offline.
+    fn offline_log(&self) -> Option<LogId> {
+        let Some(Removed::Open(partition)) = &self.open else {
+            return None;
+        };
+        let log = partition.log();
+        log.has_failed().then(|| log.id().clone())
+    }
+
     fn begin_deletion(&self) {
         if let Some(Removed::Open(partition)) = &self.open {
             partition.log().begin_deletion();
@@ -82,9 +97,10 @@ impl Removals {
 async fn delete_all(shard: Rc<Shard>) {
     let removals = &shard.replication.removals;
     while !removals.replicas.borrow().is_empty() && !shard.stop.is_requested() {
-        let replicas = removals.replicas.borrow().clone();
+        let mut replicas = removals.replicas.borrow().clone();
         // The first checkpoint completes their files. The second drops what the first recorded about them.
         empty_journal(&shard).await;
+        let offline: Vec<_> = replicas.values().filter_map(Replica::offline_log).collect();
         replicas.values().for_each(Replica::begin_deletion);
         empty_journal(&shard).await;
         for (id, Replica { topic, open }) in &replicas {
@@ -100,10 +116,30 @@ async fn delete_all(shard: Rc<Shard>) {
         }
         // on a full disk, the checkpoint may only succeed now
         empty_journal(&shard).await;
+        if let Err(error) = forget_offline(&shard, &offline).await {
+            tracing::warn!(
+                "failed to drop the salvaged journal entries of reassigned replicas; retrying: {error}"
+            );
+            for id in &offline {
+                replicas.remove(&id.partition_id());
+            }
+            runtime::tasks::sleep(RETRY_BACKOFF).await;
+        }
         (removals.replicas.borrow_mut()).retain(|id, _| !replicas.contains_key(id));
         removals.deleted.notify();
     }
     removals.is_deleting.set(false);
+}
+
+/// Drops what offline logs leave behind after their deletion: salvaged journal entries, and their recorded fault.
+async fn forget_offline(shard: &Rc<Shard>, offline: &[LogId]) -> io::Result<()> {
+    if !offline.is_empty() {
+        healing::detach_salvaged_entries(shard, offline.to_vec()).await?;
+    }
+    for id in offline {
+        shard.healing.clear_fault(id);
+    }
+    Ok(())
 }
 
 async fn empty_journal(shard: &Shard) {

@@ -7,7 +7,11 @@ use std::sync::Arc;
 use config::Settings;
 use config::effective;
 use config::load::{Inputs, Override, load};
+use controller::fixtures;
+use controller::topics::create_topics;
 use host::log_dir::LogDir;
+use metadata::image::ClusterImage;
+use protocol::messages::CreateTopicsRequest;
 use runtime::extent::{ExtentPool, PoolOptions};
 use runtime::ring::{Ring, RingOptions};
 use runtime::tasks;
@@ -41,6 +45,17 @@ pub(crate) fn configured(values: &[(&str, &str)]) -> Settings {
 fn settings(dir: &Path) -> Arc<Settings> {
     let dir = dir.to_string_lossy();
     Arc::new(configured(&[("log.dirs", &dir), ("millrace.shards", "1")]))
+}
+
+/// A cluster with one topic, which has a replica on each broker.
+pub(crate) fn cluster_with(topic: &str, partitions: i32, brokers: i16) -> Arc<ClusterImage> {
+    let request = CreateTopicsRequest {
+        topics: vec![fixtures::topic(topic, partitions, brokers)],
+        ..Default::default()
+    };
+    let cluster = fixtures::cluster(brokers.into());
+    let records = create_topics(&cluster, &request, &fixtures::settings(), &mut || 7).0;
+    Arc::new(fixtures::apply(&cluster, &records))
 }
 
 /// Runs `body` with the shard and its store.

@@ -293,6 +293,7 @@ impl Shard {
             for index in 0..topic.partition_count() {
                 let id = PartitionId::new(topic.id, index);
                 self.replication.fetchers.forget(id);
+                self.healing.partition_deleted(id);
                 if self.replication.removals.contains(id) {
                     continue;
                 }

@@ -103,6 +103,30 @@ def test_journal_entries_of_a_lost_directory_do_not_return_at_a_later_restart(cl
     stop_and_compare([one, two], "t-0")
 
 
+def test_journal_entries_of_an_offline_replica_are_dropped_when_it_is_reassigned(cluster):
+    """A restart would replay them into the replica that has been assigned to the broker since."""
+    one, two = start_brokers(cluster, 2)
+    two.expect_errors(*error_lines.OFFLINE_REPLICA, "fenced and offline", "replays its journal entries")
+    cluster.admin.create_topic("t", assignment=[[1, 2]], configs={"segment.bytes": SEGMENT_BYTES})
+    batch_bytes = SEGMENT_BYTES * 2 // 3
+    cluster.fill("t", batch_bytes, batch_bytes)
+    wait_for_segment(two.data / "t-0")
+    second_segment = two.data / "t-0" / f"{1:020}.log"
+    second_segment.mkdir()  # so that the file cannot be created
+    cluster.fill("t", batch_bytes, batch_bytes)
+    wait_for_log(two, "fenced and offline")
+    second_segment.rmdir()
+
+    cluster.admin.reassign("t", [1])
+    wait_for_log(two, "replays its journal entries")
+    wait_until(lambda: not (two.data / "t-0").exists(), "the replica is deleted")
+    cluster.admin.reassign("t", [1, 2])
+    cluster.admin.wait_for_isr("t", {1, 2})
+
+    assert not list(two.data.glob("salvage-*"))
+    stop_and_compare([one, two], "t-0")
+
+
 def test_a_leader_without_its_log_yields_to_the_complete_replica(cluster):
     """The broker that has lost the log starts first, and is elected."""
     cluster.expect_errors(*error_lines.OFFLINE_REPLICA)

@@ -94,21 +94,14 @@ fn check_log(shard: &Rc<Shard>, log: &Log, is_directory_due: bool) {
         report(shard, log.id(), Fault::Failed);
     } else if known == Some(Fault::Corrupt) && !log.needs_whole_copy() {
         tracing::info!(partition = %log.id(), "replica is back in service, because its corrupt segments were deleted");
-        clear_fault(shard, log);
+        shard.healing.clear_fault(log.id());
         // decides again whether it follows
         tasks::spawn(replication::open(Rc::clone(shard), id)).detach();
     } else if disk.is_full() || shard.disks.is_any_hung() || lacks_room {
         report(shard, log.id(), Fault::Degraded);
     } else if known == Some(Fault::Degraded) {
-        clear_fault(shard, log);
+        shard.healing.clear_fault(log.id());
     }
-}
-
-fn clear_fault(shard: &Shard, log: &Log) {
-    shard
-        .healing
-        .update(log.id(), |replica| replica.fault = None);
-    shard.healing.wake();
 }
 
 fn lagging_followers(partition: &Partition) -> Vec<i64> {

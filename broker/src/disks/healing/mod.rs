@@ -36,6 +36,7 @@ use storage::store::Store;
 
 use self::leftovers::Leftovers;
 pub(crate) use self::probes::INTACT_LOG_EPOCH;
+pub(crate) use self::replacement::detach_salvaged_entries;
 use self::replica::{Plan, Replica};
 use self::rules::Directory;
 pub(crate) use self::rules::Fault;
@@ -56,6 +57,8 @@ pub(crate) struct Healing {
     replicas: RefCell<BTreeMap<PartitionId, Replica>>,
     /// Logs that must not be opened: recovery has failed or is needed for them, or they are being set aside.
     closed: RefCell<BTreeSet<PartitionId>>,
+    /// Logs that are out of service, and still complete their files before they are set aside.
+    closing_logs: RefCell<BTreeMap<PartitionId, Rc<Log>>>,
     leftovers: Leftovers,
     segments: SegmentRepairs,
     /// The brokers to which a probe is in flight.
@@ -69,6 +72,7 @@ impl Healing {
         Self {
             replicas: RefCell::default(),
             closed: RefCell::new(unrecovered.iter().copied().collect()),
+            closing_logs: RefCell::default(),
             leftovers: Leftovers::default(),
             segments: SegmentRepairs::new(),
             probed_peers: RefCell::default(),
@@ -85,6 +89,18 @@ impl Healing {
     /// Ends [`Self::close`]. Every shard begins with the logs that recovery has failed for, but only their owner heals them.
     pub(crate) fn allow_opening(&self, id: PartitionId) {
         self.closed.borrow_mut().remove(&id);
+    }
+
+    /// Stops the writes of a log that is being set aside, because a new topic may reuse its name immediately.
+    pub(crate) fn partition_deleted(&self, id: PartitionId) {
+        if let Some(log) = self.closing_logs.borrow().get(&id) {
+            log.begin_deletion();
+        }
+    }
+
+    pub(crate) fn clear_fault(&self, id: &LogId) {
+        self.update(id, |replica| replica.fault = None);
+        self.wake();
     }
 
     /// Whether a replica needs attention, or has a former directory that this shard keeps.

@@ -25,6 +25,10 @@ pub(super) fn begin(shard: &Rc<Shard>, ids: Vec<LogId>) {
         let partition = shard.partitions.take_offline(id.partition_id());
         logs.extend(partition.map(|partition| Rc::clone(partition.log())));
     }
+    let by_id = logs
+        .iter()
+        .map(|log| (log.id().partition_id(), Rc::clone(log)));
+    shard.healing.closing_logs.borrow_mut().extend(by_id);
     tasks::spawn(replace(Rc::clone(shard), ids, logs)).detach();
 }
 
@@ -71,10 +75,20 @@ async fn release_journals(
         // A log that cannot be written is set aside as it is.
         drop(log.complete_files().await);
         log.shut_down().await;
+        let id = log.id().partition_id();
+        shard.healing.closing_logs.borrow_mut().remove(&id);
     }
     for store in shard.disks.stores() {
         store.release_entries().await?;
     }
+    detach_salvaged_entries(shard, ids).await
+}
+
+/// Returns when no startup would replay a salvaged journal entry of these partitions.
+///
+/// # Errors
+/// A salvage file cannot be rewritten.
+pub(crate) async fn detach_salvaged_entries(shard: &Rc<Shard>, ids: Vec<LogId>) -> io::Result<()> {
     let detach_entries = move |owner: Rc<Shard>| async move {
         for store in owner.disks.stores() {
             let detached = store.detach_salvaged_entries(&ids).await;
@@ -159,4 +173,39 @@ pub(super) async fn accept(shard: Rc<Shard>, id: LogId) {
     tracing::warn!(partition = %id, "incomplete replica leads after an unclean election; records may be lost");
     shard.high_watermarks.accept_loss(id.partition_id());
     reopen(&shard, &id);
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use metadata::delta::ImageChange;
+    use protocol::partition_id::PartitionId;
+
+    use super::*;
+    use crate::shard::fixtures::{cluster_with, with_shard};
+    use crate::shard::placement::Placement;
+
+    #[test]
+    fn a_log_that_is_being_set_aside_stops_writing_when_its_topic_is_deleted() {
+        let image = cluster_with("t", 1, 1);
+        let topic = Arc::clone(image.topic("t").unwrap());
+        with_shard(async |shard, _| {
+            shard.apply_image(image, Placement::new(1), &ImageChange::default());
+            let partition = shard
+                .partition(PartitionId::new(topic.id, 0))
+                .await
+                .unwrap();
+            begin(&shard, vec![partition.log().id().clone()]);
+
+            let without_topic = Arc::new(controller::fixtures::cluster(1));
+            let deletion = ImageChange {
+                topics_deleted: vec![topic],
+                ..Default::default()
+            };
+            shard.apply_image(without_topic, Placement::new(1), &deletion);
+
+            assert!(partition.log().is_deleted());
+        });
+    }
 }
