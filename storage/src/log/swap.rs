@@ -151,11 +151,12 @@ async fn commit(ring: &Ring, dir: &Path, base: i64) -> io::Result<()> {
 /// files.
 pub(crate) async fn complete(ring: &Ring, dir: &Path) -> io::Result<Vec<PathBuf>> {
     let mut retired = Vec::new();
-    for (name, base) in swaps_in(ring, dir)? {
+    for (name, base) in ring.retry_on_shortage(async || swaps_in(ring, dir)).await? {
         let bytes = ring.file_info(&name)?.bytes;
         let [segment, index, aborted] = directory::segment_files(dir, base);
-        let end_offset = end_of_swap(ring, &index, base, bytes)?;
-        for old in bases_in(ring, dir)? {
+        let read_end = async || end_of_swap(ring, &index, base, bytes);
+        let end_offset = ring.retry_on_shortage(read_end).await?;
+        for old in ring.retry_on_shortage(async || bases_in(ring, dir)).await? {
             if base < old && old < end_offset {
                 retired.extend(retire(ring, directory::segment_files(dir, old)).await?);
             }
@@ -222,7 +223,7 @@ fn bases_in(ring: &Ring, dir: &Path) -> io::Result<Vec<i64>> {
 
 /// Removes the files of swaps that did not complete step 3.
 async fn remove_unfinished(ring: &Ring, dir: &Path) -> io::Result<()> {
-    for entry in ring.list_dir(dir)? {
+    for entry in ring.retry_on_shortage(async || ring.list_dir(dir)).await? {
         let name = entry.name();
         let is_unfinished = name.ends_with(".cleaned") || name.ends_with(".swap");
         if is_unfinished && directory::is_own_file(name) {

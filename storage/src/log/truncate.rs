@@ -17,6 +17,7 @@ use std::io;
 use std::ops::Range;
 use std::rc::Rc;
 
+use runtime::ring::is_shortage;
 use runtime::tasks;
 use thiserror::Error;
 
@@ -222,7 +223,7 @@ impl Log {
                 .await;
         }
         self.dir.ensure(&self.store).await.map_err(io)?;
-        let (bases, _) = list(&self.store.ring, dir).map_err(io)?;
+        let (bases, _) = self.list_files().await.map_err(io)?;
         if !bases.is_empty() {
             self.truncate_segments(i64::MIN).await?;
         }
@@ -276,11 +277,17 @@ impl Log {
         self.load_before(end_offset).await
     }
 
+    /// As [`list`], but waits for a descriptor: an error would take the log offline.
+    async fn list_files(&self) -> io::Result<(Vec<i64>, Vec<i64>)> {
+        let (ring, dir) = (&self.store.ring, &self.dir.path);
+        ring.retry_on_shortage(async || list(ring, dir)).await
+    }
+
     /// Removes recovery points, durably.
     async fn remove_points(&self, stays: impl Fn(i64) -> bool) -> io::Result<()> {
         let ring = &self.store.ring;
         let dir = &self.dir.path;
-        let (_, points) = list(ring, dir)?;
+        let (_, points) = self.list_files().await?;
         for point in points.into_iter().filter(|point| !stays(*point)) {
             ring.unlink(&directory::snapshot_path(dir, point)).await?;
         }
@@ -294,7 +301,7 @@ impl Log {
             return Ok(());
         }
         let (ring, dir) = (&self.store.ring, &self.dir.path);
-        let (bases, _) = list(ring, dir)?;
+        let (bases, _) = self.list_files().await?;
         for base in bases.into_iter().filter(|base| range.contains(base)) {
             ring.unlink_if_there(&directory::index_path(dir, base))
                 .await?;
@@ -325,7 +332,7 @@ impl Log {
         let snapshot = snapshot::encode(&point, &Producers::default(), None);
         write_file(ring, pool, &path, &snapshot).await?;
         ring.sync_dir(dir).await?;
-        for empty in list(ring, dir)?.0 {
+        for empty in self.list_files().await?.0 {
             unlink_segment(ring, dir, empty).await?;
         }
         self.remove_points(|point| point == start_offset).await?;
@@ -344,7 +351,14 @@ impl Log {
             durable: DurableEnd::default(),
             end_offset,
         };
-        load_state(&self.store, &self.dir.path, &rules).await
+        loop {
+            match load_state(&self.store, &self.dir.path, &rules).await {
+                Err(OpenError::Io { source, .. }) if is_shortage(&source) => {
+                    self.store.ring.wait_out_shortage(&source).await;
+                }
+                loaded => return loaded,
+            }
+        }
     }
 
     /// Replaces the in-memory state with the one loaded from the files.

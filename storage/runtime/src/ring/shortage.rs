@@ -52,7 +52,7 @@ impl Ring {
     }
 
     /// Closes idle files, or else backs off, before an open is retried.
-    async fn wait_out_shortage(&self, error: &io::Error) {
+    pub async fn wait_out_shortage(&self, error: &io::Error) {
         if !self.closes_idle() {
             self.warn_of_shortage(error);
             tasks::sleep(PAUSE).await;
