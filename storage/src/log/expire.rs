@@ -72,7 +72,7 @@ impl Log {
     }
 
     /// Returns the offset below which `retention` allows segments to be deleted. Those segments are
-    /// sealed on return. A check that overlaps a swap or a truncation leaves them to the next one.
+    /// sealed on return.
     ///
     /// # Errors
     /// An index cannot be read, or a segment cannot be sealed.
@@ -81,24 +81,45 @@ impl Log {
         retention: Retention,
         now_ms: i64,
     ) -> Result<Option<i64>, RetentionError> {
-        let swaps = self.swaps.get();
         let due = self.kept_from(retention, now_ms).await?;
-        if self.is_swapped_since(swaps) {
-            // A segment that was merged into another has no timestamp, and would count as expired.
-            return Ok(None);
-        }
         if due.is_some_and(|end_offset| self.roll_at(end_offset, now_ms)) {
             self.seal_rolled().await?;
         }
         Ok(due)
     }
 
-    /// The offset after the last segment that is no longer kept.
+    /// The offset after the last segment that is no longer kept. `None` if the log is truncated meanwhile.
     async fn kept_from(&self, retention: Retention, now_ms: i64) -> Result<Option<i64>, ReadError> {
+        let truncations = self.truncations.get();
+        // Each attempt continues where a swap has interrupted the last, so compaction cannot starve retention.
+        let mut due_below = self.start_offset();
+        loop {
+            self.changed.until(|| !self.swapping.get()).await;
+            if self.truncations.get() != truncations {
+                return Ok(None);
+            }
+            let swaps = self.swaps.get();
+            let due = self.check_segments(retention, due_below, now_ms).await?;
+            if !self.is_swapped_since(swaps) {
+                return Ok(due);
+            }
+            due_below = due_below.max(due.unwrap_or(0));
+        }
+    }
+
+    /// Returns the end of the leading segments that are no longer kept, and stops early at a swap. Those before
+    /// `due_below` are not read.
+    async fn check_segments(
+        &self,
+        retention: Retention,
+        due_below: i64,
+        now_ms: i64,
+    ) -> Result<Option<i64>, ReadError> {
+        let swaps = self.swaps.get();
         let mut check = RetentionCheck::new(
             retention,
             self.size_bytes(),
-            self.start_offset(),
+            due_below,
             self.high_watermark.get(),
             now_ms,
         );
@@ -115,7 +136,8 @@ impl Log {
                 RetentionDecision::DeleteIfBefore(oldest) => self.is_older(base, oldest).await?,
                 RetentionDecision::Keep => false,
             };
-            if !deleted {
+            // A segment that was merged into another has no timestamp, and would count as expired.
+            if !deleted || self.is_swapped_since(swaps) {
                 break;
             }
             check.note_deleted(segment);

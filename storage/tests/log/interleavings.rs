@@ -30,6 +30,10 @@ const BLOCKED_AFTER: Duration = Duration::from_millis(60);
 /// One record fills a segment.
 const VALUE_BYTES: usize = 3_000;
 const SEGMENT_BYTES: u64 = 4_096;
+const ONE_SECOND: Retention = Retention {
+    ms: Some(1_000),
+    bytes: None,
+};
 
 /// Returns whether the future has completed within that many polls.
 async fn completes_within(mut polls: usize, mut future: Pin<&mut impl Future>) -> bool {
@@ -111,7 +115,8 @@ async fn merging_job(log: &Log) -> Result<CleanJob, CleanError> {
         segment_bytes: 1 << 20,
         ..LIMITS
     };
-    let cleanable = log.cleanable(&LAGS, 0).await.unwrap().unwrap();
+    let cleanable = log.cleanable(&LAGS, 0).await?;
+    let cleanable = cleanable.ok_or(CleanError::Superseded)?;
     log.clean_job(&cleanable, limits, 0, 0).await
 }
 
@@ -133,6 +138,14 @@ async fn swap(log: &Log, group: CleanedGroup) {
         matches!(swapped, Ok(()) | Err(CleanError::Superseded)),
         "{swapped:?}"
     );
+}
+
+/// Merges the sealed segments, unless retention deletes one of them first.
+async fn compact(store: &Store, log: &Log) {
+    match merge_segments(store, log).await {
+        Ok(merged) => swap(log, merged).await,
+        Err(error) => assert!(log.start_offset() > 0, "{error}"),
+    }
 }
 
 async fn numbers_from(store: &Store, log: &Log, offset: i64) -> Vec<u64> {
@@ -158,25 +171,29 @@ fn retention_during_a_swap_keeps_the_later_segments() {
 
 #[test]
 fn a_segment_that_is_merged_during_a_retention_check_does_not_expire() {
-    let limits = Retention {
-        ms: Some(1_000),
-        bytes: None,
-    };
     // A day ahead, so that the modification times of the files are expired.
     let now = clock::now_ms() + 86_400_000;
     at_every_wait(async |store, id, polls| {
         let log = log_with(store, id, &[1, now, now, now]).await;
-        let retention = async { log.apply_retention(limits, now).await.unwrap() };
-        let compaction = async {
-            match merge_segments(store, &log).await {
-                Ok(merged) => swap(&log, merged).await,
-                Err(error) => assert!(log.start_offset() > 0, "{error}"),
-            }
-        };
+        let retention = async { log.apply_retention(ONE_SECOND, now).await.unwrap() };
 
-        let overlapped = interleave(polls, retention, compaction).await;
+        let overlapped = interleave(polls, retention, compact(store, &log)).await;
 
         assert_eq!(numbers_from(store, &log, 1).await, [1, 2, 3]);
+        overlapped
+    });
+}
+
+#[test]
+fn a_retention_check_that_overlaps_a_swap_deletes_the_expired_segments() {
+    let now = 10_000;
+    at_every_wait(async |store, id, polls| {
+        let log = log_with(store, id, &[1, 1, now]).await;
+        let retention = async { log.apply_retention(ONE_SECOND, now).await.unwrap() };
+
+        let overlapped = interleave(polls, retention, compact(store, &log)).await;
+
+        assert_eq!(log.start_offset(), 2);
         overlapped
     });
 }
