@@ -205,6 +205,7 @@ async fn round(shard: &Rc<Shard>, cleaner: &Cleaner, due: &Due) -> Result<Round,
         }
         match log.swap(group).await {
             Ok(()) => !shard.stop.is_requested(),
+            Err(CleanError::Superseded) => false,
             Err(_) if log.is_deleted() => false,
             Err(error) => {
                 tracing::warn!(partition = %log.id(), "compaction failed: {error}");

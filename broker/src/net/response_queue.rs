@@ -211,9 +211,7 @@ impl ResponseQueue {
         self.state.borrow_mut().timings.clear();
         let next = || self.state.borrow_mut().take_next();
         let produces = std::iter::from_fn(next).filter(HandlerResult::is_produce);
-        let kept = produces
-            .map(|produce| (produce.held_bytes(), produce))
-            .collect();
+        let kept = produces.map(|produce| (0, produce)).collect();
         self.state.borrow_mut().responses = kept;
     }
 

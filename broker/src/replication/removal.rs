@@ -118,7 +118,7 @@ async fn delete_all(shard: Rc<Shard>) {
         empty_journal(&shard).await;
         if let Err(error) = forget_offline(&shard, &offline).await {
             tracing::warn!(
-                "failed to drop the salvaged journal entries of reassigned replicas; retrying: {error}"
+                "failed to drop the salvaged journal entries of reassigned replicas, which cannot return until that succeeds: {error}"
             );
             for id in &offline {
                 replicas.remove(&id.partition_id());
