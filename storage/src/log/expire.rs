@@ -58,6 +58,10 @@ impl Log {
         retention: Retention,
         now_ms: i64,
     ) -> Result<usize, RetentionError> {
+        if self.is_truncating() {
+            // The truncation may be waiting for the space that the caller frees in its next logs.
+            return Ok(0);
+        }
         // Data in the remote tier is older and must be deleted first.
         let retention = match self.state.borrow().tier_start {
             Some(_) => Retention::default(),

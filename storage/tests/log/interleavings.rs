@@ -11,7 +11,7 @@ use std::rc::Rc;
 use std::task::Poll;
 use std::time::Duration;
 
-use futures_lite::future::zip;
+use futures_lite::future::{poll_once, zip};
 use protocol::records::{BatchBuilder, BatchOptions};
 use protocol::types::Uuid;
 use runtime::{clock, tasks};
@@ -195,6 +195,22 @@ fn a_retention_check_that_overlaps_a_swap_deletes_the_expired_segments() {
 
         assert_eq!(log.start_offset(), 2);
         overlapped
+    });
+}
+
+#[test]
+fn retention_does_not_wait_for_a_truncation() {
+    let dir = tempfile::tempdir().unwrap();
+    run(dir.path(), Setup::default(), async |broker| {
+        let log = log_with(&broker.store, id(0), &[1; 3]).await;
+        log.advance_start_offset(1).await.unwrap();
+        let retention = async || log.apply_retention(Retention::default(), 0).await.unwrap();
+        let mut truncation = pin!(log.truncate(2));
+        assert!(poll_once(&mut truncation).await.is_none());
+
+        assert_eq!(poll_once(retention()).await, Some(0));
+
+        assert_eq!(truncation.await.unwrap(), 2);
     });
 }
 
