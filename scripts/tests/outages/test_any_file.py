@@ -14,6 +14,7 @@ import paths
 from harness import (
     BROKER,
     CONTROLLER,
+    Admin,
     Cluster,
     Node,
     batches,
@@ -170,8 +171,9 @@ class Logs:
 
     def wait_for_isr(self) -> None:
         def is_complete(topic: str) -> bool:
-            partitions = self.cluster.admin.partitions(topic).values()
-            return {len(partition["isr_nodes"]) for partition in partitions} == {len(self.cluster.brokers)}
+            # A follower may see the ISR before the leader, which rejects appends until then.
+            views = (Admin([node]).partitions(topic).values() for node in self.cluster.brokers)
+            return all({len(each["isr_nodes"]) for each in view} == {len(self.cluster.brokers)} for view in views)
 
         wait_until(lambda: all(map(is_complete, self.faults)), "all replicas are in the ISR", retry_on=(OSError,))
         for topic in self.faults:
