@@ -1,19 +1,18 @@
 """Compaction waits while the broker has no file descriptor left."""
 
-import resource
 import time
 
 from harness import Background, error_codes, produce_request, record_batch, wait_until
 from harness.connection import PRODUCE_VERSION
+from tests.resources.descriptors import without_descriptors
 
-PARTITIONS, SHORTAGES, SHORTAGE_SECONDS, STANDARD_STREAMS = 8, 20, 0.05, 3
+PARTITIONS, SHORTAGES, SHORTAGE_SECONDS = 8, 20, 0.05
 EAGER_CLEANER = {"log.initial.task.delay.ms": 0, "log.cleaner.threads": 4, "log.cleaner.backoff.ms": 10}
 COMPACTED = {"cleanup.policy": "compact", "segment.ms": 1, "min.cleanable.dirty.ratio": 0.01}
 
 
 def test_a_shortage_during_compaction_takes_no_partition_offline(cluster):
     [node] = cluster.start(shards=4, settings=EAGER_CLEANER)
-    soft, hard = resource.prlimit(node.pid, resource.RLIMIT_NOFILE)
     cluster.admin.create_topic("t", PARTITIONS, configs=COMPACTED)
     cluster.admin.end_offsets("t")  # waits until every partition is served
 
@@ -28,7 +27,6 @@ def test_a_shortage_during_compaction_takes_no_partition_offline(cluster):
     with node.connect() as connection, Background(produce, 0.1):
         for _ in range(SHORTAGES):
             wait_for_a_round()
-            resource.prlimit(node.pid, resource.RLIMIT_NOFILE, (STANDARD_STREAMS, hard))
-            time.sleep(SHORTAGE_SECONDS)
-            resource.prlimit(node.pid, resource.RLIMIT_NOFILE, (soft, hard))
+            with without_descriptors(node):
+                time.sleep(SHORTAGE_SECONDS)
         wait_for_a_round()

@@ -1,15 +1,14 @@
 """A deleted topic leaves the directories of its successor alone, however long its own work has to wait."""
 
 import contextlib
-import resource
 import time
 
 from harness import KIB, Disk, Limits, error_codes, produce_request, record_batch
 from harness.admin import TIMEOUT_MS
 from harness.connection import PRODUCE_VERSION
+from tests.resources.descriptors import without_descriptors
 
 PARTITIONS, BATCH_BYTES = 64, 128 * KIB
-STANDARD_STREAMS = 3
 
 
 def recreate(connection):
@@ -33,15 +32,13 @@ def assert_intact_after_restart(cluster, node):
 
 def test_without_file_descriptors(cluster):
     [node] = cluster.start(shards=4, settings={"log.segment.delete.delay.ms": 0})
-    soft, hard = resource.prlimit(node.pid, resource.RLIMIT_NOFILE)
     cluster.admin.create_topic("t", PARTITIONS)
     with node.connect() as connection:
         connection.call("Metadata", 12, {"topics": []})
         for _ in range(15):
-            resource.prlimit(node.pid, resource.RLIMIT_NOFILE, (STANDARD_STREAMS, hard))
-            recreate(connection)
-            time.sleep(0.15)
-            resource.prlimit(node.pid, resource.RLIMIT_NOFILE, (soft, hard))
+            with without_descriptors(node):
+                recreate(connection)
+                time.sleep(0.15)
             produce_to_all(cluster)
     assert cluster.admin.end_offsets("t") == dict.fromkeys(range(PARTITIONS), 1)
     assert_intact_after_restart(cluster, node)

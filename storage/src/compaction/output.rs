@@ -10,7 +10,7 @@ use protocol::types::Uuid;
 use crate::log::aborted::{AbortedIndex, AbortedTransaction, Digest};
 use crate::log::directory;
 use crate::log::index::{BatchLocation, Index};
-use crate::log::partition_dir::{DirectoryTopic, topic_of};
+use crate::log::partition_dir::topic_of;
 use crate::store::{DirectoryGuard, DirectoryLocks};
 use crate::units::{page_ceil, to_usize};
 use runtime::extent::{ExtentPool, PAGE_BYTES};
@@ -33,14 +33,10 @@ impl OutputDir {
     /// Keeps the directory in place while a file is changed by path. Fails if another topic has it.
     pub(super) async fn lock(&self, ring: &Ring) -> io::Result<DirectoryGuard<'_>> {
         let locked = self.locks.lock(&self.path).await;
-        match topic_of(ring, &self.path)? {
-            DirectoryTopic::Is(found) if found != self.topic_id => {
-                Err(io::ErrorKind::NotFound.into())
-            }
-            DirectoryTopic::Is(_) | DirectoryTopic::Nothing | DirectoryTopic::Unreadable => {
-                Ok(locked)
-            }
+        if topic_of(ring, &self.path)?.is_other_than(self.topic_id) {
+            return Err(io::ErrorKind::NotFound.into());
         }
+        Ok(locked)
     }
 
     async fn create_file(&self, ring: &Ring, path: &Path, direct: bool) -> io::Result<File> {

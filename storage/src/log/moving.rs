@@ -344,7 +344,7 @@ impl Move {
     pub async fn abort(self) -> io::Result<()> {
         let _locked = self.target.options.directory_locks.lock(&self.future).await;
         match topic_of(&self.target.ring, &self.future) {
-            Ok(DirectoryTopic::Is(found)) if found != self.log.id.topic_id => Ok(()),
+            Ok(found) if found.is_other_than(self.log.id.topic_id) => Ok(()),
             Ok(_) | Err(_) => self.target.remove_dir(&self.future).await,
         }
     }

@@ -36,6 +36,11 @@ impl DirectoryTopic {
             None => Self::Nothing,
         }
     }
+
+    /// Whether the directory is known to belong to another topic.
+    pub(crate) fn is_other_than(self, topic_id: Uuid) -> bool {
+        matches!(self, Self::Is(found) if found != topic_id)
+    }
 }
 
 /// The topic that a directory belongs to.

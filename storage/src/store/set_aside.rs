@@ -13,7 +13,7 @@ use crate::log::directory::{self, ASIDE_EPOCH_FILE, ASIDE_SUFFIX, SALVAGE_EXTENS
 use crate::log::disk::write_file;
 use crate::log::leader_epochs::LeaderEpochs;
 use crate::log::partition_dir::{displace, list, read_epochs, topic_of};
-use crate::log::{DirectoryTopic, Log, LogId, incomplete};
+use crate::log::{Log, LogId, incomplete};
 use crate::recovery::{RecoveryError, salvage};
 use protocol::types::Uuid;
 
@@ -113,7 +113,7 @@ impl Store {
 
     fn is_of_other_topic(&self, dir: &Path, topic_id: Uuid) -> bool {
         self.is_deleted_topic(topic_id)
-            || matches!(topic_of(&self.ring, dir), Ok(DirectoryTopic::Is(other)) if other != topic_id)
+            || topic_of(&self.ring, dir).is_ok_and(|found| found.is_other_than(topic_id))
     }
 
     /// Returns when the journal has no entry of the logs that were shut down before the call.

@@ -57,7 +57,7 @@ pub(crate) struct Healing {
     replicas: RefCell<BTreeMap<PartitionId, Replica>>,
     /// Logs that must not be opened: recovery has failed or is needed for them, or they are being set aside.
     closed: RefCell<BTreeSet<PartitionId>>,
-    /// Logs that are out of service, and still complete their files before they are set aside.
+    /// The logs of offline replicas, while they are flushed before they are set aside.
     closing_logs: RefCell<BTreeMap<PartitionId, Rc<Log>>>,
     leftovers: Leftovers,
     segments: SegmentRepairs,
