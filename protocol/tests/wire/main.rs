@@ -1,8 +1,10 @@
 //! Tests of the wire form of every message, driven by the schemas: the generated code is current,
-//! agrees with another implementation, survives hostile bytes and allocates within bounds.
+//! agrees with another implementation, survives hostile bytes and allocates within bounds. Record
+//! batches, message sets, Produce and Fetch are written by hand, and have modules of their own.
 
 #![expect(
     clippy::expect_used,
+    clippy::unwrap_used,
     reason = "a test may stop at what it did not expect"
 )]
 
@@ -13,10 +15,16 @@ mod codec;
 mod current;
 mod differential;
 mod fuzz;
+mod hostile_records;
 mod memory;
+mod message_encoder;
+mod message_sets;
 mod metadata_record;
 mod mutation;
+mod produce_fetch;
 mod random;
+mod record_batches;
+mod record_size_limit;
 mod table;
 
 #[path = "../../examples/generate/emit/mod.rs"]

@@ -19,4 +19,4 @@ def test_a_full_disk_and_one_without_direct_io():
         probe = run("unshare", *options, "mount", "-t", file_system, "probe", "/mnt", status=None)
         if probe.returncode != 0:
             pytest.skip(f"cannot mount a file system: {probe.stderr.strip()}")
-    run_rust_tests("--test", "log", "--test", "start_and_stop", "--", "--ignored")
+    run_rust_tests("--test", "log", "--test", "binary", "--", "--ignored")

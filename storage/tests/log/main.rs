@@ -10,6 +10,7 @@ mod failing;
 mod faults;
 mod following;
 mod foreign;
+mod format_document;
 mod full_disk;
 mod harness;
 mod idempotence;

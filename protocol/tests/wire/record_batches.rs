@@ -1,8 +1,6 @@
 //! Properties of record batches: what is built is accepted and read back, by us and by the crate
 //! kafka-protocol, and no changed byte gets past the checks.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by a panic")]
-
 use bytes::Bytes;
 use kafka_protocol::records::RecordBatchDecoder;
 use proptest::collection::vec;

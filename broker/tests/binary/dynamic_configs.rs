@@ -1,8 +1,6 @@
 //! Dynamic configs, tested from a client: changes to topic configs and broker
 //! defaults take effect on the next request, without a restart.
 
-#![expect(clippy::unwrap_used, reason = "a failed step is a failed test")]
-
 use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::net::TcpStream;

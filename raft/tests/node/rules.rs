@@ -1,11 +1,7 @@
 //! Tests single rules that a whole quorum seldom or never exercises.
 
-#![expect(clippy::unwrap_used, reason = "a panic fails the test")]
-
-mod harness;
-
+use crate::harness::{EPOCH, Harness, SNAPSHOT_VOTERS, at, batch, disk, key, quorum, voter};
 use bytes::Bytes;
-use harness::{EPOCH, Harness, SNAPSHOT_VOTERS, at, batch, disk, key, quorum, voter};
 use raft::{
     Batch, ChangeError, DirectoryId, Input, Outcome, Position, Rejection, ReplicaKey, Request,
     RoleKind, Snapshot, VoteRequest, VoterChange,

@@ -1,10 +1,4 @@
 //! The built generator as a coordinator of workers.
-#![expect(
-    clippy::unwrap_used,
-    reason = "a test fails where the generator cannot be run"
-)]
-
-mod fake_broker;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -17,7 +11,7 @@ use serde_json::Value;
 use socket2::{Domain, Socket, Type};
 use tempfile::NamedTempFile;
 
-use fake_broker::{FakeBroker, Fault, TOPIC};
+use crate::fake_broker::{FakeBroker, Fault, TOPIC};
 
 const NEWEST: (i16, i16) = (4, 13);
 const SECRET: &str = "a secret of enough bytes\n";

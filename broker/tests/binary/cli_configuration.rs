@@ -1,7 +1,5 @@
 //! Output and exit codes of the binary, for commands that do not start a broker.
 
-#![expect(clippy::unwrap_used, reason = "a failed step is a failed test")]
-
 use std::fs;
 use std::process::{Command, Output};
 

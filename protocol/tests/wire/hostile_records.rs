@@ -1,18 +1,10 @@
 //! Corrupt and random bytes for everything that reads batches, message sets, Produce and Fetch: no
 //! panic, and no more memory than the bytes received justify. Seeded; `MILLRACE_FUZZ_SECONDS` sets how long.
-//! One test only: the allocator counts for the whole process.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by a panic")]
-#![expect(unsafe_code, reason = "counting needs an allocator of our own")]
-
-mod message_encoder;
-
-use std::alloc::{GlobalAlloc, Layout, System};
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
+use crate::message_encoder::{Entry, framed};
 use bytes::Bytes;
-use message_encoder::{Entry, framed};
 use protocol::codec::{Message, Writer};
 use protocol::fetch::FetchRequest;
 use protocol::messages::{fetch_request, produce_request};
@@ -24,36 +16,9 @@ use protocol::records::{
 };
 use protocol::types::Uuid;
 
-struct Counting;
-
-static LIVE: AtomicUsize = AtomicUsize::new(0);
-static PEAK: AtomicUsize = AtomicUsize::new(0);
-
-// SAFETY: every call is passed on to the system's allocator unchanged.
-unsafe impl GlobalAlloc for Counting {
-    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        let live = LIVE.fetch_add(layout.size(), Ordering::Relaxed) + layout.size();
-        PEAK.fetch_max(live, Ordering::Relaxed);
-        // SAFETY: the caller keeps the contract of `alloc`.
-        unsafe { System.alloc(layout) }
-    }
-
-    unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
-        LIVE.fetch_sub(layout.size(), Ordering::Relaxed);
-        // SAFETY: the block came from `System.alloc` with this layout.
-        unsafe { System.dealloc(block, layout) }
-    }
-}
-
-#[global_allocator]
-static ALLOCATOR: Counting = Counting;
-
 /// What `work` needed at most beyond what was live before.
 fn peak_of<T>(work: impl FnOnce() -> T) -> usize {
-    let before = LIVE.load(Ordering::Relaxed);
-    PEAK.store(before, Ordering::Relaxed);
-    drop(work());
-    PEAK.load(Ordering::Relaxed).saturating_sub(before)
+    crate::allocation::peak_of(work).1
 }
 
 struct Dice(u64);

@@ -1,11 +1,5 @@
 //! The command line of the built generator: bad input, interruption, reports.
-#![expect(
-    clippy::unwrap_used,
-    reason = "a test fails where the generator cannot be run"
-)]
 #![expect(clippy::disallowed_methods, reason = "a test may sleep")]
-
-mod fake_broker;
 
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
@@ -13,7 +7,7 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use fake_broker::{FakeBroker, Fault, TOPIC};
+use crate::fake_broker::{FakeBroker, Fault, TOPIC};
 
 const NEWEST: (i16, i16) = (4, 13);
 const FILES: [&str; 6] = [

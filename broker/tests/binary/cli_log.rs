@@ -1,7 +1,5 @@
 //! `millrace log` without any data: rejected arguments and exit codes.
 
-#![expect(clippy::unwrap_used, reason = "a failed step is a failed test")]
-
 use std::process::{Command, Output};
 
 fn log(arguments: &[&str]) -> Output {

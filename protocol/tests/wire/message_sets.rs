@@ -1,10 +1,6 @@
 //! The conversion of message formats v0 and v1, for producers and for followers.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by a panic")]
-
-mod message_encoder;
-
-use message_encoder::{Entry, framed};
+use crate::message_encoder::{Entry, framed};
 use protocol::error_code::ErrorCode;
 use protocol::records::{
     BatchBuilder, BatchError, BatchIter, BatchOptions, Compression, ProduceRules, RecordIter,

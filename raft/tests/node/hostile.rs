@@ -1,8 +1,6 @@
 //! Sends arbitrary requests and responses to a node in any role. It must not panic or lose committed records, and must
 //! be able to restart from what it has written.
 
-#![expect(clippy::unwrap_used, reason = "a panic fails the test")]
-
 use std::sync::Arc;
 use std::time::Duration;
 

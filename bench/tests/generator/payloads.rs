@@ -1,8 +1,4 @@
 //! The built generator with JSON events and payload files.
-#![expect(
-    clippy::unwrap_used,
-    reason = "a test fails where the generator cannot be run"
-)]
 
 use std::net::TcpListener;
 use std::path::Path;

@@ -3,14 +3,10 @@
 //! A block is one command per line, a line `----`, the trace, and an empty line. `REWRITE=1` regenerates the traces;
 //! review them before committing. The commands are listed in `scenario/mod.rs`.
 
-#![expect(clippy::unwrap_used, reason = "a panic fails the test")]
-
-mod scenario;
-
 use std::fs;
 use std::path::Path;
 
-use scenario::Scenario;
+use crate::scenario::Scenario;
 
 fn run(name: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR"))

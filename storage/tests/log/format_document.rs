@@ -1,8 +1,6 @@
 //! Decodes the worked examples of `FORMAT.md` with the broker's own code, and encodes those of the
 //! journal again.
 
-#![expect(clippy::unwrap_used, reason = "what fails here fails the test")]
-
 use protocol::records::{BatchHeader, RecordIter, check_crc, records_of};
 use protocol::types::Uuid;
 use storage::high_watermarks::Checkpoint;
@@ -15,7 +13,7 @@ use storage::log::partition_offsets::PartitionOffsets;
 use storage::log::snapshot;
 use storage::offline::Listed;
 
-const DOCUMENT: &str = include_str!("../FORMAT.md");
+const DOCUMENT: &str = include_str!("../../FORMAT.md");
 const INCARNATION: u64 = 0x1122_3344_5566_7788;
 
 /// The text of the block that begins with this line.

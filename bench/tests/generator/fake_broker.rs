@@ -1,7 +1,5 @@
 //! A broker of one topic that stores in memory: it implements just enough for the load generator, and
 //! injects faults on request. One thread a connection; it lives until the test process ends.
-#![expect(clippy::unwrap_used, reason = "an invalid request fails the test")]
-#![allow(dead_code, reason = "each test program uses another part of it")]
 #![expect(
     clippy::disallowed_types,
     clippy::disallowed_methods,

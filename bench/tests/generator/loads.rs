@@ -1,10 +1,4 @@
 //! The built generator against a correct broker and against faulty ones.
-#![expect(
-    clippy::unwrap_used,
-    reason = "a test fails where the generator cannot be run"
-)]
-
-mod fake_broker;
 
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
@@ -12,7 +6,7 @@ use std::sync::Arc;
 
 use protocol::error_code::ErrorCode;
 
-use fake_broker::{FakeBroker, Fault, PARTITIONS, STORED, TOPIC};
+use crate::fake_broker::{FakeBroker, Fault, PARTITIONS, STORED, TOPIC};
 
 const NEWEST: (i16, i16) = (4, 13);
 /// The fake broker gives out no producer ids.

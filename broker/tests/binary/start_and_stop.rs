@@ -1,6 +1,5 @@
 //! Startup on unusual data directories, and shutdown on signals.
 
-#![expect(clippy::unwrap_used, reason = "a failed step is a failed test")]
 #![expect(clippy::disallowed_methods, reason = "waits for another process")]
 
 use std::fs::{self, File};
