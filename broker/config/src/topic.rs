@@ -348,10 +348,14 @@ pub(crate) fn inherited_text(
 /// Returns the first of the broker's synonyms that is set, or else the default.
 fn default_text(setting: &Setting, layers: &Layers) -> Option<String> {
     let dynamic = [Layer::DynamicBroker, Layer::DynamicCluster];
-    let synonyms = broker_synonyms(setting.name);
+    let synonyms: Vec<_> = broker_synonyms(setting.name)
+        .iter()
+        .map(|(name, unit)| (layers.given(name), *unit))
+        .filter(|(values, _)| !values.is_empty())
+        .collect();
     let given = |layer: Option<Layer>| {
-        synonyms.iter().find_map(|(name, unit)| {
-            let given = layers.given(name).iter().find(|given| match layer {
+        synonyms.iter().find_map(|(values, unit)| {
+            let given = values.iter().find(|given| match layer {
                 Some(layer) => given.layer == layer,
                 None => given.layer < Layer::DynamicCluster,
             })?;

@@ -48,8 +48,8 @@ def test_mutations_are_caught(crate, names):
 @pytest.mark.timeout(2 * HOUR)
 @pytest.mark.parametrize(("crate", "example"), [("storage", "simulate"), ("raft", "simulate_cluster")])
 def test_many_seeds_of_a_crate(crate, example):
-    package = f"millrace-{crate}"
-    run_script("cargo", "run", "--release", "-p", package, "--example", example, "--", "--seeds", f"0..{SEEDS}")
+    target = ["-p", f"millrace-{crate}", "--example", example]
+    run_script("cargo", "run", "--profile", "checked", *target, "--", "--seeds", f"0..{SEEDS}")
 
 
 @pytest.mark.release

@@ -58,33 +58,35 @@ fn count(allocated: usize, freed: usize) {
 }
 
 /// An allocator whose allocations count toward [`live_bytes`].
+///
+/// Its methods are not inlined, since a copy of the counter in every allocation and drop adds megabytes of code.
 #[derive(Debug)]
 pub struct Counting<A>(pub A);
 
 // SAFETY: every call is passed on unchanged, and counting does not use the global allocator.
 unsafe impl<A: GlobalAlloc> GlobalAlloc for Counting<A> {
-    #[inline]
+    #[inline(never)]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         count(layout.size(), 0);
         // SAFETY: the caller's promise.
         unsafe { self.0.alloc(layout) }
     }
 
-    #[inline]
+    #[inline(never)]
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
         count(layout.size(), 0);
         // SAFETY: the caller's promise.
         unsafe { self.0.alloc_zeroed(layout) }
     }
 
-    #[inline]
+    #[inline(never)]
     unsafe fn dealloc(&self, start: *mut u8, layout: Layout) {
         count(0, layout.size());
         // SAFETY: the caller's promise.
         unsafe { self.0.dealloc(start, layout) }
     }
 
-    #[inline]
+    #[inline(never)]
     unsafe fn realloc(&self, start: *mut u8, layout: Layout, bytes: usize) -> *mut u8 {
         count(bytes, layout.size());
         // SAFETY: the caller's promise.
