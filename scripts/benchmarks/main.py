@@ -17,6 +17,7 @@ import pytest
 
 import paths
 from benchmarks import page
+from benchmarks.counts import main as counts
 from benchmarks.rivals import Options
 from harness.interrupts import interrupt_on_termination
 
@@ -40,7 +41,8 @@ def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         "scripts/benchmark",
         description=__doc__,
-        epilog=f"scripts/benchmark FEATURE [PYTEST_OPTION...] prints the cost of one feature: {', '.join(FEATURES)}",
+        epilog="scripts/benchmark counts [LOAD...] counts the instructions of each operation, also on a busy machine. "
+        f"scripts/benchmark FEATURE [PYTEST_OPTION...] prints the cost of one feature: {', '.join(FEATURES)}",
     )
     parser.add_argument("sections", nargs="*", metavar="SECTION", help=", ".join(page.SECTIONS))
     parser.add_argument("--runs", type=int, default=PUBLISHED_RUNS, help="with another number, nothing is saved")
@@ -64,9 +66,18 @@ def parse_arguments() -> argparse.Namespace:
     return arguments
 
 
-def build() -> None:
+def build(*options: str) -> None:
     if "TEST_BINARY" not in os.environ:
-        subprocess.run(["cargo", "build", "--release", "--target-dir", "target"], cwd=paths.ROOT, check=True)
+        subprocess.run(["cargo", "build", "--release", "--target-dir", "target", *options], cwd=paths.ROOT, check=True)
+    elif not paths.MILLRACE.is_file():
+        sys.exit(f"TEST_BINARY: there is no file {paths.MILLRACE}")
+
+
+def count(options: list[str]) -> None:
+    arguments = counts.parse_arguments(options)
+    interrupt_on_termination()
+    build("--bin", "millrace")
+    counts.count(arguments)
 
 
 def measure_feature(name: str, options: list[str]) -> None:
@@ -76,6 +87,8 @@ def measure_feature(name: str, options: list[str]) -> None:
 
 
 def main() -> None:
+    if sys.argv[1:2] == ["counts"]:
+        return count(sys.argv[2:])
     if sys.argv[1:] and sys.argv[1] in FEATURES:
         measure_feature(sys.argv[1], sys.argv[2:])
     arguments = parse_arguments()

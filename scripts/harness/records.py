@@ -1,4 +1,4 @@
-"""Record batches of format 2, uncompressed."""
+"""Record batches of format 2. Compression is left to the caller."""
 
 import struct
 import time
@@ -17,6 +17,7 @@ HEADER = struct.Struct(">hiqqqhii")
 LOG_OVERHEAD = 12  # the base offset and the length, which the length excludes
 MAGIC = 2
 COMPRESSION, TRANSACTIONAL, CONTROL = 0x07, 0x10, 0x20
+LZ4 = 3
 
 
 class Record(NamedTuple):
@@ -57,13 +58,24 @@ def record_batch(
     timestamp: int | None = None,
 ) -> bytes:
     """`timestamp` is in milliseconds, by default the current time."""
-    timestamp = time.time_ns() // 1_000_000 if timestamp is None else timestamp
     producer = (producer_id, epoch, sequence) if producer_id >= 0 else (-1, -1, -1)
     attributes = TRANSACTIONAL if transactional else 0
-    parts = [HEADER.pack(attributes, len(values) - 1, timestamp, timestamp, *producer, len(values))]
-    for delta, (key, value) in enumerate(zip(keys or [None] * len(values), values, strict=True)):
-        parts.append(_with_length(b"\0\0" + varint(delta) + _with_length(key) + _with_length(value) + b"\0"))
-    body = b"".join(parts)
+    return framed_batch(encode_records(values, keys), len(values), attributes, producer, timestamp)
+
+
+def encode_records(values: Sequence[bytes | None], keys: Sequence[bytes | None] | None = None) -> bytes:
+    return b"".join(
+        _with_length(b"\0\0" + varint(delta) + _with_length(key) + _with_length(value) + b"\0")
+        for delta, (key, value) in enumerate(zip(keys or [None] * len(values), values, strict=True))
+    )
+
+
+def framed_batch(
+    records: bytes, count: int, attributes: int, producer: tuple[int, int, int], timestamp: int | None = None
+) -> bytes:
+    """Puts a header before encoded records. `producer` is the id, the epoch and the first sequence number."""
+    timestamp = time.time_ns() // 1_000_000 if timestamp is None else timestamp
+    body = HEADER.pack(attributes, count - 1, timestamp, timestamp, *producer, count) + records
     return FRAME.pack(0, FRAME.size - LOG_OVERHEAD + len(body), 0, MAGIC, google_crc32c.value(body)) + body
 
 
