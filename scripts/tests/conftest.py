@@ -3,8 +3,22 @@ import pytest
 import paths
 from harness.commands import run_script
 
-# The optimizing compiler doubles the CPU time of a short-lived client.
-JAVA_OPTIONS = {"JAVA_TOOL_OPTIONS": "-XX:TieredStopAtLevel=1"}
+# The optimizing compiler doubles the CPU time of a short-lived client. The second option selects the serial collector.
+JAVA_OPTIONS = {"JAVA_TOOL_OPTIONS": "-XX:TieredStopAtLevel=1 -XX:+NeverActAsServerClassMachine"}
+JAVA_STARTUP_OPTIONS = [
+    # A JVM with other jars ignores the archive, and must not log that to its standard output.
+    f'"-XX:SharedArchiveFile={paths.CACHE}/class-archive/kafka.jsa" -Xlog:cds*=off',
+    "-XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote",
+    "-XX:+UseTransparentHugePages -XX:-UsePerfData",
+]
+
+
+@pytest.fixture(scope="session", autouse=True)
+def quick_java_startup():
+    """Most JVMs of the tests would spend more time on loading classes than on their work."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("JDK_JAVA_OPTIONS", " ".join(JAVA_STARTUP_OPTIONS))
+        yield
 
 
 @pytest.fixture

@@ -6,6 +6,7 @@ pytest.register_assert_rewrite("tests")  # also the modules that tests share
 
 pytest_plugins = [
     "harness.plugin.components",
+    "harness.plugin.cpu_times",
     "harness.plugin.fixtures",
     "harness.plugin.isolation",
     "harness.plugin.selection",

@@ -5,13 +5,12 @@ import collections
 import json
 import os
 import random
-import tarfile
 import time
 
 import pytest
 
 import paths
-from harness import BROKER, MIB, Background, Node, VerifiedLoad, kcat, messages, millrace, wait_until
+from harness import BROKER, MIB, Background, Node, VerifiedLoad, kcat, messages, millrace, run, wait_until
 from tests.operations.log_directories import directories_of, move, request_move
 from tests.tiers.ledger import VALUE_BYTES, Ledger
 
@@ -155,8 +154,8 @@ def test_retention_frees_the_disk_of_a_follower(cluster):
 
 
 def test_a_directory_of_format_1_gets_a_second_one_and_a_partition_moves_there(cluster):
-    with tarfile.open(paths.SCRIPTS / "tests/upgrade/archives/format-1-standalone.tar.xz") as archive:
-        archive.extractall(cluster.directory, filter="data")
+    archive = paths.SCRIPTS / "tests/upgrade/archives/format-1-standalone.tar.xz"
+    run("tar", "--extract", "--no-same-owner", "--file", archive, "--directory", cluster.directory)
     old, new = cluster.directory / "data", cluster.directory / "new"
     node = cluster.add(node_type=Node)
     cluster.start(settings={"log.dirs": f"{new},{old}", "cluster.id": None, "millrace.journal.bytes": None})

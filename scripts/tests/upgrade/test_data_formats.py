@@ -1,11 +1,10 @@
 """Data of every released format opens without loss. write_archives.py writes the archives."""
 
 import re
-import tarfile
 
 import pytest
 
-from harness import BROKER, kcat, millrace, wait_until
+from harness import BROKER, kcat, millrace, run, wait_until
 from harness.admin import TOPIC_RESOURCE
 from tests.upgrade.group import Member
 from tests.upgrade.old_releases import (
@@ -46,8 +45,8 @@ def assert_all_records(node):
 @pytest.mark.parametrize("archive", ARCHIVES, ids=str)
 def test_an_old_directory_opens_as_the_first_node_of_a_cluster(cluster, archive):
     files = cluster.directory / "files"
-    with tarfile.open(archive.file) as opened:
-        opened.extractall(files, filter="data")
+    files.mkdir()
+    run("tar", "--extract", "--no-same-owner", "--file", archive.file, "--directory", files)
     assert (files / "data/format.version").read_text() == format_text(archive.format)
     first = cluster.add(settings=archive.settings(files))
     quorum = {"controller.quorum.voters": None, "controller.quorum.bootstrap.servers": first.controller_address}
