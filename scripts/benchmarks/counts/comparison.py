@@ -31,10 +31,10 @@ TOLERANCES = {
     # These depend on where the linker and the allocator put things, and on the order in which the threads run.
     FIRST_LEVEL_MISSES: Tolerance(0.1),
     LAST_LEVEL_MISSES: Tolerance(0.25, 50),
-    # These depend on how many disk writes complete together.
+    # These depend on how many disk writes complete together, and on how often glommio wakes up in real time.
     EPOLL_CALLS: Tolerance(0.1, 0.25),
     RING_CALLS: Tolerance(0.25, 0.5),
-    RING_OPERATIONS: Tolerance(0.1, 0.25),
+    RING_OPERATIONS: Tolerance(0.15, 0.25),
 }
 
 

@@ -33,6 +33,8 @@ def pair(request, new_module_cluster):
     clusters = [new_module_cluster(SecuredCluster), new_module_cluster(SecuredCluster, KafkaNode)]
     for cluster in clusters:
         cluster.users += [*matrix.USERS.values(), *delegation_tokens.USERS]
+        # Kafka's loops over thousands of ACLs and its SCRAM hashes need the optimizing compiler.
+        cluster.add().jvm_options.append("-XX:TieredStopAtLevel=4")
         cluster.start(settings=SETTINGS | {"allow.everyone.if.no.acl.found": request.param})
     with contextlib.closing(Pair(*clusters)) as pair:
         yield pair
