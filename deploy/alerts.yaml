@@ -87,6 +87,16 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.activity }} makes no progress for {{ $value }} partitions on {{ $labels.instance }}"}
+      - alert: CompactionBehind
+        expr: kafka_log_logcleanermanager_time_since_last_run_ms{job="millrace"} > 3600000
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "A log on {{ $labels.instance }} has waited for more than an hour for its compaction to end"}
+      - alert: PartitionsUncleanable
+        expr: kafka_log_logcleanermanager_uncleanable_partitions_count{job="millrace"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $value }} partitions on {{ $labels.instance }} are no longer compacted"}
       - alert: StorageFailed
         expr: kafka_server_replicamanager_offlinereplicacount{job="millrace"} + kafka_log_logmanager_offlinelogdirectorycount{job="millrace"} > 0
         for: 0m

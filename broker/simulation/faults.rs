@@ -169,6 +169,7 @@ impl Cluster<'_> {
         self.env.world.coverage.count(match fault {
             DiskFault::Failed => "disks failed",
             DiskFault::Full => "disks full",
+            DiskFault::BelowReserve => "disks below their reserve",
             DiskFault::Hung => "disks hung",
         });
         self.node(broker).machine.host.break_disk(directory, fault);

@@ -40,6 +40,7 @@ const FEATURES: &[(&str, u64, Feature)] = &[
     ("corruption", 300, corruption),
     ("random-direct-writes", 750, random_direct_writes),
     ("shard-moves", 400, shard_moves),
+    ("small-disks", 250, small_disks),
 ];
 
 /// Longer than a coordinator waits for its followers, and shorter than [`Timeouts::Long`].
@@ -200,6 +201,19 @@ fn bad_disk(plan: &mut Plan, random: &mut Random) {
     let fault = disk_fault(plan, random, broker);
     let lasts = any_duration(random, &[300, 2_000, 4_000]);
     add_fault(plan, random, lasts, fault);
+}
+
+/// Several disks reach their reserve, often at the same time.
+fn small_disks(plan: &mut Plan, random: &mut Random) {
+    for _ in 0..random.between((1, 3)) {
+        let fault = Fault::Disk {
+            broker: any_broker(plan, random),
+            directory: 0,
+            fault: DiskFault::BelowReserve,
+        };
+        let lasts = any_duration(random, &[2_000, 4_000, 6_000]);
+        add_fault(plan, random, lasts, fault);
+    }
 }
 
 fn outage(plan: &mut Plan, random: &mut Random) {

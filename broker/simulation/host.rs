@@ -36,6 +36,8 @@ pub(crate) enum DiskFault {
     Failed,
     /// Operations that need space fail with `ENOSPC`.
     Full,
+    /// Operations succeed, but the free space is below the reserve.
+    BelowReserve,
     /// Operations of the ring do not complete.
     Hung,
 }
@@ -204,7 +206,7 @@ impl State {
                 return -libc::EIO;
             }
             Some(DiskFault::Full) if self.disk.needs_space(&request) => return -libc::ENOSPC,
-            Some(DiskFault::Full | DiskFault::Hung) | None => {}
+            Some(DiskFault::BelowReserve | DiskFault::Full | DiskFault::Hung) | None => {}
         }
         let is_open = matches!(request, Request::Open { .. });
         let opened_in = is_open.then(|| self.directory_of(&request)).flatten();
@@ -295,6 +297,11 @@ impl Simulator for Host {
         let file = disk.find(path).and_then(|node| disk.file_mut(node));
         file.map_err(io::Error::from_raw_os_error)?.modified = modified;
         Ok(())
+    }
+
+    fn free_bytes(&self, path: &Path) -> Option<u64> {
+        let directory = LOG_DIRS.iter().position(|dir| path.starts_with(dir))?;
+        (self.state.borrow().faults.get(&directory) == Some(&DiskFault::BelowReserve)).then_some(0)
     }
 
     fn file_len(&self, file: i32) -> u64 {

@@ -69,14 +69,14 @@ impl Assembly<'_> {
         }
         let mut stores = Vec::new();
         let directory_locks = DirectoryLocks::default();
-        let pacers = run::pacers(
+        let disks = run::shared_disks(
             self.settings,
             self.dirs.len(),
             self.env.tuning.direct_writes_seed,
         );
         for shard in 0..self.settings.shards {
             stores.push(
-                self.open_stores(shard, &recovered, &pacers, &directory_locks)
+                self.open_stores(shard, &recovered, &disks, &directory_locks)
                     .await,
             );
         }
@@ -107,18 +107,19 @@ impl Assembly<'_> {
         &self,
         shard: u32,
         recovered: &[RecoveryReport],
-        pacers: &run::Pacers,
+        disks: &[run::SharedDisk],
         directory_locks: &DirectoryLocks,
     ) -> Stores {
         let mut stores = Vec::new();
-        for ((dir, recovered), pacer) in self.dirs.iter().zip(recovered).zip(pacers) {
+        for ((dir, recovered), disk) in self.dirs.iter().zip(recovered).zip(disks) {
             let options = StoreOptions {
                 data_dir: dir.path.clone(),
                 journal_bytes: JOURNAL_BYTES_MIN + (64 << 10),
                 tail_bytes_max: self.env.tuning.tail_bytes,
                 late_tail_bytes_max: 2 * self.env.tuning.tail_bytes,
                 shard,
-                pacer: Arc::clone(pacer),
+                pacer: Arc::clone(&disk.pacer),
+                account: Arc::clone(&disk.account),
                 directory_locks: directory_locks.clone(),
             };
             let mut store = None;

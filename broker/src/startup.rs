@@ -349,7 +349,7 @@ impl Shards {
         let (report, reports) = mpsc::sync_channel(settings.shards as usize * 2);
         let (mut threads, mut assemblies) = (Vec::new(), Vec::new());
         let directory_locks = DirectoryLocks::default();
-        let pacers = run::pacers(settings, dirs.len(), crash_test_seed());
+        let shared_disks = run::shared_disks(settings, dirs.len(), crash_test_seed());
         // If this fails, each store tries again and logs why.
         let sync_thread = SyncThread::start(&settings.data_dir).ok();
         for shard in 0..settings.shards {
@@ -361,7 +361,7 @@ impl Shards {
                 settings: Arc::clone(settings),
                 ring: ring_options(settings),
                 store: store_options(settings, shard, directory_locks.clone()),
-                pacers: pacers.clone(),
+                shared_disks: shared_disks.clone(),
                 sync_thread: sync_thread.clone(),
                 lock: lock.file().try_clone()?,
                 reports: report.clone(),
@@ -481,7 +481,9 @@ fn store_options(settings: &Settings, shard: u32, directory_locks: DirectoryLock
         late_tail_bytes_max: settings.per_shard(settings.limits.tail_bytes_max),
         shard,
         directory_locks,
-        pacer: Arc::default(), // that of each directory is set when its store is opened
+        // Those of each directory are set when its store is opened.
+        pacer: Arc::default(),
+        account: Arc::default(),
     }
 }
 

@@ -10,7 +10,7 @@ use runtime::ring::Ring;
 use runtime::tasks;
 use storage::compaction::clean::{CleanError, CleanLimits, clean};
 use storage::compaction::plan::Lags;
-use storage::log::transactions::{Marker, TransactionEnd};
+use storage::log::producer_state::transactions::{Marker, TransactionEnd};
 use storage::log::{
     AppendError, Appended, Log, Origin, RetentionError, SequenceError, StartOffsetError,
 };

@@ -225,6 +225,7 @@ impl Engine {
             return Err(failed(format!("{path}: {error}")));
         }
         let options = StoreOptions {
+            account: Default::default(),
             data_dir: data_dir(),
             journal_bytes: JOURNAL_BYTES_MIN,
             tail_bytes_max: 256 << 10,

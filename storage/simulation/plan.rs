@@ -3,7 +3,7 @@
 use std::num::NonZeroU32;
 use storage::journal::JOURNAL_BYTES_MIN;
 use storage::log::LogConfig;
-use storage::log::retention::Retention;
+use storage::log::cleanup::retention::Retention;
 
 use super::faults::Faults;
 use super::process::draw_stop;

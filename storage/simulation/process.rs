@@ -214,6 +214,7 @@ impl Process {
         );
         for shard in 0..plan.shards {
             let options = StoreOptions {
+                account: Default::default(),
                 data_dir: data_dir(),
                 journal_bytes: self.history.journal_bytes,
                 tail_bytes_max: self.history.tail_bytes_max,

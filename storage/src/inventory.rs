@@ -34,7 +34,7 @@ use std::sync::Arc;
 use protocol::partition_id::PartitionId;
 
 use crate::log::LogId;
-use crate::log::tail_scan::DurableEnd;
+use crate::log::opening::tail_scan::DurableEnd;
 
 /// The file written at startup. The shards' files add a suffix to this name.
 pub(crate) const FILE: &str = "inventory";

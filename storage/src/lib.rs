@@ -2,6 +2,7 @@
 
 pub mod budget;
 pub mod compaction;
+pub mod disk_account;
 pub mod durable_file;
 pub mod high_watermarks;
 mod inventory;

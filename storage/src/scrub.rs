@@ -3,7 +3,7 @@
 //! leader epoch. Shell.
 //!
 //! The caller runs this on its own thread and ring. A log hands out [`ScrubJob`]s and receives the
-//! results (`log::corruption`). Corrupt ranges are located by the same scan that `millrace log verify`
+//! results (`log::repair::corruption`). Corrupt ranges are located by the same scan that `millrace log verify`
 //! uses.
 
 use std::io;
@@ -12,10 +12,10 @@ use std::sync::Arc;
 
 use crate::budget::Budget;
 use crate::log::Hole;
-use crate::log::batch_rules::{EpochCheck, Misplaced};
-use crate::log::leader_epochs::LeaderEpochs;
-use crate::log::scan::{ScanError, SegmentScan};
-use crate::log::tail_scan::EndReason;
+use crate::log::indexes::leader_epochs::LeaderEpochs;
+use crate::log::opening::tail_scan::EndReason;
+use crate::log::reading::batch_rules::{EpochCheck, Misplaced, OffsetOrder};
+use crate::log::reading::scan::{ScanError, SegmentScan};
 use crate::offline::{Piece, SegmentBytes, SegmentWalk};
 use crate::pacing::DiskPacer;
 use runtime::extent::ExtentPool;
@@ -66,9 +66,9 @@ pub async fn scrub(
     job: &ScrubJob,
     budget: &mut Budget,
 ) -> ScrubResult {
-    let opened = SegmentScan::open(ring, pool, &job.path, job.base_offset, job.bytes).await;
-    let mut scan = match opened {
-        Ok(scan) => scan.with_offsets(job.end_offset, job.gaps_below),
+    let order = OffsetOrder::of_segment(job.base_offset..job.end_offset, job.gaps_below);
+    let mut scan = match SegmentScan::open(ring, pool, &job.path, order, job.bytes).await {
+        Ok(scan) => scan,
         Err(error) => return failed(job, 0, error),
     };
     let mut epochs = EpochCheck::default();

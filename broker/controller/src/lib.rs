@@ -17,6 +17,7 @@ pub mod fixtures;
 mod group_configs;
 pub mod heartbeats;
 pub mod initial_features;
+mod leadership;
 pub mod legacy_configs;
 pub mod lost_metadata;
 pub mod mutation_quotas;
@@ -41,7 +42,7 @@ use metadata::records::MetadataRecord;
 use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 
-pub use crate::replication_rules::brokers_in_maintenance;
+pub use crate::leadership::{is_on_standby, successor};
 use crate::sessions::Sessions;
 
 /// The maximum number of records per operation, which is written as one atomic batch.

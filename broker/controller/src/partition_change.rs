@@ -1,13 +1,15 @@
 //! Builds the `PartitionChangeRecord` for a change of a partition's leader, ISR, eligible leader replicas (ELR)
 //! or assignment. The election rules follow Kafka's controller exactly, because every broker applies the same
-//! record, except that a broker in maintenance is the last choice. Pure.
+//! record, except for the order in `leadership`. Pure.
 
 use std::iter;
 
+use metadata::image::directories::standby_id;
 use metadata::image::{NO_LEADER, PartitionImage};
 use protocol::messages::metadata::PartitionChangeRecord;
 use protocol::types::Uuid;
 
+use crate::leadership::{Preference, best};
 use crate::replication_rules::ReplicationRules;
 
 pub(crate) const RECOVERED: i8 = 0;
@@ -184,42 +186,45 @@ impl<'a> PartitionChange<'a> {
 
     /// The elected leader, and whether the election is unclean.
     fn elected(&self) -> (i32, bool) {
-        let can_lead = |replica: &i32| self.rules.may_lead(*replica, self.directory(*replica));
+        let preference = |replica: i32| self.preference(replica);
         let has_all = |replica: &i32| {
             self.isr.contains(replica) || (self.isr.is_empty() && self.elr.contains(replica))
         };
-        let is_clean = |replica: &&i32| has_all(replica) && can_lead(replica);
-        let preferred = self.replicas.first();
-        let preferred = preferred.filter(|_| self.election == Election::Preferred);
-        let is_wanted = |replica: &&i32| !self.rules.is_in_maintenance(**replica);
-        let current_first = iter::once(&self.before.leader).chain(&self.replicas);
-        let mut clean = current_first.filter(is_clean);
-        let mut candidates = preferred.filter(is_clean).into_iter().chain(clean.clone());
-        let wanted = candidates.find(is_wanted);
-        if let Some(leader) = wanted.or_else(|| clean.next()) {
-            return (*leader, false);
+        let preferred = self.replicas.first().filter(|first| {
+            self.election == Election::Preferred && preference(**first) == Some(Preference::Ready)
+        });
+        let candidates = preferred
+            .into_iter()
+            .chain(iter::once(&self.before.leader))
+            .chain(&self.replicas)
+            .copied();
+        if let Some((leader, _)) = best(candidates.filter(has_all), preference) {
+            return (leader, false);
         }
         if let [last_leader] = self.before.last_known_elr[..]
             && self.rules.has_elr()
             && self.isr.is_empty()
             && self.elr.is_empty()
             && self.replicas.contains(&last_leader) // A reassignment may have removed it.
-            && can_lead(&last_leader)
+            && preference(last_leader).is_some()
         {
             return (last_leader, true);
         }
-        let mut online = self.replicas.iter().filter(|replica| can_lead(replica));
-        let any = online.clone().find(is_wanted).or_else(|| online.next());
-        let is_active = |replica: &&i32| self.rules.image.is_active(**replica);
+        let any = best(self.replicas.iter().copied(), preference).map(|(replica, _)| replica);
+        let is_active = |replica: &i32| self.rules.image.is_active(*replica);
         let unclean = match self.election {
             Election::Preferred | Election::Clean => None,
             Election::Unclean => any,
-            Election::Forced => any.or_else(|| self.replicas.iter().find(is_active)),
+            Election::Forced => any.or_else(|| self.replicas.iter().copied().find(is_active)),
         };
         match unclean {
-            Some(leader) => (*leader, true),
+            Some(leader) => (leader, true),
             None => (NO_LEADER, false),
         }
+    }
+
+    fn preference(&self, replica: i32) -> Option<Preference> {
+        self.rules.preference(replica, self.directory(replica))
     }
 
     fn set_replica_states(&mut self, record: &mut PartitionChangeRecord) {
@@ -256,7 +261,20 @@ impl<'a> PartitionChange<'a> {
         record.removing_replicas = changed(&before.removing_replicas, &self.removing);
         if self.rules.has_directories() {
             let replicas = self.replicas.iter();
-            let directories: Vec<Uuid> = replicas.map(|replica| self.directory(*replica)).collect();
+            let leader = if record.leader == NO_LEADER_CHANGE {
+                before.leader
+            } else {
+                record.leader
+            };
+            // A leader is never on standby: clients would see it as offline, and a failure of its directory would not find it.
+            let directory_of = |&replica: &i32| {
+                if replica == leader && self.preference(replica) == Some(Preference::Standby) {
+                    standby_id(self.directory(replica))
+                } else {
+                    self.directory(replica)
+                }
+            };
+            let directories: Vec<Uuid> = replicas.map(directory_of).collect();
             record.directories = changed(&before.directories, &directories);
         }
     }

@@ -13,6 +13,7 @@ use protocol::messages::{AssignReplicasToDirsRequest, AssignReplicasToDirsRespon
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 
+use crate::leadership::{Preference, successor};
 use crate::partition_change::without;
 use crate::replication_rules::ReplicationRules;
 use crate::{ControllerSettings, Outcome};
@@ -92,7 +93,10 @@ fn assign(
     let mut change = rules.change(partition, rules.topic_rules(topic));
     change.moved = Some((broker, directory));
     let registration = rules.image.brokers.get(&broker);
-    if !registration.is_some_and(|broker| broker.has_online(directory)) {
+    // The request may have been delayed until the replica is the last one that can serve.
+    let is_needed = rules.preference(broker, directory) == Some(Preference::Standby)
+        && successor(rules.image, partition, broker).is_none();
+    if !is_needed && !registration.is_some_and(|broker| broker.has_online(directory)) {
         change.isr = without(&partition.isr, &[broker]);
     }
     if directory == directories::LOST {

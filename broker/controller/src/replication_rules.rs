@@ -11,6 +11,7 @@ use protocol::types::Uuid;
 use crate::ControllerSettings;
 use crate::configs::MIN_ISR;
 use crate::features::ELR;
+use crate::leadership::{self, Preference};
 use crate::partition_change::{Election, PartitionChange};
 
 const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
@@ -83,14 +84,8 @@ impl<'a> ReplicationRules<'a> {
         self.image.metadata_version() < EPOCH_STAYS_ON_SHRINK
     }
 
-    /// Whether the broker is active and the replica's directory is online.
-    pub(crate) fn may_lead(&self, broker: i32, directory: Uuid) -> bool {
-        let broker = self.image.brokers.get(&broker);
-        broker.is_some_and(|broker| broker.is_active() && broker.has_online(directory))
-    }
-
-    pub(crate) fn is_in_maintenance(&self, broker: i32) -> bool {
-        self.in_maintenance.contains(&broker)
+    pub(crate) fn preference(&self, broker: i32, directory: Uuid) -> Option<Preference> {
+        leadership::preference(self.image, &self.in_maintenance, broker, directory)
     }
 
     /// The directory in which a broker will put a new replica, if that is known.
@@ -101,8 +96,7 @@ impl<'a> ReplicationRules<'a> {
 }
 
 /// The brokers that lead a partition only if no other replica can.
-#[must_use]
-pub fn brokers_in_maintenance(image: &ClusterImage) -> Vec<i32> {
+pub(crate) fn brokers_in_maintenance(image: &ClusterImage) -> Vec<i32> {
     let resource = ConfigResource::default_broker();
     let list = image.configs.value(&resource, MAINTENANCE_BROKERS);
     list.map(broker_ids).unwrap_or_default()

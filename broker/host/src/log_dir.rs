@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use atomic_waker::AtomicWaker;
@@ -20,8 +20,6 @@ pub struct LogDir {
     pub path: PathBuf,
     /// Set by the time the broker registers, unless the directory has failed before that.
     pub id: OnceLock<Uuid>,
-    /// The space reserved for copies of corrupt segments and replicas.
-    pub copy_bytes: AtomicU64,
     is_offline: AtomicBool,
     /// Shards whose journal here has failed or hangs. The last online directory does not go offline for that.
     failing_shards: AtomicUsize,
@@ -93,12 +91,6 @@ impl LogDir {
             self.cordon_changed.wake();
         }
     }
-}
-
-/// The directory id under which the metadata has a replica that is in `directory` but must not lead for now. No broker
-/// registers this id, so every controller takes it for an offline directory.
-pub fn withdrawn_id(directory: Uuid) -> Uuid {
-    Uuid::from_u128(directory.to_u128() ^ u128::from(u64::MAX))
 }
 
 /// The ids of the directories that `counts` selects.

@@ -218,6 +218,19 @@ pub mod directories {
     /// The broker has not reported the replica's directory yet.
     pub const UNASSIGNED: Uuid = Uuid::from_u128(1);
     pub const LOST: Uuid = Uuid::from_u128(2);
+
+    /// The directory id under which the metadata has a replica that is in `directory` but must not lead for now. No broker
+    /// registers this id, so every controller takes it for an offline directory.
+    pub fn withdrawn_id(directory: Uuid) -> Uuid {
+        Uuid::from_u128(directory.to_u128() ^ u128::from(u64::MAX))
+    }
+
+    /// Like [`withdrawn_id`], for a replica that has lost no record, but whose disk is full or hangs. Millrace's controller
+    /// elects it if no other replica can lead. Applied to its own result, it returns the directory.
+    pub fn standby_id(directory: Uuid) -> Uuid {
+        Uuid::from_u128(directory.to_u128() ^ u128::from(u32::MAX))
+    }
+
     /// Ids below this value are reserved.
     pub const RESERVED: u128 = 100;
 }

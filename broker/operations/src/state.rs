@@ -110,6 +110,11 @@ impl Partition {
         replicas.filter(|id| !self.removing.contains(id))
     }
 
+    /// Whether the controller would move leadership to this replica, if its broker is not in maintenance.
+    pub fn can_take_over(&self, broker: i32) -> bool {
+        self.isr.contains(&broker) && !self.offline.contains(&broker)
+    }
+
     pub fn is_reassigning(&self) -> bool {
         !self.adding.is_empty() || !self.removing.is_empty()
     }

@@ -17,7 +17,7 @@ use bytes::Bytes;
 use config::topic::TopicConfig;
 use coordinator::txn::transaction::ProducerIdentity;
 use metadata::acls::Operation::Write;
-use metadata::image::{ClusterImage, PartitionImage, TopicImage};
+use metadata::image::{ClusterImage, TopicImage};
 use protocol::addressing::TopicRef;
 use protocol::error_code::ErrorCode;
 use protocol::partition_id::PartitionId;
@@ -32,7 +32,6 @@ use storage::log::Appended;
 use crate::api::common::batch_validation;
 use crate::api::common::leader_hints::{leader_hint, node_endpoints};
 use crate::api::{Call, CloseReason, HandlerResult, Outcome};
-use crate::disks;
 use crate::metrics::meters::TopicCounter;
 use crate::net::memory_limits::ENTRY_BYTES;
 use crate::net::request_class::RequestClass;
@@ -333,7 +332,10 @@ async fn validate_partition(
     if !matches!(request.acks, ACKS_NONE | ACKS_LEADER | ACKS_ALL) {
         return Err(ErrorCode::InvalidRequiredAcks.into());
     }
-    admission_state(shard, partition_state, records.len()).check(Access::Produce)?;
+    // The owner checks the rest of the replica's state.
+    if partition_state.leader != shard.settings.node_id {
+        ReplicaState::Follower.check(Access::Produce)?;
+    }
     let min_isr = config.min_insync_replicas as usize;
     if request.acks == ACKS_ALL && !has_min_isr(partition_state, min_isr) {
         return Err(ErrorCode::NotEnoughReplicas.into());
@@ -355,17 +357,6 @@ async fn validate_partition(
         result: Err(ErrorCode::UnknownServerError),
         appended: None,
     })
-}
-
-/// The state of a replica as far as the connection's shard knows it. The owner checks the rest.
-fn admission_state(shard: &Shard, assignment: &PartitionImage, bytes: usize) -> ReplicaState {
-    if assignment.leader != shard.settings.node_id {
-        ReplicaState::Follower
-    } else if disks::has_space_for(shard, assignment, bytes) {
-        ReplicaState::Leader
-    } else {
-        ReplicaState::FullLeader
-    }
 }
 
 /// Verifies that transactional batches may be appended to their partitions, and sets the error of those that may

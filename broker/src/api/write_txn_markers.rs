@@ -10,7 +10,7 @@ use protocol::messages::{
     WritableTxnMarkerTopicResult, WriteTxnMarkersRequest, WriteTxnMarkersResponse,
 };
 use protocol::partition_id::PartitionId;
-use storage::log::transactions::{Marker, TransactionEnd};
+use storage::log::producer_state::transactions::{Marker, TransactionEnd};
 
 use crate::api::{Call, CloseReason, Outcome};
 use crate::txn::markers;

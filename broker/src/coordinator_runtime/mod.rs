@@ -34,7 +34,7 @@ use protocol::partition_id::PartitionId;
 use runtime::clock;
 use runtime::tasks::{Elapsed, Task};
 use storage::log::Appended;
-use storage::log::transactions::Marker;
+use storage::log::producer_state::transactions::Marker;
 
 use self::load::LoadError;
 use self::running::Running;

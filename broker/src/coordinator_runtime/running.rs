@@ -26,7 +26,7 @@ use runtime::clock;
 use runtime::tasks::Task;
 use storage::journal::space::append_bytes;
 use storage::log::Appended;
-use storage::log::transactions::Marker;
+use storage::log::producer_state::transactions::Marker;
 
 use super::Coordinated;
 use super::batches::batches;

@@ -19,7 +19,7 @@ use protocol::messages::metadata::PartitionChangeRecord;
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use runtime::tasks;
-use storage::log::transactions::{Marker, TransactionEnd};
+use storage::log::producer_state::transactions::{Marker, TransactionEnd};
 use storage::log::{Log, LogId};
 
 use super::Coordinated;

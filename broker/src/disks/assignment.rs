@@ -204,12 +204,13 @@ async fn unreported(
     unreported
 }
 
-/// Returns the online directory with the fewest replicas, preferring those that are not cordoned. Each shard breaks
-/// ties differently.
+/// Returns the online directory with the fewest replicas, preferring those that are neither cordoned nor full.
+/// Each shard breaks ties differently.
 pub(super) fn least_loaded(shard: &Shard, counts: &[usize]) -> usize {
     let rank = |dir_index: &usize| {
         (
             shard.disks.all[*dir_index].dir.is_cordoned(),
+            shard.disks.all[*dir_index].is_full(),
             counts[*dir_index],
             (dir_index + shard.index) % counts.len(),
         )

@@ -4,6 +4,9 @@
 
 use std::cell::Cell;
 
+/// A write that takes this long delays clients as much as a leader election.
+const STALL_SECONDS: u64 = 5;
+
 #[derive(Debug)]
 pub(super) struct HangDetector {
     timeout_seconds: u64,
@@ -31,6 +34,10 @@ impl HangDetector {
 
     pub(super) fn is_hung(&self) -> bool {
         self.seconds.get() >= self.timeout_seconds
+    }
+
+    pub(super) fn is_stalled(&self) -> bool {
+        self.seconds.get() >= STALL_SECONDS
     }
 
     /// Whether the write has been in flight for half of the timeout.

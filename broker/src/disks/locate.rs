@@ -35,15 +35,14 @@ pub(super) fn assigned_directory(
         .directory(shard.settings.node_id)
 }
 
-/// Whether an open log stays in its directory, and [`store_of`] would find it there at once.
+/// Whether [`store_of`] would find an open log in its directory at once.
 pub(crate) fn is_settled(shard: &Shard, log: &Log) -> bool {
     let (disks, id) = (&shard.disks, log.id().partition_id());
     if disks.all.len() == 1 {
         return true;
     }
     let recorded = assigned_directory(shard, &shard.image(), id);
-    let is_recorded = recorded.as_ref() == disks.all[disks.of(log)].dir.id.get();
-    is_recorded && !disks.moves.borrow().contains_key(&id)
+    recorded.as_ref() == disks.all[disks.of(log)].dir.id.get()
 }
 
 /// Returns the indexes of the online directories that contain the log.

@@ -21,9 +21,9 @@ use std::sync::Arc;
 
 use config::Settings;
 use foldhash::HashMap;
-use host::directory::volume;
-use host::log_dir::{LogDir, withdrawn_id};
+use host::log_dir::LogDir;
 use metadata::image::PartitionImage;
+use metadata::image::directories::{standby_id, withdrawn_id};
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use runtime::event::Event;
@@ -35,7 +35,6 @@ use self::hang::HangDetector;
 use self::moves::MoveState;
 use crate::shard::Shard;
 use crate::shard::budget::Budget;
-use crate::shard::disk_space::{DiskSpace, SpaceChange};
 
 /// The part of the broker's memory that the producer state of all replicas may take.
 const PRODUCER_STATE_ONE_IN: u64 = 16;
@@ -46,7 +45,6 @@ pub(crate) struct Disk {
     pub(crate) dir: Arc<LogDir>,
     /// `None` if the directory was unusable at startup.
     store: Option<Rc<Store>>,
-    space: DiskSpace,
     hang: HangDetector,
     /// This shard's journal has failed or hangs.
     is_failing: Cell<bool>,
@@ -72,7 +70,7 @@ impl Disk {
     }
 
     pub(crate) fn is_full(&self) -> bool {
-        self.space.is_short() || self.store().is_some_and(|store| store.is_disk_full())
+        self.store().is_some_and(|store| store.lacks_space())
     }
 
     /// Records whether this shard can write to the directory. Called every second.
@@ -87,31 +85,6 @@ impl Disk {
             } else if !is_failing {
                 tracing::info!(%directory, "log directory completes writes again");
             }
-        }
-    }
-
-    /// Measures the free space. Produce requests are rejected while it is below the reserve.
-    fn check_space(&self, shard: &Shard) {
-        let Ok(volume) = volume(&self.dir.path) else {
-            return;
-        };
-        let deferred = self
-            .store()
-            .map_or(0, |store| store.deferred_directory_bytes());
-        let free = volume.usable_bytes.saturating_sub(deferred);
-        match self.space.record_free_bytes(free) {
-            Some(SpaceChange::Short) => tracing::error!(
-                "shard {}: only {free} bytes are free below {}, less than millrace.disk.reserve.bytes = {}; \
-                 produce requests are rejected until there is more",
-                shard.index,
-                self.dir.path.display(),
-                shard.settings.limits.disk_reserve_bytes
-            ),
-            Some(SpaceChange::Enough) => tracing::info!(
-                "shard {}: there is space again: produce requests are accepted",
-                shard.index
-            ),
-            None => {}
         }
     }
 }
@@ -129,7 +102,6 @@ impl Disks {
         let disk = |(dir, store)| Disk {
             dir,
             store,
-            space: DiskSpace::new(settings.limits.disk_reserve_bytes, settings.shards),
             hang: HangDetector::new(timeout_ms),
             is_failing: Cell::default(),
         };
@@ -172,7 +144,8 @@ impl Disks {
 
     /// Returns the index of the directory with this id from the metadata.
     fn with_id(&self, id: Uuid) -> Option<usize> {
-        let is_match = |dir_id: &Uuid| *dir_id == id || withdrawn_id(*dir_id) == id;
+        let is_match =
+            |dir_id: &Uuid| [*dir_id, withdrawn_id(*dir_id), standby_id(*dir_id)].contains(&id);
         let mut all = self.all.iter();
         all.position(|disk| disk.dir.id.get().is_some_and(is_match))
     }
@@ -211,17 +184,17 @@ impl Disks {
     }
 }
 
-/// Whether a batch may be appended without touching the reserve of its disk.
-pub(crate) fn has_space_for(shard: &Shard, assignment: &PartitionImage, bytes: usize) -> bool {
-    let disks = &shard.disks;
-    let disk = &disks.all[assignment
-        .directory(shard.settings.node_id)
-        .and_then(|id| disks.with_id(id))
-        .unwrap_or(0)];
-    if disk.space.needs_space_check(bytes) {
-        disk.check_space(shard);
+/// Why this shard cannot write to the directory of a replica, apart from a lack of space.
+pub(crate) fn write_fault(shard: &Shard, assignment: &PartitionImage) -> Option<&'static str> {
+    let directory = assignment.directory(shard.settings.node_id)?;
+    let disk = &shard.disks.all[shard.disks.with_id(directory).unwrap_or(0)];
+    if disk.store().is_none_or(|store| store.is_failed()) {
+        Some("their log directory has failed. Repair the disk, and restart the broker")
+    } else {
+        disk.hang
+            .is_stalled()
+            .then_some("a write to their log directory does not complete. Check the disk")
     }
-    !disk.space.is_short()
 }
 
 /// Whether a hung directory may be taken offline. A hang may end, whereas offline lasts until a restart. So the
@@ -237,7 +210,7 @@ fn may_abandon_hung(shard: &Shard, hung: usize) -> bool {
             .and_then(|id| disks.with_id(id));
         assignment.leader == node_id
             && dir_index.unwrap_or(0) == hung
-            && healing::successor(&image, assignment, node_id).is_none()
+            && controller::successor(&image, assignment, node_id).is_none()
     };
     let is_other_slow =
         |(dir_index, _): (usize, _)| dir_index != hung && disks.all[dir_index].hang.is_slow();
@@ -264,7 +237,6 @@ pub(crate) fn check_all(shard: &Shard) {
             }
         }
         if !disk.dir.is_offline() {
-            disk.check_space(shard);
             store.on_second_elapsed();
         } else if !store.is_failed() {
             store.abandon();

@@ -13,6 +13,7 @@ use storage::log::{Log, Move};
 use storage::store::Store;
 
 use super::locate;
+use crate::partition::activities::{ActivityGuard, ReplicaActivity};
 use crate::replication::throttle::{self, Traffic};
 use crate::shard::stalls::{Activity, StallDetail};
 use crate::shard::{Shard, append_order};
@@ -48,7 +49,11 @@ pub(crate) fn begin(shard: &Rc<Shard>, log: &Rc<Log>, target: usize) {
             ..MoveState::default()
         });
         moves.insert(log.id().partition_id(), Rc::clone(&moving));
-        tasks::spawn(run(Rc::clone(shard), Rc::clone(log), moving)).detach();
+        let activity = shard
+            .partitions
+            .activities
+            .begin(log.id().partition_id(), ReplicaActivity::DirectoryMove);
+        tasks::spawn(run(Rc::clone(shard), Rc::clone(log), moving, activity)).detach();
     }
 }
 
@@ -64,7 +69,7 @@ pub(crate) fn resume(shard: &Rc<Shard>, log: &Rc<Log>) {
     disks.schedule_assignment_check();
 }
 
-async fn run(shard: Rc<Shard>, log: Rc<Log>, moving: Rc<MoveState>) {
+async fn run(shard: Rc<Shard>, log: Rc<Log>, moving: Rc<MoveState>, _activity: ActivityGuard) {
     let (disks, id) = (&shard.disks, log.id());
     while disks.of(&log) != moving.target.get() {
         let target = moving.target.get();
@@ -148,7 +153,7 @@ async fn attempt(
         if is_cancelled {
             return Err(io::Error::other("the move was cancelled"));
         }
-        if disks.all[target].space.is_short() {
+        if store.lacks_space() {
             return Err(io::ErrorKind::StorageFull.into());
         }
         Ok(())
@@ -156,6 +161,7 @@ async fn attempt(
     let old_bytes = Cell::new(log.size_bytes());
     let pace = async |bytes: usize, offset| {
         moving.copied_until.set(offset);
+        store.take_space(bytes);
         check()?;
         wait_for_disks([log.store(), store], bytes, &old_bytes).await;
         wait_for_throttle(shard, bytes, &check).await

@@ -7,11 +7,12 @@ use std::path::Path;
 use anyhow::ensure;
 use config::Settings;
 use host::directory::{DirectoryLock, LOCK_FILE};
+use host::directory::{Volume, volume};
 use host::log_dir::{ADDITIONAL_DIR_MARKER, LogDir, LogDirs};
 use quorum::driver::startup::check_identity;
 use quorum::format::data_dirs;
 use storage::durable_file;
-use storage::recovery::{check_format, mark_data_elsewhere};
+use storage::recovery::{check_format, free_unused_space, mark_data_elsewhere};
 
 /// Checks and locks the directories. The lock of the first directory is first in the result.
 pub(crate) fn lock_all(settings: &Settings) -> anyhow::Result<(LogDirs, Vec<DirectoryLock>)> {
@@ -54,6 +55,19 @@ pub(crate) fn lock_all(settings: &Settings) -> anyhow::Result<(LogDirs, Vec<Dire
     }
     for dir in &dirs {
         dir.set_cordoned(settings.is_cordoned(&dir.path));
+        let is_full = |volume: Volume| {
+            volume.usable_bytes
+                < settings
+                    .limits
+                    .disk_reserve_bytes
+                    .max(settings.limits.journal_bytes)
+        };
+        if !dir.is_offline()
+            && volume(&dir.path).is_ok_and(is_full)
+            && let Err(error) = free_unused_space(&dir.path)
+        {
+            tracing::warn!(path = %dir.path.display(), %error, "cannot free unused space");
+        }
     }
     Ok((dirs.into(), locks))
 }

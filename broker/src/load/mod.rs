@@ -4,6 +4,7 @@
 pub(crate) mod counters;
 mod health_facts;
 pub(crate) mod sampler;
+mod unavailable;
 mod window;
 
 use std::future::ready;
@@ -22,7 +23,7 @@ pub(crate) async fn status(shard: &Rc<Shard>) -> BrokerStatus {
     BrokerStatus {
         version: env!("CARGO_PKG_VERSION").to_owned(),
         io_driver: if has_uring { "io_uring" } else { "epoll" }.to_owned(),
-        health: health_facts::of(shard),
+        health: health_facts::of(shard).await,
         limits: diagnose(&load),
         load,
     }

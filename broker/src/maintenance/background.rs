@@ -1,4 +1,4 @@
-//! A lowest-priority thread with its own small ring, for work that must not delay requests. Shell.
+//! A thread with its own small ring, for work that must not delay requests. Shell.
 
 use std::fs::File;
 use std::os::fd::AsFd as _;
@@ -6,8 +6,6 @@ use std::sync::mpsc;
 
 use anyhow::Context as _;
 use runtime::ring::{Ring, RingOptions};
-
-const LOWEST_PRIORITY: libc::c_int = 19;
 
 /// Starts the thread. Its ring holds the data directory's lock, like the rings of the shards.
 ///
@@ -21,7 +19,6 @@ pub(crate) fn start(
 ) -> anyhow::Result<()> {
     let (ready, started) = mpsc::sync_channel(1);
     let thread = move || {
-        host::lower_thread_priority(LOWEST_PRIORITY);
         match make_ring(&options, &lock) {
             Ok(ring) => {
                 drop(ready.send(None));

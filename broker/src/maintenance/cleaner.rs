@@ -1,9 +1,9 @@
 //! The log cleaner threads, which compact logs for all shards, each one round at a time. Shell.
 //!
-//! They are separate threads with the lowest priority and a small ring, because decompressing and rebuilding batches
+//! They are separate threads with a small ring, because decompressing and rebuilding batches
 //! takes milliseconds at a time, which would delay requests on a shard. They read sealed segments and write new files
 //! that nothing else uses yet. Each finished segment is sent to the shard that owns the log, which swaps it in for the
-//! old segments and confirms.
+//! old segments and confirms. They have the priority of the shards, because with a lower one a busy broker compacts nothing.
 //!
 //! The first thread also hands out the rounds, and starts another thread when all are busy and `log.cleaner.threads`
 //! allows it. A thread that a shard started would inherit the shard's core.

@@ -5,6 +5,7 @@
 //! corrupt segment, the error is logged and the log is uncleanable until it is reopened or the segment is replaced.
 
 use std::rc::{Rc, Weak};
+use std::time::Duration;
 
 use config::Settings;
 use config::effective::CleanerSettings;
@@ -18,12 +19,26 @@ use storage::compaction::plan::{Cleanable, Lags};
 use crate::maintenance::cleaner::Cleaner;
 use crate::maintenance::{retention, tombstones};
 use crate::partition::Partition;
+use crate::partition::activities::ReplicaActivity;
 use crate::partition::config::index_bytes_max;
 use crate::shard::Shard;
+
+/// The keys of all rounds take at most this fraction of the memory limit, so that they alone cause no memory pressure.
+const KEYS_ONE_IN: usize = 4;
 
 /// The replicas whose round has failed. A replica that is replicated again, or reassigned away and back, counts as a
 /// new one.
 type Uncleanable = HashMap<PartitionId, Failed>;
+
+/// What the last scan of a shard's logs has found.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct CleanerStatus {
+    /// The highest dirty ratio of the logs that were due.
+    pub(crate) dirty_ratio_max: f64,
+    /// When a scan or a round last ended.
+    pub(crate) last_run: Option<Duration>,
+    pub(crate) uncleanable: usize,
+}
 
 struct Failed {
     partition: Weak<Partition>,
@@ -63,7 +78,7 @@ pub(crate) async fn run(shard: Rc<Shard>, cleaner: Cleaner) {
 /// Runs a round for each log that is due. Returns whether to scan again without a backoff.
 async fn compact_all(shard: &Rc<Shard>, cleaner: &Cleaner, uncleanable: &mut Uncleanable) -> bool {
     let queue = dirtiest_first(shard, uncleanable).await;
-    let mut continues = !queue.is_empty();
+    let (mut has_run, mut continues) = (false, true);
     for id in queue.into_iter().take_while(|_| !shard.stop.is_requested()) {
         // The log or its configuration may have changed in the queue.
         let Some(due) = find_due(shard, id).await else {
@@ -72,9 +87,16 @@ async fn compact_all(shard: &Rc<Shard>, cleaner: &Cleaner, uncleanable: &mut Unc
         if due.partition.log().is_deleted() {
             continue; // another shard may have its files by now
         }
-        shard.compacting.set(Some(id));
+        let Some(_activity) = shard
+            .partitions
+            .activities
+            .try_begin(id, ReplicaActivity::Compaction)
+        else {
+            continue;
+        };
+        has_run = true;
         let next = compact(shard, cleaner, &due).await;
-        shard.compacting.set(None);
+        shard.meters.borrow_mut().cleaner.last_run = Some(clock::monotonic());
         match next {
             Next::Continue => {}
             // A smaller log may still fit, and free space for this one.
@@ -82,7 +104,7 @@ async fn compact_all(shard: &Rc<Shard>, cleaner: &Cleaner, uncleanable: &mut Unc
             Next::Uncleanable => drop(uncleanable.insert(id, Failed::of(&due.partition))),
         }
     }
-    continues
+    has_run && continues
 }
 
 /// A log that is due for compaction.
@@ -108,6 +130,11 @@ async fn dirtiest_first(shard: &Rc<Shard>, uncleanable: &Uncleanable) -> Vec<Par
         }
     }
     queue.sort_by(|(left, _), (right, _)| right.total_cmp(left));
+    shard.meters.borrow_mut().cleaner = CleanerStatus {
+        dirty_ratio_max: queue.first().map_or(0.0, |(ratio, _)| *ratio),
+        last_run: Some(clock::monotonic()),
+        uncleanable: uncleanable.len(),
+    };
     queue.into_iter().map(|(_, id)| id).collect()
 }
 
@@ -116,7 +143,7 @@ async fn find_due(shard: &Rc<Shard>, id: PartitionId) -> Option<Due> {
     let image = shard.image();
     let topic = image.topic_by_id(id.topic_id)?;
     let config = shard.topic_config(&image, topic);
-    if !config.cleanup_policy.compact || shard.disks.moves.borrow().contains_key(&id) {
+    if !config.cleanup_policy.compact {
         return None;
     }
     runtime::tasks::yield_now().await;
@@ -153,7 +180,6 @@ async fn compact(shard: &Rc<Shard>, cleaner: &Cleaner, due: &Due) -> Next {
     let begun = clock::monotonic();
     let truncations = log.truncations_count();
     let round = Box::pin(round(shard, cleaner, due));
-    let is_expired = |base_offset| base_offset < log.segment_base(log.start_offset());
     match log
         .reporting_corruption(round, CleanError::corrupt_segment)
         .await
@@ -168,12 +194,11 @@ async fn compact(shard: &Rc<Shard>, cleaner: &Cleaner, due: &Due) -> Next {
             );
             Next::Continue
         }
-        // Retention or a deletion changed the log during the round. The next round sees its new state.
+        // The log or its ISR has changed during the round. The next round sees its new state.
         Err(CleanError::Superseded) => Next::Continue,
         Err(_) if log.is_deleted() => Next::Continue,
         // A truncation removes the round's unfinished files, and perhaps its input.
         Err(_) if log.truncations_count() != truncations => Next::Continue,
-        Err(error) if error.corrupt_segment().is_some_and(is_expired) => Next::Continue,
         Err(error) if error.is_shortage() => {
             tracing::warn!(partition = %log.id(), "compaction failed and will be retried: {error}");
             Next::BackOff
@@ -192,7 +217,9 @@ async fn round(shard: &Rc<Shard>, cleaner: &Cleaner, due: &Due) -> Result<Round,
     let log = due.partition.log();
     let now_ms = clock::now_ms();
     let delete_retention_ms = i64::try_from(due.config.delete_retention_ms).unwrap_or(i64::MAX);
-    let settings = shard.current_settings.borrow().cleaner;
+    let mut settings = shard.current_settings.borrow().cleaner;
+    let memory_bytes = usize::try_from(shard.settings.limits.memory_bytes).unwrap_or(usize::MAX);
+    settings.key_bytes_max = settings.key_bytes_max.min(memory_bytes / KEYS_ONE_IN);
     let limits = limits(&settings, &due.config);
     let mut job = log
         .clean_job(&due.cleanable, limits, now_ms, delete_retention_ms)

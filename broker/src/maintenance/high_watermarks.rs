@@ -19,6 +19,7 @@ use storage::log::Log;
 
 use crate::disks::healing;
 use crate::maintenance::tombstones::{self, rules};
+use crate::partition::activities::{ActivityGuard, ReplicaActivity};
 use crate::partition::table::OpenFailure;
 use crate::shard::Shard;
 
@@ -34,7 +35,7 @@ pub(crate) struct HighWatermarks {
     /// The highest sequence that this shard has read or written.
     last_sequence: Cell<u64>,
     /// Replicas that have discarded their logs since the last checkpoint.
-    emptied: RefCell<BTreeSet<PartitionId>>,
+    emptied: RefCell<BTreeMap<PartitionId, ActivityGuard>>,
     /// The highest checkpoints of the logs that are being truncated.
     limits: RefCell<BTreeMap<PartitionId, Committed>>,
     /// Incomplete replicas that an unclean election has chosen, until they are open.
@@ -55,16 +56,19 @@ impl HighWatermarks {
     pub(crate) fn accept_loss(&self, id: PartitionId) {
         self.accepted.borrow_mut().insert(id);
     }
+}
 
-    /// A follower has discarded its whole log. It gets its purge offset as a new replica does.
-    pub(crate) fn mark_emptied(&self, id: PartitionId) {
-        self.emptied.borrow_mut().insert(id);
-    }
-
-    /// Whether a truncation has yet to be checkpointed.
-    pub(crate) fn is_lowering(&self, id: PartitionId) -> bool {
-        self.limits.borrow().contains_key(&id) || self.emptied.borrow().contains(&id)
-    }
+/// A follower has discarded its whole log. It gets its purge offset as a new replica does.
+pub(crate) fn mark_emptied(shard: &Shard, id: PartitionId) {
+    let activity = shard
+        .partitions
+        .activities
+        .begin(id, ReplicaActivity::Truncation);
+    shard
+        .high_watermarks
+        .emptied
+        .borrow_mut()
+        .insert(id, activity);
 }
 
 /// What is on disk of a partition that moves to another shard. The line stays in the file of the former one.
@@ -125,11 +129,19 @@ fn replicated<'a>(
 }
 
 /// Keeps the checkpoint of a log low until it is dropped.
-pub(crate) struct Lowered<'a>(&'a Shard, PartitionId);
+pub(crate) struct Lowered<'a> {
+    shard: &'a Shard,
+    id: PartitionId,
+    _activity: ActivityGuard,
+}
 
 impl Drop for Lowered<'_> {
     fn drop(&mut self) {
-        self.0.high_watermarks.limits.borrow_mut().remove(&self.1);
+        self.shard
+            .high_watermarks
+            .limits
+            .borrow_mut()
+            .remove(&self.id);
     }
 }
 
@@ -138,7 +150,14 @@ impl Drop for Lowered<'_> {
 pub(crate) async fn lower<'a>(shard: &'a Rc<Shard>, log: &Log, offset: i64) -> Lowered<'a> {
     let (id, limit) = (log.id().partition_id(), log.checkpoint_at(offset));
     shard.high_watermarks.limits.borrow_mut().insert(id, limit);
-    let lowered = Lowered(shard, id);
+    let lowered = Lowered {
+        shard,
+        id,
+        _activity: shard
+            .partitions
+            .activities
+            .begin(id, ReplicaActivity::Truncation),
+    };
     // A save must not be cancelled. One serves all callers that have waited for it.
     let (owner, (done, is_done)) = (Rc::clone(shard), async_channel::bounded::<()>(1));
     runtime::tasks::spawn(async move {
@@ -170,7 +189,7 @@ pub(crate) async fn verify(shard: &Rc<Shard>, log: Rc<Log>) -> Result<Rc<Log>, O
     };
     if end_offset == 0 {
         // The line describes a former replica. The inventory shows if a whole log is lost.
-        shard.high_watermarks.mark_emptied(id);
+        mark_emptied(shard, id);
     } else if !is_accepted && !log.store().had_unsynced_journal() {
         let (partition, high_watermark) = (log.id(), checkpoint.high_watermark);
         tracing::warn!(%partition, end_offset, high_watermark, "log ends below its high watermark checkpoint; committed records are missing");
@@ -264,7 +283,7 @@ pub(crate) async fn save(shard: &Shard) {
 }
 
 async fn changed_checkpoints(shard: &Shard) -> Checkpoints {
-    for id in shard.high_watermarks.emptied.take() {
+    for id in shard.high_watermarks.emptied.take().into_keys() {
         if let Some(checkpoint) = saved(shard).get_mut(&id) {
             checkpoint.purge_offset = None;
         }

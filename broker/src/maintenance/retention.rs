@@ -11,15 +11,19 @@ use std::time::Duration;
 use metadata::image::TopicImage;
 use protocol::partition_id::PartitionId;
 use runtime::clock;
-use storage::log::retention::Retention;
+use storage::log::cleanup::retention::Retention;
 use storage::log::{Log, LogId};
 
 use crate::maintenance::wall_clock::{ClockState, WallClock};
 use crate::partition::Partition;
+use crate::partition::activities::ReplicaActivity;
 use crate::shard::Shard;
 
 /// The pause after deleting segments, which leaves the disk to other partitions.
 const PAUSE: Duration = Duration::from_millis(10);
+/// A check that takes longer continues beside the next ones. It may be waiting for a round of compaction, or for the space that
+/// they free.
+const CHECK_WAIT_MAX: Duration = Duration::from_millis(500);
 
 /// Checks retention every `log.retention.check.interval.ms`, until the shard stops.
 pub(crate) async fn run(shard: Rc<Shard>) {
@@ -51,15 +55,24 @@ async fn check_all(shard: &Rc<Shard>, wall_clock: &mut WallClock) {
     // The time is read once, because the clock may also jump during the check.
     let now_ms = clock::now_ms();
     let by_age = is_clock_trusted(shard, wall_clock, now_ms);
-    let image = shard.image();
+    let (image, activities) = (shard.image(), &shard.partitions.activities);
     for topic in image.topics.iter() {
         for id in shard.owned_of(topic) {
             if shard.stop.is_requested() {
                 return;
             }
 
-            if let Some(partition) = open_if_exists(shard, topic, id).await {
-                check(&partition, now_ms, by_age).await;
+            if let Some(partition) = open_if_exists(shard, topic, id).await
+                && !activities.has(id, ReplicaActivity::Retention)
+            {
+                let activity = activities.begin(id, ReplicaActivity::Retention);
+                let mut checking = runtime::tasks::spawn(async move {
+                    activity.until_unblocked().await;
+                    check(&partition, now_ms, by_age).await;
+                });
+                let (Ok(()) | Err(_)) =
+                    runtime::tasks::timeout(CHECK_WAIT_MAX, &mut checking).await;
+                checking.detach();
             }
             runtime::tasks::yield_now().await;
         }
@@ -93,10 +106,11 @@ pub(crate) async fn open_if_exists(
 
 async fn check(partition: &Partition, now_ms: i64, by_age: bool) {
     let log = partition.log();
-    let mut retention = if partition.is_led_here() {
+    // The leader of a full follower may be unable to delete, because its high watermark waits for that follower.
+    let mut retention = if partition.is_led_here() || log.store().lacks_space() {
         log.config().retention
     } else {
-        // A follower deletes only what is below its leader's log start offset.
+        // Any other follower deletes only what is below its leader's log start offset.
         Retention::default()
     };
     retention.ms = retention.ms.filter(|_| by_age);

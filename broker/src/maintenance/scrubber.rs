@@ -11,6 +11,8 @@ use storage::scrub::{ScrubJob, ScrubResult, scrub};
 
 use crate::maintenance::background;
 
+const LOWEST_PRIORITY: libc::c_int = 19;
+
 /// Enough for one window of a segment; idle memory beyond this is released.
 const IDLE_BYTES_MAX: usize = 2 << 20;
 
@@ -36,6 +38,7 @@ impl Scrubber {
     ) -> anyhow::Result<Self> {
         let (scrubber, queue) = Self::channel();
         background::start("scrubber", ring, lock, move |ring| {
+            host::lower_thread_priority(LOWEST_PRIORITY);
             runtime::tasks::block_on(ring, serve(ring, &queue, bytes_per_second));
         })?;
         Ok(scrubber)

@@ -22,6 +22,7 @@ use storage::store::WriteCounts;
 
 use crate::api::describe_share_group_offsets;
 use crate::api::list_offsets::high_watermarks;
+use crate::maintenance::compaction::CleanerStatus;
 use crate::metrics::meters::{CLIENTS_MAX, TopicCounts, truncate_name};
 use crate::metrics::totals::ShardCounters;
 use crate::partition::{Bounds, Partition};
@@ -90,6 +91,8 @@ pub(super) struct ShardSnapshot {
     pub(super) reassignment_bytes_left: f64,
     /// Number of stalled partitions per activity.
     pub(super) stalled: [usize; Activity::ALL.len()],
+    pub(super) cleaner: CleanerStatus,
+    pub(super) since_cleaner_run: Duration,
     pub(super) copy_lag_bytes: u64,
     pub(super) failed_logs: usize,
     pub(super) transactional_ids: usize,
@@ -278,6 +281,9 @@ fn snapshot_counters(shard: &Shard) -> ShardSnapshot {
         replica_lag: meters.replica_lags.values().copied().max().unwrap_or(0),
         dead_letters: shard.shares.dead_letters.counts.borrow().clone(),
         stalled: shard.stalls.counts(),
+        cleaner: meters.cleaner,
+        since_cleaner_run: (meters.cleaner.last_run)
+            .map_or(Duration::ZERO, |time| runtime::clock::monotonic() - time),
         copy_lag_bytes: shard.tiering.lag_bytes(shard),
         failed_logs: shard.partitions.failed(),
         transactional_ids: shard

@@ -14,6 +14,7 @@ use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use security::audit::one_line;
 
+use crate::maintenance::compaction::CleanerStatus;
 use crate::metrics::timing::{RequestInfo, RequestTimes, Timing};
 use crate::net::connection::Connection;
 
@@ -63,6 +64,7 @@ pub(crate) struct Meters {
     /// Number of fetches sent as a follower. `replica_lags` has each replica's lag in records after
     /// its last fetch.
     pub(crate) replica_fetches: u64,
+    pub(crate) cleaner: CleanerStatus,
     pub(crate) replica_lags: HashMap<PartitionId, i64>,
 }
 

@@ -11,8 +11,13 @@ use metadata::image::TopicImage;
 use protocol::partition_id::PartitionId;
 use protocol::records::{Compression, DECOMPRESSED_BYTES_MAX, ProduceRules, TimestampType};
 use storage::log::LogConfig;
-use storage::log::index::ENTRY_BYTES;
-use storage::log::retention::Retention;
+use storage::log::cleanup::retention::Retention;
+use storage::log::indexes::index::ENTRY_BYTES;
+
+/// Whether the brokers keep their own state in the topic. Kafka does not mark the remote log metadata as internal.
+pub(crate) fn is_internal(topic: &TopicImage) -> bool {
+    topic.internal || &*topic.name == REMOTE_LOG_METADATA_TOPIC
+}
 
 /// The settings of the log of one partition of a topic.
 pub(crate) fn log_config(
@@ -117,9 +122,7 @@ pub(crate) fn produce_rules(topic: &TopicConfig, settings: &Settings) -> Produce
 /// Whether a topic accepts compressed batches without decompressing them. The topics whose records the broker reads
 /// itself never do.
 pub(crate) fn trusts_compressed_batches(topic: &TopicImage, config: &TopicConfig) -> bool {
-    config.compressed_batch_validation == CompressedBatchValidation::Header
-        && !topic.internal
-        && &*topic.name != REMOTE_LOG_METADATA_TOPIC
+    config.compressed_batch_validation == CompressedBatchValidation::Header && !is_internal(topic)
 }
 
 /// The codec in which a topic stores its batches; `None` keeps the producer's.

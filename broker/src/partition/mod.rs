@@ -2,7 +2,9 @@
 //!
 //! This is the fourth step of the produce and fetch paths in `broker/README.md`.
 
+pub(crate) mod activities;
 pub(crate) mod config;
+mod conflicts;
 pub(crate) mod followers;
 mod pending;
 mod role;
@@ -19,8 +21,8 @@ use protocol::fetch::EpochEndOffset;
 use protocol::records::ValidBatch;
 use runtime::clock;
 use runtime::watermark::Watermark;
-use storage::log::aborted::AbortedTransaction;
-use storage::log::transactions::Marker;
+use storage::log::indexes::aborted::AbortedTransaction;
+use storage::log::producer_state::transactions::Marker;
 use storage::log::{
     AppendError, Appended, Log, LogSlice, Origin, ReadError, SequenceError, StartOffsetError,
     TimestampOffset,
@@ -141,6 +143,9 @@ impl Partition {
         now_ms: i64,
     ) -> Result<Appended, ErrorCode> {
         self.state().check(Access::Write)?;
+        if !self.log.take_space(records.len()) {
+            ReplicaState::FullLeader.check(Access::Produce)?;
+        }
         let appended = self.log.append(
             Origin::Client {
                 batch: records,

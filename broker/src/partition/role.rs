@@ -86,7 +86,7 @@ impl Partition {
         self.role.is_leader.get()
     }
 
-    /// The state of the replica, regardless of free space: only the shard that admits a produce checks that.
+    /// The state of the replica, regardless of free space: only an append checks that.
     pub(crate) fn state(&self) -> ReplicaState {
         if self.role.has_moved.get() {
             return ReplicaState::Removed;

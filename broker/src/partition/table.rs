@@ -13,6 +13,7 @@ use foldhash::{HashMap, HashSet};
 use protocol::partition_id::PartitionId;
 
 use crate::partition::Partition;
+use crate::partition::activities::Activities;
 
 #[derive(Debug)]
 enum Entry {
@@ -44,6 +45,7 @@ pub(crate) enum Removed {
 pub(crate) struct PartitionTable {
     entries: RefCell<HashMap<PartitionId, Entry>>,
     known_open: RefCell<HashSet<PartitionId>>,
+    pub(crate) activities: Activities,
 }
 
 impl PartitionTable {

@@ -9,8 +9,8 @@ use protocol::error_code::ErrorCode;
 use protocol::records::{BatchBuilder, BatchHeader, BatchOptions, ValidBatch};
 use protocol::types::Uuid;
 use runtime::tasks;
-use storage::log::retention::Retention;
-use storage::log::transactions::{Marker, TransactionEnd};
+use storage::log::cleanup::retention::Retention;
+use storage::log::producer_state::transactions::{Marker, TransactionEnd};
 use storage::log::{Log, LogConfig, LogId, Origin};
 use storage::store::Store;
 

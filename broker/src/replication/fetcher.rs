@@ -23,17 +23,17 @@ use protocol::partition_id::PartitionId;
 use protocol::records::starts_with_message;
 use runtime::clock;
 use runtime::event::Event;
+use storage::log::Log;
 
 use crate::partition::Partition;
-use crate::replication::catch_up::CatchUp;
 use crate::replication::fetch_size::{FetchMemory, FetchSize, Round};
 use crate::replication::out_of_range::OffsetLookup;
 use crate::replication::peers;
 use crate::replication::plan::Plan;
 use crate::replication::progress::Retry;
 use crate::replication::response::{
-    FetchAction, classify, commits_despite_error, has_unverified_end, keeps_only_deleted,
-    truncation_offset,
+    FetchAction, classify, commits_despite_error, has_only_markers, has_unverified_end,
+    keeps_only_deleted, truncation_offset,
 };
 use crate::replication::throttle::{self, Reservation, Traffic};
 use crate::replication::update::{Change, Fetched, Update, is_settled, position};
@@ -58,7 +58,6 @@ pub(super) struct Fetcher {
     shard: Weak<Shard>,
     pub(super) leader: i32,
     pub(super) plan: RefCell<Plan>,
-    pub(super) catch_up: RefCell<CatchUp>,
     followed: RefCell<HashMap<PartitionId, Rc<Partition>>>,
     /// Partitions removed since the last request. If one is added again, the response in flight does not apply to its
     /// current log.
@@ -100,7 +99,6 @@ impl Fetchers {
                 shard: Rc::downgrade(shard),
                 leader,
                 plan: RefCell::default(),
-                catch_up: RefCell::default(),
                 followed: RefCell::default(),
                 forgotten: RefCell::default(),
                 needs_full_fetch: Cell::default(),
@@ -164,7 +162,6 @@ impl Fetcher {
             return;
         }
         self.plan.borrow_mut().remove(id);
-        self.catch_up.borrow_mut().forget(id);
         self.forgotten.borrow_mut().insert(id);
         if let Some(shard) = self.shard.upgrade() {
             shard.stalls.clear(Activity::Replication, id);
@@ -300,7 +297,6 @@ impl Fetcher {
             return None;
         }
         let reservations = self.throttle(shard);
-        self.pause_background_fetches(shard);
         self.plan.borrow().has_fetchable().then_some(reservations)
     }
 
@@ -388,9 +384,7 @@ impl Fetcher {
                 {
                     throttle.record(received, is_in_isr(shard, id));
                 }
-                let is_background = self.count_background_fetch(id, &partition, &data);
-                let is_throttled =
-                    is_background || (may_grow && throttle::may_delay(shard, id, self.leader));
+                let is_throttled = may_grow && throttle::may_delay(shard, id, self.leader);
                 has_throttled |= is_throttled;
                 size.received(id, received, is_throttled, sent_at);
                 let update = self.update_for(shard, connection, (id, partition), data, size);
@@ -436,7 +430,8 @@ impl Fetcher {
                 Ok(Change::Restart(data.log_start_offset))
             }
             FetchAction::Append => {
-                let records = data.records.unwrap_or_default();
+                let mut records = data.records.unwrap_or_default();
+                let lacks_space = discard_without_space(log, &mut records);
                 // With a lower epoch than the leader's own for these offsets, every fetch would diverge.
                 let first_epoch = if starts_with_message(&records) {
                     Box::pin(lookup.epoch_of(&records)).await?
@@ -449,6 +444,7 @@ impl Fetcher {
                         high_watermark: data.high_watermark,
                         log_start_offset: data.log_start_offset,
                         first_epoch,
+                        lacks_space,
                         _grant: size.grant(),
                     })
                 })
@@ -482,6 +478,15 @@ impl Fetcher {
             }
         }
     }
+}
+
+/// Takes the disk space for fetched records, or else discards them. Returns whether it has discarded them.
+fn discard_without_space(log: &Log, records: &mut bytes::Bytes) -> bool {
+    if records.is_empty() || log.take_space(records.len()) || has_only_markers(records) {
+        return false;
+    }
+    records.clear();
+    true
 }
 
 fn denies_leadership(response: &FetchResponse) -> bool {

@@ -67,15 +67,38 @@ pub(crate) fn fetched(
     commit(shard, id, partition);
     let image = shard.image();
     let is_eligible = image.is_active(follower.id) && is_registered(&image, follower);
-    let high_watermark = partition.high_watermark().get();
     let joins = partition.with_followers(|followers, _| {
-        is_eligible && followers.maybe_expand_isr(follower.id, high_watermark)
+        is_eligible
+            && !followers.isr().members.contains(&follower.id)
+            && followers.maybe_expand_isr(
+                follower.id,
+                offset_to_join(shard, id, partition, follower.id),
+            )
     });
     if joins == Some(true) {
         // The other replicas may be ahead of the leader's own disk. Without this the high watermark would pass the new member
         // when that write completes.
         commit(shard, id, partition);
         shard.replication.isr_changes.enqueue(shard, id);
+    }
+}
+
+/// The offset that a follower needs to join the ISR. One on standby may be unable to append, and would leave and join for as
+/// long as the high watermark stands still. So it joins only if it has every record, or if that commits more of them.
+fn offset_to_join(shard: &Shard, id: PartitionId, partition: &Partition, follower: i32) -> i64 {
+    let (image, high_watermark) = (shard.image(), partition.high_watermark().get());
+    let on_standby = image
+        .partition(id)
+        .filter(|assignment| controller::is_on_standby(&image, assignment, follower));
+    let Some((assignment, topic)) = on_standby.zip(image.topic_by_id(id.topic_id)) else {
+        return high_watermark;
+    };
+    let min_isr = shard.topic_config(&image, topic).min_insync_replicas as usize;
+    let end_offset = partition.log().end_offset();
+    if assignment.isr.len() + 1 == min_isr.min(assignment.replicas.len()) {
+        end_offset.min(high_watermark + 1)
+    } else {
+        end_offset
     }
 }
 

@@ -25,6 +25,7 @@ use runtime::{clock, tasks};
 
 use crate::api::fetch::LOG_END_REPLICA_ID;
 use crate::partition::Partition;
+use crate::partition::activities::{ActivityGuard, ReplicaActivity};
 use crate::replication::plan::Position;
 use crate::replication::update::{Change, Fetched, Update, apply_all, position};
 use crate::replication::{apply_assignment, peer_fetch};
@@ -34,7 +35,8 @@ use crate::shard::stalls::{Activity, StallDetail};
 
 /// Each takes a connection and two responses.
 const PARTITIONS_AT_ONCE: usize = 8;
-/// Where unclean elections are allowed, a peer is waited for this long, because brokers that start together are not ready together.
+/// Where unclean elections are allowed, a peer is given up when it has failed for this long, because brokers that start
+/// together are not ready together.
 const UNCLEAN_WAIT: Duration = Duration::from_secs(10);
 /// The peer has nothing that continues this log.
 const FINAL_ERRORS: [ErrorCode; 2] = [
@@ -43,10 +45,12 @@ const FINAL_ERRORS: [ErrorCode; 2] = [
 ];
 
 type PeerError = (i32, anyhow::Error);
+/// When each peer began to fail.
+type FailingSince = BTreeMap<i32, Duration>;
 
 pub(super) struct LostRecords {
     /// The replicas that may lack acknowledged records, each with the peers that were being removed at startup.
-    pending: RefCell<BTreeMap<PartitionId, Vec<i32>>>,
+    pending: RefCell<BTreeMap<PartitionId, (Vec<i32>, ActivityGuard)>>,
     copying: RefCell<BTreeSet<PartitionId>>,
     turns: Budget,
 }
@@ -81,7 +85,18 @@ pub(super) fn find(shard: &Shard) {
         .lost_records
         .pending
         .borrow_mut()
-        .extend(replicated.map(|id| (id, being_removed(shard, id))));
+        .extend(replicated.map(|id| {
+            (
+                id,
+                (
+                    being_removed(shard, id),
+                    shard
+                        .partitions
+                        .activities
+                        .begin(id, ReplicaActivity::Recovery),
+                ),
+            )
+        }));
 }
 
 pub(crate) fn pending_topics(shard: &Shard) -> BTreeSet<Uuid> {
@@ -132,7 +147,9 @@ fn being_removed(shard: &Shard, id: PartitionId) -> Vec<i32> {
 /// broker started. An earlier reassignment was meant to move the records.
 fn is_given_up(shard: &Shard, id: PartitionId, peer: i32) -> bool {
     let pending = shard.replication.lost_records.pending.borrow();
-    let was_being_removed = pending.get(&id).is_some_and(|peers| peers.contains(&peer));
+    let was_being_removed = pending
+        .get(&id)
+        .is_some_and(|(peers, _)| peers.contains(&peer));
     let is_removed = !was_being_removed && being_removed(shard, id).contains(&peer);
     let image = shard.image();
     (is_removed && !image.is_active(peer)) || !image.brokers.contains_key(&peer)
@@ -148,11 +165,10 @@ fn elected(shard: &Shard, id: PartitionId) -> Option<Rc<Partition>> {
 
 async fn run(shard: Rc<Shard>, id: PartitionId) {
     let state = &shard.replication.lost_records;
-    let unclean_from = clock::monotonic() + UNCLEAN_WAIT;
+    let mut failing_since = FailingSince::new();
     while let Some(partition) = elected(&shard, id) {
-        let is_unclean =
-            clock::monotonic() >= unclean_from && shard.allows_unclean_election(id.topic_id);
-        if let Err((peer, error)) = Box::pin(copy(&shard, id, &partition, is_unclean)).await {
+        if let Err((peer, error)) = Box::pin(copy(&shard, id, &partition, &mut failing_since)).await
+        {
             let cause = format!(
                 "this broker has crashed, and leads this partition, which is or was relaxed, once it has copied what the other replicas have \
                  ({error:#}); unclean.leader.election.enable=true on the topic ends the wait and may lose records"
@@ -180,16 +196,20 @@ async fn copy(
     shard: &Rc<Shard>,
     id: PartitionId,
     partition: &Rc<Partition>,
-    is_unclean: bool,
+    failing_since: &mut FailingSince,
 ) -> Result<(), PeerError> {
     let _turn = shard.replication.lost_records.turns.acquire(1).await;
     let (log, mut peers) = (partition.log(), peers_of(shard, id));
     let from = log.end_offset();
     loop {
-        match copy_next(shard, id, partition, &peers).await {
+        match copy_next(shard, id, partition, &peers, failing_since).await {
             Ok(ControlFlow::Continue(())) => {}
             Ok(ControlFlow::Break(())) => break,
             Err((peer, error)) => {
+                let has_timed_out = failing_since
+                    .get(&peer)
+                    .is_some_and(|since| clock::monotonic() >= *since + UNCLEAN_WAIT);
+                let is_unclean = has_timed_out && shard.allows_unclean_election(id.topic_id);
                 let may_skip = is_unclean || is_given_up(shard, id, peer);
                 if !may_skip || elected(shard, id).is_none() {
                     return Err((peer, error));
@@ -211,21 +231,33 @@ async fn copy_next(
     id: PartitionId,
     partition: &Rc<Partition>,
     peers: &[i32],
+    failing_since: &mut FailingSince,
 ) -> Result<ControlFlow<()>, PeerError> {
-    if let Some(peer) = peers.iter().find(|peer| !shard.image().is_active(**peer)) {
+    let fenced = Vec::from_iter(
+        peers
+            .iter()
+            .copied()
+            .filter(|peer| !shard.image().is_active(*peer)),
+    );
+    for peer in &fenced {
+        failing_since.entry(*peer).or_insert_with(clock::monotonic);
+    }
+    if let Some(peer) = fenced.first() {
         return Err((*peer, anyhow!("the broker is fenced")));
     }
     let before = position(partition);
-    let mut latest: Option<(i32, Bytes)> = None;
+    let mut latest: Option<(i32, Bytes, Option<Duration>)> = None;
     for &peer in peers {
+        failing_since.entry(peer).or_insert_with(clock::monotonic);
         let records = fetch(shard, id, partition, peer, before).await;
         let records = records.map_err(|error| (peer, error))?;
-        let is_later = |(_, other): &(i32, Bytes)| first_epoch(&records) > first_epoch(other);
+        let since = failing_since.remove(&peer);
+        let is_later = |(_, other, _): &(i32, Bytes, _)| first_epoch(&records) > first_epoch(other);
         if !records.is_empty() && latest.as_ref().is_none_or(is_later) {
-            latest = Some((peer, records));
+            latest = Some((peer, records, since));
         }
     }
-    let Some((peer, records)) = latest else {
+    let Some((peer, records, since)) = latest else {
         return Ok(ControlFlow::Break(()));
     };
     let update = Update {
@@ -237,11 +269,17 @@ async fn copy_next(
             high_watermark: -1,
             log_start_offset: -1,
             first_epoch: 0,
+            // These records were accepted before, so they may use the reserve.
+            lacks_space: false,
             _grant: None,
         }),
     };
     for (_, outcome) in apply_all(Rc::clone(shard), vec![update]).await {
-        outcome.map_err(|error| (peer, error))?;
+        if let Err(error) = outcome {
+            // The peer's records may be corrupt.
+            failing_since.extend(since.map(|since| (peer, since)));
+            return Err((peer, error));
+        }
     }
     Ok(ControlFlow::Continue(()))
 }

@@ -4,8 +4,6 @@
 //! of its followers (`leader`) and sends ISR changes to the controller (`isr_changes`). A partition with a single replica
 //! bypasses all of this.
 
-mod background_fetches;
-mod catch_up;
 mod fetch_size;
 pub(crate) mod fetcher;
 pub(crate) mod isr_changes;

@@ -100,6 +100,15 @@ impl Peers {
     }
 }
 
+/// Whether a client id has the form that [`connect`] gives it.
+pub(crate) fn is_peer_client_id(client_id: &str) -> bool {
+    let Some(rest) = client_id.strip_prefix("broker-") else {
+        return false;
+    };
+    let is_number = |text: &str| text.parse::<u32>().is_ok();
+    matches!(Vec::from_iter(rest.splitn(3, '-'))[..], [node, "fetcher" | "peer" | "probe", shard] if is_number(node) && is_number(shard))
+}
+
 /// Opens a new connection, and verifies that it has reached that broker. `purpose` becomes part of the client id.
 ///
 /// # Errors

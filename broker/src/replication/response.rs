@@ -2,6 +2,7 @@
 
 use protocol::error_code::ErrorCode;
 use protocol::messages::fetch_response::PartitionData;
+use protocol::records::BatchIter;
 
 use super::plan::Position;
 
@@ -77,6 +78,12 @@ pub(super) fn has_unverified_end(
     own_high_watermark < own.end_offset
         && own.last_epoch < own.leader_epoch
         && keeps_only_deleted(own.end_offset, own.start_offset, leader)
+}
+
+/// Transaction markers may use the disk's reserve, as they do on the leader.
+pub(super) fn has_only_markers(records: &[u8]) -> bool {
+    let mut batches = BatchIter::new(records);
+    batches.all(|(_, header, _)| header.is_control()) && batches.position() == records.len()
 }
 
 /// Whether a leader may have sent its offsets with this error code, because it has failed only to read the records.

@@ -12,7 +12,8 @@ use protocol::records::{
     BatchHeader, BatchIter, ReplicaRules, convert_replicated, starts_with_message,
 };
 use runtime::{clock, tasks};
-use storage::log::{AppendError, Log, Origin, batch_rules, gap};
+use storage::log::reading::batch_rules;
+use storage::log::{AppendError, Log, Origin, gap};
 
 use crate::maintenance::high_watermarks;
 use crate::partition::{Partition, ReplicaState};
@@ -32,6 +33,8 @@ pub(super) struct Fetched {
     pub(super) log_start_offset: i64,
     /// The leader epoch for messages of format v0 and v1, which have none, unless the log has a higher one.
     pub(super) first_epoch: i32,
+    /// The records were dropped for lack of space. The offsets still apply, because the log start offset frees it.
+    pub(super) lacks_space: bool,
     /// The memory of the response that `records` is a part of.
     pub(super) _grant: Option<Rc<Grant>>,
 }
@@ -265,6 +268,10 @@ impl Update {
             Change::Append(fetched) => {
                 self.follow_offsets(fetched).await?;
                 ensure!(
+                    !fetched.lacks_space,
+                    "the disk is below millrace.disk.reserve.bytes; reduce retention, move partitions or enlarge the disk"
+                );
+                ensure!(
                     fetched.records.is_empty() || log.end_offset() != self.before.end_offset,
                     "the leader's records have no valid batch at offset {}",
                     self.before.end_offset
@@ -291,7 +298,7 @@ impl Update {
         let has_moved = position(&self.partition) != self.before;
         let is_truncated = matches!(self.change, Change::Truncate(_) | Change::Restart(_));
         if is_truncated && log.end_offset() <= log.earliest_offset() {
-            shard.high_watermarks.mark_emptied(self.id);
+            high_watermarks::mark_emptied(shard, self.id);
         }
         Ok(Outcome::Applied { has_moved, lag })
     }

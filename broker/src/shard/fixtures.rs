@@ -69,6 +69,7 @@ pub(crate) fn with_shard(body: impl AsyncFnOnce(Rc<Shard>, Rc<Store>)) {
             idle_bytes_max: 1 << 20,
         });
         let options = StoreOptions {
+            account: Default::default(),
             data_dir: settings.data_dir.clone(),
             journal_bytes: 8 << 20,
             tail_bytes_max: 8 << 20,

@@ -9,7 +9,6 @@ pub(crate) mod budget;
 mod caches;
 pub(crate) mod computing;
 pub(crate) mod connection_counts;
-pub(crate) mod disk_space;
 pub(crate) mod fetch_sessions;
 pub(crate) mod fetches;
 #[cfg(test)]
@@ -26,7 +25,7 @@ pub(crate) mod run;
 pub(crate) mod stalls;
 pub(crate) mod topic_configs;
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::rc::Rc;
@@ -67,7 +66,7 @@ use crate::maintenance::tombstones::Tombstones;
 use crate::metrics::meters::Meters;
 use crate::metrics::partition_changes;
 use crate::net::clients::Clients;
-use crate::partition::config::log_config;
+use crate::partition::config::{is_internal, log_config};
 use crate::partition::table::PartitionTable;
 use crate::replication::{self, Replication};
 use crate::shard::append_order::AppendOrder;
@@ -114,8 +113,6 @@ pub(crate) struct Shard {
     pub(crate) replication: Replication,
     pub(crate) high_watermarks: HighWatermarks,
     pub(crate) tombstones: Tombstones,
-    /// The partition for which a round of compaction runs.
-    pub(crate) compacting: Cell<Option<PartitionId>>,
     pub(crate) healing: Healing,
     pub(crate) moves: Moves,
     pub(crate) topic_configs: TopicConfigs,
@@ -179,6 +176,7 @@ impl Shard {
     /// Creates a shard with an empty metadata image.
     pub(crate) fn new(index: usize, settings: Arc<Settings>, parts: Parts) -> Self {
         let shards = parts.mailbox.lanes().shards();
+        let partitions = PartitionTable::default();
         let empty_image = Arc::new(ClusterImage::empty("".into()));
         Self {
             index,
@@ -194,13 +192,12 @@ impl Shard {
             groups: Default::default(),
             transactions: Default::default(),
             shares: Default::default(),
-            partitions: Default::default(),
             replication: Default::default(),
             relaxed_topics: parts.relaxed_topics,
             high_watermarks: Default::default(),
             tombstones: Default::default(),
-            compacting: Cell::default(),
-            healing: Healing::new(&parts.unrecovered),
+            healing: Healing::new(&parts.unrecovered, partitions.activities.clone()),
+            partitions,
             moves: Moves::default(),
             topic_configs: Default::default(),
             computing: Default::default(),
@@ -471,7 +468,7 @@ impl Shard {
                 &config,
                 &settings,
                 id,
-                topic.internal,
+                is_internal(topic),
                 self.relaxed_topics.is_listed(topic.id),
             );
             partition.log().set_config(config);

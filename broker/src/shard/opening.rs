@@ -12,7 +12,7 @@ use storage::log::{Log, LogId, OpenError};
 use crate::disks::healing::{self, Fault};
 use crate::disks::{assignment, locate, moves};
 use crate::maintenance::high_watermarks;
-use crate::partition::config::log_config;
+use crate::partition::config::{is_internal, log_config};
 use crate::partition::table::{OpenFailure, Removed};
 use crate::partition::{Access, Partition, ReplicaState};
 use crate::replication;
@@ -205,7 +205,7 @@ impl Shard {
                 &config,
                 &settings,
                 id.partition_id(),
-                topic.internal,
+                is_internal(topic),
                 self.relaxed_topics.is_listed(topic.id),
             )
         };

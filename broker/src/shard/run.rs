@@ -26,6 +26,7 @@ use runtime::ring::{Notifier, Ring, RingOptions, SyncThread};
 use runtime::tasks::{Elapsed, Scheduler};
 use security::SharedSecurity;
 use security::audit;
+use storage::disk_account::DiskAccount;
 use storage::pacing::DiskPacer;
 use storage::recovery::ListedPartition;
 use storage::store::{Store, StoreOptions};
@@ -97,7 +98,7 @@ pub(crate) struct ShardStart {
     pub(crate) settings: Arc<Settings>,
     pub(crate) ring: RingOptions,
     pub(crate) store: StoreOptions,
-    pub(crate) pacers: Pacers,
+    pub(crate) shared_disks: Vec<SharedDisk>,
     /// Shared by all shards.
     pub(crate) sync_thread: Option<SyncThread>,
     /// The data directory's lock file, which the ring holds.
@@ -106,14 +107,28 @@ pub(crate) struct ShardStart {
     pub(crate) assembly: Receiver<Assembly>,
 }
 
-/// The pacer of each log directory, shared by all shards.
-pub(crate) type Pacers = Vec<Arc<DiskPacer>>;
+/// What all shards share about one log directory.
+#[derive(Clone)]
+pub(crate) struct SharedDisk {
+    pub(crate) pacer: Arc<DiskPacer>,
+    pub(crate) account: Arc<DiskAccount>,
+}
 
 /// With a seed, commits choose their direct writes at random.
-pub(crate) fn pacers(settings: &Settings, dirs: usize, random_seed: Option<u64>) -> Pacers {
+pub(crate) fn shared_disks(
+    settings: &Settings,
+    dirs: usize,
+    random_seed: Option<u64>,
+) -> Vec<SharedDisk> {
     let rate = settings.limits.disk_writes_per_second;
-    let pacer = |_| Arc::new(DiskPacer::new(rate).with_random_direct_writes(random_seed));
-    (0..dirs).map(pacer).collect()
+    let disk = |_| SharedDisk {
+        pacer: Arc::new(DiskPacer::new(rate).with_random_direct_writes(random_seed)),
+        account: Arc::new(DiskAccount::new(
+            settings.limits.disk_reserve_bytes,
+            settings.shards,
+        )),
+    };
+    (0..dirs).map(disk).collect()
 }
 
 /// The body of a shard's thread. Returns at shutdown, with whether all data was flushed.
@@ -146,7 +161,13 @@ fn run_shard(start: ShardStart) -> anyhow::Result<bool> {
     let pool = ExtentPool::new(PoolOptions {
         idle_bytes_max: start.settings.per_shard(start.settings.limits.tail_bytes),
     });
-    let opening = open_stores(&ring, &pool, start.store, assembly.listed, start.pacers);
+    let opening = open_stores(
+        &ring,
+        &pool,
+        start.store,
+        assembly.listed,
+        start.shared_disks,
+    );
     let stores = scheduler.run_until(opening)?;
     let mailbox = Mailbox::new(start.index, Arc::clone(&assembly.lanes), ring.clone());
     let parts = Parts {
@@ -211,13 +232,13 @@ async fn open_stores(
     pool: &ExtentPool,
     mut options: StoreOptions,
     listed: Vec<(Arc<LogDir>, Arc<[ListedPartition]>)>,
-    pacers: Pacers,
+    shared_disks: Vec<SharedDisk>,
 ) -> anyhow::Result<Vec<(Arc<LogDir>, Option<Rc<Store>>)>> {
     options.tail_bytes_max /= listed.len();
     options.late_tail_bytes_max /= listed.len();
     let mut stores = Vec::new();
-    for ((dir, listed), pacer) in listed.into_iter().zip(pacers) {
-        options.pacer = pacer;
+    for ((dir, listed), disk) in listed.into_iter().zip(shared_disks) {
+        (options.pacer, options.account) = (disk.pacer, disk.account);
         let open = |options| Store::open(ring.clone(), pool.clone(), options, listed);
         let is_first = stores.is_empty();
         let store = if is_first {

@@ -250,12 +250,12 @@ pub(crate) fn delivery_rules(shard: &Shard, group: &str) -> DeliveryRules {
 pub(crate) fn image_changed(shard: &Shard, change: &ImageChange) {
     let mut changed = change.configs_changed.iter();
     if change.features_changed || changed.any(|resource| resource.kind == ResourceType::Group) {
-        for (key, partition) in shard.shares.partitions.borrow().iter() {
+        for (key, (partition, _)) in shard.shares.partitions.borrow().iter() {
             partition.set_rules(delivery_rules(shard, &key.group));
         }
     }
     if !change.partitions_changed.is_empty() || !change.topics_deleted.is_empty() {
-        for partition in shard.shares.partitions.borrow().values() {
+        for (partition, _) in shard.shares.partitions.borrow().values() {
             partition.notify_changed();
         }
     }

@@ -26,9 +26,9 @@ use std::rc::Rc;
 use coordinator::share::state::ShareKey;
 use coordinator::share::states::ShareStates;
 use foldhash::HashMap;
-use protocol::partition_id::PartitionId;
 
 use crate::coordinator_runtime::Coordinators;
+use crate::partition::activities::ActivityGuard;
 use crate::replication::peers::IDLE_MAX;
 use crate::shard::budget::Budget;
 use crate::share::dead_letters::DeadLetters;
@@ -37,7 +37,7 @@ use crate::share::partition::SharePartition;
 /// The share partitions and share coordinators of one shard.
 #[derive(Default)]
 pub(crate) struct Shares {
-    partitions: RefCell<HashMap<ShareKey, Rc<SharePartition>>>,
+    partitions: RefCell<HashMap<ShareKey, (Rc<SharePartition>, ActivityGuard)>>,
     coordinators: Coordinators<ShareStates>,
     /// Limits the requests in flight to each remote coordinator; each request uses a connection. A
     /// broker that hangs exhausts only its own budget.
@@ -46,12 +46,6 @@ pub(crate) struct Shares {
 }
 
 impl Shares {
-    /// Whether a share group has state for the partition on this shard.
-    pub(crate) fn consumes(&self, id: PartitionId) -> bool {
-        let partitions = self.partitions.borrow();
-        partitions.keys().any(|key| key.id == id)
-    }
-
     fn requests_to(&self, broker: i32) -> Budget {
         let mut budgets = self.remote_requests.borrow_mut();
         let budget = budgets

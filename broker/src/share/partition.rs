@@ -24,6 +24,7 @@ use protocol::error_code::ErrorCode;
 use runtime::event::Event;
 use runtime::{clock, tasks};
 
+use crate::partition::activities::ReplicaActivity;
 use crate::partition::{Isolation, Partition};
 use crate::shard::Shard;
 use crate::shard::budget::Budget;
@@ -99,17 +100,21 @@ impl SharePartition {
             may_be_stale: Cell::default(),
             changed: Event::default(),
         });
+        let activity = shard
+            .partitions
+            .activities
+            .begin(key.id, ReplicaActivity::Sharing);
         shard
             .shares
             .partitions
             .borrow_mut()
-            .insert(key, Rc::clone(&new));
+            .insert(key, (Rc::clone(&new), activity));
         tasks::spawn(Rc::clone(&new).run(Rc::clone(shard))).detach();
         new
     }
 
     pub(crate) fn find(shard: &Shard, key: &ShareKey) -> Option<Rc<Self>> {
-        let known = shard.shares.partitions.borrow().get(key).cloned()?;
+        let known = Rc::clone(&shard.shares.partitions.borrow().get(key)?.0);
         known.check(shard).ok().map(|()| known)
     }
 
@@ -299,7 +304,7 @@ impl SharePartition {
             self.closed_with.set(Some(error));
             let removed = shard.shares.partitions.borrow_mut().remove(&self.key);
             assert!(
-                removed.is_some_and(|removed| std::ptr::eq(&*removed, self)),
+                removed.is_some_and(|(removed, _)| std::ptr::eq(&*removed, self)),
                 "one share partition serves a key at a time"
             );
             notify_all(self.waiting_fetches.take(), ());

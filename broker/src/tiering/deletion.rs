@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use storage::log::retention::Retention;
+use storage::log::cleanup::retention::Retention;
 use tier::catalog::{Catalog, Link};
 use tier::segment::{Lineage, Segment};
 
@@ -147,7 +147,7 @@ mod tests {
     use std::ops::Range;
 
     use protocol::types::Uuid;
-    use storage::log::leader_epochs::EpochStart;
+    use storage::log::indexes::leader_epochs::EpochStart;
     use tier::segment::{Event, State};
 
     use super::*;

@@ -50,8 +50,6 @@ pub(crate) struct Tiering {
     /// Topics that the cluster metadata reported as deleted. The data of a topic that is merely unknown is never
     /// deleted.
     deleted_topics: RefCell<BTreeSet<Uuid>>,
-    /// Partitions for which a task runs.
-    busy: RefCell<HashSet<PartitionId>>,
     /// The segment id of the last copy attempt. A retry reuses it, so that an unavailable store does not make the
     /// metadata grow.
     attempts: RefCell<HashMap<PartitionId, Uuid>>,
@@ -83,10 +81,6 @@ impl Tiering {
         self.with_lineage(log, |catalog, lineage| {
             catalog.copied_until(log.start_offset(), lineage)
         })
-    }
-
-    pub(crate) fn is_busy(&self, id: PartitionId) -> bool {
-        self.busy.borrow().contains(&id)
     }
 
     pub(crate) fn topic_deleted(&self, id: Uuid) {

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use host::process_metrics::ProcessMetric;
 use protocol::error_code::ErrorCode;
 use protocol::records::{BatchBuilder, BatchHeader, BatchIter, BatchOptions};
-use storage::log::aborted::AbortedTransaction;
+use storage::log::indexes::aborted::AbortedTransaction;
 use storage::log::{Log, TimestampOffset};
 use tier::catalog::Link;
 

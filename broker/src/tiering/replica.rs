@@ -12,6 +12,7 @@ use tier::segment::Segment;
 
 use super::records;
 use crate::partition::Partition;
+use crate::partition::activities::ReplicaActivity;
 use crate::shard::Shard;
 
 /// The offsets that the leader reported for its log.
@@ -34,10 +35,16 @@ pub(crate) async fn restart(
     tier: LeaderOffsets,
 ) -> anyhow::Result<()> {
     let id = partition.log().id().partition_id();
-    let is_idle = shard.tiering.busy.borrow_mut().insert(id);
-    ensure!(is_idle, "local retention is running for the partition");
+    let activity = shard
+        .partitions
+        .activities
+        .try_begin(id, ReplicaActivity::Tiering);
+    ensure!(
+        activity.is_some(),
+        "local retention is running for the partition"
+    );
     let restarted = restart_exclusively(shard, partition, tier).await;
-    shard.tiering.busy.borrow_mut().remove(&id);
+    drop(activity);
     restarted
 }
 

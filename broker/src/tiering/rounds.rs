@@ -7,7 +7,6 @@ use std::rc::Rc;
 
 use anyhow::Result;
 use config::Settings;
-use config::internal_topics::REMOTE_LOG_METADATA_TOPIC;
 use config::tiering::RemoteStorageMode;
 use host::process_metrics::ProcessMetric;
 use protocol::partition_id::PartitionId;
@@ -19,6 +18,8 @@ use super::records::MetadataPartition;
 use super::{is_home_of, records, upkeep};
 use crate::maintenance::retention::open_if_exists;
 use crate::maintenance::wall_clock::{ClockState, WallClock};
+use crate::partition::activities::{ActivityGuard, ReplicaActivity};
+use crate::partition::config::is_internal;
 use crate::shard::Shard;
 use crate::shard::budget::Budget;
 
@@ -87,11 +88,7 @@ async fn round(shard: &Rc<Shard>, permits: &Rc<Budget>, now_ms: i64) -> Result<(
         }
     }
     let mut pieces = shard.long_work.pieces();
-    for topic in image
-        .topics
-        .iter()
-        .filter(|topic| !topic.internal && &*topic.name != REMOTE_LOG_METADATA_TOPIC)
-    {
+    for topic in image.topics.iter().filter(|topic| !is_internal(topic)) {
         for id in shard.owned_of(topic) {
             // The config is cached, so it must not come from an image that has been replaced meanwhile.
             let is_off = shard.topic_config(&shard.image(), topic).tier == RemoteStorageMode::Off;
@@ -160,19 +157,31 @@ async fn start_tasks(
     }
     for id in ids {
         let has_catalog = records::has_catalog(&shard, metadata, id);
-        if has_catalog && shard.tiering.busy.borrow_mut().insert(id) {
+        if has_catalog
+            && let Some(activity) = shard
+                .partitions
+                .activities
+                .try_begin(id, ReplicaActivity::Tiering)
+        {
             tasks::spawn(run_steps(
                 Rc::clone(&shard),
                 Rc::clone(&permits),
                 id,
                 now_ms,
+                activity,
             ))
             .detach();
         }
     }
 }
 
-async fn run_steps(shard: Rc<Shard>, permits: Rc<Budget>, id: PartitionId, now_ms: i64) {
+async fn run_steps(
+    shard: Rc<Shard>,
+    permits: Rc<Budget>,
+    id: PartitionId,
+    now_ms: i64,
+    _activity: ActivityGuard,
+) {
     while !shard.stop.is_requested() {
         let _permit = permits.acquire(1).await;
         match Box::pin(upkeep::step(&shard, id, now_ms)).await {
@@ -185,5 +194,4 @@ async fn run_steps(shard: Rc<Shard>, permits: Rc<Budget>, id: PartitionId, now_m
         }
         break;
     }
-    shard.tiering.busy.borrow_mut().remove(&id);
 }

@@ -13,7 +13,7 @@ use metadata::uuid::random_id;
 use protocol::partition_id::PartitionId;
 use runtime::clock;
 use storage::log::Log;
-use storage::log::producers::Expiry;
+use storage::log::producer_state::producers::Expiry;
 use tier::segment::{Segment, State};
 
 use super::deletion::{self, LogState, StepOutcome, VerifiedCopies};

@@ -12,7 +12,7 @@ use protocol::messages::{
 };
 use protocol::partition_id::PartitionId;
 use runtime::tasks;
-use storage::log::transactions::Marker;
+use storage::log::producer_state::transactions::Marker;
 
 use crate::coordinator_runtime::partition_name;
 use crate::replication::peers;

@@ -12,7 +12,7 @@ use protocol::error_code::ErrorCode;
 use protocol::partition_id::PartitionId;
 use runtime::clock;
 use storage::journal::space::append_bytes;
-use storage::log::transactions::Marker;
+use storage::log::producer_state::transactions::Marker;
 
 use crate::coordinator_runtime;
 use crate::partition::{Access, AppendResult, Partition, PendingAppends, Until};

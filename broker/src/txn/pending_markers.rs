@@ -19,7 +19,7 @@ use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
 use protocol::partition_id::PartitionId;
 use runtime::tasks;
-use storage::log::transactions::{Marker, TransactionEnd};
+use storage::log::producer_state::transactions::{Marker, TransactionEnd};
 
 use crate::coordinator_runtime::partition_name;
 use crate::coordinator_runtime::running::Running;

@@ -6,6 +6,7 @@ import shutil
 
 import pytest
 
+import error_lines
 from harness import (
     BROKER,
     KIB,
@@ -19,6 +20,7 @@ from harness import (
     wait_until,
 )
 from harness.connection import PRODUCE_VERSION
+from tests.outages.small_disks import problems
 
 RELAXED = {"millrace.durability": "relaxed"}
 NOT_LEADER_OR_FOLLOWER = 6
@@ -93,6 +95,28 @@ def test_a_crashed_leader_copies_what_it_has_lost(cluster: Cluster) -> None:
     longer.spawn()
     wait_until(lambda: consume(leader) == VALUES, "all records are served")
     wait_until(lambda: leader.log_lines("copied records that a crash had lost.*from=3 to=9"), "the copy is logged")
+
+
+def test_a_crashed_leader_does_not_wait_for_a_replica_without_files(cluster: Cluster) -> None:
+    cluster.expect_errors(*error_lines.OFFLINE_REPLICA)
+    leader, shorter, longer = crash_last_replica(cluster)
+    assert "waits for the records of the other replicas" in problems(leader)["offline_partitions"]
+    shutil.rmtree(shorter.data / "t-0")
+    shorter.spawn()
+    longer.spawn()
+    wait_until(lambda: consume(leader) == VALUES, "all records are served")
+    cluster.admin.wait_for_isr("t", {2, 3, 4})
+
+
+def test_no_client_quota_applies_to_the_copy(cluster: Cluster) -> None:
+    leader, *followers = crash_last_replica(cluster)
+    entity = [{"entity_type": "client-id", "entity_name": None}]
+    quota = {"entity": entity, "ops": [{"key": "consumer_byte_rate", "value": 1.0}]}
+    cluster.admin.checked_call("AlterClientQuotas", 1, {"entries": [quota]})
+    for node in followers:
+        node.spawn()
+    wait_until(lambda: leader.log_lines("copied records that a crash had lost.* to=9"), "all records are copied")
+    assert not any(node.log_lines("throttled a client") for node in followers)
 
 
 @pytest.mark.parametrize("remedy", ["unclean-election", "reassignment"])

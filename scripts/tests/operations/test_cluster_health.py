@@ -2,6 +2,7 @@
 
 import json
 import os
+import resource
 import select
 import shutil
 import socket
@@ -30,6 +31,8 @@ from harness import (
     wait_until,
 )
 from harness.admin import TRANSACTION
+from harness.commands import millrace
+from tests.replication.clusters import SURVIVES_FILE_LIMIT
 
 HEALTHY, UNHEALTHY = 0, 3
 STORAGE_ERROR = 56
@@ -38,6 +41,7 @@ OFFSETS, TRANSACTIONS = "__consumer_offsets", "__transaction_state"
 TRANSACTIONS_FACTOR = "transaction.state.log.replication.factor"
 DISK_LIMIT = "millrace.auto.balance.disk.limit.percent"
 THROTTLE = "millrace.auto.balance.throttle.bytes.per.second"
+BALANCING = {"millrace.auto.balance.enable": True, "millrace.auto.balance.delay.ms": 0}
 RESERVE = 64 * MIB
 # Twice the interval of the controller's checks.
 CHECKS_SECONDS = 4
@@ -110,6 +114,30 @@ def test_a_disk_is_a_warning_before_it_rejects_writes_and_critical_then(cluster:
     wait_until(lambda: produce() == 0, "writes are accepted")
 
 
+def test_a_partition_that_its_leader_cannot_serve_is_critical(cluster: Cluster) -> None:
+    node = cluster.add()
+    node.prefix = SURVIVES_FILE_LIMIT
+    cluster.start()
+    node.expect_errors(*error_lines.FAILED_DISK)
+    for topic in ("lost", "events"):
+        cluster.admin.create_topic(topic)
+        cluster.fill(topic, KIB)
+    node.stop()
+    shutil.rmtree(node.data / "lost-0")
+    node.start()
+    [message] = wait_for_problems(node, ("offline_partitions", "critical"))
+    assert "lost-0: their files are missing" in message
+    cluster.admin.delete_topic("lost")
+    wait_for_problems(node)
+    with node.connect() as connection:
+        before = resource.prlimit(node.pid, resource.RLIMIT_FSIZE, (0, resource.RLIM_INFINITY))
+        assert connection.produce("events", 0, record_batch([b"value"]))["error_code"] == STORAGE_ERROR
+        resource.prlimit(node.pid, resource.RLIMIT_FSIZE, before)
+    wait_until(lambda: "events-0: their log directory has failed" in run_status(node).stdout, "the failure is reported")
+    assert run_status(node).returncode == UNHEALTHY
+    node.kill()
+
+
 def test_an_advertised_address_that_does_not_respond_is_named(cluster: Cluster) -> None:
     first, second = cluster.add(), cluster.add(BROKER)
     cluster.start()
@@ -172,7 +200,9 @@ def replica_counts(cluster: Cluster, topic: str) -> set[int]:
 
 
 def start_standalone(cluster: Cluster, configured: dict[str, int]) -> Node:
-    node = add_broker(cluster, {DISK_LIMIT: 100} | configured)  # the disk of this machine may be nearly full
+    node = add_broker(
+        cluster, BALANCING | {DISK_LIMIT: 100} | configured
+    )  # the disk of this machine may be nearly full
     cluster.admin.coordinator("group")
     cluster.admin.coordinator("producer", TRANSACTION)
     assert replica_counts(cluster, OFFSETS) == replica_counts(cluster, TRANSACTIONS) == {1}
@@ -197,6 +227,16 @@ def test_a_lowered_factor_is_raised_and_a_configured_one_stays(cluster: Cluster,
     assert replica_counts(cluster, TRANSACTIONS) == {1}
 
 
+def test_without_automatic_balancing_the_status_names_the_command_that_adds_replicas(cluster: Cluster) -> None:
+    first = start_standalone(cluster, {"millrace.auto.balance.enable": False, TRANSACTIONS_FACTOR: 1})
+    add_broker(cluster, {})
+    add_broker(cluster, {})
+    time.sleep(CHECKS_SECONDS)
+    [message] = wait_for_problems(first, ("internal_topic_replicas", "warning"))
+    millrace(*message.split("`")[1].split()[1:], "--disk-limit", 100, "-b", first.address)
+    wait_for_problems(first)
+
+
 def test_a_small_topic_is_raised_on_disks_above_the_limit(cluster: Cluster) -> None:
     start_standalone(cluster, {DISK_LIMIT: 1})
     add_broker(cluster, {})
@@ -214,10 +254,11 @@ def test_a_raise_keeps_the_disk_limit_and_the_throttle_across_a_restart(cluster:
         wait_until(lambda: not error_codes(cluster.admin.call("OffsetCommit", 8, commit)), "the offsets are committed")
     add_broker(cluster, configured)
     add_broker(cluster, configured)
-    wait_until(lambda: first.log_lines(f"raise {DISK_LIMIT}"), "the disk limit is logged")
+    wait_until(lambda: first.log_lines(f"are below {DISK_LIMIT}"), "the disk limit is logged")
     wait_for_problems(first, ("internal_topic_replicas", "warning"))
 
     cluster.admin.alter_brokers({DISK_LIMIT: 100})
+    add_broker(cluster, configured)
     wait_until(lambda: rows(first, "move"), "the raise starts")
     time.sleep(CHECKS_SECONDS)
     assert rows(first, "move")
@@ -238,4 +279,4 @@ def test_an_excluded_topic_keeps_its_replicas(cluster: Cluster) -> None:
     time.sleep(CHECKS_SECONDS)
     assert replica_counts(cluster, TRANSACTIONS) == {1}
     [message] = wait_for_problems(first, ("internal_topic_replicas", "warning"))
-    assert "millrace.auto.balance.exclude.topics" in message
+    assert f"replication-factor 3 {TRANSACTIONS}" in message

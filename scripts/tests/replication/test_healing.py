@@ -322,14 +322,15 @@ def test_a_broker_whose_only_disk_failed_keeps_its_replica_after_a_restart(clust
     stop_and_compare(brokers, "t-0")
 
 
-def test_a_broker_with_a_full_disk_hands_over_leadership_and_stays_in_the_isr(cluster):
+def test_a_broker_with_a_full_disk_hands_over_leadership_and_leaves_the_isr_at_the_next_write(cluster):
     cluster.expect_errors(*error_lines.FULL_DISK)
     spawn_controller(cluster)
     full, other = start(add_broker(cluster, 1, {"millrace.disk.reserve.bytes": 1 << 60}), add_broker(cluster, 2))
-    cluster.admin.create_topic("t", assignment=[[1, 2]], configs=MIN_ISR_2)
+    cluster.admin.create_topic("t", assignment=[[1, 2]])
     Admin([other]).wait_for_isr("t", {1, 2}, leader=2)
     kcat.produce(other, "t", SMALL)
-    stop_and_compare([full, other], "t-0")
+    Admin([other]).wait_for_isr("t", {2})
+    wait_until(lambda: full.log_lines("stalled: the disk is below"), "the follower logs the cause")
 
 
 def test_a_replica_that_moved_while_its_broker_was_down_is_set_aside(cluster):

@@ -18,9 +18,10 @@ use super::plan::{Candidate, OutputSegment};
 use super::remains::{Parts, Remains};
 use super::retain::{LastWritten, Left, RetainRules};
 use crate::budget::{Budget, SharedRate};
-use crate::log::aborted::{AbortedTransaction, Digest};
-use crate::log::scan::{ScanError, SegmentScan};
-use crate::log::transactions::TransactionEnd;
+use crate::log::indexes::aborted::{AbortedTransaction, Digest};
+use crate::log::producer_state::transactions::TransactionEnd;
+use crate::log::reading::batch_rules::OffsetOrder;
+use crate::log::reading::scan::{ScanError, SegmentScan};
 use crate::log::{ReadError, directory, is_full};
 use crate::pacing::DiskPacer;
 use runtime::extent::ExtentPool;
@@ -211,10 +212,9 @@ struct Cleaner<'a> {
 impl Cleaner<'_> {
     async fn scan(&self, segment: &Candidate) -> Result<SegmentScan, ScanError> {
         let path = directory::segment_path(&self.job.dir.path, segment.base_offset);
-        let base_offset = segment.base_offset;
-        let bytes = segment.bytes;
-        let scan = SegmentScan::open(self.ring, self.pool, &path, base_offset, bytes).await?;
-        Ok(scan.with_offsets(segment.end_offset, self.job.gaps_below))
+        let order =
+            OffsetOrder::of_segment(segment.base_offset..segment.end_offset, self.job.gaps_below);
+        SegmentScan::open(self.ring, self.pool, &path, order, segment.bytes).await
     }
 
     /// Maps each key of the dirty range to its last offset, until the map is full, and finds the

@@ -8,8 +8,8 @@
 use foldhash::{HashMap, HashSet};
 use protocol::records::BatchHeader;
 
-use crate::log::aborted::AbortedTransaction;
-use crate::log::transactions::TransactionEnd;
+use crate::log::indexes::aborted::AbortedTransaction;
+use crate::log::producer_state::transactions::TransactionEnd;
 
 /// The transaction state of one cleaner pass.
 #[derive(Debug, Default)]

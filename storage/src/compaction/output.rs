@@ -3,13 +3,15 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use protocol::records::BatchHeader;
 use protocol::types::Uuid;
 
-use crate::log::aborted::{AbortedIndex, AbortedTransaction, Digest};
+use crate::disk_account::DiskAccount;
 use crate::log::directory;
-use crate::log::index::{BatchLocation, Index};
+use crate::log::indexes::aborted::{AbortedIndex, AbortedTransaction, Digest};
+use crate::log::indexes::index::{BatchLocation, Index};
 use crate::log::partition_dir::topic_of;
 use crate::store::{DirectoryGuard, DirectoryLocks};
 use crate::units::{page_ceil, to_usize};
@@ -27,6 +29,8 @@ pub(crate) struct OutputDir {
     pub(crate) path: PathBuf,
     pub(crate) topic_id: Uuid,
     pub(crate) locks: DirectoryLocks,
+    /// `None` for a log that may use the whole reserve.
+    pub(crate) account: Option<Arc<DiskAccount>>,
 }
 
 impl OutputDir {
@@ -37,6 +41,15 @@ impl OutputDir {
             return Err(io::ErrorKind::NotFound.into());
         }
         Ok(locked)
+    }
+
+    fn check_space(&self, ring: &Ring) -> io::Result<()> {
+        match self.account.as_ref().zip(ring.free_bytes(&self.path)) {
+            Some((account, free_bytes)) if !account.allows_compaction(free_bytes) => {
+                Err(io::ErrorKind::StorageFull.into())
+            }
+            Some(_) | None => Ok(()),
+        }
     }
 
     async fn create_file(&self, ring: &Ring, path: &Path, direct: bool) -> io::Result<File> {
@@ -122,6 +135,7 @@ impl Output {
         };
         self.index.note(location, self.index_interval_bytes);
         if self.pending.len() >= WRITE_BYTES {
+            self.dir.check_space(&self.ring)?;
             let whole = self.pending.len() / PAGE_BYTES * PAGE_BYTES;
             self.write(whole).await?;
         }

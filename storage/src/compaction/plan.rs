@@ -4,7 +4,7 @@
 //! `max.compaction.lag.ms`.
 
 use super::clean::CleanLimits;
-use crate::log::index::ENTRY_BYTES;
+use crate::log::indexes::index::ENTRY_BYTES;
 
 /// The properties of a sealed segment that the plan needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

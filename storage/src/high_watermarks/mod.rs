@@ -12,7 +12,7 @@ use std::io;
 use protocol::partition_id::PartitionId;
 
 pub use self::format::{Checkpoint, Committed};
-use crate::log::disk::write_file_over;
+use crate::log::writing::disk::write_file_over;
 use crate::store::Store;
 
 const PREFIX: &str = "high-watermarks.";

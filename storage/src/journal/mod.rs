@@ -26,6 +26,7 @@ use self::prewrite::Prewriter;
 pub(crate) use self::prewrite::WRITE_BYTES_MAX as PREWRITE_BYTES_MAX;
 use self::space::{GROWTH_MAX, JournalSpace};
 use self::staging::Staging;
+use crate::disk_account::Reservation;
 use crate::units::to_usize;
 use runtime::extent::{ExtentPool, ExtentSlice};
 use runtime::ring::{File, FileOptions, Ring, WriteSync};
@@ -251,12 +252,18 @@ impl Journal {
     ///
     /// # Errors
     /// There is not enough space. The journal is unchanged.
-    pub(crate) async fn grow_for(&self, logs: usize, most: u64) -> io::Result<()> {
+    pub(crate) async fn grow_for(
+        &self,
+        logs: usize,
+        most: u64,
+        reserve: impl FnOnce(u64) -> Option<Reservation>,
+    ) -> io::Result<()> {
         let before = self.space.borrow().lap_bytes();
         let wanted = self.space.borrow().wanted_lap_bytes(logs, 2 * most);
         let Some(wanted) = wanted else {
             return Ok(());
         };
+        let _reservation = reserve(wanted - before).ok_or(io::ErrorKind::StorageFull)?;
         let end = SUPERBLOCKS_BYTES + before;
         if let Err(error) = self.extend_file(end, wanted - before).await {
             self.ring.truncate(&self.file, end).await?; // undo a partial allocation

@@ -2,7 +2,7 @@
 
 use protocol::records::{DECOMPRESSED_BYTES_MAX, TimestampType};
 
-use crate::log::retention::Retention;
+use crate::log::cleanup::retention::Retention;
 
 /// See Kafka's topic and broker configuration of the same names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -89,7 +89,7 @@ pub(crate) fn is_own_file(name: &str) -> bool {
         ASIDE_EPOCH_FILE,
         "aside-epoch.tmp",
         "incomplete-replica.tmp",
-        super::incomplete::FILE,
+        crate::log::repair::incomplete::FILE,
     ];
     let extensions = [
         "log",

@@ -4,77 +4,25 @@
 //! Produce walk: [`Log::append`] -> `writer` -> (at the end of the turn) `commit` and the journal.
 //! Fetch walk: [`Log::read`] -> `tail`, or `reader` for what is no longer in memory.
 
-pub mod aborted;
-mod append;
-pub mod batch_rules;
-mod bisection;
-mod checkpoint;
-mod cleanable;
-mod commit;
+pub mod cleanup;
 mod config;
-mod copy_rules;
-mod corrupt_segments;
-mod corruption;
-mod delete;
-pub mod derived;
 pub(crate) mod directory;
 mod directory_access;
-pub(crate) mod disk;
-mod expire;
 pub mod gap;
-mod handover;
 mod high_watermark;
-mod hole;
 mod id;
-mod idle_producers;
-pub mod incomplete;
-pub mod index;
-mod index_files;
+pub mod indexes;
 mod invariants;
-mod last_batch;
-mod latest_timestamps;
-pub mod leader_epochs;
-mod moving;
-mod open;
-mod open_error;
-mod page_cache;
+pub mod opening;
 pub(crate) mod partition_dir;
 pub mod partition_offsets;
-mod preallocation;
-pub mod producer;
-pub mod producers;
-mod range_check;
-mod read_committed;
-mod read_range;
-mod reader;
-mod rebuild;
-mod relaxed;
+pub mod producer_state;
+pub mod reading;
+pub mod repair;
 mod replaceable;
-pub mod retention;
-pub mod roll;
-pub(crate) mod scan;
-mod seal;
 mod segment;
-mod segment_copy;
-pub(crate) mod segment_end;
-mod segment_files;
-mod settle;
-mod shared_file;
-mod slice;
-pub mod snapshot;
-mod start_offset;
 mod state;
-mod swap;
-mod tail;
-pub mod tail_scan;
-mod tiered;
-mod timestamps;
-pub mod transactions;
-mod truncate;
-mod truncation_check;
-pub mod watchers;
-pub(crate) mod window;
-mod writer;
+pub mod writing;
 
 use std::cell::{Cell, RefCell};
 use std::fmt;
@@ -84,40 +32,41 @@ use std::rc::{Rc, Weak};
 use async_lock::Semaphore;
 use thiserror::Error;
 
-pub use self::append::{AppendError, Appended, Origin};
-pub(crate) use self::commit::FLUSH_BYTES_MIN;
+pub use self::cleanup::expire::RetentionError;
+pub use self::cleanup::start_offset::StartOffsetError;
+pub use self::cleanup::tiered::{Copyable, TierEnd};
+pub use self::cleanup::truncate::TruncateError;
 pub use self::config::LogConfig;
-pub(crate) use self::disk::SegmentWriter;
-pub use self::disk::is_full;
-pub use self::expire::RetentionError;
-pub use self::handover::ClosedLog;
-pub use self::hole::Hole;
 pub use self::id::LogId;
-pub use self::moving::Move;
-pub use self::open_error::OpenError;
+pub use self::opening::handover::ClosedLog;
+pub use self::opening::moving::Move;
+pub use self::opening::open_error::OpenError;
 pub use self::partition_dir::DirectoryTopic;
 pub(crate) use self::partition_dir::{Covered, adopt_dir, covered};
-pub use self::producers::SequenceError;
-pub use self::read_committed::ProducerState;
-pub use self::reader::OnDisk;
-pub use self::segment_copy::{CopyError, SegmentCopy};
-pub(crate) use self::shared_file::SharedFiles;
-pub use self::slice::{LogPart, LogSlice, PIECE_BYTES, Piece, SegmentRange};
-pub use self::start_offset::StartOffsetError;
+pub use self::producer_state::producers::SequenceError;
+pub use self::reading::read_committed::ProducerState;
+pub use self::reading::reader::OnDisk;
+pub(crate) use self::reading::shared_file::SharedFiles;
+pub use self::reading::slice::{LogPart, LogSlice, PIECE_BYTES, Piece, SegmentRange};
+pub use self::reading::timestamps::TimestampOffset;
+pub use self::repair::hole::Hole;
+pub use self::repair::segment_copy::{CopyError, SegmentCopy};
 pub(crate) use self::state::QueuedFor;
-pub use self::tiered::{Copyable, TierEnd};
-pub use self::timestamps::TimestampOffset;
-pub use self::truncate::TruncateError;
+pub use self::writing::append::{AppendError, Appended, Origin};
+pub(crate) use self::writing::commit::FLUSH_BYTES_MIN;
+pub(crate) use self::writing::disk::SegmentWriter;
+pub use self::writing::disk::is_full;
 
-use self::checkpoint::Capture;
 use self::directory_access::PartitionDir;
-use self::latest_timestamps::LatestTimestamps;
-use self::read_range::ReadRequest;
+use self::reading::latest_timestamps::LatestTimestamps;
+use self::reading::read_range::ReadRequest;
+use self::reading::reader;
+use self::reading::shared_file::SharedFile;
+use self::reading::watchers::Watchers;
 use self::replaceable::Replaceable;
 use self::segment::{Segment, Stage};
-use self::shared_file::SharedFile;
 use self::state::State;
-use self::watchers::Watchers;
+use self::writing::checkpoint::Capture;
 use crate::store::Store;
 use runtime::event::Event;
 use runtime::watermark::Watermark;
@@ -183,7 +132,7 @@ pub struct Log {
     /// A task is waiting for the log to become idle, to complete the last batch in its file.
     completing: Cell<bool>,
     deleted: Cell<bool>,
-    corrupt_segments: RefCell<corrupt_segments::CorruptSegments>,
+    corrupt_segments: RefCell<repair::corrupt_segments::CorruptSegments>,
 }
 
 impl fmt::Debug for Log {

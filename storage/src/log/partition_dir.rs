@@ -5,14 +5,15 @@ use std::path::{Path, PathBuf};
 
 use protocol::types::Uuid;
 
-use crate::log::derived::DerivedFiles;
+use crate::log::cleanup::swap;
 use crate::log::directory::{DAMAGED_FILE, SWAP_SUFFIX};
-use crate::log::disk::write_file;
-use crate::log::leader_epochs::LeaderEpochs;
+use crate::log::indexes::derived::DerivedFiles;
+use crate::log::indexes::leader_epochs::LeaderEpochs;
 use crate::log::partition_offsets::PartitionOffsets;
-use crate::log::producers::Producers;
-use crate::log::snapshot::{self, RecoveryPoint};
-use crate::log::{OpenError, directory, swap};
+use crate::log::producer_state::producers::Producers;
+use crate::log::producer_state::snapshot::{self, RecoveryPoint};
+use crate::log::writing::disk::write_file;
+use crate::log::{OpenError, directory};
 use runtime::extent::ExtentPool;
 use runtime::ring::{DirEntry, Ring};
 

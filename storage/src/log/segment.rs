@@ -6,14 +6,14 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::rc::Rc;
 
-use crate::log::aborted::{self, AbortedIndex};
-use crate::log::checkpoint::IndexPart;
-use crate::log::corruption::CorruptRange;
-use crate::log::disk::SegmentWriter;
-use crate::log::index::{ENTRY_BYTES, Index};
-use crate::log::segment_files::SegmentFiles;
-use crate::log::shared_file::Written;
-use crate::log::tail::Tail;
+use crate::log::indexes::aborted::{self, AbortedIndex};
+use crate::log::indexes::index::{ENTRY_BYTES, Index};
+use crate::log::reading::segment_files::SegmentFiles;
+use crate::log::reading::shared_file::Written;
+use crate::log::repair::corruption::CorruptRange;
+use crate::log::writing::checkpoint::IndexPart;
+use crate::log::writing::disk::SegmentWriter;
+use crate::log::writing::tail::Tail;
 use crate::units::page_floor;
 use runtime::extent::{ExtentPool, ExtentSlice, PAGE_BYTES};
 
@@ -82,6 +82,17 @@ pub(crate) struct PageWrite {
 }
 
 impl Segment {
+    /// The appended bytes for which the file has no space yet.
+    pub(crate) fn unallocated_bytes(&self) -> u64 {
+        let (Stage::Open(writer) | Stage::Closing { writer, .. }) = &self.stage else {
+            return 0;
+        };
+        let preallocated = writer
+            .as_ref()
+            .map_or(0, |writer| writer.preallocated_bytes());
+        self.appended.saturating_sub(self.flushed.max(preallocated))
+    }
+
     pub(crate) fn new(base_offset: i64, created_ms: i64) -> Self {
         Self {
             base_offset,

@@ -5,13 +5,13 @@ use std::collections::VecDeque;
 
 use protocol::records::BatchHeader;
 
-use crate::log::derived::{AbortedFile, DerivedFiles};
-use crate::log::leader_epochs::LeaderEpochs;
-use crate::log::producers::Producers;
+use crate::log::indexes::derived::{AbortedFile, DerivedFiles};
+use crate::log::indexes::leader_epochs::LeaderEpochs;
+use crate::log::producer_state::producers::Producers;
+use crate::log::producer_state::snapshot::{self, RecoveryPoint};
+use crate::log::producer_state::transactions::{TransactionEnd, Unsettled};
+use crate::log::reading::segment_files::SegmentFiles;
 use crate::log::segment::{Segment, Stage};
-use crate::log::segment_files::SegmentFiles;
-use crate::log::snapshot::{self, RecoveryPoint};
-use crate::log::transactions::{TransactionEnd, Unsettled};
 
 /// `tier_start <= start_offset <= end_offset`, and `committed_offset <= gathered_offset <= end_offset`.
 #[derive(Debug)]

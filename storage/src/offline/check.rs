@@ -14,18 +14,18 @@ use super::partition_files::PartitionFiles;
 use super::segment_bytes::SegmentBytes;
 use super::segment_walk::{Piece, SegmentWalk};
 use crate::log::Hole;
-use crate::log::aborted::{AbortedIndex, Digest};
-use crate::log::batch_rules::{EpochCheck, Misplaced};
-use crate::log::derived::DerivedFiles;
 use crate::log::directory::{self, DAMAGED_FILE};
-use crate::log::incomplete;
-use crate::log::index::Index;
-use crate::log::leader_epochs::{EpochFileError, LeaderEpochs};
+use crate::log::indexes::aborted::{AbortedIndex, Digest};
+use crate::log::indexes::derived::DerivedFiles;
+use crate::log::indexes::index::Index;
+use crate::log::indexes::leader_epochs::{EpochFileError, LeaderEpochs};
 use crate::log::partition_dir::{DirectoryTopic, Snapshots};
 use crate::log::partition_offsets::PartitionOffsets;
-use crate::log::segment_end::{self, Loss};
-use crate::log::snapshot::{self, RecoveryPoint};
-use crate::log::transactions::TransactionEnd;
+use crate::log::producer_state::snapshot::{self, RecoveryPoint};
+use crate::log::producer_state::transactions::TransactionEnd;
+use crate::log::reading::batch_rules::{EpochCheck, Misplaced};
+use crate::log::repair::incomplete;
+use crate::log::repair::segment_end::{self, Loss};
 
 /// What was found in one partition.
 #[derive(Debug)]
@@ -490,7 +490,7 @@ impl<'a> Segments<'a> {
         let listed = AbortedIndex::decode(&stored);
         let whole = stored
             .len()
-            .is_multiple_of(crate::log::aborted::ENTRY_BYTES);
+            .is_multiple_of(crate::log::indexes::aborted::ENTRY_BYTES);
         let missing = self.aborted.missing_in(listed.as_ref());
         if !self.is_sealed(base) {
             return false;

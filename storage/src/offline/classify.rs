@@ -8,9 +8,9 @@ use protocol::records::BatchHeader;
 
 use super::finding::Effect;
 use crate::log::Hole;
-use crate::log::aborted::AbortedIndex;
-use crate::log::index::IndexEntry;
-use crate::log::transactions::TransactionEnd;
+use crate::log::indexes::aborted::AbortedIndex;
+use crate::log::indexes::index::IndexEntry;
+use crate::log::producer_state::transactions::TransactionEnd;
 
 /// What the rest of the log says about a segment.
 #[derive(Debug, Clone, Copy)]
@@ -150,7 +150,7 @@ impl AbortedCheck {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log::tail_scan::EndReason;
+    use crate::log::opening::tail_scan::EndReason;
 
     fn hole(first_offset: i64, next_offset: Option<i64>) -> Hole {
         Hole {

@@ -6,7 +6,7 @@ use std::io::{self, Write as _};
 use std::path::Path;
 
 use crate::durable_file::sync_directory;
-use crate::log::incomplete;
+use crate::log::repair::incomplete;
 
 /// With this file in its log directory a broker tells the controller that it has every record that it acknowledged.
 const CLEAN_SHUTDOWN_FILE: &str = "clean-shutdown";

@@ -16,7 +16,7 @@ use crate::journal::format::{
     self, COMMIT_HEADER_BYTES, CommitHeader, EntryHeader, FormatError, PAGE_BYTES,
     SUPERBLOCKS_BYTES, Superblock,
 };
-use crate::log::tail_scan::DurableEnd;
+use crate::log::opening::tail_scan::DurableEnd;
 use crate::recovery;
 use crate::units::to_usize;
 

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use protocol::types::Uuid;
 
 use crate::log::directory::{self, DAMAGED_FILE, REPAIRED_SUFFIX};
-use crate::log::leader_epochs::{EpochFileError, LeaderEpochs};
+use crate::log::indexes::leader_epochs::{EpochFileError, LeaderEpochs};
 use crate::log::partition_dir::{DirectoryTopic, is_of_log};
 use crate::log::partition_offsets::{OffsetsFileError, PartitionOffsets};
 

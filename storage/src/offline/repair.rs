@@ -25,13 +25,13 @@ use super::rewrite::{final_path, write_index, write_segment, write_small};
 use super::segment_bytes::SegmentBytes;
 use super::segment_walk::SegmentWalk;
 use crate::durable_file::{self, sync_directory};
-use crate::log::aborted;
 use crate::log::directory::{self, DAMAGED_FILE};
-use crate::log::leader_epochs::LeaderEpochs;
+use crate::log::indexes::aborted;
+use crate::log::indexes::leader_epochs::LeaderEpochs;
 use crate::log::partition_dir::DirectoryTopic;
 use crate::log::partition_offsets::PartitionOffsets;
-use crate::log::producers::Producers;
-use crate::log::snapshot::{self, RecoveryPoint};
+use crate::log::producer_state::producers::Producers;
+use crate::log::producer_state::snapshot::{self, RecoveryPoint};
 
 /// Where replaced files are kept, in the data directory.
 pub(super) const KEPT_DIR: &str = "repaired";
@@ -116,7 +116,7 @@ pub struct RepairPlan {
     pub steps: Vec<RepairStep>,
     /// Offsets of records that are lost, whether it is carried out or not.
     pub lost: Vec<Range<i64>>,
-    /// The repaired log may have less than the replica had, so it gets the marker of [`crate::log::incomplete`].
+    /// The repaired log may have less than the replica had, so it gets the marker of [`crate::log::repair::incomplete`].
     pub leaves_incomplete: bool,
 }
 

@@ -10,7 +10,7 @@ use protocol::records::patch_base_offset;
 
 use super::segment_walk::{Piece, SegmentWalk};
 use crate::log::directory::{self, REPAIRED_SUFFIX};
-use crate::log::index::{BatchLocation, Index};
+use crate::log::indexes::index::{BatchLocation, Index};
 use crate::recovery::INDEX_INTERVAL_BYTES;
 
 /// The temporary name of a repaired file.

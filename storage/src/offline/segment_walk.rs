@@ -12,7 +12,7 @@ use protocol::records::{BATCH_HEADER_BYTES, BatchHeader, MAGIC, MAGIC_POSITION, 
 
 use super::segment_bytes::SegmentBytes;
 use crate::log::Hole;
-use crate::log::tail_scan::{EndReason, Found, TailScan};
+use crate::log::opening::tail_scan::{EndReason, Found, TailScan};
 use crate::units::to_usize;
 
 const WINDOW_BYTES: usize = 1024 * 1024;
@@ -220,7 +220,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::log::tail_scan::tests::batch;
+    use crate::log::opening::tail_scan::tests::batch;
 
     fn walk(log: &[u8]) -> (Vec<i64>, Vec<Hole>) {
         let file = tempfile::NamedTempFile::new().unwrap();

@@ -83,8 +83,6 @@ pub struct DiskPacer {
     background_rate: SharedRate,
     background: Timeline,
     background_bytes: AtomicU64,
-    /// The records of relaxed logs that are only in memory, approximately.
-    pub(crate) deferred_bytes: AtomicU64,
 }
 
 /// The counters of the current window.

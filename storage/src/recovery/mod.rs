@@ -14,6 +14,7 @@ mod options;
 mod read_ahead;
 mod redo;
 pub(crate) mod salvage;
+mod unused_space;
 mod workers;
 
 use std::ffi::OsStr;
@@ -34,6 +35,7 @@ use self::journal_scan::ScannedJournal;
 pub use self::options::RecoveryOptions;
 use self::read_ahead::ReadAhead;
 use self::redo::{Outcome, Redo};
+pub use self::unused_space::free_unused_space;
 use self::workers::Workers;
 pub use crate::inventory::ListedPartition;
 use crate::journal::format::{EntryHeader, FormatError};

@@ -128,7 +128,11 @@ impl Store {
     /// much as one with a lot.
     async fn grow_journal(&self, logs: usize) {
         let most = LIVE_TAILS * self.options.tail_bytes_max as u64;
-        match self.journal.grow_for(logs, most).await {
+        match self
+            .journal
+            .grow_for(logs, most, |bytes| self.reserve_space(bytes))
+            .await
+        {
             Ok(()) => {
                 self.events.room.notify();
             }

@@ -5,7 +5,6 @@ use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::rc::{Rc, Weak};
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::{Events, Store};
@@ -17,8 +16,6 @@ use runtime::{clock, tasks};
 const DELAY: Duration = Duration::from_secs(1);
 /// A log with this much is committed at once, unless the disk is behind.
 const WRITE_BYTES: u64 = 1024 * 1024;
-/// The other shards learn of the deferred bytes in steps of this size.
-const PUBLISHED_STEP_BYTES: u64 = 256 * 1024;
 
 #[derive(Debug, Default)]
 pub(super) struct Deferred {
@@ -48,11 +45,6 @@ pub(super) async fn run(store: Weak<Store>, events: Rc<Events>) {
 }
 
 impl Store {
-    /// The records that all shards have accepted for this directory, and that take no disk space yet.
-    pub fn deferred_directory_bytes(&self) -> u64 {
-        self.pacer().deferred_bytes.load(Ordering::Relaxed)
-    }
-
     /// As [`Self::appended`], for an append to the active segment whose commit may wait.
     pub(crate) fn appended_relaxed(
         &self,
@@ -84,14 +76,7 @@ impl Store {
         } = &self.deferred;
         let before = std::mem::replace(&mut listed.deferred_bytes, bytes);
         journal_bytes.update(|all| all + entry_bytes(bytes) - entry_bytes(before));
-        let published = |total: u64| total - total % PUBLISHED_STEP_BYTES;
-        let total_before = total.replace(total.get() + bytes - before);
-        let change = published(total.get()).wrapping_sub(published(total_before));
-        if change != 0 {
-            self.pacer()
-                .deferred_bytes
-                .fetch_add(change, Ordering::Relaxed);
-        }
+        total.update(|all| all + bytes - before);
     }
 
     fn next_due(&self) -> Option<Duration> {

@@ -16,6 +16,7 @@ pub(crate) fn with_store(body: impl AsyncFnOnce(Rc<Store>)) {
     let ring = Ring::new(&RingOptions::default()).unwrap();
     let pool = ExtentPool::new(PoolOptions { idle_bytes_max: 0 });
     let options = StoreOptions {
+        account: Default::default(),
         data_dir: dir.path().to_owned(),
         journal_bytes: 1 << 20,
         tail_bytes_max: 1 << 20,

@@ -15,8 +15,8 @@ use protocol::partition_id::PartitionId;
 use super::Store;
 use crate::inventory::{Change, ListedPartition, compacted, line, shard_path};
 use crate::log::LogId;
-use crate::log::disk::write_file_over;
-use crate::log::tail_scan::DurableEnd;
+use crate::log::opening::tail_scan::DurableEnd;
+use crate::log::writing::disk::write_file_over;
 use runtime::ring::{File, FileOptions, WriteSync};
 
 /// The shard's file is compacted after this many removals, or as many as it lists partitions.

@@ -91,6 +91,7 @@ impl Store {
     pub fn on_second_elapsed(&self) {
         self.memory.limit.borrow_mut().on_second_elapsed();
         self.pacer().advance(runtime::clock::monotonic());
+        self.measure_space();
         self.close_idle_files();
         self.purge_tickets();
         self.release_memory();

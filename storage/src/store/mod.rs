@@ -1,6 +1,7 @@
 //! What all logs of one shard share: the ring, the memory, the journal, and the tasks that
 //! commit, flush and checkpoint. Shell.
 
+mod accounting;
 mod allowance;
 mod backlog;
 mod checkpoint;
@@ -46,6 +47,7 @@ pub(crate) use self::open_files::OpenFile;
 pub use self::set_aside::{SetAside, StoredLog};
 pub use self::writes::{Purpose, WriteCounts, Written};
 
+use self::accounting::AccountShare;
 use self::allowance::Allowance;
 use self::backlog::Backlog;
 use self::deferred::Deferred;
@@ -58,11 +60,12 @@ use self::producer_limit::ProducerLimit;
 use self::space::DiskSpace;
 use self::write_queue::WriteQueue;
 use self::writes::Writes;
+use crate::disk_account::DiskAccount;
 use crate::inventory::ListedPartition;
 use crate::journal::space::{NOTE_BYTES, append_bytes, entry_bytes};
 use crate::journal::{self, Journal, JournalError};
 use crate::log::Log;
-use crate::log::window::ScanLimit;
+use crate::log::reading::window::ScanLimit;
 use crate::pacing::{DirectWrites, DiskPacer};
 use crate::recovery::salvage;
 use runtime::event::Event;
@@ -82,6 +85,8 @@ pub struct StoreOptions {
     pub shard: u32,
     /// Shared by all stores of the directory.
     pub pacer: Arc<DiskPacer>,
+    /// Shared by all stores of the directory.
+    pub account: Arc<DiskAccount>,
     /// Shared by all stores of the broker.
     pub directory_locks: DirectoryLocks,
 }
@@ -132,6 +137,7 @@ pub struct Store {
     open_files: OpenFiles,
     producer_limit: ProducerLimit,
     disk_space: DiskSpace,
+    account_share: AccountShare,
     inventory: ShardInventory,
     checkpointing: Semaphore,
     /// The tails are nearly empty while logs are opened, so the scans get as much memory.
@@ -241,6 +247,7 @@ impl Store {
             allowance: RefCell::default(),
             producer_limit: ProducerLimit::default(),
             disk_space,
+            account_share: AccountShare::default(),
             inventory: ShardInventory::new(listed),
             checkpointing: Semaphore::new(1),
             rebuilding_index: Semaphore::new(1),

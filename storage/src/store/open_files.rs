@@ -1,7 +1,7 @@
 //! Limits the files of unsealed segments that stay open between writes. Each active partition keeps
 //! one, up to a fraction of the process's descriptor limit. Beyond that, the least recently used
 //! are closed, and the next write or sync reopens them. Reads have descriptors of their own
-//! (`log::shared_file`). Shell.
+//! (`log::reading::shared_file`). Shell.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;

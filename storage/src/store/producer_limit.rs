@@ -1,4 +1,4 @@
-//! Limits the producer state of all logs of a store together. Shell; `log::producers` selects the
+//! Limits the producer state of all logs of a store together. Shell; `log::producer_state::producers` selects the
 //! producers to evict.
 
 use std::cell::Cell;
@@ -8,7 +8,9 @@ use std::time::Duration;
 use async_lock::{Semaphore, SemaphoreGuardArc};
 
 use super::Store;
-use crate::log::producers::{EVICTED_ONE_IN, PRODUCER_MEMORY_BYTES, newest_to_evict};
+use crate::log::producer_state::producers::{
+    EVICTED_ONE_IN, PRODUCER_MEMORY_BYTES, newest_to_evict,
+};
 use runtime::clock;
 
 /// A log's producers count only once it is open, and the snapshots of all logs may together exceed

@@ -33,7 +33,7 @@ impl Store {
     pub(crate) async fn remove_file(&self, path: &Path) -> io::Result<()> {
         let _turn = self.removing.acquire().await;
         // On a full disk the space is needed now, and there are no writes to delay.
-        if !self.is_disk_full()
+        if !self.lacks_space()
             && let Err(error) = shorten(&self.ring, path).await
         {
             tracing::debug!(

@@ -10,10 +10,11 @@ use std::path::{Path, PathBuf};
 use super::Store;
 use crate::journal::format::EntryHeader;
 use crate::log::directory::{self, ASIDE_EPOCH_FILE, ASIDE_SUFFIX, SALVAGE_EXTENSION};
-use crate::log::disk::write_file;
-use crate::log::leader_epochs::LeaderEpochs;
+use crate::log::indexes::leader_epochs::LeaderEpochs;
 use crate::log::partition_dir::{displace, list, read_epochs, topic_of};
-use crate::log::{Log, LogId, incomplete};
+use crate::log::repair::incomplete;
+use crate::log::writing::disk::write_file;
+use crate::log::{Log, LogId};
 use crate::recovery::{RecoveryError, salvage};
 use protocol::types::Uuid;
 

@@ -15,9 +15,9 @@ use protocol::records::{
 use runtime::tasks;
 use storage::compaction::clean::{CleanError, CleanLimits, Round, clean};
 use storage::compaction::plan::Lags;
-use storage::log::index::Index;
+use storage::log::indexes::index::Index;
 use storage::log::partition_offsets::PartitionOffsets;
-use storage::log::transactions::{Marker, TransactionEnd};
+use storage::log::producer_state::transactions::{Marker, TransactionEnd};
 use storage::log::{Log, LogConfig};
 use storage::store::Store;
 

@@ -36,6 +36,7 @@ fn append_until_killed(dir: &Path) {
         let mut stores = vec![store];
         for shard in 1..shards {
             let options = StoreOptions {
+                account: Default::default(),
                 data_dir: dir.to_owned(),
                 journal_bytes: JOURNAL_BYTES,
                 tail_bytes_max: 1 << 20,

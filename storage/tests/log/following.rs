@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use protocol::records::{BatchIter, BatchOptions};
-use storage::log::transactions::{Marker, TransactionEnd};
+use storage::log::producer_state::transactions::{Marker, TransactionEnd};
 use storage::log::{AppendError, Log, LogConfig, Origin};
 use storage::store::Store;
 

@@ -13,7 +13,7 @@ use std::sync::Mutex;
 
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
-use storage::log::retention::Retention;
+use storage::log::cleanup::retention::Retention;
 use storage::log::{Log, LogConfig, LogId};
 use storage::recovery::Topics;
 

@@ -5,12 +5,12 @@ use protocol::records::{BatchHeader, RecordIter, check_crc, records_of};
 use protocol::types::Uuid;
 use storage::high_watermarks::Checkpoint;
 use storage::journal::format::{CommitHeader, PAGE_BYTES, Superblock, entries};
-use storage::log::aborted::{AbortedIndex, Digest};
-use storage::log::derived::{AbortedFile, DerivedFiles};
-use storage::log::index::Index;
-use storage::log::leader_epochs::LeaderEpochs;
+use storage::log::indexes::aborted::{AbortedIndex, Digest};
+use storage::log::indexes::derived::{AbortedFile, DerivedFiles};
+use storage::log::indexes::index::Index;
+use storage::log::indexes::leader_epochs::LeaderEpochs;
 use storage::log::partition_offsets::PartitionOffsets;
-use storage::log::snapshot;
+use storage::log::producer_state::snapshot;
 use storage::offline::Listed;
 
 const DOCUMENT: &str = include_str!("../../FORMAT.md");

@@ -16,7 +16,7 @@ use protocol::types::Uuid;
 use runtime::extent::{ExtentPool, PoolOptions};
 use runtime::ring::{Ring, RingOptions};
 use runtime::tasks::{block_on, sleep};
-use storage::log::transactions::Marker;
+use storage::log::producer_state::transactions::Marker;
 use storage::log::{AppendError, Appended, Log, LogConfig, LogId, Origin};
 use storage::pacing::DiskPacer;
 use storage::recovery::{RecoveryOptions, RecoveryReport, Topics, recover_on};
@@ -119,6 +119,7 @@ fn run_here<T>(
             .await
             .unwrap();
         let options = StoreOptions {
+            account: Default::default(),
             data_dir: dir.to_owned(),
             journal_bytes: setup.journal_bytes,
             tail_bytes_max: setup.tail_bytes_max,

@@ -3,7 +3,8 @@
 
 use std::path::{Path, PathBuf};
 
-use storage::log::{Log, LogConfig, OpenError, incomplete};
+use storage::log::repair::incomplete;
+use storage::log::{Log, LogConfig, OpenError};
 use storage::offline::{
     Effect, JournalRepair, Journals, Listed, PartitionReport, RepairError, RepairOptions,
     RepairPlan, RepairStep, check_partition,

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::rc::Rc;
 
 use protocol::records::{BatchBuilder, BatchOptions, NO_TIMESTAMP};
-use storage::log::retention::Retention;
+use storage::log::cleanup::retention::Retention;
 use storage::log::{Log, LogConfig, LogPart, ReadError};
 use storage::store::Store;
 

@@ -1,8 +1,8 @@
 //! A log with a part in the remote tier keeps both of its starts, its epochs and its producers through a crash.
 
-use storage::log::leader_epochs::LeaderEpochs;
-use storage::log::producer::Producer;
-use storage::log::producers::Producers;
+use storage::log::indexes::leader_epochs::LeaderEpochs;
+use storage::log::producer_state::producer::Producer;
+use storage::log::producer_state::producers::Producers;
 use storage::log::{Log, Origin, TierEnd};
 
 use crate::harness::{Setup, id, run, small_segments};

@@ -8,7 +8,7 @@ use std::rc::Rc;
 
 use proptest::prelude::*;
 use protocol::records::{BatchBuilder, BatchOptions};
-use storage::log::transactions::{Marker, TransactionEnd};
+use storage::log::producer_state::transactions::{Marker, TransactionEnd};
 use storage::log::{AppendError, Appended, Log, LogConfig, SequenceError};
 use storage::store::Store;
 

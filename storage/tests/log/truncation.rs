@@ -9,7 +9,7 @@ use futures_lite::future::poll_once;
 use protocol::records::{BatchBuilder, BatchHeader, BatchIter, BatchOptions, ControlRecord};
 use runtime::tasks::timeout;
 use storage::high_watermarks::Committed;
-use storage::log::aborted::AbortedTransaction;
+use storage::log::indexes::aborted::AbortedTransaction;
 use storage::log::{AppendError, Log, Origin, TimestampOffset};
 use storage::offline::{Journals, Listed, check_partition};
 use storage::store::Store;

@@ -10,7 +10,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use protocol::types::Uuid;
-use storage::log::retention::{OldSegment, Retention, RetentionCheck, RetentionDecision};
+use storage::log::cleanup::retention::{OldSegment, Retention, RetentionCheck, RetentionDecision};
 
 use crate::segment::{Event, Lineage, Segment, State};
 
@@ -255,7 +255,7 @@ fn bytes_of(link: &Link) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use storage::log::leader_epochs::{EpochStart, LeaderEpochs};
+    use storage::log::indexes::leader_epochs::{EpochStart, LeaderEpochs};
 
     use super::*;
 

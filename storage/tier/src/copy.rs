@@ -9,7 +9,7 @@ use bytes::Bytes;
 use object_store::{MultipartUpload, ObjectStoreExt as _};
 use storage::budget::background_delay;
 use storage::log::Copyable;
-use storage::log::producers::{Expiry, Producers};
+use storage::log::producer_state::producers::{Expiry, Producers};
 use storage::pacing::DiskPacer;
 use tokio::task::JoinSet;
 

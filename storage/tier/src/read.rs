@@ -8,9 +8,10 @@ use anyhow::{Result, bail, ensure};
 use bytes::Bytes;
 use object_store::ObjectStoreExt as _;
 use protocol::records::{
-    BATCH_HEADER_BYTES, BatchError, BatchHeader, BatchIter, check_crc, first_at_or_after,
+    BATCH_HEADER_BYTES, BatchError, BatchHeader, BatchIter, first_at_or_after,
 };
 use storage::log::TimestampOffset;
+use storage::log::reading::batch_rules::OffsetOrder;
 
 use crate::layout;
 use crate::layout::{CHUNK_BYTES, INDEXES, Index, LOG, MANIFEST};
@@ -128,15 +129,15 @@ impl Bucket {
             .max(first.end);
         let read = self.range(segment, LOG, first.start..end).await?;
         let mut complete_bytes = 0;
-        let mut next = segment.offsets.start;
+        let mut order = OffsetOrder::of_segment(segment.offsets.clone(), i64::MAX);
         for (_, header, batch) in
             BatchIter::new(&read).take_while(|(_, header, _)| header.base_offset < offsets.end)
         {
-            if header.base_offset < next || check_crc(batch, &header).is_err() {
+            if order.verify(&header, batch).is_err() {
                 ensure!(complete_bytes > 0, "it is corrupt at byte {}", first.start);
                 break;
             }
-            (complete_bytes, next) = (complete_bytes + batch.len(), header.next_offset());
+            complete_bytes += batch.len();
         }
         Ok((read.slice(..complete_bytes), first.start + complete_bytes))
     }

@@ -2,11 +2,12 @@
 
 use std::mem;
 
-use anyhow::{Result, ensure};
-use protocol::records::{BATCH_HEADER_BYTES, BatchHeader, check_crc};
+use anyhow::{Context as _, Result, ensure};
+use protocol::records::{BATCH_HEADER_BYTES, BatchHeader};
 use storage::log::Copyable;
-use storage::log::producers::{Expiry, Producers};
-use storage::log::transactions::TransactionEnd;
+use storage::log::producer_state::producers::{Expiry, Producers};
+use storage::log::producer_state::transactions::TransactionEnd;
+use storage::log::reading::batch_rules::{OffsetOrder, check_epoch_up_to};
 
 use crate::segment::Segment;
 use crate::snapshot;
@@ -23,6 +24,7 @@ pub(crate) struct Scan<'a> {
     /// The start of a batch that continues in the next piece.
     partial: Vec<u8>,
     position: usize,
+    order: OffsetOrder,
     indexed_at: Option<usize>,
     /// The offset and the epoch of the last batch.
     last: (i64, i32),
@@ -48,6 +50,7 @@ impl<'a> Scan<'a> {
             producers_max,
             partial: Vec::new(),
             position: 0,
+            order: OffsetOrder::of_segment(segment.offsets.clone(), i64::MAX),
             indexed_at: None,
             last: (segment.offsets.start - 1, -1),
             latest: None,
@@ -83,19 +86,12 @@ impl<'a> Scan<'a> {
 
     fn note(&mut self, batch: &[u8]) -> Result<()> {
         let header = BatchHeader::parse(batch)?;
-        check_crc(batch, &header)?;
-        ensure!(
-            (self.last.0 + 1..self.segment.offsets.end).contains(&header.base_offset),
-            "a batch at byte {} has a wrong offset",
-            self.position
-        );
+        let position = || format!("the batch at byte {}", self.position);
+        self.order.verify(&header, batch).with_context(position)?;
         let mut epochs = self.segment.epochs.iter();
         let epoch = epochs.rfind(|epoch| epoch.start_offset <= header.base_offset);
-        ensure!(
-            epoch.is_none_or(|start| header.partition_leader_epoch <= start.epoch),
-            "a batch at byte {} has a wrong leader epoch",
-            self.position
-        );
+        check_epoch_up_to(epoch.map_or(i32::MAX, |start| start.epoch), &header)
+            .with_context(position)?;
         self.last = (header.last_offset(), header.partition_leader_epoch);
         let relative = u32::try_from(self.last.0 - self.segment.offsets.start)?;
         if self

@@ -11,7 +11,7 @@ use protocol::messages::data::{
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use storage::log::Copyable;
-use storage::log::leader_epochs::EpochStart;
+use storage::log::indexes::leader_epochs::EpochStart;
 
 const FRAME_VERSION: u8 = 1;
 

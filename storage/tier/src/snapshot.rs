@@ -4,8 +4,8 @@
 use anyhow::ensure;
 use bytes::Bytes;
 use protocol::codec::{Reader, Writer};
-use storage::log::producer::{BatchMark, Producer};
-use storage::log::producers::Producers;
+use storage::log::producer_state::producer::{BatchMark, Producer};
+use storage::log::producer_state::producers::Producers;
 
 const VERSION: i16 = 1;
 

@@ -9,10 +9,24 @@ use serde::{Deserialize, Serialize};
 pub struct HealthFacts {
     /// The log directories for which produce requests are rejected.
     pub full_directories: Vec<String>,
+    /// The log directories that are offline, or in which writes fail or hang.
+    pub failed_directories: Vec<String>,
+    pub unavailable_partitions: Vec<UnavailablePartitions>,
     /// `millrace.disk.reserve.bytes`.
     pub disk_reserve_bytes: u64,
     /// Whether new partitions, groups and transactional ids are refused.
     pub is_memory_exhausted: bool,
     /// The default replication factor of each internal topic for which the broker has none configured.
     pub default_replication_factors: BTreeMap<String, usize>,
+}
+
+/// The partitions that the broker leads, and that clients cannot read or write for one reason.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct UnavailablePartitions {
+    /// What they wait for, and the remedy.
+    pub cause: String,
+    pub count: usize,
+    /// The names of a few of them.
+    pub examples: Vec<String>,
 }

@@ -17,7 +17,7 @@ use anyhow::{Context as _, Result};
 use client::ConnectionError;
 
 pub use self::diagnosis::diagnose;
-pub use self::health_facts::HealthFacts;
+pub use self::health_facts::{HealthFacts, UnavailablePartitions};
 pub use self::load::{
     ClientLoad, CpuQuota, DiskLoad, Load, PartitionLoad, ShardLoad, SlowFollower,
 };

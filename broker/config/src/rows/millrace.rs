@@ -57,7 +57,7 @@ Int "millrace.transactional.ids.per.coordinator.max" = "20000", ONE, ReadOnly, H
 Long "millrace.producers.max" = "1000000", ONE, ReadOnly, HONOURED,
     "Maximum number of idempotent producers whose state is kept for each partition; the longest inactive are evicted first.";
 Long "millrace.disk.reserve.bytes" = "268435456", ZERO, ReadOnly, HONOURED,
-    "Free disk space below which produce requests are rejected, so that deletion, offset commits and metadata still work; they are accepted again above 5/4 of this value.";
+    "Free disk space below which produce requests are rejected and followers append only to internal topics, so that deletion, offset commits and metadata still work; they are accepted again above 5/4 of this value.";
 Int "millrace.disk.writes.per.second" = null, Range::AtLeast(100), ReadOnly, HONOURED,
     "Maximum write operations per second of all shards to each log directory, counted in units of 256 KiB; at the limit, commits wait and grow. Set it only to leave IOPS to other users of a volume: if unset, the broker finds the limit of the disk itself.";
 Long "millrace.scrub.bytes.per.second" = "2097152", ZERO, ReadOnly, HONOURED,

@@ -1,8 +1,7 @@
 //! Replicas that their broker withdraws, or declares lost.
 
-use host::log_dir::withdrawn_id;
 use metadata::image::NO_LEADER;
-use metadata::image::directories::LOST;
+use metadata::image::directories::{LOST, standby_id, withdrawn_id};
 use protocol::messages::AssignReplicasToDirsRequest;
 use protocol::messages::assign_replicas_to_dirs_request::{
     DirectoryData, PartitionData, TopicData,
@@ -57,4 +56,28 @@ fn only_an_operator_elects_a_lost_replica() {
     assert_eq!(harness.partition(0).leader, NO_LEADER);
     assert_eq!(harness.elect(0, UNCLEAN), 0);
     assert_eq!(harness.leader_and_isr(0), (2, [2].as_slice()));
+}
+
+#[test]
+fn a_complete_replica_on_standby_is_preferred_to_an_unclean_election() {
+    let configs = [
+        ("min.insync.replicas", "2"),
+        ("unclean.leader.election.enable", "true"),
+    ];
+    let mut harness = Harness::new(4, &[&[4, 2, 3]], &configs);
+    let [behind, full] = [4, 2].map(|id| harness.partition(0).directory(id).unwrap());
+    assign(&mut harness, 4, withdrawn_id(behind));
+    assign(&mut harness, 4, behind);
+    assign(&mut harness, 2, standby_id(full));
+    assert_eq!(harness.leader_and_isr(0), (3, [3].as_slice()));
+    harness.fence(3);
+    assert_eq!(harness.leader_and_isr(0), (2, [2].as_slice()));
+    assert_eq!(harness.partition(0).directory(2), Some(full));
+    let epochs = harness.epochs(0);
+    assign(&mut harness, 2, standby_id(full));
+    assert_eq!(
+        harness.epochs(0),
+        epochs,
+        "a delayed request changes nothing"
+    );
 }

@@ -5,7 +5,7 @@
 //! Without it, a retry is recognized by the state alone.
 
 use protocol::error_code::ErrorCode;
-use storage::log::producer::is_reserved_epoch;
+use storage::log::producer_state::producer::is_reserved_epoch;
 
 use crate::machine::{Decision, Now};
 use crate::txn::transaction::{

@@ -2,7 +2,7 @@
 //! the previous producer. Pure.
 
 use protocol::error_code::ErrorCode;
-use storage::log::producer::is_reserved_epoch;
+use storage::log::producer_state::producer::is_reserved_epoch;
 
 use crate::machine::{Decision, Now, OUT_OF_MEMORY};
 use crate::txn::transaction::{ProducerIdentity, Topics, TransactionMetadata, TransactionState};

@@ -2,7 +2,7 @@
 //! the first write (KIP-890), and can be verified before a write. Pure.
 
 use protocol::error_code::ErrorCode;
-use storage::log::producer::is_reserved_epoch;
+use storage::log::producer_state::producer::is_reserved_epoch;
 
 use crate::machine::{Decision, Now};
 use crate::txn::transaction::{

@@ -19,9 +19,9 @@ use std::time::Duration;
 use metadata::image::ClusterImage;
 use protocol::error_code::ErrorCode;
 use protocol::records::{BatchHeader, NO_SEQUENCE};
-use storage::log::aborted::AbortedIndex;
-use storage::log::producers::{Expiry, Producers, Sequence, SequenceError};
-use storage::log::transactions::{Marker, TransactionEnd};
+use storage::log::indexes::aborted::AbortedIndex;
+use storage::log::producer_state::producers::{Expiry, Producers, Sequence, SequenceError};
+use storage::log::producer_state::transactions::{Marker, TransactionEnd};
 
 use crate::machine::{Decision, Machine as _, Now, Replay};
 use crate::txn::end::{EndOutcome, EndRequest};

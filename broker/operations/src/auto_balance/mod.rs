@@ -1,6 +1,6 @@
 //! Automatic balancing: while its node is the active controller, a thread gives new brokers their share of the replicas.
 //! Shell. It runs the executor of `cluster balance` as a client of the brokers' inter-broker listener, because only
-//! brokers know the sizes of their replicas and disks. The same thread adds the missing replicas of internal topics.
+//! brokers know the sizes of their replicas and disks. A balance ends by adding the missing replicas of internal topics.
 
 mod internal_topics;
 mod trigger;
@@ -22,11 +22,11 @@ use planner::Goal;
 use runtime::clock;
 use security::SharedSecurity;
 
-use self::internal_topics::{Configured, RAISING};
 use self::trigger::{Stability, Step, next_step};
 use super::reassign::task::{Task, Topics};
 use super::reassign::{Event, Executor, Outcome, Pace, STALL_TIMEOUT, Steering};
 
+pub const BALANCER_CLIENT_ID: &str = "millrace-balancer";
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// The pause after a failure doubles up to this.
 const BACKOFF_MAX: Duration = Duration::from_secs(300);
@@ -47,39 +47,18 @@ pub fn balance_automatically(
         security,
         active_image,
     };
-    let mut configured = Configured::new();
-    let (mut raising, mut balancing) = (Backoff::default(), Backoff::default());
+    let mut pause = CHECK_INTERVAL;
     loop {
-        thread::sleep(CHECK_INTERVAL);
-        raising.run(RAISING, || {
-            balancer.raise_replication_factors(&mut configured)
-        });
-        balancing.run("automatic balancing", || balancer.check());
-    }
-}
-
-/// Delays an activity that has failed, and not the thread's other one.
-#[derive(Default)]
-struct Backoff {
-    pause: Duration,
-    until: Duration,
-}
-
-impl Backoff {
-    fn run(&mut self, activity: &str, attempt: impl FnOnce() -> Result<()>) {
-        if clock::monotonic() < self.until {
-            return;
-        }
-        let Err(error) = attempt() else {
-            self.pause = Duration::ZERO;
-            return;
+        thread::sleep(pause);
+        let Err(error) = balancer.check() else {
+            pause = CHECK_INTERVAL;
+            continue;
         };
-        self.pause = (2 * self.pause.max(CHECK_INTERVAL)).min(BACKOFF_MAX);
-        self.until = clock::monotonic() + self.pause;
+        pause = (2 * pause).min(BACKOFF_MAX);
         tracing::warn!(
             error = with_causes(&error),
-            retry_seconds = self.pause.as_secs(),
-            "{activity} failed"
+            retry_seconds = pause.as_secs(),
+            "automatic balancing failed"
         );
     }
 }
@@ -135,7 +114,9 @@ impl Balancer<'_> {
                     throttle = duty.settings.throttle,
                     "automatic balancing found new brokers; it moves replicas to them once no broker has started or stopped for the delay"
                 );
-                if !matches!(self.execute(cluster, &duty, new)?, Outcome::Complete { .. }) {
+                if !matches!(self.execute(cluster, &duty, new)?, Outcome::Complete { .. })
+                    || !self.raise_replication_factors(cluster, &duty)?
+                {
                     tracing::info!(%brokers, "automatic balancing interrupted by a change of the brokers, its settings or the active controller");
                     return Ok(());
                 }
@@ -187,22 +168,31 @@ impl Balancer<'_> {
     }
 
     fn steering(&self, duty: &Duty, stability: &mut Stability) -> Steering {
+        let is_stable = |image: Arc<ClusterImage>| {
+            stability.update(&image, clock::monotonic()) >= duty.settings.delay
+        };
+        self.interruption(duty).unwrap_or_else(|| {
+            if (self.active_image)().is_some_and(is_stable) {
+                Steering::Continue
+            } else {
+                Steering::Pause
+            }
+        })
+    }
+
+    /// How a run ends if its duty has changed.
+    fn interruption(&self, duty: &Duty) -> Option<Steering> {
         let Some(image) = (self.active_image)() else {
-            return Steering::Abandon;
+            return Some(Steering::Abandon);
         };
         // Without a next run, as when the new broker was unregistered, this one has to remove its throttles.
         let next_run = self
             .duty_in(&image)
             .filter(|next| !matches!(next.step, Step::Record(_)));
         if next_run.as_ref().is_some_and(|next| next != duty) {
-            Steering::Abandon
-        } else if next_run.is_none() || duty.step == Step::Stop {
-            Steering::Stop
-        } else if stability.update(&image, clock::monotonic()) < duty.settings.delay {
-            Steering::Pause
-        } else {
-            Steering::Continue
+            return Some(Steering::Abandon);
         }
+        (next_run.is_none() || duty.step == Step::Stop).then_some(Steering::Stop)
     }
 
     fn connect(&self, image: &ClusterImage) -> Result<Cluster> {
@@ -219,7 +209,7 @@ impl Balancer<'_> {
         let route = ConnectOptions {
             servers,
             security: security.map_err(|reason| anyhow!(reason))?,
-            client_id: String::from("millrace-balancer"),
+            client_id: String::from(BALANCER_CLIENT_ID),
             local_addresses: Vec::new(),
         };
         let mut cluster = Cluster::new(route, Duration::ZERO)?;

@@ -81,9 +81,18 @@ pub struct Topic {
     pub min_isr: Option<usize>,
     /// Whether the reason is that the principal may not describe them.
     pub are_configs_denied: bool,
+    /// For each partition, the replicas that cannot take over its writes. One on a full disk may still be in the ISR.
+    pub offline_replicas: Vec<Vec<i32>>,
 }
 
 impl Topic {
+    pub(super) fn offline_replicas_of(&self, index: i32) -> &[i32] {
+        let found = usize::try_from(index)
+            .ok()
+            .and_then(|index| self.offline_replicas.get(index));
+        found.map_or(&[], Vec::as_slice)
+    }
+
     /// Each partition with its index.
     pub(super) fn partitions(&self) -> impl Iterator<Item = (i32, &PartitionImage)> {
         (0..).zip(&self.image.partitions)

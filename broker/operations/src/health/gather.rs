@@ -294,6 +294,11 @@ fn to_topic(mut topic: MetadataResponseTopic, reassignments: &Reassignments) -> 
     topic
         .partitions
         .sort_by_key(|partition| partition.partition_index);
+    let offline_replicas = topic
+        .partitions
+        .iter()
+        .map(|partition| partition.offline_replicas.clone())
+        .collect();
     let partitions = topic.partitions.into_iter().map(|partition| {
         let reassignment = moving.and_then(|moving| moving.get(&partition.partition_index));
         // One with other replicas has ended or changed since it was listed.
@@ -318,6 +323,7 @@ fn to_topic(mut topic: MetadataResponseTopic, reassignments: &Reassignments) -> 
         image: Arc::new(image),
         min_isr: None,
         are_configs_denied: false,
+        offline_replicas,
     }
 }
 

@@ -56,7 +56,7 @@ pub(super) fn problems(evidence: &Evidence) -> Vec<Problem> {
             && topic.partitions().any(|(_, one)| has_one_copy(one))
         {
             let mut problem = ProblemKind::InternalTopicReplicas.with(format!(
-                "{name} has one replica instead of the default of {factor}: the controller adds replicas once {factor} brokers are registered and running, unless millrace.auto.balance.exclude.topics or millrace.auto.balance.disk.limit.percent prevents that. To keep fewer replicas, configure the topic's replication factor"
+                "{name} has one replica instead of the default of {factor}: once {factor} brokers are running, add the others with `millrace cluster replication-factor {factor} {name} --execute`. To keep fewer replicas, configure the topic's replication factor"
             ));
             if evidence.brokers.len() < factor {
                 problem.severity = Severity::Notice;

@@ -31,6 +31,7 @@ pub enum ProblemKind {
     MemoryExhausted,
     WrongAddress,
     BrokerDown,
+    DiskFailed,
     VoterDown,
     StaleMetadata,
     UnderReplicated,
@@ -74,6 +75,7 @@ impl ProblemKind {
             Self::MemoryExhausted => "memory_exhausted",
             Self::WrongAddress => "wrong_address",
             Self::BrokerDown => "broker_down",
+            Self::DiskFailed => "disk_failed",
             Self::VoterDown => "voter_down",
             Self::StaleMetadata => "stale_metadata",
             Self::UnderReplicated => "under_replicated",
@@ -96,6 +98,7 @@ impl ProblemKind {
             | Self::MemoryExhausted
             | Self::WrongAddress => Severity::Critical,
             Self::BrokerDown
+            | Self::DiskFailed
             | Self::VoterDown
             | Self::StaleMetadata
             | Self::UnderReplicated
@@ -161,21 +164,24 @@ fn partition_problems(topics: &[TopicReport]) -> impl Iterator<Item = Problem> {
             Condition::Offline,
             ProblemKind::OfflinePartitions,
             "offline",
+            ". Start the broker of an in-sync replica, or accept a loss with an unclean leader election",
         ),
         (
             Condition::UnderMinIsr,
             ProblemKind::UnderMinIsr,
             "under min.insync.replicas, so that writes with acks=all fail",
+            ". Start the brokers of the other replicas, or free space on their disks",
         ),
         (
             Condition::UnderReplicated,
             ProblemKind::UnderReplicated,
             "under-replicated",
+            "",
         ),
     ];
     kinds
         .into_iter()
-        .filter_map(move |(condition, kind, text)| {
+        .filter_map(move |(condition, kind, text, remedy)| {
             let mut affected = Vec::new();
             for topic in topics {
                 let partitions = topic.partitions.iter();
@@ -185,7 +191,7 @@ fn partition_problems(topics: &[TopicReport]) -> impl Iterator<Item = Problem> {
                 affected.extend((count > 0).then_some((topic.name.as_str(), count)));
             }
             (!affected.is_empty())
-                .then(|| kind.with(format!("{text}: {}", partitions_of(&affected))))
+                .then(|| kind.with(format!("{text}: {}{remedy}", partitions_of(&affected))))
         })
 }
 

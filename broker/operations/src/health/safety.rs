@@ -163,8 +163,14 @@ fn has_left_every_isr(evidence: &Evidence, broker: i32) -> bool {
 }
 
 fn broker_obstacles(evidence: &Evidence, node: i32) -> Vec<Obstacle> {
-    partition_obstacles(evidence, |topic, _, partition| {
-        loss_without_broker(partition, topic.min_isr.unwrap_or(1), evidence, node)
+    partition_obstacles(evidence, |topic, index, partition| {
+        loss_without_broker(
+            partition,
+            topic.offline_replicas_of(index),
+            topic.min_isr.unwrap_or(1),
+            evidence,
+            node,
+        )
     })
 }
 
@@ -217,6 +223,7 @@ struct Loss {
 
 fn loss_without_broker(
     partition: &PartitionImage,
+    offline: &[i32],
     min_isr: usize,
     evidence: &Evidence,
     node: i32,
@@ -226,7 +233,10 @@ fn loss_without_broker(
     if partition.leader == NO_LEADER || !(partition.isr.contains(&node) || is_catching_up) {
         return None;
     }
-    let remains = |id: &&i32| **id != node && evidence.state_of(**id) == BrokerState::Serving;
+    // A replica on a full disk leaves the ISR at the next write, so it does not count.
+    let remains = |id: &&i32| {
+        **id != node && !offline.contains(id) && evidence.state_of(**id) == BrokerState::Serving
+    };
     let remaining = partition.isr.iter().filter(remains).count();
     let needed = effective_min_isr(partition, min_isr);
     let other_replicas = partition.replicas.len().saturating_sub(1);

@@ -64,6 +64,7 @@ fn topic(name: &str, min_isr: usize, partitions: Vec<PartitionImage>) -> Topic {
         image: Arc::new(image),
         min_isr: Some(min_isr),
         are_configs_denied: false,
+        offline_replicas: Vec::new(),
     }
 }
 

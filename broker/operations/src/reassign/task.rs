@@ -89,7 +89,7 @@ impl Task {
         let is_due = |partition: &&Partition| {
             let preferred = partition.replicas.first().copied();
             preferred != partition.leader
-                && preferred.is_some_and(|id| partition.isr.contains(&id) && state.is_available(id))
+                && preferred.is_some_and(|id| partition.can_take_over(id) && state.is_available(id))
                 && !partition.is_reassigning()
                 && self.topics.includes(&partition.topic)
         };

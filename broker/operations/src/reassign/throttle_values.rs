@@ -50,13 +50,6 @@ pub(super) fn throttles(own: &Entries, running: &Move<'_>) -> bool {
     running.copies() && running.destinations().all(is_listed)
 }
 
-/// Whether the list for the leader's side has own entries, and only for partitions that are copied from their sole replica.
-pub(crate) fn has_only_sole_sources(leaders: &str) -> bool {
-    let own = own_entries(leaders);
-    let partitions: BTreeSet<_> = own.iter().map(|entry| entry.split(':').next()).collect();
-    !own.is_empty() && partitions.len() == own.len()
-}
-
 fn entry(planned: &Move<'_>, broker: i32) -> String {
     format!("0{}:{broker}", planned.partition.index)
 }

@@ -211,12 +211,36 @@ impl Controllers {
         let registered = image.controllers.keys().filter_map(with_address).collect();
         match discovery::candidate(turn, &self.configured, registered) {
             Candidate::Configured((host, port)) => self.connect(None, &host, port).await,
-            Candidate::Registered(id, (host, port)) => {
-                let connecting = self.connect(Some(id), &host, port);
-                let connected = tasks::timeout(REGISTERED_TIMEOUT, connecting).await;
-                connected.map_err(|_| CallError::RegisteredTimeout(id))?
-            }
+            Candidate::Registered(id, address) => self.connect_registered(id, address).await,
         }
+    }
+
+    /// The registered address of a controller that was reached at a bootstrap address, which may be a load balancer's.
+    pub(super) fn direct_address(
+        &self,
+        image: &ClusterImage,
+        id: i32,
+        reached: &Connection,
+    ) -> Option<(String, u16)> {
+        let is_reached =
+            |host: &str, port| host == reached.host() && port == reached.address().port();
+        let is_bootstrap =
+            |known: &ControllerAddress| known.id.is_none() && is_reached(&known.host, known.port);
+        if !self.configured.iter().any(is_bootstrap) {
+            return None;
+        }
+        registered_address(image, id, &self.listener)
+            .filter(|(host, port)| !is_reached(host, *port))
+    }
+
+    pub(super) async fn connect_registered(
+        &self,
+        id: i32,
+        (host, port): (String, u16),
+    ) -> Result<Connection, CallError> {
+        let connected =
+            tasks::timeout(REGISTERED_TIMEOUT, self.connect(Some(id), &host, port)).await;
+        connected.map_err(|_| CallError::RegisteredTimeout(id))?
     }
 
     /// Connects to the leader that a response named.

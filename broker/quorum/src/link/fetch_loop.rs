@@ -4,7 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use client::Connection;
-use runtime::tasks;
+use runtime::{clock, tasks};
 
 use super::controllers::{CallError, ControllerLocation, RETRY_BACKOFF, call};
 use super::observer::{FetchError, MetadataObserver, OutboundRequest, Step};
@@ -12,6 +12,8 @@ use super::state::{LinkState, TaskKind};
 
 /// The pause after an empty response, which avoids a busy loop if the leader always responds immediately.
 const IDLE_PAUSE: Duration = Duration::from_millis(20);
+/// How often a broker that reaches the leader only at a bootstrap address tries its registered one.
+const DIRECT_RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
 #[derive(Debug, thiserror::Error)]
 enum RoundError {
@@ -23,8 +25,22 @@ enum RoundError {
 
 pub(super) async fn run(state: Rc<LinkState>, mut observer: MetadataObserver) {
     let mut current = None;
+    let mut next_direct_attempt = Duration::ZERO;
     loop {
         let Err(error) = fetch_once(&state, &mut observer, &mut current).await else {
+            // Heartbeats go where the metadata comes from, and a load balancer may send their connection to another controller.
+            if clock::monotonic() >= next_direct_attempt
+                && let Some((id, connection)) = observer.leader().zip(current.as_mut())
+                && let Some(address) =
+                    state
+                        .controllers
+                        .direct_address(&state.image(), id, connection)
+            {
+                match Box::pin(state.controllers.connect_registered(id, address)).await {
+                    Ok(direct) => *connection = direct,
+                    Err(_) => next_direct_attempt = clock::monotonic() + DIRECT_RETRY_INTERVAL,
+                }
+            }
             continue;
         };
         let leader_address = current

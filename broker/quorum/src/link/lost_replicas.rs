@@ -1,9 +1,8 @@
 //! Whether a broker came back without a disk that held replicas. It then registers as after an unclean shutdown, and
 //! the broker's `disks::healing` replicates them again. Pure.
 
-use host::log_dir::withdrawn_id;
 use metadata::image::ClusterImage;
-use metadata::image::directories::{LOST, MIGRATING, UNASSIGNED};
+use metadata::image::directories::{LOST, MIGRATING, UNASSIGNED, standby_id, withdrawn_id};
 use protocol::types::Uuid;
 
 /// Whether an in-sync or eligible replica of a replicated partition is assigned to a directory that this broker
@@ -13,6 +12,7 @@ pub(super) fn has_lost_records(image: &ClusterImage, node_id: i32, online: &[Uui
         ![MIGRATING, UNASSIGNED, LOST].contains(&directory)
             && !online.contains(&directory)
             && !online.contains(&withdrawn_id(directory))
+            && !online.contains(&standby_id(directory))
     };
     let mut partitions = image.topics.iter().flat_map(|topic| &topic.partitions);
     partitions.any(|partition| {

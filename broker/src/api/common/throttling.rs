@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use host::logging::line_limit::LineLimit;
 use host::process_metrics::ProcessMetric;
+use metadata::acls::Operation;
+use operations::auto_balance::BALANCER_CLIENT_ID;
 use protocol::api_key::ApiKey;
 use runtime::clock;
 use security::audit::one_line;
@@ -11,6 +13,7 @@ use security::quota::rate::{Rate, throttle_time_ms};
 
 use crate::api::Call;
 use crate::metrics::meters::{QuotaType, truncate_name};
+use crate::replication::peers::is_peer_client_id;
 
 /// One a minute: a client at its quota is throttled all the time.
 static THROTTLE_LINES: LineLimit = LineLimit::per_period(1, 60);
@@ -26,6 +29,9 @@ impl Call {
             client_id.unwrap_or_default(),
             &connection.shard.meters,
         );
+        if self.rates.is_some() && self.is_from_node() {
+            self.exempt();
+        }
         if self.key == ApiKey::Produce
             && let Some(rate) = self
                 .rates
@@ -34,6 +40,16 @@ impl Call {
         {
             self.record_usage(QuotaType::Produce, rate, bytes);
         }
+    }
+
+    /// Nodes also send the requests of clients: for repairs, dead letters, tiered storage and balancing. The permission
+    /// alone does not identify them, because super users have it, and so does every client without an authorizer.
+    fn is_from_node(&self) -> bool {
+        let client_id = self.header.client_id.as_deref().unwrap_or_default();
+        (is_peer_client_id(client_id) || client_id == BALANCER_CLIENT_ID)
+            && self
+                .authorizer()
+                .is_allowed_on_cluster(Operation::ClusterAction)
     }
 
     /// Exempts the request from quotas. Requests between nodes are never throttled.

@@ -8,13 +8,14 @@ use protocol::error_code::ErrorCode;
 use protocol::fetch::EpochEndOffset;
 use protocol::partition_id::PartitionId;
 use runtime::tasks;
-use storage::log::aborted::AbortedTransaction;
-use storage::log::watchers::Interest;
+use storage::log::indexes::aborted::AbortedTransaction;
+use storage::log::reading::watchers::Interest;
 use storage::log::{LogSlice, OnDisk};
 
 use super::budget::{Budget, Limit};
 use super::partitions::{NO_BOUNDS, ReadId};
 use super::watches::SessionWatches;
+use crate::disks::healing;
 use crate::maintenance::tombstones;
 use crate::partition::followers::FollowerFetch;
 use crate::partition::{Access, Bounds, Isolation, Partition, check_epoch};
@@ -284,6 +285,11 @@ fn rejected(
     params: FetchParams,
     error: ErrorCode,
 ) -> ReadResult {
+    let is_recovery = params.access == Access::Inspect && params.isolation == Isolation::LogEnd;
+    if is_recovery && healing::has_lost_log(shard, read.partition) {
+        // The crashed leader must not wait for this replica, which waits for a leader to copy.
+        return ReadResult::failed(read.id, read.params, ErrorCode::OffsetOutOfRange);
+    }
     let mut result = ReadResult::failed(read.id, read.params, error);
     let image = shard.image();
     if params.access == Access::Consume

@@ -6,7 +6,7 @@ use protocol::error_code::ErrorCode;
 use protocol::fetch::{FetchOutcome, FetchPiece, FetchRequest, FetchResponse};
 use protocol::partition_id::PartitionId;
 use storage::log::LogSlice;
-use storage::log::aborted::AbortedTransaction;
+use storage::log::indexes::aborted::AbortedTransaction;
 
 use super::TOPIC_IDS_FROM_VERSION;
 use super::budget::Budget;

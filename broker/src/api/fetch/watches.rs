@@ -12,7 +12,7 @@ use std::sync::Arc;
 use foldhash::HashMap;
 use runtime::event::Event;
 use smallvec::SmallVec;
-use storage::log::watchers::{Interest, Watcher};
+use storage::log::reading::watchers::{Interest, Watcher};
 
 use super::inbox::{Inbox, SessionKey, Shared};
 use super::partitions::ReadId;

@@ -1,16 +1,7 @@
-//! The rules for the old and the new copy of a replica: when the new one may start, which has more records, and when
+//! The rules for the old and the new copy of a replica: which has more records, and when
 //! the old one may be deleted. Pure.
 
 use storage::store::StoredLog;
-
-/// A copy needs this fraction more than its size, for indexes and for the records that arrive meanwhile.
-const MARGIN_ONE_IN: u64 = 8;
-
-/// Whether a copy leaves the disk's reserve free, beside the other copies in progress.
-pub(super) fn fits(bytes: u64, other_copies: u64, free_bytes: u64, reserve_bytes: u64) -> bool {
-    let all_copies = bytes + other_copies;
-    all_copies + all_copies / MARGIN_ONE_IN <= free_bytes.saturating_sub(reserve_bytes)
-}
 
 /// Whether a former copy has records that the new one has yet to fetch. Once the new one has a later leader epoch, the
 /// rest of the former one has diverged.
@@ -79,14 +70,6 @@ pub(super) fn may_delete(former: &FormerCopy) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn copies_fit_together_above_the_reserve() {
-        assert!(fits(800, 0, 1_000, 100));
-        assert!(!fits(801, 0, 1_000, 100));
-        assert!(!fits(400, 401, 1_000, 100));
-        assert!(!fits(1, 0, 50, 100));
-    }
 
     /// With the start offset of each epoch, and a byte for each record.
     fn stored(starts: &[(i32, i64)], end_offset: i64) -> StoredLog {

@@ -7,7 +7,8 @@ use std::rc::Rc;
 
 use metadata::image::PartitionImage;
 use runtime::tasks;
-use storage::log::{LogId, batch_rules};
+use storage::log::LogId;
+use storage::log::reading::batch_rules;
 
 use super::INTERVAL;
 use super::peer_reads::{self, PeerRead};

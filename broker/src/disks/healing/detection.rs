@@ -9,6 +9,7 @@ use storage::log::Log;
 
 use super::{Fault, INTERVAL, is_replicated, report, segments};
 use crate::partition::Partition;
+use crate::partition::activities::ReplicaActivity;
 use crate::replication;
 use crate::shard::Shard;
 
@@ -84,7 +85,10 @@ fn check_log(shard: &Rc<Shard>, log: &Log, is_directory_due: bool) {
     let has_just_failed = log.has_failed() && known < Some(Fault::Failed);
     let is_missing = (is_directory_due || has_just_failed)
         && !disk.hang.is_hung()
-        && !shard.disks.moves.borrow().contains_key(&id)
+        && !shard
+            .partitions
+            .activities
+            .has(id, ReplicaActivity::DirectoryMove)
         && is_replicated(shard, id)
         && log.is_directory_missing();
     let lacks_room = shard.healing.segments.lacks_room(id);
@@ -97,7 +101,11 @@ fn check_log(shard: &Rc<Shard>, log: &Log, is_directory_due: bool) {
         shard.healing.clear_fault(log.id());
         // decides again whether it follows
         tasks::spawn(replication::open(Rc::clone(shard), id)).detach();
-    } else if disk.is_full() || shard.disks.is_any_hung() || lacks_room {
+    } else if log.lacks_space()
+        || log.store().is_disk_full()
+        || shard.disks.is_any_hung()
+        || lacks_room
+    {
         report(shard, log.id(), Fault::Degraded);
     } else if known == Some(Fault::Degraded) {
         shard.healing.clear_fault(log.id());

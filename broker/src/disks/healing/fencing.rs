@@ -5,11 +5,12 @@
 
 use std::time::Duration;
 
+use controller::successor;
 use metadata::records::DIRECTORIES;
 use protocol::partition_id::PartitionId;
 use runtime::clock;
 
-use super::{Fault, probes, successor};
+use super::{Fault, probes};
 use crate::shard::Shard;
 
 /// Asking a silent broker delays the other steps of healing.

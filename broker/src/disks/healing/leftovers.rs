@@ -16,6 +16,7 @@ use storage::store::{SetAside, Store, StoredLog};
 
 use super::copies::{self, FormerCopy, NewCopy};
 use super::rules::Fault;
+use crate::partition::activities::{ActivityGuard, ReplicaActivity};
 use crate::shard::Shard;
 
 /// How long a directory is kept if the broker cannot prove that its records exist elsewhere.
@@ -49,6 +50,7 @@ struct Leftover {
     is_reported: bool,
     /// A warning has said that the new copy lacks some of its records.
     is_loss_reported: bool,
+    _activity: Option<ActivityGuard>,
 }
 
 impl Leftovers {
@@ -86,7 +88,14 @@ impl Leftovers {
         directory: SetAside,
         high_watermark: Option<i64>,
     ) {
+        let id = topic_id.map(|topic_id| PartitionId::new(topic_id, directory.partition));
         let leftover = Leftover {
+            _activity: id.map(|id| {
+                shard
+                    .partitions
+                    .activities
+                    .begin(id, ReplicaActivity::Healing)
+            }),
             leader_epoch: store.aside_epoch(&directory),
             is_reported: false,
             is_loss_reported: false,
@@ -98,7 +107,6 @@ impl Leftovers {
             is_superseded: false,
             may_be_last_copy: false,
         };
-        let id = leftover.id();
         self.all.borrow_mut().push(leftover);
         if let Some(id) = id {
             self.refresh(shard, id);
@@ -138,11 +146,6 @@ impl Leftovers {
             .filter(is_usable)
             .max_by_key(|leftover| copies::progress(&leftover.log, leftover.leader_epoch))
             .map(|leftover| (leftover.disk, leftover.directory.clone()))
-    }
-
-    pub(super) fn contains(&self, id: PartitionId) -> bool {
-        let all = self.all.borrow();
-        all.iter().any(|leftover| leftover.id() == Some(id))
     }
 
     /// Called when a directory has been put back.
@@ -213,7 +216,7 @@ impl Leftover {
     }
 
     fn report_if_disk_is_full(&mut self, shard: &Shard) {
-        let is_full = shard.disks.all[self.disk].space.is_short();
+        let is_full = shard.disks.all[self.disk].is_full();
         if !std::mem::replace(&mut self.is_reported, is_full) && is_full {
             tracing::error!(
                 path = %self.directory.path.display(), bytes = self.log.bytes,
@@ -274,7 +277,7 @@ impl Leftover {
             },
             has_leader: assignment.leader != NO_LEADER,
             is_old,
-            is_disk_full: shard.disks.all[self.disk].space.is_short(),
+            is_disk_full: shard.disks.all[self.disk].is_full(),
         }) || self.is_superseded
     }
 }

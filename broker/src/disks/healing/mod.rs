@@ -25,8 +25,8 @@ use std::io;
 use std::rc::Rc;
 use std::time::Duration;
 
-use metadata::image::directories::{LOST, MIGRATING, UNASSIGNED};
-use metadata::image::{ClusterImage, PartitionImage, TopicImage};
+use metadata::image::directories::{LOST, MIGRATING, UNASSIGNED, standby_id};
+use metadata::image::{PartitionImage, TopicImage};
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
 use runtime::event::Event;
@@ -42,6 +42,7 @@ use self::rules::Directory;
 pub(crate) use self::rules::Fault;
 use self::segments::SegmentRepairs;
 use super::{Disks, assignment};
+use crate::partition::activities::{Activities, ReplicaActivity};
 use crate::shard::Shard;
 use crate::shard::opening::log_id;
 use crate::shard::stalls::{Activity, StallDetail};
@@ -59,6 +60,7 @@ pub(crate) struct Healing {
     closed: RefCell<BTreeSet<PartitionId>>,
     /// The logs of offline replicas, while they are flushed before they are set aside.
     closing_logs: RefCell<BTreeMap<PartitionId, Rc<Log>>>,
+    activities: Activities,
     leftovers: Leftovers,
     segments: SegmentRepairs,
     /// The brokers to which a probe is in flight.
@@ -68,8 +70,9 @@ pub(crate) struct Healing {
 }
 
 impl Healing {
-    pub(crate) fn new(unrecovered: &[PartitionId]) -> Self {
+    pub(crate) fn new(unrecovered: &[PartitionId], activities: Activities) -> Self {
         Self {
+            activities,
             replicas: RefCell::default(),
             closed: RefCell::new(unrecovered.iter().copied().collect()),
             closing_logs: RefCell::default(),
@@ -103,13 +106,6 @@ impl Healing {
         self.wake();
     }
 
-    /// Whether a replica needs attention, or has a former directory that this shard keeps.
-    pub(crate) fn is_tracking(&self, id: PartitionId) -> bool {
-        self.replicas.borrow().contains_key(&id)
-            || self.segments.contains(id)
-            || self.leftovers.contains(id)
-    }
-
     pub(crate) fn is_closed(&self, id: PartitionId) -> bool {
         self.closed.borrow().contains(&id)
     }
@@ -129,7 +125,13 @@ impl Healing {
     fn update<R>(&self, id: &LogId, change: impl FnOnce(&mut Replica) -> R) -> R {
         let mut replicas = self.replicas.borrow_mut();
         let entry = replicas.entry(id.partition_id());
-        let replica = entry.or_insert_with(|| Replica::new(id.clone()));
+        let replica = entry.or_insert_with(|| {
+            Replica::new(
+                id.clone(),
+                self.activities
+                    .begin(id.partition_id(), ReplicaActivity::Healing),
+            )
+        });
         change(replica)
     }
 
@@ -148,24 +150,17 @@ fn is_replicated(shard: &Shard, id: PartitionId) -> bool {
     })
 }
 
-/// The other replica that the controller would elect cleanly.
-pub(super) fn successor(
-    image: &ClusterImage,
-    partition: &PartitionImage,
-    node_id: i32,
-) -> Option<i32> {
-    let in_maintenance = controller::brokers_in_maintenance(image);
-    let candidates = partition.replicas.iter().copied().filter(|replica| {
-        *replica != node_id
-            && partition.isr.contains(replica)
-            && image.is_replica_online(partition, *replica)
-    });
-    candidates.min_by_key(|replica| in_maintenance.contains(replica))
-}
-
 /// Whether a replica of this shard is known to be unable to return all of its records.
 pub(crate) fn has_data_fault(shard: &Shard, id: PartitionId) -> bool {
     shard.healing.fault(id) > Some(Fault::Degraded) || shard.healing.segments.contains(id)
+}
+
+/// Whether a replica serves none of its records until it has been replicated again.
+pub(crate) fn has_lost_log(shard: &Shard, id: PartitionId) -> bool {
+    matches!(
+        shard.healing.fault(id),
+        Some(Fault::Incomplete | Fault::Unusable)
+    )
 }
 
 /// Called for a log that has just been opened, with the corruption that was found before a restart.
@@ -244,7 +239,8 @@ pub(crate) fn may_follow(shard: &Shard, id: PartitionId, partition: &PartitionIm
     if fencing::excludes(shard, id) {
         return false;
     }
-    let is_online = |directory| classify(&shard.disks, directory) == Some(Directory::Online);
+    let is_online =
+        |directory| classify(&shard.disks, directory).is_some_and(Directory::is_electable);
     let node_id = shard.settings.node_id;
     let cannot_copy =
         (shard.healing.replicas.borrow().get(&id)).is_some_and(|replica| replica.cannot_copy);
@@ -261,6 +257,11 @@ fn classify(disks: &Disks, directory: Uuid) -> Option<Directory> {
         (_, Some(dir_index)) if disks.all[dir_index].dir.is_offline() => None,
         (_, Some(dir_index)) if disks.all[dir_index].dir.id.get() == Some(&directory) => {
             Some(Directory::Online)
+        }
+        (_, Some(dir_index))
+            if disks.all[dir_index].dir.id.get() == Some(&standby_id(directory)) =>
+        {
+            Some(Directory::Standby)
         }
         (_, Some(_)) => Some(Directory::Withdrawn),
         (_, None) => {

@@ -3,8 +3,8 @@
 use std::rc::Rc;
 
 use controller::features::ELR;
-use host::log_dir::withdrawn_id;
-use metadata::image::directories::LOST;
+use controller::successor;
+use metadata::image::directories::{LOST, standby_id, withdrawn_id};
 use metadata::image::{ClusterImage, NO_LEADER, PartitionImage};
 use metadata::records::DIRECTORIES;
 use protocol::partition_id::PartitionId;
@@ -17,7 +17,8 @@ use super::copy_source::NeededBatch;
 use super::probes::{self, Answer, Probe};
 use super::room::Room;
 use super::rules::{self, Absence, Directory, Facts, Fault, Leader, Membership, Source, Step};
-use super::{classify, is_listed, replacement, successor};
+use super::{classify, is_listed, replacement};
+use crate::partition::activities::ActivityGuard;
 use crate::replication;
 use crate::shard::Shard;
 use crate::shard::stalls::{Activity, StallDetail};
@@ -42,6 +43,7 @@ pub(super) struct Replica {
     former_log: Option<FormerLog>,
     /// Where its last copy has stopped.
     needed_batch: Option<Rc<NeededBatch>>,
+    _activity: ActivityGuard,
 }
 
 /// A log that was open when its replica was declared lost.
@@ -63,7 +65,7 @@ pub(super) struct Plan {
 }
 
 impl Replica {
-    pub(super) fn new(id: LogId) -> Self {
+    pub(super) fn new(id: LogId, activity: ActivityGuard) -> Self {
         Self {
             id,
             fault: None,
@@ -76,6 +78,7 @@ impl Replica {
             to_put_back: None,
             former_log: None,
             needed_batch: None,
+            _activity: activity,
         }
     }
 
@@ -125,7 +128,8 @@ impl Replica {
         let target = match step {
             Step::Done => return false,
             Step::Wait => None,
-            Step::Withdraw if directory == Directory::Lost => Some(LOST),
+            Step::Withdraw | Step::StandBy if directory == Directory::Lost => Some(LOST),
+            Step::StandBy => actual.map(standby_id),
             Step::Withdraw => actual.map(withdrawn_id),
             Step::DeclareLost => {
                 self.former_log = shard.partitions.get(id).map(|partition| FormerLog {
@@ -211,6 +215,7 @@ impl Replica {
             membership,
             absence: self.absence(shard, image, assignment),
             has_volunteered: self.has_volunteered,
+            delays_commits: self.delays_commits(shard, image, assignment),
             is_former_log_fenced: former
                 .is_none_or(|log| log.leader_epoch < assignment.leader_epoch),
             has_passed_former_log: former.is_none_or(|log| log.high_watermark <= durable),
@@ -295,11 +300,27 @@ impl Replica {
                 allows_unclean_election: shard.allows_unclean_election(self.id.topic_id),
             };
         }
-        let is_usable = self.fault.is_some_and(Fault::needs_copy)
+        let is_usable = (self.fault.is_some_and(Fault::needs_copy)
+            || self.delays_commits(shard, image, assignment))
             && image.is_replica_online(assignment, assignment.leader)
             && self.has_responded(assignment.leader, assignment, plan)
             && !self.is_peer_corrupt_too(assignment);
         Leader::Remote { is_usable }
+    }
+
+    /// Whether this follower cannot append, and its leader waits for it or soon may.
+    fn delays_commits(
+        &self,
+        shard: &Shard,
+        image: &ClusterImage,
+        assignment: &PartitionImage,
+    ) -> bool {
+        let node_id = shard.settings.node_id;
+        self.fault == Some(Fault::Degraded)
+            && shard
+                .stalls
+                .is_failing(Activity::Replication, self.id.partition_id())
+            && (assignment.isr.contains(&node_id) || image.is_replica_online(assignment, node_id))
     }
 
     fn source(&self, shard: &Shard, assignment: &PartitionImage) -> Source {
@@ -340,7 +361,7 @@ impl Replica {
         let id = self.id.partition_id();
         let obstacle = match (step, facts.leader) {
             (Step::SetAside | Step::PutBack | Step::Accept | Step::Done, _) => return,
-            (Step::Withdraw | Step::DeclareLost | Step::Restore, _) => {
+            (Step::StandBy | Step::Withdraw | Step::DeclareLost | Step::Restore, _) => {
                 "the controller has not recorded the directory of the replica"
             }
             (Step::Wait | Step::Volunteer, Leader::None { .. }) => {

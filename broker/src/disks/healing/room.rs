@@ -1,36 +1,25 @@
 //! Reserves disk space for the copy of a segment or a replica, so that the copies of all shards fit together. Shell.
 
-use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
+use storage::disk_account::Reservation;
 
-use host::directory::volume;
-use host::log_dir::LogDir;
-
-use super::copies;
 use crate::shard::Shard;
+
+/// A copy needs this fraction more than its size, for indexes and for the records that arrive meanwhile.
+const MARGIN_ONE_IN: u64 = 8;
 
 /// Space that other copies leave alone until this is dropped.
 #[derive(Debug)]
 pub(super) struct Room {
     pub(super) dir_index: usize,
-    dir: Arc<LogDir>,
-    bytes: u64,
+    _reservation: Reservation,
 }
 
 impl Room {
     pub(super) fn reserve(shard: &Shard, dir_index: usize, bytes: u64) -> Option<Self> {
-        let dir = Arc::clone(&shard.disks.all[dir_index].dir);
-        // Some file systems have no size.
-        let free_bytes = volume(&dir.path).map_or(u64::MAX, |volume| volume.usable_bytes);
-        let reserve_bytes = shard.settings.limits.disk_reserve_bytes;
-        let add = |others| {
-            copies::fits(bytes, others, free_bytes, reserve_bytes).then_some(others + bytes)
-        };
-        dir.copy_bytes.fetch_update(Relaxed, Relaxed, add).ok()?;
+        let store = shard.disks.all[dir_index].store()?;
         Some(Self {
             dir_index,
-            dir,
-            bytes,
+            _reservation: store.reserve_space(bytes + bytes / MARGIN_ONE_IN)?,
         })
     }
 
@@ -40,11 +29,5 @@ impl Room {
         let others = online.filter(|dir_index| !shard.disks.all[*dir_index].dir.is_cordoned());
         let mut candidates = std::iter::once(preferred).chain(others);
         candidates.find_map(|dir_index| Self::reserve(shard, dir_index, bytes))
-    }
-}
-
-impl Drop for Room {
-    fn drop(&mut self) {
-        self.dir.copy_bytes.fetch_sub(self.bytes, Relaxed);
     }
 }

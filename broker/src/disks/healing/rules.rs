@@ -4,10 +4,13 @@
 //! from the ISR when it is assigned to a directory that its broker has not registered, and do not elect it while it is there.
 //!
 //! ```text
-//! Online --any fault--> Withdrawn --the leader responds, a copy fits--> Lost --set aside, copied again--> Online
+//! Online --data fault-> Withdrawn --the leader responds, a copy fits--> Lost --set aside, copied again--> Online
 //!    ^                      |
 //!    +--the fault is gone---+
 //! ```
+//!
+//! A replica whose disk is full or hangs is on `Standby` instead. It has lost nothing, so it may join the ISR, and it leads if
+//! no other replica can.
 //!
 //! Files are set aside only in `Lost`. So a `Withdrawn` replica whose log opens is as complete as it was, also after a restart.
 //! It stays `Lost` while its former copy has more records, and gets that back if the partition loses its leader,
@@ -54,9 +57,16 @@ impl Fault {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Directory {
     Online,
+    Standby,
     Withdrawn,
     /// Kafka's id for a lost directory, or the id of a disk that was replaced.
     Lost,
+}
+
+impl Directory {
+    pub(super) fn is_electable(self) -> bool {
+        matches!(self, Self::Online | Self::Standby)
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -131,6 +141,8 @@ pub(super) struct Facts {
     pub(super) absence: Absence,
     /// See [`Step::Volunteer`].
     pub(super) has_volunteered: bool,
+    /// It follows, but cannot append.
+    pub(super) delays_commits: bool,
     /// No delayed fetch of the former log can put the replica back into the ISR.
     pub(super) is_former_log_fenced: bool,
     /// The log has reached the high watermark of the former one.
@@ -154,6 +166,8 @@ pub(super) enum Step {
     Wait,
     /// Give up leadership and leave the ISR.
     Withdraw,
+    /// Like `Withdraw`, but it remains the last choice of a clean election.
+    StandBy,
     DeclareLost,
     SetAside,
     /// Exchange the log for the former copy.
@@ -171,27 +185,47 @@ pub(super) enum Step {
 /// to the partition.
 pub(super) fn is_postponed(facts: &Facts) -> bool {
     facts.fault == Some(Fault::Corrupt)
-        && facts.directory == Directory::Online
+        && facts.directory.is_electable()
         && facts.membership == Membership::InSync
         && facts.absence == Absence::StopsWrites
 }
 
 pub(super) fn next_step(facts: &Facts) -> Step {
-    let is_online = facts.directory == Directory::Online;
+    let is_online = facts.directory.is_electable();
     let withdraw = if is_online {
         Step::Withdraw
     } else {
         Step::Wait
     };
     let Some(fault) = facts.fault else {
-        return if is_online { Step::Done } else { rejoin(facts) };
+        return if facts.directory == Directory::Online {
+            Step::Done
+        } else {
+            rejoin(facts)
+        };
     };
     match (fault, facts.leader) {
-        (Fault::Degraded | Fault::Corrupt, Leader::Local { has_successor }) if has_successor => {
-            Step::Withdraw
-        }
+        (
+            Fault::Degraded,
+            Leader::Local {
+                has_successor: true,
+            },
+        ) => Step::StandBy,
+        (
+            Fault::Corrupt,
+            Leader::Local {
+                has_successor: true,
+            },
+        ) => Step::Withdraw,
         (Fault::Degraded | Fault::Corrupt, Leader::Local { .. } | Leader::None { .. }) => {
             rejoin(facts)
+        }
+        // Its leader must be alive: the last follower of a dead one has to stay in the ISR.
+        (Fault::Degraded, Leader::Remote { is_usable: true }) if facts.delays_commits => {
+            Step::StandBy
+        }
+        (Fault::Degraded, Leader::Remote { .. }) if facts.directory == Directory::Withdrawn => {
+            Step::StandBy
         }
         (Fault::Degraded, Leader::Remote { .. }) => Step::Wait,
         (Fault::Incomplete, Leader::Local { .. }) if facts.has_volunteered || !is_online => {
@@ -245,7 +279,7 @@ fn rejoin(facts: &Facts) -> Step {
         }
     };
     match facts.directory {
-        Directory::Withdrawn => Step::Restore,
+        Directory::Standby | Directory::Withdrawn => Step::Restore,
         Directory::Lost if facts.is_former_copy_ahead && is_copy_stuck => Step::PutBack,
         Directory::Lost if is_unclean_leader_allowed || is_new_log_authoritative => Step::Restore,
         Directory::Lost | Directory::Online => Step::Wait,
@@ -274,6 +308,7 @@ mod tests {
             membership,
             absence: Absence::Acceptable,
             has_volunteered: false,
+            delays_commits: false,
             is_former_log_fenced: true,
             has_passed_former_log: true,
             is_former_copy_ahead: false,
@@ -298,7 +333,12 @@ mod tests {
         });
         let mut all = Vec::new();
         for fault in faults.into_iter().chain([None]) {
-            for directory in [Directory::Online, Directory::Withdrawn, Directory::Lost] {
+            for directory in [
+                Directory::Online,
+                Directory::Standby,
+                Directory::Withdrawn,
+                Directory::Lost,
+            ] {
                 for membership in [
                     Membership::InSync,
                     Membership::Eligible,
@@ -370,6 +410,34 @@ mod tests {
             Membership::InSync,
         );
         assert_eq!(next_step(&facts), Step::Wait);
+    }
+
+    #[test]
+    fn a_full_follower_leaves_the_isr_only_if_it_delays_a_live_leader() {
+        let mut facts = facts(
+            Some(Fault::Degraded),
+            Directory::Online,
+            USABLE,
+            Membership::InSync,
+        );
+        assert_eq!(next_step(&facts), Step::Wait);
+        facts.delays_commits = true;
+        assert_eq!(next_step(&facts), Step::StandBy);
+        facts.leader = Leader::Remote { is_usable: false };
+        assert_eq!(next_step(&facts), Step::Wait);
+    }
+
+    #[test]
+    fn a_replica_on_standby_that_loses_records_is_withdrawn() {
+        for fault in [Fault::Incomplete, Fault::Failed, Fault::Unusable] {
+            let facts = facts(
+                Some(fault),
+                Directory::Standby,
+                NO_LEADER,
+                Membership::Eligible,
+            );
+            assert_eq!(next_step(&facts), Step::Withdraw);
+        }
     }
 
     #[test]

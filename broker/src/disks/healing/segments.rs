@@ -15,6 +15,7 @@ use storage::log::{CopyError, Log, SegmentCopy};
 use super::peer_reads::{self, PeerRead};
 use super::room::Room;
 use super::{INTERVAL, is_replicated, report_stall};
+use crate::partition::activities::{ActivityGuard, ReplicaActivity};
 use crate::shard::Shard;
 use crate::shard::budget::Budget;
 use crate::shard::stalls::Activity;
@@ -67,11 +68,15 @@ pub(super) fn begin(shard: &Rc<Shard>, log: &Rc<Log>) {
     let (repairs, id) = (&shard.healing.segments, log.id().partition_id());
     if !repairs.contains(id) {
         repairs.replicas.borrow_mut().insert(id, false);
-        tasks::spawn(run(Rc::clone(shard), Rc::clone(log))).detach();
+        let activity = shard
+            .partitions
+            .activities
+            .begin(id, ReplicaActivity::Healing);
+        tasks::spawn(run(Rc::clone(shard), Rc::clone(log), activity)).detach();
     }
 }
 
-async fn run(shard: Rc<Shard>, log: Rc<Log>) {
+async fn run(shard: Rc<Shard>, log: Rc<Log>, _activity: ActivityGuard) {
     let (repairs, id) = (&shard.healing.segments, log.id().partition_id());
     let (mut saved, mut obstacles) = (None, BTreeMap::new());
     let (mut backoff, mut retry_at) = (INTERVAL, Duration::ZERO);

@@ -15,6 +15,7 @@ use runtime::clock;
 
 use crate::disks::healing;
 use crate::partition::Partition;
+use crate::partition::activities::{ActivityGuard, ReplicaActivity};
 use crate::shard::Shard;
 use crate::shard::fetch_sessions::PartitionFetch;
 use crate::shard::stalls::{Activity, StallDetail};
@@ -32,31 +33,30 @@ struct Waiting {
     /// Followers that began with an empty log in this leader epoch, so that all their records come from this broker's
     /// log.
     copying: Vec<i32>,
+    _activity: ActivityGuard,
 }
 
-impl Tombstones {
-    pub(crate) fn is_waiting(&self, id: PartitionId) -> bool {
-        self.waiting.borrow().contains_key(&id)
+fn with_waiting<R>(
+    shard: &Shard,
+    id: PartitionId,
+    leader_epoch: i32,
+    call: impl FnOnce(&mut Waiting) -> R,
+) -> R {
+    let mut all = shard.tombstones.waiting.borrow_mut();
+    let waiting = all.entry(id).or_insert_with(|| Waiting {
+        leader_epoch,
+        since: clock::monotonic(),
+        copying: Vec::new(),
+        _activity: shard
+            .partitions
+            .activities
+            .begin(id, ReplicaActivity::KeepingTombstones),
+    });
+    if waiting.leader_epoch != leader_epoch {
+        waiting.leader_epoch = leader_epoch;
+        waiting.copying.clear();
     }
-
-    fn with_waiting<R>(
-        &self,
-        id: PartitionId,
-        leader_epoch: i32,
-        call: impl FnOnce(&mut Waiting) -> R,
-    ) -> R {
-        let mut all = self.waiting.borrow_mut();
-        let waiting = all.entry(id).or_insert_with(|| Waiting {
-            leader_epoch,
-            since: clock::monotonic(),
-            copying: Vec::new(),
-        });
-        if waiting.leader_epoch != leader_epoch {
-            waiting.leader_epoch = leader_epoch;
-            waiting.copying.clear();
-        }
-        call(waiting)
-    }
+    call(waiting)
 }
 
 /// The offset below which the cleaner may remove expired tombstones and markers of a partition now.
@@ -120,8 +120,7 @@ fn missed_purge_offset(
         }
         waiting.copying.contains(&follower)
     };
-    let tombstones = &shard.tombstones;
-    let is_copying = tombstones.with_waiting(id, partition.leader_epoch(), track_copying);
+    let is_copying = with_waiting(shard, id, partition.leader_epoch(), track_copying);
     let purge_offset = shard.high_watermarks.purge_offset(id);
     // Without an epoch in the request the response cannot name one.
     let can_truncate = params.last_fetched_epoch >= 0;
@@ -160,8 +159,7 @@ pub(super) fn report_missing_replica(
         waiting.copying.retain(|follower| !is_in_isr(follower));
         waiting.since
     };
-    let tombstones = &shard.tombstones;
-    let since = tombstones.with_waiting(id, partition.leader_epoch(), since);
+    let since = with_waiting(shard, id, partition.leader_epoch(), since);
     if clock::monotonic().saturating_sub(since) >= delete_retention {
         let detail = StallDetail {
             partition: partition.log().id(),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use config::Settings;
 use controller::configs::MIN_ISR;
-use metadata::image::{BrokerImage, ClusterImage, ConfigResource, TopicImage};
+use metadata::image::{BrokerImage, ClusterImage, ConfigResource, PartitionImage, TopicImage};
 use operations::health::{Broker, BrokerState, Evidence, Quorum, Topic};
 
 /// `settings` includes the dynamic broker configs.
@@ -46,6 +46,7 @@ pub(in crate::metrics) fn evidence_of(
         image: Arc::clone(topic),
         min_isr: Some(min_isr_of(image, settings, topic)),
         are_configs_denied: false,
+        offline_replicas: offline_replicas(image, topic),
     });
     let mut evidence = Evidence {
         brokers: (image.brokers.iter())
@@ -58,4 +59,14 @@ pub(in crate::metrics) fn evidence_of(
     };
     evidence.mark_stale_brokers();
     evidence
+}
+
+fn offline_replicas(image: &ClusterImage, topic: &TopicImage) -> Vec<Vec<i32>> {
+    let of_partition = |partition: &PartitionImage| {
+        let replicas = partition.replicas.iter().copied();
+        replicas
+            .filter(|id| !image.is_replica_online(partition, *id))
+            .collect()
+    };
+    topic.partitions.iter().map(of_partition).collect()
 }

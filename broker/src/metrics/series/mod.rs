@@ -1,6 +1,7 @@
 //! Every metric, under the names that dashboards query: Strimzi's and Confluent's for Kafka's JMX, those of `kafka_exporter`,
 //! Redpanda's where Kafka has none, and our own. Pure.
 
+mod cleaner;
 mod dead_letters;
 mod disks;
 mod groups;
@@ -53,6 +54,7 @@ impl Scrape<'_> {
         health::write(self, out);
         if self.settings.cluster.has_broker {
             disks::write(self, out);
+            cleaner::write(self, out);
             partitions::write(self, out);
             stalls::write(self, out);
             tiering::write(self, out);

@@ -2,13 +2,13 @@
 
 use std::io;
 
-use config::internal_topics::REMOTE_LOG_METADATA_TOPIC;
 use metadata::image::TopicImage;
 use protocol::partition_id::PartitionId;
 
 use crate::disks::locate;
 use crate::partition::Partition;
-use crate::replication::lost_records;
+use crate::partition::activities::ReplicaActivity;
+use crate::partition::config::is_internal;
 use crate::shard::Shard;
 
 /// Why a replica has not moved.
@@ -23,7 +23,7 @@ pub(crate) enum Obstacle {
 /// A coordinator that was loaded twice in one epoch could not fence the writes of its first instance. Tiered storage reads
 /// its metadata without waiting for moves.
 pub(crate) fn is_movable(topic: &TopicImage) -> bool {
-    !topic.internal && &*topic.name != REMOTE_LOG_METADATA_TOPIC
+    !is_internal(topic)
 }
 
 fn first_of<const N: usize>(conditions: [(bool, &'static str); N]) -> Result<(), Obstacle> {
@@ -55,30 +55,21 @@ pub(super) fn check_replica(
     let is_open = (shard.partitions.get(id)).is_some_and(|open| std::ptr::eq(&*open, partition));
     let is_internal = (image.topic_by_id(id.topic_id)).is_some_and(|topic| !is_movable(topic));
     let has_proposal = partition.with_followers(|followers, _| followers.proposed_isr().is_some());
-    let is_healing = log.is_corrupt() || shard.healing.is_tracking(id);
     first_of([
         (!is_open || log.has_failed(), "it is offline"),
         (is_internal, "its topic is internal"),
-        // Its locks on records are only in memory.
-        (shard.shares.consumes(id), "a share group consumes it"),
-        (
-            is_healing || lost_records::is_pending(shard, id),
-            "it is being repaired",
-        ),
+        (log.is_corrupt(), "it is corrupt"),
         (
             !locate::is_settled(shard, log),
             "its log directory is changing",
         ),
         (has_proposal == Some(true), "its ISR is changing"),
-        (
-            shard.tombstones.is_waiting(id),
-            "it keeps tombstones for a follower",
-        ),
-        (shard.compacting.get() == Some(id), "it is being compacted"),
-        (shard.tiering.is_busy(id), "tiered storage is working on it"),
-        (
-            shard.high_watermarks.is_lowering(id),
-            "it is being truncated",
-        ),
-    ])
+    ])?;
+    let blocker = shard
+        .partitions
+        .activities
+        .blocker(id, ReplicaActivity::ShardMove);
+    blocker.map_or(Ok(()), |running| {
+        Err(Obstacle::State(running.description()))
+    })
 }

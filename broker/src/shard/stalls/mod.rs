@@ -135,6 +135,11 @@ impl Stalls {
         history.is_some_and(|history| !history.is_abandoned(clock::monotonic()))
     }
 
+    /// Whether the activity has made no progress for several seconds.
+    pub(crate) fn is_stalled(&self, activity: Activity, id: PartitionId) -> bool {
+        self.is_failing(activity, id) && self.failing.borrow()[&(activity, id)].is_stalled()
+    }
+
     /// The number of stalled partitions for each of [`Activity::ALL`].
     pub(crate) fn counts(&self) -> [usize; Activity::ALL.len()] {
         let now = clock::monotonic();

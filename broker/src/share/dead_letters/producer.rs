@@ -18,7 +18,6 @@ use storage::journal::space::append_bytes;
 use super::topic::Destination;
 use crate::api::common::batch_validation;
 use crate::api::produce::BatchRejection;
-use crate::disks;
 use crate::metrics::meters::TopicCounter;
 use crate::partition::config::produce_rules;
 use crate::replication::leader::has_min_isr;
@@ -125,9 +124,7 @@ async fn validate(
     let assignment = topic.partition(id.index);
     let assignment = assignment.ok_or(ErrorCode::UnknownTopicOrPartition)?;
     let config = shard.topic_config(&image, topic);
-    if !disks::has_space_for(shard, assignment, batch.len()) {
-        return Err(ErrorCode::KafkaStorageError);
-    } else if !has_min_isr(assignment, config.min_insync_replicas as usize) {
+    if !has_min_isr(assignment, config.min_insync_replicas as usize) {
         return Err(ErrorCode::NotEnoughReplicas);
     }
     let rules = ProduceRules {

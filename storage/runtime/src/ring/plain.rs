@@ -98,6 +98,16 @@ impl Ring {
         })
     }
 
+    /// The space that the file system of `path` has for this process. `None` if it reports no size, as ramfs does.
+    #[must_use]
+    pub fn free_bytes(&self, path: &Path) -> Option<u64> {
+        if let Some(simulator) = self.simulator() {
+            return simulator.free_bytes(path);
+        }
+        let stats = rustix::fs::statvfs(path).ok()?;
+        (stats.f_blocks > 0).then(|| stats.f_bavail.saturating_mul(stats.f_frsize))
+    }
+
     /// Sets a file's modification time.
     ///
     /// # Errors

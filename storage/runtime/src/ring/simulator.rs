@@ -104,6 +104,11 @@ pub trait Simulator {
     /// As utimensat(2).
     fn set_modified(&self, path: &Path, modified: Duration) -> io::Result<()>;
 
+    /// The free space of the file system of `path`, if it has a size.
+    fn free_bytes(&self, _path: &Path) -> Option<u64> {
+        None
+    }
+
     /// The length of an open file.
     fn file_len(&self, file: i32) -> u64;
 

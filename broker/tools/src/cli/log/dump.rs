@@ -8,11 +8,11 @@ use anyhow::{Context as _, bail};
 use protocol::records::{
     BATCH_HEADER_BYTES, BatchHeader, ControlRecord, Record, RecordIter, records_of,
 };
-use storage::log::aborted::AbortedIndex;
-use storage::log::index::Index;
-use storage::log::leader_epochs::LeaderEpochs;
+use storage::log::indexes::aborted::AbortedIndex;
+use storage::log::indexes::index::Index;
+use storage::log::indexes::leader_epochs::LeaderEpochs;
 use storage::log::partition_offsets::PartitionOffsets;
-use storage::log::snapshot;
+use storage::log::producer_state::snapshot;
 use storage::offline::{JournalFile, Piece, SegmentBytes, SegmentWalk};
 
 use super::Output;

@@ -7,9 +7,9 @@ use anyhow::{Context as _, Result, ensure};
 use protocol::checksum::crc32c_append;
 use protocol::codec::{DecodeError, Reader};
 use protocol::records::{BatchHeader, NO_TIMESTAMP};
-use storage::log::aborted::AbortedIndex;
-use storage::log::index::Index;
-use storage::log::snapshot;
+use storage::log::indexes::aborted::AbortedIndex;
+use storage::log::indexes::index::Index;
+use storage::log::producer_state::snapshot;
 
 use super::report::{Problem, Report};
 use super::segment::{Segment, base_offset, last_offset, optional_long};

@@ -31,8 +31,7 @@ impl Leadership {
         self.state.partitions.iter().filter(move |partition| {
             is_available
                 && partition.replicas.first() == Some(&id)
-                && partition.isr.contains(&id)
-                && !partition.offline.contains(&id)
+                && partition.can_take_over(id)
                 && partition.leader != Some(id)
         })
     }
@@ -58,7 +57,7 @@ impl Leadership {
             Some("no other in-sync replica")
         } else if in_sync().all(is_in_maintenance) {
             Some("the other in-sync replicas are in maintenance")
-        } else if in_sync().all(|id| is_in_maintenance(id) || partition.offline.contains(id)) {
+        } else if in_sync().all(|id| is_in_maintenance(id) || !partition.can_take_over(*id)) {
             Some("the replicas that could take over are on full or failed disks")
         } else {
             None

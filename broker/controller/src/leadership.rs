@@ -1,0 +1,73 @@
+//! Which replicas may lead, and in which order. Elections and the handovers of brokers share this rule, so that neither undoes
+//! the other. Pure.
+//!
+//! The order applies among replicas that have every committed record. Any of those is preferred to an unclean election.
+
+use metadata::image::directories::standby_id;
+use metadata::image::{ClusterImage, PartitionImage};
+use protocol::types::Uuid;
+
+use crate::replication_rules::brokers_in_maintenance;
+
+/// The first is the best.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Preference {
+    Ready,
+    InMaintenance,
+    /// Its disk is full or hangs, so it may serve only reads.
+    Standby,
+}
+
+/// Returns `None` if the replica cannot lead, because its broker is not active or its directory is offline.
+pub(crate) fn preference(
+    image: &ClusterImage,
+    in_maintenance: &[i32],
+    broker: i32,
+    directory: Uuid,
+) -> Option<Preference> {
+    let registration = image
+        .brokers
+        .get(&broker)
+        .filter(|found| found.is_active())?;
+    if !registration.has_online(directory) {
+        registration
+            .has_online(standby_id(directory))
+            .then_some(Preference::Standby)
+    } else if in_maintenance.contains(&broker) {
+        Some(Preference::InMaintenance)
+    } else {
+        Some(Preference::Ready)
+    }
+}
+
+#[must_use]
+pub fn is_on_standby(image: &ClusterImage, partition: &PartitionImage, broker: i32) -> bool {
+    partition
+        .directory(broker)
+        .and_then(|directory| preference(image, &[], broker, directory))
+        == Some(Preference::Standby)
+}
+
+/// The replica that the controller would elect instead of `broker`, if it could accept writes.
+#[must_use]
+pub fn successor(image: &ClusterImage, partition: &PartitionImage, broker: i32) -> Option<i32> {
+    let in_maintenance = brokers_in_maintenance(image);
+    let others = partition
+        .replicas
+        .iter()
+        .copied()
+        .filter(|id| *id != broker && partition.isr.contains(id));
+    let (replica, found) = best(others, |id| {
+        preference(image, &in_maintenance, id, partition.directory(id)?)
+    })?;
+    (found < Preference::Standby).then_some(replica)
+}
+
+/// The first of the candidates with the best preference.
+pub(crate) fn best(
+    candidates: impl Iterator<Item = i32>,
+    preference_of: impl Fn(i32) -> Option<Preference>,
+) -> Option<(i32, Preference)> {
+    let electable = candidates.filter_map(|id| Some((id, preference_of(id)?)));
+    electable.min_by_key(|(_, preference)| *preference)
+}

@@ -1,0 +1,12 @@
+//! Appends, and their way into the journal and the segment files.
+
+pub(super) mod append;
+pub(super) mod checkpoint;
+pub(super) mod commit;
+pub(crate) mod disk;
+pub(super) mod preallocation;
+pub(super) mod relaxed;
+pub mod roll;
+pub(super) mod seal;
+pub(super) mod tail;
+pub(super) mod writer;

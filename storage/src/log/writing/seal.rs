@@ -1,0 +1,143 @@
+//! Seals a rolled segment: writes its remaining data, truncates the file to size and syncs it. The
+//! file is then immutable. Shell.
+
+use std::io;
+use std::rc::Rc;
+
+use bytes::Bytes;
+
+use crate::log::Log;
+use crate::log::producer_state::snapshot::RecoveryPoint;
+use crate::log::segment::{PageWrite, Stage};
+use crate::log::writing::checkpoint::{IndexPart, offline_error};
+
+/// What sealing a segment writes.
+struct Complete {
+    writer: Rc<crate::log::writing::disk::SegmentWriter>,
+    bytes: u64,
+    end_offset: i64,
+    snapshot: Bytes,
+    index: IndexPart,
+    aborted: IndexPart,
+    rest: Option<PageWrite>,
+}
+
+impl Log {
+    /// Seals the complete segments in a task of its own.
+    pub(in crate::log) fn start_sealing(self: &Rc<Self>) {
+        let log = Rc::clone(self);
+        runtime::tasks::spawn(async move {
+            let _maintenance = log.maintenance.acquire().await;
+            log.state.borrow_mut().listed.sealing = false;
+            let active = log.state.borrow().active_base();
+            match log.seal_before(active).await {
+                Err(error) if !log.deleted.get() => {
+                    tracing::warn!(
+                        "{}: failed to seal a segment; the next checkpoint retries: {error}",
+                        log.id
+                    );
+                }
+                Ok(()) | Err(_) => {}
+            }
+        })
+        .detach();
+    }
+
+    /// Seals every complete segment before `base`, oldest first.
+    pub(in crate::log) async fn seal_before(self: &Rc<Self>, base: i64) -> io::Result<()> {
+        while !self.deleted.get() {
+            let next = {
+                let state = self.state.borrow();
+                let closing = state
+                    .unsealed()
+                    .filter(|segment| segment.base_offset < base);
+                closing.last().map(|segment| segment.base_offset)
+            };
+            let Some(next) = next else { break };
+            self.seal(next).await?;
+        }
+        Ok(())
+    }
+
+    async fn seal(&self, base: i64) -> io::Result<()> {
+        let gathered = || {
+            let state = self.state.borrow();
+            state.failed
+                || state
+                    .by_base(base)
+                    .is_none_or(|segment| segment.pending() == 0)
+        };
+        self.changed.until(gathered).await;
+        let Some(complete) = self.take_complete(base) else {
+            return Err(offline_error());
+        };
+        let Complete {
+            writer,
+            bytes,
+            end_offset,
+            snapshot,
+            index,
+            aborted,
+            rest,
+        } = complete;
+        self.write_out(base, bytes, &writer, rest).await?;
+        if let Err(error) = writer.finish(&self.store, bytes).await {
+            self.fail(&format!("sync of segment {base}: {error}"));
+            return Err(error);
+        }
+        let _using = self.dir.enter()?;
+        let index_bytes = index.position + index.bytes.len() as u64;
+        self.save_index(base, &index, Some(index_bytes)).await?;
+        self.save_aborted(base, &aborted).await?;
+        let has_epochs = self.save_epochs().await?;
+        if has_epochs || index.is_new() || aborted.is_new() {
+            self.store.ring.sync_dir(&self.dir.path).await?;
+        }
+        self.save_snapshot(&RecoveryPoint::at_roll(end_offset), &snapshot)
+            .await?;
+        if let Some(segment) = self.state.borrow_mut().by_base_mut(base) {
+            let max_timestamp = segment.index.max_timestamp();
+            segment.stage = Stage::Sealed {
+                index_loaded: true,
+                max_timestamp,
+            };
+            segment.evict_indexes();
+        }
+        self.retry_block_eviction();
+        self.check_invariants();
+        Ok(())
+    }
+
+    fn take_complete(&self, base: i64) -> Option<Complete> {
+        let mut state = self.state.borrow_mut();
+        if state.failed {
+            return None;
+        }
+        let writer = self.writer_in(&mut state, base);
+        let end_offset = state.end_of(state.segment_of(base));
+        let segment = state.by_base_mut(base)?;
+        let Stage::Closing { snapshot, .. } = &segment.stage else {
+            return None;
+        };
+        let snapshot = snapshot.clone();
+        let aborted = segment.unsaved_aborted();
+        let mut index = segment.unsaved_index();
+        index
+            .bytes
+            .extend(segment.index.encode_end(end_offset, base));
+        let rest = segment.take_rest(&self.store.pool);
+        if rest.is_some() {
+            writer.begin_rest();
+        }
+        let bytes = segment.appended;
+        Some(Complete {
+            writer,
+            bytes,
+            end_offset,
+            snapshot,
+            index,
+            aborted,
+            rest,
+        })
+    }
+}
