@@ -29,6 +29,9 @@ pub(crate) const LOG_DIRS: [&str; 2] = ["/simulated-disk-0", "/simulated-disk-1"
 /// How long an operation of a healthy disk takes, in microseconds.
 pub(crate) const USUAL_LATENCY: (u64, u64) = (20, 400);
 
+/// A quarter of the default reserve.
+const BELOW_RESERVE_BYTES: u64 = 64 << 20;
+
 /// What is wrong with the device of a log directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum DiskFault {
@@ -301,7 +304,8 @@ impl Simulator for Host {
 
     fn free_bytes(&self, path: &Path) -> Option<u64> {
         let directory = LOG_DIRS.iter().position(|dir| path.starts_with(dir))?;
-        (self.state.borrow().faults.get(&directory) == Some(&DiskFault::BelowReserve)).then_some(0)
+        (self.state.borrow().faults.get(&directory) == Some(&DiskFault::BelowReserve))
+            .then_some(BELOW_RESERVE_BYTES)
     }
 
     fn file_len(&self, file: i32) -> u64 {

@@ -62,8 +62,11 @@ impl DirectoryLock {
         })?;
         file.set_len(0).map_err(unusable)?;
         file.rewind().map_err(unusable)?;
-        writeln!(file, "{}", std::process::id()).map_err(unusable)?;
-        Ok(Self { file })
+        match writeln!(file, "{}", std::process::id()) {
+            Err(error) if error.kind() != io::ErrorKind::StorageFull => Err(unusable(error)),
+            // The pid only improves a message, and the holder of the lock may be about to free space.
+            Ok(()) | Err(_) => Ok(Self { file }),
+        }
     }
 
     /// The locked file. A duplicate of it keeps the directory locked for as long as it is open.

@@ -60,7 +60,8 @@ def test_full_disks_end_when_space_is_freed(cluster, seed):
         millrace("cluster", "maintenance", "start", chance.choice(nodes).id, "-b", nodes[0].address)
     for writer in writers:
         writer.wait_for_write()
-    rooms = {node: chance.choice([60, 60, 70, 100]) * MIB for node in nodes}
+    # The records must outweigh the reserve and the blocks for root, which another process may take.
+    rooms = {node: chance.choice([80, 80, 90, 120]) * MIB for node in nodes}
     for node, room in rooms.items():
         leave_free(node, RESERVE + room)
     smallest, second, _ = sorted(nodes, key=rooms.get)

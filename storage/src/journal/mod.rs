@@ -96,12 +96,14 @@ pub(crate) struct Journal {
 
 impl Journal {
     /// Opens the journal at `path`, which recovery has emptied, or creates one of `bytes`. An
-    /// existing journal of another size is replaced, even if it differs only because it has grown.
+    /// existing journal of another size is replaced. One that has only grown stays unless the disk
+    /// `has_space` for both.
     pub(crate) async fn open(
         ring: &Ring,
         pool: &ExtentPool,
         path: &Path,
         bytes: u64,
+        has_space: bool,
     ) -> Result<Self, JournalError> {
         if bytes < JOURNAL_BYTES_MIN {
             return Err(JournalError::TooSmall { bytes });
@@ -110,7 +112,7 @@ impl Journal {
             path: path.to_owned(),
             source,
         };
-        let lap_bytes = (bytes - SUPERBLOCKS_BYTES) / PAGE_BYTES * PAGE_BYTES;
+        let mut lap_bytes = (bytes - SUPERBLOCKS_BYTES) / PAGE_BYTES * PAGE_BYTES;
         let region_bytes = lap_bytes * GROWTH_MAX;
         let existing = match open_direct(ring, path).await {
             Ok(file) => Some(file),
@@ -126,9 +128,13 @@ impl Journal {
             })?;
             was_unsynced = superblock.relaxed;
             let file_bytes = ring.file_len(&file).map_err(io)?;
+            let found_lap = file_bytes.saturating_sub(SUPERBLOCKS_BYTES);
+            let has_grown = (lap_bytes..=region_bytes).contains(&found_lap)
+                && found_lap.is_multiple_of(PAGE_BYTES);
             if superblock.region_bytes == region_bytes
-                && file_bytes == SUPERBLOCKS_BYTES + lap_bytes
+                && (found_lap == lap_bytes || (has_grown && !has_space))
             {
+                lap_bytes = found_lap;
                 opened = Some((file, superblock));
             }
         }

@@ -3,6 +3,7 @@
 use std::cell::Cell;
 
 use super::Store;
+use super::space::EXHAUSTED_BYTES;
 use crate::disk_account::Reservation;
 
 /// One shard's part of the account.
@@ -45,6 +46,9 @@ impl Store {
     pub(super) fn measure_space(&self) {
         let (account, share) = (&self.options.account, &self.account_share);
         let free_bytes = self.free_bytes();
+        if free_bytes < EXHAUSTED_BYTES {
+            self.set_disk_full();
+        }
         // Unwritten records are in the tails, and counting them visits every log. So it is left out while all tails fit.
         let unwritten_bytes =
             if account.allowance(free_bytes) > self.options.late_tail_bytes_max as u64 {

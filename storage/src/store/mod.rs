@@ -218,7 +218,10 @@ impl Store {
             tracing::debug!("cannot batch syncs; syncing files individually: {error}");
         }
         let path = options.data_dir.join(journal::file_name(options.shard));
-        let journal = Journal::open(&ring, &pool, &path, options.journal_bytes).await?;
+        let free_bytes = ring.free_bytes(&options.data_dir).unwrap_or(u64::MAX);
+        let space = options.account.reserve(options.journal_bytes, free_bytes);
+        let journal =
+            Journal::open(&ring, &pool, &path, options.journal_bytes, space.is_some()).await?;
         let disk_space = DiskSpace::new(&options);
         // Recovery may have left salvage files.
         let salvaged = salvage::next_number(&ring, &options.data_dir, options.shard);

@@ -17,6 +17,11 @@ use runtime::tasks;
 const RESERVE_BYTES: u64 = 7 * 1024 * 1024;
 /// Released when a write that would free space finds none.
 const LAST_RESERVE_BYTES: u64 = 1024 * 1024;
+/// With less free space the disk counts as full before a write of this store fails, because the
+/// metadata log needs the released reserve too.
+pub(super) const EXHAUSTED_BYTES: u64 = 1024 * 1024;
+/// The reserve is created only if it leaves this much for those writes.
+const LEFT_BYTES_MIN: u64 = 2 * EXHAUSTED_BYTES;
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 
 #[derive(Debug)]
@@ -144,6 +149,9 @@ impl Store {
             (&space.last_reserve, LAST_RESERVE_BYTES),
             (&space.reserve, RESERVE_BYTES),
         ] {
+            if !self.ring.exists(reserve) && self.free_bytes() < bytes + LEFT_BYTES_MIN {
+                return Err(StoreError::Io(io::ErrorKind::StorageFull.into()));
+            }
             let options = FileOptions {
                 write: true,
                 create: true,

@@ -344,7 +344,7 @@ impl RaftDriver {
         let was_disk_full = std::mem::replace(&mut self.is_disk_full, is_disk_full);
         match (was_disk_full, is_disk_full) {
             (false, true) => tracing::error!(
-                "no space left for the metadata log: changes other than deletions are rejected until space is freed"
+                "no space left for the metadata log: changes other than deletions and configs are rejected until space is freed"
             ),
             (true, false) => tracing::info!("there is space again for the metadata log"),
             (false, false) | (true, true) => {}
@@ -757,6 +757,8 @@ fn is_admitted(request: &ControlRequest, space: ReservedSpace) -> bool {
             | ControlRequest::BrokerRegistration(..)
             | ControlRequest::BrokerHeartbeat(..)
             | ControlRequest::AlterPartition(..)
+            | ControlRequest::AssignReplicasToDirs(..)
+            | ControlRequest::IncrementalAlterConfigs(..)
             | ControlRequest::ElectLeaders(..)
     );
     space == ReservedSpace::Enough || (is_essential && space == ReservedSpace::Low)
