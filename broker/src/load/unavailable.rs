@@ -75,7 +75,7 @@ fn cause(shard: &Shard, id: PartitionId, assignment: &PartitionImage) -> Option<
         ),
         (
             lost_records::is_pending(shard, id),
-            "after a crash it waits for the records of the other replicas. Start their brokers, or accept a loss with unclean.leader.election.enable=true",
+            "after a crash it waits for the records of the other replicas. Start their brokers and restore any damaged files, or accept a loss with unclean.leader.election.enable=true",
         ),
         (
             shard.stalls.is_stalled(Activity::Coordinator, id),

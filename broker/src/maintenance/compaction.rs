@@ -15,6 +15,7 @@ use protocol::partition_id::PartitionId;
 use runtime::clock;
 use storage::compaction::clean::{CleanError, CleanLimits, Round};
 use storage::compaction::plan::{Cleanable, Lags};
+use storage::log::is_full;
 
 use crate::maintenance::cleaner::Cleaner;
 use crate::maintenance::{retention, tombstones};
@@ -25,6 +26,9 @@ use crate::shard::Shard;
 
 /// The keys of all rounds take at most this fraction of the memory limit, so that they alone cause no memory pressure.
 const KEYS_ONE_IN: usize = 4;
+/// A round that lacked space is repeated when the free space has grown by this fraction, or after the interval.
+const MORE_SPACE_ONE_IN: u64 = 4;
+const SPACE_RETRY_INTERVAL: Duration = Duration::from_secs(900);
 
 /// The replicas whose round has failed. A replica that is replicated again, or reassigned away and back, counts as a
 /// new one.
@@ -43,6 +47,8 @@ pub(crate) struct CleanerStatus {
 struct Failed {
     partition: Weak<Partition>,
     was_corrupt: bool,
+    /// After a lack of space: the free bytes and the time, either of which allows another round.
+    retry_from: Option<(u64, Duration)>,
 }
 
 impl Failed {
@@ -50,11 +56,23 @@ impl Failed {
         Self {
             partition: Rc::downgrade(partition),
             was_corrupt: partition.log().is_corrupt(),
+            retry_from: None,
+        }
+    }
+
+    fn for_space(partition: &Rc<Partition>, free_bytes: u64) -> Self {
+        let more_bytes = free_bytes.saturating_add(free_bytes / MORE_SPACE_ONE_IN);
+        Self {
+            retry_from: Some((more_bytes, clock::monotonic() + SPACE_RETRY_INTERVAL)),
+            ..Self::of(partition)
         }
     }
 
     fn applies_to(&self, open: &Rc<Partition>) -> bool {
-        Rc::as_ptr(open) == self.partition.as_ptr()
+        let is_retry_due =
+            |(bytes, time)| open.log().store().free_bytes() >= bytes || clock::monotonic() >= time;
+        !self.retry_from.is_some_and(is_retry_due)
+            && Rc::as_ptr(open) == self.partition.as_ptr()
             && (!self.was_corrupt || open.log().is_corrupt())
     }
 }
@@ -95,12 +113,17 @@ async fn compact_all(shard: &Rc<Shard>, cleaner: &Cleaner, uncleanable: &mut Unc
             continue;
         };
         has_run = true;
+        let free_bytes = due.partition.log().store().free_bytes();
         let next = compact(shard, cleaner, &due).await;
         shard.meters.borrow_mut().cleaner.last_run = Some(clock::monotonic());
         match next {
             Next::Continue => {}
-            // A smaller log may still fit, and free space for this one.
             Next::BackOff => continues = false,
+            // A smaller log may still fit, and free space for this one.
+            Next::WaitForSpace => {
+                uncleanable.insert(id, Failed::for_space(&due.partition, free_bytes));
+                continues = false;
+            }
             Next::Uncleanable => drop(uncleanable.insert(id, Failed::of(&due.partition))),
         }
     }
@@ -168,8 +191,10 @@ async fn find_due(shard: &Rc<Shard>, id: PartitionId) -> Option<Due> {
 /// Whether a log may have another round.
 enum Next {
     Continue,
-    /// The round ran out of disk space, file descriptors or memory.
+    /// The round ran out of file descriptors or memory.
     BackOff,
+    /// Every further round would take the disk below its reserve and fail again.
+    WaitForSpace,
     /// The replica is uncleanable until it is reopened.
     Uncleanable,
 }
@@ -180,6 +205,7 @@ async fn compact(shard: &Rc<Shard>, cleaner: &Cleaner, due: &Due) -> Next {
     let begun = clock::monotonic();
     let truncations = log.truncations_count();
     let round = Box::pin(round(shard, cleaner, due));
+    let is_expired = |base_offset| base_offset < log.segment_base(log.start_offset());
     match log
         .reporting_corruption(round, CleanError::corrupt_segment)
         .await
@@ -199,6 +225,12 @@ async fn compact(shard: &Rc<Shard>, cleaner: &Cleaner, due: &Due) -> Next {
         Err(_) if log.is_deleted() => Next::Continue,
         // A truncation removes the round's unfinished files, and perhaps its input.
         Err(_) if log.truncations_count() != truncations => Next::Continue,
+        // Retention does not wait on a full disk.
+        Err(error) if error.corrupt_segment().is_some_and(is_expired) => Next::Continue,
+        Err(CleanError::Io(error)) if is_full(&error) => {
+            tracing::warn!(partition = %log.id(), "compaction failed and will be retried when the disk has more space: {error}");
+            Next::WaitForSpace
+        }
         Err(error) if error.is_shortage() => {
             tracing::warn!(partition = %log.id(), "compaction failed and will be retried: {error}");
             Next::BackOff

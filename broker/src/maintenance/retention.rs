@@ -8,6 +8,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use config::topic::TopicConfig;
 use metadata::image::TopicImage;
 use protocol::partition_id::PartitionId;
 use runtime::clock;
@@ -17,6 +18,7 @@ use storage::log::{Log, LogId};
 use crate::maintenance::wall_clock::{ClockState, WallClock};
 use crate::partition::Partition;
 use crate::partition::activities::ReplicaActivity;
+use crate::partition::config::retention;
 use crate::shard::Shard;
 
 /// The pause after deleting segments, which leaves the disk to other partitions.
@@ -66,9 +68,15 @@ async fn check_all(shard: &Rc<Shard>, wall_clock: &mut WallClock) {
                 && !activities.has(id, ReplicaActivity::Retention)
             {
                 let activity = activities.begin(id, ReplicaActivity::Retention);
+                let shard = Rc::clone(shard);
                 let mut checking = runtime::tasks::spawn(async move {
-                    activity.until_unblocked().await;
-                    check(&partition, now_ms, by_age).await;
+                    // On a full disk the space matters more than the round of compaction that a deletion cancels.
+                    while !partition.log().store().lacks_space()
+                        && runtime::tasks::timeout(CHECK_WAIT_MAX, activity.until_unblocked())
+                            .await
+                            .is_err()
+                    {}
+                    check(&shard, &partition, now_ms, by_age).await;
                 });
                 let (Ok(()) | Err(_)) =
                     runtime::tasks::timeout(CHECK_WAIT_MAX, &mut checking).await;
@@ -104,15 +112,36 @@ pub(crate) async fn open_if_exists(
     shard.replica(id).await.ok()
 }
 
-async fn check(partition: &Partition, now_ms: i64, by_age: bool) {
-    let log = partition.log();
-    // The leader of a full follower may be unable to delete, because its high watermark waits for that follower.
-    let mut retention = if partition.is_led_here() || log.store().lacks_space() {
-        log.config().retention
+/// The limits that a replica applies itself. A follower usually deletes only what is below its leader's log start offset.
+fn own_retention(partition: &Partition, config: &TopicConfig) -> Retention {
+    if partition.is_led_here() {
+        partition.log().config().retention
+    } else if partition.log().store().lacks_space() {
+        // Its leader may be unable to delete or to copy to the remote tier, because the high watermark waits for it.
+        retention(config)
     } else {
-        // Any other follower deletes only what is below its leader's log start offset.
         Retention::default()
+    }
+}
+
+/// Only an append rolls a segment, and a full disk has none. So this lets compaction reach the active one after `segment.ms`.
+async fn roll_if_idle(log: &Rc<Log>, now_ms: i64) {
+    let idle = Retention {
+        ms: Some(log.config().segment_ms),
+        ..Retention::default()
     };
+    if let Err(error) = log.due_before(idle, now_ms).await {
+        tracing::warn!(partition = %log.id(), "cannot roll the active segment for compaction: {error}");
+    }
+}
+
+async fn check(shard: &Shard, partition: &Partition, now_ms: i64, by_age: bool) {
+    let (image, log) = (shard.image(), partition.log());
+    let Some(topic) = image.topic_by_id(log.id().topic_id) else {
+        return;
+    };
+    let config = shard.topic_config(&image, topic);
+    let mut retention = own_retention(partition, &config);
     retention.ms = retention.ms.filter(|_| by_age);
     match log.apply_retention(retention, now_ms).await {
         Ok(0) => {}
@@ -127,5 +156,8 @@ async fn check(partition: &Partition, now_ms: i64, by_age: bool) {
         Err(error) => {
             tracing::error!(partition = %log.id(), "failed to enforce retention: {error}")
         }
+    }
+    if config.cleanup_policy.compact && log.lacks_space() && !log.store().is_disk_full() {
+        roll_if_idle(log, now_ms).await;
     }
 }

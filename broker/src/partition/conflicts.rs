@@ -29,7 +29,7 @@ impl ReplicaActivity {
         match self {
             // A swap of segments would restart a move's copy.
             Compaction => matches!(running, Compaction | Retention | DirectoryMove),
-            // It would delete the input of the round.
+            // It would delete the input of the round. On a full disk it ends the wait.
             Retention => running == Compaction,
             Tiering => running == Tiering,
             // The state of every activity is in the memory of its shard.

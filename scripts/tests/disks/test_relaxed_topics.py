@@ -108,6 +108,22 @@ def test_a_crashed_leader_does_not_wait_for_a_replica_without_files(cluster: Clu
     cluster.admin.wait_for_isr("t", {2, 3, 4})
 
 
+@pytest.mark.long
+def test_a_crashed_leader_waits_for_a_replica_whose_records_can_be_recovered(cluster: Cluster) -> None:
+    cluster.expect_errors(*error_lines.OFFLINE_REPLICA)
+    leader, shorter, longer = crash_last_replica(cluster)
+    file = longer.data / "t-0" / "partition.metadata"
+    intact = file.read_text()
+    file.write_text("corrupt")
+    shorter.spawn()
+    longer.spawn()
+    wait_until(lambda: longer.log_lines("stalled: the replica cannot serve"), "the replica has waited")
+    longer.stop()
+    file.write_text(intact)
+    longer.spawn()
+    wait_until(lambda: consume(leader) == VALUES, "all records are served")
+
+
 def test_no_client_quota_applies_to_the_copy(cluster: Cluster) -> None:
     leader, *followers = crash_last_replica(cluster)
     entity = [{"entity_type": "client-id", "entity_name": None}]

@@ -3,7 +3,7 @@
 import pytest
 
 import error_lines
-from harness import BROKER, KIB, MIB, error_codes, wait_until
+from harness import BROKER, KIB, MIB, error_codes, record_batch, wait_until
 from harness.commands import millrace
 from tests.outages.small_disks import RESERVE, SETTINGS, Writer, free_bytes, leave_free, problems, small_disk, start
 from tests.replication.clusters import MIN_ISR_2, delete_records_request
@@ -82,3 +82,39 @@ def test_a_killed_broker_starts_on_a_disk_without_a_free_byte(cluster, file_syst
     node.start()
     for writer in writers:
         writer.verify()
+
+
+def test_the_safety_check_does_not_rely_on_an_idle_follower_with_a_full_disk(cluster):
+    leader, _, full = start(cluster, 3)
+    cluster.admin.create_topic("t", assignment=[[1, 2, 3]], configs=MIN_ISR_2)
+    leave_free(full, RESERVE // 2)
+    wait_until(lambda: cluster.admin.partitions("t")[0]["offline_replicas"] == [3], "the replica is on standby")
+    cluster.admin.wait_for_isr("t", {1, 2, 3})
+    assert "would be under" in millrace("cluster", "status", "-b", leader.address, "--can-stop", 2, status=3).stdout
+
+
+def test_a_round_of_compaction_that_does_not_fit_waits_for_space(cluster):
+    [node] = start(cluster, 1)
+    cluster.admin.create_topic("t", configs={"segment.bytes": 24 * MIB})
+    with node.connect() as connection:
+        for key in range(50):
+            assert not error_codes(connection.produce("t", 0, record_batch([bytes(512 * KIB)], [b"%d" % key])))
+    node.restart()
+    leave_free(node, RESERVE)
+    cluster.admin.alter_topic("t", {"cleanup.policy": "compact"})
+    uncleanable = "kafka_log_logcleanermanager_uncleanable_partitions_count"
+    wait_until(lambda: node.metric(uncleanable) == 1, "the log is uncleanable")
+    node.data.with_name("filler").unlink()
+    wait_until(lambda: node.log_lines(" compacted "), "the round completes")
+    assert len(node.log_lines("compaction failed")) == 1
+
+
+@LONG
+def test_a_lower_segment_time_lets_compaction_free_a_full_disk(cluster):
+    [node] = start(cluster, 1)
+    cluster.admin.create_topic("t", configs={"cleanup.policy": "compact"})
+    leave_free(node, RESERVE + 20 * MIB)
+    writer = Writer(cluster, "t")
+    writer.write_until_full(node)
+    cluster.admin.alter_topic("t", {"segment.ms": 100})
+    writer.wait_for_write()

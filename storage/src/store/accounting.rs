@@ -38,7 +38,8 @@ impl Store {
         self.options.account.reserve(bytes, self.free_bytes())
     }
 
-    pub(crate) fn free_bytes(&self) -> u64 {
+    /// `u64::MAX` on a file system without a size.
+    pub fn free_bytes(&self) -> u64 {
         self.ring.free_bytes(self.data_dir()).unwrap_or(u64::MAX)
     }
 

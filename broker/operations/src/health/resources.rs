@@ -82,13 +82,17 @@ impl BrokerDetails {
         let disks = self.disks.iter();
         let mut problems =
             Vec::from_iter(disks.filter_map(|disk| disk.problem(broker, &status.health)));
-        problems.extend(status.health.unavailable_partitions.iter().map(|found| {
-let (count, examples, cause) = (found.count, found.examples.join(", "), &found.cause);
-ProblemKind::OfflinePartitions.with(format!("broker {broker} cannot serve {count} of the partitions that it leads, including {examples}: {cause}"))
-}));
-        problems.extend(status.health.failed_directories.iter().map(|directory| {
-ProblemKind::DiskFailed.with(format!("broker {broker} cannot write to {directory}. Repair or replace the disk, and restart the broker"))
-}));
+        for found in &status.health.unavailable_partitions {
+            let (count, examples, cause) = (found.count, found.examples.join(", "), &found.cause);
+            problems.push(ProblemKind::OfflinePartitions.with(format!(
+                "broker {broker} cannot serve {count} of the partitions that it leads, including {examples}: {cause}"
+            )));
+        }
+        for directory in &status.health.failed_directories {
+            problems.push(ProblemKind::DiskFailed.with(format!(
+                "broker {broker} cannot write to {directory}. Repair or replace the disk, and restart the broker"
+            )));
+        }
         if status.health.is_memory_exhausted {
             problems.push(ProblemKind::MemoryExhausted.with(format!(
                 "broker {broker} refuses new partitions, groups and transactional ids for lack of memory. Delete unused topics or groups, or give it more memory"

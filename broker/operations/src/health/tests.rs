@@ -223,7 +223,10 @@ fn the_worst_comes_first_and_internal_topics_last() {
         ProblemKind::UnderReplicated,
     ];
     assert_eq!(problem_kinds(&evidence), expected);
-    assert_eq!(report.problems[0].message, "offline: 1 partition of c");
+    assert_eq!(
+        report.problems[0].message,
+        "offline: 1 partition of c. Start the broker of an in-sync replica, or accept a loss with an unclean leader election"
+    );
 }
 
 #[test]

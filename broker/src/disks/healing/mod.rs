@@ -155,12 +155,21 @@ pub(crate) fn has_data_fault(shard: &Shard, id: PartitionId) -> bool {
     shard.healing.fault(id) > Some(Fault::Degraded) || shard.healing.segments.contains(id)
 }
 
-/// Whether a replica serves none of its records until it has been replicated again.
+/// Whether a replica waits to be replicated again, and has no records that an operator could recover.
 pub(crate) fn has_lost_log(shard: &Shard, id: PartitionId) -> bool {
-    matches!(
+    let image = shard.image();
+    let is_lost = matches!(
         shard.healing.fault(id),
         Some(Fault::Incomplete | Fault::Unusable)
-    )
+    );
+    is_lost
+        && image.topic_by_id(id.topic_id).is_some_and(|topic| {
+            let log = log_id(topic, id.index);
+            shard
+                .disks
+                .stores()
+                .all(|store| store.has_no_segments(&log))
+        })
 }
 
 /// Called for a log that has just been opened, with the corruption that was found before a restart.

@@ -23,12 +23,19 @@ use crate::replication;
 use crate::shard::Shard;
 use crate::shard::stalls::{Activity, StallDetail};
 
+/// A follower that cannot append leaves the ISR once, and again after it has joined to commit its last records. A leader of
+/// Apache Kafka or of an earlier release would add it at every fetch.
+const DEPARTURES_MAX: u8 = 2;
+
 #[derive(Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(super) struct Replica {
     id: LogId,
     pub(super) fault: Option<Fault>,
     has_volunteered: bool,
+    is_in_isr: bool,
+    /// How often it has left the ISR since its last successful fetch.
+    departures: u8,
     /// A task works on its files.
     pub(super) is_busy: bool,
     /// The last response to a probe.
@@ -70,6 +77,8 @@ impl Replica {
             id,
             fault: None,
             has_volunteered: false,
+            is_in_isr: false,
+            departures: 0,
             is_busy: false,
             answered: None,
             room: None,
@@ -111,6 +120,7 @@ impl Replica {
             }
             return !shard.partitions.is_offline(id);
         }
+        self.count_departures(shard, assignment);
         let leader = self.leader(shard, image, assignment, plan);
         self.watch_copy(shard, assignment, leader);
         let facts = self.facts(shard, image, assignment, directory, leader);
@@ -315,12 +325,34 @@ impl Replica {
         image: &ClusterImage,
         assignment: &PartitionImage,
     ) -> bool {
-        let node_id = shard.settings.node_id;
-        self.fault == Some(Fault::Degraded)
-            && shard
-                .stalls
-                .is_failing(Activity::Replication, self.id.partition_id())
-            && (assignment.isr.contains(&node_id) || image.is_replica_online(assignment, node_id))
+        let (id, node_id) = (self.id.partition_id(), shard.settings.node_id);
+        if self.fault != Some(Fault::Degraded) {
+            return false;
+        }
+        let is_failing = shard.stalls.is_failing(Activity::Replication, id);
+        if image.is_replica_online(assignment, node_id) {
+            // The safety checks and the elections must know of a full disk before the next write.
+            is_failing
+                || shard
+                    .partitions
+                    .get(id)
+                    .is_some_and(|partition| partition.log().lacks_space())
+        } else {
+            is_failing && self.is_in_isr && self.departures < DEPARTURES_MAX
+        }
+    }
+
+    fn count_departures(&mut self, shard: &Shard, assignment: &PartitionImage) {
+        let is_in_isr = assignment.isr.contains(&shard.settings.node_id);
+        let has_left = std::mem::replace(&mut self.is_in_isr, is_in_isr) && !is_in_isr;
+        let is_failing = shard
+            .stalls
+            .is_failing(Activity::Replication, self.id.partition_id());
+        self.departures = if is_failing {
+            self.departures.saturating_add(has_left.into())
+        } else {
+            0
+        };
     }
 
     fn source(&self, shard: &Shard, assignment: &PartitionImage) -> Source {

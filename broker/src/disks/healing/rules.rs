@@ -24,7 +24,7 @@ const FAILED_READS_MAX_WITH_THIRD: u32 = 60;
 /// What is wrong with a replica. A later variant overrides an earlier one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Fault {
-    /// Its disk is full or hangs. It goes on following, because retention on the leader is what frees its space.
+    /// Its disk is full or hangs. It goes on fetching, because the log start offset of the leader frees its space.
     Degraded,
     /// Some of its records cannot be read. It serves the others while no replica can take over.
     Corrupt,
