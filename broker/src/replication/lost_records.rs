@@ -312,5 +312,8 @@ async fn fetch(
         "the broker responds {}",
         error_name(data.error_code)
     );
+    if is_final {
+        tracing::warn!(partition = %log, peer, "a replica has nothing that continues this log; if it has lost its files, the records that only it had are lost");
+    }
     Ok(data.records.unwrap_or_default())
 }

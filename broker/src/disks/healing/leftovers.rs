@@ -148,6 +148,11 @@ impl Leftovers {
             .map(|leftover| (leftover.disk, leftover.directory.clone()))
     }
 
+    pub(super) fn contains(&self, id: PartitionId) -> bool {
+        let all = self.all.borrow();
+        all.iter().any(|leftover| leftover.id() == Some(id))
+    }
+
     /// Called when a directory has been put back.
     pub(super) fn forget(&self, directory: &SetAside) {
         self.all

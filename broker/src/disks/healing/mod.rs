@@ -163,12 +163,14 @@ pub(crate) fn has_lost_log(shard: &Shard, id: PartitionId) -> bool {
         Some(Fault::Incomplete | Fault::Unusable)
     );
     is_lost
+        && !shard.healing.leftovers.contains(id)
         && image.topic_by_id(id.topic_id).is_some_and(|topic| {
             let log = log_id(topic, id.index);
-            shard
-                .disks
-                .stores()
-                .all(|store| store.has_no_segments(&log))
+            let mut disks = shard.disks.all.iter();
+            disks.all(|disk| {
+                disk.store()
+                    .is_some_and(|store| store.has_no_segments(&log))
+            })
         })
 }
 

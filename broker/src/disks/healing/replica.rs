@@ -153,12 +153,7 @@ impl Replica {
                 None
             }
             Step::PutBack => {
-                shard.healing.leftovers.refresh(shard, id);
-                self.to_put_back = self.former_copy_ahead(shard);
-                if self.to_put_back.is_some() {
-                    self.was_put_back = true;
-                    plan.to_set_aside.push(self.id.clone());
-                }
+                self.put_back(shard, plan);
                 None
             }
             Step::Volunteer if directory == Directory::Online => None,
@@ -176,6 +171,18 @@ impl Replica {
         };
         plan.assignments.extend(target.map(|target| (id, target)));
         true
+    }
+
+    fn put_back(&mut self, shard: &Shard, plan: &mut Plan) {
+        shard
+            .healing
+            .leftovers
+            .refresh(shard, self.id.partition_id());
+        self.to_put_back = self.former_copy_ahead(shard);
+        if self.to_put_back.is_some() {
+            self.was_put_back = true;
+            plan.to_set_aside.push(self.id.clone());
+        }
     }
 
     /// The partition has no replica here any more. Files that `replication::removal` has not deleted are set aside.
