@@ -75,6 +75,7 @@ class Disk:
         self.mount()
         lost = not self.canary.exists() or self.canary.stat().st_size < self.written
         self.canary.unlink(missing_ok=True)
+        command("sync", "--file-system", self.mount_point)
         return lost
 
 

@@ -18,7 +18,8 @@ def disk(request, cluster):
 
 def cut_right_after_a_sync(disk):
     disk.canary = disk.mount_point / "canary"
-    disk.written = disk.canary.write_bytes(b"x")
+    # It is longer than the next canary, which would look whole if a cut brought this one back.
+    disk.written = disk.canary.write_bytes(b"x" * (16 << 20))
     subprocess.run(["xfs_io", "-x", "-c", "syncfs", "-c", "shutdown", disk.mount_point], check=True)
 
 
