@@ -81,7 +81,7 @@ def wait_for_total(cluster, expected, name, **labels):
 
 
 def check_exposition(node):
-    """promtool dislikes the unit in one name, which is Kafka's and which dashboards query. The rest of it is checked."""
+    """promtool dislikes the unit in one name, which is Kafka's and which dashboards query."""
     text = node.http("/metrics").replace("time_since_last_run_ms", "time_since_last_run")
     run(PROMTOOL, "check", "metrics", data=text)
 
