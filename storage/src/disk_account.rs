@@ -18,6 +18,10 @@ const HYSTERESIS_ONE_IN: u64 = 4;
 const ALLOWANCE_ONE_IN: u64 = 2;
 /// They may always append this fraction of the reserve. Otherwise a disk just above it would be measured for each batch.
 const MINIMUM_ALLOWANCE_ONE_IN: u64 = 32;
+/// They append at most this fraction of the reserve, because another process may take the rest of the disk meanwhile.
+const MAXIMUM_ALLOWANCE_ONE_IN: u64 = 8;
+/// That limit is not lower than this for one shard, however small the reserve.
+const SHARD_LIMIT_BYTES_MIN: u64 = 1024 * 1024;
 
 /// All shards and the cleaner share one account for each directory. The default has no reserve.
 #[derive(Debug, Default)]
@@ -76,6 +80,12 @@ impl DiskAccount {
 
     /// What one shard may append before it measures again.
     pub(crate) fn allowance(&self, free_bytes: u64) -> u64 {
+        let limit = self.reserve_bytes / MAXIMUM_ALLOWANCE_ONE_IN / u64::from(self.shards.max(1));
+        self.share(free_bytes).min(limit.max(SHARD_LIMIT_BYTES_MIN))
+    }
+
+    /// One shard's part of the space above the reserve.
+    pub(crate) fn share(&self, free_bytes: u64) -> u64 {
         let minimum = self.reserve_bytes / MINIMUM_ALLOWANCE_ONE_IN;
         let of_all_shards = minimum.max(self.above_reserve(free_bytes) / ALLOWANCE_ONE_IN);
         of_all_shards / u64::from(self.shards.max(1))
@@ -154,6 +164,12 @@ mod tests {
             [1_400, 1_000].map(|free| account().allowance(free)),
             [100, 15]
         );
+    }
+
+    #[test]
+    fn shards_of_an_empty_disk_measure_often_enough_to_notice_another_process() {
+        let allowance = |reserve| DiskAccount::new(reserve, 4).allowance(1 << 40);
+        assert_eq!([256 << 20, 0].map(allowance), [8 << 20, 1 << 20]);
     }
 
     #[test]

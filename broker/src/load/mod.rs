@@ -4,7 +4,7 @@
 pub(crate) mod counters;
 mod health_facts;
 pub(crate) mod sampler;
-mod unavailable;
+pub(crate) mod unavailable;
 mod window;
 
 use std::future::ready;

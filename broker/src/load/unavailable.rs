@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use admin::broker_status::UnavailablePartitions;
-use metadata::image::PartitionImage;
+use metadata::image::{PartitionImage, is_internal_topic};
 use protocol::partition_id::PartitionId;
 
 use crate::disks;
@@ -53,7 +53,11 @@ async fn of_shard(shard: Rc<Shard>) -> Vec<(&'static str, String)> {
 }
 
 /// What the partition waits for, and the remedy. A full disk and a small ISR are problems of their own.
-fn cause(shard: &Shard, id: PartitionId, assignment: &PartitionImage) -> Option<&'static str> {
+pub(crate) fn cause(
+    shard: &Shard,
+    id: PartitionId,
+    assignment: &PartitionImage,
+) -> Option<&'static str> {
     let partition = shard.partitions.get(id);
     let log = partition.as_ref().map(|partition| partition.log());
     let causes = [
@@ -78,7 +82,9 @@ fn cause(shard: &Shard, id: PartitionId, assignment: &PartitionImage) -> Option<
             "after a crash it waits for the records of the other replicas. Start their brokers and restore any damaged files, or accept a loss with unclean.leader.election.enable=true",
         ),
         (
-            shard.stalls.is_stalled(Activity::Coordinator, id),
+            // A share group reports its stall under the partition that it consumes, which other clients can use.
+            log.is_some_and(|log| is_internal_topic(&log.id().topic))
+                && shard.stalls.is_stalled(Activity::Coordinator, id),
             "their coordinator cannot load or write its state. The broker's log line `stalled` has the cause",
         ),
     ];

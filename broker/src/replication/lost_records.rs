@@ -276,8 +276,10 @@ async fn copy_next(
     };
     for (_, outcome) in apply_all(Rc::clone(shard), vec![update]).await {
         if let Err(error) = outcome {
-            // The peer's records may be corrupt.
-            failing_since.extend(since.map(|since| (peer, since)));
+            // A failure of this broker's disk is no reason to give up the peer, whereas corrupt records are.
+            if !partition.log().has_failed() && !partition.log().store().is_disk_full() {
+                failing_since.extend(since.map(|since| (peer, since)));
+            }
             return Err((peer, error));
         }
     }

@@ -106,7 +106,10 @@ pub(crate) fn is_peer_client_id(client_id: &str) -> bool {
         return false;
     };
     let is_number = |text: &str| text.parse::<u32>().is_ok();
-    matches!(Vec::from_iter(rest.splitn(3, '-'))[..], [node, "fetcher" | "peer" | "probe", shard] if is_number(node) && is_number(shard))
+    let mut parts = rest.splitn(3, '-');
+    parts.next().is_some_and(is_number)
+        && matches!(parts.next(), Some("fetcher" | "peer" | "probe"))
+        && parts.next().is_some_and(is_number)
 }
 
 /// Opens a new connection, and verifies that it has reached that broker. `purpose` becomes part of the client id.

@@ -51,15 +51,15 @@ impl Store {
             self.set_disk_full();
         }
         // Unwritten records are in the tails, and counting them visits every log. So it is left out while all tails fit.
-        let unwritten_bytes =
-            if account.allowance(free_bytes) > self.options.late_tail_bytes_max as u64 {
-                0
-            } else {
-                self.open_logs()
-                    .iter()
-                    .map(|log| log.unallocated_bytes())
-                    .sum()
-            };
+        let unwritten_bytes = if account.share(free_bytes) > self.options.late_tail_bytes_max as u64
+        {
+            0
+        } else {
+            self.open_logs()
+                .iter()
+                .map(|log| log.unallocated_bytes())
+                .sum()
+        };
         account.replace_unwritten(
             share.unwritten_bytes.replace(unwritten_bytes),
             unwritten_bytes,

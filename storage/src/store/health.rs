@@ -1,11 +1,9 @@
 //! What a store reports about its disk and its logs, for the broker to act on. Shell.
 
 use std::collections::BTreeSet;
-use std::io;
 
 use super::Store;
 use crate::journal;
-use crate::log::{LogId, directory, partition_dir};
 use protocol::partition_id::PartitionId;
 
 impl Store {
@@ -40,15 +38,6 @@ impl Store {
             }
         }
         self.corrupt.take()
-    }
-
-    /// Whether a partition certainly has no segment in this directory.
-    pub fn has_no_segments(&self, id: &LogId) -> bool {
-        let dir = directory::partition_path(self.data_dir(), &id.topic, id.partition);
-        match partition_dir::list(&self.ring, &dir) {
-            Ok((segments, _)) => segments.is_empty(),
-            Err(error) => error.kind() == io::ErrorKind::NotFound && self.is_data_dir_present(),
-        }
     }
 
     /// Whether the data directory still is where it was.

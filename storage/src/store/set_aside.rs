@@ -79,6 +79,15 @@ impl Store {
         self.stored_log(&self.path_of(id), id.topic_id).bytes
     }
 
+    /// Whether a partition certainly has neither a segment nor salvaged records in this directory.
+    pub fn has_no_records(&self, id: &LogId) -> bool {
+        let dir = self.path_of(id);
+        match list(&self.ring, &dir) {
+            Ok((segments, _)) => segments.is_empty() && matches!(self.salvaged_end(&dir), Ok(None)),
+            Err(error) => error.kind() == io::ErrorKind::NotFound && self.is_data_dir_present(),
+        }
+    }
+
     /// Describes the log in a directory. What is unreadable or of another topic does not count.
     pub fn stored_log(&self, dir: &Path, topic_id: Uuid) -> StoredLog {
         if self.is_of_other_topic(dir, topic_id) {

@@ -167,10 +167,7 @@ pub(crate) fn has_lost_log(shard: &Shard, id: PartitionId) -> bool {
         && image.topic_by_id(id.topic_id).is_some_and(|topic| {
             let log = log_id(topic, id.index);
             let mut disks = shard.disks.all.iter();
-            disks.all(|disk| {
-                disk.store()
-                    .is_some_and(|store| store.has_no_segments(&log))
-            })
+            disks.all(|disk| disk.store().is_some_and(|store| store.has_no_records(&log)))
         })
 }
 

@@ -9,6 +9,7 @@ use thiserror::Error;
 
 use crate::journal::format::EntryHeader;
 use crate::log::partition_offsets::PartitionOffsets;
+use crate::log::reading::batch_rules::OffsetOrder;
 use crate::log::repair::segment_end;
 
 /// Follows the last batch of an active segment, and is followed by zeros. It has base offset 0 and
@@ -20,9 +21,7 @@ pub(crate) const CLOSING_HEADER: [u8; 12] = [0, 0, 0, 0, 0, 0, 0, 0, 0x7f, 0xff,
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TailScan {
     position: u64,
-    next_offset: i64,
-    /// Batches that begin before this offset may follow a gap left by compaction.
-    gaps_below: i64,
+    order: OffsetOrder,
 }
 
 /// What a [`TailScan`] found at its position.
@@ -60,8 +59,7 @@ impl TailScan {
     pub fn new(position: u64, next_offset: i64, gaps_below: i64) -> Self {
         Self {
             position,
-            next_offset,
-            gaps_below,
+            order: OffsetOrder::of_segment(next_offset..i64::MAX, gaps_below),
         }
     }
 
@@ -71,7 +69,6 @@ impl TailScan {
         match self.validate(window, file_bytes) {
             Ok(Ok(header)) => {
                 self.position += header.size_bytes() as u64;
-                self.next_offset = header.next_offset();
                 Found::Batch(header)
             }
             Ok(Err(needed)) => Found::NeedsBytes(needed),
@@ -80,7 +77,7 @@ impl TailScan {
     }
 
     fn validate(
-        &self,
+        &mut self,
         window: &[u8],
         file_bytes: u64,
     ) -> Result<Result<BatchHeader, usize>, EndReason> {
@@ -97,16 +94,17 @@ impl TailScan {
             return Err(EndReason::Zeros);
         }
         let header = BatchHeader::parse(front)?;
-        let gap = self.next_offset..self.gaps_below;
-        if header.base_offset != self.next_offset && !gap.contains(&header.base_offset) {
-            return Err(EndReason::Discontinuous {
-                expected: self.next_offset,
-                got: header.base_offset,
-            });
-        }
-        if header.last_offset_delta < 0 {
-            return Err(EndReason::NegativeDelta(header.last_offset_delta));
-        }
+        // The offsets are checked first, so that nothing is read for the length in a stale header.
+        let mut order = self.order;
+        order
+            .advance(&header)
+            .map_err(|_| match header.last_offset_delta {
+                delta @ ..0 => EndReason::NegativeDelta(delta),
+                0.. => EndReason::Discontinuous {
+                    expected: self.next_offset(),
+                    got: header.base_offset,
+                },
+            })?;
         let bytes = header.size_bytes();
         if bytes as u64 > left {
             return Err(EndReason::BeyondFile {
@@ -118,6 +116,7 @@ impl TailScan {
             return Ok(Err(bytes));
         };
         check_crc(batch, &header)?;
+        self.order = order;
         Ok(Ok(header))
     }
 
@@ -130,7 +129,7 @@ impl TailScan {
     /// The offset after the last valid batch.
     #[must_use]
     pub fn next_offset(&self) -> i64 {
-        self.next_offset
+        self.order.next_offset
     }
 }
 

@@ -34,7 +34,7 @@ pub enum InvalidBatch {
 }
 
 /// The offsets that the next batch of a segment may have.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OffsetOrder {
     pub(crate) next_offset: i64,
     pub(crate) end_offset: i64,
