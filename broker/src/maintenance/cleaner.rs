@@ -22,11 +22,19 @@ use crate::maintenance::background;
 /// Enough for the reads and writes of one round; idle memory beyond this is released.
 const IDLE_BYTES_MAX: usize = 8 << 20;
 
-/// A round to run.
+/// A shard's request for a thread.
 pub(crate) struct Request {
-    job: CleanJob,
     /// The number of rounds that may run at a time.
     threads_max: usize,
+    grant: Sender<FreeThread>,
+}
+
+/// A thread that waits for one round. Dropping this releases it.
+pub(crate) struct FreeThread(Sender<Work>);
+
+/// A round to run.
+struct Work {
+    job: CleanJob,
     groups: Sender<CleanedGroup>,
     swapped: Receiver<bool>,
     done: Sender<Result<Round, CleanError>>,
@@ -58,28 +66,37 @@ impl Cleaner {
         (Self { requests }, queue)
     }
 
-    /// Runs a round once fewer than `threads_max` are running. `swap` swaps each finished segment into the log, and
-    /// returns whether it succeeded.
+    /// Waits until fewer than `threads_max` rounds are running. Returns `None` if the broker stops.
+    pub(crate) async fn free_thread(&self, threads_max: usize) -> Option<FreeThread> {
+        let (grant, granted) = async_channel::bounded(1);
+        self.requests
+            .send(Request { threads_max, grant })
+            .await
+            .ok()?;
+        granted.recv().await.ok()
+    }
+}
+
+impl FreeThread {
+    /// Runs a round. `swap` swaps each finished segment into the log, and returns whether it succeeded.
     ///
     /// # Errors
     /// As [`clean`].
     pub(crate) async fn run(
-        &self,
+        self,
         job: CleanJob,
-        threads_max: usize,
         swap: impl AsyncFn(CleanedGroup) -> bool,
     ) -> Result<Round, CleanError> {
         let (groups, finished) = async_channel::bounded(1);
         let (swap_results, swapped) = async_channel::bounded(1);
         let (done, result) = async_channel::bounded(1);
-        let request = Request {
+        let work = Work {
             job,
-            threads_max,
             groups,
             swapped,
             done,
         };
-        let sent = self.requests.send(request).await;
+        let sent = self.0.send(work).await;
         sent.map_err(|_| CleanError::Superseded)?;
         while let Ok(group) = finished.recv().await {
             let confirmed = swap_results.send(swap(group).await).await;
@@ -148,23 +165,32 @@ impl Worker {
         let pool = ExtentPool::new(PoolOptions {
             idle_bytes_max: IDLE_BYTES_MAX,
         });
-        while let Ok(mut request) = self.assigned.recv().await {
-            request.job.rounds_running = Arc::clone(&self.running);
-            let swap = async |group| {
-                let sent = request.groups.send(group).await.is_ok();
-                if sent && request.swapped.recv().await == Ok(true) {
-                    Ok(())
-                } else {
-                    Err(CleanError::Superseded)
-                }
-            };
-            self.running.fetch_add(1, Ordering::Relaxed);
-            let result = clean(ring, &pool, &request.job, swap).await;
-            self.running.fetch_sub(1, Ordering::Relaxed);
-            // Neither the dispatcher nor a shard waits for these once the broker stops.
+        while let Ok(request) = self.assigned.recv().await {
+            let (submit, submitted) = async_channel::bounded(1);
+            drop(request.grant.try_send(FreeThread(submit)));
+            drop(request);
+            if let Ok(work) = submitted.recv().await {
+                self.run_round(ring, &pool, work).await;
+            }
+            // The dispatcher does not wait for this once the broker stops.
             let (Ok(()) | Err(_)) = self.finish.try_send(());
-            drop(request.done.send(result).await);
         }
+    }
+
+    async fn run_round(&self, ring: &Ring, pool: &ExtentPool, mut work: Work) {
+        work.job.rounds_running = Arc::clone(&self.running);
+        let swap = async |group| {
+            let sent = work.groups.send(group).await.is_ok();
+            if sent && work.swapped.recv().await == Ok(true) {
+                Ok(())
+            } else {
+                Err(CleanError::Superseded)
+            }
+        };
+        self.running.fetch_add(1, Ordering::Relaxed);
+        let result = clean(ring, pool, &work.job, swap).await;
+        self.running.fetch_sub(1, Ordering::Relaxed);
+        drop(work.done.try_send(result));
     }
 
     /// Starts a thread for this worker. Returns whether it could.

@@ -5,6 +5,8 @@
 //! corrupt segment, the error is logged and the log is uncleanable until it is reopened or the segment is replaced.
 
 use std::rc::{Rc, Weak};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use config::Settings;
@@ -17,7 +19,7 @@ use storage::compaction::clean::{CleanError, CleanLimits, Round};
 use storage::compaction::plan::{Cleanable, Lags};
 use storage::log::is_full;
 
-use crate::maintenance::cleaner::Cleaner;
+use crate::maintenance::cleaner::{Cleaner, FreeThread};
 use crate::maintenance::{retention, tombstones};
 use crate::partition::Partition;
 use crate::partition::activities::ReplicaActivity;
@@ -29,6 +31,7 @@ const KEYS_ONE_IN: usize = 4;
 /// A round that lacked space is repeated when the free space has grown by this fraction, or after the interval.
 const MORE_SPACE_ONE_IN: u64 = 4;
 const SPACE_RETRY_INTERVAL: Duration = Duration::from_secs(900);
+const CANCELLATION_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The replicas whose round has failed. A replica that is replicated again, or reassigned away and back, counts as a
 /// new one.
@@ -98,6 +101,10 @@ async fn compact_all(shard: &Rc<Shard>, cleaner: &Cleaner, uncleanable: &mut Unc
     let queue = dirtiest_first(shard, uncleanable).await;
     let (mut has_run, mut continues) = (false, true);
     for id in queue.into_iter().take_while(|_| !shard.stop.is_requested()) {
+        let threads_max = shard.current_settings.borrow().cleaner.threads;
+        let Some(thread) = cleaner.free_thread(threads_max).await else {
+            return false;
+        };
         // The log or its configuration may have changed in the queue.
         let Some(due) = find_due(shard, id).await else {
             continue;
@@ -114,7 +121,7 @@ async fn compact_all(shard: &Rc<Shard>, cleaner: &Cleaner, uncleanable: &mut Unc
         };
         has_run = true;
         let free_bytes = due.partition.log().store().free_bytes();
-        let next = compact(shard, cleaner, &due).await;
+        let next = compact(shard, thread, &due).await;
         shard.meters.borrow_mut().cleaner.last_run = Some(clock::monotonic());
         match next {
             Next::Continue => {}
@@ -161,14 +168,17 @@ async fn dirtiest_first(shard: &Rc<Shard>, uncleanable: &Uncleanable) -> Vec<Par
     queue.into_iter().map(|(_, id)| id).collect()
 }
 
+fn config_if_compacted(shard: &Shard, id: PartitionId) -> Option<Rc<TopicConfig>> {
+    let image = shard.image();
+    let config = shard.topic_config(&image, image.topic_by_id(id.topic_id)?);
+    config.cleanup_policy.compact.then_some(config)
+}
+
 /// Returns the log of a partition if it is due now.
 async fn find_due(shard: &Rc<Shard>, id: PartitionId) -> Option<Due> {
     let image = shard.image();
     let topic = image.topic_by_id(id.topic_id)?;
-    let config = shard.topic_config(&image, topic);
-    if !config.cleanup_policy.compact {
-        return None;
-    }
+    let config = config_if_compacted(shard, id)?;
     runtime::tasks::yield_now().await;
     let partition = retention::open_if_exists(shard, topic, id).await?;
     let lags = lags(&config);
@@ -200,11 +210,11 @@ enum Next {
 }
 
 /// Runs one round and logs its result.
-async fn compact(shard: &Rc<Shard>, cleaner: &Cleaner, due: &Due) -> Next {
+async fn compact(shard: &Rc<Shard>, thread: FreeThread, due: &Due) -> Next {
     let log = due.partition.log();
     let begun = clock::monotonic();
     let truncations = log.truncations_count();
-    let round = Box::pin(round(shard, cleaner, due));
+    let round = Box::pin(round(shard, thread, due));
     let is_expired = |base_offset| base_offset < log.segment_base(log.start_offset());
     match log
         .reporting_corruption(round, CleanError::corrupt_segment)
@@ -245,7 +255,7 @@ async fn compact(shard: &Rc<Shard>, cleaner: &Cleaner, due: &Due) -> Next {
     }
 }
 
-async fn round(shard: &Rc<Shard>, cleaner: &Cleaner, due: &Due) -> Result<Round, CleanError> {
+async fn round(shard: &Rc<Shard>, thread: FreeThread, due: &Due) -> Result<Round, CleanError> {
     let log = due.partition.log();
     let now_ms = clock::now_ms();
     let delete_retention_ms = i64::try_from(due.config.delete_retention_ms).unwrap_or(i64::MAX);
@@ -258,7 +268,16 @@ async fn round(shard: &Rc<Shard>, cleaner: &Cleaner, due: &Due) -> Result<Round,
         .await?;
     let removable_below = tombstones::removable_below(shard, due.id);
     job.removable_below = removable_below;
+    let start_offset = log.start_offset();
+    let is_obsolete = || {
+        // The round keeps its input open, and so holds the space of deleted segments.
+        let holds_needed_space = log.store().lacks_space() && log.start_offset() > start_offset;
+        log.is_deleted() || holds_needed_space || config_if_compacted(shard, due.id).is_none()
+    };
     let swap = async |group| {
+        if is_obsolete() {
+            return false;
+        }
         if tombstones::removable_below(shard, due.id) < removable_below {
             return false; // a replica was added or left the ISR during the round
         }
@@ -274,7 +293,14 @@ async fn round(shard: &Rc<Shard>, cleaner: &Cleaner, due: &Due) -> Result<Round,
     };
     let rate = job.rate.clone();
     let set_rate = |current: &Settings| rate.set(current.cleaner.bytes_per_second);
-    let running = cleaner.run(job, settings.threads, swap);
+    let is_cancelled = Arc::clone(&job.is_cancelled);
+    let watching = async {
+        loop {
+            runtime::tasks::sleep(CANCELLATION_CHECK_INTERVAL).await;
+            is_cancelled.store(is_obsolete(), Ordering::Relaxed);
+        }
+    };
+    let running = futures_lite::future::or(thread.run(job, swap), watching);
     let cleaned = shard.applying_settings(set_rate, running).await;
     match &cleaned {
         Ok(round) => log.note_cleaned(round).await?,

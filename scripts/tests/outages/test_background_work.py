@@ -1,6 +1,7 @@
 """Background work completes beside other work, and leaves no replica worse than it was."""
 
 import os
+import time
 from pathlib import Path
 
 import error_lines
@@ -57,3 +58,26 @@ def test_a_replica_with_a_corrupt_last_batch_stays_on_its_shard(cluster):
     moves = len(node.log_lines("moved replica"))
     wait_until(lambda: len(node.log_lines("moved replica")) > moves + 6, "more moves have been tried")
     cluster.fill("t", KIB)
+
+
+def test_a_queued_round_holds_up_nothing_and_a_deletion_cancels_a_running_one(cluster):
+    [node] = cluster.start(shards=4, settings=PROMPT | {"log.cleaner.io.max.bytes.per.second": 40 * KIB})
+    admin = cluster.admin
+    admin.create_topic("slow", configs={"segment.bytes": 4 * MIB})
+    slow = Writer(cluster, "slow", 40 * KIB)
+    assert all(slow.write() for _ in range(110))
+    admin.alter_topic("slow", {"cleanup.policy": "compact"})
+    wait_until(lambda: node.metric(f"{CLEANER}_max_dirty_percent") > 50, "the slow round begins")
+    writers = {topic: Writer(cluster, topic, KIB) for topic in ("expired", "mistake", "table")}
+    for topic, writer in writers.items():
+        admin.create_topic(topic, configs={"cleanup.policy": "compact,delete", "segment.ms": 1})
+        for _ in range(4):
+            assert writer.write()
+            time.sleep(0.1)
+    admin.alter_topic("mistake", {"cleanup.policy": "delete"})
+    admin.alter_topic("expired", {"retention.ms": 1})
+    wait_until(lambda: admin.start_offsets("expired") == {0: 4}, "retention runs")
+    admin.delete_topic("slow")
+    wait_until(lambda: node.log_lines("compacted partition=table"), "the thread is free")
+    assert not node.log_lines("compacted partition=(slow|mistake)")
+    writers["mistake"].verify()

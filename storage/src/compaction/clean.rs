@@ -3,7 +3,7 @@
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use foldhash::HashMap;
 use protocol::records::{
@@ -54,13 +54,19 @@ pub struct CleanJob {
     pub rate: SharedRate,
     /// The number of rounds that are running, which share `rate`.
     pub rounds_running: Arc<AtomicUsize>,
+    /// The log's owner sets it to end the round after the current batch.
+    pub is_cancelled: Arc<AtomicBool>,
 }
 
 impl CleanJob {
     /// Accounts for bytes that this round has read or written, so that all rounds together keep the rate.
-    async fn spend(&self, budget: &mut Budget, bytes: usize) {
+    async fn spend(&self, budget: &mut Budget, bytes: usize) -> Result<(), CleanError> {
+        if self.is_cancelled.load(Ordering::Relaxed) {
+            return Err(CleanError::Superseded);
+        }
         let rounds = self.rounds_running.load(Ordering::Relaxed).max(1);
         budget.spend(&self.pacer, bytes, rounds).await;
+        Ok(())
     }
 }
 
@@ -256,7 +262,7 @@ impl Cleaner<'_> {
                     || header.is_transactional()
                     || header.base_offset < first_dirty;
                 remains.note(segment.base_offset, position, &header, stays);
-                self.job.spend(&mut self.budget, batch.len()).await;
+                self.job.spend(&mut self.budget, batch.len()).await?;
             }
             scan.check_complete()?;
             keys.note_seen(segment.end_offset - 1);
@@ -355,7 +361,7 @@ impl Cleaner<'_> {
                 output.list_aborted(transactions.take_kept());
                 self.job
                     .spend(&mut self.budget, batch.len() + written)
-                    .await;
+                    .await?;
             }
         }
         Ok(())

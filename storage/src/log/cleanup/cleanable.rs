@@ -110,6 +110,7 @@ impl Log {
             removable_below: i64::MAX,
             decompressed_bytes_max: self.config.get().decompressed_bytes_max,
             rate: SharedRate::new(limits.bytes_per_second),
+            is_cancelled: Arc::default(),
             rounds_running: Default::default(),
         })
     }
