@@ -41,6 +41,7 @@ OFFSETS, TRANSACTIONS = "__consumer_offsets", "__transaction_state"
 TRANSACTIONS_FACTOR = "transaction.state.log.replication.factor"
 DISK_LIMIT = "millrace.auto.balance.disk.limit.percent"
 THROTTLE = "millrace.auto.balance.throttle.bytes.per.second"
+INTER_BROKER = "inter.broker.listener.name"
 BALANCING = {"millrace.auto.balance.enable": True, "millrace.auto.balance.delay.ms": 0}
 RESERVE = 64 * MIB
 # Twice the interval of the controller's checks.
@@ -180,9 +181,11 @@ def test_a_broker_that_does_not_describe_its_disks_is_named(cluster: Cluster) ->
             proxy.shutdown()
 
 
-def add_broker(cluster: Cluster, configured: dict[str, int]) -> Node:
+def add_broker(cluster, configured):
     """The first is the controller. The node has no replication factor other than the `configured` ones."""
     node = cluster.add(BROKER) if cluster.nodes else cluster.add()
+    if listener := configured.get(INTER_BROKER):
+        node.add_listener(listener, listener)
     write_settings = node.write_settings
 
     def write_without_factors() -> str:
@@ -280,3 +283,25 @@ def test_an_excluded_topic_keeps_its_replicas(cluster: Cluster) -> None:
     assert replica_counts(cluster, TRANSACTIONS) == {1}
     [message] = wait_for_problems(first, ("internal_topic_replicas", "warning"))
     assert f"replication-factor 3 {TRANSACTIONS}" in message
+
+
+def with_inter_broker_password(password):
+    module = "org.apache.kafka.common.security.plain.PlainLoginModule"
+    jaas = f'{module} required username="node" password="{password}" user_node="right";'
+    return {
+        INTER_BROKER: "SASL_PLAINTEXT",
+        "sasl.enabled.mechanisms": "PLAIN",
+        "sasl.mechanism.inter.broker.protocol": "PLAIN",
+        "listener.name.sasl_plaintext.plain.sasl.jaas.config": jaas,
+    }
+
+
+@pytest.mark.long
+def test_a_raise_that_copies_nothing_is_cancelled(cluster):
+    settings = {"millrace.auto.balance.exclude.topics": OFFSETS, "transaction.state.log.min.isr": 2}
+    first = start_standalone(cluster, settings | with_inter_broker_password("right"))
+    for _ in range(2):
+        add_broker(cluster, with_inter_broker_password("wrong"))
+    wait_until(lambda: first.log_lines("accept and copy replicas"), "the raise is given up", timeout=90)
+    wait_until(lambda: not rows(first, "move") and not rows(first, "throttle"), "nothing is left of it")
+    assert all(found["replica_nodes"] == [1] for found in cluster.admin.partitions(TRANSACTIONS).values())

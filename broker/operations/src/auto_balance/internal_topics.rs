@@ -1,23 +1,29 @@
 //! Gives the internal topics that a standalone node has created with one replica their default replication factor, at the
 //! end of an automatic balance, with its throttle and its disk limit. Shell.
 
+use std::cell::Cell;
+use std::time::Duration;
+
 use admin::broker_status;
 use admin::cluster::Cluster;
 use anyhow::Result;
 use config::balancing::BalancingSettings;
 use planner::Goal;
+use runtime::clock;
 
 use super::{Balancer, Duty, log};
 use crate::describe::{describe_assignments, describe_sizes};
 use crate::health::{agreed_default, default_replication_factors};
 use crate::reassign::task::{Task, Topics};
-use crate::reassign::{Executor, Outcome, Pace, STALL_TIMEOUT, Steering};
+use crate::reassign::{Event, Executor, Outcome, Pace, STALL_TIMEOUT, Steering};
 
 const RAISING: &str = "raising the replication factor of an internal topic";
 /// A topic of at most this size takes hardly more space than a new one, which is created whatever the disk limit is.
 const SMALL_TOPIC_BYTES: u64 = 8 << 20;
 /// The lowest disk limit for such a topic, in percent. It still keeps replicas off full disks.
 const SMALL_TOPIC_DISK_LIMIT: u8 = 98;
+/// A raise that copies nothing for this long is cancelled, because its topic may refuse writes meanwhile.
+const PROGRESS_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Balancer<'_> {
     /// Returns false if it was interrupted. A topic that cannot be raised is left to the operator.
@@ -50,7 +56,7 @@ impl Balancer<'_> {
                 Outcome::Complete { .. } => {}
                 Outcome::Interrupted => return Ok(false),
                 Outcome::Blocked(_) => tracing::warn!(
-                    "fewer than {factor} brokers accept replicas of {topic}, or are below millrace.auto.balance.disk.limit.percent; add them with `millrace cluster replication-factor`"
+                    "fewer than {factor} brokers accept and copy replicas of {topic}, or are below millrace.auto.balance.disk.limit.percent; add them with `millrace cluster replication-factor`"
                 ),
             }
         }
@@ -75,11 +81,37 @@ impl Balancer<'_> {
             rate: Some(settings.throttle),
             stall_timeout: STALL_TIMEOUT,
         };
-        let mut steer = || self.interruption(duty).unwrap_or(Steering::Continue);
+        let last_progress = Cell::new(((0, 0), clock::monotonic()));
+        let is_stalled = || clock::monotonic() > last_progress.get().1 + PROGRESS_TIMEOUT;
+        let mut steer = || {
+            self.interruption(duty).unwrap_or_else(|| {
+                if is_stalled() {
+                    Steering::Abandon
+                } else {
+                    Steering::Continue
+                }
+            })
+        };
         let mut logged_at = None;
-        let mut report = |event| log(RAISING, event, &mut logged_at);
+        let mut report = |event| {
+            if let Event::Progress(progress) = &event {
+                let position = (progress.bytes_copied, progress.partitions_left);
+                if position != last_progress.get().0 {
+                    last_progress.set((position, clock::monotonic()));
+                }
+            }
+            log(RAISING, event, &mut logged_at);
+        };
         tracing::info!(%topic, replication_factor = factor, throttle = settings.throttle, "{RAISING} to its default");
-        Executor::new(task, pace).run(cluster, &mut steer, &mut report)
+        let outcome = Executor::new(task.clone(), pace).run(cluster, &mut steer, &mut report)?;
+        if matches!(outcome, Outcome::Interrupted)
+            && self.interruption(duty).is_none()
+            && is_stalled()
+        {
+            Executor::new(task, pace).cancel(cluster, &mut report)?;
+            return Ok(Outcome::Blocked(Vec::new()));
+        }
+        Ok(outcome)
     }
 }
 

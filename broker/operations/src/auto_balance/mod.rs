@@ -25,6 +25,8 @@ use security::SharedSecurity;
 use self::trigger::{Stability, Step, next_step};
 use super::reassign::task::{Task, Topics};
 use super::reassign::{Event, Executor, Outcome, Pace, STALL_TIMEOUT, Steering};
+use crate::describe::describe_assignments;
+use crate::reassign::min_isr::min_isrs;
 
 pub const BALANCER_CLIENT_ID: &str = "millrace-balancer";
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
@@ -138,9 +140,11 @@ impl Balancer<'_> {
     /// Only the new brokers receive replicas, so that the decommissioning of another broker is never undone.
     fn execute(&self, cluster: &mut Cluster, duty: &Duty, new: &BTreeSet<i32>) -> Result<Outcome> {
         let settings = &duty.settings;
+        let mut excluded = settings.excluded_topics.clone();
+        excluded.extend(topics_with_too_few_replicas(cluster)?);
         let task = Task {
             goal: Goal::Balance,
-            topics: Topics::Except(settings.excluded_topics.clone()),
+            topics: Topics::Except(excluded),
             disk_limit: Some(settings.disk_limit),
             receivers: Some(new.clone()),
         };
@@ -216,6 +220,26 @@ impl Balancer<'_> {
         cluster.learn_cluster_id(&image.cluster_id);
         Ok(cluster)
     }
+}
+
+/// The topics with fewer replicas than their minimum ISR. They refuse writes until a new replica has caught up, which may be never.
+fn topics_with_too_few_replicas(cluster: &mut Cluster) -> Result<Vec<String>> {
+    let state = describe_assignments(cluster)?;
+    let names = BTreeSet::from_iter(state.partitions.iter().map(|one| one.topic.as_str()));
+    let minimums = min_isrs(cluster, &Vec::from_iter(names))?;
+    let affected = state
+        .partitions
+        .iter()
+        .filter(|one| minimums.get(&one.topic) > Some(&one.replicas.len()));
+    let topics = BTreeSet::from_iter(affected.map(|one| one.topic.clone()));
+    if !topics.is_empty() {
+        tracing::info!(
+            count = topics.len(),
+            example = topics.first(),
+            "automatic balancing does not move topics with fewer replicas than min.insync.replicas"
+        );
+    }
+    Ok(Vec::from_iter(topics))
 }
 
 fn record(cluster: &mut Cluster, balanced: &BTreeSet<i32>) -> Result<()> {
