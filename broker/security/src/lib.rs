@@ -60,6 +60,8 @@ pub struct Security {
     pub listeners: Vec<ListenerSecurity>,
     pub to_brokers: Outbound,
     pub to_controllers: Outbound,
+    /// A reload keeps them.
+    pub buckets: quota::SharedBuckets,
     /// The inputs as of just before the latest load, whether or not it succeeded.
     inputs: SecurityInputs,
 }
@@ -102,6 +104,9 @@ impl Security {
         Self {
             listeners,
             inputs,
+            buckets: before
+                .map(|security| security.buckets.clone())
+                .unwrap_or_default(),
             to_brokers: outbound(
                 &brokers,
                 inter_broker::MECHANISM,
@@ -164,6 +169,7 @@ impl Security {
             // Keep the outbound configuration too: a certificate that was rejected for its name
             // would change this node's principal.
             Self {
+                buckets: self.buckets.clone(),
                 listeners,
                 to_brokers: self.to_brokers.clone(),
                 to_controllers: self.to_controllers.clone(),

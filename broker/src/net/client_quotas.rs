@@ -8,15 +8,14 @@ use std::pin::Pin;
 use std::rc::Rc;
 use std::time::Duration;
 
-use config::access::QuotaWindows;
 use host::thread_time;
-use metadata::client_quotas::ClientQuotasImage;
 use runtime::clock;
 use security::principal::Principal;
 use security::quota::limits::{self, FETCHED_BYTES, PRODUCED_BYTES, REQUEST_PERCENTAGE};
 use security::quota::rate::Rate;
 
-use crate::metrics::meters::{Meters, QuotaType, Usage};
+use crate::metrics::meters::{QuotaType, Usage};
+use crate::shard::Shard;
 
 /// The quotas that apply to one user and client id.
 #[derive(Debug)]
@@ -61,12 +60,12 @@ impl Quotas {
     /// Returns the rates for a request, or `None` if the cluster has no quotas.
     pub(crate) fn of_request(
         &self,
-        quotas: &ClientQuotasImage,
-        windows: QuotaWindows,
+        shard: &Shard,
         principal: &Principal,
         client_id: &str,
-        meters: &RefCell<Meters>,
     ) -> Option<Rc<Rates>> {
+        let quotas = &shard.image.borrow().client_quotas;
+        let windows = shard.settings.access.client_quotas;
         let mut rates = self.rates.borrow_mut();
         rates.take_if(|cached| {
             cached.quotas_version != quotas.version()
@@ -76,7 +75,7 @@ impl Quotas {
         if rates.is_none() && !quotas.is_empty() {
             let rate = |key| {
                 let limit = limits::of_client(quotas, key, principal.parts().1, client_id)?;
-                Some(security::quota::shared().rate(
+                Some(shard.clients.security.load().buckets.lock().rate(
                     limit,
                     windows.burst_span(),
                     clock::monotonic(),
@@ -90,7 +89,10 @@ impl Quotas {
                 produced: rate(PRODUCED_BYTES),
                 fetched: rate(FETCHED_BYTES),
                 time: rate(REQUEST_PERCENTAGE),
-                usage: meters.borrow_mut().usage_of(principal.parts().1, client_id),
+                usage: shard
+                    .meters
+                    .borrow_mut()
+                    .usage_of(principal.parts().1, client_id),
             }));
         }
         self.is_timed

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use protocol::partition_id::PartitionId;
 use runtime::clock;
-use security::quota;
 use security::quota::rate::Rate;
 
 use crate::shard::Shard;
@@ -56,9 +55,13 @@ pub(crate) fn of(shard: &Shard, traffic: Traffic) -> Option<Throttle> {
     // also when the limit is removed: that cancels the debt
     if cached.as_ref().map_or(UNLIMITED, |(made_for, _)| *made_for) != limit {
         #[expect(clippy::cast_precision_loss, reason = "a rate need not be exact")]
-        let budget = (limit.max(1) as f64, (traffic, shard.settings.node_id));
+        let budget = (limit.max(1) as f64, traffic);
         let throttle = Throttle {
-            rate: quota::shared().rate(budget, window, clock::monotonic()),
+            rate: shard.clients.security.load().buckets.lock().rate(
+                budget,
+                window,
+                clock::monotonic(),
+            ),
             span: settings.quota_span,
         };
         *cached = Some((limit, throttle));

@@ -7,7 +7,7 @@
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher as _, Hash};
-use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use crate::quota::rate::{Bucket, Rate};
@@ -16,11 +16,14 @@ use crate::quota::rate::{Bucket, Rate};
 /// are dropped with their debts.
 const BUCKETS_MAX: usize = 100_000;
 
-static SHARED: LazyLock<Mutex<Buckets>> = LazyLock::new(Mutex::default);
+/// The buckets that all shards of a broker share.
+#[derive(Clone, Debug, Default)]
+pub struct SharedBuckets(Arc<Mutex<Buckets>>);
 
-/// Locks the buckets that all shards share.
-pub fn shared() -> MutexGuard<'static, Buckets> {
-    SHARED.lock().unwrap_or_else(PoisonError::into_inner)
+impl SharedBuckets {
+    pub fn lock(&self) -> MutexGuard<'_, Buckets> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 #[derive(Debug, Default)]

@@ -4,4 +4,4 @@ mod buckets;
 pub mod limits;
 pub mod rate;
 
-pub use crate::quota::buckets::{Buckets, shared};
+pub use crate::quota::buckets::{Buckets, SharedBuckets};

@@ -23,11 +23,9 @@ impl Call {
     pub(crate) fn record_request(&mut self, bytes: usize) {
         let (connection, client_id) = (&self.connection, self.header.client_id.as_deref());
         self.rates = connection.quotas.of_request(
-            &connection.shard.image.borrow().client_quotas,
-            connection.shard.settings.access.client_quotas,
+            &connection.shard,
             &self.caller.principal,
             client_id.unwrap_or_default(),
-            &connection.shard.meters,
         );
         if self.rates.is_some() && self.is_from_node() {
             self.exempt();
