@@ -18,12 +18,14 @@ use super::clients::values::{Key, Value};
 use super::electable::ElectableReplicas;
 use super::liveness::Progress;
 use super::machine::Machine;
-use super::plan::TABLE;
+use super::plan::{OUTPUT, RELAXED, TABLE};
 use super::world::MachineId;
 use crate::partition::Partition;
 use crate::shard::Shard;
 
 const BYTES_MAX: usize = 1 << 20;
+/// A fetch response that was accepted earlier may still be appended, in several steps.
+const LATE_APPENDS_MAX: u32 = 3;
 /// How often the corrupt replica is read again until it has healed.
 const HEALING_POLL: Duration = Duration::from_millis(500);
 
@@ -36,6 +38,8 @@ struct AuditedReplica {
     /// Everything before it was committed and compared.
     next: Cell<i64>,
     state: Cell<Option<ReplicaState>>,
+    /// How often it has grown since its disk fell below the reserve.
+    appends_below_reserve: Cell<u32>,
 }
 
 /// A replica at one moment.
@@ -148,6 +152,7 @@ impl Audit {
             partition: Rc::downgrade(partition),
             next: Cell::new(partition.log().start_offset()),
             state: Cell::default(),
+            appends_below_reserve: Cell::default(),
         });
         all.insert(id, Rc::clone(&audited));
         let reading =
@@ -239,6 +244,9 @@ impl AuditedReplica {
         if state.leading_in.is_some() {
             checker.check_leader_log(broker, id, &(state.start..end));
         }
+        if before.is_some_and(|before| before.end.max(state.start) < end) {
+            self.check_reserve(partition.log());
+        }
         checker.record_compaction(id, state.compacted_below);
         checker.update_electable(id, |electable| {
             electable.record_offsets(broker, state.durable, state.high_watermark);
@@ -257,6 +265,17 @@ impl AuditedReplica {
             if next > checker.deleted_before(id) && !starts_over && !is_superseded {
                 checker.report_truncation(self.broker, id, (end, next));
             }
+        }
+    }
+
+    /// For a log that has grown. Transaction markers and the recovery of a relaxed topic may use the reserve.
+    fn check_reserve(&self, log: &Log) {
+        let is_forbidden = log.lacks_space() && ![OUTPUT, RELAXED].contains(&&*log.id().topic);
+        let appends = &self.appends_below_reserve;
+        appends.update(|count| if is_forbidden { count + 1 } else { 0 });
+        if appends.get() > LATE_APPENDS_MAX {
+            let detail = format!("{} grows on broker {}", log.id(), self.broker);
+            self.env.world.report("ReserveStaysFree", detail);
         }
     }
 
@@ -309,7 +328,7 @@ impl AuditedReplica {
         let base = header.base_offset;
         if base > previous_end.max(checker.deleted_before(id)) {
             let detail = format!("{id:?}: broker {broker} lacks {previous_end}..{base}");
-            self.env.world.report("CommittedHasNoHole", detail);
+            checker.report_loss(id, "CommittedHasNoHole", detail);
         }
         checker.committed(broker, id, header);
     }

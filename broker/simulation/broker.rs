@@ -8,6 +8,7 @@ use config::Settings;
 use runtime::extent::ExtentPool;
 use runtime::ring::Ring;
 use runtime::tasks::{self, Scheduler};
+use tempfile::TempDir;
 
 use super::audit::Audit;
 use super::checker::Checker;
@@ -32,6 +33,8 @@ pub(crate) struct Environment {
     pub(crate) checker: Rc<Checker>,
     pub(crate) pool: ExtentPool,
     pub(crate) tuning: Tuning,
+    /// For the files that the link thread writes without the ring.
+    pub(crate) link_files: Rc<TempDir>,
 }
 
 /// How a process has exited.
@@ -132,6 +135,7 @@ impl Broker {
             is_flushed &= shard.await;
         }
         if is_flushed {
+            shards.relaxed_topics.close();
             self.observer.record_clean_shutdown();
             high_watermarks.retain(|id, _| shards.is_assigned(*id));
             self.last_high_watermarks.replace(high_watermarks);

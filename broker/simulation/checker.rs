@@ -16,6 +16,7 @@ use super::clients::values::{Key, Source, Value};
 use super::corruption::CorruptReplica;
 use super::electable::ElectableReplicas;
 use super::group_offsets::GroupOffsets;
+use super::refusals::Refusals;
 use super::world::{MachineId, World};
 
 /// Identifies a batch.
@@ -62,6 +63,9 @@ pub(crate) struct Checker {
     groups: RefCell<BTreeMap<u16, Group>>,
     /// The final positions of each group.
     transformed: RefCell<Vec<(Group, Positions)>>,
+    /// The partitions that may lose committed records, by retention or since an unclean election.
+    lossy: RefCell<BTreeSet<PartitionId>>,
+    pub(crate) refusals: Refusals,
     pub(crate) group_offsets: GroupOffsets,
     pub(crate) corrupt_replica: OnceCell<CorruptReplica>,
 }
@@ -87,6 +91,8 @@ impl Checker {
             outputs: RefCell::default(),
             groups: RefCell::default(),
             transformed: RefCell::default(),
+            lossy: RefCell::default(),
+            refusals: Refusals::default(),
             group_offsets: GroupOffsets::default(),
             corrupt_replica: OnceCell::new(),
         })
@@ -94,6 +100,17 @@ impl Checker {
 
     fn with<R>(&self, id: PartitionId, action: impl FnOnce(&mut PartitionHistory) -> R) -> R {
         action(self.partitions.borrow_mut().entry(id).or_default())
+    }
+
+    pub(crate) fn allow_loss(&self, id: PartitionId) {
+        self.lossy.borrow_mut().insert(id);
+    }
+
+    /// Reports lost or replaced records, unless the partition may lose some.
+    pub(crate) fn report_loss(&self, id: PartitionId, invariant: &'static str, detail: String) {
+        if !self.lossy.borrow().contains(&id) {
+            self.world.report(invariant, detail);
+        }
     }
 
     /// A broker has a batch below its high watermark.
@@ -110,7 +127,7 @@ impl Checker {
         if known != batch {
             let detail =
                 format!("{id:?} at {base}: broker {broker} has {batch:?}, others {known:?}");
-            self.world.report("CommittedIsEqual", detail);
+            self.report_loss(id, "CommittedIsEqual", detail);
         }
     }
 
@@ -189,7 +206,7 @@ impl Checker {
         });
         if lacks_records {
             let detail = format!("{id:?}: broker {broker} leads with the offsets {offsets:?}");
-            self.world.report("LeaderHasAll", detail);
+            self.report_loss(id, "LeaderHasAll", detail);
         }
     }
 
@@ -203,7 +220,7 @@ impl Checker {
             change(&mut history.electable);
             if !history.electable.have_all() {
                 let detail = format!("{id:?}: {:?}", history.electable);
-                self.world.report("ElectableHaveAll", detail);
+                self.report_loss(id, "ElectableHaveAll", detail);
             }
         });
     }
@@ -229,7 +246,7 @@ impl Checker {
         let detail = format!(
             "{id:?}: broker {broker} has truncated at {end} what was committed to {committed}"
         );
-        self.world.report("CommittedIsNeverTruncated", detail);
+        self.report_loss(id, "CommittedIsNeverTruncated", detail);
     }
 
     /// A record was acknowledged with this offset.
@@ -241,7 +258,7 @@ impl Checker {
         });
         if known.is_some_and(|known| known != value) {
             let detail = format!("{id:?} at {offset}: {value:?} was written, {known:?} is read");
-            self.world.report("ReadsAgree", detail);
+            self.report_loss(id, "ReadsAgree", detail);
         }
     }
 
@@ -267,7 +284,7 @@ impl Checker {
         if known != value {
             let detail =
                 format!("{id:?} at {offset}: {known:?} was read before, and now {value:?}");
-            self.world.report("ReadsAgree", detail);
+            self.report_loss(id, "ReadsAgree", detail);
         }
     }
 
@@ -362,8 +379,8 @@ impl Checker {
                 if read != Some(value) {
                     let detail =
                         format!("{id:?} at {offset}: {value:?} is gone, {read:?} is there");
-                    self.world.report("AcknowledgedSurvives", detail);
-                    return;
+                    self.report_loss(*id, "AcknowledgedSurvives", detail);
+                    break;
                 }
             }
         }

@@ -3,6 +3,7 @@
 use std::rc::Rc;
 use std::time::Duration;
 
+use protocol::partition_id::PartitionId;
 use runtime::extent::ExtentPool;
 use runtime::tasks;
 
@@ -17,6 +18,7 @@ use super::node::Node;
 use super::plan::Plan;
 use super::settings;
 use super::world::{MachineId, Message, World};
+use crate::partition::Partition;
 
 /// The machine of all clients.
 pub(crate) const CLIENTS: MachineId = 100;
@@ -45,6 +47,7 @@ impl<'a> Cluster<'a> {
             pool: pool.clone(),
             listeners: Rc::clone(&listeners),
             tuning: plan.tuning,
+            link_files: Rc::new(tempfile::tempdir().unwrap()),
         };
         let nodes = (1..=plan.brokers).map(|id| Node::new(id, id, &env));
         let nodes = nodes.collect();
@@ -71,6 +74,12 @@ impl<'a> Cluster<'a> {
     pub(crate) fn current_node(&self, broker: MachineId) -> &Node {
         let mut nodes = self.nodes.iter();
         nodes.rfind(|node| node.broker_id == broker).unwrap()
+    }
+
+    /// A broker's replica, if it is open.
+    pub(crate) fn replica(&self, broker: i32, id: PartitionId) -> Option<Rc<Partition>> {
+        let node = self.current_node(MachineId::try_from(broker).unwrap());
+        Some(node.broker.as_ref()?.shards()?.replica(id)?.1)
     }
 
     /// Starts a task on the clients' machine.

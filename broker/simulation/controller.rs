@@ -19,6 +19,8 @@ use protocol::partition_id::PartitionId;
 use quorum::{ControlRequest, ControlResponse};
 
 use super::checker::Checker;
+use super::elections;
+use super::plan::{EXPIRING, is_lossy};
 use super::random::Random;
 use super::settings;
 use super::world::{MachineId, World};
@@ -244,13 +246,13 @@ impl Controller {
         }
         if !proposal.records.is_empty() {
             tracing::info!("committed: {:?}", proposal.records);
-            self.check();
+            self.check(&before);
             self.notify_followers(at);
         }
     }
 
     /// Checks the invariants of every partition in the committed metadata.
-    fn check(&self) {
+    fn check(&self, before: &ClusterImage) {
         let image = self.image();
         for topic in image.topics.iter() {
             for (index, partition) in (0..).zip(&topic.partitions) {
@@ -264,10 +266,18 @@ impl Controller {
                 if !partition.isr.iter().all(|id| image.is_active(*id)) {
                     self.world.report("IsrIsActive", detail());
                 }
+                let id = PartitionId::new(topic.id, index);
+                let former = before.partition(id).unwrap_or(partition);
+                if elections::passes_over_complete_replica(&image, former, partition) {
+                    self.world.report("CompleteReplicaLeads", detail());
+                }
+                if &*topic.name == EXPIRING
+                    || (is_lossy(&topic.name) && elections::is_unclean(former, partition))
+                {
+                    self.checker.allow_loss(id);
+                }
                 self.checker
-                    .update_electable(PartitionId::new(topic.id, index), |electable| {
-                        electable.set_assignment(partition)
-                    });
+                    .update_electable(id, |electable| electable.set_assignment(partition));
             }
         }
     }
@@ -332,6 +342,7 @@ impl Controller {
             return; // an election is in progress
         };
         tracing::info!("controller {} is no longer active", former.at);
+        let before = self.image();
         let latency = {
             let state = &mut *self.state.borrow_mut();
             // a prefix of the uncommitted records may have reached the next leader
@@ -341,7 +352,7 @@ impl Controller {
             state.append(&records);
             Duration::from_micros(state.random.between(ELECTION_DURATION))
         };
-        self.check();
+        self.check(&before);
         for proposal in former.proposals.drain(..) {
             if let Some((reply, _)) = proposal.reply {
                 self.world

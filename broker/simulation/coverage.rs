@@ -7,6 +7,8 @@ use controller::periodic_tasks::PeriodicTask;
 use metadata::delta::ImageChange;
 use metadata::image::{ClusterImage, NO_LEADER, PartitionImage};
 
+use super::elections;
+
 #[derive(Debug, Default)]
 pub(crate) struct Coverage(RefCell<BTreeMap<&'static str, u64>>);
 
@@ -47,10 +49,7 @@ impl Coverage {
                 "eligible leaders that were not in sync",
                 is_new_leader && before.elr.contains(&after.leader),
             ),
-            (
-                "unclean elections",
-                after.leader_recovery_state > before.leader_recovery_state,
-            ),
+            ("unclean elections", elections::is_unclean(before, after)),
             (
                 "partitions moved",
                 before.is_reassigning() && !after.is_reassigning(),

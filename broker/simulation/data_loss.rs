@@ -13,7 +13,7 @@ use super::host::{LOG_DIRS, empty_disk};
 use super::network::address_of;
 use super::node::Node;
 use super::observer::Identity;
-use super::plan::ReplicaDamage;
+use super::plan::{RELAXED, ReplicaDamage};
 use super::random::Random;
 use super::repair;
 use super::world::MachineId;
@@ -29,6 +29,8 @@ pub(crate) enum Loss {
     Machine,
     SinceSnapshot,
     Replica(ReplicaDamage),
+    /// The directory of the relaxed partition, while that has no leader.
+    RelaxedReplica,
 }
 
 impl Cluster<'_> {
@@ -43,7 +45,13 @@ impl Cluster<'_> {
         let has_registered = (node.broker.as_ref()).is_some_and(|broker| broker.shards().is_some());
         let is_paused = node.machine.paused_until > env.world.now();
         let is_hung = loss == Loss::Machine && is_paused && has_registered;
-        let is_tolerable = |image: &ClusterImage| self.can_spare(broker, image);
+        let is_tolerable = |image: &ClusterImage| {
+            if loss == Loss::RelaxedReplica {
+                node.identity.get().has_crashed() && self.can_spare_relaxed(broker, image)
+            } else {
+                self.can_spare(broker, image)
+            }
+        };
         if (node.machine.is_running() && !is_hung) || !env.controller.holds(is_tolerable) {
             return;
         }
@@ -60,6 +68,7 @@ impl Cluster<'_> {
                 node.identity.set(Identity::new(&env.world));
             }
             Loss::Machine => self.replace(at),
+            Loss::RelaxedReplica => self.delete_relaxed_replica(at, &image),
             Loss::SinceSnapshot => {
                 if let Some(snapshot) = node.snapshot.take() {
                     env.world.coverage.count("snapshots restored");
@@ -83,6 +92,33 @@ impl Cluster<'_> {
         };
         let mut partitions = image.topics.iter().flat_map(|topic| &topic.partitions);
         self.are_losses_settled(image) && !image.is_active(broker) && partitions.all(is_spared)
+    }
+
+    /// Whether another broker is the last known leader of the relaxed partition.
+    fn can_spare_relaxed(&self, broker: i32, image: &ClusterImage) -> bool {
+        let partition = image.topic(RELAXED).and_then(|topic| topic.partition(0));
+        self.are_losses_settled(image)
+            && partition.is_some_and(|partition| {
+                partition.replicas.contains(&broker)
+                    && matches!(partition.last_known_elr[..], [last] if last != broker)
+            })
+    }
+
+    fn delete_relaxed_replica(&self, at: usize, image: &ClusterImage) {
+        let node = &self.nodes[at];
+        node.machine.host.with_disk(|disk, random| {
+            for log_dir in LOG_DIRS {
+                let directory = Path::new(log_dir).join(format!("{RELAXED}-0"));
+                if disk.find(&directory).is_ok() {
+                    damage_directory(disk, &directory, ReplicaDamage::Deleted, random);
+                    self.env.world.coverage.count("relaxed replicas deleted");
+                }
+            }
+        });
+        let id = PartitionId::new(image.topic(RELAXED).unwrap().id, 0);
+        self.env
+            .checker
+            .update_electable(id, |electable| electable.damage(node.broker_id.into()));
     }
 
     /// Whether the controllers know of every loss so far, and no replica is damaged or has been corrupted.
@@ -136,7 +172,8 @@ impl Cluster<'_> {
 /// The replicas of a broker that have a segment on the disk and are no eligible leaders, with their directories.
 fn replicas_on(disk: &Disk, broker: i32, image: &ClusterImage) -> Vec<(PartitionId, PathBuf)> {
     let mut replicas = Vec::new();
-    for topic in image.topics.iter() {
+    // A crashed leader of the relaxed topic waits until an operator has dealt with the damaged files of a follower.
+    for topic in image.topics.iter().filter(|topic| &*topic.name != RELAXED) {
         for (index, partition) in (0..).zip(&topic.partitions) {
             let name = format!("{}-{index}", topic.name);
             let directories = LOG_DIRS.map(|log_dir| Path::new(log_dir).join(&name));

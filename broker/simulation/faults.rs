@@ -29,6 +29,7 @@ impl Cluster<'_> {
                 }
                 self.kill(broker, stop, until);
             }
+            Fault::CrashAll { loser } => self.crash_all(loser, until),
             Fault::LoseDisk { broker } => {
                 self.kill(broker, Stop::Power, until);
                 self.node(broker).loss = Some(Loss::Disk);
@@ -113,6 +114,7 @@ impl Cluster<'_> {
                 self.node(broker).loss = Some(Loss::SinceSnapshot);
             }
             Fault::Crash { .. }
+            | Fault::CrashAll { .. }
             | Fault::LoseDisk { .. }
             | Fault::DamageReplica { .. }
             | Fault::ControlledShutdown { .. }
@@ -146,6 +148,13 @@ impl Cluster<'_> {
         let node = self.node(broker);
         node.stop(stop);
         node.starts_at = Some(until);
+    }
+
+    fn crash_all(&mut self, loser: MachineId, until: Duration) {
+        for broker in 1..=self.plan.brokers {
+            self.kill(broker, Stop::Process, until);
+        }
+        self.node(loser).loss = Some(Loss::RelaxedReplica);
     }
 
     /// The signal is a message, so that a paused process gets it when it resumes.

@@ -10,7 +10,8 @@ use super::clients::transactional_producer;
 use super::corruption::{Corruption, CorruptionKind};
 use super::host::{DiskFault, Stop};
 use super::plan::{
-    AFTERMATH, Fault, OUTPUT, Plan, Planned, ReplicaDamage, START, TABLE, TopicPlan, millis,
+    AFTERMATH, EXPIRING, Fault, OUTPUT, Plan, Planned, RELAXED, ReplicaDamage, START, Setting,
+    TABLE, TopicPlan, UNCLEAN, millis,
 };
 use super::random::Random;
 use super::second_fault::{FaultKind, HealingStep, SecondFault, Target};
@@ -41,12 +42,19 @@ const FEATURES: &[(&str, u64, Feature)] = &[
     ("random-direct-writes", 750, random_direct_writes),
     ("shard-moves", 400, shard_moves),
     ("small-disks", 250, small_disks),
+    ("relaxed-topic", 250, relaxed_topic),
+    ("unclean-elections", 250, unclean_elections),
+    ("expiring-topic", 150, expiring_topic),
+    ("quotas", 200, quotas),
+    ("maintenance", 250, maintenance),
 ];
 
 /// Longer than a coordinator waits for its followers, and shorter than [`Timeouts::Long`].
 const COORDINATOR_STALL: Duration = Duration::from_millis(6_500);
 /// So small that sealed segments are read from their files.
 const SMALL_TAIL_BYTES: usize = 4 << 10;
+/// So slow that retention is due several times during a round.
+const SLOW_CLEANER_BYTES_PER_SECOND: f64 = 1_500.0;
 
 /// Adds the features that the seed draws, or else exactly those that are named.
 pub(crate) fn add(plan: &mut Plan, named: Option<&[&str]>) {
@@ -146,13 +154,7 @@ fn deleted_records(plan: &mut Plan, random: &mut Random) {
 
 fn compacted_topic(plan: &mut Plan, _: &mut Random) {
     plan.tuning.has_maintenance = true;
-    plan.topics.push(TopicPlan {
-        name: TABLE.to_owned(),
-        partitions: 1,
-        replicas: 3,
-        min_isr: 1,
-        has_short_segments: true,
-    });
+    plan.topics.push(TopicPlan::with_one_partition(TABLE, 1));
 }
 
 fn consumer_group(plan: &mut Plan, _: &mut Random) {
@@ -214,6 +216,39 @@ fn small_disks(plan: &mut Plan, random: &mut Random) {
         let lasts = any_duration(random, &[2_000, 4_000, 6_000]);
         add_fault(plan, random, lasts, fault);
     }
+}
+
+fn relaxed_topic(plan: &mut Plan, random: &mut Random) {
+    plan.topics.push(TopicPlan::with_one_partition(
+        RELAXED,
+        random.choose(&[1, 2]),
+    ));
+    if random.chance(500) {
+        let loser = any_broker(plan, random);
+        let lasts = plan.tuning.timeouts.session() + AFTERMATH;
+        add_fault(plan, random, lasts, Fault::CrashAll { loser });
+    }
+}
+
+fn unclean_elections(plan: &mut Plan, random: &mut Random) {
+    plan.topics.push(TopicPlan::with_one_partition(
+        UNCLEAN,
+        random.choose(&[1, 2]),
+    ));
+}
+
+fn expiring_topic(plan: &mut Plan, _: &mut Random) {
+    plan.tuning.has_maintenance = true;
+    plan.tuning.cleaner_bytes_per_second = Some(SLOW_CLEANER_BYTES_PER_SECOND);
+    plan.topics.push(TopicPlan::with_one_partition(EXPIRING, 1));
+}
+
+fn quotas(plan: &mut Plan, _: &mut Random) {
+    plan.workload.changed_settings.push(Setting::Quotas);
+}
+
+fn maintenance(plan: &mut Plan, _: &mut Random) {
+    plan.workload.changed_settings.push(Setting::Maintenance);
 }
 
 fn outage(plan: &mut Plan, random: &mut Random) {

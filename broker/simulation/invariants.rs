@@ -23,10 +23,17 @@
 //! | `ValidOffsetIsInRange` | no consumer gets `OFFSET_OUT_OF_RANGE` for an offset that it has reached and that was not deleted, also from a follower or a former leader |
 //! | `HealingKeepsRecords` | a broker sets an open log aside only if it has heard from the leader within a second; until the new log has as many committed records, the former one stays on the disk and no election, clean or unclean, can choose the new one |
 //! | `CorruptionHeals` | within 60 s after the faults stop, no segment has the flipped bit, and a consumer reads the whole replica that was corrupted |
+//! | `CompleteReplicaLeads` | no partition is without a leader or has an unclean election while a member of its ISR runs and has its files |
+//! | `ReserveStaysFree` | no replica of a user's topic keeps growing on a disk below its reserve |
+//! | `HealthReportsRefusals` | if a leader refuses writes for 3 s, its status or the metadata has the cause |
+//! | `EpochsStandStill` | within 60 s after the recovery, an interval of the periodic elections passes without a new leader epoch |
+//! | `CompactionCompletes` | within 60 s after that, every replica completes rounds of compaction although retention is always due |
 //! | `NothingPanics` | no assertion fails, in a broker or in a client |
 //! | `NoStallWithoutFault` | before the first fault no write of a burst with `acks=all` times out (1.5 s), however scarce the resources |
 //! | `HealthyReplicasServe` | while one broker is down, hung, cut off or has a bad disk, each partition with enough other replicas accepts a write, with all of them in the ISR, within the session timeout, the replica lag time and 10 s |
 //! | `ClusterRecovers` | within 60 s after the faults stop, every client finishes, every partition accepts and serves records, and all replicas are equal |
+//!
+//! Those about lost records hold for the topics `relaxed` and `unclean` until their first unclean election, and not for `expiring`.
 
 /// A broken invariant.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -10,7 +10,7 @@ use protocol::partition_id::PartitionId;
 
 use super::clients::consumer::{Isolation, Positions};
 use super::clients::{Client, ClientContext, all_topics};
-use super::plan::{TABLE, TopicPlan};
+use super::plan::{TopicPlan, is_compacted};
 use super::world::MachineId;
 
 /// What a task of the simulation is waiting for, for the report if that never comes.
@@ -65,7 +65,7 @@ async fn read_everything(
     let mut positions = Positions::default();
     loop {
         let fetched = client
-            .fetch(&mut positions, isolation, 0, &|topic| topic != TABLE)
+            .fetch(&mut positions, isolation, 0, &|topic| !is_compacted(topic))
             .await;
         if isolation == Isolation::Committed {
             client.context.env.checker.read_committed(&fetched.records);
@@ -151,7 +151,7 @@ async fn write_everywhere(client: &Client, progress: &Progress) -> Positions {
                 client.pause((100, 200)).await;
                 client.refresh().await;
             };
-            if topic.name != TABLE {
+            if !is_compacted(&topic.name) {
                 last.insert(PartitionId::new(topic.id, index), offset);
             }
         }

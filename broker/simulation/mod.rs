@@ -14,6 +14,7 @@ mod data_loss;
 #[path = "../../storage/simulation/disk/mod.rs"]
 mod disk;
 mod electable;
+mod elections;
 mod faults;
 mod features;
 mod group_offsets;
@@ -30,11 +31,13 @@ mod phases;
 mod plan;
 #[path = "../../raft/simulation/random.rs"]
 mod random;
+mod refusals;
 mod repair;
 mod second_fault;
 #[path = "../../raft/simulation/seeds.rs"]
 mod seeds;
 mod settings;
+mod settling;
 mod shards;
 mod shrink;
 mod tests;

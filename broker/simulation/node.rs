@@ -95,6 +95,10 @@ impl Node {
                 let machine = &mut self.machine;
                 broker.audit.check_shard(machine, shard, self.is_replaced);
             }
+            self.env
+                .checker
+                .refusals
+                .forget_explained(self.broker_id, &shards);
             needs_restart = shards.have_failed_directory() && !self.machine.host.has_disk_fault();
         }
         let exit = broker.exit();

@@ -49,6 +49,10 @@ pub(crate) struct Identity {
 }
 
 impl Identity {
+    pub(crate) fn has_crashed(self) -> bool {
+        self.clean_shutdown.is_none()
+    }
+
     /// Of an empty disk.
     pub(crate) fn new(world: &World) -> Self {
         Self {

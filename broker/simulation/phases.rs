@@ -19,7 +19,7 @@ use super::random::Random;
 use super::world::{MachineId, World};
 
 /// How long a cluster may take to recover.
-const RECOVERY_MAX: Duration = Duration::from_secs(60);
+pub(crate) const RECOVERY_MAX: Duration = Duration::from_secs(60);
 /// How long the other replicas may take to serve, beyond the timeouts that detect an outage.
 const FAILOVER_MARGIN: Duration = Duration::from_secs(10);
 /// How often a corruption that the cluster cannot tolerate is tried again.
@@ -89,6 +89,8 @@ pub(crate) fn run(plan: &Plan, pool: &ExtentPool) -> Report {
         cluster.recover();
     }
     cluster.check_tables();
+    cluster.check_epochs_stand_still();
+    cluster.check_compaction_completes();
     let checker = &cluster.env.checker;
     checker.check_acknowledged();
     checker.check_order();
@@ -104,7 +106,7 @@ pub(crate) fn run(plan: &Plan, pool: &ExtentPool) -> Report {
 
 impl Cluster<'_> {
     /// Runs until `missing` names nothing any more. The invariant is broken if that takes longer than `limit`.
-    fn wait_for(
+    pub(crate) fn wait_for(
         &mut self,
         invariant: &'static str,
         limit: Duration,
@@ -253,12 +255,7 @@ impl Cluster<'_> {
         partitions.find_map(|(topic, index)| {
             let replicas = &topic.partition(index)?.replicas;
             let ends = replicas.iter().map(|replica| {
-                let node = self.current_node(MachineId::try_from(*replica).unwrap());
-                let (_, partition) = node
-                    .broker
-                    .as_ref()?
-                    .shards()?
-                    .replica(PartitionId::new(topic.id, index))?;
+                let partition = self.replica(*replica, PartitionId::new(topic.id, index))?;
                 let log = partition.log();
                 Some((log.end_offset(), log.high_watermark().get()))
             });

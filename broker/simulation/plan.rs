@@ -17,6 +17,21 @@ use super::world::MachineId;
 pub(crate) const OUTPUT: &str = "output";
 /// The compacted topic.
 pub(crate) const TABLE: &str = "table";
+/// The topic whose records are acknowledged from memory.
+pub(crate) const RELAXED: &str = "relaxed";
+/// The topic that allows unclean elections.
+pub(crate) const UNCLEAN: &str = "unclean";
+/// The topic that has both compaction and a short retention.
+pub(crate) const EXPIRING: &str = "expiring";
+
+pub(crate) fn is_compacted(topic: &str) -> bool {
+    [TABLE, EXPIRING].contains(&topic)
+}
+
+/// Whether an unclean election may lose committed records of a topic.
+pub(crate) fn is_lossy(topic: &str) -> bool {
+    [RELAXED, UNCLEAN].contains(&topic)
+}
 
 /// Whether a topic is one of those that producers write to without keys and without transactions.
 pub(crate) fn is_plain(topic: &str) -> bool {
@@ -39,14 +54,33 @@ impl TopicPlan {
         if self.has_short_segments {
             configs.push(("segment.ms", "300".to_owned()));
         }
-        if self.name == TABLE {
-            configs.extend([
-                ("cleanup.policy", "compact".to_owned()),
-                ("delete.retention.ms", "300".to_owned()),
-                ("min.cleanable.dirty.ratio", "0.01".to_owned()),
-            ]);
-        }
+        let own: &[_] = match &*self.name {
+            TABLE => &[
+                ("cleanup.policy", "compact"),
+                ("delete.retention.ms", "300"),
+                ("min.cleanable.dirty.ratio", "0.01"),
+            ],
+            EXPIRING => &[
+                ("cleanup.policy", "compact,delete"),
+                ("retention.bytes", "1200"),
+                ("min.cleanable.dirty.ratio", "0.01"),
+            ],
+            RELAXED => &[("millrace.durability", "relaxed")],
+            UNCLEAN => &[("unclean.leader.election.enable", "true")],
+            _ => &[],
+        };
+        configs.extend(own.iter().map(|(name, value)| (*name, (*value).to_owned())));
         configs
+    }
+
+    pub(crate) fn with_one_partition(name: &str, min_isr: i16) -> Self {
+        Self {
+            name: name.to_owned(),
+            partitions: 1,
+            replicas: 3,
+            min_isr,
+            has_short_segments: true,
+        }
     }
 
     pub(crate) fn output() -> Self {
@@ -70,6 +104,10 @@ pub(crate) enum Fault {
     /// The disk is gone with it, if all that it has is elsewhere too; it comes back with an empty one.
     LoseDisk {
         broker: MachineId,
+    },
+    /// All brokers are killed at once, and one loses the directory of its relaxed replica.
+    CrashAll {
+        loser: MachineId,
     },
     /// A controlled shutdown.
     ControlledShutdown {
@@ -138,12 +176,20 @@ pub(crate) enum ReplicaDamage {
     CorruptAndRepaired,
 }
 
+/// What an operator changes during the faults.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Setting {
+    Quotas,
+    Maintenance,
+}
+
 /// The clients beside producers, consumers and transformers.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Workload {
     /// Bursts of pipelined writes: one before the first fault, and more among the faults.
     pub(crate) has_bursts: bool,
     pub(crate) deletes_records: bool,
+    pub(crate) changed_settings: Vec<Setting>,
     pub(crate) group_members: u64,
     /// Producers of back-to-back transactions: of each whether it uses transaction version 2.
     pub(crate) transactional: Vec<bool>,

@@ -68,6 +68,7 @@ pub(crate) struct Tuning {
     pub(crate) shard_moves_interval: Option<Duration>,
     /// Retention and compaction run.
     pub(crate) has_maintenance: bool,
+    pub(crate) cleaner_bytes_per_second: Option<f64>,
     /// `None`: there is no scrubber.
     pub(crate) scrub_interval: Option<Duration>,
     /// Of each store.
@@ -91,6 +92,7 @@ impl Default for Tuning {
             direct_writes_seed: None,
             shard_moves_interval: None,
             has_maintenance: false,
+            cleaner_bytes_per_second: None,
             scrub_interval: None,
             tail_bytes: 1 << 20,
             has_racks: false,
@@ -181,6 +183,9 @@ pub(crate) fn of_broker(id: MachineId, tuning: &Tuning) -> Arc<Settings> {
         settings.replication.checkpoint_interval = MAINTENANCE_INTERVAL;
         settings.initial_task_delay = MAINTENANCE_INTERVAL;
         settings.retention_check_interval = MAINTENANCE_INTERVAL;
+    }
+    if let Some(rate) = tuning.cleaner_bytes_per_second {
+        settings.cleaner.bytes_per_second = rate;
     }
     if let Some(interval) = tuning.scrub_interval {
         settings.scrub.bytes_per_second = SCRUB_BYTES_PER_SECOND;

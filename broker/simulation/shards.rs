@@ -24,6 +24,7 @@ use super::broker::Environment;
 use super::clients::consumer::Positions;
 use super::world::World;
 use crate::disks::assignment;
+use crate::disks::relaxed_topics::RelaxedTopics;
 use crate::maintenance::cleaner::{self, Cleaner, Worker};
 use crate::maintenance::scrubber::{self, Scrubber};
 use crate::maintenance::{compaction, scrub};
@@ -43,6 +44,7 @@ type Stores = Vec<(Arc<LogDir>, Option<Rc<Store>>)>;
 pub(crate) struct Shards {
     all: Vec<Rc<Shard>>,
     placer: RefCell<Placer>,
+    pub(crate) relaxed_topics: Arc<RelaxedTopics>,
     /// The shard that is not draining its mailbox.
     late: Cell<Option<usize>>,
     moves_interval: Option<Duration>,
@@ -133,6 +135,13 @@ impl Assembly<'_> {
         stores
     }
 
+    fn open_relaxed_topics(&self) -> Arc<RelaxedTopics> {
+        let disk_id = self.dirs[0].id.get().unwrap().to_string();
+        let folder = self.env.link_files.path().join(disk_id);
+        std::fs::create_dir_all(&folder).unwrap();
+        Arc::new(RelaxedTopics::open(&folder, self.dirs))
+    }
+
     fn assemble(&self, stores: Vec<Stores>, recovered: &[RecoveryReport]) -> Shards {
         let (settings, world) = (self.settings, &self.env.world);
         let notifiers = vec![self.ring.notifier(); stores.len()];
@@ -146,6 +155,8 @@ impl Assembly<'_> {
         let mut placer = Placer::new(settings.node_id, stores.len(), startup_logs);
         let change = ImageChange::initial(self.image);
         let placement = placer.place(self.image, &change);
+        let relaxed_topics = self.open_relaxed_topics();
+        relaxed_topics.update(self.image, &change, settings.durability);
         let shard = |(index, stores)| {
             let parts = Parts {
                 ring: self.ring.clone(),
@@ -155,7 +166,7 @@ impl Assembly<'_> {
                 control: self.control.clone(),
                 own_controller: None,
                 broker_epoch: self.broker_epoch,
-                relaxed_topics: Arc::default(),
+                relaxed_topics: Arc::clone(&relaxed_topics),
                 unrecovered: Arc::clone(&fenced),
                 security: Arc::clone(&security),
             };
@@ -168,6 +179,7 @@ impl Assembly<'_> {
         Shards {
             all: stores.into_iter().enumerate().map(shard).collect(),
             placer: RefCell::new(placer),
+            relaxed_topics,
             late: Cell::default(),
             moves_interval: self.env.tuning.shard_moves_interval,
             world: Rc::clone(world),
@@ -265,6 +277,8 @@ impl Shards {
 
     /// Sends a new image through the lanes, as the observer's thread does.
     pub(crate) fn publish(self: &Rc<Self>, image: &Arc<ClusterImage>, change: ImageChange) {
+        self.relaxed_topics
+            .update(image, &change, self.all[0].settings.durability);
         let placement = self.placer.borrow_mut().place(image, &change);
         let change = Arc::new(change);
         for shard in &self.all {

@@ -122,6 +122,7 @@ fn every_destructive_fault_is_carried_out() {
         ("restored-snapshot", "snapshots restored"),
         ("damaged-replica", "replicas damaged"),
         ("bad-disk", "disks failed"),
+        ("relaxed-topic", "relaxed replicas deleted"),
         ("corruption", "second faults during healing"),
         ("last-epochs", "timeouts at the last epoch"),
     ] {

@@ -12,7 +12,7 @@ use protocol::records::{BatchIter, ControlRecord, ControlType, RecordIter, check
 
 use super::values::{Source, Value};
 use super::{Client, Leader, RETRY_BACKOFF};
-use crate::simulation::plan::TABLE;
+use crate::simulation::plan::{is_compacted, is_lossy};
 use crate::simulation::settings::rack_of;
 use crate::simulation::world::MachineId;
 
@@ -332,7 +332,9 @@ pub(crate) async fn run_on_replicas(client: Rc<Client>, config: ConsumerConfig) 
 /// Fetches once, and refreshes the metadata only after an error. Returns whether it has read everything.
 async fn poll(client: &Client, positions: &mut Positions, isolation: Isolation) -> bool {
     let fetched = client
-        .fetch(positions, isolation, 100, &|topic| topic != TABLE)
+        .fetch(positions, isolation, 100, &|topic| {
+            !is_compacted(topic) && !is_lossy(topic)
+        })
         .await;
     if isolation == Isolation::Committed {
         client.context.env.checker.read_committed(&fetched.records);

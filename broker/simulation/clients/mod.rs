@@ -6,6 +6,7 @@ pub(crate) mod burst;
 pub(crate) mod consumer;
 pub(crate) mod group;
 pub(crate) mod idempotent;
+pub(crate) mod operator;
 pub(crate) mod producer;
 pub(crate) mod table;
 pub(crate) mod transaction;

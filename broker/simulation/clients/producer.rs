@@ -13,7 +13,7 @@ use runtime::clock;
 
 use super::values::{Source, Value};
 use super::{Client, Leader, RETRY_BACKOFF, table};
-use crate::simulation::plan::TABLE;
+use crate::simulation::plan::is_compacted;
 
 /// What `acks` promises.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,8 +69,9 @@ impl Client {
     pub(crate) async fn write(&self, id: PartitionId, count: u64) -> Option<i64> {
         let (name, leader) = self.leader_of(id)?;
         let values = self.next_values(count);
-        let records = if name == TABLE {
-            let keyed = values.iter().map(|value| (value.number, Some(*value)));
+        let records = if is_compacted(&name) {
+            // Each key has two values, so that compaction rewrites the batch.
+            let keyed = values.iter().map(|value| (value.number / 2, Some(*value)));
             table::batch(keyed)
         } else {
             batch(BatchOptions::default(), &values)
@@ -119,13 +120,13 @@ impl Client {
             ..request((id, name), acks, records)
         };
         let response = self.call_up_to(leader.broker, &request, newest).await?;
-        response
-            .responses
-            .into_iter()
-            .next()?
-            .partition_responses
-            .into_iter()
-            .next()
+        let topic = response.responses.into_iter().next()?;
+        let partition = topic.partition_responses.into_iter().next()?;
+        let env = &self.context.env;
+        env.checker
+            .refusals
+            .record_response(&env.world, (leader.broker, id), partition.error_code);
+        Some(partition)
     }
 }
 
@@ -165,5 +166,24 @@ pub(crate) async fn fill_segments(client: Rc<Client>, topic: String) {
             }
         }
         client.pause((350, 700)).await;
+    }
+}
+
+/// Writes to one topic a few times a second, until `is_done` holds.
+pub(crate) async fn write_steadily(
+    client: Rc<Client>,
+    topic: String,
+    is_done: impl Fn(&Client) -> bool,
+) {
+    const RECORDS: u64 = 10;
+    while !is_done(&client) {
+        client.pause((100, 400)).await;
+        let written = match client.any_partition_of(|name| name == topic) {
+            Some((id, ..)) => client.write(id, RECORDS).await,
+            None => None,
+        };
+        if written.is_none() {
+            client.refresh().await;
+        }
     }
 }

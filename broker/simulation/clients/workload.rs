@@ -5,10 +5,10 @@ use std::rc::Rc;
 use super::consumer::Isolation;
 use super::producer::Acks;
 use super::{
-    Client, ClientContext, admin, burst, consumer, group, idempotent, producer, table,
+    Client, ClientContext, admin, burst, consumer, group, idempotent, operator, producer, table,
     transactional_producer, transform,
 };
-use crate::simulation::plan::{Plan, TABLE};
+use crate::simulation::plan::{EXPIRING, Plan, Setting, TABLE, is_lossy};
 
 /// Creates the topics, starts the other clients, and moves replicas.
 pub(crate) async fn run(context: Rc<ClientContext>, plan: Plan) {
@@ -67,6 +67,21 @@ fn start_optional(context: &Rc<ClientContext>, plan: &Plan) {
         start(context, "deleter", |client| {
             admin::delete_records(client, topic)
         });
+    }
+    for setting in &workload.changed_settings {
+        match setting {
+            Setting::Quotas => start(context, "quotas", operator::change_quotas),
+            Setting::Maintenance => start(context, "maintenance", operator::change_maintenance),
+        }
+    }
+    for name in plan.topics.iter().map(|topic| &topic.name) {
+        if is_lossy(name) || name == EXPIRING {
+            start(context, name, |client| {
+                producer::write_steadily(client, name.clone(), |client| {
+                    client.context.is_over.get()
+                })
+            });
+        }
     }
     if plan.tuning.directories > 1 {
         start(context, "mover", admin::move_between_directories);

@@ -7,13 +7,16 @@ import signal
 import time
 
 import error_lines
-from harness import KIB, MIB
+from harness import KIB, MIB, wait_until
+from harness.admin import Admin
 from harness.network import CLIENTS
-from tests.histories.machines import BROKERS, STARTUP_SECONDS
+from tests.histories.machines import BROKERS, RESERVE, STARTUP_SECONDS
+from tests.outages.small_disks import leave_free
 
 DAY = 24 * 3600
 # A disk with less free space counts as full.
 FULL_DISK_BYTES = 64 * KIB
+QUOTA_BYTES_PER_SECOND = 50_000.0
 
 
 class Fault:
@@ -219,9 +222,91 @@ class Full(Fault):
         return self.disk.free_bytes() < FULL_DISK_BYTES
 
     def end(self):
-        with self.filler.open("wb") as emptied:
-            os.fsync(emptied.fileno())  # else a power cut may bring it back
+        empty_durably(self.filler)
         return int(self.was_full)
+
+
+class Reserve(Fault):
+    """The disk of a node falls below its reserve. In a third of the cases that of a second broker does too."""
+
+    area = "process"
+    millrace_only = True
+
+    def __init__(self, cluster, victim, chance):
+        super().__init__(cluster, victim, chance)
+        self.nodes = [victim]
+        if chance.random() < 0.33:
+            self.nodes.append(chance.choice(cluster.others(victim)))
+            self.what += f" and node {self.nodes[1].id}"
+
+    def begin(self):
+        for node in self.nodes:
+            self.fill(node)
+
+    def fill(self, node):
+        node.expect_errors(*error_lines.FULL_DISK)
+        self.cluster.wait_until_serving(node, STARTUP_SECONDS)
+        leave_free(node, RESERVE // 2)
+
+        def has_noticed():
+            changes = node.log_lines("bytes are free below|produce requests are accepted")
+            return changes and "free below" in changes[-1]
+
+        self.cluster.wait_until(has_noticed, f"{node.name} notices the lack of space")
+
+    def end(self):
+        for node in self.nodes:
+            empty_durably(node.data.with_name("filler"))
+        return len(self.nodes)
+
+
+def empty_durably(filler):
+    with filler.open("wb") as emptied:
+        os.fsync(emptied.fileno())  # else a power cut may bring it back
+
+
+class Setting(Fault):
+    """An operator changes a setting of the cluster, and takes it back."""
+
+    def change(self, admin, is_set):
+        raise NotImplementedError
+
+    def apply(self, is_set):
+        def attempt():
+            self.change(Admin(self.cluster.others(self.victim)), is_set)
+            return 1
+
+        return wait_until(attempt, self.what, self.cluster.limit, retry_on=(AssertionError, OSError))
+
+    def begin(self):
+        self.apply(is_set=True)
+
+    def end(self):
+        return self.apply(is_set=False)
+
+
+class Maintenance(Setting):
+    """A broker leads only the partitions that no other can."""
+
+    area = "maintenance"
+    fails_over = millrace_only = True
+
+    def change(self, admin, is_set):
+        admin.alter_brokers({"millrace.maintenance.brokers": self.victim.id if is_set else ""})
+
+
+class Quota(Setting):
+    """All client ids get a low quota."""
+
+    area = "quota"
+
+    def change(self, admin, is_set):
+        keys = ("producer_byte_rate", "consumer_byte_rate")
+        entry = {
+            "entity": [{"entity_type": "client-id", "entity_name": None}],
+            "ops": [{"key": key, "value": QUOTA_BYTES_PER_SECOND, "remove": not is_set} for key in keys],
+        }
+        admin.checked_call("AlterClientQuotas", 1, {"entries": [entry]})
 
 
 class Power(Fault):

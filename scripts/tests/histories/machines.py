@@ -37,12 +37,14 @@ SETTINGS = {
     "group.consumer.min.heartbeat.interval.ms": 100,
     "group.consumer.heartbeat.interval.ms": 300,
 }
+RESERVE = 16 * MIB
 MILLRACE_SETTINGS = {
-    "millrace.disk.reserve.bytes": 16 * MIB,
+    "millrace.disk.reserve.bytes": RESERVE,
     "millrace.scrub.interval.ms": 2000,
     "millrace.scrub.bytes.per.second": 64 * MIB,
     "log.initial.task.delay.ms": 500,
     "log.cleaner.backoff.ms": 500,
+    "log.retention.check.interval.ms": 1000,
     "log.dir.failure.timeout.ms": 5000,
 }
 # A request to its controller may take as long as a heartbeat's interval, and three JVMs beside each other are slow.

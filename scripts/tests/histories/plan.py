@@ -11,9 +11,12 @@ from tests.histories.cluster_faults import (
     Full,
     Isolation,
     Kill,
+    Maintenance,
     Move,
     Pause,
     Power,
+    Quota,
+    Reserve,
     Stall,
 )
 from tests.histories.operator_faults import (
@@ -32,7 +35,7 @@ from tests.histories.setups import Setup
 
 # Simultaneous faults begin in this order and end in the opposite one: the first need a running, reachable node.
 ALL = [
-    *(Move, Dismissal, Clock, Full, Kill, Pause, Isolation, Deafness, Bridge, Power),
+    *(Maintenance, Quota, Move, Dismissal, Clock, Full, Reserve, Kill, Pause, Isolation, Deafness, Bridge, Power),
     *(Stall, Deletion, Corruption, Flip, Indexes, Repair, Failure, Hang, Restore, Replacement, Recovery),
 ]
 # Every run has so many kinds, however long they take. One that comes alone takes about twice as long, and counts twice.

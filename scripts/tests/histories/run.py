@@ -11,6 +11,7 @@ import paths
 from harness import run
 from tests.histories import clients
 from tests.histories.cluster_faults import Stall
+from tests.histories.lossy_topics import LossyTopics
 from tests.histories.machines import BROKERS
 from tests.histories.plan import draw_period, with_second_fault
 from tests.histories.recorder import Recorder
@@ -69,12 +70,16 @@ class Run:
             clients.franz(cluster, self.histories["operations"], seed, self.options.acks) as self.franz,
             clients.librdkafka(cluster, self.histories["librdkafka"], seed) as self.librdkafka,
         ):
-            self._inject_faults()
+            lossy = LossyTopics(cluster)
+            with lossy.writing() if self.setup.lossy_topics else contextlib.nullcontext():
+                self._inject_faults()
             self.librdkafka.stop()
             self._expect_health()
             self.franz.execute("heal")
             self.librdkafka.finish()
             self.franz.finish()
+            if self.setup.lossy_topics:
+                self._expect("await", "refusals were reported, and background work ends", lossy.check)
             self._expect("replicas", "every replica is the same", cluster.stop_and_compare)
 
     def _inject_faults(self):

@@ -34,6 +34,8 @@ class Setup:
     header_validation: bool = False
     # Every broker moves replicas between its shards at random.
     shard_moves: bool = False
+    # Relaxed durability, unclean elections and retention are at work in further topics.
+    lossy_topics: bool = False
     is_kafka: bool = False
 
     @classmethod
@@ -49,6 +51,7 @@ class Setup:
             slow_failover=chance.random() < 0.125,
             write_budget=WRITE_BUDGETS[seed % len(WRITE_BUDGETS)],
             header_validation=seed % 2 == 0,
+            lossy_topics=True,
         )
         return setup.with_shard_moves() if seed % 4 == 2 else setup
 
@@ -56,7 +59,7 @@ class Setup:
         return dataclasses.replace(self, shards=max(2, self.shards), shard_moves=True)
 
     def for_kafka(self):
-        return dataclasses.replace(self, is_kafka=True, header_validation=False, shard_moves=False)
+        return dataclasses.replace(self, is_kafka=True, header_validation=False, shard_moves=False, lossy_topics=False)
 
     def environment(self):
         return [f"TEST_SHARD_MOVES_MS={SHARD_MOVES_MS}"] if self.shard_moves else []

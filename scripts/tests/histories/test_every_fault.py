@@ -14,9 +14,12 @@ from tests.histories.cluster_faults import (
     Full,
     Isolation,
     Kill,
+    Maintenance,
     Move,
     Pause,
     Power,
+    Quota,
+    Reserve,
     Stall,
 )
 from tests.histories.machines import Machines
@@ -77,7 +80,7 @@ PLANS = [
     ),
     fixed_plan(
         3010,
-        [Pause, Indexes, Recovery],
+        [Quota, Pause, Indexes, Recovery],
         file_system="xfs",
         shards=4,
         mailbox_messages=64,
@@ -87,7 +90,8 @@ PLANS = [
     ),
     fixed_plan(
         3011,
-        [Move, Full, Restore],
+        [Maintenance, Move, Full, Reserve, Restore],
+        lossy_topics=True,
         file_system="ext4",
         shards=4,
         mailbox_messages=16,
@@ -132,5 +136,5 @@ def test_the_plans_have_every_variant_of_the_setup():
     setups = [plan.setup for plan in PLANS]
     assert {setup.file_system for setup in setups} == {"ext4", "xfs"}
     assert {setup.shards for setup in setups} >= {1, 2, 4}
-    for flag in ("separate_controller", "shard_moves", "slow_failover", "header_validation"):
+    for flag in ("separate_controller", "shard_moves", "slow_failover", "lossy_topics", "header_validation"):
         assert {getattr(setup, flag) for setup in setups} == {False, True}, flag

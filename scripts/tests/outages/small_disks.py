@@ -3,6 +3,7 @@
 import contextlib
 import os
 import shutil
+import time
 
 import error_lines
 from harness import KIB, MIB, Disk, Limits, batches, produce_request, record_batch, wait_until
@@ -19,6 +20,8 @@ SETTINGS = {
     "leader.imbalance.check.interval.seconds": 1,
     "replica.fetch.backoff.ms": 200,
 }
+# Several intervals of healing and of the preferred leader election.
+STILL_SECONDS = 3
 PRODUCE_TIMEOUT_MS = 1000
 
 
@@ -48,6 +51,18 @@ def leave_free(node, target):
 def problems(node, severity="critical"):
     rows = json_rows(millrace("cluster", "status", "-b", node.address, "--json", status=None))
     return {row["name"]: row["message"] for row in rows if row["kind"] == "problem" and row["severity"] == severity}
+
+
+def assert_settles(cluster, topics):
+    def epochs():
+        return [found["leader_epoch"] for topic in topics for found in cluster.admin.partitions(topic).values()]
+
+    def stands_still():
+        before = epochs()
+        time.sleep(STILL_SECONDS)
+        return epochs() == before
+
+    wait_until(stands_still, "the leader epochs stand still")
 
 
 class Writer:

@@ -3,19 +3,16 @@
 After the operator has freed space, the cluster must become healthy and stand still, without a restart."""
 
 import random
-import time
 
 import pytest
 
 import error_lines
 from harness import KIB, MIB, wait_until
 from harness.commands import millrace
-from tests.outages.small_disks import RESERVE, Writer, free_bytes, leave_free, problems, start
+from tests.outages.small_disks import RESERVE, Writer, assert_settles, free_bytes, leave_free, problems, start
 from tests.replication import clusters
 
 SEEDS = 20
-# Several intervals of healing and of the preferred leader election.
-STILL_SECONDS = 3
 COMPACTED = {"cleanup.policy": "compact,delete", "segment.ms": 100, "min.cleanable.dirty.ratio": 0.01}
 
 
@@ -30,18 +27,6 @@ def create_topics(cluster, chance):
     cluster.admin.create_topic("table", configs=COMPACTED)
     bulk = Writer(cluster, "bulk", chance.choice([60, 500]) * KIB)
     return bulk, Writer(cluster, "kept", KIB), Writer(cluster, "table", KIB)
-
-
-def assert_settles(cluster, topics):
-    def epochs():
-        return [found["leader_epoch"] for topic in topics for found in cluster.admin.partitions(topic).values()]
-
-    def stands_still():
-        before = epochs()
-        time.sleep(STILL_SECONDS)
-        return epochs() == before
-
-    wait_until(stands_still, "the leader epochs stand still")
 
 
 @pytest.mark.long

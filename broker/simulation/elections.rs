@@ -1,0 +1,24 @@
+//! Judges an election by the metadata before and after it, independently of the controller's rules.
+
+use metadata::image::directories::standby_id;
+use metadata::image::{ClusterImage, NO_LEADER, PartitionImage};
+
+pub(crate) fn is_unclean(before: &PartitionImage, after: &PartitionImage) -> bool {
+    after.leader_recovery_state > before.leader_recovery_state
+}
+
+/// Whether the partition has no leader or an unclean one, although a member of its ISR runs and has its files.
+pub(crate) fn passes_over_complete_replica(
+    image: &ClusterImage,
+    before: &PartitionImage,
+    after: &PartitionImage,
+) -> bool {
+    let could_lead = |broker: &i32| {
+        image.is_active(*broker)
+            && after.directory(*broker).is_some_and(|directory| {
+                let registration = &image.brokers[broker];
+                registration.has_online(directory) || registration.has_online(standby_id(directory))
+            })
+    };
+    (after.leader == NO_LEADER || is_unclean(before, after)) && before.isr.iter().any(could_lead)
+}
