@@ -54,7 +54,7 @@ const COORDINATOR_STALL: Duration = Duration::from_millis(6_500);
 /// So small that sealed segments are read from their files.
 const SMALL_TAIL_BYTES: usize = 4 << 10;
 /// So slow that retention is due several times during a round.
-const SLOW_CLEANER_BYTES_PER_SECOND: f64 = 1_500.0;
+const SLOW_CLEANER_BYTES_PER_SECOND: u32 = 1_500;
 
 /// Adds the features that the seed draws, or else exactly those that are named.
 pub(crate) fn add(plan: &mut Plan, named: Option<&[&str]>) {

@@ -68,7 +68,7 @@ pub(crate) struct Tuning {
     pub(crate) shard_moves_interval: Option<Duration>,
     /// Retention and compaction run.
     pub(crate) has_maintenance: bool,
-    pub(crate) cleaner_bytes_per_second: Option<f64>,
+    pub(crate) cleaner_bytes_per_second: Option<u32>,
     /// `None`: there is no scrubber.
     pub(crate) scrub_interval: Option<Duration>,
     /// Of each store.
@@ -159,12 +159,18 @@ fn settings(timeouts: Timeouts, own: &[(&str, String)]) -> Settings {
 
 /// The settings of one start of a broker.
 pub(crate) fn of_broker(id: MachineId, tuning: &Tuning) -> Arc<Settings> {
+    type Key = (MachineId, Timeouts, usize, Option<u32>);
     thread_local! {
         /// Reading takes longer than many a seed.
-        static READ: RefCell<BTreeMap<(MachineId, Timeouts, usize), Settings>> = RefCell::default();
+        static READ: RefCell<BTreeMap<Key, Settings>> = RefCell::default();
     }
     let mut settings = READ.with_borrow_mut(|read| {
-        let entry = read.entry((id, tuning.timeouts, tuning.directories));
+        let entry = read.entry((
+            id,
+            tuning.timeouts,
+            tuning.directories,
+            tuning.cleaner_bytes_per_second,
+        ));
         entry.or_insert_with(|| read_for_broker(id, tuning)).clone()
     });
     // set directly: most of these are below what the table of settings allows
@@ -184,9 +190,6 @@ pub(crate) fn of_broker(id: MachineId, tuning: &Tuning) -> Arc<Settings> {
         settings.initial_task_delay = MAINTENANCE_INTERVAL;
         settings.retention_check_interval = MAINTENANCE_INTERVAL;
     }
-    if let Some(rate) = tuning.cleaner_bytes_per_second {
-        settings.cleaner.bytes_per_second = rate;
-    }
     if let Some(interval) = tuning.scrub_interval {
         settings.scrub.bytes_per_second = SCRUB_BYTES_PER_SECOND;
         settings.scrub.interval = interval;
@@ -205,7 +208,7 @@ pub(crate) fn rack_of(broker: MachineId) -> String {
 }
 
 fn read_for_broker(id: MachineId, tuning: &Tuning) -> Settings {
-    let own = [
+    let mut own = vec![
         ("process.roles", "broker".to_owned()),
         ("node.id", id.to_string()),
         ("log.dirs", LOG_DIRS[..tuning.directories].join(",")),
@@ -219,6 +222,9 @@ fn read_for_broker(id: MachineId, tuning: &Tuning) -> Settings {
             "10.0.0.201:9093".to_owned(),
         ),
     ];
+    if let Some(rate) = tuning.cleaner_bytes_per_second {
+        own.push(("log.cleaner.io.max.bytes.per.second", rate.to_string()));
+    }
     settings(tuning.timeouts, &own)
 }
 

@@ -246,6 +246,15 @@ fn a_diverging_follower_keeps_no_deleted_records() {
     );
 }
 
+/// The follower cannot truncate before it has replaced a segment, and the restarted leader's high watermark waits for it.
+#[test]
+fn a_corrupt_follower_heals_from_a_leader_below_its_minimum_isr() {
+    seed_passes(
+        364,
+        "scarce-resources,bad-disk,consumer-without-epochs,corruption,random-direct-writes,maintenance",
+    );
+}
+
 /// A broker restarts twice with another number of shards, and a partition does not change in between.
 #[test]
 fn a_high_watermark_survives_changes_of_the_shard_count() {

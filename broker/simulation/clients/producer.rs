@@ -122,10 +122,15 @@ impl Client {
         let response = self.call_up_to(leader.broker, &request, newest).await?;
         let topic = response.responses.into_iter().next()?;
         let partition = topic.partition_responses.into_iter().next()?;
-        let env = &self.context.env;
-        env.checker
-            .refusals
-            .record_response(&env.world, (leader.broker, id), partition.error_code);
+        // A transaction is also refused while its coordinator is unavailable.
+        if request.transactional_id.is_none() {
+            let env = &self.context.env;
+            env.checker.refusals.record_response(
+                &env.world,
+                (leader.broker, id),
+                partition.error_code,
+            );
+        }
         Some(partition)
     }
 }

@@ -56,9 +56,17 @@ pub(super) fn peers_of(shard: &Shard, id: PartitionId) -> Vec<Peer> {
     peers
 }
 
-/// Reads committed batches.
+/// Reads committed batches, or else those of the leader, whose high watermark may be waiting for the corrupt replica.
 pub(super) async fn read(shard: &Shard, peer: i32, id: &LogId, offset: i64) -> PeerRead {
-    read_as(DEBUGGING_REPLICA_ID, shard, peer, id, offset).await
+    let committed = read_as(DEBUGGING_REPLICA_ID, shard, peer, id, offset).await;
+    let leader = shard
+        .image()
+        .partition(id.partition_id())
+        .map(|found| found.leader);
+    if matches!(committed, PeerRead::Unavailable) && leader == Some(peer) {
+        return read_uncommitted(shard, peer, id, offset).await;
+    }
+    committed
 }
 
 /// Reads what a follower would get. A leader's high watermark may stay below that while its ISR is too small.
