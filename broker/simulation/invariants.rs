@@ -31,7 +31,7 @@
 //! | `NothingPanics` | no assertion fails, in a broker or in a client |
 //! | `NoStallWithoutFault` | before the first fault no write of a burst with `acks=all` times out (1.5 s), however scarce the resources |
 //! | `HealthyReplicasServe` | while one broker is down, hung, cut off or has a bad disk, each partition with enough other replicas accepts a write, with all of them in the ISR, within the session timeout, the replica lag time and 10 s |
-//! | `ClusterRecovers` | within 60 s after the faults stop, every client finishes, every partition accepts and serves records, and all replicas are equal |
+//! | `ClusterRecovers` | within 60 s after the faults stop (600 s under quotas), every client finishes, every partition accepts and serves records, and all replicas are equal |
 //!
 //! Those about lost records hold for the topics `relaxed` and `unclean` until their first unclean election, and not for `expiring`.
 

@@ -14,12 +14,14 @@ use super::corruption::Corruption;
 use super::host::DiskFault;
 use super::invariants::Violation;
 use super::liveness::{self, Progress};
-use super::plan::{AFTERMATH, Fault, Plan, Planned, TABLE};
+use super::plan::{AFTERMATH, Fault, Plan, Planned, Setting, TABLE};
 use super::random::Random;
 use super::world::{MachineId, World};
 
 /// How long a cluster may take to recover.
 pub(crate) const RECOVERY_MAX: Duration = Duration::from_secs(60);
+/// The same under quotas, which limit the last reads of all records to as little as 2 kB/s.
+const THROTTLED_RECOVERY_MAX: Duration = Duration::from_secs(600);
 /// How long the other replicas may take to serve, beyond the timeouts that detect an outage.
 const FAILOVER_MARGIN: Duration = Duration::from_secs(10);
 /// How often a corruption that the cluster cannot tolerate is tried again.
@@ -182,7 +184,17 @@ impl Cluster<'_> {
             Rc::clone(&self.context),
             Rc::clone(&progress),
         ));
-        self.wait_for("ClusterRecovers", RECOVERY_MAX, |cluster| {
+        let has_quotas = self
+            .plan
+            .workload
+            .changed_settings
+            .contains(&Setting::Quotas);
+        let limit = if has_quotas {
+            THROTTLED_RECOVERY_MAX
+        } else {
+            RECOVERY_MAX
+        };
+        self.wait_for("ClusterRecovers", limit, |cluster| {
             progress.missing().or_else(|| cluster.difference())
         });
     }

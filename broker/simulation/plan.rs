@@ -177,7 +177,7 @@ pub(crate) enum ReplicaDamage {
 }
 
 /// What an operator changes during the faults.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Setting {
     Quotas,
     Maintenance,
