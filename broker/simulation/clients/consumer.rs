@@ -250,7 +250,7 @@ impl Client {
                 }
                 if offset != *next {
                     let detail = format!("{id:?}: {offset} comes where {next} is due");
-                    env.world.report("OffsetsAreSequential", detail);
+                    env.checker.report_loss(id, "OffsetsAreSequential", detail);
                 }
                 let value = Value::from_bytes(record.value.unwrap());
                 env.checker.read(id, offset, value);

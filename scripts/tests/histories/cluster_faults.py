@@ -314,7 +314,7 @@ class Power(Fault):
 
     area = "process"
     fails_over = True
-    errors = error_lines.FAILED_DISK
+    errors = (*error_lines.FAILED_DISK, "acknowledged records of a relaxed topic could not be written")
     exits = (error_lines.FATAL_EXIT,)
 
     def begin(self):
