@@ -1,4 +1,4 @@
-//! Judges an election by the metadata before and after it, independently of the controller's rules.
+//! Checks an election against the metadata before and after it, independently of the controller's rules.
 
 use metadata::image::directories::standby_id;
 use metadata::image::{ClusterImage, NO_LEADER, PartitionImage};
