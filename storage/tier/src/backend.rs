@@ -1,18 +1,24 @@
 //! Builds the object store client from the plugin's settings (`rsm.config.*`). Shell: credentials
 //! may come from files and environment variables.
 
+use std::collections::BTreeMap;
 use std::env;
+use std::fs;
 use std::path::PathBuf;
 
+use anyhow::ensure;
 use anyhow::{Context as _, Result};
-use object_store::aws::AmazonS3Builder;
-use object_store::azure::MicrosoftAzureBuilder;
-use object_store::gcp::GoogleCloudStorageBuilder;
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
+use object_store::azure::{AzureConfigKey, MicrosoftAzureBuilder};
+use object_store::gcp::{GoogleCloudStorageBuilder, GoogleConfigKey};
 use object_store::local::LocalFileSystem;
 use object_store::{ObjectStore, RetryConfig};
 
+use crate::checked_http::{CheckedConnector, ContainerToken};
+use crate::client_options::source_of;
 use crate::client_options::{Variables, options};
 use crate::google;
+use crate::option_checks::{self, VALUE_BYTES_MAX};
 use crate::settings::{Backend, Settings, check};
 
 /// Returns the store, and its root directory if it is a local file system.
@@ -22,34 +28,46 @@ pub(crate) fn open(settings: &Settings) -> Result<(Box<dyn ObjectStore>, Option<
         let setting = format!("rsm.config.{name}");
         tracing::warn!(setting, reason, "ignored tiered storage setting");
     }
-    let variables: Variables = env::vars_os()
-        .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
-        .collect();
+    let mut variables = variables();
+    check_environment(backend, &variables)?;
+    let container = if backend == Backend::S3 {
+        ContainerToken::take(&mut variables)?
+    } else {
+        None
+    };
     // the builders have these methods, but no trait for them
     macro_rules! configured {
-        ($builder:ty) => {{
+        ($builder:ty, $key:ty) => {{
             let mut builder = <$builder>::new().with_retry(RetryConfig {
                 max_retries: 3,
                 ..RetryConfig::default()
             });
-            for (key, value) in options(backend, settings, &variables) {
-                if let Ok(key) = key.parse() {
+            let mut errors = BTreeMap::new();
+            for (name, value) in options(backend, settings, &variables) {
+                if let Ok(key) = name.parse::<$key>() {
+                    let checked = option_checks::check(key.as_ref(), &value);
+                    let source = || source_of(backend, settings, &name);
+                    // A later value replaces an earlier one, and so does its result.
+                    errors.insert(key.as_ref().to_owned(), checked.with_context(source));
                     builder = builder.with_config(key, value);
                 }
             }
-            builder
+            errors.into_values().collect::<Result<()>>()?;
+            builder.with_http_connector(CheckedConnector(container))
         }};
     }
     let store: Box<dyn ObjectStore> = match backend {
         Backend::S3 => {
             warn_of_profile(settings, &variables);
-            Box::new(configured!(AmazonS3Builder).build()?)
+            let builder = configured!(AmazonS3Builder, AmazonS3ConfigKey);
+            check_bucket_host(&builder)?;
+            Box::new(builder.build()?)
         }
         Backend::Google => {
-            let builder = configured!(GoogleCloudStorageBuilder);
+            let builder = configured!(GoogleCloudStorageBuilder, GoogleConfigKey);
             Box::new(google::with_credentials(builder, settings)?.build()?)
         }
-        Backend::Azure => Box::new(configured!(MicrosoftAzureBuilder).build()?),
+        Backend::Azure => Box::new(configured!(MicrosoftAzureBuilder, AzureConfigKey).build()?),
         Backend::Directory => {
             let root = settings
                 .get("storage.root")
@@ -59,6 +77,56 @@ pub(crate) fn open(settings: &Settings) -> Result<(Box<dyn ObjectStore>, Option<
         }
     };
     Ok((store, None))
+}
+
+/// Like the AWS SDK for Java, this trims the values and omits empty ones. A secret made with `echo` ends with a line break.
+fn variables() -> Variables {
+    env::vars_os()
+        .filter_map(|(name, value)| {
+            Some((name.into_string().ok()?, value.to_str()?.trim().to_owned()))
+        })
+        .filter(|(_, value)| !value.is_empty())
+        .collect()
+}
+
+/// Checks the variables and files that the client reads itself.
+fn check_environment(backend: Backend, variables: &Variables) -> Result<()> {
+    const TOKEN_FILE: &str = "AWS_WEB_IDENTITY_TOKEN_FILE";
+    let names: &[&str] = match backend {
+        Backend::Google => &["GCE_METADATA_HOST", "GCE_METADATA_ROOT", "GCE_METADATA_IP"],
+        Backend::Azure => &["IDENTITY_HEADER", "AZURITE_BLOB_STORAGE_URL"],
+        Backend::S3 | Backend::Directory => &[],
+    };
+    for name in names {
+        if let Ok(value) = env::var(name) {
+            option_checks::check(name, &value).context(*name)?;
+        }
+    }
+    if backend == Backend::S3
+        && let Some(Ok(file)) = variables.get(TOKEN_FILE).map(fs::metadata)
+    {
+        ensure!(
+            file.len() <= VALUE_BYTES_MAX as u64,
+            "{TOKEN_FILE}: the file is too long for a token"
+        );
+    }
+    Ok(())
+}
+
+/// With these options the bucket is part of the host name.
+fn check_bucket_host(builder: &AmazonS3Builder) -> Result<()> {
+    let value = |key| builder.get_config_value(&key).unwrap_or_default();
+    let options = [
+        AmazonS3ConfigKey::VirtualHostedStyleRequest,
+        AmazonS3ConfigKey::S3Express,
+    ];
+    let is_path_style = options.map(value) == ["false"; 2];
+    let url = format!("https://{}.a", value(AmazonS3ConfigKey::Bucket));
+    ensure!(
+        is_path_style || option_checks::is_url(&url),
+        "rsm.config.storage.s3.bucket.name cannot be part of a host name"
+    );
+    Ok(())
 }
 
 /// The AWS SDK would use a profile here; this client goes on to the credentials of the container or instance.

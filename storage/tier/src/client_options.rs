@@ -45,6 +45,7 @@ pub(crate) fn options(
     let mut set = |key: &str, value: &str| options.push((key.to_owned(), value.to_owned()));
     for (name, key) in backend.settings() {
         if let (Some(key), Some(value)) = (key, settings.get(*name)) {
+            let value = value.trim();
             set(key, value);
             if value.starts_with("http://") {
                 set("allow_http", "true");
@@ -70,6 +71,18 @@ pub(crate) fn options(
         Backend::Azure | Backend::Google | Backend::Directory => {}
     }
     options
+}
+
+/// The setting or variable from which an option comes.
+pub(crate) fn source_of(backend: Backend, settings: &Settings, option: &str) -> String {
+    let mut given = backend
+        .settings()
+        .iter()
+        .filter(|(name, _)| settings.contains_key(*name));
+    given.find(|(_, key)| *key == Some(option)).map_or_else(
+        || option.to_ascii_uppercase(),
+        |(name, _)| format!("rsm.config.{name}"),
+    )
 }
 
 fn from_variables(

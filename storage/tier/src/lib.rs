@@ -7,14 +7,17 @@
 mod backend;
 mod cache;
 pub mod catalog;
+mod checked_http;
 mod client_options;
 mod copy;
 mod direct;
 mod google;
 mod layout;
+mod option_checks;
 mod pace;
 mod read;
 mod remote;
+mod response_checks;
 mod scan;
 pub mod segment;
 mod settings;

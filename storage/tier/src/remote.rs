@@ -21,6 +21,7 @@ use tokio::sync::Semaphore;
 use crate::cache::Cache;
 use crate::catalog::Link;
 use crate::layout::{INDEXES, Index, LOG, MANIFEST, PROBE};
+use crate::option_checks::VALUE_BYTES_MAX;
 use crate::pace::Pace;
 use crate::segment::Segment;
 use crate::spill::Spill;
@@ -244,7 +245,12 @@ impl Bucket {
     pub(crate) fn key(&self, segment: &Segment, suffix: &str) -> Result<Key> {
         // The name is untrusted: clients can write to the metadata topic.
         ensure!(!segment.topic.contains('/'), "invalid topic name");
-        Ok(Key::parse(layout::key(&self.prefix, segment, suffix)?)?)
+        let key = layout::key(&self.prefix, segment, suffix)?;
+        ensure!(
+            key.len() <= VALUE_BYTES_MAX,
+            "the name of the object is too long"
+        );
+        Ok(Key::parse(key)?)
     }
 
     pub(crate) async fn has(&self, segment: &Segment) -> Result<bool> {

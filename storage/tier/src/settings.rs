@@ -17,6 +17,7 @@ pub(crate) enum Backend {
 
 const BACKEND_CLASS: &str = "storage.backend.class";
 const KEY_PREFIX: &str = "key.prefix";
+const KEY_BYTES_MAX: usize = 1024;
 pub(crate) const PATH_STYLE: &str = "storage.s3.path.style.access.enabled";
 const CREDENTIALS_PROVIDER: &str = "storage.aws.credentials.provider.class";
 
@@ -169,6 +170,10 @@ pub(crate) fn check(backend: Backend, settings: &Settings) -> Result<Vec<(&str, 
         ensure!(
             name != KEY_PREFIX || backend == Backend::Directory || !value.starts_with('/'),
             "rsm.config.{name} must not start with a slash: the client cannot address such objects"
+        );
+        ensure!(
+            name != KEY_PREFIX || value.len() <= KEY_BYTES_MAX,
+            "rsm.config.{name} is longer than the name of an object may be"
         );
         let is_applied = COMMON.contains(&name.as_str())
             || backend.settings().iter().any(|(known, _)| known == name)
