@@ -100,6 +100,7 @@ pub(crate) fn run(mut settings: Settings) -> anyhow::Result<()> {
         tracing::info!("stopped before startup completed");
         return Ok(());
     };
+    monitor.set_joined(link.local_controller());
     if !data_dirs::is_same(&settings.data_dir, &settings.metadata_dir) {
         data_dirs::copy_identity(&settings.data_dir, &settings.metadata_dir)?;
     }

@@ -32,6 +32,8 @@ pub struct Status {
     pub snapshot: Position,
     /// The current quorum.
     pub quorum: Quorum,
+    /// Whether this node is among its voters.
+    pub is_voter: bool,
     /// On a leader, the voters and observers that fetch from it.
     pub followers: Vec<(ReplicaKey, Progress)>,
     /// The current time, on the same clock as the times in `followers`.
@@ -59,6 +61,7 @@ impl Status {
             durable_end: replica.durability.log_end(),
             log_start: replica.log.start(),
             snapshot: replica.log.snapshot(),
+            is_voter: replica.is_voter(),
             quorum: replica.quorum().clone(),
             followers,
             now: replica.now,

@@ -78,6 +78,8 @@ pub struct Limits {
     pub connections_per_ip_max: u32,
     pub connections_per_ip_overrides: Vec<(String, u32)>,
     pub connection_requests_max: u32,
+    /// The same while a connection sends only offset commits.
+    pub connection_commits_max: u32,
     /// `None` disables the idle timeout.
     pub connection_idle_max: Option<Duration>,
     pub fetch_bytes_max: u32,
@@ -530,6 +532,7 @@ impl<'a> Reader<'a> {
             )
             .unwrap_or_default(),
             connection_requests_max: self.u32("millrace.connection.requests.max"),
+            connection_commits_max: self.connection_commits_max(),
             connection_idle_max: u64::try_from(self.long("connections.max.idle.ms"))
                 .ok()
                 .map(Duration::from_millis),
@@ -545,6 +548,17 @@ impl<'a> Reader<'a> {
                 .optional("millrace.disk.writes.per.second")
                 .and_then(|_| NonZeroU32::new(self.u32("millrace.disk.writes.per.second"))),
             disk_reserve_bytes: self.u64("millrace.disk.reserve.bytes"),
+        }
+    }
+
+    /// A consumer that commits after each poll has far more requests in flight than a producer.
+    fn connection_commits_max(&self) -> u32 {
+        const NAME: &str = "millrace.connection.requests.max";
+        const DEFAULT: u32 = 1024;
+        if self.layers.is_given(NAME) {
+            self.u32(NAME)
+        } else {
+            DEFAULT
         }
     }
 }

@@ -8,7 +8,7 @@ import { navigate } from "./route.js";
 async function logIn(login) {
   session.login = login;
   try {
-    await callApi("history"); // needs no ACL
+    await callApi("login");
   } catch (error) {
     session.login = null;
     throw error;

@@ -73,6 +73,8 @@ impl TryFrom<String> for Name {
 #[serde(rename_all = "kebab-case")]
 enum Call {
     About,
+    /// Only checks the credentials.
+    Login,
     History,
     Brokers,
     Topics,
@@ -230,9 +232,12 @@ fn execute(
     call: Call,
     about: Value,
 ) -> anyhow::Result<Output> {
+    if matches!(call, Call::History | Call::Shards) {
+        load::authorize(cluster)?;
+    }
     let value = match call {
         Call::Download(download) => return download.run(cluster, decoder).map(Output::File),
-        Call::About => about,
+        Call::About | Call::Login => about,
         Call::History => node.history(),
         Call::Shards => node.shard_load().context("a shard does not respond")?,
         Call::Load => load::report(cluster)?,

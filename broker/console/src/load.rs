@@ -22,3 +22,8 @@ pub(crate) fn report(cluster: &mut Cluster) -> Result<Value> {
         report => report,
     }
 }
+
+/// The node's own figures need the same ACL as a broker's status, so this fails if a broker denies that.
+pub(crate) fn authorize(cluster: &mut Cluster) -> Result<()> {
+    broker_status::parse(cluster.call_with_failover(&broker_status::REQUEST)).map(drop)
+}

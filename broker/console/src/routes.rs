@@ -16,7 +16,7 @@ use tokio::time::timeout;
 
 use crate::capacity::Capacity;
 use crate::connections::{Connections, HasRequest};
-use crate::safe_to_stop::StopChecks;
+use crate::safe_to_stop::{StopChecks, StopResponse};
 use crate::server::READ_TIMEOUT;
 use crate::threads::Threads;
 use crate::{Node, Peer, api, files, rebinding};
@@ -96,6 +96,7 @@ impl Routes {
         wait_seconds: &AtomicU64,
     ) -> anyhow::Result<Response<Full<Bytes>>> {
         let rejection = self.rejection(&request, client);
+        let mut response = Response::builder();
         let reply = match (rejection, request.method(), request.uri().path()) {
             (Some(reason), _, _) => Reply::new(StatusCode::FORBIDDEN, TEXT, reason),
             (None, &Method::POST, "/api") => self.call(request, client.peer).await?,
@@ -104,7 +105,14 @@ impl Routes {
                 let checking =
                     self.stop_checks
                         .handle(query, client.peer.address.ip(), wait_seconds);
-                let (status, body) = checking.await?;
+                let StopResponse {
+                    status,
+                    body,
+                    is_retriable,
+                } = checking.await?;
+                if is_retriable {
+                    response = response.header("retry-after", "1");
+                }
                 // the reasons name topics, which `/metrics` hides from this client too
                 if client.lacks_certificate {
                     plain(status)
@@ -117,7 +125,7 @@ impl Routes {
         };
         let mut connections = self.connections.lock().await;
         connections.admit_response(has_request, reply.body.capacity());
-        let response = Response::builder()
+        let response = response
             .status(reply.status)
             .header(CONTENT_TYPE, reply.content_type)
             .header("content-security-policy", POLICY)

@@ -19,6 +19,13 @@ const THREADS: usize = 2;
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
+pub(crate) struct StopResponse {
+    pub(crate) status: StatusCode,
+    pub(crate) body: String,
+    /// Whether waiting may remove an obstacle.
+    pub(crate) is_retriable: bool,
+}
+
 pub(crate) struct StopChecks {
     node: Arc<dyn Node>,
     threads: Threads,
@@ -32,17 +39,21 @@ impl StopChecks {
         }
     }
 
-    /// Returns the status and the body. Sets `wait_seconds`, by which the connection's timeout is extended.
+    /// Sets `wait_seconds`, by which the connection's timeout is extended.
     pub(crate) async fn handle(
         &self,
         query: Option<&str>,
         address: IpAddr,
         wait_seconds: &AtomicU64,
-    ) -> anyhow::Result<(StatusCode, String)> {
+    ) -> anyhow::Result<StopResponse> {
         let Some(wait) = parse_wait(query.unwrap_or_default()) else {
             let usage =
                 format!("expected no query, or wait=SECONDS with at most {WAIT_SECONDS_MAX}\n");
-            return Ok((StatusCode::BAD_REQUEST, usage));
+            return Ok(StopResponse {
+                status: StatusCode::BAD_REQUEST,
+                body: usage,
+                is_retriable: false,
+            });
         };
         wait_seconds.store(wait.as_secs(), Ordering::Relaxed);
         let began = Instant::now();
@@ -56,20 +67,30 @@ impl StopChecks {
             // the check keeps its permit when the client goes away
             let check = move || (node.obstacles_to_stopping(), permit);
             obstacles = tokio::task::spawn_blocking(check).await?.0;
-            let may_improve = obstacles.iter().any(|obstacle| !obstacle.is_unavoidable);
-            if !may_improve || began.elapsed() + RETRY_PAUSE >= wait {
+            if !may_improve(&obstacles) || began.elapsed() + RETRY_PAUSE >= wait {
                 break;
             }
             sleep(RETRY_PAUSE).await;
         }
-        if obstacles.is_empty() {
-            return Ok((StatusCode::OK, format!("{}\n", StatusCode::OK)));
-        }
-        let lines = obstacles
-            .into_iter()
-            .map(|obstacle| obstacle.message + "\n");
-        Ok((StatusCode::SERVICE_UNAVAILABLE, lines.collect()))
+        let is_retriable = may_improve(&obstacles);
+        let (status, body) = if obstacles.is_empty() {
+            (StatusCode::OK, format!("{}\n", StatusCode::OK))
+        } else {
+            let lines = obstacles
+                .into_iter()
+                .map(|obstacle| obstacle.message + "\n");
+            (StatusCode::SERVICE_UNAVAILABLE, lines.collect())
+        };
+        Ok(StopResponse {
+            status,
+            body,
+            is_retriable,
+        })
     }
+}
+
+fn may_improve(obstacles: &[Obstacle]) -> bool {
+    obstacles.iter().any(|obstacle| !obstacle.is_unavoidable)
 }
 
 fn parse_wait(query: &str) -> Option<Duration> {

@@ -132,6 +132,11 @@ pub trait Machine: Sized + 'static {
     /// Sets whether the next requests are refused if they would add state. A replay never is.
     fn refuse_new_state(&mut self, _refuses: bool) {}
 
+    /// The name of the setting that allows no further entry in this partition, if there is one.
+    fn reached_limit(&self) -> Option<&'static str> {
+        None
+    }
+
     /// Sets the current `max.message.bytes` of the coordinator's topic.
     fn limit_batch_bytes(&mut self, _bytes_max: usize) {}
 

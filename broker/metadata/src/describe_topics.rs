@@ -26,8 +26,7 @@ pub struct DescribeContext<'a> {
     pub catalog: &'a ConfigCatalog,
 }
 
-/// The requested topics that are missing, have a valid name and may be created automatically. Internal topics
-/// are excluded, because the coordinators create them with their own partition counts.
+/// The requested topics that are missing, have a valid name and may be created automatically.
 pub fn missing_topics<'a>(image: &ClusterImage, request: &'a MetadataRequest) -> Vec<&'a str> {
     if !request.allow_auto_topic_creation {
         return Vec::new();
@@ -41,7 +40,7 @@ pub fn missing_topics<'a>(image: &ClusterImage, request: &'a MetadataRequest) ->
     named
         .filter_map(|topic| topic.name.as_deref())
         .filter(|name| image.topic(name).is_none() && topic_names::validate(name).is_ok())
-        .filter(|name| !is_internal_topic(name) && *name != METADATA_TOPIC)
+        .filter(|name| *name != METADATA_TOPIC)
         .filter(|name| seen.insert(*name))
         .collect()
 }

@@ -91,6 +91,17 @@ impl Registry {
         if servers.is_empty() {
             return Ok(None);
         }
+        for name in HEADERS
+            .map(|(name, _)| name)
+            .into_iter()
+            .chain(["bearer.auth.token"])
+        {
+            let value = property(properties, name).unwrap_or_default();
+            ensure!(
+                !value.contains(char::is_control),
+                "{name} contains a line break or another control character"
+            );
+        }
         let own = properties
             .iter()
             .filter_map(|(name, value)| Some((name.strip_prefix(PREFIX)?, value.as_str())));

@@ -8,6 +8,7 @@ use std::thread;
 
 use serde_json::{Value, json};
 
+use crate::schema::{Reference, Schema, Source};
 use crate::{Decoder, Decoding, Registry, Subject};
 
 const VALUES: Subject<'_> = Subject::Value("orders");
@@ -362,6 +363,70 @@ fn corrupt_data_gives_json_or_an_error() {
             }
         }
     }
+}
+
+/// The release build aborts on a panic, so these run on the test's own thread.
+#[test]
+fn no_corrupt_schema_makes_a_library_panic() {
+    const WORDS: [&str; 12] = [
+        "",
+        "0",
+        "-1",
+        "2147483647",
+        "18446744073709551615",
+        "1e999",
+        "null",
+        "[]",
+        "{}",
+        ".",
+        "é",
+        "\\",
+    ];
+    let mut random = fastrand::Rng::with_seed(77);
+    let (schemas, mut compiled) = (schemas(), 0);
+    for (path, data) in [("1", ORDER), ("2", INNER), ("3", PERSON)] {
+        let registered = &schemas[format!("/schemas/ids/{path}")];
+        let text_of = |value: &Value| value.as_str().unwrap_or("AVRO").to_owned();
+        let references = registered["references"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .map(|reference| {
+                let path = format!(
+                    "/subjects/{}/versions/{}",
+                    text_of(&reference["subject"]),
+                    reference["version"]
+                );
+                Reference {
+                    name: text_of(&reference["name"]),
+                    text: text_of(&schemas[path]["schema"]),
+                }
+            });
+        let references = Vec::from_iter(references);
+        let text = text_of(&registered["schema"]);
+        let tokens = Vec::from_iter(
+            text.as_bytes()
+                .chunk_by(|one, next| one.is_ascii_alphanumeric() && next.is_ascii_alphanumeric()),
+        );
+        for _ in 0..500 {
+            let mut changed = tokens.clone();
+            changed[random.usize(..tokens.len())] = if random.bool() {
+                random.choice(WORDS).unwrap().as_bytes()
+            } else {
+                random.choice(&tokens).unwrap()
+            };
+            let source = Source {
+                format: text_of(&registered["schemaType"]),
+                text: String::from_utf8_lossy(&changed.concat()).into(),
+                references: references.clone(),
+            };
+            if let Ok(schema) = Schema::compile(1, &source) {
+                compiled += 1;
+                drop(schema.decode(1, data));
+            }
+        }
+    }
+    assert!((501..1500).contains(&compiled), "{compiled}");
 }
 
 #[test]

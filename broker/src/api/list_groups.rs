@@ -9,6 +9,7 @@ use metadata::acls::Resource;
 use protocol::error_code::ErrorCode;
 use protocol::messages::{ListGroupsRequest, ListGroupsResponse, ListedGroup};
 
+use crate::api::common::response_size::ResponseSize;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator_runtime;
 use crate::shard::Shard;
@@ -20,6 +21,7 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
         states: request.states_filter,
         types: request.types_filter,
     };
+    let size = ResponseSize::for_list(&call, Groups::len).await;
     let mut response = ListGroupsResponse::default();
     for (owner, indexes) in coordinator_runtime::partitions_by_owner::<Groups>(shard) {
         let filter = filter.clone();
@@ -35,6 +37,7 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
             .groups
             .retain(|group| authorizer.is_allowed(Describe, Resource::Group, &group.group_id));
     }
+    size.finish();
     Ok(call.respond(&response))
 }
 

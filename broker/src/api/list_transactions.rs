@@ -14,6 +14,7 @@ use protocol::messages::list_transactions_response::TransactionState;
 use protocol::messages::{ListTransactionsRequest, ListTransactionsResponse};
 use runtime::clock;
 
+use crate::api::common::response_size::ResponseSize;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator_runtime::{active, partitions_by_owner};
 use crate::shard::Shard;
@@ -39,6 +40,7 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
         longer_than_ms: request.duration_filter,
         transactional_id,
     };
+    let size = ResponseSize::for_list(&call, Transactions::id_count).await;
     match list(&call.connection.shard, &filter).await {
         Ok(listed) => response.transaction_states = listed,
         // Clients retry only this error. If the partition were omitted, `find-hanging` would report its transactions.
@@ -51,6 +53,7 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
         call.authorizer()
             .is_allowed(Describe, Resource::TransactionalId, &state.transactional_id)
     });
+    size.finish();
     Ok(call.respond(&response))
 }
 
@@ -71,8 +74,10 @@ async fn list_here(
     filter: Filter,
 ) -> Result<Vec<TransactionState>, ErrorCode> {
     let mut listed = Vec::new();
+    let mut pieces = owner.long_work.pieces();
     for index in indexes {
         let running = active::<Transactions>(&owner, index).await?;
+        pieces.spend(running.peek(Transactions::id_count)).await;
         let here = running.inspect(&owner, |transactions| {
             transactions.list(&filter, clock::now_ms())
         });

@@ -1,7 +1,6 @@
 //! `Metadata` (3), versions 0-13: describes the brokers and topics, and auto-creates topics. Shell.
 //!
-//! A missing topic is created before the response is built, so the first response already has its leader and the
-//! client need not retry.
+//! A missing topic is usually created before the response is built, so that the client need not retry.
 
 use controller::mutation_quotas::CREATION_REJECTED_FROM_VERSION;
 use metadata::acls::Operation::Describe;
@@ -9,14 +8,15 @@ use metadata::acls::{Operation, Resource};
 use metadata::describe_topics::{describe_topics, missing_topics};
 use metadata::image::ClusterImage;
 use protocol::messages::{
-    CreatableTopic, CreateTopicsRequest, MetadataRequest, MetadataResponse, MetadataResponseBroker,
+    CreatableTopic, MetadataRequest, MetadataResponse, MetadataResponseBroker,
     MetadataResponseTopic,
 };
 use protocol::types::Uuid;
 
-use crate::api::common::forwarding::send_to_controller;
+use crate::api::common::forwarding::create_on_first_use;
 use crate::api::topics::may_create;
 use crate::api::{Call, CloseReason, Outcome};
+use crate::coordinator_runtime::internal_topic;
 
 /// The maximum number of topics that one request may auto-create. The others are reported as unknown, and the
 /// client retries.
@@ -128,12 +128,23 @@ async fn create_missing(call: &Call, request: &MetadataRequest) {
             && (authorizer.is_allowed_on_cluster(Operation::Create)
                 || authorizer.is_allowed(Operation::Create, Resource::Topic, name))
     });
+    let shard = &call.connection.shard;
+    let settings = &shard.settings;
+    for internal in [
+        &settings.group_offsets_topic,
+        &settings.transaction_state_topic,
+        &settings.share_state_topic,
+    ] {
+        if let Some(index) = missing.iter().position(|name| *name == internal.name) {
+            missing.remove(index);
+            internal_topic::ensure(shard, internal).await;
+        }
+    }
     missing.truncate(TOPICS_CREATED_MAX);
     if missing.is_empty() || super::topics::memory_refusal().is_some() {
         return;
     }
     // as in Kafka, the controller's defaults apply only where this broker's configuration has none
-    let settings = &call.connection.shard.settings;
     let mut num_partitions = i32::from(DEFAULT);
     if settings.layers().is_given("num.partitions") {
         num_partitions = settings.topics.partitions_default;
@@ -148,22 +159,7 @@ async fn create_missing(call: &Call, request: &MetadataRequest) {
         replication_factor,
         ..Default::default()
     });
-    let create = CreateTopicsRequest {
-        topics: topics.collect(),
-        ..Default::default()
-    };
     // Use an older version, so that the topics count against the controller mutation quota but are never rejected
     // by it.
-    let Ok(response) = send_to_controller(call, create, CREATION_REJECTED_FROM_VERSION - 1).await
-    else {
-        return;
-    };
-    for topic in &response.topics {
-        let (name, reason) = (&topic.name, topic.error_message.as_deref());
-        match topic.error_code {
-            0 => tracing::info!(topic = %name, "created on first use, with the broker's defaults"),
-            // DEBUG, because clients retry constantly. An unusable default was logged at startup.
-            _ => tracing::debug!(topic = %name, reason, "not created on first use"),
-        }
-    }
+    create_on_first_use(call, topics.collect(), CREATION_REJECTED_FROM_VERSION - 1).await;
 }

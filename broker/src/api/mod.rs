@@ -90,7 +90,9 @@ const LARGE_REQUEST_BYTES: usize = 32 << 10;
 /// A request of this size may have a large response, whatever its API.
 const LARGE_RESPONSE_FROM_BYTES: usize = 256 << 10;
 /// The admin APIs whose responses are bounded by a `ResponseSize`, which may wait.
-const DESCRIBING_APIS: [ApiKey; 8] = [
+const DESCRIBING_APIS: [ApiKey; 10] = [
+    ApiKey::ListGroups,
+    ApiKey::ListTransactions,
     ApiKey::DescribeConfigs,
     ApiKey::DescribeGroups,
     ApiKey::ConsumerGroupDescribe,
@@ -100,16 +102,14 @@ const DESCRIBING_APIS: [ApiKey; 8] = [
     ApiKey::DescribeTransactions,
     ApiKey::DescribeProducers,
 ];
-/// The admin APIs in which a short request can list everything of a kind.
-const LISTING_APIS: [ApiKey; 10] = [
-    ApiKey::ListGroups,
+/// The other admin APIs in which a short request can list everything of a kind.
+const LISTING_APIS: [ApiKey; 8] = [
     ApiKey::DescribeAcls,
     ApiKey::DescribeLogDirs,
     ApiKey::DescribeDelegationToken,
     ApiKey::ListPartitionReassignments,
     ApiKey::DescribeClientQuotas,
     ApiKey::DescribeUserScramCredentials,
-    ApiKey::ListTransactions,
     ApiKey::ListConfigResources,
     ApiKey::DescribeTopicPartitions,
 ];
@@ -120,7 +120,7 @@ const ENTRY_BYTES: usize = 32;
 /// The result of a handler: either ready, or completed later while the connection reads further requests.
 pub(crate) enum HandlerResult {
     Ready(Outcome),
-    /// A `Produce` whose records are appended. They become durable while later requests are appended.
+    /// A write: a `Produce` or an `OffsetCommit` that later ones cannot overtake. It becomes durable while they are appended.
     Appended(Pin<Box<dyn Future<Output = Outcome>>>),
     Pending {
         outcome: Pin<Box<dyn Future<Output = Outcome>>>,
@@ -139,8 +139,8 @@ impl HandlerResult {
         }
     }
 
-    /// Whether this is a `Produce` that still waits for its acknowledgement.
-    pub(crate) fn is_produce(&self) -> bool {
+    /// Whether this is a write that still waits for its acknowledgement.
+    pub(crate) fn is_write(&self) -> bool {
         matches!(self, Self::Appended(_))
     }
 
@@ -369,16 +369,20 @@ impl Call {
     }
 }
 
-/// Whether a request may start while the records of earlier produce requests are not durable yet. Other requests
+/// Whether a request may start while the records of earlier writes are not durable yet. Other requests
 /// must see those records, as on Kafka, which handles the requests of a connection one at a time. A `Fetch` reads
 /// only after all earlier requests have completed, because the connection's writer polls the responses in order.
-pub(crate) fn overlaps_produces(frame: &Frame) -> bool {
+///
+/// An offset commit may follow only another one, because it must not become durable before earlier produces.
+pub(crate) fn overlaps_writes(connection: &Connection, frame: &Frame) -> bool {
     let key = frame.bytes.first_chunk().copied().map(i16::from_be_bytes);
-    key == Some(ApiKey::Produce.code()) || key == Some(ApiKey::Fetch.code())
+    key == Some(ApiKey::Produce.code())
+        || key == Some(ApiKey::Fetch.code())
+        || (key == Some(ApiKey::OffsetCommit.code()) && connection.is_committing())
 }
 
 /// Handles one request. Returns as soon as the connection's next request may be processed: for `Produce` when the
-/// records are appended, for `Fetch`, `JoinGroup` and `SyncGroup` immediately, and for the others when the response
+/// records are appended, for `Fetch`, `OffsetCommit`, `JoinGroup` and `SyncGroup` immediately, and for the others when the response
 /// is ready.
 ///
 /// # Errors

@@ -3,25 +3,61 @@
 //! Unknown partitions are rejected here. The others go to the group's coordinator in one hop, and the response is
 //! sent when the commit is durable. Version 10 identifies topics by id. The commit time is always the broker's, also
 //! where a client of version 1 gives its own.
+//!
+//! The connection reads its next commit meanwhile, so consecutive commits share disk writes and replication rounds.
 
 use std::rc::Rc;
 
 use coordinator::group::offset_commit::{CommitResult, Committer, OffsetToCommit};
 use coordinator::group::{GroupDecision, Groups};
 use coordinator::machine::Now;
+use futures_lite::future;
 use protocol::error_code::ErrorCode;
 use protocol::messages::{OffsetCommitRequest, OffsetCommitResponse};
 
+use crate::api::HandlerResult;
 use crate::api::common::committed_offsets::{RequestedTopic, fill_in_results};
 use crate::api::{Call, CloseReason, Outcome};
 use crate::coordinator_runtime;
+use crate::coordinator_runtime::commit_order::Ticket;
 use crate::coordinator_runtime::long_request::{ENTRIES_PER_PART, LongRequest};
+use crate::coordinator_runtime::running::Detached;
 use crate::coordinator_runtime::running::Running;
+use crate::net::connection::Connection;
 use crate::shard::Shard;
+use crate::shard::budget::Permit;
 
-pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
+/// What a commit holds until its response is ready, in addition to its offsets: its tasks, its header and its reply.
+const IN_FLIGHT_BYTES: usize = 3 << 10;
+/// What its offsets hold, as a multiple of their encoded size.
+const IN_FLIGHT_FACTOR: usize = 8;
+
+pub(crate) async fn handle(mut call: Call) -> Result<HandlerResult, CloseReason> {
     let request: OffsetCommitRequest = call.request()?;
-    let shard = &call.connection.shard;
+    let client_id_bytes = call.header.client_id.as_ref().map_or(0, String::len);
+    let held_bytes = IN_FLIGHT_BYTES + client_id_bytes + call.body.len() * IN_FLIGHT_FACTOR;
+    // These have their own pool, because many that wait for a slow disk must not hold the memory of other requests.
+    let Some(memory) = call
+        .connection
+        .shard
+        .clients
+        .offset_commits
+        .try_acquire(held_bytes)
+    else {
+        return Ok(HandlerResult::Ready(
+            Box::pin(respond(call, request, None)).await,
+        ));
+    };
+    call.release_body();
+    let mut outcome = Box::pin(respond(call, request, Some(memory)));
+    // The first poll sends the commit to its coordinator.
+    Ok(match future::poll_once(&mut outcome).await {
+        Some(outcome) => HandlerResult::Ready(outcome),
+        None => HandlerResult::Appended(outcome),
+    })
+}
+
+async fn respond(call: Call, request: OffsetCommitRequest, _memory: Option<Permit>) -> Outcome {
     let committer = Committer {
         group_id: request.group_id,
         member_id: request.member_id,
@@ -29,12 +65,19 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
         generation_or_epoch: request.generation_id_or_member_epoch,
         version: call.header.api_version,
     };
-    let commit = |offsets| commit(shard, committer, request.retention_time_ms, offsets);
+    let commit = |offsets| {
+        commit(
+            &call.connection,
+            committer,
+            request.retention_time_ms,
+            offsets,
+        )
+    };
     let topics = commit_topics(&call, request.topics, commit).await;
-    Ok(call.respond(&OffsetCommitResponse {
+    call.respond(&OffsetCommitResponse {
         topics,
         ..Default::default()
-    }))
+    })
 }
 
 /// Returns the topics of the response. `commit` gets the offsets of the partitions that exist, if there are any, and
@@ -69,20 +112,29 @@ where
 }
 
 async fn commit(
-    shard: &Rc<Shard>,
+    connection: &Connection,
     committer: Committer,
     retention_ms: i64,
     (offsets, image_offset): (Vec<OffsetToCommit>, i64),
 ) -> Result<Vec<ErrorCode>, ErrorCode> {
+    let (shard, peer) = (&connection.shard, connection.peer);
     let location = coordinator_runtime::locate::<Groups>(shard, &committer.group_id)?;
-    let commit = move |shard: Rc<Shard>| async move {
-        let groups = coordinator_runtime::active::<Groups>(&shard, location.index).await?;
-        let image = coordinator_runtime::image_since(&shard, image_offset).await;
-        let commit = |groups: &mut Groups, now, offsets| {
-            groups.commit(&committer, retention_ms, offsets, (now, &image))
-        };
-        commit_in_parts((&groups, &shard), offsets, &commit).await
+    let commit = move |shard: Rc<Shard>| {
+        let ticket = shard.groups.commit_order.ticket(peer);
+        async move {
+            ticket.turn().await;
+            let groups = coordinator_runtime::active::<Groups>(&shard, location.index).await?;
+            let image = coordinator_runtime::image_since(&shard, image_offset).await;
+            let commit = |groups: &mut Groups, now, offsets| {
+                groups.commit(&committer, retention_ms, offsets, (now, &image))
+            };
+            commit_in_parts((&groups, &shard), offsets, &commit, Some(ticket)).await
+        }
     };
+    if location.owner == shard.index {
+        // The connection polls a response only when the earlier ones are complete.
+        return Detached::run(commit(Rc::clone(shard))).await;
+    }
     shard.call(location.owner, commit).await
 }
 
@@ -91,6 +143,7 @@ pub(crate) async fn commit_in_parts(
     (groups, shard): (&Rc<Running<Groups>>, &Rc<Shard>),
     offsets: Vec<OffsetToCommit>,
     commit: &impl Fn(&mut Groups, Now, Vec<OffsetToCommit>) -> GroupDecision<CommitResult>,
+    ticket: Option<Ticket>,
 ) -> Result<Vec<ErrorCode>, ErrorCode> {
     let mut outcomes = Vec::with_capacity(offsets.len());
     let mut offsets = offsets.into_iter().peekable();
@@ -102,6 +155,7 @@ pub(crate) async fn commit_in_parts(
         let commit = move |groups: &mut Groups, now| commit(groups, now, part);
         request.part(sizes[sizes.len() - 1], commit).await;
     }
+    drop(ticket);
     for (size, committed) in sizes.into_iter().zip(request.written().await?) {
         outcomes.extend(committed.unwrap_or_else(|error| vec![error; size]));
     }

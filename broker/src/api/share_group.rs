@@ -1,5 +1,8 @@
 //! `ShareGroupHeartbeat` (76) and `ShareGroupDescribe` (77). Shell: the rules are in `group::share`.
 
+use std::rc::Rc;
+
+use coordinator::group::common::client::ClientInfo;
 use coordinator::group::operation::IfMissing;
 use coordinator::group::share::{ShareGroup, heartbeat};
 use metadata::acls::Operation::{Describe, Read};
@@ -11,10 +14,14 @@ use protocol::messages::{
     ShareGroupHeartbeatRequest as HeartbeatRequest,
     ShareGroupHeartbeatResponse as HeartbeatResponse,
 };
+use runtime::tasks;
 
 use crate::api::common::group_coordinator;
+use crate::api::common::group_coordinator::GroupCoordinator;
 use crate::api::common::group_descriptions::describe_all;
 use crate::api::{Call, CloseReason, Outcome};
+use crate::coordinator_runtime::running::Detached;
+use crate::shard::topic_creation::BACKGROUND_WAIT;
 
 /// The length of a UUID as text.
 pub(super) const MEMBER_ID_MAX: usize = 36;
@@ -56,11 +63,16 @@ async fn process_heartbeat(
         &call.connection.shard,
         &group_id,
         move |coordinator| async move {
-            coordinator
-                .change_states(IfMissing::for_epoch(request.member_epoch), |group, turn| {
-                    group.begin_heartbeat(turn, &request, &sender)
-                })
-                .await?;
+            let (coordinator, request) = (Rc::new(coordinator), Rc::new(request));
+            let begun = Detached::run(begin_heartbeat(
+                Rc::clone(&coordinator),
+                Rc::clone(&request),
+                sender,
+            ));
+            // If the share coordinators are slow, a later heartbeat gets the new partitions.
+            tasks::timeout(BACKGROUND_WAIT, begun)
+                .await
+                .unwrap_or(Ok(()))?;
             coordinator
                 .turn(IfMissing::Reject, |group: &mut ShareGroup, turn| {
                     group.finish_heartbeat(turn, &request)
@@ -69,6 +81,19 @@ async fn process_heartbeat(
         },
     )
     .await
+}
+
+/// Updates the member, and initializes the state of the partitions that are new to its group.
+async fn begin_heartbeat(
+    coordinator: Rc<GroupCoordinator>,
+    request: Rc<HeartbeatRequest>,
+    sender: ClientInfo,
+) -> Result<(), ApiError> {
+    let if_missing = IfMissing::for_epoch(request.member_epoch);
+    let changed = coordinator.change_states(if_missing, |group, turn| {
+        group.begin_heartbeat(turn, &request, &sender)
+    });
+    changed.await.map(drop)
 }
 
 pub(super) async fn describe(call: Call) -> Result<Outcome, CloseReason> {

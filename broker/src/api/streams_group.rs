@@ -1,6 +1,5 @@
 //! `StreamsGroupHeartbeat` (88) and `StreamsGroupDescribe` (89). Shell: the rules are in `group::streams`.
 
-use config::group_overrides::millis;
 use coordinator::group::operation::IfMissing;
 use coordinator::group::operation::WAITING_INTERVAL_MS;
 use coordinator::group::streams::{
@@ -11,7 +10,7 @@ use protocol::api_error::ApiError;
 use protocol::error_code::ErrorCode;
 use protocol::messages::streams_group_describe_response::DescribedGroup;
 use protocol::messages::{
-    CreatableTopic, CreateTopicsRequest, StreamsGroupDescribeRequest, StreamsGroupDescribeResponse,
+    CreatableTopic, StreamsGroupDescribeRequest, StreamsGroupDescribeResponse,
     StreamsGroupHeartbeatRequest as HeartbeatRequest,
     StreamsGroupHeartbeatResponse as HeartbeatResponse,
 };
@@ -23,8 +22,6 @@ use crate::api::topics;
 use crate::api::{Call, CloseReason, Outcome};
 
 const CREATE_TOPICS_VERSION: i16 = 7;
-/// How long a heartbeat waits for the controller to create topics. The next heartbeat retries.
-const CREATION_TIMEOUT_MS: i32 = 3_000;
 /// Earlier clients fail on this status.
 const MISSING_CLIENT_TAGS_FROM_VERSION: i16 = 1;
 /// The `topology_description_status` of a broker that has no plugin to store descriptions.
@@ -105,20 +102,8 @@ async fn create_internal_topics(call: &Call, topics: Vec<CreatableTopic>) -> Res
     if let Some(reason) = topics::memory_refusal() {
         return Err(reason);
     }
-    let request = CreateTopicsRequest {
-        topics,
-        timeout_ms: CREATION_TIMEOUT_MS,
-        validate_only: false,
-    };
-    let sent = runtime::tasks::timeout(
-        millis(CREATION_TIMEOUT_MS),
-        forwarding::send_to_controller(call, request, CREATE_TOPICS_VERSION),
-    )
-    .await;
-    let created = sent
-        .into_iter()
-        .flatten()
-        .next()
+    let created = forwarding::create_on_first_use(call, topics, CREATE_TOPICS_VERSION)
+        .await
         .ok_or("The controller has not responded yet.")?;
     match created
         .topics

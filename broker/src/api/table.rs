@@ -64,7 +64,7 @@ apis! {
     Fetch => overlapping fetch::handle;
     ListOffsets => sequential list_offsets::handle;
     Metadata => sequential metadata::handle;
-    OffsetCommit => sequential offset_commit::handle;
+    OffsetCommit => overlapping offset_commit::handle;
     OffsetFetch => sequential offset_fetch::handle;
     FindCoordinator => sequential find_coordinator::handle;
     JoinGroup => overlapping join_group::handle;

@@ -94,7 +94,7 @@ async fn commit(
                 Err(error) => Decision::only(Err(error)),
             }
         };
-        commit_in_parts((&groups, &owner), offsets, &commit).await
+        commit_in_parts((&groups, &owner), offsets, &commit, None).await
     };
     shard.call(location.owner, commit).await
 }

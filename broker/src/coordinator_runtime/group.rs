@@ -7,6 +7,7 @@ use coordinator::group::Groups;
 use coordinator::group::classic::delayed::Reply;
 use metadata::delta::ImageChange;
 
+use crate::coordinator_runtime::commit_order::CommitOrder;
 use crate::coordinator_runtime::delayed::{self, DelayedRequests};
 use crate::coordinator_runtime::running::Running;
 use crate::coordinator_runtime::{Coordinated, Coordinators};
@@ -18,6 +19,7 @@ pub(crate) struct GroupCoordination {
     pub(crate) coordinators: Coordinators<Groups>,
     /// The requests whose responses are delayed until a rebalance has its members.
     pub(crate) delayed: DelayedRequests,
+    pub(crate) commit_order: Rc<CommitOrder>,
 }
 
 /// Makes this shard's coordinators remove the offsets of deleted topics. A coordinator that is

@@ -8,6 +8,7 @@ use config::cluster::ClusterSettings;
 use config::internal_topics::InternalTopic;
 use metadata::image::{ClusterImage, TopicImage};
 use protocol::codec::Message as _;
+use protocol::messages::CreateTopicsResponse;
 use protocol::messages::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
@@ -15,6 +16,7 @@ use protocol::types::Uuid;
 use super::key;
 use crate::shard::Shard;
 use crate::shard::stalls::{Activity, StallDetail};
+use crate::shard::topic_creation;
 
 /// Returns the internal topic, and creates it if it does not exist. Returns `None` if the
 /// controller cannot create it now, for example because there are fewer brokers than replicas.
@@ -39,30 +41,39 @@ pub(crate) async fn ensure(shard: &Rc<Shard>, wanted: &InternalTopic) -> Option<
         configs: configs.collect(),
         ..Default::default()
     };
-    let request = CreateTopicsRequest {
-        topics: vec![topic],
-        ..Default::default()
+    let owned = wanted.clone();
+    let send = async move |shard: &Shard, request| {
+        create(shard, &owned, replication_factor, request).await
     };
+    topic_creation::create(shard, vec![topic], send).await;
+    shard.image().topic(wanted.name).map(Arc::clone)
+}
+
+async fn create(
+    shard: &Shard,
+    wanted: &InternalTopic,
+    replication_factor: i16,
+    request: CreateTopicsRequest,
+) -> Option<CreateTopicsResponse> {
     let newest = CreateTopicsRequest::VERSIONS.max;
     let response = shard.send_to_controller(request, newest).await;
-    let result = response.and_then(|mut response| response.topics.pop());
-    if result.as_ref().is_some_and(|result| result.error_code == 0) {
+    let result = response
+        .as_ref()
+        .and_then(|response| response.topics.first());
+    if result.is_some_and(|result| result.error_code == 0) {
         let (topic, partitions) = (wanted.name, wanted.partitions);
         tracing::info!(%topic, partitions, replication_factor, "created internal topic");
     }
     // Check the image even after an error: another shard may have created the topic first.
-    let topic = shard.image().topic(wanted.name).map(Arc::clone);
-    if topic.is_some() {
+    if shard.image().topic(wanted.name).is_some() {
         clear_stall(shard, wanted.name);
     } else {
-        let reason = result.and_then(|result| result.error_message);
+        let reason = result.and_then(|result| result.error_message.as_deref());
         let cause = format!(
             "the internal topic cannot be created with {replication_factor} replicas; if the cluster is meant to have fewer \
              brokers, lower {}: {}",
             wanted.replicas_setting,
-            reason
-                .as_deref()
-                .unwrap_or("no response from the controller"),
+            reason.unwrap_or("no response from the controller"),
         );
         let detail = StallDetail {
             partition: &wanted.name,
@@ -72,7 +83,7 @@ pub(crate) async fn ensure(shard: &Rc<Shard>, wanted: &InternalTopic) -> Option<
         let id = stall_id(wanted.name);
         shard.stalls.report(Activity::Coordinator, id, detail);
     }
-    topic
+    response
 }
 
 /// Clears the stall of a failed creation once the topic exists.

@@ -7,6 +7,7 @@
 //! or on the first request for it.
 
 pub(crate) mod batches;
+pub(crate) mod commit_order;
 mod commit_wait;
 pub(crate) mod delayed;
 pub(crate) mod group;
@@ -44,7 +45,7 @@ use crate::shard::image::ShardImage;
 use crate::shard::owners::by_owner;
 use crate::shard::stalls::{Activity, StallDetail};
 
-/// How long a request waits for a loading coordinator before it gets
+/// Requests wait for a coordinator during this first part of its load. After that they get
 /// `COORDINATOR_LOAD_IN_PROGRESS`.
 const LOAD_WAIT: Duration = Duration::from_millis(500);
 
@@ -69,7 +70,10 @@ pub(crate) trait Coordinated: Machine {
 }
 
 enum Entry<M: Machine> {
-    Loading(Vec<Waker>),
+    Loading {
+        waiters: Vec<Waker>,
+        began: Duration,
+    },
     Active(Rc<Running<M>>),
     /// The log could not be read. Dropping the entry cancels the retry.
     Failed {
@@ -174,7 +178,16 @@ pub(crate) async fn active<M: Coordinated>(
         return Ok(Rc::clone(running));
     }
     start::<M>(shard, index);
-    match runtime::tasks::timeout(LOAD_WAIT, coordinators.wait_for_load(index)).await {
+    let began = match coordinators.entries.borrow().get(&index) {
+        Some(Entry::Loading { began, .. }) => *began,
+        Some(Entry::Active(_) | Entry::Failed { .. }) | None => {
+            return Err(ErrorCode::NotCoordinator);
+        }
+    };
+    if clock::monotonic() >= began + LOAD_WAIT {
+        return Err(ErrorCode::CoordinatorLoadInProgress);
+    }
+    match runtime::tasks::until(began + LOAD_WAIT, coordinators.wait_for_load(index)).await {
         Ok(loaded) => loaded,
         Err(Elapsed) => Err(ErrorCode::CoordinatorLoadInProgress),
     }
@@ -186,7 +199,13 @@ fn start<M: Coordinated>(shard: &Rc<Shard>, index: i32) {
     if entries.contains_key(&index) {
         return;
     }
-    entries.insert(index, Entry::Loading(Vec::new()));
+    entries.insert(
+        index,
+        Entry::Loading {
+            waiters: Vec::new(),
+            began: clock::monotonic(),
+        },
+    );
     drop(entries);
     let shard = Rc::clone(shard);
     // Load in a separate task, because the request that triggered the load may be cancelled.
@@ -367,7 +386,7 @@ pub(crate) fn append_marker<M: Coordinated>(
     let entries = M::coordinators(shard).entries.borrow();
     match entries.get(&partition.log().id().partition) {
         Some(Entry::Active(running)) => running.append_marker(partition, marker, now_ms),
-        Some(Entry::Loading(_)) => Err(ErrorCode::NotLeaderOrFollower),
+        Some(Entry::Loading { .. }) => Err(ErrorCode::NotLeaderOrFollower),
         // A later load replays the marker from the log.
         Some(Entry::Failed { .. }) | None => partition.append_marker(marker, now_ms),
     }
@@ -388,13 +407,15 @@ impl<M: Coordinated> Coordinators<M> {
         let entries = self.entries.borrow();
         let active = entries.values().filter_map(|entry| match entry {
             Entry::Active(running) => Some(Rc::clone(running)),
-            Entry::Loading(_) | Entry::Failed { .. } => None,
+            Entry::Loading { .. } | Entry::Failed { .. } => None,
         });
         active.collect()
     }
 
     fn finish_load(&self, index: i32, loaded: Entry<M>) {
-        if let Some(Entry::Loading(waiters)) = self.entries.borrow_mut().insert(index, loaded) {
+        if let Some(Entry::Loading { waiters, .. }) =
+            self.entries.borrow_mut().insert(index, loaded)
+        {
             waiters.into_iter().for_each(Waker::wake);
         }
     }
@@ -402,7 +423,7 @@ impl<M: Coordinated> Coordinators<M> {
     async fn wait_for_load(&self, index: i32) -> Result<Rc<Running<M>>, ErrorCode> {
         std::future::poll_fn(|context| match self.entries.borrow_mut().get_mut(&index) {
             Some(Entry::Active(running)) => Poll::Ready(Ok(Rc::clone(running))),
-            Some(Entry::Loading(waiters)) => {
+            Some(Entry::Loading { waiters, .. }) => {
                 waiters.push(context.waker().clone());
                 Poll::Pending
             }
@@ -434,7 +455,7 @@ impl<M: Coordinated> Coordinators<M> {
         let ended = self.entries.borrow_mut().remove(&index);
         match ended {
             Some(Entry::Active(running)) => running.end(shard),
-            Some(Entry::Loading(waiters)) => waiters.into_iter().for_each(Waker::wake),
+            Some(Entry::Loading { waiters, .. }) => waiters.into_iter().for_each(Waker::wake),
             Some(Entry::Failed { .. }) | None => {}
         }
     }
@@ -455,7 +476,7 @@ impl<M: Coordinated> Coordinators<M> {
                 true
             }
             // A load checks the epoch itself. Removing its entry would allow a concurrent load.
-            Some(Entry::Loading(_)) | None => false,
+            Some(Entry::Loading { .. }) | None => false,
         };
         if ends {
             self.end(shard, index);

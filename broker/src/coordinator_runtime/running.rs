@@ -115,6 +115,9 @@ impl<M: Coordinated> Running<M> {
         self.machine.borrow_mut().refuse_new_state(is_critical);
         let batch_bytes_max = self.partition.log().config().max_message_bytes;
         self.machine.borrow_mut().limit_batch_bytes(batch_bytes_max);
+        if let Some(setting) = self.peek(M::reached_limit) {
+            shard.reached_limits.report(setting);
+        }
         let decision = decide(&mut self.machine.borrow_mut(), now);
         let appending = self.replay_and_append(
             shard,

@@ -187,7 +187,7 @@ fn a_request_with_many_offsets_yields_to_other_tasks() {
             let commit = |groups: &mut Groups, now, offsets| {
                 groups.commit(&committer, -1, offsets, (now, &image))
             };
-            commit_in_parts((&running, &shard), offsets.collect(), &commit).await
+            commit_in_parts((&running, &shard), offsets.collect(), &commit, None).await
         });
         let mut turns = 0;
         while !committing.is_finished() {

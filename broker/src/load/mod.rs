@@ -3,6 +3,7 @@
 
 pub(crate) mod counters;
 mod health_facts;
+pub(crate) mod reached_limits;
 pub(crate) mod sampler;
 pub(crate) mod unavailable;
 mod window;

@@ -31,7 +31,8 @@ use crate::shard::long_work::Pieces;
 use crate::shard::stalls::Activity;
 use crate::share::dead_letters::counts::CountsByGroup;
 
-/// Maximum committed offsets copied per shard. Further groups are counted without their offsets.
+/// Maximum committed offsets copied per shard. Further groups are copied without their offsets, or only counted if
+/// they have no members.
 const OFFSETS_MAX: usize = 100_000;
 /// Timeout for data from other brokers. If it expires, the scrape omits some lags.
 const REMOTE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -81,6 +82,8 @@ pub(super) struct ShardSnapshot {
     pub(super) logs: Vec<(PartitionId, LogStats)>,
     /// Group ids are truncated and protocol types dropped, because clients choose both.
     pub(super) groups: Vec<GroupSummary>,
+    /// The number of groups in each state.
+    pub(super) group_states: BTreeMap<&'static str, usize>,
     /// High watermarks of partitions that this shard's groups consume and other brokers lead.
     pub(super) remote_high_watermarks: BTreeMap<PartitionId, i64>,
     pub(super) share_lags: Vec<(String, Vec<(PartitionId, i64)>)>,
@@ -169,6 +172,17 @@ pub(super) async fn snapshot(shard: Rc<Shard>) -> ShardSnapshot {
             *snapshot.software.entry(software).or_default() += 1;
         }
     }
+    add_groups(&shard, &mut snapshot).await;
+    snapshot
+}
+
+async fn add_groups(shard: &Rc<Shard>, snapshot: &mut ShardSnapshot) {
+    let (image, mut pieces) = (shard.image(), shard.long_work.pieces());
+    let coordinators = shard.groups.coordinators.all_active();
+    for coordinator in &coordinators {
+        pieces.spend(coordinator.peek(Groups::len)).await;
+        coordinator.peek(|groups| groups.count_states(&mut snapshot.group_states));
+    }
     let mut offsets_left = OFFSETS_MAX;
     let mut remotely_led = BTreeSet::new();
     let is_remotely_led = |id: &PartitionId| {
@@ -178,12 +192,16 @@ pub(super) async fn snapshot(shard: Rc<Shard>) -> ShardSnapshot {
             .is_some_and(|partition| partition.leader != shard.settings.node_id)
     };
     let mut share_groups = Vec::new();
-    for coordinator in shard.groups.coordinators.all_active() {
+    // Abandoned groups must not displace the lag of those that run.
+    let pass = |has_members| coordinators.iter().map(move |one| (one, has_members));
+    for (coordinator, has_members) in pass(true).chain(pass(false)) {
+        pieces.spend(coordinator.peek(Groups::len)).await;
         let mut last = None;
-        while let Some(mut group) =
-            coordinator.peek(|groups: &Groups| groups.summary_after(last.as_deref(), offsets_left))
+        while (has_members || offsets_left > 0)
+            && let Some(mut group) = coordinator
+                .peek(|groups| groups.summary_after(last.as_deref(), has_members, offsets_left))
         {
-            offsets_left -= group.offsets.len();
+            offsets_left = offsets_left.saturating_sub(group.offsets.len().max(1));
             let consumed = group.offsets.iter().map(|offset| offset.0);
             remotely_led.extend(consumed.filter(is_remotely_led));
             pieces.spend(2 + group.offsets.len()).await;
@@ -198,16 +216,15 @@ pub(super) async fn snapshot(shard: Rc<Shard>) -> ShardSnapshot {
         }
     }
     let remote_queries = async {
-        snapshot.remote_high_watermarks = high_watermarks(&shard, remotely_led.into_iter()).await;
+        snapshot.remote_high_watermarks = high_watermarks(shard, remotely_led.into_iter()).await;
         for id in share_groups {
-            let lags = describe_share_group_offsets::lags(&shard, &id).await;
+            let lags = describe_share_group_offsets::lags(shard, &id).await;
             snapshot
                 .share_lags
                 .push((truncate_name(&id).to_owned(), lags));
         }
     };
     let (Ok(()) | Err(_)) = tasks::timeout(REMOTE_TIMEOUT, Box::pin(remote_queries)).await;
-    snapshot
 }
 
 fn software_label(text: &str) -> String {

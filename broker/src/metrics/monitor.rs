@@ -7,7 +7,7 @@ use std::future::ready;
 use std::mem;
 use std::path::Path;
 use std::rc::Rc;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, mpsc};
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
@@ -21,6 +21,7 @@ use host::usage::ProcessUsage;
 use host::{memory, systemd};
 use metadata::image::ClusterImage;
 use operations::health::Obstacle;
+use quorum::ControlHandle;
 use runtime::{clock, tasks};
 use security::SharedSecurity;
 use security::tls::https::Https;
@@ -61,6 +62,8 @@ pub(crate) struct Monitor {
     io: String,
     dirs: LogDirs,
     state: ArcSwap<BrokerState>,
+    /// Set once this node has reached the quorum, to its own controller if it has one.
+    joined: OnceLock<Option<ControlHandle>>,
     samples: Mutex<Samples>,
     catch_up: Mutex<CatchUp>,
     tls_clients: TlsClients,
@@ -92,6 +95,7 @@ impl Monitor {
             io,
             dirs,
             state: ArcSwap::from_pointee(BrokerState::Starting),
+            joined: OnceLock::new(),
             samples: Mutex::default(),
             catch_up: Mutex::default(),
             tls_clients: TlsClients::default(),
@@ -109,6 +113,10 @@ impl Monitor {
         if let Err(error) = systemd::notify(notification) {
             tracing::warn!("failed to notify the service manager: {error}");
         }
+    }
+
+    pub(crate) fn set_joined(&self, controller: Option<ControlHandle>) {
+        self.joined.get_or_init(|| controller);
     }
 
     fn state(&self) -> BrokerState {
@@ -241,6 +249,13 @@ impl Node for Monitor {
         if settings.cluster.has_broker && !image.is_active(settings.node_id) {
             return Some("it is fenced".to_owned());
         }
+        // A disruption budget must not count on a controller that is still replacing its former voter.
+        if let Some(Some(controller)) = self.joined.get()
+            && settings.cluster.auto_joins_quorum
+            && !controller.has_been_voter()
+        {
+            return Some("it has not joined the voters yet".to_owned());
+        }
         let mut catch_up = self.catch_up.lock().unwrap_or_else(PoisonError::into_inner);
         let has_failed_directory = self.dirs.iter().any(|dir| dir.has_failed());
         let behind = catch_up.update(&image, settings.node_id, has_failed_directory);
@@ -249,6 +264,13 @@ impl Node for Monitor {
     }
 
     fn obstacles_to_stopping(&self) -> Vec<Obstacle> {
+        if self.joined.get().is_none() {
+            // It serves no client, and may never be able to join, so a hook must not wait for it.
+            return vec![Obstacle {
+                message: "it is starting".to_owned(),
+                is_unavoidable: true,
+            }];
+        }
         if let Some(reason) = self.not_running() {
             return vec![Obstacle::temporary(reason)];
         }

@@ -10,6 +10,7 @@ use runtime::tasks;
 use security::SharedSecurity;
 use slab::Slab;
 
+use super::socket_memory::SocketMemory;
 use crate::net::broker_memory::BrokerMemory;
 use crate::net::connection::Connection;
 use crate::net::connection_rates::ConnectionRates;
@@ -39,6 +40,9 @@ pub(crate) struct Clients {
     pub(super) sending_responses: Rc<UnsentResponses>,
     /// The decoded requests of the APIs that list or describe.
     pub(super) descriptions: Budget,
+    /// The offset commits behind which their connections read further requests.
+    pub(crate) offset_commits: Budget,
+    pub(crate) sockets: SocketMemory,
     client_memory: RequestMemory,
     inter_broker_memory: RequestMemory,
     controller_memory: RequestMemory,
@@ -74,6 +78,8 @@ impl Clients {
             queued_responses: UnsentResponses::new(limits.unsent_responses(), Some(SEND_TIMEOUT)),
             sending_responses: UnsentResponses::new(limits.unsent_responses(), None),
             descriptions: Budget::new(limits.shard_decoded_max()),
+            offset_commits: Budget::new(limits.shard_decoded_max()),
+            sockets: SocketMemory::new(settings, shards),
             client_memory: RequestMemory::new(limits.client_bodies()),
             inter_broker_memory: RequestMemory::new(limits.reserved_bodies()),
             controller_memory: RequestMemory::new(limits.reserved_bodies()),
@@ -107,7 +113,10 @@ impl Clients {
             &self.authentication_memory,
         ];
         let of_shard: usize = pools.into_iter().map(RequestMemory::used_bytes).sum();
-        of_shard + self.descriptions.used_bytes() + self.broker_memory.used_bytes()
+        of_shard
+            + self.offset_commits.used_bytes()
+            + self.descriptions.used_bytes()
+            + self.broker_memory.used_bytes()
     }
 
     /// Whether a request of any class has waited for memory since the last call, or one of another shard may be waiting.

@@ -25,6 +25,7 @@ use security::authentication::AuthenticationError;
 use security::principal::{Caller, Principal};
 use tls::RecordError;
 
+use super::socket_memory::{self, SocketBuffers};
 use crate::api::common::authorization::AuthorizedTopics;
 use crate::api::controller::check_if_dead;
 use crate::api::{self, CloseReason, Outcome};
@@ -103,6 +104,7 @@ pub(crate) struct Connection {
     #[cfg(test)]
     pub(crate) has_moved_here: Cell<bool>,
     pub(super) socket: Socket,
+    pub(super) buffers: SocketBuffers,
     /// The last known activity. It is refreshed from the kernel when it is older than the idle timeout.
     active_at: Cell<Duration>,
     /// The deadline for the next part of a partly received request.
@@ -159,6 +161,7 @@ impl Connection {
             #[cfg(test)]
             has_moved_here: Cell::new(false),
             socket,
+            buffers: SocketBuffers::default(),
             active_at: Cell::new(clock::monotonic()),
             request_deadline: Cell::new(None),
             has_ended: Cell::new(false),
@@ -185,6 +188,20 @@ impl Connection {
     pub(crate) fn set_current_request(&self, key: ApiKey, header: &RequestHeader) {
         self.current_request
             .set(RequestInfo::new(key, header.correlation_id));
+    }
+
+    /// Whether its latest request was an offset commit.
+    pub(crate) fn is_committing(&self) -> bool {
+        self.current_request.get().key == ApiKey::OffsetCommit
+    }
+
+    fn requests_max(&self) -> u32 {
+        let limits = &self.shard.settings.limits;
+        if self.is_committing() {
+            limits.connection_commits_max
+        } else {
+            limits.connection_requests_max
+        }
     }
 
     pub(crate) fn set_client_id(&self, header: &RequestHeader) {
@@ -398,6 +415,7 @@ async fn serve(connection: Rc<Connection>, arrived: Option<Box<DetachedStreams>>
         .connections
         .borrow_mut()
         .insert(Rc::clone(&connection));
+    socket_memory::connections_changed(&shard);
     if shard.stop.is_requested() {
         connection.stop_reading(); // accepted before the shutdown, handed over after it
     }
@@ -424,6 +442,7 @@ async fn serve(connection: Rc<Connection>, arrived: Option<Box<DetachedStreams>>
         check_if_dead(&shard, broker);
     }
     shard.clients.connections.borrow_mut().remove(registered);
+    socket_memory::connections_changed(&shard);
     shard
         .meters
         .borrow_mut()
@@ -484,8 +503,7 @@ async fn open_transport(
 
 /// Returns whether the connection has moved to another shard; otherwise it has ended.
 async fn serve_requests(connection: &Rc<Connection>, streams: Streams) -> bool {
-    let responses_max = connection.shard.settings.limits.connection_requests_max as usize;
-    let (reader_end, writer_end) = ResponseQueue::pair(responses_max);
+    let (reader_end, writer_end) = ResponseQueue::pair();
     let writer_connection = Rc::clone(connection);
     let writer = tasks::spawn_finisher(async move {
         let writing = write_responses(&writer_connection, writer_end, streams.write_half);
@@ -516,7 +534,7 @@ async fn serve_requests(connection: &Rc<Connection>, streams: Streams) -> bool {
         connection.end();
     }
     let write_half = writer.await;
-    reader_end.finish_produces().await;
+    reader_end.finish_writes().await;
     let Some((departure, write_half)) = departure.zip(write_half) else {
         return false;
     };
@@ -541,7 +559,8 @@ async fn read_requests(
     let bytes_max = shard.settings.limits.request_bytes_max as usize;
     let mut frames = FrameReader::new(shard, read_half, bytes_max);
     let is_muted = || connection.quotas.muted_for().is_some();
-    let has_room = || connection.wait_for_responses(response_queue.has_room());
+    let has_room =
+        || connection.wait_for_responses(response_queue.has_room(connection.requests_max()));
     while has_room().await {
         let has_request = async || frames.has_more().await;
         if is_muted() && !Box::pin(connection.wait_while_muted(has_request)).await {
@@ -599,9 +618,9 @@ async fn dispatch(
     response_queue: &ResponseQueue,
 ) -> Result<(), ConnectionError> {
     let mut begun = received;
-    if !api::overlaps_produces(&frame) {
-        let produces = response_queue.produces_are_done();
-        if !connection.wait_for_responses(produces).await {
+    if !api::overlaps_writes(connection, &frame) {
+        let writes = response_queue.writes_are_done();
+        if !connection.wait_for_responses(writes).await {
             return Ok(());
         }
         begun = clock::monotonic();
@@ -668,6 +687,7 @@ async fn send_all(
                 sending = Some(clock::monotonic());
                 let responses = &connection.shard.clients.sending_responses;
                 let _counted = responses.count(connection, response.held_bytes(), None);
+                socket_memory::limit_unsent(connection);
                 let sent = future::or(
                     response.send(&connection.shard, write_half),
                     response_queue.keep_polling(),

@@ -126,7 +126,7 @@ fn bind_address(address: SocketAddr, settings: &SocketSettings) -> io::Result<Tc
     if let Some(bytes) = settings.send_buffer_bytes {
         socket.set_send_buffer_size(bytes as usize)?;
     }
-    socket.set_tcp_notsent_lowat(super::sender::UNSENT_BYTES_MAX)?;
+    socket.set_tcp_notsent_lowat(super::socket_memory::UNSENT_BYTES_MAX)?;
     socket.bind(&address.into())?;
     socket.listen(settings.backlog)?;
     Ok(socket.into())

@@ -23,6 +23,7 @@ pub(crate) mod response_queue;
 mod sasl_authenticator;
 mod send_buffer;
 mod sender;
+pub(crate) mod socket_memory;
 mod tls_read_half;
 mod unsent_responses;
 pub(crate) mod waiting_produces;

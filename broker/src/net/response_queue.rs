@@ -21,15 +21,14 @@ const BYTES_MAX: usize = 256 * 1024;
 /// One handle of the queue.
 pub(crate) struct ResponseQueue {
     state: Rc<RefCell<State>>,
-    responses_max: usize,
 }
 
 #[derive(Default)]
 struct State {
     responses: VecDeque<(usize, HandlerResult)>,
     bytes: usize,
-    /// Produce requests whose records are appended but not known to be durable.
-    produces: usize,
+    /// Produces and offset commits that are not known to be durable.
+    writes: usize,
     /// The response that the writer is waiting for. It is no longer in the queue.
     awaited: Option<HandlerResult>,
     /// The timing and the counted memory of each unsent response. SASL responses have no timing.
@@ -60,31 +59,24 @@ impl State {
 }
 
 impl ResponseQueue {
-    /// Returns the reader's and the writer's handle of a new queue. `responses_max` limits the connection's in-flight
-    /// requests.
-    pub(crate) fn pair(responses_max: usize) -> (Self, Self) {
+    /// Returns the reader's and the writer's handle of a new queue.
+    pub(crate) fn pair() -> (Self, Self) {
         let state = Rc::default();
-        (
-            Self {
-                state: Rc::clone(&state),
-                responses_max,
-            },
-            Self {
-                state,
-                responses_max,
-            },
-        )
+        let reader = Self {
+            state: Rc::clone(&state),
+        };
+        (reader, Self { state })
     }
 
-    /// Waits for room; `false` when the writer is gone.
-    pub(crate) async fn has_room(&self) -> bool {
+    /// Waits until fewer than `responses_max` requests are in flight; `false` when the writer is gone.
+    pub(crate) async fn has_room(&self, responses_max: u32) -> bool {
         std::future::poll_fn(|context| {
             let mut state = self.state.borrow_mut();
             if state.closed {
                 return Poll::Ready(false);
             }
             let in_flight = state.responses.len() + usize::from(state.awaited.is_some());
-            if in_flight < self.responses_max && state.bytes < BYTES_MAX {
+            if in_flight < responses_max as usize && state.bytes < BYTES_MAX {
                 return Poll::Ready(true);
             }
             state.reader = Some(context.waker().clone());
@@ -93,12 +85,12 @@ impl ResponseQueue {
         .await
     }
 
-    /// Waits until the outcome of every produce request before this one is known; `false` when the writer is gone.
+    /// Waits until the outcome of every write before this one is known; `false` when the writer is gone.
     /// Only then can another request see their records.
-    pub(crate) async fn produces_are_done(&self) -> bool {
+    pub(crate) async fn writes_are_done(&self) -> bool {
         std::future::poll_fn(|context| {
             let mut state = self.state.borrow_mut();
-            if state.closed || state.produces == 0 {
+            if state.closed || state.writes == 0 {
                 return Poll::Ready(!state.closed);
             }
             state.reader = Some(context.waker().clone());
@@ -117,7 +109,7 @@ impl ResponseQueue {
                 Ok(outcome) => response = HandlerResult::Ready(outcome),
                 Err(pending) => {
                     let mut state = self.state.borrow_mut();
-                    state.produces += usize::from(pending.is_produce());
+                    state.writes += usize::from(pending.is_write());
                     state.awaited = Some(pending);
                     return;
                 }
@@ -125,7 +117,7 @@ impl ResponseQueue {
         }
         let bytes = response.held_bytes();
         let mut state = self.state.borrow_mut();
-        state.produces += usize::from(response.is_produce());
+        state.writes += usize::from(response.is_write());
         state.bytes += bytes;
         state.responses.push_back((bytes, response));
         drop(state);
@@ -162,11 +154,11 @@ impl ResponseQueue {
 
     fn poll_next(&self, context: &mut Context<'_>) -> Poll<Option<Outcome>> {
         let next = self.state.borrow_mut().take_next();
-        let is_produce = next.as_ref().is_some_and(HandlerResult::is_produce);
+        let is_write = next.as_ref().is_some_and(HandlerResult::is_write);
         let mut state = match next.map(|response| response.poll_outcome(context)) {
             Some(Ok(outcome)) => {
                 let state = &mut *self.state.borrow_mut();
-                state.produces -= usize::from(is_produce);
+                state.writes -= usize::from(is_write);
                 state.wake_reader();
                 if let Some((Some(timing), _)) = state.timings.get_mut(state.taken) {
                     timing.ready.get_or_insert_with(clock::monotonic);
@@ -205,22 +197,22 @@ impl ResponseQueue {
         .await
     }
 
-    /// Drops the responses that will never be sent, except those of produces. The request that the reader is
+    /// Drops the responses that will never be sent, except those of writes. The request that the reader is
     /// handling may be waiting for their memory or permits.
     pub(super) fn discard_responses(&self) {
         self.state.borrow_mut().timings.clear();
         let next = || self.state.borrow_mut().take_next();
-        let produces = std::iter::from_fn(next).filter(HandlerResult::is_produce);
-        let kept = produces.map(|produce| (0, produce)).collect();
+        let writes = std::iter::from_fn(next).filter(HandlerResult::is_write);
+        let kept = writes.map(|write| (0, write)).collect();
         self.state.borrow_mut().responses = kept;
     }
 
-    /// Waits for the produces whose responses will never be sent. They go on at the partitions' owners, so they stay
+    /// Waits for the writes whose responses will never be sent. They go on at the partitions' owners, so they stay
     /// charged to the request memory and to the connection limits until they are complete.
-    pub(crate) async fn finish_produces(&self) {
+    pub(crate) async fn finish_writes(&self) {
         self.discard_responses();
-        let produces = std::mem::take(&mut self.state.borrow_mut().responses);
-        for (_, response) in produces {
+        let writes = std::mem::take(&mut self.state.borrow_mut().responses);
+        for (_, response) in writes {
             if let HandlerResult::Appended(outcome) = response {
                 drop(outcome.await);
             }

@@ -18,9 +18,6 @@ use crate::net::response::{Part, Response};
 use crate::net::write_half::{ENCRYPTED_BYTES_MAX, WriteHalf};
 use crate::shard::Shard;
 
-/// What a socket queues beyond the bytes in flight. Otherwise each slow consumer would hold megabytes in the kernel,
-/// which count towards the cgroup's limit.
-pub(super) const UNSENT_BYTES_MAX: u32 = 256 * 1024;
 const STEP_PARTS_MAX: usize = 256;
 /// A response up to this size fits into an empty socket buffer. It is submitted to the ring with those of other
 /// connections, which is cheaper than a system call for each.

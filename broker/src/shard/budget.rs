@@ -50,6 +50,18 @@ impl Budget {
         }
     }
 
+    /// Takes `bytes` if they are free and nothing waits for them.
+    pub(crate) fn try_acquire(&self, bytes: usize) -> Option<Permit> {
+        let left = self.0.bytes_free.get().checked_sub(bytes)?;
+        self.first_waiter().is_none().then(|| {
+            self.0.bytes_free.set(left);
+            Permit {
+                state: Rc::clone(&self.0),
+                bytes,
+            }
+        })
+    }
+
     pub(crate) fn used_bytes(&self) -> usize {
         self.0.bytes_max - self.0.bytes_free.get()
     }

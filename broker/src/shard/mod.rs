@@ -24,6 +24,7 @@ pub(crate) mod request_memory;
 pub(crate) mod run;
 pub(crate) mod stalls;
 pub(crate) mod topic_configs;
+pub(crate) mod topic_creation;
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -61,6 +62,7 @@ use crate::disks::Disks;
 use crate::disks::healing::Healing;
 use crate::disks::relaxed_topics::RelaxedTopics;
 use crate::load::counters::LoadCounters;
+use crate::load::reached_limits::ReachedLimits;
 use crate::maintenance::high_watermarks::HighWatermarks;
 use crate::maintenance::tombstones::Tombstones;
 use crate::metrics::meters::Meters;
@@ -81,6 +83,7 @@ use crate::shard::placement::Placement;
 use crate::shard::run::Stop;
 use crate::shard::stalls::Stalls;
 use crate::shard::topic_configs::TopicConfigs;
+use crate::shard::topic_creation::TopicCreations;
 use crate::share::{self, Shares};
 use crate::tiering::Tiering;
 use crate::txn::requests::TransactionCoordination;
@@ -121,6 +124,8 @@ pub(crate) struct Shard {
     pub(crate) meters: RefCell<Meters>,
     pub(crate) load: LoadCounters,
     pub(crate) stalls: Stalls,
+    pub(crate) reached_limits: ReachedLimits,
+    pub(crate) topic_creations: TopicCreations,
     /// Only the instance on [`LOGGERS_OWNER`] is used.
     pub(crate) loggers: RefCell<Loggers>,
     /// The handle for requests to the active controller, local or remote.
@@ -206,6 +211,8 @@ impl Shard {
             meters: RefCell::default(),
             load: LoadCounters::default(),
             stalls: Stalls::default(),
+            reached_limits: ReachedLimits::default(),
+            topic_creations: TopicCreations::default(),
             loggers: RefCell::new(Loggers::read(&settings.log_filter)),
             control: parts.control,
             own_controller: parts.own_controller,
@@ -310,7 +317,9 @@ impl Shard {
             lanes.reply_from_control(shard, slot, Box::new(response));
         });
         controller.submit(request, requester, reply);
-        pending.await
+        let response = pending.await;
+        self.reached_limits.report_rejection(&response);
+        response
     }
 
     /// Notifies the acceptor that a connection of this shard has closed.

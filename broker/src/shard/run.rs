@@ -43,6 +43,7 @@ use crate::maintenance::reopen;
 use crate::maintenance::retention;
 use crate::maintenance::scrub;
 use crate::maintenance::scrubber::Scrubber;
+use crate::net::socket_memory;
 use crate::net::{close_log, listener, reload};
 use crate::replication::{isr_changes, lost_records};
 use crate::shard::mailbox::{Lanes, Mailbox};
@@ -206,6 +207,7 @@ fn run_shard(start: ShardStart) -> anyhow::Result<bool> {
         }
         runtime::tasks::spawn(assignment::run(Rc::clone(&shard))).detach();
         runtime::tasks::spawn(super::caches::run(Rc::clone(&shard))).detach();
+        runtime::tasks::spawn(socket_memory::run(Rc::clone(&shard))).detach();
         runtime::tasks::spawn(sampler::run(Rc::clone(&shard))).detach();
         super::balancing::start(&shard);
         serve(shard, start.reports).await
@@ -348,10 +350,17 @@ async fn sweep(shard: Rc<Shard>) {
 }
 
 /// Checks the free disk space even when nothing is appended, because other processes use the disk too. Also frees
-/// remote fetch results that no consumer needs any more.
+/// remote fetch results that no consumer needs any more, and reports the limit on producers.
 async fn watch_space(shard: Rc<Shard>) {
     loop {
         disks::check_all(&shard);
+        if shard
+            .disks
+            .stores()
+            .any(|store| store.take_log_at_producers_max())
+        {
+            shard.reached_limits.report("millrace.producers.max");
+        }
         shard.tiering.fetches.forget_old();
         runtime::tasks::sleep(SPACE_INTERVAL).await;
     }

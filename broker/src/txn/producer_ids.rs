@@ -4,7 +4,6 @@ use std::cell::{Cell, RefCell};
 use std::ops::Range;
 use std::pin::pin;
 use std::rc::Rc;
-use std::time::Duration;
 
 use protocol::codec::Message as _;
 use protocol::error_code::ErrorCode;
@@ -13,13 +12,11 @@ use runtime::event::Event;
 use runtime::tasks::{self, Elapsed};
 
 use crate::shard::Shard;
+use crate::shard::topic_creation::BACKGROUND_WAIT;
 use crate::txn::remote_coordinator::check;
 
 /// The shard that holds the block for all shards, so that each can use it during a controller outage.
 const BLOCK_OWNER: usize = 0;
-
-/// How long clients wait for a requested block. After that they are told to retry.
-const BLOCK_WAIT: Duration = Duration::from_secs(5);
 
 /// The state of the request for the next block.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
@@ -27,7 +24,7 @@ enum BlockRequest {
     #[default]
     None,
     InFlight,
-    /// In flight for longer than [`BLOCK_WAIT`].
+    /// In flight for longer than [`BACKGROUND_WAIT`], so that clients are told to retry.
     Overdue,
 }
 
@@ -36,6 +33,8 @@ enum BlockRequest {
 pub(crate) struct ProducerIds {
     block: RefCell<Range<i64>>,
     request: Cell<BlockRequest>,
+    /// The last request got no block, so clients do not wait for the next one.
+    has_failed: Cell<bool>,
     request_changed: Event,
 }
 
@@ -62,7 +61,7 @@ async fn next_on_owner(shard: Rc<Shard>) -> Option<i64> {
         ids.set_request(BlockRequest::InFlight);
         tasks::spawn(replace_block(Rc::clone(&shard))).detach();
     }
-    let is_wait_over = || ids.request.get() != BlockRequest::InFlight;
+    let is_wait_over = || ids.has_failed.get() || ids.request.get() != BlockRequest::InFlight;
     ids.request_changed.until(is_wait_over).await;
     ids.block.borrow_mut().next()
 }
@@ -70,7 +69,7 @@ async fn next_on_owner(shard: Rc<Shard>) -> Option<i64> {
 async fn replace_block(shard: Rc<Shard>) {
     let ids = &shard.transactions.producer_ids;
     let mut request = pin!(request_block(&shard));
-    let block = match tasks::timeout(BLOCK_WAIT, request.as_mut()).await {
+    let block = match tasks::timeout(BACKGROUND_WAIT, request.as_mut()).await {
         Ok(block) => block,
         Err(Elapsed) => {
             tracing::warn!(
@@ -80,6 +79,7 @@ async fn replace_block(shard: Rc<Shard>) {
             request.await
         }
     };
+    ids.has_failed.set(block.is_none());
     ids.block.replace(block.unwrap_or_default());
     ids.set_request(BlockRequest::None);
 }

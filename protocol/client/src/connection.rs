@@ -61,7 +61,7 @@ pub enum ConnectionError {
         address: SocketAddr,
         mid_frame: bool,
     },
-    #[error("no answer within {} s", REQUEST_TIMEOUT.as_secs())]
+    #[error("timed out waiting for a response")]
     Timeout(#[from] Elapsed),
     #[error("the response to {api} would take more than {bytes_max} bytes of memory")]
     TooLarge { api: ApiKey, bytes_max: usize },

@@ -4,11 +4,31 @@ use std::io::{self, Write};
 
 use flate2::write::GzEncoder;
 use lz4_flex::frame::{BlockMode, BlockSize, FrameEncoder, FrameInfo};
+use zstd::zstd_safe::CParameter;
 
 use super::compression::{Compression, invalid};
 use super::decompressor::XERIAL_HEADER;
 
 const XERIAL_BLOCK_BYTES: usize = 32 << 10;
+
+/// The tables of higher zstd levels are sized for long streams, and take up to 700 MiB for a batch of any size.
+const ZSTD_SMALL_LEVEL_MAX: i32 = 6;
+/// Those levels get a window and tables of this many bits, which cover a batch of the default maximum size.
+const ZSTD_TABLE_BITS: u32 = 20;
+
+fn zstd_encoder<W: Write>(out: W, level: i32) -> io::Result<zstd::Encoder<'static, W>> {
+    let mut encoder = zstd::Encoder::new(out, level)?;
+    if level > ZSTD_SMALL_LEVEL_MAX {
+        for size in [
+            CParameter::WindowLog,
+            CParameter::HashLog,
+            CParameter::ChainLog,
+        ] {
+            encoder.set_parameter(size(ZSTD_TABLE_BITS))?;
+        }
+    }
+    Ok(encoder)
+}
 
 /// A writer that compresses into `W`. The output is complete after [`Compressor::finish`].
 pub(super) enum Compressor<W: Write> {
@@ -33,7 +53,7 @@ impl<W: Write> Compressor<W> {
                     .block_size(BlockSize::Max64KB);
                 Self::Lz4(Box::new(FrameEncoder::with_frame_info(info, out)))
             }
-            Compression::Zstd => Self::Zstd(zstd::Encoder::new(out, level.unwrap_or_default())?),
+            Compression::Zstd => Self::Zstd(zstd_encoder(out, level.unwrap_or_default())?),
         })
     }
 

@@ -33,6 +33,7 @@ pub use compression::{
 };
 pub use control::{ControlRecord, ControlType};
 pub use copy::{CopyLimits, KeyAndValue, copy_records};
+pub use decompressor::{SMALL_PAYLOAD_BYTES_MAX, is_decompressing_large_payload};
 pub use error::{BatchError, RecordFault, RecordFaultKind};
 pub use message_set::{
     ConvertedEntries, MessageSetError, ReplicaRules, convert_produced, convert_replicated,

@@ -26,6 +26,7 @@ pub(super) struct ProducerLimit {
     /// How many producers may be added before all are counted again.
     room: Cell<usize>,
     evicted: Cell<u64>,
+    has_log_at_max: Cell<bool>,
     next_warning: Cell<Duration>,
     large_loads: Arc<Semaphore>,
     load_time_ms: Cell<i64>,
@@ -37,6 +38,7 @@ impl Default for ProducerLimit {
             producers_max: Cell::new(usize::MAX),
             room: Cell::default(),
             evicted: Cell::default(),
+            has_log_at_max: Cell::default(),
             next_warning: Cell::default(),
             large_loads: Arc::new(Semaphore::new(LARGE_LOADS_MAX)),
             load_time_ms: Cell::default(),
@@ -60,6 +62,15 @@ impl Store {
     /// How many producers the limit has evicted, counted once for each partition.
     pub fn evicted_producers(&self) -> u64 {
         self.producer_limit.evicted.get()
+    }
+
+    pub(crate) fn note_log_at_producers_max(&self) {
+        self.producer_limit.has_log_at_max.set(true);
+    }
+
+    /// Whether a log that is at its own limit of producers was appended to since the last call.
+    pub fn take_log_at_producers_max(&self) -> bool {
+        self.producer_limit.has_log_at_max.take()
     }
 
     /// The most producers that one log can have, given its own limit.

@@ -1,6 +1,6 @@
 //! What the health check must know about a broker, and Kafka's APIs do not report. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -16,6 +16,8 @@ pub struct HealthFacts {
     pub disk_reserve_bytes: u64,
     /// Whether new partitions, groups and transactional ids are refused.
     pub is_memory_exhausted: bool,
+    /// The settings whose limit on a count was reached in the last minutes.
+    pub reached_limits: BTreeSet<String>,
     /// The default replication factor of each internal topic for which the broker has none configured.
     pub default_replication_factors: BTreeMap<String, usize>,
 }

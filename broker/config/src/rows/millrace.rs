@@ -33,7 +33,7 @@ Long "millrace.tail.bytes.max" = "3221225472", Range::AtLeast(0), ReadOnly, HONO
 Long "millrace.request.memory.bytes" = "268435456", Range::AtLeast(1 << 20), ReadOnly, HONOURED,
     "Memory for in-flight requests, in total over all shards; by default at least 32 MiB per shard, within a twelfth of millrace.memory.bytes.";
 Int "millrace.connection.requests.max" = "64", Range::Between(1, 65_536), ReadOnly, HONOURED,
-    "Maximum in-flight requests per connection; at the limit, the next request is read after a response is sent.";
+    "Maximum in-flight requests per connection; at the limit, the next request is read after a response is sent. Unless it is set, 1,024 consecutive offset commits may be in flight.";
 Int "millrace.unauthenticated.request.bytes" = "524288", Range::AtLeast(1024), ReadOnly, HONOURED,
     "Maximum request size before a client has completed SASL authentication; if set, it overrides sasl.server.max.receive.size.";
 Long "millrace.tls.files.check.interval.ms" = "10000", Range::AtLeast(100), ReadOnly, HONOURED,
@@ -44,18 +44,18 @@ Int "millrace.mailbox.messages" = "1024", Range::Between(16, 1 << 20), ReadOnly,
     "Maximum queued messages between two shards, in each direction.";
 Int "millrace.decompressed.bytes.max" = "268435456", Range::AtLeast(1 << 20), ReadOnly, HONOURED,
     "Maximum uncompressed size of a batch that the broker has to decompress.";
-Int "millrace.topics.max" = "100000", ONE, ReadOnly, HONOURED,
+Int "millrace.topics.max" = "2147483647", ONE, ReadOnly, HONOURED,
     "Maximum number of topics in the cluster.";
-Int "millrace.partitions.max" = "1000000", ONE, ReadOnly, HONOURED,
-    "Maximum number of partitions in the cluster. By default at most one per 32 KiB of the active controller's millrace.memory.bytes, or per 4 KiB if it is not a broker.";
-Int "millrace.partitions.per.topic.max" = "100000", ONE, ReadOnly, HONOURED,
+Int "millrace.partitions.max" = "2147483647", ONE, ReadOnly, HONOURED,
+    "Maximum number of partitions in the cluster. By default one per 32 KiB of the active controller's millrace.memory.bytes, or per 4 KiB if it is not a broker.";
+Int "millrace.partitions.per.topic.max" = "2147483647", ONE, ReadOnly, HONOURED,
     "Maximum number of partitions per topic.";
-Int "millrace.groups.per.coordinator.max" = "20000", ONE, ReadOnly, HONOURED,
-    "Maximum number of groups per partition of the offsets topic; further groups are rejected.";
-Int "millrace.transactional.ids.per.coordinator.max" = "20000", ONE, ReadOnly, HONOURED,
-    "Maximum number of transactional ids per partition of the transaction state topic; further ids are rejected.";
-Long "millrace.producers.max" = "1000000", ONE, ReadOnly, HONOURED,
-    "Maximum number of idempotent producers whose state is kept for each partition; the longest inactive are evicted first.";
+Int "millrace.groups.per.coordinator.max" = "2147483647", ONE, ReadOnly, HONOURED,
+    "Maximum number of groups per partition of the offsets topic; further groups are rejected. By default only memory limits them.";
+Int "millrace.transactional.ids.per.coordinator.max" = "2147483647", ONE, ReadOnly, HONOURED,
+    "Maximum number of transactional ids per partition of the transaction state topic; further ids are rejected. By default only memory limits them.";
+Long "millrace.producers.max" = "2147483647", ONE, ReadOnly, HONOURED,
+    "Maximum number of idempotent producers whose state is kept for each partition; the longest inactive are evicted first. By default only memory limits them.";
 Long "millrace.disk.reserve.bytes" = "268435456", ZERO, ReadOnly, HONOURED,
     "Free disk space below which produce requests are rejected and followers append only to internal topics, so that deletion, offset commits and metadata still work; they are accepted again above 5/4 of this value.";
 Int "millrace.disk.writes.per.second" = null, Range::AtLeast(100), ReadOnly, HONOURED,

@@ -40,7 +40,7 @@ List "early.start.listeners" = null, ANY, ReadOnly, Treatment::Ignored("every li
 Int "socket.send.buffer.bytes" = "-1", MINUS_ONE, ReadOnly, HONOURED,
     "Send buffer of a connection in the kernel; -1, the default here, lets the system size it.";
 Int "socket.receive.buffer.bytes" = "-1", MINUS_ONE, ReadOnly, HONOURED,
-    "Receive buffer of a connection in the kernel; -1, the default here, lets the system size it.";
+    "Receive buffer of a connection in the kernel; -1, the default here, lets the system size it while the sockets have memory.";
 Int "socket.request.max.bytes" = "104857600", ONE, ReadOnly, HONOURED,
     "Maximum request size; a connection that announces a larger request is closed.";
 Int "socket.listen.backlog.size" = "4096", ONE, ReadOnly, HONOURED,

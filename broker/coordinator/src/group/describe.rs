@@ -1,5 +1,6 @@
 //! `DescribeGroups` and `ListGroups`. Pure.
 
+use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use protocol::error_code::ErrorCode;
@@ -44,15 +45,27 @@ pub struct GroupSummary {
 }
 
 impl Groups {
-    /// Returns the summary of the group that follows `last` in id order.
-    pub fn summary_after(&self, last: Option<&str>, offsets_max: usize) -> Option<GroupSummary> {
+    /// Adds the number of groups in each state to `counts`.
+    pub fn count_states(&self, counts: &mut BTreeMap<&'static str, usize>) {
+        for group in self.groups.values() {
+            *counts.entry(group.state_name()).or_default() += 1;
+        }
+    }
+
+    /// Returns the summary of the group that follows `last` in id order, among those with members or those without.
+    pub fn summary_after(
+        &self,
+        last: Option<&str>,
+        has_members: bool,
+        offsets_max: usize,
+    ) -> Option<GroupSummary> {
         let (_, group) = self
             .groups
             .range::<str, _>((
                 last.map_or(Bound::Unbounded, Bound::Excluded),
                 Bound::Unbounded,
             ))
-            .next()?;
+            .find(|(_, group)| group.has_no_members() != has_members)?;
         let offsets = group.offsets.iter().flat_map(|(_, of_topic)| {
             of_topic.partitions.iter().map(|(index, committed)| {
                 (
@@ -92,17 +105,26 @@ impl Groups {
 }
 
 impl Group {
+    fn state_name(&self) -> &'static str {
+        match &self.kind {
+            Kind::Classic(group) => group.state().name(),
+            Kind::Consumer(group) => group.state().name(),
+            Kind::Share(group) => group.state(),
+            Kind::Streams(group) => group.state(),
+        }
+    }
+
     fn listed(&self) -> ListedGroup {
-        let (protocol_type, state, kind) = match &self.kind {
-            Kind::Classic(group) => (group.protocol_type(), group.state().name(), "classic"),
-            Kind::Consumer(group) => (PROTOCOL_TYPE, group.state().name(), "consumer"),
-            Kind::Share(group) => ("share", group.state(), "share"),
-            Kind::Streams(group) => ("streams", group.state(), "streams"),
+        let (protocol_type, kind) = match &self.kind {
+            Kind::Classic(group) => (group.protocol_type(), "classic"),
+            Kind::Consumer(_) => (PROTOCOL_TYPE, "consumer"),
+            Kind::Share(_) => ("share", "share"),
+            Kind::Streams(_) => ("streams", "streams"),
         };
         ListedGroup {
             group_id: self.id.as_ref().to_owned(),
             protocol_type: protocol_type.to_owned(),
-            group_state: state.to_owned(),
+            group_state: self.state_name().to_owned(),
             group_type: kind.to_owned(),
         }
     }

@@ -53,6 +53,11 @@ impl Machine for Groups {
         self.expire(now, image)
     }
 
+    fn reached_limit(&self) -> Option<&'static str> {
+        (self.groups.len() >= self.settings.groups_max)
+            .then_some("millrace.groups.per.coordinator.max")
+    }
+
     fn refuse_new_state(&mut self, refuses: bool) {
         self.refuses_new_state = refuses;
     }

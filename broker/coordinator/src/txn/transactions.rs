@@ -230,6 +230,11 @@ impl Machine for Transactions {
         self.sweep(now)
     }
 
+    fn reached_limit(&self) -> Option<&'static str> {
+        (self.by_id.len() >= self.settings.ids_max)
+            .then_some("millrace.transactional.ids.per.coordinator.max")
+    }
+
     fn refuse_new_state(&mut self, refuses: bool) {
         self.refuses_new_state = refuses;
     }

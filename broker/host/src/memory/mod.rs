@@ -5,6 +5,9 @@ mod monitor;
 mod rules;
 mod system;
 
-pub use monitor::{ShardUsage, pressure, report, start, usage};
+pub use monitor::{
+    ShardUsage, is_cgroup_exhausted, pressure, report, report_received, start, system_socket_bytes,
+    usage,
+};
 pub use rules::{Budgets, Pressure, Usage, shares};
 pub use system::{bytes, release_freed};

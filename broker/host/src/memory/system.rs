@@ -10,8 +10,20 @@ use crate::cgroup;
 
 /// The caches leave the machine's or cgroup's memory divided by this to the kernel and other processes.
 const RESERVE_DIVISOR: u64 = 8;
-/// The fields of `memory.stat` that the kernel cannot reclaim, in cgroup v1 and v2.
-const UNRECLAIMABLE: [&[&str]; 2] = [&["total_rss", "total_shmem"], &["anon", "shmem", "sock"]];
+/// A cgroup is exhausted when less than its limit divided by this is left, which the program's code needs.
+const EXHAUSTED_DIVISOR: u64 = 16;
+/// The fields of `memory.stat` that the kernel cannot reclaim. Older kernels lack some of them.
+const UNRECLAIMABLE_V1: &[&str] = &["total_rss", "total_shmem"];
+const UNRECLAIMABLE_V2: &[&str] = &[
+    "anon",
+    "shmem",
+    "sock",
+    "slab_unreclaimable",
+    "kernel_stack",
+    "pagetables",
+    "percpu",
+    "vmalloc",
+];
 /// In cgroup v1 and v2. A file that contains `max`, or is missing, means no limit.
 const LIMIT_FILES: [&str; 3] = ["memory.limit_in_bytes", "memory.max", "memory.high"];
 const GAUGE_FILE_BYTES_MAX: usize = 8192;
@@ -44,8 +56,17 @@ pub fn release_freed() {
 pub(super) struct Gauges {
     status: Option<File>,
     meminfo: Option<File>,
-    /// The lowest limit of a cgroup, and that cgroup's `memory.stat`.
-    cgroup: Option<(u64, File)>,
+    sockstat: Option<File>,
+    /// The limit and the `memory.stat` of each cgroup that has a limit. Other children may fill a larger parent.
+    cgroups: Vec<(u64, File)>,
+}
+
+#[derive(Debug)]
+pub(super) struct SystemSample {
+    /// What the machine and each cgroup have available beyond their reserve. It is negative if one is short.
+    pub(super) spare_bytes: i64,
+    pub(super) socket_bytes: u64,
+    pub(super) is_cgroup_exhausted: bool,
 }
 
 impl Gauges {
@@ -54,13 +75,16 @@ impl Gauges {
     }
 
     fn below(root: &Path) -> Self {
-        let cgroup = cgroup_limit(root).filter(|(limit, _)| Some(*limit) == bytes_below(root));
+        let machine = machine_bytes(root).unwrap_or(u64::MAX);
+        let limited = cgroup_limits(root).filter(|(limit, _)| *limit <= machine);
+        let open = |(limit, directory): (u64, PathBuf)| {
+            Some((limit, File::open(directory.join("memory.stat")).ok()?))
+        };
         Self {
             status: File::open(root.join("proc/self/status")).ok(),
             meminfo: File::open(root.join("proc/meminfo")).ok(),
-            cgroup: cgroup.and_then(|(limit, path)| {
-                Some((limit, File::open(path.with_file_name("memory.stat")).ok()?))
-            }),
+            sockstat: File::open(root.join("proc/net/sockstat")).ok(),
+            cgroups: limited.filter_map(open).collect(),
         }
     }
 
@@ -68,13 +92,29 @@ impl Gauges {
         kib_field(&read_again(self.status.as_ref()?)?, "RssAnon:")
     }
 
-    /// What both the machine and the cgroup have available beyond their reserve. It is negative if one is short.
-    pub(super) fn spare_bytes(&self) -> i64 {
+    pub(super) fn sample(&self) -> SystemSample {
         let spare = |(total, available): (u64, u64)| {
             available.cast_signed() - (total / RESERVE_DIVISOR).cast_signed()
         };
-        let known = self.machine().into_iter().chain(self.cgroup());
-        known.map(spare).min().unwrap_or(i64::MAX)
+        let mut spare_bytes = self.machine().map_or(i64::MAX, spare);
+        let (mut socket_bytes, mut is_cgroup_exhausted) = (None, false);
+        for (limit, stat) in &self.cgroups {
+            let text = read_again(stat).unwrap_or_default();
+            let sockets = field(&text, "sock");
+            let names = sockets.map_or(UNRECLAIMABLE_V1, |_| UNRECLAIMABLE_V2);
+            let available =
+                limit.saturating_sub(names.iter().filter_map(|name| field(&text, name)).sum());
+            spare_bytes = spare_bytes.min(spare((*limit, available)));
+            is_cgroup_exhausted |= sockets.is_some() && available < limit / EXHAUSTED_DIVISOR;
+            socket_bytes = socket_bytes.into_iter().chain(sockets).min();
+        }
+        SystemSample {
+            spare_bytes,
+            socket_bytes: socket_bytes
+                .or_else(|| self.machine_socket_bytes())
+                .unwrap_or(0),
+            is_cgroup_exhausted,
+        }
     }
 
     /// The total and the available bytes.
@@ -83,14 +123,19 @@ impl Gauges {
         kib_field(&text, "MemTotal:").zip(kib_field(&text, "MemAvailable:"))
     }
 
-    /// The total and the available bytes.
-    fn cgroup(&self) -> Option<(u64, u64)> {
-        let (limit, stat) = self.cgroup.as_ref()?;
-        let text = read_again(stat)?;
-        let sum = |names: &[&str]| names.iter().map(|name| field(&text, name)).sum();
-        let used: u64 = UNRECLAIMABLE.into_iter().find_map(sum)?;
-        Some((*limit, limit.saturating_sub(used)))
+    /// Parses a line such as `TCP: inuse 4 orphan 0 tw 0 alloc 9 mem 3`, which counts pages.
+    fn machine_socket_bytes(&self) -> Option<u64> {
+        let text = read_again(self.sockstat.as_ref()?)?;
+        let line = text.lines().find(|line| line.starts_with("TCP:"))?;
+        let pages: u64 = line.rsplit_once(" mem ")?.1.trim().parse().ok()?;
+        pages.checked_mul(page_bytes()?)
     }
+}
+
+#[expect(unsafe_code, reason = "std does not report the page size")]
+fn page_bytes() -> Option<u64> {
+    // SAFETY: it only reads a value of the system.
+    unsafe { libc::sysconf(libc::_SC_PAGESIZE) }.try_into().ok()
 }
 
 fn read_again(file: &File) -> Option<String> {
@@ -101,21 +146,33 @@ fn read_again(file: &File) -> Option<String> {
 }
 
 fn bytes_below(root: &Path) -> Option<u64> {
-    let meminfo = fs::read_to_string(root.join("proc/meminfo")).unwrap_or_default();
-    let cgroup = cgroup_limit(root).map(|(limit, _)| limit);
-    kib_field(&meminfo, "MemTotal:")
-        .into_iter()
-        .chain(cgroup)
+    cgroup_limits(root)
+        .map(|(limit, _)| limit)
+        .chain(machine_bytes(root))
         .min()
 }
 
-/// The lowest limit, and its file.
-fn cgroup_limit(root: &Path) -> Option<(u64, PathBuf)> {
+fn machine_bytes(root: &Path) -> Option<u64> {
+    kib_field(
+        &fs::read_to_string(root.join("proc/meminfo")).ok()?,
+        "MemTotal:",
+    )
+}
+
+/// The lowest limit of each cgroup that has one, with its directory.
+fn cgroup_limits(root: &Path) -> impl Iterator<Item = (u64, PathBuf)> {
     cgroup::directories(root, "memory")
         .into_iter()
-        .flat_map(|directory| LIMIT_FILES.map(|name| directory.join(name)))
-        .filter_map(|path| Some((fs::read_to_string(&path).ok()?.trim().parse().ok()?, path)))
-        .min()
+        .filter_map(|directory| {
+            let read = |name| {
+                fs::read_to_string(directory.join(name))
+                    .ok()?
+                    .trim()
+                    .parse()
+                    .ok()
+            };
+            Some((LIMIT_FILES.into_iter().filter_map(read).min()?, directory))
+        })
 }
 
 /// Parses a line such as `MemTotal:  24685568 kB`, and returns bytes.
@@ -205,12 +262,30 @@ mod tests {
             ),
         ]);
         assert_eq!(bytes_below(root.path()), Some(8000));
-        assert_eq!(Gauges::below(root.path()).spare_bytes(), -500);
+        assert_eq!(Gauges::below(root.path()).sample().spare_bytes, -500);
+    }
+
+    #[test]
+    fn a_larger_parent_that_other_children_fill_counts() {
+        let root = root_with(&[
+            MACHINE,
+            ("proc/self/cgroup", "0::/pod\n"),
+            ("sys/fs/cgroup/memory.max", "16000\n"),
+            (
+                "sys/fs/cgroup/memory.stat",
+                "anon 14000\nsock 1000\npagetables 500\n",
+            ),
+            ("sys/fs/cgroup/pod/memory.max", "8000\n"),
+            ("sys/fs/cgroup/pod/memory.stat", "anon 1000\nsock 100\n"),
+        ]);
+        let sample = Gauges::below(root.path()).sample();
+        assert_eq!((sample.spare_bytes, sample.socket_bytes), (-1500, 100));
+        assert!(sample.is_cgroup_exhausted);
     }
 
     #[test]
     fn the_machine_keeps_a_reserve() {
         let root = root_with(&[("proc/meminfo", "MemTotal: 80 kB\nMemAvailable: 11 kB\n")]);
-        assert_eq!(Gauges::below(root.path()).spare_bytes(), 1024);
+        assert_eq!(Gauges::below(root.path()).sample().spare_bytes, 1024);
     }
 }

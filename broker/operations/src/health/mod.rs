@@ -28,5 +28,5 @@ pub use self::problem::{Problem, ProblemKind, Severity};
 pub use self::quorum::{Controller, ControllerState, Quorum, QuorumCheck};
 pub use self::report::{BrokerReport, Counts, Move, PartitionReport, Report, TopicReport};
 pub use self::resources::{BrokerDetails, Disk};
-pub use self::safety::{Obstacle, Removal, obstacles_to};
+pub use self::safety::{LOSES_MAJORITY, Obstacle, Removal, obstacles_to};
 pub use self::safety_check::{UnsafeRemoval, check_removal};

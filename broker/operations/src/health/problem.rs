@@ -38,6 +38,7 @@ pub enum ProblemKind {
     DiskFilling,
     LocalAddress,
     InternalTopicReplicas,
+    LimitReached,
     MemoryPressure,
     DiskSaturated,
     UnknownStatus,
@@ -82,6 +83,7 @@ impl ProblemKind {
             Self::DiskFilling => "disk_filling",
             Self::LocalAddress => "local_address",
             Self::InternalTopicReplicas => "internal_topic_replicas",
+            Self::LimitReached => "limit_reached",
             Self::MemoryPressure => "memory_pressure",
             Self::DiskSaturated => "disk_saturated",
             Self::UnknownStatus => "unknown_status",
@@ -105,8 +107,9 @@ impl ProblemKind {
             | Self::DiskFilling
             | Self::LocalAddress
             | Self::InternalTopicReplicas => Severity::Warning,
-            // A busy broker serves its clients, and must not hold up a rolling restart.
-            Self::MemoryPressure
+            // A busy broker serves its clients, and must not hold up a rolling restart. Raising a limit needs one.
+            Self::LimitReached
+            | Self::MemoryPressure
             | Self::DiskSaturated
             | Self::UnknownStatus
             | Self::IdleThrottle => Severity::Notice,

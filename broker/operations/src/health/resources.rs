@@ -98,6 +98,11 @@ impl BrokerDetails {
                 "broker {broker} refuses new partitions, groups and transactional ids for lack of memory. Delete unused topics or groups, or give it more memory"
             )));
         }
+        for setting in &status.health.reached_limits {
+            problems.push(ProblemKind::LimitReached.with(format!(
+                "clients of broker {broker} have recently reached {setting}. Raise it, or delete what is unused"
+            )));
+        }
         problems.extend(self.status_error.iter().map(|error| {
             ProblemKind::UnknownStatus.with(format!(
                 "the memory and the disk reserve of broker {broker} were not checked: {error}"

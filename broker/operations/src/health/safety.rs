@@ -38,6 +38,8 @@ impl fmt::Display for Removal {
     }
 }
 
+/// The beginning of the obstacle for a voter that a working quorum cannot spare.
+pub const LOSES_MAJORITY: &str = "the quorum would lose its majority";
 const NOT_FENCED: &str = "it does not respond at its advertised address, but is not fenced";
 
 /// A reason against a [`Removal`].
@@ -143,7 +145,7 @@ fn quorum_obstacle(evidence: &Evidence, quorum: &Quorum, node: i32) -> Option<Ob
         .count();
     (remaining < majority).then(|| Obstacle {
         message: format!(
-            "the quorum would lose its majority: {remaining} of {voters} voters would remain, and it needs {majority}"
+            "{LOSES_MAJORITY}: {remaining} of {voters} voters would remain, and it needs {majority}"
         ),
         is_unavoidable: voters == majority && remaining + 1 == voters,
     })

@@ -3,7 +3,6 @@
 
 use controller::periodic_tasks::PeriodicTask;
 use protocol::api_key::ApiKey;
-use protocol::error_code::ErrorCode;
 use security::audit::one_line;
 use security::principal::Requester;
 
@@ -51,25 +50,9 @@ pub(super) fn log_request(request: &ControlRequest, requester: Option<&Requester
 
 /// Logs the first topic of a request that a limit on topics or partitions has rejected.
 pub(super) fn log_exceeded_limit(response: &ControlResponse) {
-    let code = ErrorCode::PolicyViolation.code();
-    let rejected = if let ControlResponse::CreateTopics(response) = response {
-        let topic = response
-            .topics
-            .iter()
-            .find(|topic| topic.error_code == code);
-        topic.map(|topic| (&topic.name, &topic.error_message))
-    } else if let ControlResponse::CreatePartitions(response) = response {
-        let topic = response
-            .results
-            .iter()
-            .find(|topic| topic.error_code == code);
-        topic.map(|topic| (&topic.name, &topic.error_message))
-    } else {
-        None
-    };
-    if let Some((topic, Some(reason))) = rejected {
+    if let Some((topic, reason)) = response.policy_violation() {
         tracing::warn!(
-            topic = one_line(topic),
+            topic = one_line(&topic),
             reason,
             "rejected new partitions; request fewer, delete topics, or raise the limit if every node has the memory"
         );

@@ -23,6 +23,7 @@ use controller::{ControllerContext, Outcome, Random};
 use metadata::image::ClusterImage;
 use protocol::api_key::ApiKey;
 use protocol::codec::Request;
+use protocol::error_code::ErrorCode;
 use protocol::messages::{
     AddRaftVoterRequest, AllocateProducerIdsRequest, AlterClientQuotasRequest, AlterConfigsRequest,
     AlterPartitionReassignmentsRequest, AlterPartitionRequest, AlterUserScramCredentialsRequest,
@@ -258,4 +259,26 @@ pub(crate) fn map<R>(
     wrap: impl FnOnce(R) -> ControlResponse,
 ) -> Outcome<ControlResponse> {
     (records, wrap(response))
+}
+
+impl ControlResponse {
+    /// The first topic that a limit on topics or partitions has rejected, and the reason.
+    pub fn policy_violation(&self) -> Option<(&str, &str)> {
+        let code = ErrorCode::PolicyViolation.code();
+        if let Self::CreateTopics(response) = self {
+            let topic = response
+                .topics
+                .iter()
+                .find(|topic| topic.error_code == code)?;
+            Some((&topic.name, topic.error_message.as_ref()?))
+        } else if let Self::CreatePartitions(response) = self {
+            let topic = response
+                .results
+                .iter()
+                .find(|topic| topic.error_code == code)?;
+            Some((&topic.name, topic.error_message.as_ref()?))
+        } else {
+            None
+        }
+    }
 }

@@ -65,6 +65,7 @@ struct Shared {
     stopped: Arc<AtomicBool>,
     /// The id of the quorum leader, or -1.
     leader: AtomicI32,
+    has_been_voter: AtomicBool,
     /// When the control thread last finished a round, in seconds of the monotonic clock.
     last_round: AtomicU64,
 }
@@ -96,6 +97,7 @@ pub fn channel() -> (ControlHandle, ControlQueue) {
         waker: AtomicWaker::new(),
         stopped: Arc::default(),
         leader: AtomicI32::new(-1),
+        has_been_voter: AtomicBool::new(false),
         last_round: AtomicU64::new(0),
     });
     (
@@ -147,6 +149,11 @@ impl ControlHandle {
         Some(self.shared.leader.load(Ordering::Relaxed)).filter(|leader| *leader >= 0)
     }
 
+    /// Whether the local Raft node has been a voter at any time since startup.
+    pub fn has_been_voter(&self) -> bool {
+        self.shared.has_been_voter.load(Ordering::Relaxed)
+    }
+
     /// An idle control thread finishes a round every second; one that waits for a full or hung disk does not.
     pub(crate) fn since_last_round(&self) -> Duration {
         let last_round = Duration::from_secs(self.shared.last_round.load(Ordering::Relaxed));
@@ -172,6 +179,10 @@ impl ControlQueue {
     pub(crate) fn record_round(&self) {
         let now = clock::monotonic().as_secs();
         self.shared.last_round.store(now, Ordering::Relaxed);
+    }
+
+    pub(crate) fn note_voter(&self) {
+        self.shared.has_been_voter.store(true, Ordering::Relaxed);
     }
 
     pub(crate) fn set_leader(&self, leader: Option<i32>) {

@@ -202,6 +202,9 @@ async fn serve(driver: &mut RaftDriver, queue: &ControlQueue) -> Result<(), Driv
         let status = driver.status();
         queue.record_round();
         queue.set_leader(status.epoch_state.leader);
+        if status.is_voter {
+            queue.note_voter();
+        }
         metrics.update(&status, started_at);
     }
 }

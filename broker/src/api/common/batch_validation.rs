@@ -8,6 +8,7 @@ use bytes::Bytes;
 use config::topic::TopicConfig;
 use host::process_metrics::ProcessMetric;
 use protocol::error_code::ErrorCode;
+use protocol::records::SMALL_PAYLOAD_BYTES_MAX;
 use protocol::records::{
     BatchError, BatchHeader, CompressionError, ProduceRules, StoredForm, ValidBatch,
     convert_produced, is_message_set, recompress, validate_produced,
@@ -26,7 +27,7 @@ struct DecompressionLimits {
 
 /// Work of either size takes a few milliseconds on the shard.
 const INLINE_LIMITS: DecompressionLimits = DecompressionLimits {
-    checked_max: 4 << 20,
+    checked_max: SMALL_PAYLOAD_BYTES_MAX,
     recompressed_max: 128 << 10,
 };
 const THREAD_LIMITS: DecompressionLimits = DecompressionLimits {

@@ -8,11 +8,13 @@ use std::time::Duration;
 
 use protocol::codec::Message as _;
 use protocol::error_code::ErrorCode;
+use protocol::messages::{CreatableTopic, CreateTopicsRequest, CreateTopicsResponse};
 use quorum::{ControlResponse, ControllerApi};
 use security::principal::Requester;
 
 use crate::api::common::error_responses::ErrorResponse;
 use crate::api::{Call, CloseReason, Outcome};
+use crate::shard::{Shard, topic_creation};
 
 pub(crate) async fn forward<R: ControllerApi + ErrorResponse>(
     call: Call,
@@ -34,11 +36,47 @@ pub(crate) async fn send_to_controller<R: ControllerApi>(
     unwrap_and_throttle::<R>(call, submit(call, request, version).await)
 }
 
-async fn submit<R: ControllerApi>(call: &Call, request: R, version: i16) -> ControlResponse {
-    let requester = Requester {
+/// Creates missing topics as the request's principal, in the background. See [`topic_creation::create`].
+pub(crate) async fn create_on_first_use(
+    call: &Call,
+    topics: Vec<CreatableTopic>,
+    version: i16,
+) -> Option<CreateTopicsResponse> {
+    let requester = requester(call);
+    let send = async move |shard: &Shard, request| {
+        let response = shard
+            .send_to_controller_as(requester, None, request, version)
+            .await;
+        let response = CreateTopicsRequest::unwrap_response(response)?;
+        for topic in &response.topics {
+            let (name, reason) = (&topic.name, topic.error_message.as_deref());
+            match topic.error_code {
+                0 => tracing::info!(topic = %name, "created on first use"),
+                // DEBUG, because clients retry constantly. An unusable default was logged at startup.
+                _ => tracing::debug!(topic = %name, reason, "not created on first use"),
+            }
+        }
+        Some(response)
+    };
+    let response = topic_creation::create(&call.connection.shard, topics, send).await?;
+    throttle(call, response.throttle_time_ms);
+    Some(response)
+}
+
+fn requester(call: &Call) -> Requester {
+    Requester {
         caller: (*call.caller).clone(),
         client_id: call.header.client_id.clone(),
-    };
+    }
+}
+
+fn throttle(call: &Call, time_ms: i32) {
+    if time_ms > 0 && !call.connection.is_controller_listener() {
+        call.mute(Duration::from_millis(time_ms.unsigned_abs().into()));
+    }
+}
+
+async fn submit<R: ControllerApi>(call: &Call, request: R, version: i16) -> ControlResponse {
     // A Kafka 4 controller lacks the oldest versions, whose fields are a subset of the baseline's.
     let version = version.max(R::KEY.baseline_version());
     let shard = &call.connection.shard;
@@ -48,7 +86,7 @@ async fn submit<R: ControllerApi>(call: &Call, request: R, version: i16) -> Cont
         .name;
     let controller_listener = is_controller_listener.then_some(listener.as_str());
     shard
-        .send_to_controller_as(requester, controller_listener, request, version)
+        .send_to_controller_as(requester(call), controller_listener, request, version)
         .await
 }
 
@@ -57,11 +95,7 @@ fn unwrap_and_throttle<R: ControllerApi>(
     response: ControlResponse,
 ) -> Result<R::Response, CloseReason> {
     let mut response = R::unwrap_response(response).ok_or(CloseReason::NoController)?;
-    if !call.connection.is_controller_listener()
-        && let Some(throttle @ 1..) = response.throttle_time_ms().copied()
-    {
-        call.mute(Duration::from_millis(throttle.unsigned_abs().into()));
-    }
+    throttle(call, response.throttle_time_ms().copied().unwrap_or(0));
     Ok(response)
 }
 

@@ -1,7 +1,14 @@
 //! Bounds a response that can be many times larger than its request, while it is built. Shell.
 
+use std::future::ready;
+use std::rc::Rc;
+
 use crate::api::{Call, CloseReason};
+use crate::coordinator_runtime::{Coordinated, partitions_by_owner};
 use crate::net::broker_memory::{BrokerPermit, BrokerPool};
+use crate::net::memory_limits::ENTRY_BYTES;
+use crate::shard::Shard;
+use crate::shard::owners::on_owners;
 
 /// The broker builds one larger response at a time.
 const CONCURRENT_BYTES_MAX: usize = 256 << 10;
@@ -37,11 +44,37 @@ impl<'a> ResponseSize<'a> {
             let key = self.call.key;
             return Err(CloseReason::ResponseTooLarge { key, bytes_max });
         }
+        self.acquire_permit().await;
+        Ok(())
+    }
+
+    /// Waits for the memory to list what all coordinators of a kind hold. The client cannot request less, so such a
+    /// response has no limit: it is smaller than the state that it lists.
+    pub(crate) async fn for_list<M: Coordinated>(call: &'a Call, count: fn(&M) -> usize) -> Self {
+        let shard = &call.connection.shard;
+        let counts = move |owner: Rc<Shard>, _| {
+            let active = M::coordinators(&owner).all_active();
+            ready(Vec::from_iter(
+                active.iter().map(|running| running.peek(count)),
+            ))
+        };
+        let entries: usize = on_owners(shard, partitions_by_owner::<M>(shard), counts)
+            .await
+            .into_iter()
+            .sum();
+        let mut size = Self::new(call);
+        if entries * ENTRY_BYTES > CONCURRENT_BYTES_MAX {
+            size.acquire_permit().await;
+        }
+        size
+    }
+
+    async fn acquire_permit(&mut self) {
         if self.permit.is_none() {
+            let shard = &self.call.connection.shard;
             self.permit = Some(BrokerPool::Responses.acquire(shard, 1).await);
             shard.clients.queued_responses.room().await;
         }
-        Ok(())
     }
 
     /// Passes the memory to the connection, which is about to queue the response.

@@ -1,6 +1,5 @@
 //! The groups and transactions that this broker coordinates. Pure.
 
-use coordinator::group::describe::GroupSummary;
 use host::process_metrics::ProcessMetric;
 use protocol::partition_id::PartitionId;
 
@@ -14,8 +13,9 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
         .iter()
         .flat_map(|shard| &shard.groups)
         .collect();
-    groups.sort_unstable_by_key(|group| &group.listed.group_id);
-    group_counts(&groups, out);
+    // Beyond the series limit, the last groups are summed.
+    groups.sort_unstable_by_key(|group| (group.members == Some(0), &group.listed.group_id));
+    group_counts(scrape, out);
     out.many(
         "kafka_consumergroup_members",
         "Number of members in the group.",
@@ -59,7 +59,7 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
     by_partition(scrape, out, ("sharegroup", "lag", help), &share_lags);
 }
 
-fn group_counts(groups: &[&GroupSummary], out: &mut Exposition) {
+fn group_counts(scrape: &Scrape<'_>, out: &mut Exposition) {
     for (state, help) in [
         ("", "Number of groups that this broker coordinates."),
         (
@@ -80,12 +80,13 @@ fn group_counts(groups: &[&GroupSummary], out: &mut Exposition) {
         ),
         ("dead", "Number of this broker's groups in the Dead state."),
     ] {
-        let count = groups
+        let count: usize = scrape
+            .shards
             .iter()
-            .filter(|group| {
-                state.is_empty() || group.listed.group_state.eq_ignore_ascii_case(state)
-            })
-            .count();
+            .flat_map(|shard| &shard.group_states)
+            .filter(|(name, _)| state.is_empty() || name.eq_ignore_ascii_case(state))
+            .map(|(_, count)| count)
+            .sum();
         out.one(
             &format!("kafka_coordinator_group_groupmetadatamanager_numgroups{state}"),
             help,

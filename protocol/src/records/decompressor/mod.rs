@@ -7,6 +7,7 @@
 //! payload, whatever became of the one before.
 
 mod gzip;
+mod large_payload;
 mod lz4;
 mod snappy;
 #[cfg(test)]
@@ -20,6 +21,8 @@ use std::ops::Range;
 
 use super::compression::{Compression, CompressionError};
 
+use self::large_payload::LargePayloadTurn;
+pub use self::large_payload::{SMALL_PAYLOAD_BYTES_MAX, is_decompressing_large_payload};
 pub(super) use self::snappy::XERIAL_HEADER;
 
 /// The output of one step for codecs without blocks, and the initial size of the buffer.
@@ -81,6 +84,8 @@ pub(super) struct Decompressor<'a> {
     /// The size of all blocks so far, which may exceed the limit.
     decompressed_bytes: usize,
     bytes_max: usize,
+    /// The last field, so that the turn ends after the memory is freed.
+    turn: LargePayloadTurn,
 }
 
 impl<'a> Decompressor<'a> {
@@ -107,6 +112,7 @@ impl<'a> Decompressor<'a> {
             unread: 0..0,
             decompressed_bytes: 0,
             bytes_max,
+            turn: LargePayloadTurn::default(),
         }
     }
 
@@ -133,9 +139,14 @@ impl<'a> Decompressor<'a> {
         match &mut self.source {
             Source::Uncompressed(rest) => rest.read(buffer.room(WINDOW_BYTES)),
             Source::Gzip(decoder) => decoder.read(buffer.room(WINDOW_BYTES)),
-            Source::Snappy(blocks) => blocks.next_block(buffer),
+            Source::Snappy(blocks) => blocks.next_block(buffer, &mut self.turn),
             Source::Lz4(frames) => frames.next_block(buffer),
-            Source::Zstd(decoder, frames) => frames.read(decoder, buffer.room(WINDOW_BYTES)),
+            Source::Zstd(decoder, frames) => {
+                if self.decompressed_bytes > SMALL_PAYLOAD_BYTES_MAX && decoder.has_large_window() {
+                    self.turn.take();
+                }
+                frames.read(decoder, buffer.room(WINDOW_BYTES))
+            }
         }
     }
 

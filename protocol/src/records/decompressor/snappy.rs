@@ -3,6 +3,7 @@
 
 use std::io;
 
+use super::large_payload::{LargePayloadTurn, SMALL_PAYLOAD_BYTES_MAX};
 use super::{Buffer, too_large};
 use crate::records::compression::invalid;
 
@@ -31,7 +32,11 @@ impl<'a> Blocks<'a> {
     }
 
     /// Returns the size of the block, which is 0 only at the end of the payload.
-    pub(super) fn next_block(&mut self, buffer: &mut Buffer) -> io::Result<usize> {
+    pub(super) fn next_block(
+        &mut self,
+        buffer: &mut Buffer,
+        turn: &mut LargePayloadTurn,
+    ) -> io::Result<usize> {
         while let Some(block) = self.take_block()? {
             let length = snap::raw::decompress_len(block)?;
             if length > block.len().saturating_mul(RATIO_MAX) {
@@ -39,6 +44,9 @@ impl<'a> Blocks<'a> {
             }
             if length > self.bytes_max {
                 return Err(too_large(self.bytes_max));
+            }
+            if length > SMALL_PAYLOAD_BYTES_MAX {
+                turn.take();
             }
             let written = snap::raw::Decoder::new().decompress(block, buffer.room(length))?;
             if written > 0 {

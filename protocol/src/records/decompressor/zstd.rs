@@ -27,7 +27,11 @@ impl Decoder {
 
     /// Whether the decoder is small enough to be retained after a payload of this size.
     pub(super) fn is_small(&self, decompressed_bytes: usize) -> bool {
-        decompressed_bytes <= RETAINED_BYTES_MAX && self.0.sizeof() <= RETAINED_CONTEXT_BYTES_MAX
+        decompressed_bytes <= RETAINED_BYTES_MAX && !self.has_large_window()
+    }
+
+    pub(super) fn has_large_window(&self) -> bool {
+        self.0.sizeof() > RETAINED_CONTEXT_BYTES_MAX
     }
 }
 

@@ -1,6 +1,11 @@
 //! Looks up an offset by timestamp: first by the segments' largest timestamps, then in an index,
 //! then in the records of a batch. Shell.
 
+use std::time::Duration;
+
+use protocol::records::{
+    BatchError, RecordTimestamp, SMALL_PAYLOAD_BYTES_MAX, is_decompressing_large_payload,
+};
 use protocol::records::{BatchIter, check_crc, first_at_or_after};
 
 use crate::log::indexes::index::IndexKey;
@@ -9,6 +14,7 @@ use crate::log::segment::{Segment, Stage};
 use crate::log::{Log, ReadError};
 
 const READ_BYTES: usize = 64 * 1024;
+const LARGE_PAYLOAD_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// A record found by its timestamp.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -16,6 +22,23 @@ pub struct TimestampOffset {
     pub offset: i64,
     pub timestamp: i64,
     pub leader_epoch: i32,
+}
+
+/// The shard serves other requests while a large batch waits for its turn to be decompressed.
+async fn search_batch(
+    batch: &[u8],
+    timestamp: i64,
+    offset_min: i64,
+    bytes_max: usize,
+) -> Result<Option<RecordTimestamp>, BatchError> {
+    let search = |bytes_max| first_at_or_after(batch, timestamp, offset_min, bytes_max);
+    if let Ok(found) = search(bytes_max.min(SMALL_PAYLOAD_BYTES_MAX)) {
+        return Ok(found);
+    }
+    while is_decompressing_large_payload() {
+        runtime::tasks::sleep(LARGE_PAYLOAD_POLL_INTERVAL).await;
+    }
+    search(bytes_max)
 }
 
 impl Log {
@@ -200,7 +223,8 @@ impl Log {
                         },
                     };
                     let bytes_max = self.config.get().decompressed_bytes_max;
-                    let found = first_at_or_after(batch, timestamp, start, bytes_max)
+                    let found = search_batch(batch, timestamp, start, bytes_max)
+                        .await
                         .map_err(|_| unreadable())?;
                     if let Some(found) = found {
                         return Ok(Some(TimestampOffset {

@@ -287,6 +287,9 @@ impl Log {
         let producers_before = state.producers.len();
         state.note_producer(stored_header, entry.end, entry.now_ms, config.producers_max);
         let is_new_producer = state.producers.len() > producers_before;
+        if producers_before >= config.producers_max {
+            self.store.note_log_at_producers_max();
+        }
         let active = state.active();
         active.appended_ms = entry.now_ms;
         let after = active.pending();

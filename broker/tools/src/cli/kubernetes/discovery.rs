@@ -30,12 +30,7 @@ const REQUEST_BYTES_MAX: u64 = 8 << 10;
 )]
 pub(super) fn discover(members: &Members) -> anyhow::Result<Decision> {
     let (_, port) = address(&members.address)?;
-    let every_interface = [
-        SocketAddr::from((Ipv6Addr::UNSPECIFIED, port)),
-        SocketAddr::from((Ipv4Addr::UNSPECIFIED, port)),
-    ];
-    let listener = TcpListener::bind(&every_interface[..])
-        .with_context(|| format!("cannot listen on port {port}"))?;
+    let listener = listen(port)?;
     let own_address = members.address.clone();
     thread::spawn(move || {
         for stream in listener.incoming().flatten() {
@@ -43,12 +38,7 @@ pub(super) fn discover(members: &Members) -> anyhow::Result<Decision> {
             drop(respond(&stream, &own_address));
         }
     });
-    let config = Agent::config_builder()
-        .proxy(None)
-        .max_redirects(0)
-        .max_idle_connections(0)
-        .timeout_global(Some(REQUEST_TIMEOUT));
-    let agent = config.build().new_agent();
+    let agent = http_agent(REQUEST_TIMEOUT);
     let mut printed = String::new();
     let mut attempts = 0_u64;
     loop {
@@ -63,6 +53,24 @@ pub(super) fn discover(members: &Members) -> anyhow::Result<Decision> {
         attempts += 1;
         thread::sleep(POLL_INTERVAL);
     }
+}
+
+pub(super) fn listen(port: u16) -> anyhow::Result<TcpListener> {
+    let every_interface = [
+        SocketAddr::from((Ipv6Addr::UNSPECIFIED, port)),
+        SocketAddr::from((Ipv4Addr::UNSPECIFIED, port)),
+    ];
+    TcpListener::bind(&every_interface[..]).with_context(|| format!("cannot listen on port {port}"))
+}
+
+/// A client for the HTTP port of a node.
+pub(super) fn http_agent(timeout: Duration) -> Agent {
+    let config = Agent::config_builder()
+        .proxy(None)
+        .max_redirects(0)
+        .max_idle_connections(0)
+        .timeout_global(Some(timeout));
+    config.build().new_agent()
 }
 
 fn state_of(agent: &Agent, peer: &str) -> PeerState {

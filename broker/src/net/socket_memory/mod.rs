@@ -1,0 +1,229 @@
+//! Bounds the kernel's socket buffers, which cgroup v2 charges to the broker. Shell; `rules` has the sizes.
+//!
+//! Backpressure moves requests into the receive queues. A shard measures its sockets only while requests wait for memory,
+//! the kernel reports much socket memory, or it has limited a buffer. The connections of followers and controllers are
+//! exempt.
+
+mod options;
+mod rules;
+
+use std::cell::Cell;
+use std::cmp::Reverse;
+use std::io;
+use std::rc::Rc;
+use std::time::Duration;
+
+use config::Settings;
+use futures_lite::future;
+use host::logging::line_limit::LineLimit;
+use host::memory;
+use runtime::event::Event;
+use runtime::{clock, tasks};
+use socket2::SockRef;
+
+use self::options::Queues;
+pub(super) use self::rules::UNSENT_BYTES_MAX;
+use self::rules::{BacklogHistory, SocketBudget, is_backlog};
+use super::close_log;
+use super::connection::Connection;
+use super::request_class::RequestClass;
+use crate::shard::Shard;
+
+const CHECK_INTERVAL: Duration = Duration::from_millis(25);
+/// Measuring a socket takes about a microsecond, so this keeps the checks near 2 % of the shard's time.
+const CHECK_INTERVAL_PER_CONNECTION: Duration = Duration::from_micros(50);
+/// Before an out-of-memory kill, each check frees the memory of the shard's sockets divided by this.
+const CLOSED_DIVISOR: usize = 16;
+
+static LIMIT_LINES: LineLimit = LineLimit::per_period(1, 60);
+
+/// The state of a shard.
+pub(crate) struct SocketMemory {
+    budget: SocketBudget,
+    unsent_bytes: Cell<u32>,
+    check_needed: Event,
+}
+
+/// The state of a connection.
+pub(super) struct SocketBuffers {
+    unsent_bytes: Cell<u32>,
+    backlog: Cell<BacklogHistory>,
+    is_limited: Cell<bool>,
+    /// The largest receive buffer that it has had before a limit.
+    former_bytes: Cell<usize>,
+}
+
+impl Default for SocketBuffers {
+    fn default() -> Self {
+        Self {
+            unsent_bytes: Cell::new(UNSENT_BYTES_MAX),
+            backlog: Cell::default(),
+            is_limited: Cell::new(false),
+            former_bytes: Cell::new(0),
+        }
+    }
+}
+
+impl SocketMemory {
+    pub(super) fn new(settings: &Settings, shards: usize) -> Self {
+        Self {
+            budget: SocketBudget::new(settings.limits.memory_bytes, shards),
+            unsent_bytes: Cell::new(UNSENT_BYTES_MAX),
+            check_needed: Event::default(),
+        }
+    }
+
+    /// Call this periodically.
+    pub(crate) fn check_if_needed(&self) {
+        if self.may_be_short() {
+            self.check_needed.notify();
+        }
+    }
+
+    fn may_be_short(&self) -> bool {
+        memory::system_socket_bytes() > self.budget.bytes as u64 / 2
+    }
+}
+
+pub(super) fn connections_changed(shard: &Shard) {
+    let (sockets, count) = (
+        &shard.clients.sockets,
+        shard.clients.connections.borrow().len(),
+    );
+    sockets.unsent_bytes.set(sockets.budget.unsent_bytes(count));
+}
+
+/// Applies the shard's current limit before a response is sent, since queued bytes cannot be taken back.
+pub(super) fn limit_unsent(connection: &Connection) {
+    let bytes = connection.shard.clients.sockets.unsent_bytes.get();
+    if connection.buffers.unsent_bytes.replace(bytes) != bytes
+        && let Some(stream) = connection.socket.stream()
+    {
+        let bytes = if is_exempt(connection) {
+            UNSENT_BYTES_MAX
+        } else {
+            bytes
+        };
+        log_failure(SockRef::from(stream).set_tcp_notsent_lowat(bytes));
+    }
+}
+
+pub(crate) async fn run(shard: Rc<Shard>) {
+    let (sockets, requests) = (
+        &shard.clients.sockets,
+        shard.clients.request_memory(RequestClass::Client),
+    );
+    loop {
+        future::or(
+            requests.contended(),
+            sockets.check_needed.until(|| sockets.may_be_short()),
+        )
+        .await;
+        let mut has_limited = true;
+        while has_limited {
+            has_limited = check(&shard).await;
+            let connections =
+                u32::try_from(shard.clients.connections.borrow().len()).unwrap_or(u32::MAX);
+            tasks::sleep(CHECK_INTERVAL.max(CHECK_INTERVAL_PER_CONNECTION * connections)).await;
+        }
+        memory::report_received(shard.index, 0);
+    }
+}
+
+/// Returns whether a connection has a limited receive buffer.
+async fn check(shard: &Shard) -> bool {
+    let budget = shard.clients.sockets.budget;
+    let mut measured = measure(shard).await;
+    let received = || measured.iter().map(|(_, queues)| queues.received);
+    let of_broker = memory::report_received(shard.index, received().sum());
+    let share = budget.receive_bytes(received().filter(|bytes| is_backlog(*bytes)).count());
+    let is_short =
+        of_broker > budget.bytes && shard.settings.sockets.receive_buffer_bytes.is_none();
+    if is_short && LIMIT_LINES.try_acquire_line(clock::monotonic().as_secs()) {
+        tracing::info!(
+            queued_bytes = of_broker,
+            "clients send faster than they are served, so their receive buffers are limited; see millrace.memory.bytes"
+        );
+    }
+    for (connection, queues) in &measured {
+        log_failure(resize(connection, *queues, is_short.then_some(share)));
+    }
+    if memory::is_cgroup_exhausted() && memory::system_socket_bytes() > budget.bytes as u64 {
+        close_largest(&mut measured);
+    }
+    measured
+        .iter()
+        .any(|(connection, _)| connection.buffers.is_limited.get())
+}
+
+async fn measure(shard: &Shard) -> Vec<(Rc<Connection>, Queues)> {
+    let (mut measured, mut pieces) = (Vec::new(), shard.long_work.pieces());
+    let slots = shard.clients.connections.borrow().capacity();
+    for slot in 0..slots {
+        pieces.spend(1).await;
+        if let Some(connection) = shard.clients.connections.borrow().get(slot)
+            && !is_exempt(connection)
+            && let Some(Ok(queues)) = connection.socket.stream().map(options::queues)
+        {
+            measured.push((Rc::clone(connection), queues));
+        }
+    }
+    measured
+}
+
+/// `limit` is set while the sockets exceed their budget.
+fn resize(connection: &Connection, queues: Queues, limit: Option<usize>) -> io::Result<()> {
+    let buffers = &connection.buffers;
+    let Some(stream) = connection.socket.stream() else {
+        return Ok(());
+    };
+    buffers
+        .backlog
+        .update(|backlog| backlog.after(queues.received));
+    let backlog = buffers.backlog.get();
+    if backlog.has_ended() && buffers.is_limited.take() {
+        return options::restore_receive_buffer(stream, buffers.former_bytes.get());
+    }
+    if let Some(limit) = limit.filter(|_| backlog.is_lasting())
+        && (!buffers.is_limited.replace(true) || queues.receive_buffer > limit)
+    {
+        buffers
+            .former_bytes
+            .update(|bytes| bytes.max(queues.receive_buffer));
+        return options::set_receive_buffer(stream, limit.min(queues.receive_buffer));
+    }
+    Ok(())
+}
+
+/// Even the smallest buffers add up with enough connections. Their clients retry, whereas a kill would stop all clients.
+fn close_largest(measured: &mut [(Rc<Connection>, Queues)]) {
+    let bytes_of = |queues: &Queues| queues.received + queues.sending;
+    measured.sort_unstable_by_key(|(_, queues)| Reverse(bytes_of(queues)));
+    let mut surplus = measured
+        .iter()
+        .map(|(_, queues)| bytes_of(queues))
+        .sum::<usize>()
+        / CLOSED_DIVISOR;
+    for (connection, queues) in measured {
+        if surplus == 0 || !is_backlog(bytes_of(queues)) {
+            break;
+        }
+        surplus = surplus.saturating_sub(bytes_of(queues));
+        close_log::closed(
+            connection.peer,
+            &"socket buffers exhaust the memory of the cgroup; raise its limit, or lower max.connections",
+        );
+        connection.shut_down();
+        log_failure(connection.socket.stream().map_or(Ok(()), options::reset));
+    }
+}
+
+fn is_exempt(connection: &Connection) -> bool {
+    connection.is_controller_listener() || connection.affinity.borrow().is_some()
+}
+
+fn log_failure(result: io::Result<()>) {
+    if let Err(error) = result {
+        tracing::debug!(%error, "cannot change the buffers of a socket");
+    }
+}

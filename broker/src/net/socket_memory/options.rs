@@ -1,0 +1,104 @@
+//! The socket options that measure and size the kernel's buffers. Shell.
+#![expect(unsafe_code, reason = "these options have no safe interface")]
+
+use std::io;
+use std::net::TcpStream;
+use std::os::fd::AsRawFd as _;
+
+use libc::{c_int, socklen_t};
+use socket2::SockRef;
+
+/// The kernel doubles an explicit size, to allow for its own overhead.
+const KERNEL_FACTOR: usize = 2;
+const SO_MEMINFO: c_int = 55;
+/// From Linux 5.14 on, this says which buffers have an explicit size.
+const SO_BUF_LOCK: c_int = 72;
+const RECEIVE_LOCK: c_int = 2;
+const INT_BYTES: socklen_t = c_int::BITS / 8;
+
+/// The memory of one socket in bytes, with the kernel's overhead.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Queues {
+    pub(super) received: usize,
+    pub(super) receive_buffer: usize,
+    /// Unsent or unacknowledged.
+    pub(super) sending: usize,
+}
+
+pub(super) fn queues(stream: &TcpStream) -> io::Result<Queues> {
+    let [received, receive_buffer, _, _, _, sending] =
+        get(stream, SO_MEMINFO)?.map(|bytes| bytes.unsigned_abs() as usize);
+    Ok(Queues {
+        received,
+        receive_buffer,
+        sending,
+    })
+}
+
+/// The buffer then stops growing. `net.core.rmem_max` may lower the size.
+pub(super) fn set_receive_buffer(stream: &TcpStream, bytes: usize) -> io::Result<()> {
+    SockRef::from(stream).set_recv_buffer_size(bytes / KERNEL_FACTOR)
+}
+
+/// Lets the kernel size the buffer again. An older kernel gets the largest explicit size instead.
+pub(super) fn restore_receive_buffer(stream: &TcpStream, former_bytes: usize) -> io::Result<()> {
+    let Ok([locks]) = get(stream, SO_BUF_LOCK) else {
+        return set_receive_buffer(stream, c_int::MAX as usize);
+    };
+    set(stream, SO_BUF_LOCK, locks & !RECEIVE_LOCK)?;
+    // The kernel enlarges a buffer only when the rate exceeds its former peak, or to fit the low-water mark.
+    set(
+        stream,
+        libc::SO_RCVLOWAT,
+        c_int::try_from(former_bytes / KERNEL_FACTOR).unwrap_or(c_int::MAX),
+    )?;
+    set(stream, libc::SO_RCVLOWAT, 1)
+}
+
+/// Resets the connection, which frees both of its queues at once. After a shutdown the kernel would keep them.
+pub(super) fn reset(stream: &TcpStream) -> io::Result<()> {
+    let unspecified = libc::sockaddr {
+        sa_family: 0,
+        sa_data: [0; 14],
+    };
+    let length = socklen_t::try_from(size_of_val(&unspecified)).map_err(io::Error::other)?;
+    // SAFETY: `unspecified` is readable for `length` bytes.
+    let result = unsafe { libc::connect(stream.as_raw_fd(), &raw const unspecified, length) };
+    (result == 0)
+        .then_some(())
+        .ok_or_else(io::Error::last_os_error)
+}
+
+fn get<const COUNT: usize>(stream: &TcpStream, option: c_int) -> io::Result<[c_int; COUNT]> {
+    let mut values = [0; COUNT];
+    let mut length = socklen_t::try_from(size_of_val(&values)).map_err(io::Error::other)?;
+    // SAFETY: `values` is writable for `length` bytes.
+    let result = unsafe {
+        libc::getsockopt(
+            stream.as_raw_fd(),
+            libc::SOL_SOCKET,
+            option,
+            values.as_mut_ptr().cast(),
+            &raw mut length,
+        )
+    };
+    (result == 0)
+        .then_some(values)
+        .ok_or_else(io::Error::last_os_error)
+}
+
+fn set(stream: &TcpStream, option: c_int, value: c_int) -> io::Result<()> {
+    // SAFETY: `value` is readable for `INT_BYTES`.
+    let result = unsafe {
+        libc::setsockopt(
+            stream.as_raw_fd(),
+            libc::SOL_SOCKET,
+            option,
+            (&raw const value).cast(),
+            INT_BYTES,
+        )
+    };
+    (result == 0)
+        .then_some(())
+        .ok_or_else(io::Error::last_os_error)
+}
