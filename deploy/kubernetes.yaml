@@ -255,8 +255,8 @@ spec:
       serviceAccountName: "millrace"
       automountServiceAccountToken: false
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 360
       securityContext: {"fsGroup":1000,"fsGroupChangePolicy":"OnRootMismatch","runAsNonRoot":true,"seccompProfile":{"type":"RuntimeDefault"}}
+      terminationGracePeriodSeconds: 86460
       topologySpreadConstraints:
       - labelSelector:
           matchLabels:
@@ -312,7 +312,18 @@ spec:
           livenessProbe: {httpGet: {path: /healthz, port: http}, timeoutSeconds: 6, failureThreshold: 12, terminationGracePeriodSeconds: 30}
           readinessProbe: {httpGet: {path: /readyz, port: http}, periodSeconds: 5, timeoutSeconds: 6}
           lifecycle:
-            preStop: {httpGet: {path: "/safe-to-stop?wait=300", port: http}}
+            preStop:
+              exec:
+                command:
+                  - bash
+                  - -c
+                  - |
+                    host=$(sed -n 's/^--address=\(.*\):9644$/\1/p' /mnt/shared/config/discover-options)
+                    [ ! -w /proc/1/fd/2 ] || exec &>/proc/1/fd/2
+                    millrace kubernetes pre-stop "${host%%.*}" --service "${host#*.}" --pods "$(</etc/millrace/chart/broker-count)" \
+                        --wait 300 --quorum-wait 86400 && exit
+                    # An older image lacks that command.
+                    exec 3<>/dev/tcp/127.0.0.1/9644 && printf 'GET /safe-to-stop?wait=300 HTTP/1.0\r\n\r\n' >&3 && cat <&3
           volumeMounts:
             - {name: data, mountPath: /var/lib/kafka/data}
             - {name: chart, mountPath: /etc/millrace/chart, readOnly: true}

@@ -111,6 +111,14 @@ rack:
 drain:
   # How long a terminating pod waits until it is safe to stop. Then it stops anyway.
   waitSeconds: 300
+  # The same while the quorum would lose its majority and no other pod is terminating, as in a rolling update.
+  quorumWaitSeconds: 86400
+
+# Before `helm upgrade` changes anything, a Job starts a node with the new image and settings, apart from the cluster.
+upgradeCheck:
+  enabled: true
+  # For scheduling the Job, pulling the image and starting the node. Keep it below Helm's --timeout.
+  timeoutSeconds: 240
 
 serviceMonitor:
   enabled: false

@@ -1,4 +1,5 @@
-{{/* Parts of the pod template. Each takes a map: root is $, key is brokers or controllers, and name is the StatefulSet. */}}
+{{/* Parts of the pod template. Each takes a map: root is $, key is brokers or controllers, and name is the StatefulSet.
+The optional resources and configMap replace those of the StatefulSet. */}}
 
 {{/* The default placement, as YAML. No key has two constraints, because `kubectl apply` and Helm 3 would merge them into one. */}}
 {{- define "millrace.spread" -}}
@@ -31,7 +32,7 @@ affinity:
 {{- $values := .root.Values -}}
 image: {{ printf "%s:%v" $values.image.repository ($values.image.tag | default .root.Chart.AppVersion) | quote }}
 imagePullPolicy: {{ $values.image.pullPolicy }}
-resources: {{ toJson (get $values .key).resources }}
+resources: {{ .resources | default (get $values .key).resources | toJson }}
 securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
@@ -88,7 +89,7 @@ terminationMessagePolicy: FallbackToLogsOnError
 
 {{- define "millrace.volumes" -}}
 {{- $values := .root.Values -}}
-- {name: chart, configMap: {name: {{ quote .name }}}}
+- {name: chart, configMap: {name: {{ .configMap | default .name | quote }}}}
 - {name: config, emptyDir: {medium: Memory}}
 {{- if $values.sasl.enabled }}
 - {name: users, secret: {secretName: {{ quote $values.sasl.secretName }}, defaultMode: 288}}  # 0440
@@ -120,4 +121,61 @@ terminationMessagePolicy: FallbackToLogsOnError
 {{- with $values.extraVolumes }}
 {{ toYaml . }}
 {{- end }}
+{{- end -}}
+
+{{/* The nodes share these three with the Job that checks an upgrade. */}}
+{{- define "millrace.podSettings" -}}
+{{- $values := .root.Values -}}
+serviceAccountName: {{ include "millrace.name" .root | quote }}
+automountServiceAccountToken: false
+enableServiceLinks: false
+securityContext: {{ toJson $values.podSecurityContext }}
+{{- with $values.priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
+{{- with $values.image.pullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - name: {{ quote . }}
+  {{- end }}
+{{- end }}
+{{- end -}}
+
+{{- define "millrace.nodeEnv" -}}
+{{- $values := .root.Values -}}
+- {name: CLUSTER_ID, value: {{ include "millrace.clusterId" .root | quote }}}
+- {name: QUORUM, value: {{ $values.controllers.staticQuorum | ternary "static" "dynamic" }}}
+{{- if $values.sasl.enabled }}
+- {name: SASL_MECHANISM, value: {{ $values.sasl.mechanism }}}
+{{- end }}
+{{- with $values.extraEnv }}
+{{ toYaml . }}
+{{- end }}
+{{- end -}}
+
+{{- define "millrace.nodeMounts" -}}
+{{ include "millrace.mounts" . }}
+{{- if .root.Values.tls.enabled }}
+- {name: tls, mountPath: /etc/millrace/tls, readOnly: true}
+{{- end }}
+{{- with .root.Values.extraVolumeMounts }}
+{{ toYaml . }}
+{{- end }}
+{{- end -}}
+
+{{- define "millrace.quorumWaitSeconds" -}}
+{{- dig "quorumWaitSeconds" 86400 .Values.drain | int -}}
+{{- end -}}
+
+{{/* The script is in the pod and not in the ConfigMap, which a rollback replaces before the hook runs. */}}
+{{- define "millrace.preStop" -}}
+{{- $values := .root.Values -}}
+{{- $wait := int $values.drain.waitSeconds -}}
+{{- $pods := eq .key "brokers" | ternary "\"$(</etc/millrace/chart/broker-count)\"" (int $values.controllers.count) -}}
+host=$(sed -n 's/^--address=\(.*\):9644$/\1/p' /mnt/shared/config/discover-options)
+[ ! -w /proc/1/fd/2 ] || exec &>/proc/1/fd/2
+millrace kubernetes pre-stop "${host%%.*}" --service "${host#*.}" --pods {{ $pods }} \
+    --wait {{ $wait }} --quorum-wait {{ include "millrace.quorumWaitSeconds" .root }} && exit
+# An older image lacks that command.
+exec 3<>/dev/tcp/127.0.0.1/9644 && printf 'GET /safe-to-stop?wait={{ $wait }} HTTP/1.0\r\n\r\n' >&3 && cat <&3
 {{- end -}}

@@ -20,21 +20,9 @@ spec:
         {{- $checksum := include "millrace.files" (list $ $key) | sha256sum }}
         {{- merge (dict "checksum/config" $checksum) $values.podAnnotations | toYaml | nindent 8 }}
     spec:
-      serviceAccountName: {{ include "millrace.name" $ | quote }}
-      automountServiceAccountToken: false
-      enableServiceLinks: false
+      {{- include "millrace.podSettings" $pod | nindent 6 }}
       {{- /* The preStop hook counts against it, and the controlled shutdown follows. */}}
-      terminationGracePeriodSeconds: {{ add $values.drain.waitSeconds 60 }}
-      securityContext: {{ toJson $values.podSecurityContext }}
-      {{- with $values.priorityClassName }}
-      priorityClassName: {{ quote . }}
-      {{- end }}
-      {{- with $values.image.pullSecrets }}
-      imagePullSecrets:
-        {{- range . }}
-        - name: {{ quote . }}
-        {{- end }}
-      {{- end }}
+      terminationGracePeriodSeconds: {{ include "millrace.quorumWaitSeconds" $ | max $values.drain.waitSeconds | add 60 }}
       {{- $placement := pick $group "nodeSelector" "tolerations" "affinity" "topologySpreadConstraints" | deepCopy }}
       {{- if not $group.topologySpreadConstraints }}
       {{- $placement = merge $placement (include "millrace.spread" $pod | fromYaml) }}
@@ -60,14 +48,7 @@ spec:
           {{- include "millrace.container" $pod | nindent 10 }}
           command: [bash, /etc/millrace/chart/start.sh]
           env:
-            - {name: CLUSTER_ID, value: {{ include "millrace.clusterId" $ | quote }}}
-            - {name: QUORUM, value: {{ $values.controllers.staticQuorum | ternary "static" "dynamic" }}}
-            {{- if $values.sasl.enabled }}
-            - {name: SASL_MECHANISM, value: {{ $values.sasl.mechanism }}}
-            {{- end }}
-            {{- with $values.extraEnv }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
+            {{- include "millrace.nodeEnv" $pod | nindent 12 }}
           ports:
             {{- if eq $key "brokers" }}
             - {name: kafka, containerPort: 9092}
@@ -85,15 +66,15 @@ spec:
           livenessProbe: {httpGet: {path: /healthz, port: http}, timeoutSeconds: 6, failureThreshold: 12, terminationGracePeriodSeconds: 30}
           readinessProbe: {httpGet: {path: /readyz, port: http}, periodSeconds: 5, timeoutSeconds: 6}
           lifecycle:
-            preStop: {httpGet: {path: "/safe-to-stop?wait={{ int $values.drain.waitSeconds }}", port: http}}
+            preStop:
+              exec:
+                command:
+                  - bash
+                  - -c
+                  - |
+                    {{- include "millrace.preStop" $pod | nindent 20 }}
           volumeMounts:
-            {{- include "millrace.mounts" $pod | nindent 12 }}
-            {{- if $values.tls.enabled }}
-            - {name: tls, mountPath: /etc/millrace/tls, readOnly: true}
-            {{- end }}
-            {{- with $values.extraVolumeMounts }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
+            {{- include "millrace.nodeMounts" $pod | nindent 12 }}
       volumes:
         {{- include "millrace.volumes" $pod | nindent 8 }}
   volumeClaimTemplates:

@@ -12,6 +12,17 @@
 {{- end -}}
 {{- end -}}
 
+{{- /* The first updated pod could not join the others. */ -}}
+{{- $client := lookup "v1" "ConfigMap" .Release.Namespace $name | dig "data" "client.properties" "" -}}
+{{- if and $client (include "millrace.checksUpgrade" .) (or .Values.controllers.dedicated (gt (int .Values.brokers.count) 1)) -}}
+{{- range list "security.protocol=.*" "sasl.mechanism=.*" -}}
+{{- $after := include "millrace.clientProperties" $ | regexFind . -}}
+{{- if ne (regexFind . $client) $after -}}
+{{- fail (printf "%s cannot change to %s in a rolling update: to restart all pods with it, set upgradeCheck.enabled=false and then delete them" (regexFind . $client) $after) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
 {{- with .Values -}}
 {{- if and (not .controllers.dedicated) (lt (int .brokers.count) (int .controllers.count)) -}}
 {{- fail "brokers.count is less than controllers.count, and the first brokers are the controllers: add brokers, or for a new cluster lower controllers.count or set controllers.dedicated" -}}
