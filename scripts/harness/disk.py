@@ -13,8 +13,8 @@ import pytest
 from harness.units import GIB
 
 BLOCK_BYTES = 512  # the unit of st_blocks
-MKFS_OPTIONS = {"ext4": ["-E", "lazy_journal_init=1"], "xfs": []}
-MOUNT_OPTIONS = {"ext4": "noinit_itable", "xfs": "defaults"}
+MKFS_OPTIONS = {"ext4": ["-E", "lazy_journal_init=1"], "xfs": [], "btrfs": []}
+MOUNT_OPTIONS = {"ext4": "noinit_itable", "xfs": "defaults", "btrfs": "defaults"}
 
 
 @dataclasses.dataclass(frozen=True)

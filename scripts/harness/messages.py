@@ -37,6 +37,11 @@ def join_group(group: str) -> Fields:
     }
 
 
+def commit_offsets(group: str, topic: str, offsets: dict[int, int]) -> Fields:
+    partitions = [{"partition_index": index, "committed_offset": offset} for index, offset in offsets.items()]
+    return {"group_id": group, "topics": [{"name": topic, "partitions": partitions}]}
+
+
 def alter_quota(entity_type: str, name: str, key: str, limit: float | None) -> Fields:
     """None removes the quota."""
     change = {"key": key, "value": limit or 0, "remove": limit is None}

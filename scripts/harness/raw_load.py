@@ -4,12 +4,20 @@ import contextlib
 import struct
 from collections.abc import Iterator
 
-from harness.connection import MESSAGES, PRODUCE_VERSION, error_codes, produce_request
+from harness.connection import API_KEYS, MESSAGES, PRODUCE_VERSION, Fields, error_codes, produce_request
 from harness.node import Node
 from harness.units import MIB
 from harness.waiting import Background
 
 PRODUCE = MESSAGES["request", 0]
+
+
+def request_frame(api: str, version: int, request: Fields, client_id: str = "test") -> bytes:
+    """With its length, and the correlation id 0."""
+    message = MESSAGES["request", API_KEYS[api]]
+    header = struct.pack(">hhih", message.key, version, 0, len(client_id)) + client_id.encode()
+    frame = header + b"\0" * message.is_flexible(version) + message.encode(request, version)
+    return struct.pack(">i", len(frame)) + frame
 
 
 @contextlib.contextmanager
@@ -31,8 +39,7 @@ def producing(node: Node, client_id: str, batches: dict[int, bytes], in_flight: 
 @contextlib.contextmanager
 def flooding(node: Node, client_id: str, batches: dict[int, bytes]) -> Iterator[None]:
     """Like `producing` with acks=0, so that neither the client nor the disk's latency is the limit."""
-    header = struct.pack(">hhih", PRODUCE.key, PRODUCE_VERSION, 0, len(client_id)) + client_id.encode() + b"\0"
-    request = header + PRODUCE.encode(produce_request("t", batches, acks=0), PRODUCE_VERSION)
-    burst = (struct.pack(">i", len(request)) + request) * (MIB // len(request))
+    request = request_frame("Produce", PRODUCE_VERSION, produce_request("t", batches, acks=0), client_id)
+    burst = request * (MIB // len(request))
     with node.connect() as connection, Background(lambda: connection.socket.sendall(burst)):
         yield

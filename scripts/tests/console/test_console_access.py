@@ -83,8 +83,9 @@ def node(secured_cluster):
 def test_a_call_needs_a_user_with_the_acls_and_never_uses_the_certificate_of_the_broker(node):
     for call in ("topics", "history", "health", "shards", "load", {"consumers": None}, {"sizes": None}, DOWNLOAD):
         assert api(node, call).status == 401, call
-    assert api(node, DOWNLOAD, ALICE).status == 422
-    assert api(node, DOWNLOAD, ADMIN).status == 200
+    for call in (DOWNLOAD, "history", "shards"):
+        assert (api(node, call, ALICE).status, api(node, call, ADMIN).status) == (422, 200), call
+    assert api(node, "login", ALICE).status == 200
     assert api(node, "history", Login(PLAIN, ADMIN.user, "wrong")).status == 401
     node.settings["millrace.console.listener"] = "CERTIFIED"
     node.restart()

@@ -8,7 +8,7 @@ import pytest
 
 import paths
 from harness import run
-from tests.packaging.kubernetes_cluster import Kubernetes
+from tests.packaging.chart_release import Release
 
 
 @pytest.fixture
@@ -28,6 +28,5 @@ def packages(directory):
 
 
 @pytest.fixture
-def kubernetes(cleanup, directory):
-    """For an `isolated` test that needs helm and rootfs."""
-    return Kubernetes(cleanup, directory)
+def release(cleanup, directory):
+    return Release(cleanup, directory)

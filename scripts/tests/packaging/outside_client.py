@@ -38,9 +38,14 @@ def consume(config: dict[str, str], expected: set[bytes]) -> None:
     consumer = Consumer(config | {"group.id": "billing", "auto.offset.reset": "earliest"})
     consumer.subscribe([TOPIC])
     missing, deadline = set(expected), time.monotonic() + TIMEOUT_SECONDS
+    positions: dict[bytes, tuple[int, int]] = {}
     while missing:
         assert time.monotonic() < deadline, f"{len(missing)} of {len(expected)} acknowledged records are missing"
-        missing -= {message.value() for message in consumer.consume(1000, 0.2)}
+        for message in consumer.consume(1000, 0.2):
+            if not message.error():
+                position = (message.partition(), message.offset())
+                assert positions.setdefault(message.value(), position) == position, f"{message.value()} is repeated"
+                missing.discard(message.value())
     consumer.close()
 
 

@@ -10,14 +10,11 @@ import yaml
 
 import paths
 from harness import run
-from harness.connection import HOST
-from tests.packaging import kubernetes_api
 from tests.packaging.helm_chart import (
     CHART,
     HELM,
     LOAD_BALANCER,
     MANIFEST,
-    NAMESPACE,
     SASL,
     TLS,
     of_kind,
@@ -119,7 +116,7 @@ def test_the_manifest_is_current():
 
 
 def test_all_objects_are_valid():
-    releases = [*map(render, VALID), parse(MANIFEST.read_text())]
+    releases = [*map(render, VALID), render(EVERYTHING, "--is-upgrade"), parse(MANIFEST.read_text())]
     assert all(releases)
     distinct = {json.dumps(found): found for release in releases for found in release}
     assert [problem for found in distinct.values() if (problem := problem_of(found))] == []
@@ -196,25 +193,6 @@ def test_the_kubelet_has_no_reason_to_delay_a_restart(objects):
     assert int(timeout_ms) > 600_000
     for pod in pod_templates(objects).values():
         assert pod["spec"]["containers"][0]["livenessProbe"]["terminationGracePeriodSeconds"] <= 60
-
-
-@pytest.mark.isolated
-def test_an_upgrade_cannot_change_the_controllers_or_the_cluster_id(directory):
-    """With access to the API, as in `helm upgrade`."""
-    with kubernetes_api.Api(directory, HOST) as api:
-        options = [
-            "--dry-run=server",
-            "--is-upgrade",
-            "--disable-openapi-validation",
-            f"--kube-apiserver=https://{HOST}:{kubernetes_api.PORT}",
-            f"--kube-token={kubernetes_api.ADMINISTRATOR}",
-            f"--kube-ca-file={api.certificate}",
-        ]
-        [(name, installed)] = of_kind(render({}, *options), "ConfigMap").items()
-        api.resources[f"/api/v1/namespaces/{NAMESPACE}/configmaps/{name}"] = installed
-        template({"brokers": {"count": 4}}, *options)
-        for setting in ("controllers.dedicated=true", "controllers.count=1", f"clusterId={'A' * 22}"):
-            assert f"{setting.partition('=')[0]} cannot change" in template({}, *options, "--set", setting, status=1)
 
 
 def test_settings_are_written_as_java_properties():

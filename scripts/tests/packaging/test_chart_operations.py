@@ -1,162 +1,255 @@
-"""Operating the pods of the Helm chart and of deploy/kubernetes.yaml, in a stand-in for Kubernetes."""
+"""Operating the Helm chart and deploy/kubernetes.yaml on a real Kubernetes."""
 
-import concurrent.futures
-import signal
+import re
+import shlex
+import time
 from pathlib import Path
 
 import pytest
+import yaml
 
-from harness import MIB, http_client, wait_until
+import paths
+from harness import MIB, http_client, run, wait_until
+from harness.kubernetes import IMAGE, NODE_ADDRESSES
 from tests.packaging.chart_release import (
-    CONFIG,
     FIRST,
     NAME,
     NODE_PORT,
+    ON_KUBERNETES,
     SECOND,
+    SMALL_REQUESTS,
     THIRD,
-    add_fourth_broker,
-    admin,
-    drain,
-    lose_volume,
-    outside_client,
-    replace_volume,
-    wait_for_log,
-    wait_for_members,
+    VALUES,
+    VOTERS,
+    Release,
 )
 from tests.packaging.containers import HTTP_PORT
-from tests.packaging.helm_chart import MANIFEST, SASL, parse, render
-from tests.packaging.kubernetes_cluster import NODES
+from tests.packaging.helm_chart import CHART, MANIFEST, SASL, of_kind, parse, render
 
-pytestmark = [pytest.mark.isolated, pytest.mark.needs("helm", "rootfs")]
+pytestmark = ON_KUBERNETES
 
-VOTERS = [0, 1, 2]
+LAST_RELEASE = "45643da8"
 MAINTENANCE_FILE = "/var/lib/kafka/data/maintenance"
+EXTERNAL = {"external": {"enabled": True}}
+STORE_WITHOUT_SCHEME = {
+    "remote.log.storage.system.enable": True,
+    "rsm.config.storage.backend.class": "S3Storage",
+    "rsm.config.storage.s3.bucket.name": "history",
+    "rsm.config.storage.s3.endpoint.url": "127.0.0.1:9000",
+}
 
 
-def test_three_nodes_serve_a_client_through_a_drain_a_lost_volume_and_scaling(kubernetes):
-    values = {"config": CONFIG, "rack": {"enabled": True}, "external": {"enabled": True}}
-    kubernetes.apply(render(values))
-    first = kubernetes.pods[FIRST]
-    wait_for_members(first, 3, VOTERS)
-    assert "epoll" in first.container.log.read_text()
-    first.container.execute("millrace", "topic", "create", "orders", "-p", "6", "-b", f"{NAME}-bootstrap:9092")
-    with outside_client(kubernetes, NODE_PORT):
-        drain(kubernetes)
-        replace_volume(kubernetes, FIRST)
-        add_fourth_broker(kubernetes, values)
-
-
-def check_hook_waits(kubernetes):
-    """A pod that is deleted while another is down keeps running until that one has caught up."""
-    kubernetes.remove(THIRD)
-    address = f"{kubernetes.pods[SECOND].address}:{HTTP_PORT}"
-    wait_until(lambda: http_client.request(address, "/safe-to-stop").status == 503, "it is unsafe to stop a second pod")
-    assert not kubernetes.may_evict(SECOND), "the budget allows a second eviction"
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        deletion = pool.submit(kubernetes.delete, SECOND)
-        assert not concurrent.futures.wait([deletion], timeout=3).done, "the preStop hook did not wait"
-        kubernetes.create(THIRD)
-        deletion.result()
-    kubernetes.create(SECOND)
-    kubernetes.wait_until_ready()
-
-
-def check_lone_empty_pod_waits(kubernetes):
-    """The pod that creates a new cluster stops last, as the last in-sync replica. It returns first, without data."""
-    for name in (THIRD, SECOND):
-        assert kubernetes.pods[name].container.signal(signal.SIGTERM) == 0, f"{name} did not stop cleanly"
-        kubernetes.remove(name)
-    lose_volume(kubernetes, FIRST)
-    kubernetes.create(FIRST)
-    first = kubernetes.pods[FIRST]
-    wait_for_log(first, f"waiting for {SECOND}")
-    assert first.passes("livenessProbe") and not first.is_ready()
-    assert not (first.volumes["data"] / "logs").exists()
-    assert first.run_pre_stop_hook() and first.container.signal(signal.SIGTERM) == 128 + signal.SIGTERM
-    kubernetes.remove(FIRST)
-    kubernetes.create(FIRST, SECOND, THIRD)
-    kubernetes.wait_until_ready()
-    wait_for_members(kubernetes.pods[FIRST], 3, VOTERS)
-
-
-def recover_quorum(kubernetes):
-    """The manual's procedure after two of three volumes are lost. Their pods are back before the operator acts."""
-    for name in (FIRST, SECOND):
-        lose_volume(kubernetes, name)
-    kubernetes.create(FIRST, SECOND)
-    for name in (FIRST, SECOND):
-        wait_for_log(kubernetes.pods[name], "Joining the cluster")
-    kubernetes.pods[THIRD].container.execute("touch", MAINTENANCE_FILE)
-    kubernetes.remove(THIRD)
-    kubernetes.create(THIRD)
-    third = kubernetes.pods[THIRD]
-    wait_for_log(third, "Not starting the node")
-    config = "/mnt/shared/config/server.properties"
-    third.container.execute("millrace", "cluster", "recover-quorum", "--config", config, "--execute")
-    third.container.execute("rm", MAINTENANCE_FILE)
-    kubernetes.wait_until_ready()
-    wait_for_members(third, 3, VOTERS)
-
-
-def check_init_container_refuses(kubernetes, values):
-    """The mistakes that Helm cannot detect."""
-    kubernetes.set_secret("users", {"shop": "a"})
-    without_role = [found for found in render(values) if found["kind"] != "ClusterRoleBinding"]
-    for objects, reason in (
-        (render(values | {"controllers": {"dedicated": True}}), "restore controllers.dedicated"),
-        (render(values | {"rack": {"enabled": True, "label": "row"}}), "node node-0 has no label row"),
-        (render(values | {"rack": {"enabled": True, "label": "row", "from": "pod"}}), "pod has no label row"),
-        (render(values | {"sasl": SASL}), "no password for admin"),
-        (without_role, "is forbidden"),
+def check_bad_upgrades_touch_no_pod(release):
+    before = release.uids(), release.get("statefulsets")[NAME]["spec"], release.get("configmaps")[NAME]
+    for values, reason in (
+        ({"config": {"log.retention.hours": "7d"}}, "log.retention.hours"),
+        ({"config": STORE_WITHOUT_SCHEME}, "s3.endpoint.url"),
+        ({"image": {"tag": "misspelled"}, "upgradeCheck": {"timeoutSeconds": 5}}, f"{NAME}-check"),
+        ({"sasl": SASL}, "security.protocol=PLAINTEXT cannot change"),
+        ({"controllers": {"dedicated": True}}, "controllers.dedicated cannot change"),
+        ({"controllers": {"count": 1}}, "controllers.count cannot change"),
+        ({"clusterId": "A" * 22}, "clusterId cannot change"),
     ):
-        kubernetes.store(objects)
-        kubernetes.remove(FIRST)
-        failure = kubernetes.schedule(FIRST).initialize()
-        assert failure and reason in failure, failure
+        assert reason in release.begin_upgrade(values, status=1)
+    assert (release.uids(), release.get("statefulsets")[NAME]["spec"], release.get("configmaps")[NAME]) == before
+
+
+def check_rollback_replaces_an_unjoined_pod(release):
+    release.set_secret("users", {"admin": "secret"})
+    joined = release.uids()
+    release.begin_upgrade({"sasl": SASL, "upgradeCheck": {"enabled": False}})
+
+    def unjoined():
+        pod = release.pods()[THIRD]
+        uid = pod["metadata"]["uid"]
+        return uid != joined[THIRD] and pod["status"]["containerStatuses"][0]["started"] and uid
+
+    uid = wait_until(unjoined, "the pod runs with SASL", backoff=1, retry_on=(KeyError,))
+    release.helm("rollback")
+    wait_until(lambda: release.uids().get(THIRD) != uid, "the rollback replaces the pod", 45, backoff=1)
+    release.wait_until_ready()
+    assert release.uids()[SECOND] == joined[SECOND]
+
+
+def replace_volume(release):
+    release.lose_volumes(FIRST)
+    release.wait_until_ready()
+    # The disruption budget relies on readiness.
+    status = release.execute(
+        SECOND, "kafka-metadata-quorum", "--bootstrap-server", "localhost:9092", "describe", "--status"
+    )
+    [directory_id] = re.findall(
+        r"directory.id=(\S+)", release.execute(FIRST, "cat", "/var/lib/kafka/data/logs/meta.properties")
+    )
+    assert re.search(f"CurrentVoters:.*{directory_id}", status), status
+    release.wait_for_members(3)
+
+
+def scale_up_and_down(release):
+    assert release.upgrade({"brokers": {"count": 4}}) == []
+    release.wait_for_members(4)
+    release.admin("cluster balance --execute --disk-limit 100")  # this machine's disk may be nearly full
+    release.wait_for_replica(3)
+    release.admin("cluster decommission 3")
+    # A pod that restarts now registers again, so the manual repeats the command.
+    release.kill(f"{NAME}-3")
+    release.wait_until_ready()
+    assert release.upgrade({"brokers": {"count": 3}}) == []
+    release.admin("cluster decommission 3 --if-exists")
+    release.wait_for_members(3)
+
+
+@pytest.mark.release
+@pytest.mark.needs("last-release")
+def test_no_record_is_lost_from_the_last_release_to_the_uninstall(cleanup, directory):
+    chart = CHART.relative_to(paths.ROOT)
+    run("sh", "-c", 'git archive "$0" "$1" | tar -xC "$2"', LAST_RELEASE, chart, directory, directory=paths.ROOT)
+    release = Release(
+        cleanup, directory, dns_seconds=30, old_binary=paths.CACHE / f"old-release/{LAST_RELEASE}/millrace"
+    )
+    release.install(EXTERNAL | {"image": {"tag": "old"}, "rack": {"enabled": True}}, directory / chart)
+    assert sorted(release.wait_for_members(3)) == ["zone-1", "zone-2", "zone-3"]
+    release.admin("topic create orders -p 6")
+    with release.outside_client(NODE_PORT):
+        # The new chart must also run the old image.
+        for values in ({}, {"image": {"tag": "next"}}):
+            assert release.upgrade(values) == [FIRST, SECOND, THIRD]
+        check_rollback_replaces_an_unjoined_pod(release)
+        check_bad_upgrades_touch_no_pod(release)
+        release.drain()
+        replace_volume(release)
+        scale_up_and_down(release)
+    assert "FailedPreStopHook" not in release.kubectl("get", "events", f"--field-selector=involvedObject.name={SECOND}")
+    began = time.monotonic()
+    release.uninstall()
+    print(f"the uninstall took {time.monotonic() - began:.0f} s")
 
 
 @pytest.mark.long
-def test_no_record_is_lost_by_scaling_down_an_update_deleted_pods_or_lost_volumes(kubernetes):
-    hosts = [node.address for node in reversed(NODES)]
-    values = {"config": CONFIG, "rack": {"enabled": True}, "external": {"enabled": True, "hosts": hosts}}
-    pods = kubernetes.pods
-    kubernetes.apply(render(values))
-    wait_for_members(pods[FIRST], 3, VOTERS)
-    wait_for_log(pods[SECOND], f"advertised as {hosts[1]}:30091")
-    admin(pods[FIRST], "topic create orders -p 6")
-    with outside_client(kubernetes, NODE_PORT):
-        add_fourth_broker(kubernetes, values)
-        admin(pods[FIRST], "cluster decommission 3")
-        assert kubernetes.apply(render(values)) == [], "scaling restarted pods"
-        wait_for_members(pods[FIRST], 3, VOTERS)
-        assert kubernetes.apply(render(values | {"config": CONFIG | {"num.partitions": 4}})) == [THIRD, SECOND, FIRST]
-        check_hook_waits(kubernetes)
-        check_lone_empty_pod_waits(kubernetes)
-    before = sorted(admin(pods[FIRST], "consume orders --idle 5").split())
-    recover_quorum(kubernetes)
-    assert before and sorted(admin(pods[FIRST], f"consume orders -n {len(before)}").split()) == before
-    check_init_container_refuses(kubernetes, values)
+def test_a_hook_keeps_the_quorum_in_an_upgrade_and_hooks_take_turns(release):
+    wait_seconds = 20
+    release.install(EXTERNAL | {"drain": {"waitSeconds": wait_seconds}})
+    release.execute(FIRST, "millrace", "topic", "create", "orders", "-p", "6", "-b", f"{NAME}-bootstrap:9092")
+    with release.outside_client(NODE_PORT):
+        before = release.uids()
+        with release.cordoned(FIRST):
+            release.kill(FIRST)
+            release.begin_upgrade({"drain": {"waitSeconds": 300}})
+            release.wait_for_log(THIRD, "waiting to stop: the quorum would lose its majority")
+            time.sleep(1.5 * wait_seconds)
+            assert release.uids()[THIRD] == before[THIRD]
+            release.admin("topic create needs-a-quorum -r 2", SECOND)
+        release.wait_until_ready()
+
+        def is_serving(pod):
+            try:
+                return http_client.request(f"{pod['status']['podIP']}:{HTTP_PORT}", "/readyz", timeout=2).status == 200
+            except (KeyError, OSError):
+                return False
+
+        def are_all_replaced():
+            pods = release.pods().values()
+            assert sum(map(is_serving, pods)) >= 2, "two pods have stopped together"
+            return not {pod["metadata"]["uid"] for pod in pods} & deleted
+
+        deleted = set(release.uids().values())
+        release.kubectl("delete", "pod", "--all", "--wait=false")
+        wait_until(are_all_replaced, "all pods are replaced", 280, backoff=0.5)
+        release.wait_until_ready()
+    release.uninstall()
 
 
-@pytest.mark.long
-def test_the_manifest_updates_its_earlier_version_scales_and_creates_a_cluster(kubernetes):
-    kubernetes.shared.variables |= {
-        "MILLRACE_SHARDS": "2",
-        "MILLRACE_PIN_CORES": "false",
-        "MILLRACE_JOURNAL_BYTES": str(16 * MIB),
-    }
-    pods = kubernetes.pods
-    current = MANIFEST.read_text()
-    kubernetes.apply(parse(Path(__file__).with_name("earlier-manifest.yaml").read_text()))
-    pods["millrace-0"].container.execute("millrace", "topic", "create", "kept")
-    pods["millrace-0"].container.execute("millrace", "produce", "kept", data="before\n")
-    assert len(kubernetes.apply(parse(current))) == 3
+def check_lone_empty_pod_waits(release):
+    """The pod that creates a new cluster stops last, as the last in-sync replica. It returns first, without data."""
+    with release.cordoned(SECOND, THIRD):
+        release.kubectl("delete", "pod", THIRD)
+        release.kubectl("delete", "pod", SECOND, "--grace-period=3")
+        release.lose_volumes(FIRST)
+        release.wait_for_log(FIRST, f"waiting for {SECOND}")
+        release.execute(FIRST, "test", "!", "-e", "/var/lib/kafka/data/logs")
+        release.kubectl("delete", "pod", FIRST, "--timeout=60s")
+    release.wait_until_ready()
+    release.wait_for_members(3)
 
-    assert kubernetes.apply(parse(current.replace("replicas: 3", "replicas: 4"))) == [], "scaling restarted pods"
-    wait_for_members(pods["millrace-3"], 4, VOTERS, has_racks=False)
-    assert admin(pods["millrace-3"], "consume kept -n 1") == "before\n"
 
-    for name in list(pods):
-        lose_volume(kubernetes, name)
-    kubernetes.apply(parse(current))
-    wait_for_members(pods["millrace-0"], 3, VOTERS, has_racks=False)
+def recover_quorum(release):
+    """The manual's procedure after two of three volumes are lost. Their pods are back before the operator acts."""
+    release.lose_volumes(FIRST, SECOND)
+    for name in (FIRST, SECOND):
+        release.wait_for_log(name, "Joining the cluster")
+    manual = (paths.ROOT / "deploy/docs/kubernetes.md").read_text()
+    [commands] = re.findall(rf"(?m)^    kubectl exec .* touch {MAINTENANCE_FILE}\n(?:    .*\n)+", manual)
+    for line in commands.replace("millrace-2", THIRD).splitlines():
+        release.kubectl(*shlex.split(line)[1:])
+    release.wait_until_ready()
+    release.wait_for_members(3, VOTERS, THIRD)
+
+
+def check_init_container_refuses(release):
+    """These mistakes reach a pod where the output of `helm template` is applied."""
+    release.set_secret("users", {"shop": "a"})
+    for values, omitted_kind, reason in (
+        ({"rack": {"enabled": True}}, "ClusterRoleBinding", "is forbidden"),
+        ({"rack": {"enabled": True, "label": "row"}}, None, "has no label row"),
+        ({"rack": {"enabled": True, "label": "row", "from": "pod"}}, None, "pod has no label row"),
+        ({"sasl": SASL}, None, "no password for admin"),
+        ({"controllers": {"dedicated": True}}, None, "restore controllers.dedicated"),
+    ):
+        anywhere = [{"maxSkew": 1, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "ScheduleAnyway"}]
+        objects = render(VALUES | {"brokers": SMALL_REQUESTS | {"topologySpreadConstraints": anywhere}} | values)
+        applied = [found for found in objects if found["kind"] != omitted_kind]
+        release.kubectl("apply", "--filename=-", data=yaml.dump_all(applied))
+        release.wait_for_log(THIRD, reason, "configure")
+        release.kubectl("delete", "statefulset", "--all", "--cascade=foreground")
+
+
+@pytest.mark.release
+def test_no_record_is_lost_by_a_power_cut_or_lost_volumes(release):
+    hosts = NODE_ADDRESSES[::-1]
+    release.install({"external": {"enabled": True, "hosts": hosts}})
+    release.wait_for_log(FIRST, f"advertised as {hosts[0]}:30090")
+    release.admin("topic create orders -p 6")
+    with release.outside_client(NODE_PORT):
+        run(*release.script, "power-off", 2)
+        run(*release.script, "power-on", 2)
+        wait_until(lambda: release.wait_for_members(3), "the node is back", retry_on=(AssertionError,), backoff=2)
+        release.wait_until_ready()
+        check_lone_empty_pod_waits(release)
+    before = sorted(release.admin("consume orders --idle 5").split())
+    recover_quorum(release)
+    assert before and sorted(release.admin(f"consume orders -n {len(before)}").split()) == before
+    release.uninstall()
+    check_init_container_refuses(release)
+
+
+def apply_manifest(release, file, replicas=3):
+    """Makes the changes that the manual asks for, and fits the pods into this machine."""
+    objects = parse(file.read_text())
+    spec = of_kind(objects, "StatefulSet")["millrace"]["spec"]
+    spec["replicas"] = replicas
+    pod = spec["template"]["spec"]
+    for container in pod["containers"] + pod.get("initContainers", []):
+        container["image"] = f"{IMAGE}:next"
+        container["resources"] |= SMALL_REQUESTS["resources"]
+        container["env"].append({"name": "MILLRACE_JOURNAL_BYTES", "value": str(8 * MIB)})
+    release.kubectl("apply", "--filename=-", data=yaml.dump_all(objects))
+    release.wait_until_ready()
+    return set(release.uids().values())
+
+
+@pytest.mark.release
+def test_the_manifest_updates_its_earlier_version_scales_and_creates_a_cluster(release):
+    earlier = apply_manifest(release, Path(__file__).with_name("earlier-manifest.yaml"))
+    release.execute("millrace-0", "millrace", "topic", "create", "kept")
+    release.execute("millrace-0", "millrace", "produce", "kept", data="before\n")
+    updated = apply_manifest(release, MANIFEST)
+    assert not earlier & updated
+
+    assert apply_manifest(release, MANIFEST, replicas=4) > updated, "scaling restarted pods"
+    release.wait_for_members(4, pod="millrace-3")
+    assert release.admin("consume kept -n 1", "millrace-3") == "before\n"
+
+    release.kubectl("delete", "--filename", MANIFEST)
+    release.kubectl("delete", "pvc", "--all", "--timeout=60s")
+    apply_manifest(release, MANIFEST)
+    release.wait_for_members(3, pod="millrace-0")

@@ -1,32 +1,17 @@
-"""The pods of the Helm chart with TLS, SCRAM and ACLs, in a stand-in for Kubernetes."""
+"""The pods of the Helm chart with TLS, SCRAM and ACLs, on a real Kubernetes."""
 
 import contextlib
 import socket
 import ssl
-from pathlib import Path
 
 import pytest
 
 from certificates import Authority
 from harness import TIMEOUT, wait_until
-from tests.packaging.chart_release import (
-    AS_ADMIN,
-    CONFIG,
-    FIRST,
-    NAME,
-    NODE_PORT,
-    admin,
-    drain,
-    is_in_an_isr,
-    lose_volume,
-    outside_client,
-    replace_volume,
-    wait_for_log,
-    wait_for_members,
-)
-from tests.packaging.helm_chart import LOAD_BALANCER, NAMESPACE, SASL, TLS, render
+from tests.packaging.chart_release import AS_ADMIN, FIRST, NAME, NODE_PORT, ON_KUBERNETES
+from tests.packaging.helm_chart import LOAD_BALANCER, NAMESPACE, SASL, TLS
 
-pytestmark = [pytest.mark.long, pytest.mark.isolated, pytest.mark.needs("helm", "rootfs")]
+pytestmark = [pytest.mark.release, *ON_KUBERNETES]
 
 CONTROLLER = f"{NAME}-controller-0"
 DOMAIN = f"{NAMESPACE}.svc"
@@ -45,10 +30,10 @@ def node_certificate(authority, name):
     return certificate(authority, name, hosts)
 
 
-def renew_certificate(kubernetes, authority):
+def renew_certificate(release, authority):
     renewed = node_certificate(authority, "renewed")
-    kubernetes.set_secret("certificate", renewed)
-    addresses = [(pod.address, 9093 if "controller" in pod.name else 9092) for pod in kubernetes.pods.values()]
+    release.set_secret("certificate", renewed)
+    addresses = [(release.address(pod), 9093 if "controller" in pod else 9092) for pod in release.pods()]
 
     def all_have_it():
         served = {ssl.PEM_cert_to_DER_cert(ssl.get_server_certificate(address)) for address in addresses}
@@ -57,58 +42,57 @@ def renew_certificate(kubernetes, authority):
     wait_until(all_have_it, "every pod has the renewed certificate", backoff=0.5)
 
 
-def failure_as(pod, user, password, *arguments):
+def failure_as(release, user, password, *arguments):
     """The error message of a command with these credentials."""
     escaped = password.replace("\\", "\\\\").replace('"', '\\"')
     module = "org.apache.kafka.common.security.scram.ScramLoginModule"
     jaas = f'sasl.jaas.config={module} required username="{user}" password="{escaped}";'
-    return pod.container.execute("millrace", *arguments, *AS_ADMIN, "--command-property", jaas, status=1)
+    return release.execute(FIRST, "millrace", *arguments, *AS_ADMIN, "--command-property", jaas, status=1)
 
 
-def check_access_is_restricted(pod):
-    denied = failure_as(pod, "shop", PASSWORDS["shop"], "topic", "delete", "orders")
+def check_access_is_restricted(release):
+    denied = failure_as(release, "shop", PASSWORDS["shop"], "topic", "delete", "orders")
     assert "permission" in denied or "authorized" in denied, denied
     for address in (f"{CONTROLLER}.{NAME}-controller.{DOMAIN}:9093", f"{FIRST}.{NAME}.{DOMAIN}:9095"):
-        refused = failure_as(pod, "admin", PASSWORDS["shop"], "topic", "list", "-b", address)
+        refused = failure_as(release, "admin", PASSWORDS["shop"], "topic", "list", "-b", address)
         assert "authentication" in refused.lower()
 
 
-def check_no_password_is_visible(pod):
-    process = Path(f"/proc/{pod.container.first_process()}")
-    logs = {pod.container.log, *pod.directory.glob("*.log")}
-    for file in (process / "cmdline", process / "environ", pod.volumes["config"] / "server.properties", *logs):
-        assert not any(password[:4] in file.read_text() for password in PASSWORDS.values()), f"{file} has a password"
+def check_no_password_is_visible(release, pod):
+    files = release.execute(pod, "cat", "/proc/1/cmdline", "/proc/1/environ", "/mnt/shared/config/server.properties")
+    for text in (files, release.log(pod), release.log(pod, "configure")):
+        assert not any(password[:4] in text for password in PASSWORDS.values()), f"{pod} shows a password"
 
 
-def allow_orders(pod, principal):
-    admin(pod, f"acl add {principal} read,write topic orders")
-    admin(pod, f"acl add {principal} read group billing")
+def allow_orders(release, principal):
+    release.admin(f"acl add {principal} read,write topic orders")
+    release.admin(f"acl add {principal} read group billing")
 
 
-def test_a_secured_cluster_serves_a_client_through_a_renewal_a_drain_a_lost_volume_and_scaling(kubernetes, directory):
+def test_a_secured_cluster_serves_a_client_through_a_renewal_restarts_a_lost_volume_and_scaling(release, directory):
     balancing = {"enable": True, "delay.ms": 1000, "disk.limit.percent": 100}
     controller_config = {f"millrace.auto.balance.{name}": value for name, value in balancing.items()}
     values = {
-        "config": CONFIG,
         "brokers": {"count": 5},
         "controllers": {"dedicated": True, "config": controller_config},
         "tls": TLS,
         "sasl": SASL,
         "rack": {"enabled": True, "from": "pod"},
+        "podLabels": {"topology.kubernetes.io/zone": "zone-1"},  # Kubernetes sets it from 1.35 on
         "external": LOAD_BALANCER | {"tlsSecretName": "public"},
     }
-    voters, pods = [9000, 9001, 9002], kubernetes.pods
+    voters = [9000, 9001, 9002]
     private, public = Authority(directory / "private"), Authority(directory / "public", "Public CA")
-    kubernetes.set_secret("certificate", node_certificate(private, "nodes"))
-    kubernetes.set_secret("public", certificate(public, "brokers", ["*.example.test"]))
-    kubernetes.set_secret("users", {"admin": PASSWORDS["admin"] + "\r\n", "shop": PASSWORDS["shop"]})
-    kubernetes.apply(render(values))
-    wait_for_members(pods[CONTROLLER], 5, voters)
-    for pod in pods.values():
-        assert "WARN millrace::config" not in pod.container.log.read_text(), f"{pod.name} warns about its settings"
-    admin(pods[FIRST], "topic create orders -p 10")
-    check_access_is_restricted(pods[FIRST])
-    allow_orders(pods[FIRST], "User:shop")
+    release.set_secret("certificate", node_certificate(private, "nodes"))
+    release.set_secret("public", certificate(public, "brokers", ["*.example.test"]))
+    release.set_secret("users", {"admin": PASSWORDS["admin"] + "\r\n", "shop": PASSWORDS["shop"]})
+    release.install(values)
+    assert set(release.wait_for_members(5, voters, CONTROLLER)) == {"zone-1"}
+    for pod in release.pods():
+        assert "WARN millrace::config" not in release.log(pod), f"{pod} warns about its settings"
+    release.admin("topic create orders -p 10")
+    check_access_is_restricted(release)
+    allow_orders(release, "User:shop")
     client = {
         "bootstrap.servers": "lb-0.example.test:9094",
         "security.protocol": "SASL_SSL",
@@ -117,20 +101,22 @@ def test_a_secured_cluster_serves_a_client_through_a_renewal_a_drain_a_lost_volu
         "sasl.username": "shop",
         "sasl.password": PASSWORDS["shop"],
     }
-    with outside_client(kubernetes, client):
-        renew_certificate(kubernetes, private)
-        drain(kubernetes)
-        replace_volume(kubernetes, CONTROLLER)
-        wait_for_members(pods[FIRST], 5, voters)
-        assert kubernetes.apply(render(values | {"brokers": {"count": 6}})) == [], "scaling restarted pods"
-        wait_until(lambda: is_in_an_isr(pods[FIRST], 5), "the new broker gets a replica", 2 * TIMEOUT, backoff=2)
-    for pod in pods.values():
-        check_no_password_is_visible(pod)
+    with release.outside_client(client):
+        renew_certificate(release, private)
+        release.kubectl("delete", "pod", FIRST, CONTROLLER)
+        release.wait_until_ready()
+        release.lose_volumes(CONTROLLER)
+        release.wait_until_ready()
+        release.wait_for_members(5, voters)
+        assert release.upgrade({"brokers": {"count": 6}}) == [], "scaling restarted pods"
+        release.wait_for_replica(5)
+    for pod in release.pods():
+        check_no_password_is_visible(release, pod)
 
 
-def test_nodes_change_their_user_under_load_and_replace_a_volume_without_the_first_user(kubernetes):
+def test_nodes_change_their_user_under_load_and_replace_a_volume_without_the_first_user(release):
     sasl = SASL | {"mechanism": "SCRAM-SHA-256"}
-    values = {"config": CONFIG, "sasl": sasl, "external": {"enabled": True}}
+    values = {"sasl": sasl, "external": {"enabled": True}}
     password = PASSWORDS["shop"]  # librdkafka would trim the other one
     client = NODE_PORT | {
         "security.protocol": "SASL_PLAINTEXT",
@@ -138,20 +124,19 @@ def test_nodes_change_their_user_under_load_and_replace_a_volume_without_the_fir
         "sasl.username": "admin",
         "sasl.password": password,
     }
-    pods = kubernetes.pods
-    kubernetes.set_secret("users", {"admin": password})
-    kubernetes.apply(render(values))
-    wait_for_members(pods[FIRST], 3, [0, 1, 2], has_racks=False)
-    admin(pods[FIRST], "topic create orders -p 6")
-    with outside_client(kubernetes, client):
-        kubernetes.set_secret("users", {"admin": password, "next": PASSWORDS["admin"]})
-        admin(pods[FIRST], "user set next -m SCRAM-SHA-256 --password-file /etc/millrace/users/next")
-        values |= {"acls": {"superUsers": ["User:admin", "User:next"]}}
-        assert len(kubernetes.apply(render(values))) == 3
-        assert len(kubernetes.apply(render(values | {"sasl": sasl | {"nodeUser": "next"}}))) == 3
-    admin(pods[FIRST], "user delete admin")
-    replace_volume(kubernetes, FIRST)
-    wait_for_members(pods[FIRST], 3, [0, 1, 2], has_racks=False)
+    release.set_secret("users", {"admin": password})
+    release.install(values)
+    release.wait_for_members(3)
+    release.admin("topic create orders -p 6")
+    with release.outside_client(client):
+        release.set_secret("users", {"admin": password, "next": PASSWORDS["admin"]})
+        release.admin("user set next -m SCRAM-SHA-256 --password-file /etc/millrace/users/next")
+        assert len(release.upgrade({"acls": {"superUsers": ["User:admin", "User:next"]}})) == 3
+        assert len(release.upgrade({"sasl": sasl | {"nodeUser": "next"}})) == 3
+    release.admin("user delete admin")
+    release.lose_volumes(FIRST)
+    release.wait_until_ready()
+    release.wait_for_members(3)
 
 
 def check_certificate_is_required(authority, address):
@@ -164,9 +149,9 @@ def check_certificate_is_required(authority, address):
         assert anonymous.recv(1) == b""
 
 
-def test_every_port_requires_a_certificate_and_an_empty_controller_creates_no_second_cluster(kubernetes, directory):
+def test_every_port_requires_a_certificate_and_an_empty_controller_creates_no_second_cluster(release, directory):
     values = {
-        "config": CONFIG | {"millrace.io": "io_uring"},
+        "config": {"millrace.io": "io_uring"},
         "brokers": {"count": 1},
         "controllers": {"count": 1, "dedicated": True},
         "clusterDomain": "cluster.local",
@@ -175,14 +160,14 @@ def test_every_port_requires_a_certificate_and_an_empty_controller_creates_no_se
         "tls": TLS | {"clientAuth": "required", "subject": "CN=millrace"},
         "external": LOAD_BALANCER | {"host": "lb-{id}.example.test"},
     }
+    release.enforce_pod_security("privileged")
     authority = Authority(directory / "private")
     hosts = [f"*.{NAME}.{DOMAIN}.cluster.local", f"*.{NAME}-controller.{DOMAIN}.cluster.local", "*.example.test"]
-    kubernetes.set_secret("certificate", certificate(authority, "nodes", hosts))
-    kubernetes.apply(render(values))
-    broker = kubernetes.pods[FIRST]
-    wait_for_members(broker, 1, [9000], has_racks=False)
-    admin(broker, "topic create orders")
-    allow_orders(broker, "User:CN=shop")
+    release.set_secret("certificate", certificate(authority, "nodes", hosts))
+    release.install(values)
+    release.wait_for_members(1, [9000])
+    release.admin("topic create orders")
+    allow_orders(release, "User:CN=shop")
     key = str(authority.sign("shop", "/CN=shop", usage="client"))
     client = {
         "bootstrap.servers": "lb-0.example.test:9094",
@@ -191,10 +176,9 @@ def test_every_port_requires_a_certificate_and_an_empty_controller_creates_no_se
         "ssl.certificate.location": key,
         "ssl.ca.location": str(authority.certificate),
     }
-    with outside_client(kubernetes, client):
-        check_certificate_is_required(authority, (kubernetes.pods[CONTROLLER].address, 9093))
+    with release.outside_client(client):
+        check_certificate_is_required(authority, (release.address(CONTROLLER), 9093))
         for port in (9092, 9094, 9095):
-            check_certificate_is_required(authority, (broker.address, port))
-    lose_volume(kubernetes, CONTROLLER)
-    kubernetes.create(CONTROLLER)
-    wait_for_log(kubernetes.pods[CONTROLLER], "not creating a cluster")
+            check_certificate_is_required(authority, (release.address(FIRST), port))
+    release.lose_volumes(CONTROLLER)
+    release.wait_for_log(CONTROLLER, "not creating a cluster")

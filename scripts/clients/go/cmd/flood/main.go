@@ -1,0 +1,107 @@
+// Flood repeats one encoded Produce request on many connections to the local broker, beside consumers that do not read.
+// It does no other work, so it outruns a broker even in an emulator.
+package main
+
+import (
+	"flag"
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// These two are the defaults of Kafka's producer.
+	inFlight        = 5
+	sendBufferBytes = 128 << 10
+	// The response has version 3, for one partition of a topic whose name has one letter.
+	responseBytes = 45
+	errorCodeAt   = 23
+)
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		log.Fatal(err)
+	}
+	return value
+}
+
+func connect() *net.TCPConn {
+	return must(net.Dial("tcp", "127.0.0.1:9092")).(*net.TCPConn)
+}
+
+// produce returns when its connection is lost.
+func produce(request []byte, acknowledged func()) {
+	connection := connect()
+	defer connection.Close()
+	if connection.SetWriteBuffer(sendBufferBytes) != nil {
+		return
+	}
+	permits := make(chan struct{}, inFlight)
+	defer close(permits)
+	for range inFlight {
+		permits <- struct{}{}
+	}
+	go func() {
+		for range permits {
+			if _, err := connection.Write(request); err != nil {
+				return
+			}
+		}
+	}()
+	response := make([]byte, responseBytes)
+	for {
+		if _, err := io.ReadFull(connection, response); err != nil {
+			return
+		}
+		if response[errorCodeAt]|response[errorCodeAt+1] == 0 {
+			acknowledged()
+		}
+		permits <- struct{}{}
+	}
+}
+
+func main() {
+	producers := flag.Int("producers", 1, "number of connections that produce")
+	consumers := flag.Int("consumers", 0, "number of connections that fetch once, and do not read")
+	responses := flag.Int("responses", 1, "end when every producer has had this many acknowledgements")
+	produceFile := flag.String("produce", "", "file with the frame of a Produce request")
+	fetchFile := flag.String("fetch", "", "file with the frame of a Fetch request")
+	flag.Parse()
+	request, fetch := must(os.ReadFile(*produceFile)), must(os.ReadFile(*fetchFile))
+
+	var behind sync.WaitGroup
+	var total, lost atomic.Int64
+	behind.Add(*producers)
+	for range *producers {
+		count := 0
+		acknowledged := func() {
+			total.Add(1)
+			if count++; count == *responses {
+				behind.Done()
+			}
+		}
+		go func() {
+			for {
+				produce(request, acknowledged)
+				lost.Add(1)
+				time.Sleep(time.Second)
+			}
+		}()
+	}
+	// A consumer stalls only if there are more records than its socket takes.
+	for total.Load() < int64(*producers/10) {
+		time.Sleep(time.Second)
+	}
+	for range *consumers {
+		connection := connect()
+		defer connection.Close()
+		must(connection.Write(fetch))
+	}
+	behind.Wait()
+	fmt.Printf("every producer has advanced; %d connections were lost, and %d requests acknowledged\n", lost.Load(), total.Load())
+}
