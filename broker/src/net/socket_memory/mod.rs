@@ -1,8 +1,7 @@
 //! Bounds the kernel's socket buffers, which cgroup v2 charges to the broker. Shell; `rules` has the sizes.
 //!
-//! Backpressure moves requests into the receive queues. A shard measures its sockets only while requests wait for memory,
-//! the kernel reports much socket memory, or it has limited a buffer. The connections of followers and controllers are
-//! exempt.
+//! Backpressure moves requests into the receive queues. A shard measures its sockets from when requests wait for memory or
+//! the kernel reports much socket memory, until its queues have drained. Followers and controllers are exempt.
 
 mod options;
 mod rules;
@@ -23,14 +22,14 @@ use socket2::SockRef;
 
 use self::options::Queues;
 pub(super) use self::rules::UNSENT_BYTES_MAX;
-use self::rules::{BacklogHistory, SocketBudget, is_backlog};
+use self::rules::{BacklogHistory, SocketBudget, is_large};
 use super::close_log;
 use super::connection::Connection;
 use super::request_class::RequestClass;
 use crate::shard::Shard;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(25);
-/// Measuring a socket takes about a microsecond, so this keeps the checks near 2 % of the shard's time.
+/// Measuring a socket takes a few microseconds at most, so this keeps the checks to a few percent of the shard's time.
 const CHECK_INTERVAL_PER_CONNECTION: Duration = Duration::from_micros(50);
 /// Before an out-of-memory kill, each check frees the memory of the shard's sockets divided by this.
 const CLOSED_DIVISOR: usize = 16;
@@ -119,9 +118,9 @@ pub(crate) async fn run(shard: Rc<Shard>) {
             sockets.check_needed.until(|| sockets.may_be_short()),
         )
         .await;
-        let mut has_limited = true;
-        while has_limited {
-            has_limited = check(&shard).await;
+        let mut goes_on = true;
+        while goes_on {
+            goes_on = check(&shard).await;
             let connections =
                 u32::try_from(shard.clients.connections.borrow().len()).unwrap_or(u32::MAX);
             tasks::sleep(CHECK_INTERVAL.max(CHECK_INTERVAL_PER_CONNECTION * connections)).await;
@@ -130,13 +129,13 @@ pub(crate) async fn run(shard: Rc<Shard>) {
     }
 }
 
-/// Returns whether a connection has a limited receive buffer.
+/// Returns whether a connection has a large queue or a limited buffer.
 async fn check(shard: &Shard) -> bool {
     let budget = shard.clients.sockets.budget;
     let mut measured = measure(shard).await;
     let received = || measured.iter().map(|(_, queues)| queues.received);
     let of_broker = memory::report_received(shard.index, received().sum());
-    let share = budget.receive_bytes(received().filter(|bytes| is_backlog(*bytes)).count());
+    let share = budget.receive_bytes(received().filter(|bytes| is_large(*bytes)).count());
     let is_short =
         of_broker > budget.bytes && shard.settings.sockets.receive_buffer_bytes.is_none();
     if is_short && LIMIT_LINES.try_acquire_line(clock::monotonic().as_secs()) {
@@ -145,15 +144,24 @@ async fn check(shard: &Shard) -> bool {
             "clients send faster than they are served, so their receive buffers are limited; see millrace.memory.bytes"
         );
     }
+    let unlimited = measured
+        .iter()
+        .filter(|(connection, _)| !connection.buffers.is_limited.get());
+    let is_urgent = budget.is_urgent(unlimited.map(|(_, queues)| queues.received).sum());
     for (connection, queues) in &measured {
-        log_failure(resize(connection, *queues, is_short.then_some(share)));
+        log_failure(resize(
+            connection,
+            *queues,
+            is_short.then_some(share),
+            is_urgent,
+        ));
     }
     if memory::is_cgroup_exhausted() && memory::system_socket_bytes() > budget.bytes as u64 {
         close_largest(&mut measured);
     }
-    measured
-        .iter()
-        .any(|(connection, _)| connection.buffers.is_limited.get())
+    measured.iter().any(|(connection, queues)| {
+        is_large(queues.received) || connection.buffers.is_limited.get()
+    })
 }
 
 async fn measure(shard: &Shard) -> Vec<(Rc<Connection>, Queues)> {
@@ -172,19 +180,25 @@ async fn measure(shard: &Shard) -> Vec<(Rc<Connection>, Queues)> {
 }
 
 /// `limit` is set while the sockets exceed their budget.
-fn resize(connection: &Connection, queues: Queues, limit: Option<usize>) -> io::Result<()> {
+fn resize(
+    connection: &Connection,
+    queues: Queues,
+    limit: Option<usize>,
+    is_urgent: bool,
+) -> io::Result<()> {
     let buffers = &connection.buffers;
     let Some(stream) = connection.socket.stream() else {
         return Ok(());
     };
-    buffers
-        .backlog
-        .update(|backlog| backlog.after(queues.received));
+    let position = is_large(queues.received)
+        .then(|| options::position(stream))
+        .transpose()?;
+    buffers.backlog.update(|backlog| backlog.after(position));
     let backlog = buffers.backlog.get();
     if backlog.has_ended() && buffers.is_limited.take() {
         return options::restore_receive_buffer(stream, buffers.former_bytes.get());
     }
-    if let Some(limit) = limit.filter(|_| backlog.is_lasting())
+    if let Some(limit) = limit.filter(|_| backlog.needs_limit(is_urgent))
         && (!buffers.is_limited.replace(true) || queues.receive_buffer > limit)
     {
         buffers
@@ -205,7 +219,7 @@ fn close_largest(measured: &mut [(Rc<Connection>, Queues)]) {
         .sum::<usize>()
         / CLOSED_DIVISOR;
     for (connection, queues) in measured {
-        if surplus == 0 || !is_backlog(bytes_of(queues)) {
+        if surplus == 0 || !is_large(bytes_of(queues)) {
             break;
         }
         surplus = surplus.saturating_sub(bytes_of(queues));

@@ -8,6 +8,8 @@ use std::os::fd::AsRawFd as _;
 use libc::{c_int, socklen_t};
 use socket2::SockRef;
 
+use super::rules::Position;
+
 /// The kernel doubles an explicit size, to allow for its own overhead.
 const KERNEL_FACTOR: usize = 2;
 const SO_MEMINFO: c_int = 55;
@@ -27,12 +29,20 @@ pub(super) struct Queues {
 
 pub(super) fn queues(stream: &TcpStream) -> io::Result<Queues> {
     let [received, receive_buffer, _, _, _, sending] =
-        get(stream, SO_MEMINFO)?.map(|bytes| bytes.unsigned_abs() as usize);
+        get(stream, libc::SOL_SOCKET, SO_MEMINFO)?.map(|bytes: u32| bytes as usize);
     Ok(Queues {
         received,
         receive_buffer,
         sending,
     })
+}
+
+pub(super) fn position(stream: &TcpStream) -> io::Result<Position> {
+    /// `tcpi_bytes_received` is the last of these. The C library's `tcp_info` ends before it.
+    const TCP_INFO_WORDS: usize = 17;
+    let unread = rustix::io::ioctl_fionread(stream)?;
+    let [.., arrived] = get::<u64, TCP_INFO_WORDS>(stream, libc::IPPROTO_TCP, libc::TCP_INFO)?;
+    Ok(Position { arrived, unread })
 }
 
 /// The buffer then stops growing. `net.core.rmem_max` may lower the size.
@@ -42,7 +52,7 @@ pub(super) fn set_receive_buffer(stream: &TcpStream, bytes: usize) -> io::Result
 
 /// Lets the kernel size the buffer again. An older kernel gets the largest explicit size instead.
 pub(super) fn restore_receive_buffer(stream: &TcpStream, former_bytes: usize) -> io::Result<()> {
-    let Ok([locks]) = get(stream, SO_BUF_LOCK) else {
+    let Ok([locks]) = get::<c_int, 1>(stream, libc::SOL_SOCKET, SO_BUF_LOCK) else {
         return set_receive_buffer(stream, c_int::MAX as usize);
     };
     set(stream, SO_BUF_LOCK, locks & !RECEIVE_LOCK)?;
@@ -69,14 +79,19 @@ pub(super) fn reset(stream: &TcpStream) -> io::Result<()> {
         .ok_or_else(io::Error::last_os_error)
 }
 
-fn get<const COUNT: usize>(stream: &TcpStream, option: c_int) -> io::Result<[c_int; COUNT]> {
-    let mut values = [0; COUNT];
+/// Reads the beginning of an option as integers.
+fn get<T: Copy + From<u8>, const COUNT: usize>(
+    stream: &TcpStream,
+    level: c_int,
+    option: c_int,
+) -> io::Result<[T; COUNT]> {
+    let mut values = [T::from(0); COUNT];
     let mut length = socklen_t::try_from(size_of_val(&values)).map_err(io::Error::other)?;
-    // SAFETY: `values` is writable for `length` bytes.
+    // SAFETY: `values` is writable for `length` bytes, and any bits are valid for an integer.
     let result = unsafe {
         libc::getsockopt(
             stream.as_raw_fd(),
-            libc::SOL_SOCKET,
+            level,
             option,
             values.as_mut_ptr().cast(),
             &raw mut length,

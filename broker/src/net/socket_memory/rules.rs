@@ -12,9 +12,10 @@ const RECEIVE_BYTES_MIN: usize = 128 << 10;
 /// The receive queues may take `millrace.memory.bytes` divided by this, and unsent bytes half as much. Together that is
 /// about half of what the default limit leaves to the kernel.
 const RECEIVE_DIVISOR: u64 = 8;
-/// A backlog that one check alone has found may be a request that has just arrived.
-const CHECKS_TO_LIMIT: u8 = 2;
-const CHECKS_TO_RESTORE: u8 = 20;
+/// A backlog, or its end, counts after this many checks. A slow write of the disk gives a fast client a shorter one.
+const LASTING_CHECKS: u8 = 20;
+/// Any backlog counts while the unlimited buffers of a shard hold its budget divided by this.
+const URGENT_DIVISOR: usize = 2;
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct SocketBudget {
@@ -40,13 +41,25 @@ impl SocketBudget {
         self.share(backlogs).max(RECEIVE_BYTES_MIN)
     }
 
+    pub(super) fn is_urgent(self, unlimited_bytes: usize) -> bool {
+        unlimited_bytes > self.share(URGENT_DIVISOR)
+    }
+
     fn share(self, connections: usize) -> usize {
         self.bytes / self.shards / connections.max(1)
     }
 }
 
-pub(super) fn is_backlog(received_bytes: usize) -> bool {
-    received_bytes >= RECEIVE_BYTES_MIN / 4
+/// Smaller queues are left alone.
+pub(super) fn is_large(queue_bytes: usize) -> bool {
+    queue_bytes >= RECEIVE_BYTES_MIN / 4
+}
+
+/// A large receive queue, in bytes of the stream.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Position {
+    pub(super) arrived: u64,
+    pub(super) unread: u64,
 }
 
 /// What the latest checks have found in the receive queue of one connection.
@@ -54,11 +67,13 @@ pub(super) fn is_backlog(received_bytes: usize) -> bool {
 pub(super) struct BacklogHistory {
     has_backlog: bool,
     equal_checks: u8,
+    arrived: u64,
 }
 
 impl BacklogHistory {
-    pub(super) fn after(self, received_bytes: usize) -> Self {
-        let has_backlog = is_backlog(received_bytes);
+    /// A backlog is what the check before has found, and is still unread. A fast client's queue is seldom empty either.
+    pub(super) fn after(self, queue: Option<Position>) -> Self {
+        let has_backlog = queue.is_some_and(|queue| queue.arrived < self.arrived + queue.unread);
         let before = if has_backlog == self.has_backlog {
             self.equal_checks
         } else {
@@ -67,15 +82,16 @@ impl BacklogHistory {
         Self {
             has_backlog,
             equal_checks: before.saturating_add(1),
+            arrived: queue.map_or(0, |queue| queue.arrived),
         }
     }
 
-    pub(super) fn is_lasting(self) -> bool {
-        self.has_backlog && self.equal_checks >= CHECKS_TO_LIMIT
+    pub(super) fn needs_limit(self, is_urgent: bool) -> bool {
+        self.has_backlog && (is_urgent || self.equal_checks >= LASTING_CHECKS)
     }
 
     pub(super) fn has_ended(self) -> bool {
-        !self.has_backlog && self.equal_checks >= CHECKS_TO_RESTORE
+        !self.has_backlog && self.equal_checks >= LASTING_CHECKS
     }
 }
 
@@ -97,13 +113,17 @@ mod tests {
     }
 
     #[test]
-    fn a_backlog_must_last_and_so_must_its_end() {
-        let once = BacklogHistory::default().after(1 << 20);
-        assert!(!once.is_lasting() && !once.after(0).after(1 << 20).is_lasting());
-        assert!(once.after(1 << 20).is_lasting());
-        let drained = |checks| (0..checks).fold(once, |history, _| history.after(0));
-        assert!(
-            !drained(CHECKS_TO_RESTORE - 1).has_ended() && drained(CHECKS_TO_RESTORE).has_ended()
-        );
+    fn only_a_queue_that_is_not_read_is_a_backlog() {
+        let after = |checks: u8, bytes_per_check: u64| {
+            (0..u64::from(checks)).fold(BacklogHistory::default(), |history, check| {
+                history.after(Some(Position {
+                    arrived: 1000 + check * bytes_per_check,
+                    unread: 1000,
+                }))
+            })
+        };
+        assert!(!after(1, 0).needs_limit(true) && after(2, 999).needs_limit(true));
+        assert!(!after(2, 0).needs_limit(false) && after(LASTING_CHECKS + 1, 0).needs_limit(false));
+        assert!(!after(2, 1000).has_ended() && after(LASTING_CHECKS, 1000).has_ended());
     }
 }
