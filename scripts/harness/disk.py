@@ -43,7 +43,7 @@ def mounted(directory: Path, size: int, file_system: str = "ext4") -> Iterator[s
             pytest.skip(f"cannot mount a loop device: {error}")
         # An io_uring closes its files some time after its process has exited.
         cleanup.callback(_run, "umount", "--lazy", directory)
-        device = directory.stat().st_dev
+        device = os.stat(loop).st_rdev
         yield f"{os.major(device)}:{os.minor(device)}"
 
 

@@ -25,7 +25,6 @@ use crate::coordinator_runtime::running::Detached;
 use crate::coordinator_runtime::running::Running;
 use crate::net::connection::Connection;
 use crate::shard::Shard;
-use crate::shard::budget::Permit;
 
 /// What a commit holds until its response is ready, in addition to its offsets: its tasks, its header and its reply.
 const IN_FLIGHT_BYTES: usize = 3 << 10;
@@ -44,20 +43,23 @@ pub(crate) async fn handle(mut call: Call) -> Result<HandlerResult, CloseReason>
         .offset_commits
         .try_acquire(held_bytes)
     else {
-        return Ok(HandlerResult::Ready(
-            Box::pin(respond(call, request, None)).await,
-        ));
+        return Ok(HandlerResult::Ready(Box::pin(respond(call, request)).await));
     };
     call.release_body();
-    let mut outcome = Box::pin(respond(call, request, Some(memory)));
+    let mut outcome = Box::pin(respond(call, request));
     // The first poll sends the commit to its coordinator.
-    Ok(match future::poll_once(&mut outcome).await {
-        Some(outcome) => HandlerResult::Ready(outcome),
-        None => HandlerResult::Appended(outcome),
-    })
+    if let Some(outcome) = future::poll_once(&mut outcome).await {
+        return Ok(HandlerResult::Ready(outcome));
+    }
+    // The connection polls a response only when the earlier ones are complete, and this one may hold a position in a queue.
+    let outcome = Detached::run(outcome);
+    Ok(HandlerResult::Appended(Box::pin(async move {
+        let _memory = memory;
+        outcome.await
+    })))
 }
 
-async fn respond(call: Call, request: OffsetCommitRequest, _memory: Option<Permit>) -> Outcome {
+async fn respond(call: Call, request: OffsetCommitRequest) -> Outcome {
     let committer = Committer {
         group_id: request.group_id,
         member_id: request.member_id,
@@ -131,10 +133,6 @@ async fn commit(
             commit_in_parts((&groups, &shard), offsets, &commit, Some(ticket)).await
         }
     };
-    if location.owner == shard.index {
-        // The connection polls a response only when the earlier ones are complete.
-        return Detached::run(commit(Rc::clone(shard))).await;
-    }
     shard.call(location.owner, commit).await
 }
 

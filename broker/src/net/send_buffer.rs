@@ -8,7 +8,7 @@ use std::net::TcpStream;
 use socket2::SockRef;
 
 /// The kernel doubles an explicit size, to allow for its own overhead.
-const KERNEL_FACTOR: usize = 2;
+pub(super) const KERNEL_FACTOR: usize = 2;
 /// The size of the largest fetch that a follower sends by default.
 const BYTES_MAX: usize = 32 << 20;
 

@@ -27,6 +27,7 @@ use crate::shard::stalls::{Activity, StallDetail};
 const UNREACHABLE_BACKOFF_MAX: Duration = Duration::from_millis(200);
 /// How often the leader checks for lagging followers, unless half of `replica.lag.time.max.ms` is shorter.
 const LAG_CHECK_INTERVAL_MAX: Duration = Duration::from_secs(5);
+const LAG_CHECK_INTERVAL_MIN: Duration = Duration::from_millis(1);
 
 /// The partitions with an ISR change to send to the controller.
 #[derive(Debug, Default)]
@@ -220,7 +221,8 @@ fn is_resolved_by_metadata(error: ErrorCode) -> bool {
 
 /// Periodically proposes to remove lagging followers from the ISR, until the shard stops.
 pub(crate) async fn run(shard: Rc<Shard>) {
-    let interval = (shard.settings.replication.lag_max / 2).min(LAG_CHECK_INTERVAL_MAX);
+    let interval = (shard.settings.replication.lag_max / 2)
+        .clamp(LAG_CHECK_INTERVAL_MIN, LAG_CHECK_INTERVAL_MAX);
     while !shard.stop.is_requested() {
         runtime::tasks::sleep(interval).await;
         let mut lagging: BTreeMap<i32, PartitionSet> = BTreeMap::new();

@@ -111,7 +111,7 @@ rack:
 drain:
   # How long a terminating pod waits until it is safe to stop. Then it stops anyway.
   waitSeconds: 300
-  # The same while the quorum would lose its majority and no other pod is terminating, as in a rolling update.
+  # The same while the quorum would lose its majority and no other controller is terminating, as in a rolling update.
   quorumWaitSeconds: 86400
 
 # Before `helm upgrade` changes anything, a Job starts a node with the new image and settings, apart from the cluster.

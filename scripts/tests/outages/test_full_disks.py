@@ -1,9 +1,11 @@
 """No writer takes a disk's reserve, and an operator frees a full disk without a restart."""
 
+import contextlib
+
 import pytest
 
 import error_lines
-from harness import BROKER, KIB, MIB, error_codes, record_batch, wait_until
+from harness import BROKER, KIB, MIB, error_codes, messages, record_batch, wait_until
 from harness.commands import millrace
 from tests.outages.small_disks import RESERVE, SETTINGS, Writer, free_bytes, leave_free, problems, small_disk, start
 from tests.replication.clusters import MIN_ISR_2, delete_records_request
@@ -82,6 +84,26 @@ def test_a_killed_broker_starts_on_a_disk_without_a_free_byte(cluster, file_syst
     node.start()
     for writer in writers:
         writer.verify()
+
+
+@LONG
+def test_a_full_disk_that_cannot_overwrite_in_place_loses_nothing_and_recovers(cluster):
+    [node] = start(cluster, 1, "btrfs", shards=1)
+    writer = Writer(cluster, "t", KIB)
+    cluster.admin.create_topic("t", 30)
+    cluster.admin.coordinator("g")
+    writer.wait_for_write()
+    leave_free(node, 0)
+    writer.write_until_full(node)
+    commit = messages.commit_offsets("g", "t", {0: 1})
+    with node.connect(timeout=10) as connection, contextlib.suppress(TimeoutError):
+        for _ in range(300):  # these may use the reserve, but need not succeed
+            connection.call("OffsetCommit", 7, commit)
+    node.data.with_name("filler").unlink()
+    writer.wait_for_write()
+    wait_until(lambda: not error_codes(cluster.admin.call("OffsetCommit", 7, commit)), "offsets are committed")
+    node.restart(clean=False)
+    writer.verify()
 
 
 def test_the_safety_check_does_not_rely_on_an_idle_follower_with_a_full_disk(cluster):

@@ -4,7 +4,7 @@ import pytest
 
 from harness import BROKER, CONTROLLER, error_codes, messages, wait_until
 
-UNKNOWN_TOPIC, LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE = 3, 14, 15
+UNKNOWN_TOPIC, LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR = 3, 14, 15, 16
 HOUR_MS = 3_600_000
 OFFSETS = "__consumer_offsets"
 
@@ -67,3 +67,20 @@ def test_offset_commits_share_disk_writes_and_keep_their_order(cluster, shards):
             assert not error_codes([connection.receive() for _ in commits])
             assert connection.receive()["topics"][0]["partitions"][0]["committed_offset"] == 200
             assert node.metric("millrace_shard_commits_total") - before < len(commits) / 2
+
+
+def test_large_commits_for_another_coordinator_do_not_block_the_one_before_them(cluster):
+    node, _ = cluster.add(), cluster.add(BROKER)
+    cluster.start(shards=1)
+    cluster.admin.create_topic("t")
+    commits = {}
+    for group in "abc":
+        commit = commits[cluster.admin.coordinator(group) == node] = messages.commit_offsets(group, "t", {0: 0})
+        commit["topics"][0]["partitions"] *= 120
+    own, foreign = commits[True], commits[False]
+    with node.connect() as connection:
+        wait_until(lambda: not error_codes(connection.call("OffsetCommit", 7, own)), "the coordinator is loaded")
+        with node.paused():
+            for commit in (own, foreign, foreign, foreign):
+                connection.send("OffsetCommit", 7, commit)
+        assert [error_codes(connection.receive()) for _ in range(4)] == [set(), *3 * [{NOT_COORDINATOR}]]

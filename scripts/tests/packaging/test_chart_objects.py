@@ -110,6 +110,10 @@ def test_the_chart_passes_helm_lint():
     run(HELM, "lint", "--strict", CHART)
 
 
+def test_an_upgrade_is_checked_also_without_resources_and_affinity():
+    assert of_kind(render({"brokers": {"resources": None, "affinity": None}}, "--is-upgrade"), "Job")
+
+
 def test_the_manifest_is_current():
     rendered = run(CHART.parent / "render-manifest", environment={"PATH": f"{HELM.parent}:{os.environ['PATH']}"})
     assert rendered.stdout == MANIFEST.read_text(), "run deploy/helm/render-manifest >deploy/kubernetes.yaml"

@@ -83,7 +83,14 @@ pub(crate) fn open(settings: &Settings) -> Result<(Box<dyn ObjectStore>, Option<
 fn variables() -> Variables {
     env::vars_os()
         .filter_map(|(name, value)| {
-            Some((name.into_string().ok()?, value.to_str()?.trim().to_owned()))
+            Some((
+                name.into_string().ok()?,
+                value
+                    .to_str()?
+                    .trim_start_matches('\u{feff}')
+                    .trim()
+                    .to_owned(),
+            ))
         })
         .filter(|(_, value)| !value.is_empty())
         .collect()

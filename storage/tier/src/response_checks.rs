@@ -100,6 +100,7 @@ mod tests {
         let long_id = "a".repeat(70_000);
         for (path, template, valid, invalid) in [
             ("/latest/api/token", "@", "AQ==", "AQ==\n"),
+            ("/", r#"{"access_token": "@"}"#, "e", "é"),
             ("/iam/security-credentials/", "@", "broker+1", "<html>"),
             ("/", r#"{"Token": "@"}"#, "a/b", r"a\nb"),
             ("/", r#"{"expires_in": @}"#, "3600", "18446744073709551615"),

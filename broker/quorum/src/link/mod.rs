@@ -84,7 +84,9 @@ pub enum JoinError {
     UnmetRequirement(#[from] UnmetRequirement),
     #[error("the controller rejected this broker's registration with {}: {}", .code.name(), rejection_remedy(*.code))]
     Rejected { code: ErrorCode },
-    #[error("this broker has not joined its cluster within {seconds} s: {reason}")]
+    #[error(
+        "initial.broker.registration.timeout.ms has expired, and this broker has not joined its cluster within {seconds} s: {reason}"
+    )]
     Timeout { seconds: u64, reason: String },
     #[error(
         "{} belongs to cluster {local}, and the controllers are of cluster {remote}: set the addresses of its own \

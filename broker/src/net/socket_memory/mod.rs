@@ -44,23 +44,14 @@ pub(crate) struct SocketMemory {
 }
 
 /// The state of a connection.
+#[derive(Default)]
 pub(super) struct SocketBuffers {
-    unsent_bytes: Cell<u32>,
+    /// `None` until this shard has set it.
+    unsent_bytes: Cell<Option<u32>>,
     backlog: Cell<BacklogHistory>,
     is_limited: Cell<bool>,
     /// The largest receive buffer that it has had before a limit.
     former_bytes: Cell<usize>,
-}
-
-impl Default for SocketBuffers {
-    fn default() -> Self {
-        Self {
-            unsent_bytes: Cell::new(UNSENT_BYTES_MAX),
-            backlog: Cell::default(),
-            is_limited: Cell::new(false),
-            former_bytes: Cell::new(0),
-        }
-    }
 }
 
 impl SocketMemory {
@@ -94,15 +85,14 @@ pub(super) fn connections_changed(shard: &Shard) {
 
 /// Applies the shard's current limit before a response is sent, since queued bytes cannot be taken back.
 pub(super) fn limit_unsent(connection: &Connection) {
-    let bytes = connection.shard.clients.sockets.unsent_bytes.get();
-    if connection.buffers.unsent_bytes.replace(bytes) != bytes
+    let bytes = if is_exempt(connection) {
+        UNSENT_BYTES_MAX
+    } else {
+        connection.shard.clients.sockets.unsent_bytes.get()
+    };
+    if connection.buffers.unsent_bytes.replace(Some(bytes)) != Some(bytes)
         && let Some(stream) = connection.socket.stream()
     {
-        let bytes = if is_exempt(connection) {
-            UNSENT_BYTES_MAX
-        } else {
-            bytes
-        };
         log_failure(SockRef::from(stream).set_tcp_notsent_lowat(bytes));
     }
 }

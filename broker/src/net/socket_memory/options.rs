@@ -9,9 +9,8 @@ use libc::{c_int, socklen_t};
 use socket2::SockRef;
 
 use super::rules::Position;
+use crate::net::send_buffer::KERNEL_FACTOR;
 
-/// The kernel doubles an explicit size, to allow for its own overhead.
-const KERNEL_FACTOR: usize = 2;
 const SO_MEMINFO: c_int = 55;
 /// From Linux 5.14 on, this says which buffers have an explicit size.
 const SO_BUF_LOCK: c_int = 72;

@@ -175,7 +175,7 @@ imagePullSecrets:
 host=$(sed -n 's/^--address=\(.*\):9644$/\1/p' /mnt/shared/config/discover-options)
 [ ! -w /proc/1/fd/2 ] || exec &>/proc/1/fd/2
 millrace kubernetes pre-stop "${host%%.*}" --service "${host#*.}" --pods {{ $pods }} \
-    --wait {{ $wait }} --quorum-wait {{ include "millrace.quorumWaitSeconds" .root }} && exit
+    --controllers {{ eq .name (include "millrace.controllers" .root) | ternary $values.controllers.count 0 | int }} --wait {{ $wait }} --quorum-wait {{ include "millrace.quorumWaitSeconds" .root }} && exit
 # An older image lacks that command.
 exec 3<>/dev/tcp/127.0.0.1/9644 && printf 'GET /safe-to-stop?wait={{ $wait }} HTTP/1.0\r\n\r\n' >&3 && cat <&3
 {{- end -}}

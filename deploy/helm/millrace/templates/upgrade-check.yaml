@@ -3,7 +3,7 @@
 {{- $group := get $.Values $key }}
 {{- $check := printf "%s-check" $name }}
 {{- /* The limits determine the node's defaults. Its requests might not fit beside the running pods. */}}
-{{- $resources := dict "limits" (default dict $group.resources.limits) "requests" (dict "cpu" "10m" "memory" "64Mi") }}
+{{- $resources := dict "limits" (default dict $group.resources | dig "limits" dict) "requests" (dict "cpu" "10m" "memory" "64Mi") }}
 {{- $pod := dict "root" $ "key" $key "name" $name "configMap" $check "resources" $resources }}
 ---
 apiVersion: v1
@@ -42,7 +42,7 @@ spec:
       terminationGracePeriodSeconds: 1
       nodeSelector: {{ toJson $group.nodeSelector }}
       tolerations: {{ toJson $group.tolerations }}
-      affinity: {{ pick $group.affinity "nodeAffinity" | toJson }}
+      affinity: {{ pick (default dict $group.affinity) "nodeAffinity" | toJson }}
       initContainers:
         - name: configure
           {{- include "millrace.container" $pod | nindent 10 }}

@@ -8,6 +8,7 @@
     reason = "this command has no other work to do"
 )]
 
+use std::collections::BTreeMap;
 use std::io::{ErrorKind, Read as _, Write as _};
 use std::net::{TcpStream, ToSocketAddrs as _};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -49,6 +50,9 @@ pub(crate) struct Pod {
     /// Number of pods of that Service
     #[arg(long, value_name = "COUNT")]
     pods: u32,
+    /// How many of them, from the first on, are controllers
+    #[arg(long, value_name = "COUNT")]
+    controllers: u32,
     #[command(flatten)]
     timeouts: Timeouts,
 }
@@ -67,13 +71,14 @@ pub(super) fn wait(pod: &Pod) -> &'static str {
         CLAIMS_TURN.store(true, Ordering::SeqCst);
         let claims = pod.claims_of_others();
         let mut is_needed = false;
-        if !claims.contains(&true) {
+        if !claims.values().any(|claims_turn| *claims_turn) {
             thread::sleep(SIGNAL_DELAY);
             let obstacles = match check() {
                 Check::Final(reason) => return reason,
                 Check::Obstacles(text) => text,
             };
-            is_needed = claims.is_empty() && obstacles.contains(LOSES_MAJORITY);
+            let is_alone = claims.keys().all(|ordinal| *ordinal >= pod.controllers);
+            is_needed = is_alone && obstacles.contains(LOSES_MAJORITY);
             if obstacles != printed {
                 print_error(&format!("waiting to stop: {}", obstacles.trim_end()));
                 printed = obstacles;
@@ -123,13 +128,13 @@ fn check() -> Check {
 }
 
 impl Pod {
-    /// Has an entry for each other pod whose hook is running.
-    fn claims_of_others(&self) -> Vec<bool> {
-        let (stateful_set, _) = self.name.rsplit_once('-').unwrap_or_default();
-        let names = (0..self.pods).map(|ordinal| format!("{stateful_set}-{ordinal}"));
-        let others = names.filter(|name| *name != self.name);
+    /// Has an entry for the ordinal of each other pod whose hook is running.
+    fn claims_of_others(&self) -> BTreeMap<u32, bool> {
+        let (stateful_set, own) = self.name.rsplit_once('-').unwrap_or_default();
+        let host_of = |ordinal| format!("{stateful_set}-{ordinal}.{}", self.service);
+        let others = (0..self.pods).filter(|ordinal| ordinal.to_string() != own);
         others
-            .filter_map(|name| claim_of(&format!("{name}.{}", self.service)))
+            .filter_map(|ordinal| Some((ordinal, claim_of(&host_of(ordinal))?)))
             .collect()
     }
 

@@ -9,7 +9,7 @@ pub(super) struct Timeouts {
     /// Stop anyway after this time
     #[arg(long, value_name = "SECONDS")]
     wait: u64,
-    /// The same while the quorum needs this node and no other pod is terminating, as in a rolling update
+    /// The same while the quorum needs this node and no other controller is terminating, as in a rolling update
     #[arg(long, value_name = "SECONDS")]
     quorum_wait: u64,
 }
@@ -18,7 +18,7 @@ pub(super) struct Timeouts {
 #[derive(Debug, Default)]
 pub(super) struct Waiting {
     pub(super) waited: Duration,
-    /// How long it had waited when the quorum last needed it and it was the only terminating pod.
+    /// How long it had waited when the quorum last needed it and it was the only terminating controller.
     pub(super) needed_at: Option<Duration>,
 }
 
