@@ -23,14 +23,15 @@ const BATCHED_FROM_VERSION: i16 = 4;
 
 pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     let request: FindCoordinatorRequest = call.request()?;
+    let mut may_create = true;
     let mut response = FindCoordinatorResponse::default();
     if call.header.api_version >= BATCHED_FROM_VERSION {
         for key in &request.coordinator_keys {
-            let found = find(&call, request.key_type, key).await;
+            let found = find(&call, request.key_type, key, &mut may_create).await;
             response.coordinators.push(found);
         }
     } else {
-        let found = find(&call, request.key_type, &request.key).await;
+        let found = find(&call, request.key_type, &request.key, &mut may_create).await;
         response.error_code = found.error_code;
         response.error_message = found.error_message;
         response.node_id = found.node_id;
@@ -40,7 +41,8 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     Ok(call.respond(&response))
 }
 
-async fn find(call: &Call, key_type: i8, key: &str) -> Coordinator {
+/// Only the first valid key of a request tries to create the internal topic, and resets `may_create`.
+async fn find(call: &Call, key_type: i8, key: &str, may_create: &mut bool) -> Coordinator {
     let shard = &call.connection.shard;
     let settings = &shard.settings;
     let authorized = match key_type {
@@ -73,7 +75,10 @@ async fn find(call: &Call, key_type: i8, key: &str) -> Coordinator {
             return error_result(key, ErrorCode::InvalidRequest, text);
         }
     };
-    let partition = match internal_topic::ensure(shard, topic).await {
+    if std::mem::take(may_create) {
+        internal_topic::ensure(shard, topic).await;
+    }
+    let partition = match shard.image().topic(topic.name) {
         Some(topic) => key::partition_of(key, topic.partition_count())
             .and_then(|index| topic.partition(index).cloned()),
         None => None,

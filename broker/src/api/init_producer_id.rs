@@ -1,6 +1,6 @@
 //! `InitProducerId` (22), versions 0-5: ids for idempotent and transactional producers. Shell.
 //!
-//! The controller allocates blocks of ids. The broker holds one block and requests the next when it is used up. A
+//! The controller allocates blocks of ids. The broker holds one block and requests the next before it is used up. A
 //! transactional id keeps its producer id, which its coordinator manages.
 
 use std::rc::Rc;

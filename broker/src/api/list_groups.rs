@@ -21,11 +21,14 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
         states: request.states_filter,
         types: request.types_filter,
     };
-    let size = ResponseSize::for_list(&call, Groups::len).await;
+    let counted = filter.clone();
+    let size =
+        ResponseSize::for_list(&call, move |groups: &Groups| groups.list(&counted).len()).await;
+    let is_large = size.is_large();
     let mut response = ListGroupsResponse::default();
     for (owner, indexes) in coordinator_runtime::partitions_by_owner::<Groups>(shard) {
         let filter = filter.clone();
-        let list = move |shard: Rc<Shard>| list(shard, indexes, filter);
+        let list = move |shard: Rc<Shard>| list(shard, indexes, filter, is_large);
         match shard.call(owner, list).await {
             Ok(groups) => response.groups.extend(groups),
             Err(error) => response.error_code = error.into(),
@@ -46,6 +49,7 @@ async fn list(
     shard: Rc<Shard>,
     indexes: Vec<i32>,
     filter: ListFilter,
+    is_large: bool,
 ) -> Result<Vec<ListedGroup>, ErrorCode> {
     let mut listed = Vec::new();
     let mut pieces = shard.long_work.pieces();
@@ -53,7 +57,12 @@ async fn list(
         let of_partition = async {
             let groups = coordinator_runtime::active::<Groups>(&shard, index).await?;
             pieces.spend(groups.peek(Groups::len)).await;
-            groups.inspect(&shard, |groups| groups.list(&filter)).await
+            let list = |groups: &Groups| groups.list(&filter);
+            if is_large {
+                Ok(groups.peek(list))
+            } else {
+                groups.inspect(&shard, list).await
+            }
         };
         match of_partition.await {
             Ok(groups) => listed.extend(groups),

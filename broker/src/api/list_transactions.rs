@@ -40,8 +40,10 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
         longer_than_ms: request.duration_filter,
         transactional_id,
     };
-    let size = ResponseSize::for_list(&call, Transactions::id_count).await;
-    match list(&call.connection.shard, &filter).await {
+    let counted = filter.clone();
+    let count = move |state: &Transactions| state.list(&counted, clock::now_ms()).len();
+    let size = ResponseSize::for_list(&call, count).await;
+    match list(&call.connection.shard, &filter, size.is_large()).await {
         Ok(listed) => response.transaction_states = listed,
         // Clients retry only this error. If the partition were omitted, `find-hanging` would report its transactions.
         Err(ErrorCode::NotCoordinator) => {
@@ -57,11 +59,15 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
     Ok(call.respond(&response))
 }
 
-async fn list(shard: &Rc<Shard>, filter: &Filter) -> Result<Vec<TransactionState>, ErrorCode> {
+async fn list(
+    shard: &Rc<Shard>,
+    filter: &Filter,
+    is_large: bool,
+) -> Result<Vec<TransactionState>, ErrorCode> {
     let mut listed = Vec::new();
     for (owner, indexes) in partitions_by_owner::<Transactions>(shard) {
         let filter = filter.clone();
-        let list_on_owner = move |owner: Rc<Shard>| list_here(owner, indexes, filter);
+        let list_on_owner = move |owner: Rc<Shard>| list_here(owner, indexes, filter, is_large);
         listed.append(&mut shard.call(owner, list_on_owner).await?);
     }
     Ok(listed)
@@ -72,16 +78,19 @@ async fn list_here(
     owner: Rc<Shard>,
     indexes: Vec<i32>,
     filter: Filter,
+    is_large: bool,
 ) -> Result<Vec<TransactionState>, ErrorCode> {
     let mut listed = Vec::new();
     let mut pieces = owner.long_work.pieces();
     for index in indexes {
         let running = active::<Transactions>(&owner, index).await?;
         pieces.spend(running.peek(Transactions::id_count)).await;
-        let here = running.inspect(&owner, |transactions| {
-            transactions.list(&filter, clock::now_ms())
+        let list = |state: &Transactions| state.list(&filter, clock::now_ms());
+        listed.extend(if is_large {
+            running.peek(list)
+        } else {
+            running.inspect(&owner, list).await?
         });
-        listed.append(&mut here.await?);
     }
     Ok(listed)
 }

@@ -2,7 +2,6 @@
 //!
 //! A missing topic is usually created before the response is built, so that the client need not retry.
 
-use controller::mutation_quotas::CREATION_REJECTED_FROM_VERSION;
 use metadata::acls::Operation::Describe;
 use metadata::acls::{Operation, Resource};
 use metadata::describe_topics::{describe_topics, missing_topics};
@@ -159,7 +158,5 @@ async fn create_missing(call: &Call, request: &MetadataRequest) {
         replication_factor,
         ..Default::default()
     });
-    // Use an older version, so that the topics count against the controller mutation quota but are never rejected
-    // by it.
-    create_on_first_use(call, topics.collect(), CREATION_REJECTED_FROM_VERSION - 1).await;
+    create_on_first_use(call, topics.collect()).await;
 }

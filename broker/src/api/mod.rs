@@ -373,12 +373,15 @@ impl Call {
 /// must see those records, as on Kafka, which handles the requests of a connection one at a time. A `Fetch` reads
 /// only after all earlier requests have completed, because the connection's writer polls the responses in order.
 ///
-/// An offset commit may follow only another one, because it must not become durable before earlier produces.
+/// Produces and offset commits go to different logs, so each overlaps only its own kind.
 pub(crate) fn overlaps_writes(connection: &Connection, frame: &Frame) -> bool {
     let key = frame.bytes.first_chunk().copied().map(i16::from_be_bytes);
-    key == Some(ApiKey::Produce.code())
-        || key == Some(ApiKey::Fetch.code())
-        || (key == Some(ApiKey::OffsetCommit.code()) && connection.is_committing())
+    let write = if connection.is_committing() {
+        ApiKey::OffsetCommit
+    } else {
+        ApiKey::Produce
+    };
+    key == Some(write.code()) || key == Some(ApiKey::Fetch.code())
 }
 
 /// Handles one request. Returns as soon as the connection's next request may be processed: for `Produce` when the

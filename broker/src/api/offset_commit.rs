@@ -30,13 +30,15 @@ use crate::shard::Shard;
 const IN_FLIGHT_BYTES: usize = 3 << 10;
 /// What its offsets hold, as a multiple of their encoded size.
 const IN_FLIGHT_FACTOR: usize = 8;
+/// What a completed task holds in addition to its response.
+const TASK_BYTES: usize = 256;
 
 pub(crate) async fn handle(mut call: Call) -> Result<HandlerResult, CloseReason> {
     let request: OffsetCommitRequest = call.request()?;
     let client_id_bytes = call.header.client_id.as_ref().map_or(0, String::len);
     let held_bytes = IN_FLIGHT_BYTES + client_id_bytes + call.body.len() * IN_FLIGHT_FACTOR;
     // These have their own pool, because many that wait for a slow disk must not hold the memory of other requests.
-    let Some(memory) = call
+    let Some(mut memory) = call
         .connection
         .shard
         .clients
@@ -46,17 +48,22 @@ pub(crate) async fn handle(mut call: Call) -> Result<HandlerResult, CloseReason>
         return Ok(HandlerResult::Ready(Box::pin(respond(call, request)).await));
     };
     call.release_body();
+    let connection = Rc::clone(&call.connection);
     let mut outcome = Box::pin(respond(call, request));
     // The first poll sends the commit to its coordinator.
     if let Some(outcome) = future::poll_once(&mut outcome).await {
         return Ok(HandlerResult::Ready(outcome));
     }
     // The connection polls a response only when the earlier ones are complete, and this one may hold a position in a queue.
-    let outcome = Detached::run(outcome);
-    Ok(HandlerResult::Appended(Box::pin(async move {
-        let _memory = memory;
-        outcome.await
-    })))
+    let task = Detached::run(async move {
+        let outcome = connection.quotas.timed(outcome.as_mut()).await;
+        // Only the response waits for a client that does not read.
+        if let Outcome::Respond(response) = &outcome {
+            memory.shrink_to(TASK_BYTES + response.held_bytes());
+        }
+        (outcome, memory)
+    });
+    Ok(HandlerResult::Appended(Box::pin(async { task.await.0 })))
 }
 
 async fn respond(call: Call, request: OffsetCommitRequest) -> Outcome {

@@ -21,7 +21,6 @@ use crate::api::common::group_descriptions::describe_all;
 use crate::api::topics;
 use crate::api::{Call, CloseReason, Outcome};
 
-const CREATE_TOPICS_VERSION: i16 = 7;
 /// Earlier clients fail on this status.
 const MISSING_CLIENT_TAGS_FROM_VERSION: i16 = 1;
 /// The `topology_description_status` of a broker that has no plugin to store descriptions.
@@ -102,7 +101,7 @@ async fn create_internal_topics(call: &Call, topics: Vec<CreatableTopic>) -> Res
     if let Some(reason) = topics::memory_refusal() {
         return Err(reason);
     }
-    let created = forwarding::create_on_first_use(call, topics, CREATE_TOPICS_VERSION)
+    let created = forwarding::create_on_first_use(call, topics)
         .await
         .ok_or("The controller has not responded yet.")?;
     match created

@@ -17,6 +17,8 @@ use crate::txn::remote_coordinator::check;
 
 /// The shard that holds the block for all shards, so that each can use it during a controller outage.
 const BLOCK_OWNER: usize = 0;
+/// The next block is requested when this many ids are left, so that no client waits for it. The rest is then skipped.
+const PREFETCH_IDS: i64 = 100;
 
 /// The state of the request for the next block.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
@@ -57,11 +59,13 @@ pub(crate) async fn next(shard: &Rc<Shard>) -> Result<i64, ErrorCode> {
 
 async fn next_on_owner(shard: Rc<Shard>) -> Option<i64> {
     let ids = &shard.transactions.producer_ids;
-    if ids.block.borrow().is_empty() && ids.request.get() == BlockRequest::None {
+    let Range { start, end } = *ids.block.borrow();
+    if end - start <= PREFETCH_IDS && ids.request.get() == BlockRequest::None {
         ids.set_request(BlockRequest::InFlight);
         tasks::spawn(replace_block(Rc::clone(&shard))).detach();
     }
-    let is_wait_over = || ids.has_failed.get() || ids.request.get() != BlockRequest::InFlight;
+    let is_wait_over =
+        || start < end || ids.has_failed.get() || ids.request.get() != BlockRequest::InFlight;
     ids.request_changed.until(is_wait_over).await;
     ids.block.borrow_mut().next()
 }
@@ -80,7 +84,9 @@ async fn replace_block(shard: Rc<Shard>) {
         }
     };
     ids.has_failed.set(block.is_none());
-    ids.block.replace(block.unwrap_or_default());
+    if let Some(block) = block {
+        ids.block.replace(block);
+    }
     ids.set_request(BlockRequest::None);
 }
 

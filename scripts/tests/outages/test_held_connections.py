@@ -84,3 +84,14 @@ def test_large_commits_for_another_coordinator_do_not_block_the_one_before_them(
             for commit in (own, foreign, foreign, foreign):
                 connection.send("OffsetCommit", 7, commit)
         assert [error_codes(connection.receive()) for _ in range(4)] == [set(), *3 * [{NOT_COORDINATOR}]]
+
+
+def test_the_mutation_quota_limits_topics_created_on_first_use_without_throttling_the_connection(cluster):
+    [node] = cluster.start()
+    cluster.admin.checked_call(
+        "AlterClientQuotas", 1, messages.alter_quota("client-id", "app", "controller_mutation_rate", 1)
+    )
+    request = {"topics": [{"name": f"new-{number}"} for number in range(100)], "allow_auto_topic_creation": True}
+    with node.connect(client_id="app") as connection:
+        response = connection.call("Metadata", 9, request)
+    assert response["throttle_time_ms"] == 0 and error_codes(response) == {UNKNOWN_TOPIC}

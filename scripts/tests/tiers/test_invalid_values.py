@@ -26,7 +26,7 @@ INVALID = [
     (S3, "s3.endpoint.url", "127.0.0.1:9000"),
     (S3, "s3.endpoint.url", "http://127.0.0.1:99999"),
     (S3, "s3.bucket.name", "a b"),
-    (S3, "s3.region", "eu west"),
+    (S3 | {"s3.endpoint.url": None}, "s3.region", "eu west"),
     (S3, "aws.session.token", r"se\ncret"),
     (S3, "AWS_ACCESS_KEY_ID", "se\ncret"),
     (S3, "AWS_SESSION_TOKEN", "“secret”"),

@@ -15,6 +15,7 @@ use object_store::local::LocalFileSystem;
 use object_store::{ObjectStore, RetryConfig};
 
 use crate::checked_http::{CheckedConnector, ContainerToken};
+use crate::client_options::is_overridden;
 use crate::client_options::source_of;
 use crate::client_options::{Variables, options};
 use crate::google;
@@ -29,7 +30,8 @@ pub(crate) fn open(settings: &Settings) -> Result<(Box<dyn ObjectStore>, Option<
         tracing::warn!(setting, reason, "ignored tiered storage setting");
     }
     let mut variables = variables();
-    check_environment(backend, &variables)?;
+    variables.retain(|name, _| !is_overridden(settings, name));
+    check_environment(backend, settings, &variables)?;
     let container = if backend == Backend::S3 {
         ContainerToken::take(&mut variables)?
     } else {
@@ -60,7 +62,7 @@ pub(crate) fn open(settings: &Settings) -> Result<(Box<dyn ObjectStore>, Option<
         Backend::S3 => {
             warn_of_profile(settings, &variables);
             let builder = configured!(AmazonS3Builder, AmazonS3ConfigKey);
-            check_bucket_host(&builder)?;
+            check_host_names(&builder)?;
             Box::new(builder.build()?)
         }
         Backend::Google => {
@@ -97,14 +99,14 @@ fn variables() -> Variables {
 }
 
 /// Checks the variables and files that the client reads itself.
-fn check_environment(backend: Backend, variables: &Variables) -> Result<()> {
+fn check_environment(backend: Backend, settings: &Settings, variables: &Variables) -> Result<()> {
     const TOKEN_FILE: &str = "AWS_WEB_IDENTITY_TOKEN_FILE";
     let names: &[&str] = match backend {
         Backend::Google => &["GCE_METADATA_HOST", "GCE_METADATA_ROOT", "GCE_METADATA_IP"],
         Backend::Azure => &["IDENTITY_HEADER", "AZURITE_BLOB_STORAGE_URL"],
         Backend::S3 | Backend::Directory => &[],
     };
-    for name in names {
+    for name in names.iter().filter(|name| !is_overridden(settings, name)) {
         if let Ok(value) = env::var(name) {
             option_checks::check(name, &value).context(*name)?;
         }
@@ -120,18 +122,22 @@ fn check_environment(backend: Backend, variables: &Variables) -> Result<()> {
     Ok(())
 }
 
-/// With these options the bucket is part of the host name.
-fn check_bucket_host(builder: &AmazonS3Builder) -> Result<()> {
+/// Depending on the other options, the bucket and the region are parts of host names.
+fn check_host_names(builder: &AmazonS3Builder) -> Result<()> {
+    use AmazonS3ConfigKey as Key;
     let value = |key| builder.get_config_value(&key).unwrap_or_default();
-    let options = [
-        AmazonS3ConfigKey::VirtualHostedStyleRequest,
-        AmazonS3ConfigKey::S3Express,
-    ];
-    let is_path_style = options.map(value) == ["false"; 2];
-    let url = format!("https://{}.a", value(AmazonS3ConfigKey::Bucket));
+    let is_label = |key| option_checks::is_url(&format!("https://a.{}.a", value(key)));
+    let is_path_style = [Key::VirtualHostedStyleRequest, Key::S3Express].map(value) == ["false"; 2];
     ensure!(
-        is_path_style || option_checks::is_url(&url),
+        is_path_style || is_label(Key::Bucket),
         "rsm.config.storage.s3.bucket.name cannot be part of a host name"
+    );
+    let has_endpoint = [Key::Endpoint, Key::S3Endpoint].map(value) != [""; 2];
+    let is_only_signed =
+        has_endpoint && is_path_style && value(Key::WebIdentityTokenFile).is_empty();
+    ensure!(
+        is_only_signed || is_label(Key::Region),
+        "rsm.config.storage.s3.region or AWS_REGION cannot be part of a host name"
     );
     Ok(())
 }

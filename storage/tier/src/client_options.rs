@@ -7,12 +7,20 @@ use crate::settings::{Backend, PATH_STYLE, Settings};
 /// Environment variables by name.
 pub(crate) type Variables = BTreeMap<String, String>;
 
-/// For a setting, the prefixes of the variables that would override it or be mixed with it.
+/// For a setting, the prefixes of the variables that would override it, be mixed with it, or be unused.
 const OVERRIDDEN: &[(&str, &[&str])] = &[
     ("storage.s3.endpoint.url", &["AWS_S3_EXPRESS"]),
     (
         "storage.aws.access.key.id",
-        &["AWS_SESSION_TOKEN", "AWS_TOKEN", "AWS_SKIP_SIGNATURE"],
+        &[
+            "AWS_SESSION_TOKEN",
+            "AWS_TOKEN",
+            "AWS_SKIP_SIGNATURE",
+            "AWS_CONTAINER_",
+            "AWS_ENDPOINT_URL_STS",
+            "AWS_METADATA_",
+            "AWS_WEB_IDENTITY_",
+        ],
     ),
     ("storage.gcs.credentials.json", GOOGLE_CREDENTIALS),
     ("storage.gcs.credentials.path", GOOGLE_CREDENTIALS),
@@ -29,19 +37,26 @@ const GOOGLE_CREDENTIALS: &[&str] = &[
     "GOOGLE_APPLICATION_CREDENTIALS",
     "GOOGLE_BEARER_TOKEN",
     "GOOGLE_SKIP_SIGNATURE",
+    "GCE_METADATA_",
 ];
-const AZURE_CREDENTIALS: &[&str] = &["AZURE_SKIP_SIGNATURE"];
+const AZURE_CREDENTIALS: &[&str] = &[
+    "AZURE_SKIP_SIGNATURE",
+    "AZURE_AUTHORITY_HOST",
+    "AZURE_MSI_",
+    "IDENTITY_",
+];
 
 /// The client requires an account name, but does not use it with an endpoint and a SAS token.
 const UNUSED_ACCOUNT: &str = "unused";
 
 /// Names and values; a later one replaces an earlier one. Variables that the client does not know are among them.
+/// The caller has removed the overridden variables.
 pub(crate) fn options(
     backend: Backend,
     settings: &Settings,
     variables: &Variables,
 ) -> Vec<(String, String)> {
-    let mut options = from_variables(backend, settings, variables);
+    let mut options = from_variables(backend, variables);
     let mut set = |key: &str, value: &str| options.push((key.to_owned(), value.to_owned()));
     for (name, key) in backend.settings() {
         if let (Some(key), Some(value)) = (key, settings.get(*name)) {
@@ -85,22 +100,18 @@ pub(crate) fn source_of(backend: Backend, settings: &Settings, option: &str) -> 
     )
 }
 
-fn from_variables(
-    backend: Backend,
-    settings: &Settings,
-    variables: &Variables,
-) -> Vec<(String, String)> {
+pub(crate) fn is_overridden(settings: &Settings, variable: &str) -> bool {
+    OVERRIDDEN.iter().any(|(setting, prefixes)| {
+        settings.contains_key(*setting) && prefixes.iter().any(|start| variable.starts_with(start))
+    })
+}
+
+fn from_variables(backend: Backend, variables: &Variables) -> Vec<(String, String)> {
     let (prefix, unprefixed) = match backend {
         Backend::S3 => ("AWS_", None),
         Backend::Google => ("GOOGLE_", Some("SERVICE_ACCOUNT")),
         Backend::Azure => ("AZURE_", Some("IDENTITY_ENDPOINT")),
         Backend::Directory => return Vec::new(),
-    };
-    let is_overridden = |variable: &str| {
-        OVERRIDDEN.iter().any(|(setting, prefixes)| {
-            settings.contains_key(*setting)
-                && prefixes.iter().any(|start| variable.starts_with(start))
-        })
     };
     unprefixed
         .and_then(|name| variables.get_key_value(name))
@@ -110,7 +121,6 @@ fn from_variables(
                 .iter()
                 .filter(|(name, _)| name.starts_with(prefix)),
         )
-        .filter(|(name, _)| !is_overridden(name))
         .map(|(name, value)| (name.to_ascii_lowercase(), value.clone()))
         .collect()
 }

@@ -73,6 +73,13 @@ pub(crate) fn check(key: &str, value: &str) -> Result<()> {
             ensure!(split_sas(value).is_ok(), "expected NAME=VALUE&NAME=VALUE");
             check_header(value)
         }
+        _ => check_request_part(key, value),
+    }
+}
+
+/// These options become part of a request.
+fn check_request_part(key: &str, value: &str) -> Result<()> {
+    match key {
         "aws_endpoint"
         | "aws_endpoint_url_s3"
         | "aws_endpoint_url_sts"
@@ -84,7 +91,7 @@ pub(crate) fn check(key: &str, value: &str) -> Result<()> {
         | "azure_fabric_token_service_url"
         | "google_base_url"
         | "AZURITE_BLOB_STORAGE_URL" => check_url(value),
-        "aws_region" | "aws_default_region" | "azure_storage_account_name" => {
+        "azure_storage_account_name" => {
             ensure!(
                 is_url(&format!("https://a.{value}.a")),
                 "it cannot be part of a host name"

@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use protocol::api_key::ApiKey;
 use protocol::codec::Message as _;
 use protocol::error_code::ErrorCode;
 use protocol::messages::{CreatableTopic, CreateTopicsRequest, CreateTopicsResponse};
@@ -37,15 +38,20 @@ pub(crate) async fn send_to_controller<R: ControllerApi>(
 }
 
 /// Creates missing topics as the request's principal, in the background. See [`topic_creation::create`].
+/// As in Kafka, the controller rejects what exceeds the mutation quota, and the connection is not throttled.
 pub(crate) async fn create_on_first_use(
     call: &Call,
     topics: Vec<CreatableTopic>,
-    version: i16,
 ) -> Option<CreateTopicsResponse> {
     let requester = requester(call);
     let send = async move |shard: &Shard, request| {
         let response = shard
-            .send_to_controller_as(requester, None, request, version)
+            .send_to_controller_as(
+                requester,
+                None,
+                request,
+                ApiKey::CreateTopics.versions().max,
+            )
             .await;
         let response = CreateTopicsRequest::unwrap_response(response)?;
         for topic in &response.topics {
@@ -58,21 +64,13 @@ pub(crate) async fn create_on_first_use(
         }
         Some(response)
     };
-    let response = topic_creation::create(&call.connection.shard, topics, send).await?;
-    throttle(call, response.throttle_time_ms);
-    Some(response)
+    topic_creation::create(&call.connection.shard, topics, send).await
 }
 
 fn requester(call: &Call) -> Requester {
     Requester {
         caller: (*call.caller).clone(),
         client_id: call.header.client_id.clone(),
-    }
-}
-
-fn throttle(call: &Call, time_ms: i32) {
-    if time_ms > 0 && !call.connection.is_controller_listener() {
-        call.mute(Duration::from_millis(time_ms.unsigned_abs().into()));
     }
 }
 
@@ -95,7 +93,11 @@ fn unwrap_and_throttle<R: ControllerApi>(
     response: ControlResponse,
 ) -> Result<R::Response, CloseReason> {
     let mut response = R::unwrap_response(response).ok_or(CloseReason::NoController)?;
-    throttle(call, response.throttle_time_ms().copied().unwrap_or(0));
+    if !call.connection.is_controller_listener()
+        && let Some(throttle @ 1..) = response.throttle_time_ms().copied()
+    {
+        call.mute(Duration::from_millis(throttle.unsigned_abs().into()));
+    }
     Ok(response)
 }
 

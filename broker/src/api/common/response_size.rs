@@ -1,6 +1,5 @@
 //! Bounds a response that can be many times larger than its request, while it is built. Shell.
 
-use std::future::ready;
 use std::rc::Rc;
 
 use crate::api::{Call, CloseReason};
@@ -8,10 +7,10 @@ use crate::coordinator_runtime::{Coordinated, partitions_by_owner};
 use crate::net::broker_memory::{BrokerPermit, BrokerPool};
 use crate::net::memory_limits::ENTRY_BYTES;
 use crate::shard::Shard;
-use crate::shard::owners::on_owners;
 
 /// The broker builds one larger response at a time.
 const CONCURRENT_BYTES_MAX: usize = 256 << 10;
+const CONCURRENT_ENTRIES_MAX: usize = CONCURRENT_BYTES_MAX / ENTRY_BYTES;
 
 /// The size of a response so far.
 pub(crate) struct ResponseSize<'a> {
@@ -48,25 +47,37 @@ impl<'a> ResponseSize<'a> {
         Ok(())
     }
 
-    /// Waits for the memory to list what all coordinators of a kind hold. The client cannot request less, so such a
-    /// response has no limit: it is smaller than the state that it lists.
-    pub(crate) async fn for_list<M: Coordinated>(call: &'a Call, count: fn(&M) -> usize) -> Self {
+    /// Waits for the memory to list entries of all coordinators of a kind, which `count` counts. The client cannot request
+    /// less, so such a response has no limit: it is smaller than the state that it lists.
+    pub(crate) async fn for_list<M: Coordinated>(
+        call: &'a Call,
+        count: impl Fn(&M) -> usize + Clone + Send + 'static,
+    ) -> Self {
         let shard = &call.connection.shard;
-        let counts = move |owner: Rc<Shard>, _| {
-            let active = M::coordinators(&owner).all_active();
-            ready(Vec::from_iter(
-                active.iter().map(|running| running.peek(count)),
-            ))
-        };
-        let entries: usize = on_owners(shard, partitions_by_owner::<M>(shard), counts)
-            .await
-            .into_iter()
-            .sum();
-        let mut size = Self::new(call);
-        if entries * ENTRY_BYTES > CONCURRENT_BYTES_MAX {
+        let (mut size, mut entries) = (Self::new(call), 0);
+        for (owner, _) in partitions_by_owner::<M>(shard) {
+            let count = count.clone();
+            let add = move |owner: Rc<Shard>| async move {
+                for running in M::coordinators(&owner).all_active() {
+                    if entries > CONCURRENT_ENTRIES_MAX {
+                        break;
+                    }
+                    owner.long_work.next_piece().await;
+                    entries += running.peek(&count);
+                }
+                entries
+            };
+            entries = shard.call(owner, add).await;
+        }
+        if entries > CONCURRENT_ENTRIES_MAX {
             size.acquire_permit().await;
         }
         size
+    }
+
+    /// Whether other large responses wait for this one, so that it must not wait for replicas.
+    pub(crate) fn is_large(&self) -> bool {
+        self.permit.is_some()
     }
 
     async fn acquire_permit(&mut self) {

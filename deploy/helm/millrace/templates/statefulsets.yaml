@@ -22,7 +22,7 @@ spec:
     spec:
       {{- include "millrace.podSettings" $pod | nindent 6 }}
       {{- /* The preStop hook counts against it, and the controlled shutdown follows. */}}
-      terminationGracePeriodSeconds: {{ include "millrace.quorumWaitSeconds" $ | max $values.drain.waitSeconds | add 60 }}
+      terminationGracePeriodSeconds: {{ include "millrace.quorumWaitSeconds" $pod | max $values.drain.waitSeconds | add 60 }}
       {{- $placement := pick $group "nodeSelector" "tolerations" "affinity" "topologySpreadConstraints" | deepCopy }}
       {{- if not $group.topologySpreadConstraints }}
       {{- $placement = merge $placement (include "millrace.spread" $pod | fromYaml) }}
