@@ -130,6 +130,7 @@ def test_nodes_change_their_user_under_load_and_replace_a_volume_without_the_fir
     release.admin("topic create orders -p 6")
     with release.outside_client(client):
         release.set_secret("users", {"admin": password, "next": PASSWORDS["admin"]})
+        wait_until(lambda: "next" in release.execute(FIRST, "ls", "/etc/millrace/users"), "the pod has it", backoff=2)
         release.admin("user set next -m SCRAM-SHA-256 --password-file /etc/millrace/users/next")
         assert len(release.upgrade({"acls": {"superUsers": ["User:admin", "User:next"]}})) == 3
         assert len(release.upgrade({"sasl": sasl | {"nodeUser": "next"}})) == 3

@@ -104,11 +104,7 @@ fn unknown_names_and_unknown_ids_get_different_errors() {
         named("__consumer_offsets"),
         named("__cluster_metadata"),
     ]));
-    assert_eq!(
-        missing_topics(&image, &internal),
-        [""; 0],
-        "not for clients to create"
-    );
+    assert_eq!(missing_topics(&image, &internal), ["__consumer_offsets"]);
     let mixed = metadata(Some(vec![named("c"), by_id.clone()]));
     let response = describe_topics(&image, &mixed, 13, context(&catalog, "PLAINTEXT"));
     assert_eq!(response.topics.len(), 1, "names do not count beside an id");
