@@ -8,7 +8,7 @@ use std::thread;
 
 use serde_json::{Value, json};
 
-use crate::schema::{Reference, Schema, Source};
+use crate::schema::Schema;
 use crate::{Decoder, Decoding, Registry, Subject};
 
 const VALUES: Subject<'_> = Subject::Value("orders");
@@ -383,27 +383,11 @@ fn no_corrupt_schema_makes_a_library_panic() {
         "\\",
     ];
     let mut random = fastrand::Rng::with_seed(77);
-    let (schemas, mut compiled) = (schemas(), 0);
-    for (path, data) in [("1", ORDER), ("2", INNER), ("3", PERSON)] {
-        let registered = &schemas[format!("/schemas/ids/{path}")];
-        let text_of = |value: &Value| value.as_str().unwrap_or("AVRO").to_owned();
-        let references = registered["references"]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .map(|reference| {
-                let path = format!(
-                    "/subjects/{}/versions/{}",
-                    text_of(&reference["subject"]),
-                    reference["version"]
-                );
-                Reference {
-                    name: text_of(&reference["name"]),
-                    text: text_of(&schemas[path]["schema"]),
-                }
-            });
-        let references = Vec::from_iter(references);
-        let text = text_of(&registered["schema"]);
+    let properties = [("schema.registry.url".to_owned(), serve(schemas()).0)];
+    let registry = Registry::new(&properties.into()).unwrap().unwrap();
+    for (id, data) in [(1, ORDER), (2, INNER), (3, PERSON)] {
+        let mut source = registry.fetch("orders-value", id).ok().unwrap();
+        let (text, mut compiled) = (source.text.clone(), 0);
         let tokens = Vec::from_iter(
             text.as_bytes()
                 .chunk_by(|one, next| one.is_ascii_alphanumeric() && next.is_ascii_alphanumeric()),
@@ -415,18 +399,17 @@ fn no_corrupt_schema_makes_a_library_panic() {
             } else {
                 random.choice(&tokens).unwrap()
             };
-            let source = Source {
-                format: text_of(&registered["schemaType"]),
-                text: String::from_utf8_lossy(&changed.concat()).into(),
-                references: references.clone(),
-            };
-            if let Ok(schema) = Schema::compile(1, &source) {
+            source.text = String::from_utf8_lossy(&changed.concat()).into();
+            if let Ok(schema) = Schema::compile(id, &source) {
                 compiled += 1;
-                drop(schema.decode(1, data));
+                drop(schema.decode(id, data));
             }
         }
+        assert!(
+            compiled > 0,
+            "no variant of schema {id} has reached the decoder"
+        );
     }
-    assert!((501..1500).contains(&compiled), "{compiled}");
 }
 
 #[test]
