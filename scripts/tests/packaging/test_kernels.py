@@ -53,8 +53,13 @@ def test_every_producer_that_outruns_the_broker_advances_within_the_limit_of_cgr
     expect(console, "every producer has advanced; 0 connections were lost", "receive buffers are limited")
 
 
-def test_connections_are_closed_before_their_smallest_buffers_get_the_broker_killed(directory):
-    console = flood(directory, "6.1", "-producers 4500 -responses 1", records=10)
+@pytest.mark.parametrize(
+    ("options", "records"),
+    [("-producers 200 -warm-up 4 -responses 6", 95), ("-producers 4500", 10)],
+    ids=["grown", "many"],
+)
+def test_connections_are_closed_before_their_buffers_get_the_broker_killed(directory, options, records):
+    console = flood(directory, "6.1", options, records)
     expect(console, "every producer has advanced", "socket buffers exhaust the memory")
 
 

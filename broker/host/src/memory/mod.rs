@@ -6,8 +6,7 @@ mod rules;
 mod system;
 
 pub use monitor::{
-    ShardUsage, is_cgroup_exhausted, pressure, report, report_received, start, system_socket_bytes,
-    usage,
+    ShardUsage, pressure, report, report_sockets, socket_room, start, system_socket_bytes, usage,
 };
 pub use rules::{Budgets, Pressure, Usage, shares};
 pub use system::{bytes, release_freed};

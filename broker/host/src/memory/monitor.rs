@@ -4,7 +4,7 @@
 use std::io;
 use std::sync::OnceLock;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize};
+use std::sync::atomic::{AtomicU8, AtomicU64, AtomicUsize};
 use std::time::Duration;
 
 use super::rules::{Budgets, Pressure, Rules, Usage, shares};
@@ -16,8 +16,8 @@ const SAMPLES_PER_WARNING: u64 = 600;
 
 static PRESSURE: AtomicU8 = AtomicU8::new(Pressure::None as u8);
 static RESIDENT_BYTES: AtomicU64 = AtomicU64::new(0);
-static SOCKET_BYTES: AtomicU64 = AtomicU64::new(0);
-static IS_CGROUP_EXHAUSTED: AtomicBool = AtomicBool::new(false);
+static SOCKET_BYTES: AtomicUsize = AtomicUsize::new(0);
+static SOCKET_ROOM: AtomicUsize = AtomicUsize::new(usize::MAX);
 static SHARDS: OnceLock<Vec<Slot>> = OnceLock::new();
 
 /// A shard's part of [`Usage`].
@@ -36,7 +36,7 @@ struct Slot {
     buffers: AtomicU64,
     idle: AtomicU64,
     share: AtomicU64,
-    received: AtomicUsize,
+    sockets: AtomicUsize,
 }
 
 /// The current pressure. It is written only when it changes, so every request may read it.
@@ -56,22 +56,22 @@ pub fn report(shard: usize, usage: ShardUsage) -> u64 {
     })
 }
 
-/// Records the bytes in the receive queues of a shard's sockets, and returns those of all shards.
-pub fn report_received(shard: usize, bytes: usize) -> usize {
+/// Records the bytes in a shard's sockets, and returns those of all shards.
+pub fn report_sockets(shard: usize, bytes: usize) -> usize {
     if let Some(slot) = slots().get(shard) {
-        slot.received.store(bytes, Relaxed);
+        slot.sockets.store(bytes, Relaxed);
     }
-    slots().iter().map(|slot| slot.received.load(Relaxed)).sum()
+    slots().iter().map(|slot| slot.sockets.load(Relaxed)).sum()
 }
 
 /// The socket buffers of the cgroup, or else of the machine. They include those of other processes.
-pub fn system_socket_bytes() -> u64 {
+pub fn system_socket_bytes() -> usize {
     SOCKET_BYTES.load(Relaxed)
 }
 
-/// Whether a cgroup that is charged for socket buffers is close to an out-of-memory kill.
-pub fn is_cgroup_exhausted() -> bool {
-    IS_CGROUP_EXHAUSTED.load(Relaxed)
+/// The most that socket buffers may take before a cgroup that is charged for them is close to an out-of-memory kill.
+pub fn socket_room() -> usize {
+    SOCKET_ROOM.load(Relaxed)
 }
 
 /// The usage as it was last sampled and reported.
@@ -124,8 +124,9 @@ fn run(budgets: Budgets, gauges: &Gauges) {
         let resident = gauges.resident_bytes();
         RESIDENT_BYTES.store(resident.unwrap_or_else(runtime::heap::live_bytes), Relaxed);
         let system = gauges.sample();
-        SOCKET_BYTES.store(system.socket_bytes, Relaxed);
-        IS_CGROUP_EXHAUSTED.store(system.is_cgroup_exhausted, Relaxed);
+        let to_usize = |bytes| usize::try_from(bytes).unwrap_or(usize::MAX);
+        SOCKET_BYTES.store(to_usize(system.socket_bytes), Relaxed);
+        SOCKET_ROOM.store(to_usize(system.socket_room), Relaxed);
         let (usage, spare) = (usage(), system.spare_bytes);
         let level = rules.sample(&usage);
         if level != pressure() {

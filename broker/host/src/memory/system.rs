@@ -10,8 +10,8 @@ use crate::cgroup;
 
 /// The caches leave the machine's or cgroup's memory divided by this to the kernel and other processes.
 const RESERVE_DIVISOR: u64 = 8;
-/// A cgroup is exhausted when less than its limit divided by this is left, which the program's code needs.
-const EXHAUSTED_DIVISOR: u64 = 16;
+/// Sockets leave a cgroup's limit divided by this for the program's code. The caches shrink before that.
+const SOCKET_RESERVE_DIVISOR: u64 = 10;
 /// The fields of `memory.stat` that the kernel cannot reclaim. Older kernels lack some of them.
 const UNRECLAIMABLE_V1: &[&str] = &["total_rss", "total_shmem"];
 const UNRECLAIMABLE_V2: &[&str] = &[
@@ -66,7 +66,7 @@ pub(super) struct SystemSample {
     /// What the machine and each cgroup have available beyond their reserve. It is negative if one is short.
     pub(super) spare_bytes: i64,
     pub(super) socket_bytes: u64,
-    pub(super) is_cgroup_exhausted: bool,
+    pub(super) socket_room: u64,
 }
 
 impl Gauges {
@@ -97,7 +97,7 @@ impl Gauges {
             available.cast_signed() - (total / RESERVE_DIVISOR).cast_signed()
         };
         let mut spare_bytes = self.machine().map_or(i64::MAX, spare);
-        let (mut socket_bytes, mut is_cgroup_exhausted) = (None, false);
+        let (mut socket_bytes, mut socket_room) = (None, u64::MAX);
         for (limit, stat) in &self.cgroups {
             let text = read_again(stat).unwrap_or_default();
             let sockets = field(&text, "sock");
@@ -105,7 +105,10 @@ impl Gauges {
             let available =
                 limit.saturating_sub(names.iter().filter_map(|name| field(&text, name)).sum());
             spare_bytes = spare_bytes.min(spare((*limit, available)));
-            is_cgroup_exhausted |= sockets.is_some() && available < limit / EXHAUSTED_DIVISOR;
+            if let Some(sockets) = sockets {
+                socket_room = socket_room
+                    .min((sockets + available).saturating_sub(limit / SOCKET_RESERVE_DIVISOR));
+            }
             socket_bytes = socket_bytes.into_iter().chain(sockets).min();
         }
         SystemSample {
@@ -113,7 +116,7 @@ impl Gauges {
             socket_bytes: socket_bytes
                 .or_else(|| self.machine_socket_bytes())
                 .unwrap_or(0),
-            is_cgroup_exhausted,
+            socket_room,
         }
     }
 
@@ -280,7 +283,7 @@ mod tests {
         ]);
         let sample = Gauges::below(root.path()).sample();
         assert_eq!((sample.spare_bytes, sample.socket_bytes), (-1500, 100));
-        assert!(sample.is_cgroup_exhausted);
+        assert_eq!(sample.socket_room, 0);
     }
 
     #[test]

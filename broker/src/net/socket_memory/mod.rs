@@ -22,7 +22,7 @@ use socket2::SockRef;
 
 use self::options::Queues;
 pub(super) use self::rules::UNSENT_BYTES_MAX;
-use self::rules::{BacklogHistory, SocketBudget, is_large};
+use self::rules::{BacklogHistory, Held, SocketBudget, is_large};
 use super::close_log;
 use super::connection::Connection;
 use super::request_class::RequestClass;
@@ -31,8 +31,6 @@ use crate::shard::Shard;
 const CHECK_INTERVAL: Duration = Duration::from_millis(25);
 /// Measuring a socket takes a few microseconds at most, so this keeps the checks to a few percent of the shard's time.
 const CHECK_INTERVAL_PER_CONNECTION: Duration = Duration::from_micros(50);
-/// Before an out-of-memory kill, each check frees the memory of the shard's sockets divided by this.
-const CLOSED_DIVISOR: usize = 16;
 
 static LIMIT_LINES: LineLimit = LineLimit::per_period(1, 60);
 
@@ -50,8 +48,6 @@ pub(super) struct SocketBuffers {
     unsent_bytes: Cell<Option<u32>>,
     backlog: Cell<BacklogHistory>,
     is_limited: Cell<bool>,
-    /// The largest receive buffer that it has had before a limit.
-    former_bytes: Cell<usize>,
 }
 
 impl SocketMemory {
@@ -71,7 +67,7 @@ impl SocketMemory {
     }
 
     fn may_be_short(&self) -> bool {
-        memory::system_socket_bytes() > self.budget.bytes as u64 / 2
+        memory::system_socket_bytes() > self.budget.bytes / 2
     }
 }
 
@@ -102,6 +98,10 @@ pub(crate) async fn run(shard: Rc<Shard>) {
         &shard.clients.sockets,
         shard.clients.request_memory(RequestClass::Client),
     );
+    let is_configured = shard.settings.sockets.receive_buffer_bytes.is_some();
+    let explicit_bytes_max = options::explicit_bytes_max()
+        .ok()
+        .filter(|_| !is_configured);
     loop {
         future::or(
             requests.contended(),
@@ -110,44 +110,39 @@ pub(crate) async fn run(shard: Rc<Shard>) {
         .await;
         let mut goes_on = true;
         while goes_on {
-            goes_on = check(&shard).await;
+            goes_on = check(&shard, explicit_bytes_max).await;
             let connections =
                 u32::try_from(shard.clients.connections.borrow().len()).unwrap_or(u32::MAX);
             tasks::sleep(CHECK_INTERVAL.max(CHECK_INTERVAL_PER_CONNECTION * connections)).await;
         }
-        memory::report_received(shard.index, 0);
+        memory::report_sockets(shard.index, 0);
     }
 }
 
 /// Returns whether a connection has a large queue or a limited buffer.
-async fn check(shard: &Shard) -> bool {
+/// Without `explicit_bytes_max`, it limits no buffer.
+async fn check(shard: &Shard, explicit_bytes_max: Option<usize>) -> bool {
     let budget = shard.clients.sockets.budget;
     let mut measured = measure(shard).await;
-    let received = || measured.iter().map(|(_, queues)| queues.received);
-    let of_broker = memory::report_received(shard.index, received().sum());
-    let share = budget.receive_bytes(received().filter(|bytes| is_large(*bytes)).count());
-    let is_short =
-        of_broker > budget.bytes && shard.settings.sockets.receive_buffer_bytes.is_none();
-    if is_short && LIMIT_LINES.try_acquire_line(clock::monotonic().as_secs()) {
+    let of_shard = measured.iter().map(|(_, queues)| queues.total).sum();
+    let of_broker = memory::report_sockets(shard.index, of_shard);
+    let limit = explicit_bytes_max.filter(|_| of_broker > budget.bytes);
+    if limit.is_some() && LIMIT_LINES.try_acquire_line(clock::monotonic().as_secs()) {
         tracing::info!(
             queued_bytes = of_broker,
-            "clients send faster than they are served, so their receive buffers are limited; see millrace.memory.bytes"
+            "sockets exceed their budget, so receive buffers are limited for clients that send faster than they are served; see millrace.memory.bytes"
         );
     }
-    let unlimited = measured
-        .iter()
-        .filter(|(connection, _)| !connection.buffers.is_limited.get());
-    let is_urgent = budget.is_urgent(unlimited.map(|(_, queues)| queues.received).sum());
     for (connection, queues) in &measured {
-        log_failure(resize(
-            connection,
-            *queues,
-            is_short.then_some(share),
-            is_urgent,
-        ));
+        log_failure(resize(connection, *queues, limit));
     }
-    if memory::is_cgroup_exhausted() && memory::system_socket_bytes() > budget.bytes as u64 {
-        close_largest(&mut measured);
+    let held = Held {
+        of_shard,
+        of_broker,
+        of_system: memory::system_socket_bytes(),
+    };
+    if let surplus @ 1.. = budget.surplus(held, memory::socket_room()) {
+        close_largest(&mut measured, surplus);
     }
     measured.iter().any(|(connection, queues)| {
         is_large(queues.received) || connection.buffers.is_limited.get()
@@ -169,13 +164,8 @@ async fn measure(shard: &Shard) -> Vec<(Rc<Connection>, Queues)> {
     measured
 }
 
-/// `limit` is set while the sockets exceed their budget.
-fn resize(
-    connection: &Connection,
-    queues: Queues,
-    limit: Option<usize>,
-    is_urgent: bool,
-) -> io::Result<()> {
+/// `limit` is the largest explicit size, while the sockets exceed their budget.
+fn resize(connection: &Connection, queues: Queues, limit: Option<usize>) -> io::Result<()> {
     let buffers = &connection.buffers;
     let Some(stream) = connection.socket.stream() else {
         return Ok(());
@@ -186,33 +176,26 @@ fn resize(
     buffers.backlog.update(|backlog| backlog.after(position));
     let backlog = buffers.backlog.get();
     if backlog.has_ended() && buffers.is_limited.take() {
-        return options::restore_receive_buffer(stream, buffers.former_bytes.get());
+        return options::resume_growth(stream);
     }
-    if let Some(limit) = limit.filter(|_| backlog.needs_limit(is_urgent))
-        && (!buffers.is_limited.replace(true) || queues.receive_buffer > limit)
+    if let Some(limit) = limit
+        && backlog.has_backlog()
+        && !buffers.is_limited.get()
     {
-        buffers
-            .former_bytes
-            .update(|bytes| bytes.max(queues.receive_buffer));
-        return options::set_receive_buffer(stream, limit.min(queues.receive_buffer));
+        buffers.is_limited.set(options::stop_growth(stream, limit)?);
     }
     Ok(())
 }
 
-/// Even the smallest buffers add up with enough connections. Their clients retry, whereas a kill would stop all clients.
-fn close_largest(measured: &mut [(Rc<Connection>, Queues)]) {
-    let bytes_of = |queues: &Queues| queues.received + queues.sending;
-    measured.sort_unstable_by_key(|(_, queues)| Reverse(bytes_of(queues)));
-    let mut surplus = measured
-        .iter()
-        .map(|(_, queues)| bytes_of(queues))
-        .sum::<usize>()
-        / CLOSED_DIVISOR;
+/// Buffers may have grown before the shortage, and even the smallest add up. A client reconnects with a small one and
+/// retries, whereas a kill would stop all clients.
+fn close_largest(measured: &mut [(Rc<Connection>, Queues)], mut surplus: usize) {
+    measured.sort_unstable_by_key(|(_, queues)| Reverse(queues.total));
     for (connection, queues) in measured {
-        if surplus == 0 || !is_large(bytes_of(queues)) {
+        if surplus == 0 || !is_large(queues.total) {
             break;
         }
-        surplus = surplus.saturating_sub(bytes_of(queues));
+        surplus = surplus.saturating_sub(queues.total);
         close_log::closed(
             connection.peer,
             &"socket buffers exhaust the memory of the cgroup; raise its limit, or lower max.connections",

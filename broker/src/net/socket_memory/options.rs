@@ -6,7 +6,7 @@ use std::net::TcpStream;
 use std::os::fd::AsRawFd as _;
 
 use libc::{c_int, socklen_t};
-use socket2::SockRef;
+use socket2::{Domain, SockRef, Socket, Type};
 
 use super::rules::Position;
 use crate::net::send_buffer::KERNEL_FACTOR;
@@ -15,24 +15,24 @@ const SO_MEMINFO: c_int = 55;
 /// From Linux 5.14 on, this says which buffers have an explicit size.
 const SO_BUF_LOCK: c_int = 72;
 const RECEIVE_LOCK: c_int = 2;
+/// More than the initial buffer, so that the rate can rise again.
+const RESUMED_BYTES: c_int = 192 << 10;
 const INT_BYTES: socklen_t = c_int::BITS / 8;
 
 /// The memory of one socket in bytes, with the kernel's overhead.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Queues {
     pub(super) received: usize,
-    pub(super) receive_buffer: usize,
-    /// Unsent or unacknowledged.
-    pub(super) sending: usize,
+    /// Also has what is reserved, unsent or unacknowledged.
+    pub(super) total: usize,
 }
 
 pub(super) fn queues(stream: &TcpStream) -> io::Result<Queues> {
-    let [received, receive_buffer, _, _, _, sending] =
+    let [received, _, _, _, reserved, sending] =
         get(stream, libc::SOL_SOCKET, SO_MEMINFO)?.map(|bytes: u32| bytes as usize);
     Ok(Queues {
         received,
-        receive_buffer,
-        sending,
+        total: received + reserved + sending,
     })
 }
 
@@ -44,23 +44,32 @@ pub(super) fn position(stream: &TcpStream) -> io::Result<Position> {
     Ok(Position { arrived, unread })
 }
 
-/// The buffer then stops growing. `net.core.rmem_max` may lower the size.
-pub(super) fn set_receive_buffer(stream: &TcpStream, bytes: usize) -> io::Result<()> {
-    SockRef::from(stream).set_recv_buffer_size(bytes / KERNEL_FACTOR)
+/// The largest receive buffer that a socket can be given. A container may not be able to read `net.core.rmem_max`.
+pub(super) fn explicit_bytes_max() -> io::Result<usize> {
+    let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
+    socket.set_recv_buffer_size(c_int::MAX as usize)?;
+    socket.recv_buffer_size()
+}
+
+/// Keeps the receive buffer at its size. Returns false if that is too large to be set.
+pub(super) fn stop_growth(stream: &TcpStream, explicit_bytes_max: usize) -> io::Result<bool> {
+    let socket = SockRef::from(stream);
+    let bytes = socket.recv_buffer_size()?;
+    if bytes > explicit_bytes_max {
+        return Ok(false);
+    }
+    socket.set_recv_buffer_size(bytes.div_ceil(KERNEL_FACTOR))?;
+    Ok(true)
 }
 
 /// Lets the kernel size the buffer again. An older kernel gets the largest explicit size instead.
-pub(super) fn restore_receive_buffer(stream: &TcpStream, former_bytes: usize) -> io::Result<()> {
+pub(super) fn resume_growth(stream: &TcpStream) -> io::Result<()> {
     let Ok([locks]) = get::<c_int, 1>(stream, libc::SOL_SOCKET, SO_BUF_LOCK) else {
-        return set_receive_buffer(stream, c_int::MAX as usize);
+        return SockRef::from(stream).set_recv_buffer_size(c_int::MAX as usize);
     };
     set(stream, SO_BUF_LOCK, locks & !RECEIVE_LOCK)?;
     // The kernel enlarges a buffer only when the rate exceeds its former peak, or to fit the low-water mark.
-    set(
-        stream,
-        libc::SO_RCVLOWAT,
-        c_int::try_from(former_bytes / KERNEL_FACTOR).unwrap_or(c_int::MAX),
-    )?;
+    set(stream, libc::SO_RCVLOWAT, RESUMED_BYTES)?;
     set(stream, libc::SO_RCVLOWAT, 1)
 }
 

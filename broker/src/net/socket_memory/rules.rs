@@ -1,25 +1,26 @@
 //! How much the kernel may queue for each connection. Pure.
 //!
-//! Limiting a receive buffer slows its client on a long link, so that is done only to the connections whose requests
-//! wait in the kernel anyway, and only while the sockets of the broker exceed their budget.
+//! While the sockets of the broker exceed their budget, the receive buffers that have a backlog stop growing. No buffer is
+//! ever made smaller: the kernel would drop what its window has already allowed, and the client would then back off for
+//! up to two minutes in the middle of a request, which holds request memory.
 
 /// What a socket queues beyond the bytes in flight. The kernel would queue megabytes for each slow consumer.
 pub(crate) const UNSENT_BYTES_MAX: u32 = 256 << 10;
 /// The kernel queues in units of up to 64 KiB, so less would only cost system calls.
 const UNSENT_BYTES_MIN: u32 = 32 << 10;
-/// The initial size on Linux. A smaller buffer would drop what the first window has allowed the client to send.
-const RECEIVE_BYTES_MIN: usize = 128 << 10;
-/// The receive queues may take `millrace.memory.bytes` divided by this, and unsent bytes half as much. Together that is
-/// about half of what the default limit leaves to the kernel.
+/// A quarter of the initial receive buffer on Linux.
+const LARGE_QUEUE_BYTES: usize = 32 << 10;
+/// The budget is `millrace.memory.bytes` divided by this, and unsent bytes get half as much. Together that is about half
+/// of what the default limit leaves to the kernel.
 const RECEIVE_DIVISOR: u64 = 8;
-/// A backlog, or its end, counts after this many checks. A slow write of the disk gives a fast client a shorter one.
-const LASTING_CHECKS: u8 = 20;
-/// Any backlog counts while the unlimited buffers of a shard hold its budget divided by this.
-const URGENT_DIVISOR: usize = 2;
+/// A backlog has ended when this many checks in a row have not found it.
+const DRAINED_CHECKS: u8 = 20;
+/// While only the kernel's own count shows a shortage, each check frees what a shard holds divided by this.
+const CLOSED_DIVISOR: usize = 32;
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct SocketBudget {
-    /// For the receive queues of all shards.
+    /// For all shards.
     pub(super) bytes: usize,
     shards: usize,
 }
@@ -32,27 +33,38 @@ impl SocketBudget {
 
     /// The result is a power of two, so that it seldom changes.
     pub(super) fn unsent_bytes(self, connections: usize) -> u32 {
-        let share = u32::try_from(self.share(connections) / 2).unwrap_or(u32::MAX);
+        let share = self.bytes / 2 / self.shards / connections.max(1);
+        let share = u32::try_from(share).unwrap_or(u32::MAX);
         1 << share.clamp(UNSENT_BYTES_MIN, UNSENT_BYTES_MAX).ilog2()
     }
 
-    /// The receive buffer of each of a shard's connections that have a backlog.
-    pub(super) fn receive_bytes(self, backlogs: usize) -> usize {
-        self.share(backlogs).max(RECEIVE_BYTES_MIN)
+    /// The bytes that a shard must free by closing connections. `room` is what the cgroup has for sockets.
+    pub(super) fn surplus(self, held: Held, room: usize) -> usize {
+        let room = room.max(self.bytes);
+        if held.of_broker > room {
+            let part =
+                (held.of_broker - room) as u128 * held.of_shard as u128 / held.of_broker as u128;
+            usize::try_from(part).unwrap_or(held.of_shard)
+        } else if held.of_system > room && held.of_broker > self.bytes {
+            held.of_shard / CLOSED_DIVISOR
+        } else {
+            0
+        }
     }
+}
 
-    pub(super) fn is_urgent(self, unlimited_bytes: usize) -> bool {
-        unlimited_bytes > self.share(URGENT_DIVISOR)
-    }
-
-    fn share(self, connections: usize) -> usize {
-        self.bytes / self.shards / connections.max(1)
-    }
+/// The memory of sockets, in bytes.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Held {
+    pub(super) of_shard: usize,
+    pub(super) of_broker: usize,
+    /// The kernel's count is a little older, but it also has exempt and closed connections.
+    pub(super) of_system: usize,
 }
 
 /// Smaller queues are left alone.
 pub(super) fn is_large(queue_bytes: usize) -> bool {
-    queue_bytes >= RECEIVE_BYTES_MIN / 4
+    queue_bytes >= LARGE_QUEUE_BYTES
 }
 
 /// A large receive queue, in bytes of the stream.
@@ -65,8 +77,7 @@ pub(super) struct Position {
 /// What the latest checks have found in the receive queue of one connection.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct BacklogHistory {
-    has_backlog: bool,
-    equal_checks: u8,
+    checks_without: u8,
     arrived: u64,
 }
 
@@ -74,24 +85,23 @@ impl BacklogHistory {
     /// A backlog is what the check before has found, and is still unread. A fast client's queue is seldom empty either.
     pub(super) fn after(self, queue: Option<Position>) -> Self {
         let has_backlog = queue.is_some_and(|queue| queue.arrived < self.arrived + queue.unread);
-        let before = if has_backlog == self.has_backlog {
-            self.equal_checks
-        } else {
+        let checks_without = if has_backlog {
             0
+        } else {
+            self.checks_without.saturating_add(1)
         };
         Self {
-            has_backlog,
-            equal_checks: before.saturating_add(1),
+            checks_without,
             arrived: queue.map_or(0, |queue| queue.arrived),
         }
     }
 
-    pub(super) fn needs_limit(self, is_urgent: bool) -> bool {
-        self.has_backlog && (is_urgent || self.equal_checks >= LASTING_CHECKS)
+    pub(super) fn has_backlog(self) -> bool {
+        self.checks_without == 0
     }
 
     pub(super) fn has_ended(self) -> bool {
-        !self.has_backlog && self.equal_checks >= LASTING_CHECKS
+        self.checks_without >= DRAINED_CHECKS
     }
 }
 
@@ -106,10 +116,24 @@ mod tests {
             [0, 48, 49, 1000].map(|count| budget.unsent_bytes(count) >> 10),
             [256, 256, 128, 32]
         );
-        assert_eq!(
-            [1, 24, 1000].map(|count| budget.receive_bytes(count) >> 10),
-            [24 << 10, 1024, 128]
-        );
+    }
+
+    #[test]
+    fn a_shard_frees_its_part_of_what_exceeds_the_cgroup() {
+        let surplus = |of_broker, of_system, room| {
+            SocketBudget::new(800, 2).surplus(
+                Held {
+                    of_shard: of_broker / 2,
+                    of_broker,
+                    of_system,
+                },
+                room,
+            )
+        };
+        assert_eq!(surplus(640, 640, usize::MAX), 0);
+        assert_eq!(surplus(640, 0, 400), 120);
+        assert_eq!(surplus(640, 800, 700), 10);
+        assert_eq!(surplus(100, 800, 0), 0, "its sockets are not the cause");
     }
 
     #[test]
@@ -122,8 +146,7 @@ mod tests {
                 }))
             })
         };
-        assert!(!after(1, 0).needs_limit(true) && after(2, 999).needs_limit(true));
-        assert!(!after(2, 0).needs_limit(false) && after(LASTING_CHECKS + 1, 0).needs_limit(false));
-        assert!(!after(2, 1000).has_ended() && after(LASTING_CHECKS, 1000).has_ended());
+        assert!(!after(1, 0).has_backlog() && after(2, 999).has_backlog());
+        assert!(!after(2, 1000).has_ended() && after(DRAINED_CHECKS, 1000).has_ended());
     }
 }

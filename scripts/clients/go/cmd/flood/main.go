@@ -3,6 +3,7 @@
 package main
 
 import (
+	"bytes"
 	"flag"
 	"fmt"
 	"io"
@@ -34,9 +35,14 @@ func connect() *net.TCPConn {
 	return must(net.Dial("tcp", "127.0.0.1:9092")).(*net.TCPConn)
 }
 
+// warmUp sends requests while the broker keeps up, so that its kernel enlarges the receive buffer.
+func warmUp(connection *net.TCPConn, request []byte, requests int) {
+	must(connection.Write(bytes.Repeat(request, requests)))
+	must(io.ReadFull(connection, make([]byte, requests*responseBytes)))
+}
+
 // produce returns when its connection is lost.
-func produce(request []byte, acknowledged func()) {
-	connection := connect()
+func produce(connection *net.TCPConn, request []byte, acknowledged func()) {
 	defer connection.Close()
 	if connection.SetWriteBuffer(sendBufferBytes) != nil {
 		return
@@ -69,6 +75,7 @@ func main() {
 	producers := flag.Int("producers", 1, "number of connections that produce")
 	consumers := flag.Int("consumers", 0, "number of connections that fetch once, and do not read")
 	responses := flag.Int("responses", 1, "end when every producer has had this many acknowledgements")
+	warmUpRequests := flag.Int("warm-up", 0, "requests that each producer first sends while it is alone")
 	produceFile := flag.String("produce", "", "file with the frame of a Produce request")
 	fetchFile := flag.String("fetch", "", "file with the frame of a Fetch request")
 	flag.Parse()
@@ -77,7 +84,12 @@ func main() {
 	var behind sync.WaitGroup
 	var total, lost atomic.Int64
 	behind.Add(*producers)
-	for range *producers {
+	connections := make([]*net.TCPConn, *producers)
+	for index := range connections {
+		connections[index] = connect()
+		warmUp(connections[index], request, *warmUpRequests)
+	}
+	for _, connection := range connections {
 		count := 0
 		acknowledged := func() {
 			total.Add(1)
@@ -86,8 +98,8 @@ func main() {
 			}
 		}
 		go func() {
-			for {
-				produce(request, acknowledged)
+			for ; ; connection = connect() {
+				produce(connection, request, acknowledged)
 				lost.Add(1)
 				time.Sleep(time.Second)
 			}
