@@ -28,9 +28,15 @@ use super::connection::Connection;
 use super::request_class::RequestClass;
 use crate::shard::Shard;
 
-const CHECK_INTERVAL: Duration = Duration::from_millis(25);
-/// Measuring a socket takes a few microseconds at most, so this keeps the checks to a few percent of the shard's time.
-const CHECK_INTERVAL_PER_CONNECTION: Duration = Duration::from_micros(50);
+const PAUSE_MIN: Duration = Duration::from_millis(25);
+const PAUSE_MAX: Duration = Duration::from_secs(1);
+/// The pause after a check is this multiple of its duration, so that many connections cost the shard about 3 % of its time.
+const PAUSE_FACTOR: u32 = 32;
+/// A limited buffer with a backlog is full and cannot grow, so this many checks reuse its measurement.
+const REUSING_CHECKS: u8 = 8;
+
+/// The system calls for one socket, in entries of long work.
+const MEASURE_COST: usize = 2;
 
 static LIMIT_LINES: LineLimit = LineLimit::per_period(1, 60);
 
@@ -48,6 +54,8 @@ pub(super) struct SocketBuffers {
     unsent_bytes: Cell<Option<u32>>,
     backlog: Cell<BacklogHistory>,
     is_limited: Cell<bool>,
+    /// The last measurement, and how many more checks reuse it.
+    measured: Cell<(Queues, u8)>,
 }
 
 impl SocketMemory {
@@ -110,10 +118,10 @@ pub(crate) async fn run(shard: Rc<Shard>) {
         .await;
         let mut goes_on = true;
         while goes_on {
+            let began = clock::monotonic();
             goes_on = check(&shard, explicit_bytes_max).await;
-            let connections =
-                u32::try_from(shard.clients.connections.borrow().len()).unwrap_or(u32::MAX);
-            tasks::sleep(CHECK_INTERVAL.max(CHECK_INTERVAL_PER_CONNECTION * connections)).await;
+            let pause = clock::monotonic().saturating_sub(began) * PAUSE_FACTOR;
+            tasks::sleep(pause.clamp(PAUSE_MIN, PAUSE_MAX)).await;
         }
         memory::report_sockets(shard.index, 0);
     }
@@ -133,8 +141,8 @@ async fn check(shard: &Shard, explicit_bytes_max: Option<usize>) -> bool {
             "sockets exceed their budget, so receive buffers are limited for clients that send faster than they are served; see millrace.memory.bytes"
         );
     }
-    for (connection, queues) in &measured {
-        log_failure(resize(connection, *queues, limit));
+    for (connection, _) in &measured {
+        log_failure(resize(connection, limit));
     }
     let held = Held {
         of_shard,
@@ -153,10 +161,10 @@ async fn measure(shard: &Shard) -> Vec<(Rc<Connection>, Queues)> {
     let (mut measured, mut pieces) = (Vec::new(), shard.long_work.pieces());
     let slots = shard.clients.connections.borrow().capacity();
     for slot in 0..slots {
-        pieces.spend(1).await;
+        pieces.spend(MEASURE_COST).await;
         if let Some(connection) = shard.clients.connections.borrow().get(slot)
             && !is_exempt(connection)
-            && let Some(Ok(queues)) = connection.socket.stream().map(options::queues)
+            && let Some(queues) = queues_of(connection)
         {
             measured.push((Rc::clone(connection), queues));
         }
@@ -164,16 +172,29 @@ async fn measure(shard: &Shard) -> Vec<(Rc<Connection>, Queues)> {
     measured
 }
 
+/// Also records whether the connection has a backlog.
+fn queues_of(connection: &Connection) -> Option<Queues> {
+    let (buffers, stream) = (&connection.buffers, connection.socket.stream()?);
+    if let (queues, reuses @ 1..) = buffers.measured.get() {
+        buffers.measured.set((queues, reuses - 1));
+        return Some(queues);
+    }
+    let queues = options::queues(stream).ok()?;
+    let position = is_large(queues.received).then(|| options::position(stream));
+    let backlog = buffers.backlog.get().after(position.and_then(Result::ok));
+    buffers.backlog.set(backlog);
+    if backlog.has_backlog() && buffers.is_limited.get() {
+        buffers.measured.set((queues, REUSING_CHECKS));
+    }
+    Some(queues)
+}
+
 /// `limit` is the largest explicit size, while the sockets exceed their budget.
-fn resize(connection: &Connection, queues: Queues, limit: Option<usize>) -> io::Result<()> {
+fn resize(connection: &Connection, limit: Option<usize>) -> io::Result<()> {
     let buffers = &connection.buffers;
     let Some(stream) = connection.socket.stream() else {
         return Ok(());
     };
-    let position = is_large(queues.received)
-        .then(|| options::position(stream))
-        .transpose()?;
-    buffers.backlog.update(|backlog| backlog.after(position));
     let backlog = buffers.backlog.get();
     if backlog.has_ended() && buffers.is_limited.take() {
         return options::resume_growth(stream);
@@ -201,6 +222,7 @@ fn close_largest(measured: &mut [(Rc<Connection>, Queues)], mut surplus: usize) 
             &"socket buffers exhaust the memory of the cgroup; raise its limit, or lower max.connections",
         );
         connection.shut_down();
+        connection.buffers.measured.take();
         log_failure(connection.socket.stream().map_or(Ok(()), options::reset));
     }
 }

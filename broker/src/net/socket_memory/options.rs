@@ -20,7 +20,7 @@ const RESUMED_BYTES: c_int = 192 << 10;
 const INT_BYTES: socklen_t = c_int::BITS / 8;
 
 /// The memory of one socket in bytes, with the kernel's overhead.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Queues {
     pub(super) received: usize,
     /// Also has what is reserved, unsent or unacknowledged.
