@@ -37,6 +37,8 @@ const REUSING_CHECKS: u8 = 8;
 
 /// The system calls for one socket, in entries of long work.
 const MEASURE_COST: usize = 2;
+/// A check does not yield while sockets take more than their room in the cgroup divided by this.
+const URGENT_DIVISOR: usize = 4;
 
 static LIMIT_LINES: LineLimit = LineLimit::per_period(1, 60);
 
@@ -161,7 +163,9 @@ async fn measure(shard: &Shard) -> Vec<(Rc<Connection>, Queues)> {
     let (mut measured, mut pieces) = (Vec::new(), shard.long_work.pieces());
     let slots = shard.clients.connections.borrow().capacity();
     for slot in 0..slots {
-        pieces.spend(MEASURE_COST).await;
+        if !is_urgent() {
+            pieces.spend(MEASURE_COST).await;
+        }
         if let Some(connection) = shard.clients.connections.borrow().get(slot)
             && !is_exempt(connection)
             && let Some(queues) = queues_of(connection)
@@ -170,6 +174,11 @@ async fn measure(shard: &Shard) -> Vec<(Rc<Connection>, Queues)> {
         }
     }
     measured
+}
+
+/// On a saturated shard, a check that yields to requests takes longer than sockets need to fill the cgroup.
+fn is_urgent() -> bool {
+    memory::system_socket_bytes() > memory::socket_room() / URGENT_DIVISOR
 }
 
 /// Also records whether the connection has a backlog.
