@@ -120,7 +120,8 @@ def test_a_paused_follower_leaves_the_isr_and_catches_up(cluster, nodes):
 def test_a_partition_moves_to_another_broker_while_it_is_written_to(cluster, nodes, kafka_tools):
     controller, source, *_ = nodes
     cluster.admin.create_topic("t", assignment=[[2, 3]], configs=MIN_ISR_1)
-    write(controller, 0)
+    # As one batch they go to the segment. Smaller ones would stay in the journal.
+    kcat.produce(controller, "t", values(RECORDS), "-X", f"batch.num.messages={RECORDS}", "-X", "linger.ms=10000")
     wait_for_segment(source.data / "t-0")
     plan = cluster.directory / "plan.json"
     plan.write_text(json.dumps({"version": 1, "partitions": [{"topic": "t", "partition": 0, "replicas": [4, 3]}]}))
