@@ -5,6 +5,8 @@ They run alone, and then beside throttled producers whose requests exceed the bu
 
 import contextlib
 import os
+import socket
+import struct
 import time
 
 import pytest
@@ -17,6 +19,8 @@ from harness.raw_load import PRODUCE, request_frame
 ROUND_TRIP_SECONDS, WARM_UP_SECONDS, SECONDS = 0.02, 1, 3
 RECORD_BYTES, IN_FLIGHT, THROTTLED_PRODUCERS = 950_000, 5, 600
 RECORDS_PER_FETCH = 8
+# The kernel would keep the unsent bytes of closed sockets for minutes, which slows the next run.
+RESET_ON_CLOSE = struct.pack("ii", 1, 0)
 REQUEST = produce_request("t", {0: record_batch([os.urandom(RECORD_BYTES)])})
 
 
@@ -55,6 +59,7 @@ def test_one_connection_over_a_long_link(cluster: Cluster) -> None:
         frame = request_frame("Produce", PRODUCE_VERSION, REQUEST, "slow")
         for _ in range(THROTTLED_PRODUCERS):
             connection = stack.enter_context(node.connect(client_id="slow"))
+            connection.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, RESET_ON_CLOSE)
             connection.produce("t", 0, record_batch([bytes(1000)]))
             connection.socket.send(frame)
         print_rates("beside throttled producers", node.port)

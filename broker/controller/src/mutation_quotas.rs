@@ -13,7 +13,7 @@ use protocol::messages::{
 use security::quota::rate::{Rate, throttle_time_ms};
 
 /// From these API versions on, topics over the quota are rejected. Older clients are only throttled.
-pub const CREATION_REJECTED_FROM_VERSION: i16 = 6;
+const CREATION_REJECTED_FROM_VERSION: i16 = 6;
 const DELETION_REJECTED_FROM_VERSION: i16 = 5;
 const NEW_PARTITIONS_REJECTED_FROM_VERSION: i16 = 3;
 const EXCEEDED: ErrorCode = ErrorCode::ThrottlingQuotaExceeded;

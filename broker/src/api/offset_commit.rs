@@ -14,6 +14,7 @@ use coordinator::machine::Now;
 use futures_lite::future;
 use protocol::error_code::ErrorCode;
 use protocol::messages::{OffsetCommitRequest, OffsetCommitResponse};
+use runtime::tasks;
 
 use crate::api::HandlerResult;
 use crate::api::common::committed_offsets::{RequestedTopic, fill_in_results};
@@ -55,14 +56,14 @@ pub(crate) async fn handle(mut call: Call) -> Result<HandlerResult, CloseReason>
         return Ok(HandlerResult::Ready(outcome));
     }
     // The connection polls a response only when the earlier ones are complete, and this one may hold a position in a queue.
-    let task = Detached::run(async move {
+    let task = Detached::of(tasks::spawn_unboxed(async move {
         let outcome = connection.quotas.timed(outcome.as_mut()).await;
         // Only the response waits for a client that does not read.
         if let Outcome::Respond(response) = &outcome {
             memory.shrink_to(TASK_BYTES + response.held_bytes());
         }
         (outcome, memory)
-    });
+    }));
     Ok(HandlerResult::Appended(Box::pin(async { task.await.0 })))
 }
 
@@ -150,18 +151,19 @@ pub(crate) async fn commit_in_parts(
     commit: &impl Fn(&mut Groups, Now, Vec<OffsetToCommit>) -> GroupDecision<CommitResult>,
     ticket: Option<Ticket>,
 ) -> Result<Vec<ErrorCode>, ErrorCode> {
-    let mut outcomes = Vec::with_capacity(offsets.len());
+    let count = offsets.len();
+    let mut outcomes = Vec::with_capacity(count);
     let mut offsets = offsets.into_iter().peekable();
     let mut request = LongRequest::new(groups, shard);
-    let mut sizes = Vec::new();
     while offsets.peek().is_some() {
         let part: Vec<_> = offsets.by_ref().take(ENTRIES_PER_PART).collect();
-        sizes.push(part.len());
+        let size = part.len();
         let commit = move |groups: &mut Groups, now| commit(groups, now, part);
-        request.part(sizes[sizes.len() - 1], commit).await;
+        request.part(size, commit).await;
     }
     drop(ticket);
-    for (size, committed) in sizes.into_iter().zip(request.written().await?) {
+    for committed in request.written().await? {
+        let size = ENTRIES_PER_PART.min(count - outcomes.len());
         outcomes.extend(committed.unwrap_or_else(|error| vec![error; size]));
     }
     Ok(outcomes)

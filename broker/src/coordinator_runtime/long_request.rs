@@ -7,6 +7,7 @@ use std::rc::Rc;
 use coordinator::machine::{Decision, Now};
 use futures_lite::future;
 use protocol::error_code::ErrorCode;
+use smallvec::SmallVec;
 
 use super::Coordinated;
 use super::running::Running;
@@ -40,7 +41,7 @@ pub(crate) struct LongRequest<'a, M: Coordinated, R> {
     running: &'a Rc<Running<M>>,
     shard: &'a Rc<Shard>,
     pieces: Pieces<'a>,
-    parts: Vec<Part<'a, R>>,
+    parts: SmallVec<[Part<'a, R>; 1]>,
 }
 
 impl<'a, M: Coordinated, R: 'a> LongRequest<'a, M, R> {
@@ -49,7 +50,7 @@ impl<'a, M: Coordinated, R: 'a> LongRequest<'a, M, R> {
             running,
             shard,
             pieces: shard.long_work.pieces(),
-            parts: Vec::new(),
+            parts: SmallVec::new(),
         }
     }
 

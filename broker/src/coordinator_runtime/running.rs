@@ -568,7 +568,11 @@ pub(crate) struct Detached<T>(Option<Task<T>>);
 
 impl<T: 'static> Detached<T> {
     pub(crate) fn run(future: impl Future<Output = T> + 'static) -> Self {
-        Self(Some(runtime::tasks::spawn(future)))
+        Self::of(runtime::tasks::spawn(future))
+    }
+
+    pub(crate) fn of(task: Task<T>) -> Self {
+        Self(Some(task))
     }
 }
 

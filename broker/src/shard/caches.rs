@@ -30,7 +30,7 @@ pub(super) async fn run(shard: Rc<Shard>) {
         shard.clients.sockets.check_if_needed();
         while shard.pool.trim() || shard.disks.stores().any(|store| store.trim_tails()) {
             memory::report(shard.index, usage_of(&shard));
-            shard.long_work.next_piece().await;
+            tasks::yield_now().await;
         }
         let is_idle = std::mem::replace(&mut previous, usage) == usage;
         tasks::sleep(if is_idle {

@@ -12,6 +12,8 @@ use crate::cgroup;
 const RESERVE_DIVISOR: u64 = 8;
 /// Sockets leave a cgroup's limit divided by this for the program's code. The caches shrink before that.
 const SOCKET_RESERVE_DIVISOR: u64 = 10;
+/// Sockets take at most a cgroup's limit divided by this, because they and the heap go on growing between two checks.
+const SOCKET_SHARE_DIVISOR: u64 = 2;
 /// The fields of `memory.stat` that the kernel cannot reclaim. Older kernels lack some of them.
 const UNRECLAIMABLE_V1: &[&str] = &["total_rss", "total_shmem"];
 const UNRECLAIMABLE_V2: &[&str] = &[
@@ -102,12 +104,11 @@ impl Gauges {
             let text = read_again(stat).unwrap_or_default();
             let sockets = field(&text, "sock");
             let names = sockets.map_or(UNRECLAIMABLE_V1, |_| UNRECLAIMABLE_V2);
-            let available =
-                limit.saturating_sub(names.iter().filter_map(|name| field(&text, name)).sum());
-            spare_bytes = spare_bytes.min(spare((*limit, available)));
+            let used: u64 = names.iter().filter_map(|name| field(&text, name)).sum();
+            spare_bytes = spare_bytes.min(spare((*limit, limit.saturating_sub(used))));
             if let Some(sockets) = sockets {
-                socket_room = socket_room
-                    .min((sockets + available).saturating_sub(limit / SOCKET_RESERVE_DIVISOR));
+                let left = limit.saturating_sub(used - sockets + limit / SOCKET_RESERVE_DIVISOR);
+                socket_room = socket_room.min(left).min(limit / SOCKET_SHARE_DIVISOR);
             }
             socket_bytes = socket_bytes.into_iter().chain(sockets).min();
         }
@@ -284,6 +285,21 @@ mod tests {
         let sample = Gauges::below(root.path()).sample();
         assert_eq!((sample.spare_bytes, sample.socket_bytes), (-1500, 100));
         assert_eq!(sample.socket_room, 0);
+    }
+
+    #[test]
+    fn sockets_get_what_is_left_of_a_cgroup_and_at_most_half() {
+        let room = |stat| {
+            let root = root_with(&[
+                MACHINE,
+                ("proc/self/cgroup", "0::/\n"),
+                ("sys/fs/cgroup/memory.max", "1000\n"),
+                ("sys/fs/cgroup/memory.stat", stat),
+            ]);
+            Gauges::below(root.path()).sample().socket_room
+        };
+        assert_eq!(room("anon 100\nsock 0\n"), 500);
+        assert_eq!(room("anon 600\nsock 900\n"), 300, "beyond the limit");
     }
 
     #[test]

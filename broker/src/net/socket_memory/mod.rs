@@ -35,10 +35,8 @@ const PAUSE_FACTOR: u32 = 32;
 /// A limited buffer with a backlog is full and cannot grow, so this many checks reuse its measurement.
 const REUSING_CHECKS: u8 = 8;
 
-/// The system calls for one socket, in entries of long work.
-const MEASURE_COST: usize = 2;
-/// A check does not yield while sockets take more than their room in the cgroup divided by this.
-const URGENT_DIVISOR: usize = 4;
+/// Their system calls take about a millisecond.
+const SOCKETS_PER_TURN: usize = 500;
 
 static LIMIT_LINES: LineLimit = LineLimit::per_period(1, 60);
 
@@ -103,6 +101,7 @@ pub(super) fn limit_unsent(connection: &Connection) {
     }
 }
 
+/// Run this as a finisher: sockets can fill the cgroup in less time than a saturated shard takes to serve each of them once.
 pub(crate) async fn run(shard: Rc<Shard>) {
     let (sockets, requests) = (
         &shard.clients.sockets,
@@ -160,11 +159,11 @@ async fn check(shard: &Shard, explicit_bytes_max: Option<usize>) -> bool {
 }
 
 async fn measure(shard: &Shard) -> Vec<(Rc<Connection>, Queues)> {
-    let (mut measured, mut pieces) = (Vec::new(), shard.long_work.pieces());
+    let mut measured = Vec::new();
     let slots = shard.clients.connections.borrow().capacity();
     for slot in 0..slots {
-        if !is_urgent() {
-            pieces.spend(MEASURE_COST).await;
+        if (slot + 1).is_multiple_of(SOCKETS_PER_TURN) {
+            tasks::yield_now().await;
         }
         if let Some(connection) = shard.clients.connections.borrow().get(slot)
             && !is_exempt(connection)
@@ -174,11 +173,6 @@ async fn measure(shard: &Shard) -> Vec<(Rc<Connection>, Queues)> {
         }
     }
     measured
-}
-
-/// On a saturated shard, a check that yields to requests takes longer than sockets need to fill the cgroup.
-fn is_urgent() -> bool {
-    memory::system_socket_bytes() > memory::socket_room() / URGENT_DIVISOR
 }
 
 /// Also records whether the connection has a backlog.
