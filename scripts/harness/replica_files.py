@@ -63,6 +63,13 @@ def log_end_offset(directory: Path) -> int:
     return end_of(*max(log_of(directory).items()))
 
 
+def log_start_offset(directory: Path) -> int:
+    file = directory / "partition.offsets"
+    if not file.exists():
+        return 0
+    return int(dict(line.split(": ") for line in file.read_text().splitlines())["log_start_offset"])
+
+
 def compare_from(log_start: int, partition: str, data: Mapping[int, Path]) -> None:
     """The replicas of stopped brokers have the same batches from the log start offset on."""
 

@@ -202,8 +202,10 @@ class Machines(Cluster):
         flags = [f"-{name}={value}" for name, value in options.items()]
         return run(paths.GO_BIN / program, f"-bootstrap={self.bootstrap}", *flags).stdout
 
-    def stop_and_compare(self):
-        """Every replica is in the ISR, every node stops cleanly, and the replicas are equal."""
+    def stop_and_compare(self, deleted_before):
+        """Every replica is in the ISR, every node stops cleanly, and the replicas are equal.
+
+        `deleted_before` is the highest offset of any DeleteRecords request."""
         self.wait_until_healthy()
         listed = self.wait_until(lambda: self.partitions(self.brokers[0]), "the first broker lists the partitions")
         log_start = self.admin.start_offsets(TRIMMED)[0]
@@ -213,7 +215,10 @@ class Machines(Cluster):
         for partition in listed:
             topic = partition.rpartition("-")[0]
             if topic == TRIMMED:
-                replica_files.compare_from(log_start, partition, log_dirs)
+                # As in Kafka, a former leader keeps a deletion that it did not replicate, and so did not acknowledge.
+                starts = [replica_files.log_start_offset(log_dir / partition) for log_dir in log_dirs.values()]
+                assert max(starts) <= deleted_before, f"{partition} starts at {starts}, beyond {deleted_before}"
+                replica_files.compare_from(max(log_start, *starts), partition, log_dirs)
             elif topic == COMPACTED:
                 replica_files.compare_keys(partition, log_dirs)
             elif topic in TOPICS:

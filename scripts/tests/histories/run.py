@@ -80,7 +80,13 @@ class Run:
             self.franz.finish()
             if self.setup.lossy_topics:
                 self._expect("await", "refusals were reported, and background work ends", lossy.check)
-            self._expect("replicas", "every replica is the same", cluster.stop_and_compare)
+            self._expect("replicas", "every replica is the same", lambda: cluster.stop_and_compare(self._deleted()))
+
+    def _deleted(self):
+        """The highest offset before which a client has asked to delete the records."""
+        with self.histories["operations"].open() as lines:
+            deletions = [json.loads(line) for line in lines if '"kind":"delete"' in line]
+        return max((offset for deletion in deletions for offset in deletion["offsets"].values()), default=0)
 
     def _inject_faults(self):
         """Stops when the cluster is stuck: a further fault could then destroy the last copy of a record."""
