@@ -48,6 +48,7 @@ use crate::maintenance::scrubber::Scrubber;
 use crate::metrics::http;
 use crate::metrics::monitor::{BrokerState, Monitor};
 use crate::net::listener;
+use crate::net::socket_memory;
 use crate::shard::mailbox::Lanes;
 use crate::shard::placement::{Placer, StartupLogs};
 use crate::shard::run::{self, Assembly, ShardStart, StartReport};
@@ -345,8 +346,14 @@ impl Shards {
         lock: &DirectoryLock,
         dirs: LogDirs,
     ) -> anyhow::Result<Self> {
-        host::memory::start(settings.limits.memory_budgets(), settings.shards)
-            .context("cannot start the thread that monitors memory")?;
+        let check_sockets = socket_memory::monitor::start(settings)
+            .context("cannot start the thread that monitors sockets")?;
+        host::memory::start(
+            settings.limits.memory_budgets(),
+            settings.shards,
+            check_sockets,
+        )
+        .context("cannot start the thread that monitors memory")?;
         let (report, reports) = mpsc::sync_channel(settings.shards as usize * 2);
         let (mut threads, mut assemblies) = (Vec::new(), Vec::new());
         let directory_locks = DirectoryLocks::default();

@@ -415,7 +415,7 @@ async fn serve(connection: Rc<Connection>, arrived: Option<Box<DetachedStreams>>
         .connections
         .borrow_mut()
         .insert(Rc::clone(&connection));
-    socket_memory::connections_changed(&shard);
+    socket_memory::register(&connection);
     if shard.stop.is_requested() {
         connection.stop_reading(); // accepted before the shutdown, handed over after it
     }

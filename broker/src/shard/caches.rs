@@ -27,7 +27,6 @@ pub(super) async fn run(shard: Rc<Shard>) {
             shard.pool.set_limits(idle_max / PRESSURE_IDLE_DIVISOR, 0);
         }
         divide(&shard, share);
-        shard.clients.sockets.check_if_needed();
         while shard.pool.trim() || shard.disks.stores().any(|store| store.trim_tails()) {
             memory::report(shard.index, usage_of(&shard));
             tasks::yield_now().await;

@@ -206,9 +206,9 @@ fn run_shard(start: ShardStart) -> anyhow::Result<bool> {
             .detach();
         }
         runtime::tasks::spawn(assignment::run(Rc::clone(&shard))).detach();
-        // These keep memory within its limit, so they must not wait behind requests.
+        // It keeps the memory within its limit, so it must not wait behind requests.
         runtime::tasks::spawn_finisher(super::caches::run(Rc::clone(&shard))).detach();
-        runtime::tasks::spawn_finisher(socket_memory::run(Rc::clone(&shard))).detach();
+        runtime::tasks::spawn(socket_memory::report_backpressure(Rc::clone(&shard))).detach();
         runtime::tasks::spawn(sampler::run(Rc::clone(&shard))).detach();
         super::balancing::start(&shard);
         serve(shard, start.reports).await

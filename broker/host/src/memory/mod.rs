@@ -5,8 +5,6 @@ mod monitor;
 mod rules;
 mod system;
 
-pub use monitor::{
-    ShardUsage, pressure, report, report_sockets, socket_room, start, system_socket_bytes, usage,
-};
+pub use monitor::{ShardUsage, pressure, report, socket_room, start, system_socket_bytes, usage};
 pub use rules::{Budgets, Pressure, Usage, shares};
 pub use system::{bytes, release_freed};

@@ -36,7 +36,6 @@ struct Slot {
     buffers: AtomicU64,
     idle: AtomicU64,
     share: AtomicU64,
-    sockets: AtomicUsize,
 }
 
 /// The current pressure. It is written only when it changes, so every request may read it.
@@ -54,14 +53,6 @@ pub fn report(shard: usize, usage: ShardUsage) -> u64 {
         slot.idle.store(usage.idle as u64, Relaxed);
         slot.share.load(Relaxed)
     })
-}
-
-/// Records the bytes in a shard's sockets, and returns those of all shards.
-pub fn report_sockets(shard: usize, bytes: usize) -> usize {
-    if let Some(slot) = slots().get(shard) {
-        slot.sockets.store(bytes, Relaxed);
-    }
-    slots().iter().map(|slot| slot.sockets.load(Relaxed)).sum()
 }
 
 /// The socket buffers of the cgroup, or else of the machine. They include those of other processes.
@@ -93,7 +84,11 @@ pub fn usage() -> Usage {
 ///
 /// # Errors
 /// The thread cannot be started.
-pub fn start(budgets: Budgets, shards: u32) -> io::Result<()> {
+pub fn start(
+    budgets: Budgets,
+    shards: u32,
+    after_sample: impl Fn() + Send + 'static,
+) -> io::Result<()> {
     if let Some(system_bytes) = system::bytes().filter(|bytes| *bytes < budgets.limit) {
         tracing::warn!(
             limit_bytes = budgets.limit,
@@ -111,14 +106,16 @@ pub fn start(budgets: Budgets, shards: u32) -> io::Result<()> {
     SHARDS.get_or_init(|| (0..shards).map(|_| Slot::default()).collect());
     let gauges = Gauges::open();
     let thread = std::thread::Builder::new().name("memory".into());
-    thread.spawn(move || run(budgets, &gauges)).map(drop)
+    thread
+        .spawn(move || run(budgets, &gauges, &after_sample))
+        .map(drop)
 }
 
 fn slots() -> &'static [Slot] {
     SHARDS.get().map_or(&[], Vec::as_slice)
 }
 
-fn run(budgets: Budgets, gauges: &Gauges) {
+fn run(budgets: Budgets, gauges: &Gauges, after_sample: &dyn Fn()) {
     let mut rules = Rules::new(budgets);
     for sample in 0_u64.. {
         let resident = gauges.resident_bytes();
@@ -127,6 +124,7 @@ fn run(budgets: Budgets, gauges: &Gauges) {
         let to_usize = |bytes| usize::try_from(bytes).unwrap_or(usize::MAX);
         SOCKET_BYTES.store(to_usize(system.socket_bytes), Relaxed);
         SOCKET_ROOM.store(to_usize(system.socket_room), Relaxed);
+        after_sample();
         let (usage, spare) = (usage(), system.spare_bytes);
         let level = rules.sample(&usage);
         if level != pressure() {

@@ -2,8 +2,8 @@
 #![expect(unsafe_code, reason = "these options have no safe interface")]
 
 use std::io;
-use std::net::TcpStream;
-use std::os::fd::AsRawFd as _;
+use std::net::Shutdown;
+use std::os::fd::{AsRawFd as _, BorrowedFd};
 
 use libc::{c_int, socklen_t};
 use socket2::{Domain, SockRef, Socket, Type};
@@ -27,7 +27,7 @@ pub(super) struct Queues {
     pub(super) total: usize,
 }
 
-pub(super) fn queues(stream: &TcpStream) -> io::Result<Queues> {
+pub(super) fn queues(stream: BorrowedFd<'_>) -> io::Result<Queues> {
     let [received, _, _, _, reserved, sending] =
         get(stream, libc::SOL_SOCKET, SO_MEMINFO)?.map(|bytes: u32| bytes as usize);
     Ok(Queues {
@@ -36,7 +36,7 @@ pub(super) fn queues(stream: &TcpStream) -> io::Result<Queues> {
     })
 }
 
-pub(super) fn position(stream: &TcpStream) -> io::Result<Position> {
+pub(super) fn position(stream: BorrowedFd<'_>) -> io::Result<Position> {
     /// `tcpi_bytes_received` is the last of these. The C library's `tcp_info` ends before it.
     const TCP_INFO_WORDS: usize = 17;
     let unread = rustix::io::ioctl_fionread(stream)?;
@@ -52,8 +52,8 @@ pub(super) fn explicit_bytes_max() -> io::Result<usize> {
 }
 
 /// Keeps the receive buffer at its size. Returns false if that is too large to be set.
-pub(super) fn stop_growth(stream: &TcpStream, explicit_bytes_max: usize) -> io::Result<bool> {
-    let socket = SockRef::from(stream);
+pub(super) fn stop_growth(stream: BorrowedFd<'_>, explicit_bytes_max: usize) -> io::Result<bool> {
+    let socket = SockRef::from(&stream);
     let bytes = socket.recv_buffer_size()?;
     if bytes > explicit_bytes_max {
         return Ok(false);
@@ -63,9 +63,9 @@ pub(super) fn stop_growth(stream: &TcpStream, explicit_bytes_max: usize) -> io::
 }
 
 /// Lets the kernel size the buffer again. An older kernel gets the largest explicit size instead.
-pub(super) fn resume_growth(stream: &TcpStream) -> io::Result<()> {
+pub(super) fn resume_growth(stream: BorrowedFd<'_>) -> io::Result<()> {
     let Ok([locks]) = get::<c_int, 1>(stream, libc::SOL_SOCKET, SO_BUF_LOCK) else {
-        return SockRef::from(stream).set_recv_buffer_size(c_int::MAX as usize);
+        return SockRef::from(&stream).set_recv_buffer_size(c_int::MAX as usize);
     };
     set(stream, SO_BUF_LOCK, locks & !RECEIVE_LOCK)?;
     // The kernel enlarges a buffer only when the rate exceeds its former peak, or to fit the low-water mark.
@@ -74,7 +74,7 @@ pub(super) fn resume_growth(stream: &TcpStream) -> io::Result<()> {
 }
 
 /// Resets the connection, which frees both of its queues at once. After a shutdown the kernel would keep them.
-pub(super) fn reset(stream: &TcpStream) -> io::Result<()> {
+pub(super) fn reset(stream: BorrowedFd<'_>) -> io::Result<()> {
     let unspecified = libc::sockaddr {
         sa_family: 0,
         sa_data: [0; 14],
@@ -82,14 +82,17 @@ pub(super) fn reset(stream: &TcpStream) -> io::Result<()> {
     let length = socklen_t::try_from(size_of_val(&unspecified)).map_err(io::Error::other)?;
     // SAFETY: `unspecified` is readable for `length` bytes.
     let result = unsafe { libc::connect(stream.as_raw_fd(), &raw const unspecified, length) };
-    (result == 0)
+    let reset = (result == 0)
         .then_some(())
-        .ok_or_else(io::Error::last_os_error)
+        .ok_or_else(io::Error::last_os_error);
+    // This wakes the connection's reader and writer, although it reports that the socket is not connected.
+    drop(SockRef::from(&stream).shutdown(Shutdown::Both));
+    reset
 }
 
 /// Reads the beginning of an option as integers.
 fn get<T: Copy + From<u8>, const COUNT: usize>(
-    stream: &TcpStream,
+    stream: BorrowedFd<'_>,
     level: c_int,
     option: c_int,
 ) -> io::Result<[T; COUNT]> {
@@ -110,7 +113,7 @@ fn get<T: Copy + From<u8>, const COUNT: usize>(
         .ok_or_else(io::Error::last_os_error)
 }
 
-fn set(stream: &TcpStream, option: c_int, value: c_int) -> io::Result<()> {
+fn set(stream: BorrowedFd<'_>, option: c_int, value: c_int) -> io::Result<()> {
     // SAFETY: `value` is readable for `INT_BYTES`.
     let result = unsafe {
         libc::setsockopt(

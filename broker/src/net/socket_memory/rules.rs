@@ -15,7 +15,7 @@ const LARGE_QUEUE_BYTES: usize = 32 << 10;
 const RECEIVE_DIVISOR: u64 = 8;
 /// A backlog has ended when this many checks in a row have not found it.
 const DRAINED_CHECKS: u8 = 20;
-/// While only the kernel's own count shows a shortage, each check frees what a shard holds divided by this.
+/// While only the kernel's own count shows a shortage, each check frees what the broker holds divided by this.
 const CLOSED_DIVISOR: usize = 32;
 
 #[derive(Debug, Clone, Copy)]
@@ -38,15 +38,13 @@ impl SocketBudget {
         1 << share.clamp(UNSENT_BYTES_MIN, UNSENT_BYTES_MAX).ilog2()
     }
 
-    /// The bytes that a shard must free by closing connections. `room` is what the cgroup has for sockets.
+    /// The bytes that must be freed by closing connections. `room` is what the cgroup has for sockets.
     pub(super) fn surplus(self, held: Held, room: usize) -> usize {
         let room = room.max(self.bytes);
         if held.of_broker > room {
-            let part =
-                (held.of_broker - room) as u128 * held.of_shard as u128 / held.of_broker as u128;
-            usize::try_from(part).unwrap_or(held.of_shard)
+            held.of_broker - room
         } else if held.of_system > room && held.of_broker > self.bytes {
-            held.of_shard / CLOSED_DIVISOR
+            held.of_broker / CLOSED_DIVISOR
         } else {
             0
         }
@@ -56,7 +54,6 @@ impl SocketBudget {
 /// The memory of sockets, in bytes.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Held {
-    pub(super) of_shard: usize,
     pub(super) of_broker: usize,
     /// The kernel's count is a little older, but it also has exempt and closed connections.
     pub(super) of_system: usize,
@@ -119,11 +116,10 @@ mod tests {
     }
 
     #[test]
-    fn a_shard_frees_its_part_of_what_exceeds_the_cgroup() {
+    fn what_exceeds_the_cgroup_is_freed() {
         let surplus = |of_broker, of_system, room| {
             SocketBudget::new(800, 2).surplus(
                 Held {
-                    of_shard: of_broker / 2,
                     of_broker,
                     of_system,
                 },
@@ -131,8 +127,8 @@ mod tests {
             )
         };
         assert_eq!(surplus(640, 640, usize::MAX), 0);
-        assert_eq!(surplus(640, 0, 400), 120);
-        assert_eq!(surplus(640, 800, 700), 10);
+        assert_eq!(surplus(640, 0, 400), 240);
+        assert_eq!(surplus(640, 800, 700), 20);
         assert_eq!(surplus(100, 800, 0), 0, "its sockets are not the cause");
     }
 
