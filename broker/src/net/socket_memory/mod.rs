@@ -41,17 +41,29 @@ pub(super) struct SocketBuffers {
 impl SocketMemory {
     pub(super) fn new(settings: &Settings, shards: usize) -> Self {
         Self {
-            budget: SocketBudget::new(settings.limits.memory_bytes, shards),
+            budget: budget_of(settings, shards),
             unsent_bytes: Cell::new(UNSENT_BYTES_MAX),
         }
     }
+}
+
+fn budget_of(settings: &Settings, shards: usize) -> SocketBudget {
+    let system_bytes = host::memory::bytes().unwrap_or(u64::MAX);
+    SocketBudget::new(settings.limits.memory_bytes.min(system_bytes), shards)
 }
 
 /// Call this when the shard has listed a new connection.
 pub(super) fn register(connection: &Connection) {
     connections_changed(&connection.shard);
     if !is_exempt(connection) {
-        let registration = Registration::new(&connection.socket, connection.peer);
+        let is_limited = monitor::is_short()
+            && connection
+                .shard
+                .settings
+                .sockets
+                .receive_buffer_bytes
+                .is_none();
+        let registration = Registration::new(&connection.socket, connection.peer, is_limited);
         connection.buffers.registration.set(registration);
     }
 }

@@ -6,6 +6,8 @@
 use std::cmp::Reverse;
 use std::io;
 use std::os::fd::BorrowedFd;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 use std::thread::{self, Thread};
 use std::time::Duration;
@@ -15,18 +17,25 @@ use host::logging::line_limit::LineLimit;
 use host::memory;
 use runtime::clock;
 
+use super::options::Queues;
 use super::registry::{self, ListedSocket, ReceiveBuffer};
 use super::rules::{Held, SocketBudget, is_large};
-use super::{log_failure, options};
+use super::{budget_of, log_failure, options};
 use crate::net::close_log;
 
 pub(super) const PAUSE_MIN: Duration = Duration::from_millis(25);
 const PAUSE_MAX: Duration = Duration::from_millis(500);
 /// The pause after a check is this multiple of its duration, so that many connections cost about 6 % of one core.
+/// It does not apply while the sockets take half of their room.
 const PAUSE_FACTOR: u32 = 16;
-/// A limited buffer with a backlog is full and cannot grow, so this many checks reuse its measurement.
+/// A limited buffer with a backlog is full and cannot grow, so this many checks assume that it still has one.
 const REUSING_CHECKS: u8 = 8;
 
+/// For this long after a reset, the buffers of new connections do not grow. Otherwise throttled clients would fill them
+/// again, and every reconnect would get them another request past their quota.
+const SHORTAGE_TIME: Duration = Duration::from_secs(60);
+
+static IS_SHORT: AtomicBool = AtomicBool::new(false);
 static THREAD: OnceLock<Thread> = OnceLock::new();
 static LIMIT_LINES: LineLimit = LineLimit::per_period(1, 60);
 
@@ -34,13 +43,13 @@ struct Monitor {
     budget: SocketBudget,
     /// The largest explicit size of a receive buffer. Without it, no buffer is limited.
     explicit_bytes_max: Option<usize>,
-    /// Each with its bytes at the last check.
-    sockets: Vec<(Arc<ListedSocket>, usize)>,
+    /// Each with its queues at the last check.
+    sockets: Vec<(Arc<ListedSocket>, Queues)>,
 }
 
 /// Starts the thread, which runs until the process ends. Returns the function to call after each sample of the memory.
 pub(crate) fn start(settings: &Settings) -> io::Result<impl Fn() + Send + use<>> {
-    let budget = SocketBudget::new(settings.limits.memory_bytes, settings.shards as usize);
+    let budget = budget_of(settings, settings.shards as usize);
     let is_configured = settings.sockets.receive_buffer_bytes.is_some();
     let monitor = Monitor {
         budget,
@@ -65,20 +74,33 @@ pub(super) fn wake() {
     }
 }
 
+/// Whether connections were reset recently.
+pub(super) fn is_short() -> bool {
+    IS_SHORT.load(Relaxed)
+}
+
 impl Monitor {
     fn run(mut self) {
-        let mut has_backlog = false;
+        let (mut has_backlog, mut short_until) = (false, Duration::ZERO);
         loop {
-            if !has_backlog {
+            if !has_backlog && !is_short() {
                 thread::park();
             }
             let began = clock::monotonic();
             let held = self.measure();
-            has_backlog = self.resize_all(held);
-            let pause = clock::monotonic().saturating_sub(began) * PAUSE_FACTOR;
-            if let surplus @ 1.. = self.budget.surplus(held, memory::socket_room()) {
+            let room = memory::socket_room();
+            if let surplus @ 1.. = self.budget.surplus(held, room) {
+                short_until = began + SHORTAGE_TIME;
+                IS_SHORT.store(true, Relaxed);
                 self.close_largest(surplus);
             }
+            IS_SHORT.store(began < short_until, Relaxed);
+            has_backlog = self.resize_all(held);
+            let pause = if held.of_broker > room / 2 {
+                PAUSE_MIN
+            } else {
+                clock::monotonic().saturating_sub(began) * PAUSE_FACTOR
+            };
             #[expect(clippy::disallowed_methods, reason = "this thread has no tasks")]
             thread::sleep(pause.clamp(PAUSE_MIN, PAUSE_MAX));
         }
@@ -86,14 +108,14 @@ impl Monitor {
 
     fn measure(&mut self) -> Held {
         self.sockets
-            .extend(registry::take_new().map(|socket| (socket, 0)));
-        self.sockets.retain_mut(|(socket, bytes)| {
-            let measured = socket.with(measure);
-            *bytes = measured.unwrap_or(0);
+            .extend(registry::take_new().map(|socket| (socket, Queues::default())));
+        self.sockets.retain_mut(|(socket, queues)| {
+            let measured = socket.with(|socket, _| options::queues(socket).unwrap_or_default());
+            *queues = measured.unwrap_or_default();
             measured.is_some()
         });
         Held {
-            of_broker: self.sockets.iter().map(|(_, bytes)| bytes).sum(),
+            of_broker: self.sockets.iter().map(|(_, queues)| queues.total).sum(),
             of_system: memory::system_socket_bytes(),
         }
     }
@@ -110,10 +132,16 @@ impl Monitor {
             );
         }
         let mut has_backlog = false;
-        for (socket, _) in &self.sockets {
+        for (socket, queues) in &self.sockets {
+            // These calls wait for the socket's lock, so they must not delay a reset that has become necessary.
+            let of_system = memory::system_socket_bytes();
+            if of_system > held.of_system.max(memory::socket_room()) {
+                return true;
+            }
             socket.with(|socket, buffer| {
+                find_backlog(socket, buffer, *queues);
                 log_failure(resize(socket, buffer, limit));
-                has_backlog |= is_large(buffer.queues.received) || buffer.is_limited;
+                has_backlog |= is_large(queues.received) || buffer.is_limited;
             });
         }
         has_backlog
@@ -123,37 +151,36 @@ impl Monitor {
     /// retries, whereas a kill would stop all clients.
     fn close_largest(&mut self, mut surplus: usize) {
         self.sockets
-            .sort_unstable_by_key(|(_, bytes)| Reverse(*bytes));
-        for (socket, bytes) in &self.sockets {
-            if surplus == 0 || !is_large(*bytes) {
+            .sort_unstable_by_key(|(_, queues)| Reverse(queues.total));
+        let mut closed = 0;
+        for (socket, queues) in &self.sockets {
+            if surplus == 0 || !is_large(queues.total) {
                 break;
             }
-            surplus = surplus.saturating_sub(*bytes);
-            socket.with(|socket, buffer| {
-                *buffer = ReceiveBuffer::default();
-                log_failure(options::reset(socket));
-            });
-            close_log::closed(
-                socket.peer,
-                &"socket buffers exhaust the memory of the cgroup; raise its limit, or lower max.connections",
+            socket.with(|socket, _| log_failure(options::reset(socket)));
+            surplus = surplus.saturating_sub(queues.total);
+            closed += 1;
+        }
+        for (socket, queues) in self.sockets.drain(..closed) {
+            let reason = format_args!(
+                "socket buffers exhaust the memory of the cgroup, and this one holds {} bytes; raise the limit and restart the node, or lower max.connections",
+                queues.total
             );
+            close_log::closed(socket.peer, &reason);
         }
     }
 }
 
-/// Returns the bytes of a socket, and records whether it has a backlog.
-fn measure(socket: BorrowedFd<'_>, buffer: &mut ReceiveBuffer) -> usize {
+fn find_backlog(socket: BorrowedFd<'_>, buffer: &mut ReceiveBuffer, queues: Queues) {
     if buffer.reuses > 0 {
         buffer.reuses -= 1;
-        return buffer.queues.total;
+        return;
     }
-    buffer.queues = options::queues(socket).unwrap_or_default();
-    let position = is_large(buffer.queues.received).then(|| options::position(socket));
+    let position = is_large(queues.received).then(|| options::position(socket));
     buffer.backlog = buffer.backlog.after(position.and_then(Result::ok));
     if buffer.backlog.has_backlog() && buffer.is_limited {
         buffer.reuses = REUSING_CHECKS;
     }
-    buffer.queues.total
 }
 
 /// `limit` is the largest explicit size, while the sockets exceed their budget.
@@ -162,7 +189,7 @@ fn resize(
     buffer: &mut ReceiveBuffer,
     limit: Option<usize>,
 ) -> io::Result<()> {
-    if buffer.backlog.has_ended() && std::mem::take(&mut buffer.is_limited) {
+    if buffer.backlog.has_ended() && !is_short() && std::mem::take(&mut buffer.is_limited) {
         return options::resume_growth(socket);
     }
     if let Some(limit) = limit

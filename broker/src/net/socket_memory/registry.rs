@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use crossbeam_queue::SegQueue;
 use runtime::ring::Socket;
 
-use super::options::{self, Queues};
+use super::options;
 use super::rules::BacklogHistory;
 use super::{log_failure, monitor};
 
@@ -32,8 +32,7 @@ pub(super) struct ListedSocket {
 pub(super) struct ReceiveBuffer {
     pub(super) backlog: BacklogHistory,
     pub(super) is_limited: bool,
-    pub(super) queues: Queues,
-    /// How many more checks reuse `queues`.
+    /// How many more checks reuse `backlog`.
     pub(super) reuses: u8,
 }
 
@@ -45,9 +44,16 @@ pub(super) struct Registration {
 
 impl Registration {
     /// Returns `None` for a simulated socket.
-    pub(super) fn new(socket: &Socket, peer: SocketAddr) -> Option<Self> {
-        let descriptor = socket.stream()?.as_raw_fd();
-        let open = Mutex::new(Some((descriptor, ReceiveBuffer::default())));
+    pub(super) fn new(socket: &Socket, peer: SocketAddr, is_limited: bool) -> Option<Self> {
+        let descriptor = socket.stream()?.as_fd();
+        if is_limited {
+            log_failure(options::stop_growth(descriptor, usize::MAX).map(drop));
+        }
+        let buffer = ReceiveBuffer {
+            is_limited,
+            ..ReceiveBuffer::default()
+        };
+        let open = Mutex::new(Some((descriptor.as_raw_fd(), buffer)));
         let listed = Arc::new(ListedSocket { peer, open });
         NEW_SOCKETS.push(Arc::clone(&listed));
         if NEW_SOCKETS.len() >= NEW_SOCKETS_MAX {
