@@ -21,12 +21,12 @@ mod startup;
 mod tiering;
 mod txn;
 
-use mimalloc::MiMalloc;
+use host::memory::Allocator;
 use runtime::heap::Counting;
 
 /// A request makes many small allocations, and a hop frees on one core what another core allocated.
 #[global_allocator]
-static ALLOCATOR: Counting<MiMalloc> = Counting(MiMalloc);
+static ALLOCATOR: Counting<Allocator> = Counting(Allocator);
 
 fn main() -> std::process::ExitCode {
     export_krb5_conf();

@@ -4,19 +4,24 @@
 //! The partitions of a request are stored in one flat list, and each topic has a range of it.
 
 use std::ops::Range;
-use std::sync::Arc;
+
+use smallvec::SmallVec;
+use smol_str::SmolStr;
 
 use crate::codec::{ARRAY_ELEMENTS_MAX, DecodeError, Reader, Writer};
 use crate::types::Uuid;
 
 /// A topic as a request identifies it: by name up to Produce v12 and Fetch v12, and by id after
-/// that. The name is reference-counted, because a long name may come with many partitions and
+/// that. A long name is reference-counted, because it may come with many partitions and
 /// callers keep it with each of them.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum TopicRef {
-    Name(Arc<str>),
+    Name(SmolStr),
     Id(Uuid),
 }
+
+/// The topics or partitions of a request. Many requests have one, which takes no allocation.
+pub type Entries<T> = SmallVec<[T; 1]>;
 
 /// A topic and its range of a flat list of partitions.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -52,8 +57,9 @@ impl TopicRef {
             reader.uuid().map(Self::Id)
         } else {
             reader
-                .flex_string(flexible)
-                .map(|name| Self::Name(name.into()))
+                .name(flexible)?
+                .map(Self::Name)
+                .ok_or(DecodeError::UnexpectedNull)
         }
     }
 
@@ -80,6 +86,7 @@ impl TopicSpan {
 
     /// Where the topic's partitions are in the flat list.
     #[must_use]
+    #[inline]
     pub fn partitions(&self) -> Range<usize> {
         self.start as usize..self.end as usize
     }
@@ -107,10 +114,14 @@ pub(crate) fn read_topics<P>(
     reader: &mut Reader,
     form: &TopicsForm,
     mut partition: impl FnMut(&mut Reader, u32) -> Result<P, DecodeError>,
-) -> Result<(Vec<TopicSpan>, Vec<P>), DecodeError> {
-    let mut partitions = Vec::new();
-    let mut topic_index = 0;
-    let topics = reader.array(form.flexible, form.topic_bytes_min(), |reader| {
+) -> Result<(Entries<TopicSpan>, Entries<P>), DecodeError> {
+    let topics_count = reader
+        .array_count(form.flexible, form.topic_bytes_min())?
+        .ok_or(DecodeError::UnexpectedNull)?;
+    reader.count_entries(topics_count)?;
+    reader.allocates(topics_count * size_of::<TopicSpan>())?;
+    let (mut topics, mut partitions) = (Entries::new(), Entries::new());
+    for topic_index in 0..index(topics_count) {
         let topic = TopicRef::read(reader, form.by_id, form.flexible)?;
         let start = partitions.len();
         let count = reader
@@ -128,9 +139,8 @@ pub(crate) fn read_topics<P>(
         if form.flexible {
             reader.skip_tagged_fields()?;
         }
-        topic_index += 1;
-        Ok(TopicSpan::new(topic, start..partitions.len()))
-    })?;
+        topics.push(TopicSpan::new(topic, start..partitions.len()));
+    }
     Ok((topics, partitions))
 }
 

@@ -1,11 +1,15 @@
-//! CRC-32C of large inputs, such as a batch or a journal commit. On those, `crc-fast` takes half
-//! the time of the `crc32c` crate, which is still used for short inputs. Pure.
+//! CRC-32C. On large inputs `crc-fast` takes half the time of the `crc32c` crate, but it needs longer to begin. Pure.
 
 use crc_fast::{CrcAlgorithm, Digest};
+
+const LARGE_BYTES: usize = 1536;
 
 /// Extends the checksum `before` with `bytes`. The checksum of no bytes is 0.
 #[must_use]
 pub fn crc32c_append(before: u32, bytes: &[u8]) -> u32 {
+    if bytes.len() < LARGE_BYTES {
+        return crc32c::crc32c_append(before, bytes);
+    }
     if before == 0 {
         return crc_fast::crc32_iscsi(bytes); // saves the setup of a digest
     }

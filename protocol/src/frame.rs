@@ -1,5 +1,6 @@
 //! The frame around every message: its length, and the headers of requests and responses. Pure.
 
+use smol_str::SmolStr;
 use thiserror::Error;
 
 use crate::api_key::ApiKey;
@@ -23,6 +24,7 @@ pub enum FrameError {
 ///
 /// # Errors
 /// The length is negative, smaller than any request, or above the limit.
+#[inline]
 pub fn request_length(prefix: [u8; 4], limit: usize) -> Result<usize, FrameError> {
     let length = i32::from_be_bytes(prefix);
     let bytes = usize::try_from(length).map_err(|_| FrameError::TooSmall(length))?;
@@ -54,7 +56,7 @@ pub struct RequestHeader {
     pub api_key: i16,
     pub api_version: i16,
     pub correlation_id: i32,
-    pub client_id: Option<String>,
+    pub client_id: Option<SmolStr>,
 }
 
 impl RequestHeader {
@@ -69,7 +71,7 @@ impl RequestHeader {
         let correlation_id = reader.i32()?;
         let key = ApiKey::from_code(api_key).ok_or(DecodeError::UnknownApiKey(api_key))?;
         // The client id is not a compact string, even in flexible headers.
-        let client_id = reader.nullable_string()?;
+        let client_id = reader.name(false)?;
         if key.is_flexible(api_version) {
             reader.skip_tagged_fields()?;
         }
@@ -136,7 +138,7 @@ mod tests {
             api_key: key.code(),
             api_version: version,
             correlation_id: -7,
-            client_id: Some("client".to_owned()),
+            client_id: Some("client".into()),
         }
     }
 

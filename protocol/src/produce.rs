@@ -7,7 +7,8 @@
 use bytes::Bytes;
 
 use crate::addressing::{
-    LeaderHint, NodeEndpoint, TopicRef, TopicSpan, TopicsForm, read_topics, write_node_endpoints,
+    Entries, LeaderHint, NodeEndpoint, TopicRef, TopicSpan, TopicsForm, read_topics,
+    write_node_endpoints,
 };
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::error_code::ErrorCode;
@@ -25,8 +26,8 @@ pub struct ProduceRequest {
     pub transactional_id: Option<String>,
     pub acks: i16,
     pub timeout_ms: i32,
-    pub topics: Vec<TopicSpan>,
-    pub partitions: Vec<ProducePartition>,
+    pub topics: Entries<TopicSpan>,
+    pub partitions: Entries<ProducePartition>,
     body: Bytes,
 }
 
@@ -79,7 +80,6 @@ impl ProduceRequest {
             return Err(DecodeError::UnsupportedVersion(version));
         }
         let flexible = version >= FLEXIBLE_SINCE;
-        let body = reader.rest();
         let transactional_id = if version >= RECORD_BATCHES_SINCE {
             reader.flex_nullable_string(flexible)?
         } else {
@@ -113,31 +113,32 @@ impl ProduceRequest {
             timeout_ms,
             topics,
             partitions,
-            body,
+            body: reader.into_input(),
         })
     }
 
     /// A partition's records, as a slice of the body that keeps the body alive.
     #[must_use]
     pub fn records(&self, partition: &ProducePartition) -> Option<Bytes> {
-        let span = partition.records?;
-        let start = span.start as usize;
-        Some(self.body.slice(start..start + span.bytes as usize))
+        Some(self.body.slice_ref(self.records_slice(partition)?))
     }
 
     /// A partition's records, borrowed.
     #[must_use]
+    #[inline]
     pub fn records_slice(&self, partition: &ProducePartition) -> Option<&[u8]> {
-        let span = partition.records?;
-        let start = span.start as usize;
-        self.body.get(start..start + span.bytes as usize)
+        partition.records_in(&self.body)
+    }
+
+    /// The received bytes, for [`ProducePartition::records_in`].
+    #[must_use]
+    pub fn body(&self) -> &Bytes {
+        &self.body
     }
 
     /// Releases the received body, and with it all records. Keeps what the response needs.
+    #[inline]
     pub fn release_records(&mut self) {
-        for partition in &mut self.partitions {
-            partition.records = None;
-        }
         self.body = Bytes::new();
     }
 
@@ -196,6 +197,17 @@ impl ProduceRequest {
     }
 }
 
+impl ProducePartition {
+    /// Its records in the body of its request.
+    #[must_use]
+    #[inline]
+    pub fn records_in<'a>(&self, body: &'a [u8]) -> Option<&'a [u8]> {
+        let span = self.records?;
+        let start = span.start as usize;
+        body.get(start..start + span.bytes as usize)
+    }
+}
+
 impl RecordsSpan {
     fn read(reader: &mut Reader, flexible: bool) -> Result<Option<Self>, DecodeError> {
         let bytes = if flexible {
@@ -221,6 +233,7 @@ impl RecordsSpan {
 impl ProduceOutcome {
     /// The batch was appended.
     #[must_use]
+    #[inline]
     pub fn appended(base_offset: i64, log_append_time_ms: i64, log_start_offset: i64) -> Self {
         Self {
             error_code: ErrorCode::None,
@@ -235,6 +248,7 @@ impl ProduceOutcome {
 
     /// Nothing was appended.
     #[must_use]
+    #[inline]
     pub fn failed(error_code: ErrorCode, error_message: Option<String>) -> Self {
         Self {
             error_code,

@@ -90,7 +90,7 @@ fn joining(
     parked: &DelayedRequest,
 ) -> JoinRequest {
     let version = call.header.api_version;
-    let client_id = call.header.client_id.clone().unwrap_or_default();
+    let client_id = call.client_id().to_owned();
     let name = request.group_instance_id.as_ref().unwrap_or(&client_id);
     let fresh_id = format!("{name}-{}", random_uuid(shard));
     // Copy the metadata, because a slice would keep the whole request in memory.

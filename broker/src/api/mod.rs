@@ -61,7 +61,6 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use ::metadata::describe_topics::DescribeContext;
-use admin::broker_status::Traffic;
 use bytes::Bytes;
 use host::logging::names::api_name;
 use protocol::api_key::ApiKey;
@@ -116,6 +115,13 @@ const LISTING_APIS: [ApiKey; 8] = [
 
 /// The approximate encoded size of one entry of a large request.
 const ENTRY_BYTES: usize = 32;
+
+/// A request whose handler has been called.
+pub(crate) enum Handling {
+    Done(HandlerResult),
+    /// The connection's next request waits for it.
+    Running(Pin<Box<dyn Future<Output = Result<HandlerResult, CloseReason>>>>),
+}
 
 /// The result of a handler: either ready, or completed later while the connection reads further requests.
 pub(crate) enum HandlerResult {
@@ -243,6 +249,10 @@ impl Call {
     /// The APIs enabled on this connection's listener: the broker's or the controller's.
     pub(crate) fn served(&self) -> &'static [ApiKey] {
         served_to(&self.connection)
+    }
+
+    pub(crate) fn client_id(&self) -> &str {
+        self.header.client_id.as_deref().unwrap_or_default()
     }
 
     pub(crate) fn authorizer(&self) -> RequestAuthorizer<'_> {
@@ -384,23 +394,20 @@ pub(crate) fn overlaps_writes(connection: &Connection, frame: &Frame) -> bool {
     key == Some(write.code()) || key == Some(ApiKey::Fetch.code())
 }
 
-/// Handles one request. Returns as soon as the connection's next request may be processed: for `Produce` when the
+/// Handles one request. It is done when the connection's next request may be processed: for `Produce` when the
 /// records are appended, for `Fetch`, `OffsetCommit`, `JoinGroup` and `SyncGroup` immediately, and for the others when the response
 /// is ready.
 ///
 /// # Errors
 /// The connection must be closed.
-pub(crate) async fn handle(
-    connection: &Rc<Connection>,
-    frame: Frame,
-) -> Result<HandlerResult, CloseReason> {
+pub(crate) fn handle(connection: &Rc<Connection>, frame: Frame) -> Result<Handling, CloseReason> {
     let frame_bytes = frame.bytes.len();
     let mut reader = Reader::new(frame.bytes);
     let header = RequestHeader::decode(&mut reader).map_err(malformed_header)?;
     connection.set_client_id(&header);
     let key = served(&header, connection)?;
     connection.set_current_request(key, &header);
-    let body = reader.rest();
+    let body = reader.into_rest();
     let mut call = Call {
         connection: Rc::clone(connection),
         key,
@@ -413,16 +420,35 @@ pub(crate) async fn handle(
         rates: None,
         throttle: Cell::default(),
     };
-    // The handlers of Produce and Fetch reserve memory in the rare cases that need it.
-    if !matches!(key, ApiKey::Produce | ApiKey::Fetch) {
-        call.reserve(frame.class, call.body.len()).await;
-        let mut pieces = connection.shard.long_work.pieces();
+    if !matches!(key, ApiKey::Produce | ApiKey::Fetch) || connection.is_controller_listener() {
+        return Ok(Handling::Running(Box::pin(reserve_and_handle(
+            call,
+            frame.class,
+            frame_bytes,
+        ))));
+    }
+    // These two authorize themselves, and reserve memory in the rare cases that need it.
+    call.record_request(frame_bytes);
+    if key == ApiKey::Produce {
+        produce::handle(call)
+    } else {
+        fetch::handle(call).map(Handling::Done)
+    }
+}
+
+async fn reserve_and_handle(
+    mut call: Call,
+    class: RequestClass,
+    frame_bytes: usize,
+) -> Result<HandlerResult, CloseReason> {
+    if call.key != ApiKey::Fetch {
+        call.reserve(class, call.body.len()).await;
+        let mut pieces = call.connection.shard.long_work.pieces();
         pieces.spend(call.body.len() / ENTRY_BYTES).await;
     }
-    if connection.is_controller_listener() {
+    if call.connection.is_controller_listener() {
         return controller::handle(call).await;
     }
-    connection.traffic.add(Traffic::of_request());
     call.record_request(frame_bytes);
     table::handle(call).await
 }

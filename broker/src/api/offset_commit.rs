@@ -36,7 +36,7 @@ const TASK_BYTES: usize = 256;
 
 pub(crate) async fn handle(mut call: Call) -> Result<HandlerResult, CloseReason> {
     let request: OffsetCommitRequest = call.request()?;
-    let client_id_bytes = call.header.client_id.as_ref().map_or(0, String::len);
+    let client_id_bytes = call.client_id().len();
     let held_bytes = IN_FLIGHT_BYTES + client_id_bytes + call.body.len() * IN_FLIGHT_FACTOR;
     // These have their own pool, because many that wait for a slow disk must not hold the memory of other requests.
     let Some(mut memory) = call

@@ -12,10 +12,10 @@ use super::{
     acls, add_offsets_to_txn, add_partitions_to_txn, alter_configs, api_versions,
     consumer_group_describe, consumer_group_heartbeat, delegation_tokens, delete_groups,
     delete_records, describe, describe_groups, describe_producers, describe_share_group_offsets,
-    describe_transactions, end_txn, fetch, find_coordinator, heartbeat, incremental_alter_configs,
+    describe_transactions, end_txn, find_coordinator, heartbeat, incremental_alter_configs,
     init_producer_id, join_group, leave_group, list_config_resources, list_groups, list_offsets,
     list_transactions, log_dirs, metadata, offset_commit, offset_delete, offset_fetch,
-    offset_for_leader_epoch, produce, sasl, share_fetch, share_group, share_group_offsets,
+    offset_for_leader_epoch, sasl, share_fetch, share_group, share_group_offsets,
     share_group_state, streams_group, sync_group, telemetry, topics, txn_offset_commit,
     write_txn_markers,
 };
@@ -29,7 +29,7 @@ macro_rules! call_handler {
         $handler(&$call).map(HandlerResult::Ready)
     };
     (sequential, $call:ident, $handler:expr) => {
-        // Boxed, so that Produce and Fetch do not pay for the size of the largest handler's future.
+        // Boxed, so that no other request pays for the size of the largest handler's future.
         Box::pin($handler($call)).await.map(HandlerResult::Ready)
     };
     (overlapping, $call:ident, $handler:expr) => {
@@ -37,10 +37,11 @@ macro_rules! call_handler {
     };
 }
 
+/// `api::handle` itself calls the handlers of the APIs in brackets.
 macro_rules! apis {
-    ($($key:ident => $how:ident $handler:expr;)*) => {
+    ($([$direct:ident])* $($key:ident => $how:ident $handler:expr;)*) => {
         /// The supported APIs in key order, as `ApiVersions` advertises them.
-        pub(crate) const SERVED: &[ApiKey] = &[$(ApiKey::$key),*];
+        pub(crate) const SERVED: &[ApiKey] = &[$(ApiKey::$direct,)* $(ApiKey::$key),*];
 
         pub(super) async fn handle(call: Call) -> Result<HandlerResult, CloseReason> {
             if let Some(denial) = $crate::api::common::request_acls::authorize_request(&call)? {
@@ -60,8 +61,8 @@ macro_rules! apis {
 pub(super) use {apis, call_handler};
 
 apis! {
-    Produce => overlapping produce::handle;
-    Fetch => overlapping fetch::handle;
+    [Produce]
+    [Fetch]
     ListOffsets => sequential list_offsets::handle;
     Metadata => sequential metadata::handle;
     OffsetCommit => overlapping offset_commit::handle;

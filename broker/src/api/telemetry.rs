@@ -80,13 +80,8 @@ fn export(call: &Call, request: &PushTelemetryRequest, bytes_max: usize) -> Resu
     if request.metrics.is_empty() {
         return Ok(());
     }
-    let offer = |payload: &[u8]| {
-        pushed::offer(
-            call.header.client_id.as_deref().unwrap_or_default(),
-            request.client_instance_id,
-            payload,
-        )
-    };
+    let offer =
+        |payload: &[u8]| pushed::offer(call.client_id(), request.client_instance_id, payload);
     match codec {
         None => Err(ErrorCode::UnsupportedCompressionType),
         Some(Compression::None) => {
@@ -109,7 +104,7 @@ fn subscription_for(call: &Call, id: Uuid) -> ClientSubscription {
     let (software, version) = connection.client_software.borrow().clone();
     let client = ClientAttributes([
         id.to_string(),
-        call.header.client_id.clone().unwrap_or_default(),
+        call.client_id().to_owned(),
         software,
         version,
         connection.peer.ip().to_string(),

@@ -110,6 +110,48 @@ impl Usage {
     }
 }
 
+/// Adds up the counts of consecutive partitions of a topic, which is then looked up once. They are recorded when the topic
+/// changes, or when this is dropped.
+pub(crate) struct TopicSums<'a, const N: usize> {
+    meters: &'a RefCell<Meters>,
+    topic: Option<Uuid>,
+    sums: [(TopicCounter, u64); N],
+}
+
+impl<'a, const N: usize> TopicSums<'a, N> {
+    pub(crate) fn new(meters: &'a RefCell<Meters>, counters: [TopicCounter; N]) -> Self {
+        Self {
+            meters,
+            topic: None,
+            sums: counters.map(|counter| (counter, 0)),
+        }
+    }
+
+    #[inline]
+    pub(crate) fn add(&mut self, topic: Uuid, amounts: [u64; N]) {
+        if self.topic != Some(topic) {
+            self.record();
+            self.topic = Some(topic);
+        }
+        for ((_, sum), amount) in self.sums.iter_mut().zip(amounts) {
+            *sum += amount;
+        }
+    }
+
+    fn record(&mut self) {
+        if let Some(topic) = self.topic {
+            self.meters.borrow_mut().count(topic, &self.sums);
+            self.sums = self.sums.map(|(counter, _)| (counter, 0));
+        }
+    }
+}
+
+impl<const N: usize> Drop for TopicSums<'_, N> {
+    fn drop(&mut self) {
+        self.record();
+    }
+}
+
 pub(crate) fn truncate_name(name: &str) -> &str {
     &name[..name.floor_char_boundary(NAME_BYTES_MAX)]
 }

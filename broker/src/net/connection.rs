@@ -28,7 +28,7 @@ use tls::RecordError;
 use super::socket_memory::{self, SocketBuffers};
 use crate::api::common::authorization::AuthorizedTopics;
 use crate::api::controller::check_if_dead;
-use crate::api::{self, CloseReason, Outcome};
+use crate::api::{self, CloseReason, Handling, Outcome};
 use crate::load::counters::TrafficCounter;
 use crate::load::sampler;
 use crate::metrics::meters;
@@ -559,9 +559,15 @@ async fn read_requests(
     let bytes_max = shard.settings.limits.request_bytes_max as usize;
     let mut frames = FrameReader::new(shard, read_half, bytes_max);
     let is_muted = || connection.quotas.muted_for().is_some();
-    let has_room =
-        || connection.wait_for_responses(response_queue.has_room(connection.requests_max()));
-    while has_room().await {
+    loop {
+        let requests_max = connection.requests_max();
+        if !response_queue.has_room(requests_max)
+            && !connection
+                .wait_for_responses(response_queue.room(requests_max))
+                .await
+        {
+            break;
+        }
         let has_request = async || frames.has_more().await;
         if is_muted() && !Box::pin(connection.wait_while_muted(has_request)).await {
             break;
@@ -596,7 +602,7 @@ async fn read_requests(
         if is_muted() && !connection.wait_while_muted(async || true).await {
             break;
         }
-        let received = clock::monotonic();
+        let received = clock::latest();
         if let Some(destination) = handover::destination(connection, &frame, received) {
             return Ok(Some(Box::new(Departure {
                 destination,
@@ -626,8 +632,10 @@ async fn dispatch(
         begun = clock::monotonic();
     }
     connection.is_pipelined.set(!response_queue.is_empty());
-    // Boxed: the next request of any connection reuses the allocation while it is still in the CPU cache.
-    let result = Box::pin(api::handle(connection, frame)).await?;
+    let result = match api::handle(connection, frame)? {
+        Handling::Done(result) => result,
+        Handling::Running(result) => result.await?,
+    };
     let handled = clock::monotonic();
     let timing = Timing {
         request: connection.current_request.get(),
@@ -684,14 +692,12 @@ async fn send_all(
         next = match outcome {
             Outcome::Respond(mut response) => {
                 let unsent = append_ready_responses(&mut response, response_queue).await;
-                sending = Some(clock::monotonic());
+                sending = Some(clock::latest());
                 let responses = &connection.shard.clients.sending_responses;
                 let _counted = responses.count(connection, response.held_bytes(), None);
                 socket_memory::limit_unsent(connection);
-                let sent = future::or(
-                    response.send(&connection.shard, write_half),
-                    response_queue.keep_polling(),
-                );
+                let sent = pin!(response.send(&connection.shard, write_half));
+                let sent = future::or(sent, response_queue.keep_polling());
                 connection.is_sending.set(true);
                 if sent.await.is_err() {
                     return false;
@@ -724,7 +730,7 @@ async fn append_ready_responses(
 ) -> Option<Outcome> {
     while first.has_room() {
         match response_queue.try_next().await? {
-            Outcome::Respond(response) => first.parts.extend(response.parts),
+            Outcome::Respond(response) => first.append(response),
             Outcome::NoResponse => {}
             close @ Outcome::Close(_) => return Some(close),
         }

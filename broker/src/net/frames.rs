@@ -106,20 +106,26 @@ impl FrameReader {
         classifier: &Classifier,
         set_deadline: impl Fn(usize),
     ) -> Result<Option<Frame>, FrameError> {
-        let mut prefix = [0; 4];
-        match self.fill(&mut prefix[..], HEAD_BYTES).await? {
-            4 => {}
-            0 => return Ok(None),
-            _ => return Err(FrameError::Truncated),
+        if self.available() == 0
+            && !self
+                .read_half
+                .receive_more(size_of::<i32>() + HEAD_BYTES)
+                .await?
+        {
+            return Ok(None);
         }
+        let prefix = match self.take_array() {
+            Some(prefix) => prefix,
+            None => self.receive_array(HEAD_BYTES).await?,
+        };
         if prefix == [0; 4] && self.sasl_bytes_max.is_some() {
             return Ok(Some(self.empty_message().await));
         }
         let length = request_length(prefix, self.sasl_bytes_max.unwrap_or(self.bytes_max))?;
-        let mut bytes = [0; HEAD_BYTES];
-        if self.fill(&mut bytes[..], 0).await? < HEAD_BYTES {
-            return Err(FrameError::Truncated);
-        }
+        let bytes = match self.take_array() {
+            Some(bytes) => bytes,
+            None => self.receive_array(0).await?,
+        };
         let head = Head {
             bytes,
             length,
@@ -289,22 +295,33 @@ impl FrameReader {
         Ok(head.into_frame(body.freeze().into_bytes(), memory))
     }
 
-    /// Fills `into`, and returns how many bytes arrived before the peer closed. Up to `read_ahead` more bytes may
-    /// be received with them.
-    async fn fill(
+    /// Takes the next bytes, if they have all arrived.
+    #[inline]
+    fn take_array<const N: usize>(&mut self) -> Option<[u8; N]> {
+        let bytes = *self.read_half.available().first_chunk()?;
+        self.read_half.consume(N);
+        Some(bytes)
+    }
+
+    /// Waits for the next bytes. Up to `read_ahead` more may be received with them.
+    async fn receive_array<const N: usize>(
         &mut self,
-        mut into: impl BufMut,
         read_ahead: usize,
-    ) -> Result<usize, FrameError> {
-        let needed = into.remaining_mut();
-        while into.remaining_mut() > 0 {
-            let missing = into.remaining_mut();
-            if self.available() == 0 && !self.read_half.receive_more(missing + read_ahead).await? {
-                break;
+    ) -> Result<[u8; N], FrameError> {
+        let mut bytes = [0; N];
+        let mut missing = &mut bytes[..];
+        while !missing.is_empty() {
+            if self.available() == 0
+                && !self
+                    .read_half
+                    .receive_more(missing.len() + read_ahead)
+                    .await?
+            {
+                return Err(FrameError::Truncated);
             }
-            self.take(missing, |bytes| into.put_slice(bytes));
+            self.take(missing.len(), |bytes| missing.put_slice(bytes));
         }
-        Ok(needed - into.remaining_mut())
+        Ok(bytes)
     }
 
     /// Waits for the next byte. Returns false if the stream ends first.

@@ -8,6 +8,8 @@ use storage::log::{LogPart, SegmentRange};
 
 /// Responses that are ready are sent together up to this size.
 const JOINED_BYTES_MAX: usize = 256 * 1024;
+/// A response up to this size is copied behind the one before it.
+const COPIED_BYTES_MAX: usize = 4096;
 /// The initial buffer size. It fits most responses, so the buffer does not grow field by field.
 const INITIAL_CAPACITY: usize = 256;
 
@@ -39,6 +41,8 @@ impl From<LogPart> for Part {
 /// A whole response, length prefix included.
 #[derive(Debug, Default)]
 pub(crate) struct Response {
+    /// Its first bytes, which for most responses are all.
+    pub(crate) head: Vec<u8>,
     pub(crate) parts: Vec<Part>,
 }
 
@@ -92,7 +96,8 @@ impl Response {
         // a response is bounded by fetch.max.bytes and the size of the request
         writer.patch_i32(0, i32::try_from(bytes).unwrap_or(i32::MAX));
         Self {
-            parts: vec![Part::Bytes(writer.freeze())],
+            head: writer.into_vec(),
+            parts: Vec::new(),
         }
     }
 
@@ -103,7 +108,7 @@ impl Response {
             Part::Bytes(bytes) => Some(bytes),
             Part::Records(_) => None,
         };
-        let mut pieces: Vec<Bytes> = self.parts.into_iter().filter_map(bytes).collect();
+        let mut pieces: Vec<Bytes> = self.into_parts().into_iter().filter_map(bytes).collect();
         let whole = match pieces.len() {
             1 => pieces.remove(0),
             _ => Bytes::from(pieces.concat()),
@@ -117,11 +122,28 @@ impl Response {
             Part::Bytes(bytes) => bytes.len(),
             Part::Records(_) => 0,
         });
-        held.sum()
+        self.head.len() + held.sum::<usize>()
     }
 
     /// Whether the next response can be sent in the same step.
     pub(crate) fn has_room(&self) -> bool {
-        self.parts.iter().map(Part::bytes).sum::<usize>() < JOINED_BYTES_MAX
+        self.head.len() + self.parts.iter().map(Part::bytes).sum::<usize>() < JOINED_BYTES_MAX
+    }
+
+    /// Adds the next response, so that both are sent together.
+    pub(crate) fn append(&mut self, next: Self) {
+        if self.parts.is_empty() && next.head.len() <= COPIED_BYTES_MAX {
+            self.head.extend_from_slice(&next.head);
+            self.parts = next.parts;
+        } else {
+            self.parts.extend(next.into_parts());
+        }
+    }
+
+    pub(crate) fn into_parts(mut self) -> Vec<Part> {
+        if !self.head.is_empty() {
+            self.parts.insert(0, Part::Bytes(self.head.into()));
+        }
+        self.parts
     }
 }

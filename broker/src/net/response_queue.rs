@@ -68,16 +68,20 @@ impl ResponseQueue {
         (reader, Self { state })
     }
 
-    /// Waits until fewer than `responses_max` requests are in flight; `false` when the writer is gone.
-    pub(crate) async fn has_room(&self, responses_max: u32) -> bool {
+    /// Whether the writer is there, and fewer than `responses_max` requests are in flight.
+    pub(crate) fn has_room(&self, responses_max: u32) -> bool {
+        let state = self.state.borrow();
+        let in_flight = state.responses.len() + usize::from(state.awaited.is_some());
+        !state.closed && in_flight < responses_max as usize && state.bytes < BYTES_MAX
+    }
+
+    /// Waits for [`Self::has_room`]; `false` when the writer is gone.
+    pub(crate) async fn room(&self, responses_max: u32) -> bool {
         std::future::poll_fn(|context| {
+            let has_room = self.has_room(responses_max);
             let mut state = self.state.borrow_mut();
-            if state.closed {
-                return Poll::Ready(false);
-            }
-            let in_flight = state.responses.len() + usize::from(state.awaited.is_some());
-            if in_flight < responses_max as usize && state.bytes < BYTES_MAX {
-                return Poll::Ready(true);
+            if has_room || state.closed {
+                return Poll::Ready(has_room);
             }
             state.reader = Some(context.waker().clone());
             Poll::Pending

@@ -12,7 +12,7 @@ use security::authentication::{
 use crate::api::{HandlerResult, Outcome};
 use crate::net::connection::Connection;
 use crate::net::frames::Frame;
-use crate::net::response::{Part, Response};
+use crate::net::response::Response;
 use crate::net::response_queue::ResponseQueue;
 use crate::shard::Shard;
 
@@ -129,7 +129,8 @@ fn send(response_queue: &ResponseQueue, reply: Bytes) {
     response_queue.push(
         None,
         HandlerResult::Ready(Outcome::Respond(Response {
-            parts: vec![Part::Bytes(reply)],
+            head: reply.into(),
+            parts: Vec::new(),
         })),
     );
 }

@@ -9,9 +9,9 @@ use std::collections::VecDeque;
 use std::io;
 
 use bytes::Buf as _;
+use runtime::extent::ExtentSlice;
 use runtime::ring::{SendPart, Socket};
 use runtime::tasks;
-use smallvec::SmallVec;
 use storage::log::{PIECE_BYTES, Piece, SegmentRange};
 
 use crate::net::response::{Part, Response};
@@ -22,11 +22,11 @@ const STEP_PARTS_MAX: usize = 256;
 /// A response up to this size fits into an empty socket buffer. It is submitted to the ring with those of other
 /// connections, which is cheaper than a system call for each.
 const SMALL_BYTES_MAX: usize = 64 * 1024;
-/// The blocks of the tail that such a response may hold meanwhile.
-const SMALL_BLOCKS_MAX: usize = 8;
+/// The memory of the tail that such a response may hold meanwhile: eight blocks of a busy log.
+const SMALL_HELD_BYTES_MAX: usize = 2 << 20;
 /// A smaller range of a file is copied, and shares a send with its neighbours.
 const SENDFILE_BYTES_MIN: usize = 32 * 1024;
-/// The pieces that are read concurrently after a miss of the page cache. With serial reads, a lagging consumer would
+/// The pieces that are read concurrently for a backlog. With serial reads, a lagging consumer would
 /// never catch up with producers that keep the disk busy.
 const READAHEAD_PIECES: usize = 8;
 
@@ -36,46 +36,68 @@ impl Response {
     /// # Errors
     /// The peer has disconnected, or a segment cannot be read. The connection must then be closed.
     pub(crate) async fn send(self, shard: &Shard, write_half: &mut WriteHalf) -> io::Result<()> {
-        match in_one_step(self.parts) {
-            Ok(step) => write_half.send(shard, step, false).await,
-            Err(parts) => {
-                let sender = Sender {
-                    shard,
-                    parts: parts.into(),
-                    read_ahead_bytes: Cell::default(),
-                };
-                // Boxed to keep the futures small for connections that send only small responses.
-                Box::pin(sender.send_all(write_half)).await
-            }
+        if self.parts.is_empty() && self.head.len() <= SMALL_BYTES_MAX {
+            return write_half.send_buffer(shard, self.head).await;
         }
+        // Boxed to keep the futures small for connections that send no records.
+        Box::pin(send_parts(shard, self.into_parts(), write_half)).await
     }
 }
 
-/// The bytes of a small response that is all in memory. Any other is returned as it is.
-fn in_one_step(parts: Vec<Part>) -> Result<impl Iterator<Item = SendPart>, Vec<Part>> {
+async fn send_parts(
+    shard: &Shard,
+    mut parts: Vec<Part>,
+    write_half: &mut WriteHalf,
+) -> io::Result<()> {
+    let Some(blocks) = blocks_of_small(&parts) else {
+        let following = parts.iter().filter_map(|part| match part {
+            Part::Records(range) => range.following().map(Part::Records),
+            Part::Bytes(_) => None,
+        });
+        let sender = Sender {
+            shard,
+            following: following.take(READAHEAD_PIECES).collect(),
+            parts: parts.into(),
+            read_ahead_bytes: Cell::default(),
+        };
+        return Box::pin(sender.send_all(write_half)).await;
+    };
+    let mut blocks = blocks.into_iter();
+    let bytes_of = |part: &mut Part| match part {
+        Part::Bytes(bytes) => Some(SendPart::Bytes(std::mem::take(bytes))),
+        Part::Records(_) => blocks.next().map(SendPart::Extent),
+    };
+    write_half
+        .send(shard, parts.iter_mut().filter_map(bytes_of), false)
+        .await
+}
+
+/// The records of a small response, if they are all in memory.
+fn blocks_of_small(parts: &[Part]) -> Option<Vec<ExtentSlice>> {
     if parts.iter().map(Part::bytes).sum::<usize>() > SMALL_BYTES_MAX {
-        return Err(parts);
+        return None;
     }
-    let mut blocks = SmallVec::<[_; SMALL_BLOCKS_MAX]>::new();
-    for part in parts.iter().rev() {
-        let Part::Records(range) = part else { continue };
-        match range.in_memory() {
-            Some(block) if blocks.len() < SMALL_BLOCKS_MAX => blocks.push(block),
-            Some(_) | None => return Err(parts),
+    let (mut blocks, mut held_bytes) = (Vec::with_capacity(parts.len() / 2), 0);
+    for part in parts {
+        if let Part::Records(range) = part {
+            let block = range.in_memory()?;
+            held_bytes += block.held_bytes();
+            if held_bytes > SMALL_HELD_BYTES_MAX {
+                return None;
+            }
+            blocks.push(block);
         }
     }
-    let bytes_of = move |part| match part {
-        Part::Bytes(bytes) => Some(SendPart::Bytes(bytes)),
-        Part::Records(_) => blocks.pop().map(SendPart::Extent),
-    };
-    Ok(parts.into_iter().filter_map(bytes_of))
+    Some(blocks)
 }
 
 /// The unsent parts of a response.
 struct Sender<'a> {
     shard: &'a Shard,
     parts: VecDeque<Part>,
-    /// How far into them readahead has been started.
+    /// The beginning of what the next response is expected to have, so that the disk does not wait for the client.
+    following: Vec<Part>,
+    /// How far into both readahead has been started.
     read_ahead_bytes: Cell<usize>,
 }
 
@@ -109,8 +131,12 @@ impl Sender<'_> {
         let step = self.gather(PIECE_BYTES, SENDFILE_BYTES_MIN).await?;
         let (offered, sent) = match self.parts.front() {
             Some(Part::Records(range)) if step.parts.is_empty() => {
-                let piece = self.read(range, PIECE_BYTES).await?;
-                (piece.bytes.len(), piece.send_now(ring, socket))
+                if let Some(sent) = range.send_verified(ring, socket) {
+                    (range.bytes().min(PIECE_BYTES), sent)
+                } else {
+                    let piece = self.read(range, PIECE_BYTES).await?;
+                    (piece.bytes.len(), piece.send_now(ring, socket))
+                }
             }
             Some(_) | None => (step.bytes, socket.send_now(&step.parts, step.has_more)),
         };
@@ -131,6 +157,8 @@ impl Sender<'_> {
     /// Collects up to `bytes_max` in memory. It stops before a range of a file that has `sendfile_bytes_min`.
     async fn gather(&self, bytes_max: usize, sendfile_bytes_min: usize) -> io::Result<Step> {
         let mut step = Step::default();
+        step.parts
+            .reserve_exact(self.parts.len().min(STEP_PARTS_MAX));
         let mut whole_parts = 0;
         for part in self.parts.iter().take(STEP_PARTS_MAX) {
             let wanted = part.bytes().min(bytes_max - step.bytes);
@@ -166,7 +194,7 @@ impl Sender<'_> {
         let piece = piece.inspect_err(|error| {
             tracing::info!("closing a connection in the middle of a fetch response: {error}");
         })?;
-        if piece.is_from_disk() {
+        if piece.is_cold {
             self.read_ahead();
         }
         Ok(piece)
@@ -175,7 +203,15 @@ impl Sender<'_> {
     /// Starts to read the next pieces that are in files.
     fn read_ahead(&self) {
         let (mut part_end, mut pieces_left) = (0, READAHEAD_PIECES);
-        for part in self.parts.iter().take(STEP_PARTS_MAX) {
+        for part in self
+            .parts
+            .iter()
+            .chain(&self.following)
+            .take(STEP_PARTS_MAX)
+        {
+            if pieces_left == 0 {
+                break;
+            }
             let part_start = part_end;
             part_end += part.bytes();
             let range = match part {

@@ -53,6 +53,7 @@ impl UnsentResponses {
     }
 
     /// A response that exceeds the shard's limit by itself keeps the `permit` with which it was built.
+    #[inline]
     pub(super) fn count(
         self: &Rc<Self>,
         connection: &Rc<Connection>,

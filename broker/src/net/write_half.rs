@@ -16,6 +16,8 @@ pub(super) const ENCRYPTED_BYTES_MAX: usize = 128 * 1024;
 /// The number of buffers kept for reuse by any connection.
 const POOLED_BUFFERS_MAX: usize = 8;
 
+/// The header, nonce and tag of a TLS record.
+const RECORD_OVERHEAD_BYTES_MAX: usize = 29;
 const CLOSE_NOTIFY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The sending half of a connection.
@@ -71,6 +73,23 @@ impl WriteHalf {
                 Box::pin(write_half.send(ring, buffers, parts.collect(), more)).await
             }
         }
+    }
+
+    /// As [`Self::send`], for one buffer.
+    pub(crate) async fn send_buffer(&mut self, shard: &Shard, bytes: Vec<u8>) -> io::Result<()> {
+        let (socket, bytes) = match self {
+            Self::Plaintext(socket) => (&*socket, bytes),
+            Self::Tls(write_half) => {
+                let mut sealed = Vec::with_capacity(bytes.len() + RECORD_OVERHEAD_BYTES_MAX);
+                write_half
+                    .sealer
+                    .seal([&bytes[..]], &mut sealed)
+                    .map_err(io::Error::other)?;
+                drop(bytes);
+                (&write_half.socket, sealed)
+            }
+        };
+        shard.ring.send_buffer(socket, bytes).await
     }
 
     /// On a TLS connection, sends `close_notify`, or the alert for `error`.

@@ -6,6 +6,7 @@ pub(crate) mod activities;
 pub(crate) mod config;
 mod conflicts;
 pub(crate) mod followers;
+mod known_open;
 mod pending;
 mod role;
 mod state;
@@ -28,7 +29,7 @@ use storage::log::{
     TimestampOffset,
 };
 
-pub(crate) use self::pending::{AppendResult, PendingAppends, Until};
+pub(crate) use self::pending::{PendingAppends, Until};
 use self::role::ReplicaRole;
 pub(crate) use self::role::{CommitRules, Leadership};
 pub(crate) use self::state::{Access, ReplicaState};
@@ -136,6 +137,7 @@ impl Partition {
     ///
     /// # Errors
     /// The Kafka error code for the log's rejection.
+    #[inline]
     pub(crate) fn append(
         &self,
         records: &[u8],
@@ -339,6 +341,7 @@ impl Partition {
         Ok(found.filter(|found| found.offset < end))
     }
 
+    #[cold]
     fn read_error(&self, error: &ReadError) -> ErrorCode {
         match error {
             ReadError::OutOfRange { .. } => ErrorCode::OffsetOutOfRange,
@@ -373,6 +376,7 @@ impl Partition {
     }
 
     /// Maps an append error to its Kafka error code.
+    #[cold]
     fn append_error(&self, error: &AppendError) -> ErrorCode {
         match error {
             AppendError::Sequence(SequenceError::OutOfOrder { .. }) => {

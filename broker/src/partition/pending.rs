@@ -10,11 +10,6 @@ use storage::log::Appended;
 
 use super::Partition;
 
-/// A keyed request seldom has more batches for one shard.
-const INLINE_LEADERS: usize = 16;
-
-pub(crate) type AppendResult = Result<Appended, ErrorCode>;
-
 /// The condition for acknowledging appended records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Until {
@@ -25,78 +20,86 @@ pub(crate) enum Until {
 }
 
 pub(crate) struct PendingAppends {
-    /// For each successful result, its partition and leader epoch. Another leader may have different records at these
-    /// offsets.
-    leaders: SmallVec<[(Rc<Partition>, i32); INLINE_LEADERS]>,
+    appends: SmallVec<[PendingAppend; 1]>,
+    /// One timer covers all of them.
+    commit_timer: Option<Sleep>,
+}
+
+struct PendingAppend {
+    /// The caller's number for it.
+    key: usize,
+    partition: Rc<Partition>,
+    end: i64,
+    /// Another leader may have different records at these offsets.
+    leader_epoch: i32,
 }
 
 impl PendingAppends {
-    pub(crate) fn with_capacity(appends: usize) -> Self {
-        Self {
-            leaders: SmallVec::with_capacity(appends),
-        }
-    }
-
-    /// Must be called right after the append, while the leader epoch is unchanged.
-    pub(crate) fn add(
-        &mut self,
-        result: Result<(Rc<Partition>, Appended), ErrorCode>,
-    ) -> AppendResult {
-        let (partition, appended) = result?;
-        let leader_epoch = partition.leader_epoch();
-        self.leaders.push((partition, leader_epoch));
-        Ok(appended)
-    }
-
-    /// Waits until every append meets the condition or fails. One timer covers all of them, and starts with this call.
-    /// `appends` hold the results of [`Self::add`] in their order, and are returned with the final ones.
-    pub(crate) fn wait_for_all<T>(
-        self,
-        mut appends: Vec<T>,
-        result_of: impl Fn(&mut T) -> &mut AppendResult,
-        until: Until,
-    ) -> impl Future<Output = Vec<T>> {
-        let mut commit_timer = match until {
+    /// The timeout starts with this call.
+    pub(crate) fn new(until: Until) -> Self {
+        let commit_timer = match until {
             Until::Durable => None,
             Until::Committed(timeout) => Some(tasks::sleep(timeout)),
         };
-        async move {
-            let mut leaders = self.leaders.iter();
-            for result in appends.iter_mut().map(result_of) {
-                let Ok(appended) = result else { continue };
-                let Some((partition, epoch)) = leaders.next() else {
-                    unreachable!("every successful append was added");
-                };
-                let end = appended.last_offset + 1;
-                if let Err(error) = wait(partition, end, *epoch, commit_timer.as_mut()).await {
-                    *result = Err(error);
-                }
+        Self {
+            appends: SmallVec::new(),
+            commit_timer,
+        }
+    }
+
+    pub(crate) fn reserve(&mut self, appends: usize) {
+        self.appends.reserve(appends);
+    }
+
+    /// Must be called right after the append, while the leader epoch is unchanged.
+    #[inline]
+    pub(crate) fn add(&mut self, key: usize, partition: Rc<Partition>, appended: &Appended) {
+        self.appends.push(PendingAppend {
+            key,
+            end: appended.last_offset + 1,
+            leader_epoch: partition.leader_epoch(),
+            partition,
+        });
+    }
+
+    /// Waits until every append meets the condition, or has been passed to `fail`.
+    pub(crate) async fn wait_for_all(&mut self, mut fail: impl FnMut(usize, ErrorCode)) {
+        let needs_commit = self.commit_timer.is_some();
+        for append in &self.appends {
+            if append.is_acknowledged(needs_commit) {
+                continue;
             }
-            appends
+            let (partition, end, epoch) = (&append.partition, append.end, append.leader_epoch);
+            let waited = match &mut self.commit_timer {
+                Some(timer) => partition.committed_before(end, epoch, timer).await,
+                None => {
+                    partition
+                        .wait_for_watermark(partition.log.durable(), end, epoch)
+                        .await
+                }
+            };
+            match waited {
+                Ok(()) => assert!(
+                    append.is_acknowledged(needs_commit),
+                    "a wait succeeds only with an acknowledgement"
+                ),
+                Err(error) => fail(append.key, error),
+            }
         }
     }
 }
 
-/// Waits until the records before `end` are committed or, without a timer, durable.
-async fn wait(
-    partition: &Partition,
-    end: i64,
-    epoch: i32,
-    commit_timer: Option<&mut Sleep>,
-) -> Result<(), ErrorCode> {
-    if let Some(timer) = commit_timer {
-        partition.committed_before(end, epoch, timer).await?;
-        assert!(
-            partition.high_watermark().get() >= end,
-            "acks=all is acknowledged only below the high watermark"
-        );
-    } else {
-        let durable = partition.log.durable();
-        partition.wait_for_watermark(durable, end, epoch).await?;
+impl PendingAppend {
+    /// Only the leader that appended records acknowledges them.
+    fn is_acknowledged(&self, needs_commit: bool) -> bool {
+        let partition = &self.partition;
+        let reached = if needs_commit {
+            partition.high_watermark()
+        } else {
+            partition.log.durable()
+        };
+        reached.get() >= self.end
+            && partition.is_led_here()
+            && partition.leader_epoch() == self.leader_epoch
     }
-    assert!(
-        partition.is_led_here() && partition.leader_epoch() == epoch,
-        "only the leader that appended records acknowledges them"
-    );
-    Ok(())
 }

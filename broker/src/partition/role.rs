@@ -221,7 +221,7 @@ impl Partition {
     fn snapshot(&self) -> LeaderSnapshot {
         LeaderSnapshot {
             log_end: self.log.end_offset(),
-            now: clock::monotonic(),
+            now: clock::latest(),
         }
     }
 

@@ -1,17 +1,17 @@
-//! The partitions that one shard owns and has opened, and the partitions of other shards that are known to be open.
+//! The partitions that one shard owns and has opened, and those of any shard that are known to be open.
 //! Shell.
 //!
 //! A partition is opened on first use, so a broker with many partitions starts immediately. Concurrent requests wait
-//! for the same open. `known_open` saves a call to the owner: appends to another shard's partition are sent only once
-//! it is open, and then run there in the order sent.
+//! for the same open.
 
 use std::cell::RefCell;
 use std::rc::Rc;
 use std::task::{Poll, Waker};
 
-use foldhash::{HashMap, HashSet};
+use foldhash::HashMap;
 use protocol::partition_id::PartitionId;
 
+use super::known_open::KnownOpen;
 use crate::partition::Partition;
 use crate::partition::activities::Activities;
 
@@ -44,7 +44,7 @@ pub(crate) enum Removed {
 #[derive(Debug, Default)]
 pub(crate) struct PartitionTable {
     entries: RefCell<HashMap<PartitionId, Entry>>,
-    known_open: RefCell<HashSet<PartitionId>>,
+    pub(crate) known_open: RefCell<KnownOpen>,
     pub(crate) activities: Activities,
 }
 
@@ -164,6 +164,7 @@ impl PartitionTable {
     /// Takes an open partition offline, and returns it.
     pub(crate) fn take_offline(&self, id: PartitionId) -> Option<Rc<Partition>> {
         let partition = self.get(id)?;
+        self.forget_known_open(id);
         let offline = Entry::Failed(OpenFailure::Offline);
         self.entries.borrow_mut().insert(id, offline);
         partition.log().watchers().interrupt();
@@ -177,16 +178,8 @@ impl PartitionTable {
         }
     }
 
-    pub(crate) fn is_known_open(&self, id: PartitionId) -> bool {
-        self.known_open.borrow().contains(&id)
-    }
-
-    pub(crate) fn mark_open(&self, id: PartitionId) {
-        self.known_open.borrow_mut().insert(id);
-    }
-
     pub(crate) fn forget_known_open(&self, id: PartitionId) {
-        self.known_open.borrow_mut().remove(&id);
+        self.known_open.borrow_mut().remove(id);
     }
 }
 

@@ -159,23 +159,16 @@ pub(crate) async fn gap_remainder(
     offset: i64,
     last_epoch: i32,
 ) -> Option<LogSlice> {
-    // only a follower writes gap batches, so all of them are older than this leader's epoch
-    if offset >= partition.with_followers(|followers, _| followers.epoch_start())? {
-        return None;
-    }
-    let read = async {
-        // no batch with records is this small
-        let empty = partition.read_to_end(offset, BATCH_HEADER_BYTES, false);
-        let empty = empty.await.ok()?;
-        let batch = empty.to_vec(&shard.ring, &shard.pool).await.ok()?;
-        let remainder = gap::remainder(&batch, offset, last_epoch)?;
-        Some(LogSlice {
-            bytes: remainder.len(),
-            end_offset: empty.end_offset,
-            parts: [LogPart::Remote(remainder)].into(),
-        })
-    };
-    Box::pin(read).await
+    // no batch with records is this small
+    let empty = partition.read_to_end(offset, BATCH_HEADER_BYTES, false);
+    let empty = empty.await.ok()?;
+    let batch = empty.to_vec(&shard.ring, &shard.pool).await.ok()?;
+    let remainder = gap::remainder(&batch, offset, last_epoch)?;
+    Some(LogSlice {
+        bytes: remainder.len(),
+        end_offset: empty.end_offset,
+        parts: [LogPart::Remote(remainder)].into(),
+    })
 }
 
 /// Advances the high watermark of a partition as far as its replicas and `min.insync.replicas` allow.

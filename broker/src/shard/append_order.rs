@@ -5,9 +5,8 @@
 
 use std::cell::Cell;
 use std::future::Future;
-use std::pin::{Pin, pin};
+use std::pin::Pin;
 use std::rc::Rc;
-use std::task::{Context, Waker};
 
 use storage::store::StoreFailed;
 
@@ -45,8 +44,7 @@ where
     F: FnOnce(&Rc<Shard>) -> Fut + 'static,
     Fut: Future<Output = T> + 'static,
 {
-    let order = &shard.append_order;
-    if order.queued.get() == 0 && has_room_now(shard, room) {
+    if may_append_now(shard, room) {
         return Box::pin(append(shard));
     }
     let queued = QueuedAppend::new(shard);
@@ -63,12 +61,9 @@ where
     }))
 }
 
-fn has_room_now(shard: &Shard, room: u64) -> bool {
-    let context = &mut Context::from_waker(Waker::noop());
-    shard
-        .disks
-        .stores()
-        .all(|store| pin!(store.admit_all(room)).poll(context).is_ready())
+/// Whether an append that needs this much `room` need not be queued.
+pub(crate) fn may_append_now(shard: &Shard, room: u64) -> bool {
+    shard.append_order.queued.get() == 0 && shard.disks.stores().all(|store| store.admits(room))
 }
 
 /// Blocks all appends until the returned guard is dropped.

@@ -7,9 +7,9 @@
 use crate::shard::budget::Budget;
 
 /// The number of entries that a request may process before its first wait. An entry takes about a microsecond.
-const AT_ONCE: usize = 100;
+pub(crate) const AT_ONCE: usize = 100;
 /// The number of entries in one piece.
-const PIECE: usize = 1_000;
+pub(crate) const PIECE: usize = 1_000;
 
 /// The shard's scheduler for pieces of long work.
 #[derive(Debug)]

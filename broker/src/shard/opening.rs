@@ -66,7 +66,18 @@ impl Shard {
         access: Access,
         leader_epoch: i32,
     ) -> Result<Rc<Partition>, ErrorCode> {
-        let served = self.replica_for(id, access).await;
+        self.check_epoch(id, self.open(id).await, access, leader_epoch)
+    }
+
+    /// The checks of [`Shard::replica_in_epoch`], for a caller that has looked the replica up.
+    pub(crate) fn check_epoch(
+        &self,
+        id: PartitionId,
+        open: Option<Rc<Partition>>,
+        access: Access,
+        leader_epoch: i32,
+    ) -> Result<Rc<Partition>, ErrorCode> {
+        let served = self.check_access(id, open, access);
         if let Ok(replica) = &served {
             replica.check_leader_epoch(leader_epoch)?;
         } else if matches!(served, Err(ErrorCode::NotLeaderOrFollower))
@@ -98,6 +109,7 @@ impl Shard {
         opened.ok_or_else(|| self.closed_error(id, Access::Inspect))
     }
 
+    #[inline]
     fn check_access(
         &self,
         id: PartitionId,
@@ -109,6 +121,7 @@ impl Shard {
         Ok(partition)
     }
 
+    #[cold]
     fn closed_error(&self, id: PartitionId, access: Access) -> ErrorCode {
         let Err(error) = self.closed_state(id).check(access) else {
             unreachable!("a replica that is not open serves no request");
@@ -268,15 +281,13 @@ impl Shard {
     }
 
     async fn open_on(self: &Rc<Self>, owner: usize, id: PartitionId) -> Result<(), ErrorCode> {
-        if owner == self.index {
-            return self.partition(id).await.map(|_| ());
-        }
-        if self.partitions.is_known_open(id) {
+        let known = &self.partitions.known_open;
+        if known.borrow().in_topic(id.topic_id)(id.index) {
             return Ok(());
         }
-        let open = move |shard: Rc<Self>| async move { shard.partition(id).await.map(|_| ()) };
+        let open = move |shard: Rc<Self>| async move { shard.partition(id).await.map(drop) };
         self.call(owner, open).await?;
-        self.partitions.mark_open(id);
+        known.borrow_mut().insert(id);
         Ok(())
     }
 

@@ -46,7 +46,8 @@ where
         }
         let work = work.clone();
         let call = move |owner: Rc<Shard>| work(owner, part);
-        replies.push(calls.send(owner, call).await);
+        replies.push(calls.send(owner, call));
+        calls.room().await;
     }
     let mut results = match local {
         Some(part) => work(Rc::clone(shard), part).await,

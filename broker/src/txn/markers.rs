@@ -15,7 +15,7 @@ use storage::journal::space::append_bytes;
 use storage::log::producer_state::transactions::Marker;
 
 use crate::coordinator_runtime;
-use crate::partition::{Access, AppendResult, Partition, PendingAppends, Until};
+use crate::partition::{Access, Partition, PendingAppends, Until};
 use crate::shard::owners::{by_owner, in_order, on_owners};
 use crate::shard::{Shard, append_order};
 
@@ -67,9 +67,7 @@ async fn write_on_owner(
         pending.push(append(&shard, piece));
     }
     for appended in pending {
-        for (index, result) in appended.await {
-            written.push((index, result.map(drop)));
-        }
+        written.extend(appended.await);
     }
     written
 }
@@ -78,11 +76,12 @@ async fn write_on_owner(
 fn append(
     shard: &Rc<Shard>,
     markers: Vec<(usize, Rc<Partition>, Marker)>,
-) -> impl Future<Output = Vec<(usize, AppendResult)>> + use<> {
+) -> impl Future<Output = Vec<(usize, Result<(), ErrorCode>)>> + use<> {
     let room = markers.len() as u64 * append_bytes(MARKER_BYTES);
     append_order::enter(shard, room, move |shard| {
         let now_ms = clock::now_ms();
-        let mut pending = PendingAppends::with_capacity(markers.len());
+        let mut pending = PendingAppends::new(Until::Committed(REPLICATION_TIME));
+        pending.reserve(markers.len());
         let mut results = Vec::with_capacity(markers.len());
         for (index, partition, marker) in markers {
             let appended = if &*partition.log().id().topic == GROUP_OFFSETS_TOPIC {
@@ -90,10 +89,14 @@ fn append(
             } else {
                 partition.append_marker(&marker, now_ms)
             };
-            let result = pending.add(appended.map(|appended| (partition, appended)));
+            let result = appended.map(|appended| pending.add(results.len(), partition, &appended));
             results.push((index, result));
         }
-        let until = Until::Committed(REPLICATION_TIME);
-        pending.wait_for_all(results, |(_, result)| result, until)
+        async move {
+            pending
+                .wait_for_all(|at, error| results[at].1 = Err(error))
+                .await;
+            results
+        }
     })
 }

@@ -46,7 +46,7 @@ pub(crate) fn encoded<R: Request>(correlation_id: i32, version: i16, request: &R
         api_key: R::KEY.code(),
         api_version: version,
         correlation_id,
-        client_id: Some("hostile".to_owned()),
+        client_id: Some("hostile".into()),
     };
     let mut writer = Writer::new();
     header.encode(&mut writer);

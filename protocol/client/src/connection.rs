@@ -404,7 +404,7 @@ impl WriteHalf {
             api_key: R::KEY.code(),
             api_version: version,
             correlation_id,
-            client_id: Some(self.client_id.to_string()),
+            client_id: Some((*self.client_id).into()),
         }
     }
 

@@ -3,7 +3,10 @@
 //! `flexible` selects between the two forms of a length: a fixed integer (-1 is null), or an
 //! unsigned varint that is one higher (0 is null).
 
-use bytes::Bytes;
+use std::borrow::Cow;
+
+use bytes::{Buf as _, Bytes};
+use smol_str::SmolStr;
 
 use super::{ARRAY_ELEMENTS_MAX, DecodeError, STRING_BYTES_MAX, TAGGED_FIELDS_MAX};
 use crate::types::Uuid;
@@ -55,7 +58,7 @@ impl Reader {
         Ok(())
     }
 
-    fn allocates(&mut self, bytes: usize) -> Result<(), DecodeError> {
+    pub(crate) fn allocates(&mut self, bytes: usize) -> Result<(), DecodeError> {
         let left = self.memory_left.checked_sub(bytes + ALLOCATION_BYTES);
         self.memory_left = left.ok_or(DecodeError::TooMuchMemory)?;
         Ok(())
@@ -80,6 +83,17 @@ impl Reader {
         self.bytes.slice(self.position..)
     }
 
+    /// As [`Self::rest`]. An input that is not shared stays so, which saves an allocation.
+    #[inline]
+    pub fn into_rest(mut self) -> Bytes {
+        self.bytes.advance(self.position);
+        self.bytes
+    }
+
+    pub(crate) fn into_input(self) -> Bytes {
+        self.bytes
+    }
+
     /// A part of the whole input, by absolute positions.
     pub fn bytes_at(&self, range: std::ops::Range<usize>) -> Option<Bytes> {
         (range.start <= range.end && range.end <= self.bytes.len()).then(|| self.bytes.slice(range))
@@ -93,12 +107,14 @@ impl Reader {
         Ok(bytes)
     }
 
+    #[inline]
     pub fn skip(&mut self, length: usize) -> Result<(), DecodeError> {
         self.require(length)?;
         self.position += length;
         Ok(())
     }
 
+    #[inline]
     fn require(&self, needed: usize) -> Result<(), DecodeError> {
         let remaining = self.remaining();
         if needed > remaining {
@@ -107,6 +123,7 @@ impl Reader {
         Ok(())
     }
 
+    #[inline]
     fn fixed<const N: usize>(&mut self) -> Result<[u8; N], DecodeError> {
         let rest = self.bytes.get(self.position..).unwrap_or_default();
         let Some(value) = rest.first_chunk::<N>() else {
@@ -157,7 +174,17 @@ impl Reader {
     }
 
     /// At most five bytes and 32 bits; longer forms than needed are accepted.
+    #[inline]
     pub fn unsigned_varint(&mut self) -> Result<u32, DecodeError> {
+        if let Some(&byte @ ..0x80) = self.bytes.get(self.position) {
+            self.position += 1;
+            return Ok(byte.into());
+        }
+        self.long_unsigned_varint()
+    }
+
+    #[inline(never)]
+    fn long_unsigned_varint(&mut self) -> Result<u32, DecodeError> {
         let value = self.unsigned(5)?;
         u32::try_from(value).map_err(|_| DecodeError::VarintTooLong)
     }
@@ -246,8 +273,18 @@ impl Reader {
         }
     }
 
+    /// A nullable string that every request repeats. A short one takes no allocation.
+    pub(crate) fn name(&mut self, flexible: bool) -> Result<Option<SmolStr>, DecodeError> {
+        let length = if flexible {
+            self.compact_length()?
+        } else {
+            Self::fixed_length(i64::from(self.i16()?))?
+        };
+        length.map(|length| self.text(length)).transpose()
+    }
+
     /// Invalid UTF-8 is replaced, as Java clients and brokers do.
-    fn text(&mut self, length: usize) -> Result<String, DecodeError> {
+    fn text<T: for<'a> From<&'a str>>(&mut self, length: usize) -> Result<T, DecodeError> {
         if length > STRING_BYTES_MAX {
             return Err(DecodeError::StringTooLong(length));
         }
@@ -257,13 +294,14 @@ impl Reader {
             .bytes
             .get(self.position..self.position + length)
             .unwrap_or_default();
-        let text = String::from_utf8_lossy(bytes).into_owned();
+        let text =
+            str::from_utf8(bytes).map_or_else(|_| String::from_utf8_lossy(bytes), Cow::Borrowed);
         if text.len() > STRING_BYTES_MAX {
             // Each invalid byte became three. Reject a string that is now too long to send back.
             return Err(DecodeError::StringTooLong(text.len()));
         }
         self.position += length;
-        Ok(text)
+        Ok(T::from(&text))
     }
 
     pub fn bytes(&mut self) -> Result<Bytes, DecodeError> {
@@ -395,6 +433,7 @@ impl Reader {
     }
 
     /// Skips a section of tagged fields without storing any.
+    #[inline]
     pub fn skip_tagged_fields(&mut self) -> Result<(), DecodeError> {
         self.tagged_fields(|_, _| Ok(false))
     }

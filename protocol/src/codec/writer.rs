@@ -1,6 +1,6 @@
 //! Appends wire values to a growing buffer: the mirror of the reader. Pure; cannot fail.
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::Bytes;
 
 use super::STRING_BYTES_MAX;
 use crate::types::Uuid;
@@ -8,7 +8,7 @@ use crate::types::Uuid;
 /// A growing buffer of wire values.
 #[derive(Debug, Default)]
 pub struct Writer {
-    bytes: BytesMut,
+    bytes: Vec<u8>,
 }
 
 impl Writer {
@@ -16,9 +16,10 @@ impl Writer {
         Self::default()
     }
 
+    #[inline]
     pub fn with_capacity(capacity: usize) -> Self {
         Self {
-            bytes: BytesMut::with_capacity(capacity),
+            bytes: Vec::with_capacity(capacity),
         }
     }
 
@@ -36,56 +37,62 @@ impl Writer {
 
     /// Returns the written bytes.
     pub fn freeze(self) -> Bytes {
-        self.bytes.freeze()
+        self.bytes.into()
+    }
+
+    pub fn into_vec(self) -> Vec<u8> {
+        self.bytes
     }
 
     /// Bytes as they are, without a length.
+    #[inline]
     pub fn raw(&mut self, bytes: &[u8]) {
-        self.bytes.put_slice(bytes);
+        self.bytes.extend_from_slice(bytes);
     }
 
     /// Overwrites four bytes written before, such as a length that was not known then.
     ///
     /// # Panics
     /// The four bytes have not been written yet.
+    #[inline]
     pub fn patch_i32(&mut self, position: usize, value: i32) {
         self.bytes[position..position + 4].copy_from_slice(&value.to_be_bytes());
     }
 
     pub fn i8(&mut self, value: i8) {
-        self.bytes.put_i8(value);
+        self.raw(&value.to_be_bytes());
     }
 
     pub fn i16(&mut self, value: i16) {
-        self.bytes.put_i16(value);
+        self.raw(&value.to_be_bytes());
     }
 
     pub fn i32(&mut self, value: i32) {
-        self.bytes.put_i32(value);
+        self.raw(&value.to_be_bytes());
     }
 
     pub fn i64(&mut self, value: i64) {
-        self.bytes.put_i64(value);
+        self.raw(&value.to_be_bytes());
     }
 
     pub fn u16(&mut self, value: u16) {
-        self.bytes.put_u16(value);
+        self.raw(&value.to_be_bytes());
     }
 
     pub fn u32(&mut self, value: u32) {
-        self.bytes.put_u32(value);
+        self.raw(&value.to_be_bytes());
     }
 
     pub fn f64(&mut self, value: f64) {
-        self.bytes.put_f64(value);
+        self.raw(&value.to_be_bytes());
     }
 
     pub fn bool(&mut self, value: bool) {
-        self.bytes.put_u8(u8::from(value));
+        self.bytes.push(u8::from(value));
     }
 
     pub fn uuid(&mut self, value: Uuid) {
-        self.bytes.put_slice(value.as_bytes());
+        self.bytes.extend_from_slice(value.as_bytes());
     }
 
     pub fn unsigned_varint(&mut self, value: u32) {
@@ -94,10 +101,10 @@ impl Writer {
 
     pub fn unsigned_varlong(&mut self, mut value: u64) {
         while value >= 0x80 {
-            self.bytes.put_u8(value.to_le_bytes()[0] | 0x80);
+            self.bytes.push(value.to_le_bytes()[0] | 0x80);
             value >>= 7;
         }
-        self.bytes.put_u8(value.to_le_bytes()[0]);
+        self.bytes.push(value.to_le_bytes()[0]);
     }
 
     /// Zigzag form.
@@ -111,13 +118,16 @@ impl Writer {
     }
 
     fn compact_length(&mut self, length: Option<usize>) {
-        self.unsigned_varlong(length.map_or(0, |length| length as u64 + 1));
+        let value = length.map_or(0, |length| length as u64 + 1);
+        match u8::try_from(value) {
+            Ok(byte @ ..0x80) => self.bytes.push(byte),
+            Ok(_) | Err(_) => self.unsigned_varlong(value),
+        }
     }
 
     pub fn string(&mut self, value: &str) {
         let text = truncate_to_limit(value);
-        self.bytes
-            .put_u16(u16::try_from(text.len()).unwrap_or_default());
+        self.u16(u16::try_from(text.len()).unwrap_or_default());
         self.raw(text.as_bytes());
     }
 
@@ -251,14 +261,15 @@ impl Writer {
     }
 
     /// A section without tagged fields.
+    #[inline]
     pub fn empty_tagged_fields(&mut self) {
-        self.bytes.put_u8(0);
+        self.bytes.push(0);
     }
 
     /// Starts a section of tagged fields, to be ended by [`TaggedFields::finish`].
     pub fn tagged_fields(&mut self) -> TaggedFields<'_> {
         let position = self.len();
-        self.bytes.put_u8(0);
+        self.bytes.push(0);
         TaggedFields {
             writer: self,
             position,

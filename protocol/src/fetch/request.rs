@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::{FLEXIBLE_SINCE, TOPIC_ID_SINCE, VERSIONS};
-use crate::addressing::{TopicRef, TopicSpan, TopicsForm, read_topics};
+use crate::addressing::{Entries, TopicRef, TopicSpan, TopicsForm, read_topics};
 use crate::codec::{DecodeError, Reader};
 use crate::types::Uuid;
 
@@ -25,11 +25,11 @@ pub struct FetchRequest {
     pub isolation_level: i8,
     pub session_id: i32,
     pub session_epoch: i32,
-    pub topics: Vec<TopicSpan>,
-    pub partitions: Vec<FetchPartition>,
+    pub topics: Entries<TopicSpan>,
+    pub partitions: Entries<FetchPartition>,
     /// The topics to remove from an incremental fetch session, as spans of `forgotten_partitions`.
-    pub forgotten_topics: Vec<TopicSpan>,
-    pub forgotten_partitions: Vec<i32>,
+    pub forgotten_topics: Entries<TopicSpan>,
+    pub forgotten_partitions: Entries<i32>,
     pub rack_id: String,
 }
 
@@ -122,10 +122,10 @@ impl FetchRequest {
             isolation_level: reader.i8()?,
             session_id: if version >= 7 { reader.i32()? } else { 0 },
             session_epoch: if version >= 7 { reader.i32()? } else { -1 },
-            topics: Vec::new(),
-            partitions: Vec::new(),
-            forgotten_topics: Vec::new(),
-            forgotten_partitions: Vec::new(),
+            topics: Entries::new(),
+            partitions: Entries::new(),
+            forgotten_topics: Entries::new(),
+            forgotten_partitions: Entries::new(),
             rack_id: String::new(),
         })
     }

@@ -98,6 +98,11 @@ impl FetchResponse {
         }
     }
 
+    /// Makes room for this many more partitions.
+    pub fn reserve(&mut self, partitions: usize) {
+        self.partitions.reserve_exact(partitions);
+    }
+
     /// The partitions that are pushed next belong to this topic.
     pub fn begin_topic(&mut self, topic: TopicRef) {
         let end = self.partitions.len();
@@ -108,6 +113,7 @@ impl FetchResponse {
     ///
     /// # Panics
     /// No topic was begun.
+    #[inline]
     pub fn push(&mut self, outcome: FetchOutcome) -> usize {
         let index = self.partitions.len();
         self.partitions.push(outcome);
@@ -147,7 +153,7 @@ impl FetchResponse {
         assert!(VERSIONS.contains(&version), "version {version}");
         let entries = 1 + self.topics.len() + self.partitions.len();
         let mut writer = Writer::with_capacity(entries * ENTRY_BYTES);
-        let mut slots = Vec::new();
+        let mut slots = Vec::with_capacity(self.partitions.len());
         writer.i32(0);
         ResponseHeader { correlation_id }.encode(&mut writer, ApiKey::Fetch, version);
         self.write_body(&mut writer, version, &mut slots);
@@ -202,6 +208,7 @@ impl FetchResponse {
 impl FetchOutcome {
     /// A partition that cannot be served.
     #[must_use]
+    #[inline]
     pub fn failed(partition: i32, error_code: ErrorCode) -> Self {
         Self {
             partition,

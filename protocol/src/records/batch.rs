@@ -87,12 +87,12 @@ impl BatchHeader {
     /// Too few bytes, another format, or a length that leaves no room for the header.
     #[inline]
     pub fn parse(bytes: &[u8]) -> Result<Self, BatchError> {
-        let truncated = BatchError::Truncated {
+        let truncated = || BatchError::Truncated {
             needed: BATCH_HEADER_BYTES,
             available: bytes.len(),
         };
         let Some(&magic) = bytes.get(MAGIC_POSITION) else {
-            return Err(truncated);
+            return Err(truncated());
         };
         match magic.cast_signed() {
             MAGIC => {}
@@ -100,7 +100,7 @@ impl BatchHeader {
             magic => return Err(BatchError::UnknownFormat { magic }),
         }
         let Ok((raw, _)) = RawHeader::ref_from_prefix(bytes) else {
-            return Err(truncated);
+            return Err(truncated());
         };
         let header = Self::from_raw(raw);
         match usize::try_from(header.batch_length) {
@@ -111,6 +111,7 @@ impl BatchHeader {
         }
     }
 
+    #[inline]
     fn from_raw(raw: &RawHeader) -> Self {
         Self {
             base_offset: raw.base_offset.get(),
@@ -131,6 +132,7 @@ impl BatchHeader {
 
     /// The 61 bytes of this header, with the CRC as the field says.
     #[must_use]
+    #[inline]
     pub fn to_bytes(&self) -> [u8; BATCH_HEADER_BYTES] {
         transmute!(RawHeader {
             base_offset: self.base_offset.into(),
@@ -165,12 +167,14 @@ impl BatchHeader {
 
     /// The whole batch, header included.
     #[must_use]
+    #[inline]
     pub fn size_bytes(&self) -> usize {
         LOG_OVERHEAD_BYTES + usize::try_from(self.batch_length).unwrap_or(0)
     }
 
     /// The offset of the last record, which compaction may have removed.
     #[must_use]
+    #[inline]
     pub fn last_offset(&self) -> i64 {
         self.base_offset
             .saturating_add(i64::from(self.last_offset_delta))
@@ -178,6 +182,7 @@ impl BatchHeader {
 
     /// The offset after this batch.
     #[must_use]
+    #[inline]
     pub fn next_offset(&self) -> i64 {
         self.last_offset().saturating_add(1)
     }
@@ -227,6 +232,7 @@ impl BatchHeader {
 
     /// The sequence of the last record; sequences wrap from 2^31 - 1 to 0.
     #[must_use]
+    #[inline]
     pub fn last_sequence(&self) -> i32 {
         if self.base_sequence == NO_SEQUENCE {
             return NO_SEQUENCE;
@@ -239,6 +245,7 @@ impl BatchHeader {
 ///
 /// # Errors
 /// They differ, or there are too few bytes for a header.
+#[inline]
 pub fn check_crc(batch: &[u8], header: &BatchHeader) -> Result<(), BatchError> {
     let Some(covered) = batch.get(CRC_COVERS_FROM..) else {
         return Err(BatchError::Truncated {
@@ -324,6 +331,7 @@ impl<'a> Iterator for BatchIter<'a> {
     /// Position in the log, header, and the whole batch.
     type Item = (usize, BatchHeader, &'a [u8]);
 
+    #[inline]
     fn next(&mut self) -> Option<Self::Item> {
         let position = self.position;
         let rest = self.log.get(position..)?;

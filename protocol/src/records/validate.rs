@@ -141,6 +141,7 @@ pub fn validate_produced(records: &[u8], rules: &ProduceRules) -> Result<ValidBa
 }
 
 /// The header of the one batch that fills `records`.
+#[inline]
 fn only_batch(records: &[u8]) -> Result<BatchHeader, BatchError> {
     if records.is_empty() {
         return Err(BatchError::Empty);
@@ -159,6 +160,7 @@ fn only_batch(records: &[u8]) -> Result<BatchHeader, BatchError> {
     Ok(header)
 }
 
+#[inline]
 fn check_header(header: &BatchHeader) -> Result<(), BatchError> {
     let BatchHeader {
         records_count,
@@ -199,14 +201,20 @@ fn check_header(header: &BatchHeader) -> Result<(), BatchError> {
 }
 
 /// Only the broker may set `LogAppendTime`. Kafka reports an error for each record of such a batch.
+#[inline]
 fn reject_log_append_time(header: &BatchHeader) -> Result<(), BatchError> {
     if header.timestamp_type() == TimestampType::CreateTime {
         return Ok(());
     }
+    Err(log_append_time_faults(header))
+}
+
+#[cold]
+fn log_append_time_faults(header: &BatchHeader) -> BatchError {
     let kind = RecordFaultKind::LogAppendTimeFromClient;
     let indexes = (0..header.records_count).take(FAULTS_MAX);
     let faults = indexes.map(|index| RecordFault { index, kind }).collect();
-    Err(BatchError::InvalidRecords { faults })
+    BatchError::InvalidRecords { faults }
 }
 
 /// Whether a compressed batch is accepted without reading its records. An implausible header is

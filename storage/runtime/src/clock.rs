@@ -1,10 +1,18 @@
 //! The only place that reads the clock. Shell: rules get the time as a parameter.
 
+#![expect(
+    unsafe_code,
+    reason = "std takes three times as many instructions for a reading"
+)]
+
 use std::cell::Cell;
 use std::sync::OnceLock;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-static START: OnceLock<Instant> = OnceLock::new();
+const NANOS_PER_SECOND: u64 = 1_000_000_000;
+const NANOS_PER_MILLI: u64 = 1_000_000;
+
+static START_NANOS: OnceLock<u64> = OnceLock::new();
 /// When simulated time begins, in milliseconds since the epoch.
 const SIMULATED_START_MS: i64 = 1_750_000_000_000;
 
@@ -12,6 +20,7 @@ thread_local! {
     /// The simulated time of this thread, and how far its wall clock is ahead of it. `None` if the
     /// thread uses real time.
     static SIMULATED: Cell<Option<(Duration, i64)>> = const { Cell::new(None) };
+    static LATEST: Cell<Duration> = const { Cell::new(Duration::ZERO) };
 }
 
 /// Sets the simulated time of this thread.
@@ -22,13 +31,10 @@ pub fn simulate(since_start: Duration) {
 /// Like [`simulate`], with the wall clock set ahead by `wall_ahead_ms`.
 pub fn simulate_clocks(since_start: Duration, wall_ahead_ms: i64) {
     SIMULATED.set(Some((since_start, wall_ahead_ms)));
+    LATEST.set(since_start);
 }
 
 /// Wall-clock time in milliseconds since the epoch, as record timestamps have it.
-#[expect(
-    clippy::disallowed_methods,
-    reason = "this is the one place that reads it"
-)]
 pub fn now_ms() -> i64 {
     if let Some((since_start, ahead_ms)) = SIMULATED.get() {
         let elapsed = i64::try_from(since_start.as_millis()).unwrap_or(i64::MAX);
@@ -36,7 +42,7 @@ pub fn now_ms() -> i64 {
             .saturating_add(elapsed)
             .saturating_add(ahead_ms);
     }
-    ms_of(SystemTime::now())
+    (read_nanos(libc::CLOCK_REALTIME) / NANOS_PER_MILLI).cast_signed()
 }
 
 /// A point in time as record timestamps have it.
@@ -46,15 +52,31 @@ pub(crate) fn ms_of(time: SystemTime) -> i64 {
 }
 
 /// Time since the first call in this process; never goes back.
-#[expect(
-    clippy::disallowed_methods,
-    reason = "this is the one place that reads it"
-)]
 pub fn monotonic() -> Duration {
     if let Some((since_start, _)) = SIMULATED.get() {
         return since_start;
     }
-    Instant::now().duration_since(*START.get_or_init(Instant::now))
+    let nanos = read_nanos(libc::CLOCK_MONOTONIC);
+    let now = Duration::from_nanos(nanos.saturating_sub(*START_NANOS.get_or_init(|| nanos)));
+    LATEST.set(now);
+    now
+}
+
+/// The last value that [`monotonic`] has returned on this thread. The scheduler reads the clock in each turn and between
+/// ordinary tasks, so in a task this is early by no more than the work that the thread has done since.
+#[inline]
+pub fn latest() -> Duration {
+    LATEST.get()
+}
+
+fn read_nanos(clock: libc::clockid_t) -> u64 {
+    let mut time = libc::timespec {
+        tv_sec: 0,
+        tv_nsec: 0,
+    };
+    // SAFETY: `time` is writable. Both clocks exist on every Linux, so the call cannot fail.
+    unsafe { libc::clock_gettime(clock, &raw mut time) };
+    time.tv_sec.unsigned_abs() * NANOS_PER_SECOND + time.tv_nsec.unsigned_abs()
 }
 
 #[cfg(test)]
@@ -65,6 +87,7 @@ mod tests {
     fn monotonic_time_never_goes_back() {
         let times: Vec<Duration> = (0..1000).map(|_| monotonic()).collect();
         assert!(times.is_sorted());
+        assert_eq!(times.last(), Some(&latest()));
     }
 
     #[test]

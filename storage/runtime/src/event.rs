@@ -13,10 +13,16 @@ pub struct Event {
 
 impl Event {
     /// Wakes all waiters. Returns whether there were any.
+    #[inline]
     pub fn notify(&self) -> bool {
-        if self.wakers.borrow().is_empty() {
-            return false;
+        let has_waiters = !self.wakers.borrow().is_empty();
+        if has_waiters {
+            self.wake_all();
         }
+        has_waiters
+    }
+
+    fn wake_all(&self) {
         // Outside the borrow: a waker may be the last reference to a task.
         let mut wakers = self.wakers.take();
         for waker in wakers.drain(..) {
@@ -25,7 +31,6 @@ impl Event {
         if self.wakers.borrow().is_empty() {
             self.wakers.replace(wakers); // the next waiter does not allocate
         }
-        true
     }
 
     /// Resolves when `reached` holds.

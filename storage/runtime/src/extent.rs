@@ -31,6 +31,8 @@ const CLASS_BYTES_MAX: usize = PAGE_BYTES << (CLASS_COUNT - 1);
 /// Blocks of at least this size are cut from chunks that huge pages can back.
 const CHUNKED_BYTES_MIN: usize = 64 << 10;
 const CHUNK_BYTES: usize = 2 << 20;
+/// A copy of up to this size is over before a prefetch could help it.
+const SHORT_COPY_BYTES: usize = 2 << 10;
 
 /// Uninitialised pages from the system, which are not resident until they are used. They bypass the
 /// global allocator, whose memory may have been touched already, and would then be resident and no
@@ -368,26 +370,36 @@ impl ExtentPool {
     }
 }
 
+/// # Safety
+/// `to` must be valid for writes of `from.len()` bytes, and must not overlap `from`.
+#[inline]
+unsafe fn copy(from: &[u8], to: *mut u8) {
+    if from.len() <= SHORT_COPY_BYTES {
+        // SAFETY: the caller's promise.
+        unsafe { to.copy_from_nonoverlapping(from.as_ptr(), from.len()) };
+    } else {
+        // SAFETY: the caller's promise.
+        unsafe { copy_to_cold_memory(from, to) };
+    }
+}
+
 /// Copies to memory that is not in the CPU cache. The processor must fetch a line before writing
-/// it, and starts too late by itself; prefetching this far ahead cuts the time for a batch to two
+/// it, and starts too late by itself; prefetching one piece ahead cuts the time for a batch to two
 /// thirds.
 ///
 /// # Safety
-/// `to` must be valid for writes of `from.len()` bytes, and must not overlap `from`.
-unsafe fn copy_to_cold_memory(from: &[u8], to: *mut u8) {
-    const PIECE_BYTES: usize = 1024;
-    const AHEAD_BYTES: usize = 2 * PIECE_BYTES;
-    let end = from.len();
-    prefetch(to, 0..end.min(AHEAD_BYTES));
-    for (number, piece) in from.chunks(PIECE_BYTES).enumerate() {
-        let at = number * PIECE_BYTES;
-        let ahead = (at + AHEAD_BYTES).min(end);
-        prefetch(to, ahead..(ahead + PIECE_BYTES).min(end));
+/// As [`copy`].
+unsafe fn copy_to_cold_memory(mut from: &[u8], mut to: *mut u8) {
+    prefetch(to, 0..SHORT_COPY_BYTES);
+    while let Some((piece, rest)) = from.split_at_checked(SHORT_COPY_BYTES) {
+        let next = to.wrapping_add(SHORT_COPY_BYTES);
+        prefetch(next, 0..rest.len().min(SHORT_COPY_BYTES));
         // SAFETY: the piece's destination is within the caller's memory.
-        let to = unsafe { to.add(at) };
-        // SAFETY: the caller's promise.
         unsafe { to.copy_from_nonoverlapping(piece.as_ptr(), piece.len()) };
+        (from, to) = (rest, next);
     }
+    // SAFETY: as above.
+    unsafe { to.copy_from_nonoverlapping(from.as_ptr(), from.len()) };
 }
 
 /// The unique appender of one block.
@@ -419,20 +431,23 @@ impl ExtentWriter {
         self.len == 0
     }
 
+    #[inline]
     pub fn remaining(&self) -> usize {
         self.block.capacity - self.len
     }
 
     /// Copies as much of `bytes` as fits and says how much that was.
+    #[inline]
     pub fn append(&mut self, bytes: &[u8]) -> usize {
         let count = bytes.len().min(self.remaining());
         let to = self.spare();
         // SAFETY: `count` bytes fit behind `len`, where only this writer reads or writes.
-        unsafe { copy_to_cold_memory(&bytes[..count], to) };
+        unsafe { copy(&bytes[..count], to) };
         self.len += count;
         count
     }
 
+    #[inline]
     pub fn as_slice(&self) -> &[u8] {
         // SAFETY: bytes before `len` are initialised, and not written while slices may exist.
         unsafe { std::slice::from_raw_parts(self.block.start.as_ptr(), self.len) }
@@ -471,6 +486,7 @@ impl ExtentWriter {
     }
 
     /// As [`Self::slice`], without keeping the block alive.
+    #[inline]
     pub fn weak_slice(&self, range: Range<usize>) -> WeakSlice {
         WeakSlice {
             block: Arc::downgrade(&self.block),
@@ -545,6 +561,7 @@ pub struct WeakSlice {
 
 impl WeakSlice {
     /// The bytes, unless the extent has been freed.
+    #[inline]
     pub fn upgrade(&self) -> Option<ExtentSlice> {
         Some(ExtentSlice {
             block: self.block.upgrade()?,
@@ -564,6 +581,7 @@ impl WeakSlice {
     }
 }
 
+#[inline]
 fn part_of(whole: &Range<usize>, part: &Range<usize>) -> Range<usize> {
     assert!(
         part.start <= part.end && part.end <= whole.len(),
@@ -595,6 +613,7 @@ impl fmt::Debug for ExtentSlice {
 impl Deref for ExtentSlice {
     type Target = [u8];
 
+    #[inline]
     fn deref(&self) -> &[u8] {
         // SAFETY: the range was within the writer's `len` when the slice was made, so its bytes
         // are initialised and never written while the slice exists.
@@ -612,6 +631,11 @@ impl ExtentSlice {
     /// Bytes that [`Ring::write_at`](crate::ring::Ring::write_at) writes: the slice and its pad.
     pub fn disk_len(&self) -> usize {
         self.len + self.pad
+    }
+
+    /// The memory that it keeps alive.
+    pub fn held_bytes(&self) -> usize {
+        self.block.capacity
     }
 
     /// A part of this slice, without its pad.

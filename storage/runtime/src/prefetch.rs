@@ -7,9 +7,11 @@ const LINE_BYTES: usize = 64;
 
 /// Prefetches for writing the cache lines of `range`, relative to `start`. It is only a hint, so
 /// any address is safe.
+#[inline]
 pub fn prefetch(start: *const u8, range: Range<usize>) {
-    for at in range.step_by(LINE_BYTES) {
-        prefetch_line(start.wrapping_add(at));
+    let first = start.wrapping_add(range.start);
+    for line in 0..range.len().div_ceil(LINE_BYTES) {
+        prefetch_line(first.wrapping_add(line * LINE_BYTES));
     }
 }
 

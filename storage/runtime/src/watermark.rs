@@ -48,18 +48,21 @@ impl Watermark {
 
     /// Advances the watermark and wakes the tasks that waited for it. Ignores a lower value, and
     /// any value after a failure.
+    #[inline]
     pub fn advance(&self, to: i64) {
         if self.failed.get() || to <= self.at.get() {
             return;
         }
         self.at.set(to);
-        self.wake_while(|waiter| waiter.at_least <= to);
+        if !self.waiters.borrow().is_empty() {
+            self.wake_up_to(to);
+        }
     }
 
     /// Fails every present and future wait above the current value.
     pub fn fail(&self) {
         self.failed.set(true);
-        self.wake_while(|_| true);
+        self.wake_up_to(i64::MAX);
     }
 
     /// Wakes all waiters, so that they check their other conditions again.
@@ -83,12 +86,12 @@ impl Watermark {
     }
 
     // One at a time and outside the borrow: waking may drop a task, which drops its `WaitFor`.
-    fn wake_while(&self, reached: impl Fn(&Waiter) -> bool) {
+    fn wake_up_to(&self, offset: i64) {
         loop {
             let waiter = self
                 .waiters
                 .borrow_mut()
-                .pop_front_if(|first| reached(first));
+                .pop_front_if(|first| first.at_least <= offset);
             let Some(waiter) = waiter else { return };
             waiter.waker.wake();
         }
@@ -157,6 +160,7 @@ impl Future for WaitFor<'_> {
 }
 
 impl Drop for WaitFor<'_> {
+    #[inline]
     fn drop(&mut self) {
         if let Some(id) = self.id {
             self.watermark.unregister(self.at_least, id);

@@ -40,6 +40,8 @@ pub struct JournalSpace {
     live_start: u64,
     /// Where the next commit goes, before it is known whether it fits this lap.
     head: u64,
+    /// Fewer pending bytes than this fit. Every append asks, and the answer takes several divisions.
+    room: u64,
 }
 
 impl JournalSpace {
@@ -57,12 +59,15 @@ impl JournalSpace {
         assert_eq!(region_bytes % PAGE_BYTES, 0, "region is of whole pages");
         assert_eq!(lap_bytes % PAGE_BYTES, 0, "a lap is of whole pages");
         assert_eq!(start % PAGE_BYTES, 0, "commits begin at a page");
-        Self {
+        let mut space = Self {
             region_bytes,
             lap_bytes,
             live_start: start,
             head: start,
-        }
+            room: 0,
+        };
+        space.update_room();
+        space
     }
 
     /// Below this a journal would be full after a single large commit.
@@ -83,6 +88,7 @@ impl JournalSpace {
         assert!(bytes <= self.commit_bytes_max(), "a commit is bounded");
         let position = self.next_position(bytes);
         self.head = position + bytes;
+        self.update_room();
         assert!(
             self.live_bytes() <= self.lap_bytes,
             "live commits are never overwritten"
@@ -128,15 +134,25 @@ impl JournalSpace {
         );
         assert_eq!(lap_bytes % PAGE_BYTES, 0, "a lap is of whole pages");
         self.lap_bytes = lap_bytes;
+        self.update_room();
     }
 
     /// Whether `pending` bytes of entries are guaranteed to fit, however they are split into
     /// commits and wherever the lap ends.
     #[must_use]
     pub fn fits(&self, pending: u64) -> bool {
-        let commits = pending / (self.commit_bytes_max() / 2) + 2;
-        let overhead = commits * (PAGE_BYTES + COMMIT_HEADER_BYTES as u64);
-        self.live_bytes() + pending + overhead + self.commit_bytes_max() <= self.lap_bytes
+        pending < self.room
+    }
+
+    /// All commits but two are at least half full, and the end of the lap may waste the space of a whole one.
+    fn update_room(&mut self) {
+        let (half, overhead) = (
+            self.commit_bytes_max() / 2,
+            PAGE_BYTES + COMMIT_HEADER_BYTES as u64,
+        );
+        let reserved = self.live_bytes() + 2 * overhead + self.commit_bytes_max();
+        let free = self.lap_bytes.saturating_sub(reserved);
+        self.room = free / (half + overhead) * half + (free % (half + overhead)).min(half);
     }
 
     /// Whether the notes of `logs` logs leave enough of a lap for records.
@@ -160,6 +176,7 @@ impl JournalSpace {
         assert!(position >= self.live_start, "the live start only rises");
         assert!(position <= self.head, "nothing beyond the head is live");
         self.live_start = position;
+        self.update_room();
     }
 
     /// Whether it is time to write the segments out and to release what they cover.
@@ -205,6 +222,7 @@ pub(crate) fn has_many_logs(logs: usize, lap_bytes: u64) -> bool {
 /// The room in the journal that a batch of so many bytes needs to enter a log, at most: its entry, and
 /// the note that the next checkpoint may make of the log.
 #[must_use]
+#[inline]
 pub fn append_bytes(batch: u64) -> u64 {
     entry_bytes(batch) + NOTE_BYTES
 }
@@ -212,6 +230,7 @@ pub fn append_bytes(batch: u64) -> u64 {
 /// The journal bytes that `pending` bytes of one segment need, excluding the commit header and
 /// padding.
 #[must_use]
+#[inline]
 pub(crate) fn entry_bytes(pending: u64) -> u64 {
     match pending {
         0 => 0,

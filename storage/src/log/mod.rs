@@ -59,7 +59,7 @@ pub use self::writing::disk::is_full;
 
 use self::directory_access::PartitionDir;
 use self::reading::latest_timestamps::LatestTimestamps;
-use self::reading::read_range::ReadRequest;
+pub use self::reading::read_range::ReadRequest;
 use self::reading::reader;
 use self::reading::shared_file::SharedFile;
 use self::reading::watchers::Watchers;
@@ -235,7 +235,6 @@ impl Log {
             upto,
             at_least_one,
         };
-        self.last_read_second.set(Some(self.store.second()));
         match self.read_tail(&request)? {
             Some(slice) => Ok(slice),
             // Boxed to keep the futures of reads from the tail small.
@@ -270,7 +269,11 @@ impl Log {
     }
 
     /// Reads from memory only. Returns `None` if the data must be read from disk.
-    fn read_tail(&self, request: &ReadRequest) -> Result<Option<LogSlice>, ReadError> {
+    ///
+    /// # Errors
+    /// The offset is not in the log.
+    pub fn read_tail(&self, request: &ReadRequest) -> Result<Option<LogSlice>, ReadError> {
+        self.last_read_second.set(Some(self.store.second()));
         let state = self.state.borrow();
         let start = state.start_offset;
         let end = state.end_offset;
@@ -290,6 +293,7 @@ impl Log {
 
     /// Whether a write has failed. The log then rejects appends until a restart.
     #[must_use]
+    #[inline]
     pub fn has_failed(&self) -> bool {
         self.state.borrow().failed || self.store.is_failed()
     }
@@ -303,11 +307,13 @@ impl Log {
     }
 
     /// The first offset on this broker's disk.
+    #[inline]
     pub fn start_offset(&self) -> i64 {
         self.state.borrow().start_offset
     }
 
     /// The log end offset, which the next record will get.
+    #[inline]
     pub fn end_offset(&self) -> i64 {
         self.state.borrow().end_offset
     }

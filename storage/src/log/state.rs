@@ -185,6 +185,7 @@ impl State {
     }
 
     /// The segment that is written to.
+    #[inline]
     pub(crate) fn active(&mut self) -> &mut Segment {
         let last = self.segments.len() - 1;
         &mut self.segments[last]
@@ -198,6 +199,9 @@ impl State {
 
     /// The index of the segment that contains, or would contain, `offset`.
     pub(crate) fn segment_of(&self, offset: i64) -> usize {
+        if offset >= self.active_base() {
+            return self.segments.len().saturating_sub(1);
+        }
         self.segments
             .partition_point(|segment| segment.base_offset <= offset)
             .saturating_sub(1)

@@ -95,6 +95,7 @@ pub(super) async fn run_prewrite(store: Weak<Store>, events: Rc<Events>) {
 
 impl Store {
     /// Records that a segment's pending bytes grew from `growth.start` to `growth.end`.
+    #[inline]
     pub(crate) fn appended(&self, log: &Rc<Log>, listed: &mut QueuedFor, growth: Range<u64>) {
         self.list_for_commit(log, listed);
         let pending = self.pending_bytes.get() + entry_bytes(growth.end);
@@ -132,6 +133,7 @@ impl Store {
     }
 
     /// Lists a log for the next commit and the next checkpoint.
+    #[inline]
     pub(crate) fn list_for_commit(&self, log: &Rc<Log>, listed: &mut QueuedFor) {
         if listed.deferred_bytes > 0 {
             self.pending_bytes

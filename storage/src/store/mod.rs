@@ -331,6 +331,15 @@ impl Store {
         }
     }
 
+    /// Whether [`Self::admit_all`] would not wait.
+    #[must_use]
+    pub fn admits(&self, room: u64) -> bool {
+        let room = room.min(self.journal.admitted_bytes_max());
+        let has_room =
+            self.unwritten_bytes() as u64 <= self.backlog_bytes_max() && self.has_room_for(room);
+        has_room || self.failed.get() || self.is_disk_full()
+    }
+
     #[must_use]
     pub fn is_failed(&self) -> bool {
         self.failed.get()
@@ -367,6 +376,7 @@ impl Store {
         self.has_room_for(entry_bytes(bytes as u64))
     }
 
+    #[inline]
     fn has_room_for(&self, more: u64) -> bool {
         let notes = (self.noted_at_most() + 1) as u64 * NOTE_BYTES;
         let reserved = self.pending_bytes.get() + self.deferred.journal_bytes.get();

@@ -47,7 +47,7 @@ impl Cluster {
             api_key: ProduceRequest::KEY.code(),
             api_version: supported.min(PRODUCE_VERSION_MAX),
             correlation_id: UNUSED_CORRELATION_ID,
-            client_id: Some(self.route.client_id.clone()),
+            client_id: Some(self.route.client_id.as_str().into()),
         };
         let mut writer = Writer::new();
         writer.i32(0);

@@ -4,8 +4,6 @@ use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-use mimalloc as _; // links `mi_collect`
-
 use crate::cgroup;
 
 /// The caches leave the machine's or cgroup's memory divided by this to the kernel and other processes.
@@ -99,19 +97,24 @@ impl Gauges {
             available.cast_signed() - (total / RESERVE_DIVISOR).cast_signed()
         };
         let mut spare_bytes = self.machine().map_or(i64::MAX, spare);
-        let (mut socket_bytes, mut socket_room) = (None, u64::MAX);
+        let (mut socket_bytes, mut socket_share, mut socket_spare) = (None, u64::MAX, i64::MAX);
         for (limit, stat) in &self.cgroups {
             let text = read_again(stat).unwrap_or_default();
             let sockets = field(&text, "sock");
             let names = sockets.map_or(UNRECLAIMABLE_V1, |_| UNRECLAIMABLE_V2);
             let used: u64 = names.iter().filter_map(|name| field(&text, name)).sum();
             spare_bytes = spare_bytes.min(spare((*limit, limit.saturating_sub(used))));
-            if let Some(sockets) = sockets {
-                let left = limit.saturating_sub(used - sockets + limit / SOCKET_RESERVE_DIVISOR);
-                socket_room = socket_room.min(left).min(limit / SOCKET_SHARE_DIVISOR);
+            if sockets.is_some() {
+                let usable = limit - limit / SOCKET_RESERVE_DIVISOR;
+                socket_spare = socket_spare.min(usable.cast_signed() - used.cast_signed());
+                socket_share = socket_share.min(limit / SOCKET_SHARE_DIVISOR);
             }
             socket_bytes = socket_bytes.into_iter().chain(sockets).min();
         }
+        // The fewest sockets are those of the innermost cgroup. Its siblings keep theirs.
+        let socket_room = socket_bytes.map_or(u64::MAX, |own: u64| {
+            own.saturating_add_signed(socket_spare).min(socket_share)
+        });
         SystemSample {
             spare_bytes,
             socket_bytes: socket_bytes

@@ -357,7 +357,7 @@ impl EarlyListener {
         let request = request.into_control(header.api_version);
         let requester = Requester {
             caller: peer.caller.clone(),
-            client_id: header.client_id.clone(),
+            client_id: header.client_id.clone().map(String::from),
         };
         let response =
             controllers::submit(&self.controller, request, Some(Box::new(requester))).await;

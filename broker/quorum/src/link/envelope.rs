@@ -30,7 +30,7 @@ pub(super) fn wrap<R: Request>(
         api_key: R::KEY.code(),
         api_version: version,
         correlation_id: 0,
-        client_id: requester.client_id.clone(),
+        client_id: requester.client_id.as_deref().map(Into::into),
     };
     header.encode(&mut inner);
     request.encode(&mut inner, version);

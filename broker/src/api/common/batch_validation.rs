@@ -45,23 +45,47 @@ pub(crate) async fn validate(
     rules: ProduceRules,
     config: &TopicConfig,
 ) -> Result<(Bytes, ValidBatch), BatchRejection> {
-    match as_stored(&records, &rules, config, INLINE_LIMITS) {
-        Err(error) if is_long_work(&error, &rules) => {
-            // Boxed to keep the futures of the other requests small.
-            Box::pin(validate_on_thread(shard, records, rules, config.clone())).await
-        }
-        Err(_) if is_message_set(&records, rules.produce_version) => {
-            Box::pin(convert(shard, records, rules, config)).await
-        }
-        stored => {
-            let (recompressed, batch) = stored?;
-            Ok((recompressed.map_or(records, Bytes::from), batch))
-        }
+    match validate_now(&records, &rules, config) {
+        Ok((recompressed, batch)) => Ok((recompressed.map_or(records, Bytes::from), batch)),
+        Err(error) if is_final(&error, &records, &rules) => Err(error.into()),
+        Err(error) => resume(shard, &error, records, rules, config).await,
+    }
+}
+
+/// The part of [`validate`] that needs no wait. It also returns the records if they were recompressed.
+#[inline]
+pub(crate) fn validate_now(
+    records: &[u8],
+    rules: &ProduceRules,
+    config: &TopicConfig,
+) -> Result<(Option<Vec<u8>>, ValidBatch), BatchError> {
+    as_stored(records, rules, config, INLINE_LIMITS)
+}
+
+/// Whether an error of [`validate_now`] rejects the records.
+pub(crate) fn is_final(error: &BatchError, records: &[u8], rules: &ProduceRules) -> bool {
+    !is_long_work(error, rules) && !is_message_set(records, rules.produce_version)
+}
+
+/// The rest of [`validate`], after an error that is not final.
+pub(crate) async fn resume(
+    shard: &Shard,
+    error: &BatchError,
+    records: Bytes,
+    rules: ProduceRules,
+    config: &TopicConfig,
+) -> Result<(Bytes, ValidBatch), BatchRejection> {
+    // Boxed to keep the futures of the other requests small.
+    if is_long_work(error, &rules) {
+        Box::pin(validate_on_thread(shard, records, rules, config.clone())).await
+    } else {
+        Box::pin(convert(shard, records, rules, config)).await
     }
 }
 
 /// Validates a batch within `limits`, and recompresses it with the topic's codec. The records are `None` if the
 /// batch is stored as it arrived, which is the common case.
+#[inline]
 fn as_stored(
     records: &[u8],
     rules: &ProduceRules,

@@ -145,7 +145,7 @@ mod tests {
                 chunks.add(&partial(some), some.len());
             }
             let bytes = |response: Response| -> Vec<u8> {
-                let parts = response.parts.into_iter().map(|part| match part {
+                let parts = response.into_parts().into_iter().map(|part| match part {
                     Part::Bytes(bytes) => bytes,
                     Part::Records(_) => panic!("not from memory"),
                 });

@@ -70,7 +70,7 @@ pub(crate) async fn create_on_first_use(
 fn requester(call: &Call) -> Requester {
     Requester {
         caller: (*call.caller).clone(),
-        client_id: call.header.client_id.clone(),
+        client_id: call.header.client_id.clone().map(String::from),
     }
 }
 

@@ -97,7 +97,7 @@ pub(crate) fn authorize_group_topic(call: &Call, topic: &str) -> Result<(), ApiE
 
 pub(crate) fn sender(call: &Call) -> ClientInfo {
     ClientInfo {
-        client_id: call.header.client_id.clone().unwrap_or_default(),
+        client_id: call.client_id().to_owned(),
         client_host: java_address(call.connection.peer.ip()),
         fresh_id: String::new(),
     }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use admin::broker_status::Traffic;
 use host::logging::line_limit::LineLimit;
 use host::process_metrics::ProcessMetric;
 use metadata::acls::Operation;
@@ -19,9 +20,10 @@ use crate::replication::peers::is_peer_client_id;
 static THROTTLE_LINES: LineLimit = LineLimit::per_period(1, 60);
 
 impl Call {
-    /// Looks up the quotas of a new request. The bytes of a produce are charged whether or not it succeeds.
+    /// Counts a new request, and looks up its quotas. The bytes of a produce are charged whether or not it succeeds.
     pub(crate) fn record_request(&mut self, bytes: usize) {
         let (connection, client_id) = (&self.connection, self.header.client_id.as_deref());
+        connection.traffic.add(Traffic::of_request());
         self.rates = connection.quotas.of_request(
             &connection.shard,
             &self.caller.principal,
@@ -43,7 +45,7 @@ impl Call {
     /// Nodes also send the requests of clients: for repairs, dead letters, tiered storage and balancing. The permission
     /// alone does not identify them, because super users have it, and so does every client without an authorizer.
     fn is_from_node(&self) -> bool {
-        let client_id = self.header.client_id.as_deref().unwrap_or_default();
+        let client_id = self.client_id();
         (is_peer_client_id(client_id) || client_id == BALANCER_CLIENT_ID)
             && self
                 .authorizer()
@@ -109,7 +111,7 @@ impl Call {
         if THROTTLE_LINES.try_acquire_line(clock::monotonic().as_secs()) {
             tracing::info!(
                 user = ?one_line(&self.caller.principal),
-                client_id = ?truncate_name(self.header.client_id.as_deref().unwrap_or_default()),
+                client_id = ?truncate_name(self.client_id()),
                 api = %self.key.name(),
                 throttle_ms = time.as_millis(),
                 suppressed_lines = THROTTLE_LINES.take_suppressed(),

@@ -1,7 +1,6 @@
 //! Collects the records of one fetch: reads the partitions that are due, waits for `min_bytes`, and then reads from
 //! the disk what fits into `max_bytes`. Shell.
 
-use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,15 +11,13 @@ use runtime::clock;
 use runtime::tasks::{self, Elapsed};
 
 use super::budget::{Budget, Limit};
+use super::found::Found;
 use super::partitions::Target;
 use super::read::{self, FetchParams, PartitionRead, Pass, ReadResult, Records};
 use super::session::Session;
 use crate::net::connection::Connection;
 use crate::shard::Shard;
 use crate::shard::owners::on_owners;
-
-/// The results of a fetch, by the partitions' positions in the serving order.
-pub(super) type Found = BTreeMap<u64, ReadResult>;
 
 /// The limits of a fetch.
 #[derive(Debug, Clone, Copy)]
@@ -44,11 +41,18 @@ impl DelayedFetch<'_> {
     pub(super) async fn collect(&mut self, due: Vec<usize>) {
         let (mut slots, mut pass) = (due, Pass::First);
         loop {
-            let unlimited = slots.iter().map(|slot| (*slot, None));
-            self.read(unlimited, pass).await;
+            if !slots.is_empty() {
+                let unlimited = slots.iter().map(|slot| (*slot, None));
+                self.read(unlimited, pass).await;
+            }
             let is_over = self.must_end() || clock::monotonic() >= self.limits.deadline;
             if is_over || self.is_enough() {
-                self.read_from_disk().await;
+                let is_on_disk =
+                    |result: &ReadResult| matches!(result.records, Ok(Records::OnDisk(_)));
+                if !self.found.iter().any(is_on_disk) {
+                    return;
+                }
+                Box::pin(self.read_from_disk()).await;
                 // The sizes on the disk were estimates.
                 if is_over || self.is_enough() {
                     return;
@@ -72,7 +76,7 @@ impl DelayedFetch<'_> {
     fn is_enough(&self) -> bool {
         let isolation = self.params.isolation;
         let mut bytes = 0;
-        for result in self.found.values() {
+        for result in self.found.iter() {
             let available = result.available_bytes(isolation);
             if result.has_failed() || (available > 0 && result.is_in_older_segment) {
                 return true;
@@ -87,7 +91,7 @@ impl DelayedFetch<'_> {
 
     /// Whether it has found neither records nor an error.
     pub(super) fn is_empty(&self) -> bool {
-        let mut results = self.found.values();
+        let mut results = self.found.iter();
         results.all(|result| result.bytes() == 0 && !result.has_failed())
     }
 
@@ -101,7 +105,7 @@ impl DelayedFetch<'_> {
             .changed
             .until(|| inbox.has_changes() || self.must_end());
         let woken = future::or(changed, self.connection.ended());
-        let remaining = self.limits.deadline.saturating_sub(clock::monotonic());
+        let remaining = self.limits.deadline.saturating_sub(clock::latest());
         let (Ok(()) | Err(Elapsed)) = tasks::timeout(remaining, woken).await;
         inbox.shared.set_wants_records(false);
     }
@@ -110,15 +114,17 @@ impl DelayedFetch<'_> {
     fn apply_changes(&mut self, slots: &mut Vec<usize>) {
         let mut changes = self.session.inbox.take();
         let mut partitions = self.session.partitions.borrow_mut();
-        for result in changes.pushed {
+        changes.pushed.retain(|result| {
             let fits = result.bytes() <= self.limits.bytes_max;
-            if fits && partitions.accept_push(result.read, result.params.fetch_offset) {
-                let position = partitions.get(result.read.slot).position;
-                self.found.insert(position, result);
-            } else {
+            let is_accepted =
+                fits && partitions.accept_push(result.read, result.params.fetch_offset);
+            if !is_accepted {
                 changes.notices.push(result.read);
             }
-        }
+            is_accepted
+        });
+        self.found.add(changes.pushed, &partitions);
+        slots.reserve(changes.notices.len());
         for read in changes.notices {
             if partitions.notice(read) {
                 slots.push(read.slot);
@@ -132,7 +138,7 @@ impl DelayedFetch<'_> {
         loop {
             let mut budget = Budget::new(self.limits.bytes_max);
             let mut grants = Vec::new();
-            for result in self.found.values() {
+            for result in self.found.iter() {
                 let partition_max = result.params.bytes_limit();
                 if let Ok(Records::OnDisk(on_disk)) = result.records {
                     let limit = budget.grant(on_disk.bytes, partition_max);
@@ -145,7 +151,7 @@ impl DelayedFetch<'_> {
                 return;
             }
             self.read(grants.into_iter(), Pass::Disk).await;
-            if self.found.values().any(|result| result.bytes() > 0) {
+            if self.found.iter().any(|result| result.bytes() > 0) {
                 return;
             }
         }
@@ -208,7 +214,7 @@ impl DelayedFetch<'_> {
         };
         let results = on_owners(&self.connection.shard, by_owner, read_here).await;
         let partitions = self.session.partitions.borrow();
-        for result in results {
+        for result in &results {
             if matches!(
                 result.records,
                 Err(ErrorCode::NotLeaderOrFollower | ErrorCode::KafkaStorageError)
@@ -216,9 +222,8 @@ impl DelayedFetch<'_> {
             ) {
                 failed.push(result.read.slot);
             }
-            let position = partitions.get(result.read.slot).position;
-            self.found.insert(position, result);
         }
+        self.found.add(results, &partitions);
         failed
     }
 
@@ -229,15 +234,14 @@ impl DelayedFetch<'_> {
     ) -> Vec<(usize, Vec<PartitionRead>)> {
         let mut partitions = self.session.partitions.borrow_mut();
         let mut by_owner: Vec<(usize, Vec<PartitionRead>)> = Vec::new();
-        let count = slots.size_hint().0;
+        let (count, mut rejected) = (slots.size_hint().0, Vec::new());
         for (slot, grant) in slots {
             let id = partitions.begin_read(slot);
             let entry = partitions.get(slot);
             let target = match entry.target {
                 Ok(target) => target,
                 Err(error) => {
-                    let rejected = ReadResult::failed(id, entry.params, error);
-                    self.found.insert(entry.position, rejected);
+                    rejected.push(ReadResult::failed(id, entry.params, error));
                     continue;
                 }
             };
@@ -255,6 +259,7 @@ impl DelayedFetch<'_> {
                 grant,
             });
         }
+        self.found.add(rejected, &partitions);
         by_owner
     }
 }

@@ -8,10 +8,12 @@
 mod budget;
 pub(crate) mod changed_topics;
 mod delayed;
+mod found;
 mod inbox;
 mod partitions;
 pub(crate) mod push;
 mod read;
+mod records;
 mod response;
 pub(crate) mod session;
 pub(crate) mod watches;
@@ -30,7 +32,8 @@ use protocol::fetch::FetchRequest;
 use runtime::clock;
 use runtime::tasks::{self, Elapsed};
 
-use self::delayed::{DelayedFetch, Found, Limits};
+use self::delayed::{DelayedFetch, Limits};
+use self::found::Found;
 use self::partitions::PartitionKey;
 use self::read::FetchParams;
 use self::session::Session;
@@ -84,9 +87,10 @@ struct Fetch {
 }
 
 /// Starts the fetch. The response completes when `min_bytes` are available or `max_wait_ms` has passed.
-pub(crate) async fn handle(mut call: Call) -> Result<HandlerResult, CloseReason> {
+pub(crate) fn handle(mut call: Call) -> Result<HandlerResult, CloseReason> {
     let version = call.header.api_version;
-    let request = FetchRequest::read(call.reader(call.body.clone(), FETCH_ENTRY_BYTES), version);
+    let body = std::mem::take(&mut call.body);
+    let request = FetchRequest::read(call.reader(body, FETCH_ENTRY_BYTES), version);
     let request = request.map_err(|error| call.malformed(error))?;
     let shard = Rc::clone(&call.connection.shard);
     let is_follower = request.replica_id >= 0
@@ -239,11 +243,14 @@ impl Fetch {
             session,
             params: self.params,
             limits,
-            found: Found::new(),
+            found: Found::default(),
         };
         fetch.collect(due).await;
         let is_empty = count > 0 && fetch.is_empty();
-        (response::respond(call, fetch, session_id, all), is_empty)
+        (
+            response::respond(call, &mut fetch, session_id, all),
+            is_empty,
+        )
     }
 }
 
@@ -272,7 +279,7 @@ fn find_session(
             shard.fetches.sessions.borrow_mut().close_for(id, &user);
         });
     }
-    sessions.begin(request, clock::monotonic(), create)
+    sessions.begin(request, clock::latest(), create)
 }
 
 /// `allowance` is the most that the client's quota permits.

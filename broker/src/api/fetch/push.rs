@@ -92,7 +92,19 @@ async fn read_to_end(
         min_one_batch: false,
         ..budget.limit(partition_max)
     };
-    let result = read::read_and_watch(shard, watches, read, limit, Pass::Again).await;
+    let result = match read::read_now(shard, watches, &read, limit, Pass::Again) {
+        Some(result) => result,
+        None => {
+            Box::pin(read::read_and_watch(
+                shard,
+                watches,
+                &read,
+                limit,
+                Pass::Again,
+            ))
+            .await
+        }
+    };
     let is_complete = result.idle_offset.is_some() && budget.admit(result.bytes(), partition_max);
     is_complete.then_some(result)
 }

@@ -14,17 +14,16 @@ use storage::log::{LogSlice, OnDisk};
 
 use super::budget::{Budget, Limit};
 use super::partitions::{NO_BOUNDS, ReadId};
+use super::records::Reading;
 use super::watches::SessionWatches;
 use crate::disks::healing;
-use crate::maintenance::tombstones;
 use crate::partition::followers::FollowerFetch;
-use crate::partition::{Access, Bounds, Isolation, Partition, check_epoch};
+use crate::partition::{Access, Bounds, Isolation, check_epoch};
 use crate::replication::leader::{self, Follower};
 use crate::replication::response::is_failed_read;
 use crate::replication::throttle::Reservation;
 use crate::shard::Shard;
 use crate::shard::fetch_sessions::PartitionFetch;
-use crate::tiering::fetches;
 
 /// The number of partitions read before yielding to the shard's other tasks.
 const READS_PER_YIELD: usize = 128;
@@ -186,13 +185,16 @@ pub(super) fn read_here(
         }
         let mut all = Vec::with_capacity(reads.len());
         let mut budget = Budget::new(bytes_max);
-        for (number, read) in reads.into_iter().enumerate() {
+        for (number, read) in reads.iter().enumerate() {
             if number % READS_PER_YIELD == READS_PER_YIELD - 1 {
                 tasks::yield_now().await;
             }
             let partition_max = read.params.bytes_limit();
             let limit = budget.limit(partition_max);
-            let result = read_and_watch(&shard, &watches, read, limit, pass).await;
+            let result = match read_now(&shard, &watches, read, limit, pass) {
+                Some(result) => result,
+                None => Box::pin(read_and_watch(&shard, &watches, read, limit, pass)).await,
+            };
             budget.admit(result.bytes(), partition_max);
             all.push(result);
         }
@@ -208,38 +210,81 @@ async fn read_from_disk(
     let read_one = move |read: PartitionRead| {
         let (shard, watches) = (Rc::clone(&shard), Rc::clone(&watches));
         let limit = read.grant.unwrap_or(Limit::NOTHING);
-        async move { read_and_watch(&shard, &watches, read, limit, Pass::Disk).await }
+        async move { read_and_watch(&shard, &watches, &read, limit, Pass::Disk).await }
     };
     tasks::for_each(reads, CONCURRENT_DISK_READS_MAX, read_one).await
 }
 
-/// Reads one partition, and turns its watch on for the state that the result shows.
+/// Reads one partition, and turns its watch on for the state that the result shows. Returns `None`, and changes nothing, if
+/// that needs a wait.
+pub(super) fn read_now(
+    shard: &Rc<Shard>,
+    watches: &SessionWatches,
+    read: &PartitionRead,
+    limit: Limit,
+    pass: Pass,
+) -> Option<ReadResult> {
+    let (params, open) = (watches.params, shard.partitions.get(read.partition)?);
+    let partition = match shard.check_epoch(
+        read.partition,
+        Some(open),
+        params.access,
+        read.params.current_leader_epoch,
+    ) {
+        Ok(partition) => partition,
+        Err(error) => return Some(rejected(shard, read, params, error)),
+    };
+    let mut reading = Reading::new(shard, &partition, read, params, limit, pass);
+    let records = reading.in_memory().transpose()?;
+    Some(watch(&reading, watches, records))
+}
+
+/// As [`read_now`], but waits for the log to open, and for its files.
 pub(super) async fn read_and_watch(
     shard: &Rc<Shard>,
     watches: &SessionWatches,
-    read: PartitionRead,
+    read: &PartitionRead,
     limit: Limit,
     pass: Pass,
 ) -> ReadResult {
     let params = watches.params;
-    let epoch = read.params.current_leader_epoch;
-    let replica = shard.replica_in_epoch(read.partition, params.access, epoch);
+    let replica = shard.replica_in_epoch(
+        read.partition,
+        params.access,
+        read.params.current_leader_epoch,
+    );
     let partition = match replica.await {
         Ok(partition) => partition,
-        Err(error) => return rejected(shard, &read, params, error),
+        Err(error) => return rejected(shard, read, params, error),
     };
-    let interruptions = partition.log().watchers().interruptions();
-    let records = match params.follower {
-        Some(follower) => read_for_follower(shard, &partition, &read, limit, pass, follower).await,
-        None => read_for_consumer(shard, &partition, &read, limit, pass, params).await,
+    let mut reading = Reading::new(shard, &partition, read, params, limit, pass);
+    let records = match reading.in_memory().transpose() {
+        Some(records) => records,
+        None => reading.load().await,
     };
+    watch(&reading, watches, records)
+}
+
+fn watch(
+    reading: &Reading<'_>,
+    watches: &SessionWatches,
+    records: Result<Records, ErrorCode>,
+) -> ReadResult {
+    let Reading {
+        shard,
+        partition,
+        read,
+        params,
+        interruptions,
+        ..
+    } = *reading;
     match records {
         // Errors carry no offsets, except these: a follower needs the log start offset, or the high watermark.
         Ok(_) | Err(ErrorCode::OffsetMovedToTieredStorage) => {}
         Err(error) if params.follower.is_some() && is_failed_read(error.code()) => {}
         Err(ErrorCode::OffsetOutOfRange) => {
             let error = partition.state().out_of_range(params.access);
-            return rejected(shard, &read, params, error);
+            return rejected(shard, read, params, error);
         }
         Err(error) => return ReadResult::failed(read.id, read.params, error),
     }
@@ -269,7 +314,7 @@ pub(super) async fn read_and_watch(
         result.idle_offset = result.idle_offset.filter(|_| is_idle);
     }
     if let Some(watch) = watches.get(read.id) {
-        watch.turn_on(&partition, interest, result.idle_offset);
+        watch.turn_on(partition, interest, result.idle_offset);
         if partition.log().watchers().interruptions() != interruptions {
             watch.fire();
         }
@@ -305,169 +350,10 @@ fn rejected(
     result
 }
 
-fn follower_fetch(follower: Follower, params: PartitionFetch) -> FollowerFetch {
+pub(super) fn follower_fetch(follower: Follower, params: PartitionFetch) -> FollowerFetch {
     FollowerFetch {
         broker_epoch: follower.epoch,
         log_start_offset: params.log_start_offset,
         fetch_offset: params.fetch_offset,
     }
-}
-
-async fn read_for_consumer(
-    shard: &Rc<Shard>,
-    partition: &Partition,
-    read: &PartitionRead,
-    limit: Limit,
-    pass: Pass,
-    params: FetchParams,
-) -> Result<Records, ErrorCode> {
-    let offset = read.params.fetch_offset;
-    if let Some(broker) = params.broker_in_client_rack
-        && let Some(preferred) = leader::replica_in_rack(shard, partition, broker, offset)
-    {
-        return Ok(Records::PreferredReplica(preferred));
-    }
-    read_partition(shard, partition, read.params, limit, pass, params.isolation).await
-}
-
-async fn read_for_follower(
-    shard: &Rc<Shard>,
-    partition: &Rc<Partition>,
-    read: &PartitionRead,
-    limit: Limit,
-    pass: Pass,
-    follower: Follower,
-) -> Result<Records, ErrorCode> {
-    let (id, params) = (read.partition, read.params);
-    leader::check(shard, id, follower, params.current_leader_epoch)?;
-    // A throttled fetch gets no records, but is validated and counts for the ISR. Records on the disk passed the
-    // throttle and reserved their quota when they were found.
-    let is_throttled = pass != Pass::Disk && leader::is_throttled(shard, id, follower);
-    let limit = if is_throttled { Limit::NOTHING } else { limit };
-    let found = read_partition(shard, partition, params, limit, pass, Isolation::LogEnd).await;
-    // The reads may wait for the disk. What was validated before them proves nothing in a later leader or broker epoch.
-    let check_epochs = || {
-        partition.check_leader_epoch(params.current_leader_epoch)?;
-        leader::check(shard, id, follower, params.current_leader_epoch)
-    };
-    // After a failed read, no follower is told to discard its log: it may have the only intact copy.
-    let mut found = found.or_else(|error| check_epochs().and(Err(error)))?;
-    match &mut found {
-        Records::Diverging(_) => return Ok(found),
-        Records::OnDisk(_) if is_throttled => found = Records::Slice(LogSlice::default()),
-        Records::Slice(slice) if !slice.is_empty() => {
-            let (offset, last_epoch) = (params.fetch_offset, params.last_fetched_epoch);
-            if let Some(rest) = leader::gap_remainder(shard, partition, offset, last_epoch).await {
-                *slice = rest;
-            }
-        }
-        Records::Slice(_)
-        | Records::Committed(..)
-        | Records::PreferredReplica(_)
-        | Records::OnDisk(_)
-        | Records::RemotePending => {}
-    }
-    check_epochs()?;
-    if let Some(start) = tombstones::check_follower(shard, id, partition, follower.id, params)? {
-        return Ok(Records::Diverging(start));
-    }
-    if pass == Pass::First {
-        let position = follower_fetch(follower, params);
-        leader::fetched(shard, id, partition, follower, position);
-    }
-    Ok(found)
-}
-
-async fn read_partition(
-    shard: &Rc<Shard>,
-    partition: &Partition,
-    partition_fetch: PartitionFetch,
-    limit: Limit,
-    pass: Pass,
-    isolation: Isolation,
-) -> Result<Records, ErrorCode> {
-    partition.check_leader_epoch(partition_fetch.current_leader_epoch)?;
-    if let Some(end) = partition.divergence(
-        partition_fetch.last_fetched_epoch,
-        partition_fetch.fetch_offset,
-    )? {
-        return Ok(Records::Diverging(end));
-    }
-    let readable_end = partition.readable_end(isolation).get();
-    if partition_fetch.fetch_offset == readable_end {
-        return Ok(Records::Slice(LogSlice::default()));
-    }
-    if pass != Pass::Disk
-        && let Some(on_disk) = partition
-            .log()
-            .on_disk(partition_fetch.fetch_offset, readable_end)
-    {
-        check_bytes_max(partition_fetch)?;
-        return Ok(Records::OnDisk(on_disk));
-    }
-    let found = read_local(partition, partition_fetch, limit, isolation).await;
-    // Checked after the read, because the local segment may have been deleted meanwhile.
-    if !partition.log().is_remote(partition_fetch.fetch_offset) {
-        return found;
-    }
-    if isolation == Isolation::LogEnd {
-        return Err(ErrorCode::OffsetMovedToTieredStorage);
-    }
-    let bytes_max = partition_fetch.bytes_limit();
-    let Some(piece) = fetches::poll(
-        shard,
-        partition.log(),
-        partition_fetch.fetch_offset,
-        bytes_max,
-        isolation,
-    ) else {
-        return Ok(Records::RemotePending);
-    };
-    let (batches, aborted) = piece?;
-    let slice = fetches::slice(&batches, limit.bytes, limit.min_one_batch);
-    Ok(if isolation == Isolation::ReadCommitted {
-        Records::Committed(slice, aborted)
-    } else {
-        Records::Slice(slice)
-    })
-}
-
-async fn read_local(
-    partition: &Partition,
-    partition_fetch: PartitionFetch,
-    limit: Limit,
-    isolation: Isolation,
-) -> Result<Records, ErrorCode> {
-    let (offset, bytes_max) = (partition_fetch.fetch_offset, limit.bytes);
-    let records = match isolation {
-        Isolation::ReadUncommitted => {
-            let slice = partition
-                .read(offset, bytes_max, limit.min_one_batch)
-                .await?;
-            Records::Slice(slice)
-        }
-        Isolation::LogEnd => {
-            let slice = partition
-                .read_to_end(offset, bytes_max, limit.min_one_batch)
-                .await?;
-            Records::Slice(slice)
-        }
-        Isolation::ReadCommitted => {
-            let read = partition.read_committed(offset, bytes_max, limit.min_one_batch);
-            let (slice, aborted) = read.await?;
-            Records::Committed(slice, aborted)
-        }
-    };
-    if offset < partition.readable_end(isolation).get() {
-        check_bytes_max(partition_fetch)?;
-    }
-    Ok(records)
-}
-
-/// Rejects a negative `partition_max_bytes` for a partition that has records, with Kafka's generic error.
-fn check_bytes_max(partition_fetch: PartitionFetch) -> Result<(), ErrorCode> {
-    if partition_fetch.bytes_max < 0 {
-        return Err(ErrorCode::UnknownServerError);
-    }
-    Ok(())
 }

@@ -1,7 +1,7 @@
 //! Builds the response to a fetch from memory slices and file ranges; nothing is copied. Shell.
 
 use admin::broker_status::Traffic;
-use protocol::addressing::{LeaderHint, TopicRef};
+use protocol::addressing::LeaderHint;
 use protocol::error_code::ErrorCode;
 use protocol::fetch::{FetchOutcome, FetchPiece, FetchRequest, FetchResponse};
 use protocol::partition_id::PartitionId;
@@ -15,7 +15,7 @@ use super::partitions::{Entry, Report};
 use super::read::{FetchParams, ReadResult, Records};
 use crate::api::common::leader_hints::{leader_hint, node_endpoints};
 use crate::api::{Call, Outcome};
-use crate::metrics::meters::TopicCounter;
+use crate::metrics::meters::{TopicCounter, TopicSums};
 use crate::net::response::{Part, Response};
 use crate::partition::{Bounds, Isolation};
 use crate::replication::leader;
@@ -32,7 +32,7 @@ struct Builder<'a> {
     params: FetchParams,
     response: FetchResponse,
     slices: Vec<LogSlice>,
-    topic: Option<TopicRef>,
+    sums: TopicSums<'a, 2>,
     hints: Vec<LeaderHint>,
 }
 
@@ -40,7 +40,7 @@ struct Builder<'a> {
 /// incremental one lists those that have changed.
 pub(super) fn respond(
     call: &Call,
-    fetch: DelayedFetch<'_>,
+    fetch: &mut DelayedFetch<'_>,
     session_id: i32,
     all: Option<Vec<usize>>,
 ) -> Outcome {
@@ -50,13 +50,17 @@ pub(super) fn respond(
         params: fetch.params,
         response: FetchResponse::new(ErrorCode::None, session_id),
         slices: Vec::with_capacity(all.as_ref().map_or(fetch.found.len(), Vec::len)),
-        topic: None,
+        sums: TopicSums::new(
+            &call.connection.shard.meters,
+            [TopicCounter::Fetches, TopicCounter::BytesOut],
+        ),
         hints: Vec::new(),
     };
+    builder.response.reserve(builder.slices.capacity());
     let is_full = all.is_some();
     let mut all = all.into_iter().flatten();
     let mut budget = Budget::new(fetch.limits.bytes_max);
-    for mut result in fetch.found.into_values() {
+    fetch.found.for_each(|result| {
         for idle in all.by_ref().take_while(|slot| *slot != result.read.slot) {
             builder.push_idle(partitions.get(idle));
         }
@@ -72,7 +76,7 @@ pub(super) fn respond(
         if partitions.record(result.read, report) || is_full {
             builder.push_result(partitions.get(result.read.slot), result);
         }
-    }
+    });
     for idle in all {
         builder.push_idle(partitions.get(idle));
     }
@@ -88,24 +92,33 @@ pub(super) fn respond(
 
 impl Builder<'_> {
     fn push_idle(&mut self, entry: &Entry) {
-        self.push_records(entry, entry.sent, Ok(Records::Slice(LogSlice::default())));
+        self.push_records(
+            entry,
+            entry.sent,
+            &mut Ok(Records::Slice(LogSlice::default())),
+        );
     }
 
-    fn push_result(&mut self, entry: &Entry, mut result: ReadResult) {
+    fn push_result(&mut self, entry: &Entry, result: &mut ReadResult) {
         if let (Some(follower), Ok(target)) = (self.params.follower, entry.target)
             && result.reservation.take().is_some()
         {
             let shard = &self.call.connection.shard;
             leader::sent(shard, target.id, follower, result.bytes());
         }
-        self.push_records(entry, result.bounds, result.records);
+        self.push_records(entry, result.bounds, &mut result.records);
     }
 
-    fn push_records(&mut self, entry: &Entry, bounds: Bounds, records: Result<Records, ErrorCode>) {
+    fn push_records(
+        &mut self,
+        entry: &Entry,
+        bounds: Bounds,
+        records: &mut Result<Records, ErrorCode>,
+    ) {
         let partition = entry.key.partition;
-        let (mut outcome, slice) = match entry.target {
+        let mut outcome = match entry.target {
             Ok(_) => outcome(partition, self.params.isolation, bounds, records),
-            Err(error) => (rejected_partition(partition, error), LogSlice::default()),
+            Err(error) => rejected_partition(partition, error),
         };
         if outcome.error_code != ErrorCode::None
             && self.call.header.api_version >= LEADER_HINTS_FROM_VERSION
@@ -122,29 +135,29 @@ impl Builder<'_> {
         {
             outcome.error_code = ErrorCode::NotLeaderOrFollower;
         }
-        if self.topic.as_ref() != Some(&entry.key.topic) {
+        if self
+            .response
+            .topics()
+            .last()
+            .is_none_or(|last| last.topic != entry.key.topic)
+        {
             self.response.begin_topic(entry.key.topic.clone());
-            self.topic = Some(entry.key.topic.clone());
         }
         self.response.push(outcome);
-        self.slices.push(slice);
+        self.slices.push(match records {
+            Ok(Records::Slice(slice) | Records::Committed(slice, _)) => std::mem::take(slice),
+            Ok(_) | Err(_) => LogSlice::default(),
+        });
     }
 
-    fn count(&self, entry: &Entry, outcome: &FetchOutcome) {
-        let mut meters = self.call.connection.shard.meters.borrow_mut();
+    fn count(&mut self, entry: &Entry, outcome: &FetchOutcome) {
         let topic = entry.target.ok().map(|target| target.id.topic_id);
         if let Ok(target) = entry.target {
             let bytes = match self.params.follower {
                 Some(_) => 0,
                 None => outcome.records_bytes,
             };
-            meters.count(
-                target.id.topic_id,
-                &[
-                    (TopicCounter::Fetches, 1),
-                    (TopicCounter::BytesOut, bytes as u64),
-                ],
-            );
+            self.sums.add(target.id.topic_id, [1, bytes as u64]);
             if bytes > 0 {
                 let connection = &self.call.connection;
                 connection.traffic.add(Traffic::of_fetched(bytes));
@@ -152,6 +165,7 @@ impl Builder<'_> {
             }
         }
         if outcome.error_code != ErrorCode::None {
+            let mut meters = self.call.connection.shard.meters.borrow_mut();
             meters.failed(self.call.key, topic, outcome.error_code);
         }
     }
@@ -161,8 +175,8 @@ fn outcome(
     partition: i32,
     isolation: Isolation,
     bounds: Bounds,
-    records: Result<Records, ErrorCode>,
-) -> (FetchOutcome, LogSlice) {
+    records: &Result<Records, ErrorCode>,
+) -> FetchOutcome {
     let read_committed = isolation == Isolation::ReadCommitted;
     let mut outcome = FetchOutcome {
         high_watermark: bounds.high_watermark,
@@ -172,32 +186,22 @@ fn outcome(
         ..FetchOutcome::failed(partition, ErrorCode::None)
     };
     match records {
-        Ok(Records::Slice(slice)) => {
-            outcome.records_bytes = slice.bytes;
-            (outcome, slice)
-        }
+        Ok(Records::Slice(slice)) => outcome.records_bytes = slice.bytes,
         Ok(Records::Committed(slice, aborted)) => {
             outcome.records_bytes = slice.bytes;
             if !slice.is_empty() {
-                outcome.aborted_transactions = Some(to_wire_format(&aborted));
+                outcome.aborted_transactions = Some(to_wire_format(aborted));
             }
-            (outcome, slice)
         }
-        Ok(Records::OnDisk(_) | Records::RemotePending) => (outcome, LogSlice::default()),
-        Ok(Records::Diverging(end)) => {
-            outcome.diverging_epoch = Some(end);
-            (outcome, LogSlice::default())
-        }
-        Ok(Records::PreferredReplica(replica)) => {
-            outcome.preferred_read_replica = replica;
-            (outcome, LogSlice::default())
-        }
+        Ok(Records::OnDisk(_) | Records::RemotePending) => {}
+        Ok(Records::Diverging(end)) => outcome.diverging_epoch = Some(*end),
+        Ok(Records::PreferredReplica(replica)) => outcome.preferred_read_replica = *replica,
         Err(error) => {
-            outcome.error_code = error;
+            outcome.error_code = *error;
             outcome.aborted_transactions = None;
-            (outcome, LogSlice::default())
         }
     }
+    outcome
 }
 
 /// A response without partitions.
@@ -257,10 +261,14 @@ fn send(call: &Call, mut response: FetchResponse, mut slices: Vec<LogSlice>) -> 
         match piece {
             FetchPiece::Bytes(bytes) => parts.push(Part::Bytes(bytes)),
             FetchPiece::Records(position) => {
-                let slice = std::mem::take(&mut slices[position]);
-                parts.extend(slice.parts.into_iter().map(Part::from));
+                for part in std::mem::take(&mut slices[position].parts) {
+                    parts.push(part.into());
+                }
             }
         }
     }
-    Outcome::Respond(Response { parts })
+    Outcome::Respond(Response {
+        head: Vec::new(),
+        parts,
+    })
 }

@@ -100,13 +100,18 @@ impl<S: HasMailbox + 'static> Mailbox<S> {
         F: FnOnce(Rc<S>) -> Fut + Send + 'static,
         Fut: Future<Output = R> + 'static,
     {
-        self.send_counted(to, call, None).await
+        let (reply, ticket) = self.start(to, call, None);
+        if let Some(ticket) = ticket {
+            self.dequeued(to, ticket).await;
+        }
+        reply
     }
 
     /// Starts a group of calls whose caller needs all replies before it can go on.
-    pub(crate) fn group(&self) -> CallGroup<'_, S> {
+    pub(crate) fn group(self: &Rc<Self>) -> CallGroup<S> {
         CallGroup {
-            mailbox: self,
+            mailbox: Rc::clone(self),
+            backlogged: None,
             outstanding: None,
         }
     }
@@ -117,13 +122,14 @@ impl<S: HasMailbox + 'static> Mailbox<S> {
         self.push_or_enqueue(to, Box::new(call));
     }
 
-    /// `outstanding` counts the replies that a group still expects, this one included.
-    async fn send_counted<R, F, Fut>(
+    /// `outstanding` counts the replies that a group still expects, this one included. Also returns the ticket of a call
+    /// that is in the backlog.
+    fn start<R, F, Fut>(
         &self,
         to: usize,
         call: F,
         outstanding: Option<Arc<AtomicUsize>>,
-    ) -> Reply<R>
+    ) -> (Reply<R>, Option<usize>)
     where
         R: Send + 'static,
         F: FnOnce(Rc<S>) -> Fut + Send + 'static,
@@ -141,10 +147,7 @@ impl<S: HasMailbox + 'static> Mailbox<S> {
             })
             .detach();
         });
-        if let Some(ticket) = self.push_or_enqueue(to, boxed) {
-            self.dequeued(to, ticket).await;
-        }
-        reply
+        (reply, self.push_or_enqueue(to, boxed))
     }
 
     /// The reply is queued before it is counted, so the wake-up of the last one covers all.
@@ -264,15 +267,17 @@ impl<S: HasMailbox + 'static> Mailbox<S> {
 
 /// Calls whose replies wake the caller's thread once, when the last is there. An earlier reply may be delayed until
 /// then.
-pub(crate) struct CallGroup<'a, S> {
-    mailbox: &'a Mailbox<S>,
+pub(crate) struct CallGroup<S> {
+    mailbox: Rc<Mailbox<S>>,
+    /// The target and the ticket of the last call, if its lane was full.
+    backlogged: Option<(usize, usize)>,
     /// The number of replies that have not been sent yet. Allocated by the first call.
     outstanding: Option<Arc<AtomicUsize>>,
 }
 
-impl<S: HasMailbox + 'static> CallGroup<'_, S> {
-    /// As [`Mailbox::send`].
-    pub(crate) async fn send<R, F, Fut>(&mut self, to: usize, call: F) -> Reply<R>
+impl<S: HasMailbox + 'static> CallGroup<S> {
+    /// As [`Mailbox::send`], but the caller must wait for [`Self::room`] afterwards.
+    pub(crate) fn send<R, F, Fut>(&mut self, to: usize, call: F) -> Reply<R>
     where
         R: Send + 'static,
         F: FnOnce(Rc<S>) -> Fut + Send + 'static,
@@ -281,7 +286,20 @@ impl<S: HasMailbox + 'static> CallGroup<'_, S> {
         let outstanding = self.outstanding.get_or_insert_default();
         outstanding.fetch_add(1, Ordering::AcqRel);
         let outstanding = Some(Arc::clone(outstanding));
-        self.mailbox.send_counted(to, call, outstanding).await
+        let (reply, ticket) = self.mailbox.start(to, call, outstanding);
+        self.backlogged = ticket.map(|ticket| (to, ticket));
+        reply
+    }
+
+    pub(crate) fn has_room(&self) -> bool {
+        self.backlogged.is_none()
+    }
+
+    /// Waits until the last call is on its lane.
+    pub(crate) async fn room(&mut self) {
+        if let Some((to, ticket)) = self.backlogged.take() {
+            self.mailbox.dequeued(to, ticket).await;
+        }
     }
 }
 

@@ -257,7 +257,7 @@ fn only_the_last_reply_of_a_group_wakes_the_caller() {
                 tasks::sleep(delay).await;
                 to
             };
-            replies.push(group.send(to, reply_late).await);
+            replies.push(group.send(to, reply_late));
         }
         let before = state.mailbox.ring.counters().wakeups;
         let mut senders = Vec::new();

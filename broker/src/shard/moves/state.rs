@@ -42,6 +42,11 @@ impl Moves {
         self.version.get()
     }
 
+    /// The version, unless a partition is moving. No owner changes while it stays the same.
+    pub(crate) fn settled_version(&self) -> Option<u64> {
+        self.pause.get().is_none().then(|| self.version())
+    }
+
     pub(super) fn pause(&self, id: PartitionId) {
         let deadline = clock::monotonic() + PAUSE_MAX;
         let before = self.pause.replace(Some(Pause { id, deadline }));

@@ -44,6 +44,14 @@ struct TopicPlacement {
     by_shard: Box<[(u16, i32)]>,
 }
 
+impl TopicPlacement {
+    fn shard_of(&self, index: i32) -> Option<usize> {
+        self.by_partition
+            .get(usize::try_from(index).ok()?)?
+            .map(usize::from)
+    }
+}
+
 impl Placement {
     /// A table in which nothing is placed.
     pub(crate) fn new(shards: usize) -> Self {
@@ -57,17 +65,22 @@ impl Placement {
 
     /// The index of the shard that owns a partition. It is defined for any id.
     pub(crate) fn owner_of(&self, id: PartitionId) -> usize {
-        if self.shards == 1 {
-            return 0;
+        self.owners_in(id.topic_id)(id.index)
+    }
+
+    /// As [`Self::owner_of`], for many partitions of one topic.
+    pub(crate) fn owners_in(&self, topic_id: Uuid) -> impl Fn(i32) -> usize {
+        let topic = (self.shards > 1).then(|| self.topics.get(&topic_id));
+        move |index| {
+            let Some(topic) = topic else { return 0 };
+            let placed = topic.and_then(|topic| topic.shard_of(index));
+            placed.unwrap_or_else(|| self.home_of(PartitionId::new(topic_id, index)))
         }
-        self.placed_on(id).unwrap_or_else(|| self.home_of(id))
     }
 
     /// The shard of a partition of which this process has or had a replica.
     pub(crate) fn placed_on(&self, id: PartitionId) -> Option<usize> {
-        let topic = self.topics.get(&id.topic_id)?;
-        let shard = topic.by_partition.get(usize::try_from(id.index).ok()?)?;
-        shard.map(usize::from)
+        self.topics.get(&id.topic_id)?.shard_of(id.index)
     }
 
     /// The shard that owns a partition while it is not placed. It is the same in every table.

@@ -76,6 +76,7 @@ impl Buffers {
     }
 
     /// The first `len` bytes of a buffer that the caller's chunk holds.
+    #[inline]
     pub(super) fn bytes(&self, id: u16, len: usize) -> &[u8] {
         assert!(
             id < self.count && len <= RECEIVE_BUFFER_BYTES,

@@ -240,6 +240,11 @@ impl Ring {
         }
     }
 
+    /// Counts bytes that were sent from a file without being read first.
+    pub fn count_read(&self, bytes: usize) {
+        self.0.counters.borrow_mut().read_bytes += bytes as u64;
+    }
+
     async fn read_once(
         &self,
         file: &File,

@@ -334,7 +334,10 @@ impl Inner {
     fn cancel(&self, id: OpId) {
         match &self.driver {
             Driver::Kernel(kernel) => kernel.cancel(id),
-            Driver::Polled(polled) => polled.cancel(id.user_data()),
+            Driver::Polled(polled) => polled.cancel(
+                id.user_data(),
+                self.slots.borrow_mut().action(id.user_data()),
+            ),
             Driver::Simulated(_) => {}
         }
     }

@@ -2,7 +2,7 @@
 //! share. If the kernel does not support that, or all buffers are in use, the receiver waits until
 //! the socket is readable and reads into its own memory.
 
-use std::cell::RefCell;
+use std::cell::Cell;
 use std::fmt;
 use std::future::poll_fn;
 use std::io;
@@ -25,7 +25,13 @@ enum Memory {
         id: u16,
         len: usize,
     },
-    Own(Vec<u8>),
+    /// The buffer, and how much of it was received.
+    Own(Box<[u8]>, usize),
+}
+
+thread_local! {
+    /// The buffer of the last chunk that had its own.
+    static SPARE: Cell<Option<Box<[u8]>>> = const { Cell::new(None) };
 }
 
 impl fmt::Debug for RecvChunk {
@@ -37,30 +43,40 @@ impl fmt::Debug for RecvChunk {
 /// Bytes that another ring has received.
 impl From<Vec<u8>> for RecvChunk {
     fn from(bytes: Vec<u8>) -> Self {
-        Self(Memory::Own(bytes))
+        let len = bytes.len();
+        Self(Memory::Own(bytes.into(), len))
     }
 }
 
 impl Deref for RecvChunk {
     type Target = [u8];
 
+    #[inline]
     fn deref(&self) -> &[u8] {
         match &self.0 {
             Memory::Lent { ring, id, len } => ring
                 .buffers
                 .as_ref()
                 .map_or(&[], |buffers| buffers.bytes(*id, *len)),
-            Memory::Own(bytes) => bytes,
+            Memory::Own(buffer, len) => &buffer[..*len],
         }
     }
 }
 
 impl Drop for RecvChunk {
     fn drop(&mut self) {
-        if let Memory::Lent { ring, id, .. } = &self.0
-            && let Some(buffers) = &ring.buffers
-        {
-            buffers.take_back(*id);
+        match &mut self.0 {
+            Memory::Lent { ring, id, .. } => {
+                if let Some(buffers) = &ring.buffers {
+                    buffers.take_back(*id);
+                }
+            }
+            Memory::Own(buffer, _) if buffer.len() == RECEIVE_BUFFER_BYTES => {
+                // It fails only while the thread ends.
+                let (Ok(()) | Err(_)) =
+                    SPARE.try_with(|spare| spare.set(Some(std::mem::take(buffer))));
+            }
+            Memory::Own(..) => {}
         }
     }
 }
@@ -237,24 +253,20 @@ impl Receiver {
     }
 
     async fn chunk_when_readable(&mut self, len_max: usize) -> io::Result<Option<RecvChunk>> {
-        thread_local! {
-            /// Most receives fill a small part of it.
-            static SCRATCH: RefCell<Vec<u8>> = RefCell::new(vec![0; RECEIVE_BUFFER_BYTES]);
-        }
         loop {
             if self.is_drained {
                 self.ring.readable(&self.socket).await?;
             }
-            let receive = |into: &mut Vec<u8>| {
-                self.socket
-                    .receive_now(&mut into[..len_max])
-                    .map(|count| into[..count].to_vec())
-            };
-            match SCRATCH.with_borrow_mut(receive) {
-                Ok(bytes) => {
+            let mut buffer = SPARE
+                .take()
+                .unwrap_or_else(|| vec![0; RECEIVE_BUFFER_BYTES].into());
+            let received = self.socket.receive_now(&mut buffer[..len_max]);
+            let chunk = RecvChunk(Memory::Own(buffer, *received.as_ref().unwrap_or(&0)));
+            match received {
+                Ok(len) => {
                     self.is_drained =
-                        bytes.len() < len_max && matches!(self.ring.0.driver, Driver::Polled(_));
-                    return Ok((!bytes.is_empty()).then_some(RecvChunk(Memory::Own(bytes))));
+                        len < len_max && matches!(self.ring.0.driver, Driver::Polled(_));
+                    return Ok((len > 0).then_some(chunk));
                 }
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => self.is_drained = true,

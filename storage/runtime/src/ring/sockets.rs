@@ -305,6 +305,23 @@ impl Ring {
         Ok(())
     }
 
+    /// Sends one buffer, as [`Self::send`] does. With epoll nothing is gained by waiting for the end of the turn, so it is
+    /// sent at once.
+    ///
+    /// # Errors
+    /// As sendmsg(2).
+    pub async fn send_buffer(&self, socket: &Socket, mut bytes: Vec<u8>) -> io::Result<()> {
+        if let (Driver::Polled(_), Some(stream)) = (&self.0.driver, socket.stream()) {
+            match sys::send_now(stream.as_fd(), &[IoSlice::new(&bytes)], false) {
+                Ok(sent) if sent == bytes.len() => return Ok(()),
+                Ok(sent) => drop(bytes.drain(..sent)),
+                Err(error) if is_transient(&error) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        self.send(socket, [SendPart::Owned(bytes)], false).await
+    }
+
     /// Resolves when the socket takes bytes, or has failed.
     ///
     /// # Errors

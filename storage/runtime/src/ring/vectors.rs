@@ -16,6 +16,8 @@ const VECTORS_MAX: usize = 1024;
 pub enum SendPart {
     Bytes(Bytes),
     Extent(ExtentSlice),
+    /// A buffer that nothing shares, so it needs no reference count.
+    Owned(Vec<u8>),
 }
 
 impl From<Bytes> for SendPart {
@@ -33,10 +35,12 @@ impl From<ExtentSlice> for SendPart {
 impl Deref for SendPart {
     type Target = [u8];
 
+    #[inline]
     fn deref(&self) -> &[u8] {
         match self {
             Self::Bytes(bytes) => bytes,
             Self::Extent(slice) => slice,
+            Self::Owned(bytes) => bytes,
         }
     }
 }

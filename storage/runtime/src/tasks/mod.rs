@@ -543,10 +543,6 @@ fn wake_idle() -> bool {
 }
 
 fn fire_timers() {
-    let waiting = LOCAL.with(|local| local.timers.borrow().next().is_some());
-    if !waiting {
-        return;
-    }
     let now = clock::monotonic();
     while let Some(waker) = LOCAL.with(|local| local.timers.borrow_mut().pop_due(now)) {
         waker.wake();

@@ -28,6 +28,7 @@ pub(in crate::log) enum IndexKey {
 }
 
 impl IndexKey {
+    #[inline]
     pub(in crate::log) fn follows(self, entry: &IndexEntry) -> bool {
         match self {
             Self::Offset(offset_delta) => u64::from(entry.offset_delta) <= offset_delta,
@@ -104,6 +105,7 @@ impl Index {
     ///
     /// # Panics
     /// The batch does not begin where the one before it ends.
+    #[inline]
     pub fn note(&mut self, batch: BatchLocation, interval_bytes: u64) {
         assert_eq!(
             batch.position, self.end_position,
@@ -132,6 +134,10 @@ impl Index {
 
     /// The last boundary that `key` follows, or `None` if the file has to be searched.
     pub(in crate::log) fn find(&self, key: IndexKey) -> Option<IndexEntry> {
+        // Most reads are at the end of the log.
+        if let Some(last) = self.entries.last().filter(|last| key.follows(last)) {
+            return Some(*last);
+        }
         let last_of = |entries: &[IndexEntry]| {
             let count = entries.partition_point(|entry| key.follows(entry));
             entries[..count].last().copied()

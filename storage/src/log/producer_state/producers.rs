@@ -225,6 +225,7 @@ impl Producers {
     }
 
     /// Returns the producer of a batch, after updating its epoch and last timestamp.
+    #[inline]
     fn touch(&mut self, header: &BatchHeader, now_ms: i64, producers_max: usize) -> &mut Producer {
         if self.by_id.len() >= producers_max && !self.by_id.contains_key(&header.producer_id) {
             self.evict_longest_idle(producers_max);
@@ -310,6 +311,7 @@ impl Producers {
     }
 
     /// Producers with open transactions are kept; their coordinators bound their number.
+    #[cold]
     fn evict_longest_idle(&mut self, producers_max: usize) {
         let surplus = (self.by_id.len() + 1).saturating_sub(producers_max);
         let count = surplus.max(producers_max / EVICTED_ONE_IN);

@@ -13,5 +13,6 @@ pub(super) mod segment_files;
 pub(super) mod shared_file;
 pub(super) mod slice;
 pub(super) mod timestamps;
+pub(super) mod verified;
 pub mod watchers;
 pub(crate) mod window;

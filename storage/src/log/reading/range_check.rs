@@ -28,6 +28,8 @@ struct Boundary(u64, i64);
 pub(in crate::log) struct RangeCheck {
     /// The positions that have not been seen yet.
     unseen: Range<u64>,
+    /// The end of the pieces that needed no verification.
+    skipped_end: u64,
     order: OffsetOrder,
     epochs: LeaderEpochs,
     batch: Boundary,
@@ -48,6 +50,7 @@ impl RangeCheck {
     ) -> Self {
         Self {
             batch: Boundary(positions.start, order.next_offset),
+            skipped_end: positions.start,
             unseen: positions,
             order,
             epochs,
@@ -69,6 +72,28 @@ impl RangeCheck {
             self.failure = self.step(&mut rest).err();
         }
         self.failure.clone().map_or(Ok(()), Err)
+    }
+
+    /// The end of the batches that are known to be valid.
+    pub(in crate::log) fn valid_end(&self) -> u64 {
+        let unconfirmed = self.unconfirmed.filter(|_| !self.unseen.is_empty());
+        unconfirmed.unwrap_or(self.batch).0
+    }
+
+    /// Passes over a piece that an earlier read has verified. Returns false if it is needed to verify the bytes before it.
+    pub(in crate::log) fn skip(&mut self, piece: &Range<u64>) -> bool {
+        let is_within_batch = self.valid_end() < self.unseen.start;
+        let is_needed =
+            self.failure.is_some() || (is_within_batch && self.unseen.start < piece.end);
+        if !is_needed {
+            self.skipped_end = self.skipped_end.max(piece.end);
+        }
+        !is_needed
+    }
+
+    /// The skipped bytes that it must take after all, to find the batches of the piece at `position`.
+    pub(in crate::log) fn skipped_before(&self, position: u64) -> Range<u64> {
+        self.unseen.start..self.skipped_end.min(position)
     }
 
     /// Consumes bytes up to the end of a header or of a batch.

@@ -66,6 +66,11 @@ impl Log {
         }
     }
 
+    /// Whether [`Self::aborted_transactions`] has any list to search.
+    pub fn may_have_aborted(&self, from: i64, upto: i64) -> bool {
+        self.next_aborted(None, from, upto).is_some()
+    }
+
     async fn collect_aborted(
         &self,
         from: i64,

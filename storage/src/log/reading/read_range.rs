@@ -9,12 +9,12 @@ const UNUSED_ONE_IN: u64 = 16;
 
 /// The parameters of a read.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::log) struct ReadRequest {
-    pub(in crate::log) offset: i64,
-    pub(in crate::log) bytes_max: usize,
+pub struct ReadRequest {
+    pub offset: i64,
+    pub bytes_max: usize,
     /// Exclusive.
-    pub(in crate::log) upto: i64,
-    pub(in crate::log) at_least_one: bool,
+    pub upto: i64,
+    pub at_least_one: bool,
 }
 
 /// The bounds of the segment that is read.

@@ -8,6 +8,7 @@ use std::ops::Range;
 use protocol::records::{BATCH_HEADER_BYTES, BatchHeader};
 use runtime::extent::PAGE_BYTES;
 use runtime::tasks;
+use smallvec::SmallVec;
 
 use crate::log::indexes::index::{IndexEntry, IndexKey};
 use crate::log::indexes::index_files::SegmentRef;
@@ -65,7 +66,16 @@ pub(in crate::log) fn on_disk(state: &State, offset: i64, upto: i64) -> OnDisk {
     }
 }
 
+#[inline]
 fn header_in_tail(segment: &Segment, position: u64) -> Option<BatchHeader> {
+    match segment.tail.newest_from(position) {
+        Some(bytes) => BatchHeader::parse(bytes).ok(),
+        None => header_in_older_block(segment, position),
+    }
+}
+
+#[inline(never)]
+fn header_in_older_block(segment: &Segment, position: u64) -> Option<BatchHeader> {
     let mut front = [0; BATCH_HEADER_BYTES];
     let copied = segment.tail.copy(position, &mut front);
     BatchHeader::parse(&front[..copied]).ok()
@@ -121,17 +131,23 @@ impl Log {
         let file = self.file_of(segment, FileKind::Records);
         let Range { start, end } = positions;
         let tail_start = segment.tail_start().clamp(start, end);
-        let in_file =
-            (start < tail_start).then(|| SegmentRange::new(file, start..tail_start, None));
-        let in_tail = segment.tail.weak_slices(tail_start..end);
-        let in_tail =
-            in_tail.map(|(positions, memory)| SegmentRange::new(file, positions, Some(memory)));
+        let mut parts = SmallVec::new();
+        if start < tail_start {
+            parts.push(LogPart::Segment(SegmentRange::new(
+                file,
+                start..tail_start,
+                None,
+            )));
+        }
+        for (positions, memory) in segment.tail.weak_slices(tail_start..end) {
+            parts.push(LogPart::Segment(SegmentRange::new(
+                file,
+                positions,
+                Some(memory),
+            )));
+        }
         LogSlice {
-            parts: in_file
-                .into_iter()
-                .chain(in_tail)
-                .map(LogPart::Segment)
-                .collect(),
+            parts,
             bytes: to_usize(end - start),
             end_offset,
         }
@@ -224,6 +240,9 @@ impl Log {
         let start = positions.start;
         let (mut slice, is_from_file) = self.with_segment(segment, |segment| {
             let slice = self.slice_of(segment, positions.clone(), end_offset);
+            let appended = (!segment.is_sealed()).then_some(segment.appended);
+            self.file_of(segment, FileKind::Records)
+                .begin_read(appended);
             (slice, start < segment.tail_start().max(segment.loaded))
         })?;
         if is_from_file {

@@ -17,10 +17,13 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 use async_lock::{Semaphore, SemaphoreGuard};
+use runtime::clock;
 use runtime::extent::{ExtentPool, ExtentSlice};
 use runtime::ring::{File, FileOptions, Ring, descriptors_max, is_shortage};
 use thiserror::Error;
 
+use super::page_cache::Probe;
+use super::verified::{VerifiedRanges, Version};
 use crate::log::reading::page_cache;
 use crate::log::reading::range_check::RangeCheck;
 use crate::units::to_usize;
@@ -107,12 +110,29 @@ impl SharedFiles {
 
 /// An open file that counts towards the limit.
 #[derive(Debug)]
-struct Descriptor(File);
+struct Descriptor {
+    file: File,
+    probe: Option<Probe>,
+}
 
 impl Descriptor {
     fn new(file: File) -> Self {
         OPEN_COUNT.fetch_add(1, Ordering::Relaxed);
-        Self(file)
+        Self { file, probe: None }
+    }
+
+    /// The position of the first of these pages that may have to be read from the disk, or else their end.
+    fn cached_end(&mut self, pages: &Range<u64>) -> u64 {
+        if self
+            .probe
+            .as_ref()
+            .is_none_or(|probe| probe.bytes < pages.end)
+        {
+            self.probe = Probe::new(&self.file, pages.end);
+        }
+        self.probe
+            .as_ref()
+            .map_or(pages.start, |probe| probe.cached_end(pages))
     }
 }
 
@@ -137,6 +157,7 @@ struct FileState {
     is_retired: bool,
     failure: Option<Failure>,
     written: Written,
+    verified: VerifiedRanges,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -205,6 +226,32 @@ impl SharedFile {
         state.failure.is_some() && state.failure.replace(Failure::Handled) == Some(Failure::New)
     }
 
+    /// Must be called before a read relies on what was verified earlier. `appended` is as in [`Version`].
+    pub(in crate::log) fn begin_read(&self, appended: Option<u64>) {
+        let file = self.state().open_file().ok().flatten();
+        let changed = file.as_ref().and_then(page_cache::changed_at);
+        let verified = &mut self.state().verified;
+        match changed {
+            Some(changed) => verified.begin_read(Version { changed, appended }, clock::latest()),
+            None => *verified = VerifiedRanges::default(),
+        }
+    }
+
+    pub(in crate::log) fn note_verified(&self, range: Range<u64>) {
+        self.state().verified.insert(range);
+    }
+
+    /// Returns the open file if the page cache has all of this range, and it was verified there.
+    pub(in crate::log) fn open_if_verified(&self, range: &Range<u64>) -> Option<File> {
+        let mut state = self.state();
+        let is_verified = state.failure.is_none()
+            && range.end <= state.written.end
+            && state.verified.contains(range);
+        let file = state.open_file().ok()?.filter(|_| is_verified)?;
+        state.forget_evicted(range);
+        state.verified.contains(range).then_some(file)
+    }
+
     /// Begins a few reads. The caller must not hold another reader.
     pub(in crate::log) fn reader<'a>(
         self: &'a Arc<Self>,
@@ -232,6 +279,7 @@ impl SharedFile {
             return Ok(());
         };
         let file = self.open(ring).await?;
+        self.state().forget_evicted(&range);
         page_cache::will_need(&file, &range);
         let last_byte = ring.read_at(&file, pool.allocate(1), 1, range.end - 1);
         last_byte.await.map(drop)
@@ -264,11 +312,26 @@ impl SharedFile {
 }
 
 impl FileState {
+    /// Must be called before a range is read, because what then comes from the disk has not been verified.
+    fn forget_evicted(&mut self, range: &Range<u64>) {
+        let pages = page_cache::pages_of(range);
+        if !self.verified.overlaps(&pages) {
+            return;
+        }
+        let cached_end = self
+            .descriptor
+            .as_mut()
+            .map_or(pages.start, |open| open.cached_end(&pages));
+        if cached_end < pages.end {
+            self.verified.remove(&(cached_end..pages.end));
+        }
+    }
+
     /// Returns `None` if the file has to be opened.
     fn open_file(&mut self) -> io::Result<Option<File>> {
         self.was_used = true;
         match &self.descriptor {
-            Some(Descriptor(file)) => Ok(Some(file.clone())),
+            Some(Descriptor { file, .. }) => Ok(Some(file.clone())),
             None if self.is_retired => Err(io::Error::other(Superseded)),
             None => Ok(None),
         }
@@ -308,6 +371,9 @@ impl FileReader<'_> {
     /// the kernel start to read, so one byte is tried first.
     fn read_without_permit(&self, position: u64, bytes: usize) -> Option<ExtentSlice> {
         let file = self.file.as_ref().filter(|_| self.permit.is_none())?;
+        self.shared
+            .state()
+            .forget_evicted(&(position..position + bytes as u64));
         let read = |position, bytes| {
             let mut block = self.pool.allocate(bytes);
             self.ring.read_cached(file, &mut block, bytes, position);
@@ -324,6 +390,7 @@ impl FileReader<'_> {
             return Ok(cached);
         }
         let (ring, file) = (self.ring, &self.open().await?);
+        self.shared.state().forget_evicted(&range);
         let mut block = self.pool.allocate(bytes);
         ring.read_cached(file, &mut block, bytes, range.start);
         let cached = block.len();
@@ -348,10 +415,23 @@ impl SharedCheck {
         Self(Arc::new(Mutex::new(check)))
     }
 
-    /// As [`RangeCheck::take`].
-    pub(in crate::log) fn take(&self, position: u64, piece: &[u8]) -> io::Result<()> {
-        let taken = lock(&self.0).take(position, piece);
-        taken.map_err(|corrupt| io::Error::new(io::ErrorKind::InvalidData, corrupt))
+    /// As [`RangeCheck::take`]. Returns the positions of the batches that this piece has shown to be valid.
+    pub(in crate::log) fn take(&self, position: u64, piece: &[u8]) -> io::Result<Range<u64>> {
+        let mut check = lock(&self.0);
+        let start = check.valid_end();
+        let taken = check.take(position, piece);
+        taken.map_err(|corrupt| io::Error::new(io::ErrorKind::InvalidData, corrupt))?;
+        Ok(start..check.valid_end())
+    }
+
+    /// As [`RangeCheck::skipped_before`].
+    pub(in crate::log) fn skipped_before(&self, position: u64) -> Range<u64> {
+        lock(&self.0).skipped_before(position)
+    }
+
+    /// As [`RangeCheck::skip`].
+    pub(in crate::log) fn skip(&self, piece: &Range<u64>) -> bool {
+        lock(&self.0).skip(piece)
     }
 }
 

@@ -2,7 +2,8 @@
 //!
 //! A range keeps neither memory nor a descriptor alive. Its bytes are taken from the tail when they
 //! are sent, or from the file if they have been evicted by then. A read that begins in a file is
-//! verified on the way, and fails before the last byte of a corrupt batch.
+//! verified on the way, and fails before the last byte of a corrupt batch. While the page cache keeps
+//! the bytes, later reads need not verify them again (`verified`).
 
 use std::io;
 use std::ops::Range;
@@ -10,7 +11,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use runtime::extent::{ExtentPool, ExtentSlice, WeakSlice};
-use runtime::ring::{Ring, Socket};
+use runtime::ring::{File, Ring, Socket};
+use runtime::tasks;
 use smallvec::SmallVec;
 
 use crate::log::reading::shared_file::{FileReader, SharedCheck, SharedFile, Superseded};
@@ -33,6 +35,8 @@ pub struct SegmentRange {
 #[derive(Debug)]
 pub struct Piece<'a> {
     pub bytes: ExtentSlice,
+    /// It is from the file, and no recent read has verified it. So what follows it may be only on the disk.
+    pub is_cold: bool,
     range: &'a SegmentRange,
     reader: Option<FileReader<'a>>,
 }
@@ -52,6 +56,7 @@ impl SegmentRange {
     }
 
     #[must_use]
+    #[inline]
     pub fn bytes(&self) -> usize {
         to_usize(self.positions.end - self.positions.start)
     }
@@ -74,6 +79,7 @@ impl SegmentRange {
 
     /// The whole range, if it is still in the tail and needs no verification.
     #[must_use]
+    #[inline]
     pub fn in_memory(&self) -> Option<ExtentSlice> {
         self.memory
             .as_ref()
@@ -92,12 +98,58 @@ impl SegmentRange {
         pool: &'a ExtentPool,
         bytes_max: usize,
     ) -> io::Result<Piece<'a>> {
-        let piece = self.read_unverified(ring, pool, bytes_max).await?;
-        if let Some(check) = &self.check {
-            let verified = check.take(self.positions.start, &piece.bytes);
-            verified.inspect_err(|error| self.report_unreadable(error))?;
+        let Some(check) = self
+            .check
+            .as_ref()
+            .filter(|_| self.skip_check(bytes_max).is_none())
+        else {
+            return self.read_unverified(ring, pool, bytes_max).await;
+        };
+        while let skipped = check.skipped_before(self.positions.start)
+            && !skipped.is_empty()
+        {
+            let skipped = Self::new(&self.file, skipped, None);
+            skipped
+                .read_unverified(ring, pool, PIECE_BYTES)
+                .await?
+                .verify(check)?;
+            tasks::yield_now().await;
         }
+        let mut piece = self.read_unverified(ring, pool, bytes_max).await?;
+        piece.is_cold = piece.reader.is_some();
+        piece.verify(check)?;
         Ok(piece)
+    }
+
+    /// Returns the file if the first bytes of the range, at most `bytes_max`, need no verification.
+    fn skip_check(&self, bytes_max: usize) -> Option<File> {
+        let start = self.positions.start;
+        let piece = start..start + self.bytes().min(bytes_max) as u64;
+        let file = self.file.open_if_verified(&piece)?;
+        self.check
+            .as_ref()
+            .is_none_or(|check| check.skip(&piece))
+            .then_some(file)
+    }
+
+    /// Sends as much of the first [`PIECE_BYTES`] as the socket takes now, without reading them. Returns `None` if they must
+    /// be read. The errors are those of [`Piece::send_now`].
+    pub fn send_verified(&self, ring: &Ring, socket: &Socket) -> Option<io::Result<usize>> {
+        let file = self.skip_check(PIECE_BYTES)?;
+        let sent = self.send_file(ring, socket, &file, self.bytes().min(PIECE_BYTES));
+        Some(sent.inspect(|bytes| ring.count_read(*bytes)))
+    }
+
+    fn send_file(
+        &self,
+        ring: &Ring,
+        socket: &Socket,
+        file: &File,
+        bytes: usize,
+    ) -> io::Result<usize> {
+        let sent = ring.send_file_now(socket, file, self.positions.start, bytes)?;
+        self.check_not_truncated()?;
+        Ok(sent)
     }
 
     async fn read_unverified<'a>(
@@ -106,8 +158,9 @@ impl SegmentRange {
         pool: &'a ExtentPool,
         bytes_max: usize,
     ) -> io::Result<Piece<'a>> {
-        let piece = |bytes, reader| Piece {
+        let piece = |bytes, reader: Option<FileReader<'a>>| Piece {
             bytes,
+            is_cold: reader.as_ref().is_some_and(|reader| reader.has_waited),
             range: self,
             reader,
         };
@@ -130,6 +183,15 @@ impl SegmentRange {
         self.check_not_truncated()?;
         let read = read.inspect_err(|error| self.report_unreadable(error))?;
         Ok(piece(read, Some(reader)))
+    }
+
+    /// What the next read of a sequential reader is expected to return, if this range is not in the tail.
+    #[must_use]
+    pub fn following(&self) -> Option<Self> {
+        let end = self.positions.end;
+        self.memory
+            .is_none()
+            .then(|| Self::new(&self.file, end..end + self.bytes() as u64, None))
     }
 
     /// Brings the range into the page cache. A failure is left for the read to report.
@@ -179,10 +241,14 @@ impl SegmentRange {
 }
 
 impl Piece<'_> {
-    /// Whether it was neither in the tail nor in the page cache.
-    #[must_use]
-    pub fn is_from_disk(&self) -> bool {
-        self.reader.as_ref().is_some_and(|reader| reader.has_waited)
+    fn verify(&self, check: &SharedCheck) -> io::Result<()> {
+        let range = self.range;
+        let valid = check.take(range.positions.start, &self.bytes);
+        let valid = valid.inspect_err(|error| range.report_unreadable(error))?;
+        if self.reader.is_some() {
+            range.file.note_verified(valid);
+        }
+        Ok(())
     }
 
     /// Sends as much as the socket takes now. A piece from the page cache goes by `sendfile`, which
@@ -196,10 +262,7 @@ impl Piece<'_> {
         let Some(file) = cached.and_then(|reader| reader.file) else {
             return socket.send_now(&[self.bytes.into()], false);
         };
-        let position = self.range.positions.start;
-        let sent = ring.send_file_now(socket, &file, position, self.bytes.len())?;
-        self.range.check_not_truncated()?;
-        Ok(sent)
+        self.range.send_file(ring, socket, &file, self.bytes.len())
     }
 }
 
@@ -213,6 +276,7 @@ pub enum LogPart {
 
 impl LogPart {
     #[must_use]
+    #[inline]
     pub fn bytes(&self) -> usize {
         match self {
             Self::Segment(range) => range.bytes(),

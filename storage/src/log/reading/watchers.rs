@@ -70,8 +70,16 @@ impl Watchers {
     }
 }
 
-// One at a time and outside the borrow: a notification may drop a watcher.
+#[inline]
 fn notify(list: &List) {
+    if !list.borrow().is_empty() {
+        notify_each(list);
+    }
+}
+
+// One at a time and outside the borrow: a notification may drop a watcher.
+#[inline(never)]
+fn notify_each(list: &List) {
     let next = || list.borrow_mut().pop();
     for watcher in std::iter::from_fn(next).filter_map(|watcher| watcher.upgrade()) {
         watcher.log_changed();

@@ -182,6 +182,7 @@ impl Log {
         })
     }
 
+    #[inline(never)]
     fn append_marker(
         self: &Rc<Self>,
         state: RefMut<'_, State>,
@@ -223,15 +224,28 @@ impl Log {
         if !gap::may_follow(end, &stored_header) {
             return Err(AppendError::NotNext { end, got });
         }
-        let epoch = state.epochs.latest();
         drop(state);
-        let epoch = epoch.unwrap_or(stored_header.partition_leader_epoch);
-        while let Some(filler) = gap::filler(self.end_offset(), got, epoch) {
-            self.append_unchanged(config, (&filler, writer::header_of(&filler)), now_ms)?;
+        if got > end {
+            self.fill_gap_before(&stored_header, config, now_ms)?;
         }
         self.append_unchanged(config, (batch, stored_header), now_ms)
     }
 
+    #[cold]
+    fn fill_gap_before(
+        self: &Rc<Self>,
+        next: &BatchHeader,
+        config: &LogConfig,
+        now_ms: i64,
+    ) -> Result<(), AppendError> {
+        let epoch = self.latest_epoch().unwrap_or(next.partition_leader_epoch);
+        while let Some(filler) = gap::filler(self.end_offset(), next.base_offset, epoch) {
+            self.append_unchanged(config, (&filler, writer::header_of(&filler)), now_ms)?;
+        }
+        Ok(())
+    }
+
+    #[inline]
     fn append_unchanged(
         self: &Rc<Self>,
         config: &LogConfig,
@@ -275,8 +289,9 @@ impl Log {
         let stored_header = &entry.stored_header;
         let log_start_offset = state.earliest_offset();
         let rolled = writer::roll_if_due(&mut state, stored_header, config, entry.now_ms);
-        let before = state.active().pending();
-        let blocks_before = state.active().tail.blocks();
+        let active = state.active();
+        active.appended_ms = entry.now_ms;
+        let (before, blocks_before) = (active.pending(), active.tail.blocks());
         let taken = writer::write(
             &mut state,
             &self.store.pool,
@@ -290,10 +305,8 @@ impl Log {
         if producers_before >= config.producers_max {
             self.store.note_log_at_producers_max();
         }
-        let active = state.active();
-        active.appended_ms = entry.now_ms;
-        let after = active.pending();
-        let blocks = active.tail.blocks() - blocks_before;
+        let after = before + entry.batch.len() as u64;
+        let blocks = (taken > 0).then(|| state.active().tail.blocks() - blocks_before);
         // A lost marker would leave its transaction open for ever, and a lost record would commit a part of one.
         let is_relaxed = config.is_relaxed
             && !stored_header.is_transactional()
@@ -319,10 +332,8 @@ impl Log {
         }
         self.appended.advance(stored_header.next_offset());
         self.watchers.log_end_moved();
-        self.store.memory_taken(self, taken);
-        if blocks > 1 {
-            // Each block is evicted by a ticket of its own.
-            self.store.release_when_due(&self.this, blocks - 1);
+        if let Some(blocks) = blocks {
+            self.note_new_blocks(blocks, taken);
         }
         if is_relaxed {
             self.advance_durable(acknowledged);
@@ -334,6 +345,14 @@ impl Log {
             log_append_time_ms: -1,
             log_start_offset,
             duplicate: false,
+        }
+    }
+
+    fn note_new_blocks(self: &Rc<Self>, blocks: usize, bytes: usize) {
+        self.store.memory_taken(self, bytes);
+        if blocks > 1 {
+            // Each block is evicted by a ticket of its own.
+            self.store.release_when_due(&self.this, blocks - 1);
         }
     }
 

@@ -44,7 +44,30 @@ impl Tail {
         Self { extents }
     }
 
-    /// Appends at `position`, the segment's end. Returns how much memory was taken for it.
+    /// Appends a batch at `position`, the segment's end. Returns how much memory was taken for it.
+    #[inline]
+    pub(crate) fn append_batch(
+        &mut self,
+        pool: &ExtentPool,
+        position: u64,
+        header: &[u8],
+        records: &[u8],
+    ) -> usize {
+        let bytes = header.len() + records.len();
+        if let Some(last) = self.extents.back_mut()
+            && last.block.remaining() >= bytes
+        {
+            assert_eq!(last.end(), position, "appends are at the end");
+            last.block.append(header);
+            last.block.append(records);
+            return 0;
+        }
+        // Reserve for the whole batch, so that the header does not take a small block of its own.
+        self.reserve(pool, position, bytes)
+            + self.append(pool, position, header)
+            + self.append(pool, position + header.len() as u64, records)
+    }
+
     pub(crate) fn append(&mut self, pool: &ExtentPool, position: u64, mut bytes: &[u8]) -> usize {
         let mut taken = 0;
         let mut position = position;
@@ -61,7 +84,7 @@ impl Tail {
     }
 
     /// Allocates a block for the next `bytes` if the last one is full, and returns its size.
-    pub(crate) fn reserve(&mut self, pool: &ExtentPool, position: u64, bytes: usize) -> usize {
+    fn reserve(&mut self, pool: &ExtentPool, position: u64, bytes: usize) -> usize {
         let last = self.extents.back().map(|extent| &extent.block);
         if last.is_some_and(|block| block.remaining() > 0) {
             return 0;
@@ -113,15 +136,17 @@ impl Tail {
         })
     }
 
+    #[inline]
     fn spans(&self, range: Range<u64>) -> impl Iterator<Item = (&TailExtent, Range<usize>)> {
-        assert!(
-            range.is_empty() || self.holds(&range),
-            "{range:?} is in memory"
-        );
-        let first = self
-            .extents
-            .partition_point(|extent| extent.end() <= range.start);
-        self.extents.range(first..).map_while(move |extent| {
+        let first = match self.extents.back() {
+            // Commits and most reads are within the last block.
+            Some(last) if last.position <= range.start && range.end <= last.end() => {
+                self.extents.len() - 1
+            }
+            Some(_) | None => self.search(&range),
+        };
+        (first..).map_while(move |at| {
+            let extent = self.extents.get(at)?;
             if extent.position.max(range.start) >= range.end {
                 return None;
             }
@@ -129,6 +154,25 @@ impl Tail {
             let to = range.end.min(extent.end()) - extent.position;
             Some((extent, to_usize(from)..to_usize(to)))
         })
+    }
+
+    /// The index of the first block of a range.
+    fn search(&self, range: &Range<u64>) -> usize {
+        assert!(
+            range.is_empty() || self.holds(range),
+            "{range:?} is in memory"
+        );
+        self.extents
+            .partition_point(|extent| extent.end() <= range.start)
+    }
+
+    /// The bytes from `position` on, if it is in the last block.
+    #[inline]
+    pub(crate) fn newest_from(&self, position: u64) -> Option<&[u8]> {
+        let last = self.extents.back()?;
+        last.block
+            .as_slice()
+            .get(to_usize(position.checked_sub(last.position)?)..)
     }
 
     /// Copies as much as there is from `position` on; returns how much.

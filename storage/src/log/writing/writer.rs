@@ -103,6 +103,7 @@ pub(crate) fn roll_if_due(
 }
 
 /// Completes the active segment and begins a new one.
+#[cold]
 pub(crate) fn roll(state: &mut State, base_offset: i64, now_ms: i64) {
     let snapshot = state
         .encode_snapshot(&RecoveryPoint::at_roll(base_offset))
@@ -133,15 +134,10 @@ pub(crate) fn write(
         bytes: batch.len() as u64,
         max_timestamp: stored_header.max_timestamp,
     };
-    let (front, records) = batch.split_at(BATCH_HEADER_BYTES);
-    // Reserve for the whole batch, so that the header does not take a small block of its own.
-    let mut taken = segment.tail.reserve(pool, segment.appended, batch.len());
-    taken += segment
+    let (header, records) = (stored_header.to_bytes(), &batch[BATCH_HEADER_BYTES..]);
+    let taken = segment
         .tail
-        .append(pool, segment.appended, &stored_header.to_bytes());
-    taken += segment
-        .tail
-        .append(pool, segment.appended + front.len() as u64, records);
+        .append_batch(pool, segment.appended, &header, records);
     segment.appended += batch.len() as u64;
     segment.index.note(location, config.index_interval_bytes);
     state.end_offset = stored_header.next_offset();

@@ -26,8 +26,6 @@ pub(super) struct Polled {
     /// Socket operations of this turn.
     begun: RefCell<Vec<(u64, Awaited)>>,
     waiting: RefCell<HashMap<RawFd, Vec<(u64, Awaited)>>>,
-    /// The descriptor of each operation that waits.
-    descriptors: RefCell<HashMap<u64, RawFd>>,
     done: RefCell<Vec<(u64, i32)>>,
     held: Cell<Option<OwnedFd>>,
     /// Why there is no io_uring, unless none was wanted.
@@ -51,7 +49,6 @@ impl Polled {
             workers: Workers::new(finished),
             begun: RefCell::default(),
             waiting: RefCell::default(),
-            descriptors: RefCell::default(),
             done: RefCell::default(),
             held: Cell::new(None),
             fallback_reason,
@@ -78,10 +75,13 @@ impl Polled {
     }
 
     /// Cancels a socket operation. Operations on worker threads are not cancelled.
-    pub(super) fn cancel(&self, user_data: u64) {
+    pub(super) fn cancel(&self, user_data: u64, action: &mut Action) {
+        let (Strategy::Try(Awaited { fd, .. }) | Strategy::Wait(Awaited { fd, .. })) =
+            Strategy::of(action)
+        else {
+            return;
+        };
         self.attempt_begun();
-        let descriptor = self.descriptors.borrow().get(&user_data).copied();
-        let Some(fd) = descriptor else { return };
         if !self.settle(fd, |id, _| (id == user_data).then_some(-libc::ECANCELED)) {
             // Deregister the socket: it may move to another thread, and its number may be reused.
             drop(sys::epoll_change(self.fd(), libc::EPOLL_CTL_DEL, fd, 0));
@@ -127,7 +127,6 @@ impl Polled {
     }
 
     fn wait_for(&self, user_data: u64, awaited: Awaited) {
-        self.descriptors.borrow_mut().insert(user_data, awaited.fd);
         self.waiting
             .borrow_mut()
             .entry(awaited.fd)
@@ -159,7 +158,6 @@ impl Polled {
             let Some(result) = result(*user_data, awaited) else {
                 return true;
             };
-            self.descriptors.borrow_mut().remove(user_data);
             self.done.borrow_mut().push((*user_data, result));
             false
         });

@@ -1,0 +1,184 @@
+//! Appends the batches of a produce request on the shard that owns their partitions. Shell.
+
+use std::future::Future;
+use std::rc::Rc;
+
+use admin::broker_status::Traffic;
+use bytes::Bytes;
+use coordinator::txn::transaction::ProducerIdentity;
+use protocol::error_code::ErrorCode;
+use protocol::partition_id::PartitionId;
+use protocol::produce::{ProduceOutcome, ProducePartition};
+use protocol::records::ValidBatch;
+use runtime::clock;
+use storage::log::Appended;
+
+use crate::metrics::meters::{TopicCounter, TopicSums};
+use crate::partition::{Access, Admission, Partition, PendingAppends, Until};
+use crate::shard::Shard;
+
+/// A validated batch.
+#[derive(Clone)]
+pub(super) struct Append {
+    /// The index of the partition in the request.
+    pub(super) position: usize,
+    pub(super) id: PartitionId,
+    pub(super) owner: usize,
+    pub(super) admission: Admission,
+    batch: ValidBatch,
+    /// Where the records are in the request, unless they were `converted`.
+    partition: ProducePartition,
+    converted: Option<Box<Bytes>>,
+}
+
+pub(super) struct AppendResult {
+    pub(super) position: usize,
+    error_code: ErrorCode,
+    /// Where the batch is in the leader's log, even if it was not acknowledged.
+    appended: Option<Appended>,
+}
+
+/// `body` is that of the request. `report` takes each result, and returns the key for it in `pending`.
+#[inline]
+pub(super) fn append_all(
+    shard: &Shard,
+    body: &[u8],
+    appends: &[Append],
+    pending: &mut PendingAppends,
+    mut report: impl FnMut(AppendResult) -> usize,
+) {
+    let now_ms = clock::now_ms();
+    let mut sums = TopicSums::new(
+        &shard.meters,
+        [
+            TopicCounter::Produces,
+            TopicCounter::MessagesIn,
+            TopicCounter::BytesIn,
+        ],
+    );
+    pending.reserve(appends.len());
+    for append in appends {
+        let result = |error_code, appended| AppendResult {
+            position: append.position,
+            error_code,
+            appended,
+        };
+        match append.run(shard, body, now_ms) {
+            Ok((partition, appended)) => {
+                let records = append.batch.header.records_count.unsigned_abs().into();
+                sums.add(append.id.topic_id, [1, records, append.bytes() as u64]);
+                pending.add(
+                    report(result(ErrorCode::None, Some(appended))),
+                    partition,
+                    &appended,
+                );
+            }
+            Err(error) => {
+                report(result(error, None));
+            }
+        }
+    }
+}
+
+/// Appends at once. The future completes when all appended batches have reached `until`.
+pub(super) fn append_and_wait(
+    shard: &Shard,
+    body: &[u8],
+    appends: &[Append],
+    until: Until,
+) -> impl Future<Output = Vec<AppendResult>> + use<> {
+    let (mut pending, mut results) = (
+        PendingAppends::new(until),
+        Vec::with_capacity(appends.len()),
+    );
+    append_all(shard, body, appends, &mut pending, |result| {
+        results.push(result);
+        results.len() - 1
+    });
+    async move {
+        pending
+            .wait_for_all(|at, error| results[at].error_code = error)
+            .await;
+        results
+    }
+}
+
+impl Append {
+    #[inline]
+    pub(super) fn new(
+        position: usize,
+        partition: ProducePartition,
+        id: PartitionId,
+        owner: usize,
+        batch: ValidBatch,
+        converted: Option<Bytes>,
+    ) -> Self {
+        Self {
+            position,
+            id,
+            owner,
+            admission: Admission::Unchecked,
+            batch,
+            partition,
+            converted: converted.map(Box::new),
+        }
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.batch.header.size_bytes()
+    }
+
+    pub(super) fn is_transactional(&self) -> bool {
+        self.batch.header.is_transactional()
+    }
+
+    pub(super) fn producer(&self) -> ProducerIdentity {
+        ProducerIdentity {
+            id: self.batch.header.producer_id,
+            epoch: self.batch.header.producer_epoch,
+        }
+    }
+
+    pub(super) fn traffic(&self) -> Traffic {
+        Traffic::of_batch(self.batch.header.records_count, self.bytes())
+    }
+
+    #[inline]
+    fn run(
+        &self,
+        shard: &Shard,
+        body: &[u8],
+        now_ms: i64,
+    ) -> Result<(Rc<Partition>, Appended), ErrorCode> {
+        let partition = shard.open_replica_for(self.id, Access::Produce)?;
+        let producer = self.producer();
+        partition.check_admission(producer.id, producer.epoch, self.admission)?;
+        let is_added = matches!(self.admission, Admission::Added);
+        let is_first = is_added && partition.log().producer(producer.id).is_none();
+        if is_first && self.batch.header.base_sequence != 0 {
+            // The state of an older client may have expired, but this producer has never written here.
+            return Err(ErrorCode::OutOfOrderSequenceNumber);
+        }
+        let records = match &self.converted {
+            Some(records) => &records[..],
+            None => self.partition.records_in(body).unwrap_or_default(),
+        };
+        let appended = partition.append(records, &self.batch, now_ms)?;
+        (shard.load).count_appended(self.id, &partition, self.traffic());
+        Ok((partition, appended))
+    }
+}
+
+impl AppendResult {
+    /// Fills in the placeholder of its partition.
+    #[inline]
+    pub(super) fn apply_to(&self, outcomes: &mut [ProduceOutcome]) {
+        let outcome = &mut outcomes[self.position];
+        outcome.error_code = self.error_code;
+        if let Some(appended) = &self.appended {
+            outcome.base_offset = appended.base_offset;
+            outcome.log_append_time_ms = appended.log_append_time_ms;
+            outcome.log_start_offset = appended.log_start_offset;
+        }
+    }
+}

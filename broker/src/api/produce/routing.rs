@@ -1,0 +1,90 @@
+//! Hands the batches of a produce request to the shards that own their partitions. Shell.
+
+use std::rc::Rc;
+
+use storage::journal::space::append_bytes;
+
+use super::append::{self, Append};
+use super::{Produce, Progress, Sent, Wait, until};
+use crate::shard::mailbox::CallGroup;
+use crate::shard::{Shard, append_order};
+
+/// The number of batches of one request that are appended without yielding.
+const APPENDS_PER_YIELD: usize = 256;
+
+impl Produce {
+    /// Sends the appends that are left, in pieces that have one owner each.
+    pub(super) fn send(&mut self, progress: &mut Progress) -> Result<(), Wait> {
+        // Nothing waits between this check and the calls, so no append reaches a shard that its partition has left.
+        if progress.routed_at != Some(self.call.connection.shard.moves.version()) {
+            return Err(Wait::Move);
+        }
+        if !std::mem::replace(&mut progress.is_sorted, true) {
+            sort_by_owner(&mut progress.appends[progress.sent..]);
+        }
+        while let unsent @ [first, ..] = &progress.appends[progress.sent..] {
+            let of_owner = unsent
+                .iter()
+                .take_while(|append| append.owner == first.owner);
+            let piece = &unsent[..of_owner.take(APPENDS_PER_YIELD).count()];
+            self.send_piece(&mut progress.calls, first.owner, piece);
+            progress.sent += piece.len();
+            progress.batches_left = progress.batches_left.saturating_sub(piece.len());
+            if !progress.calls.has_room() {
+                return Err(Wait::Lane);
+            }
+            if progress.batches_left == 0 {
+                return Err(Wait::Turn);
+            }
+        }
+        Ok(())
+    }
+
+    fn send_piece(&mut self, calls: &mut CallGroup<Shard>, owner: usize, piece: &[Append]) {
+        let (shard, body) = (&self.call.connection.shard, self.request.body());
+        let room = piece
+            .iter()
+            .map(|append| append_bytes(append.bytes() as u64))
+            .sum();
+        if owner == shard.index && append_order::may_append_now(shard, room) {
+            let outcomes = &mut self.outcomes[..];
+            return append::append_all(shard, body, piece, &mut self.local, |result| {
+                result.apply_to(outcomes);
+                result.position
+            });
+        }
+        let (body, piece, until) = (body.clone(), piece.to_vec(), until(&self.request));
+        let enter = move |owner: Rc<Shard>| {
+            append_order::enter(&owner, room, move |owner| {
+                append::append_and_wait(owner, &body, &piece, until)
+            })
+        };
+        self.sent.push(if owner == shard.index {
+            Sent::Queued(enter(Rc::clone(shard)))
+        } else {
+            Sent::Remote(calls.send(owner, enter))
+        });
+    }
+}
+
+impl Progress {
+    /// Finds the owners of the unsent appends, once none of their partitions is moving.
+    pub(super) async fn route_again(&mut self, shard: &Shard) {
+        let unsent = &mut self.appends[self.sent..];
+        let is_appended = |moving| unsent.iter().any(|append| append.id == moving);
+        shard.moves.wait_for(is_appended).await;
+        for append in unsent {
+            append.owner = shard.owner_of(append.id);
+        }
+        self.routed_at = Some(shard.moves.version());
+        self.is_sorted = false;
+    }
+}
+
+/// The batches of a partition keep their order in the request.
+fn sort_by_owner(appends: &mut [Append]) {
+    if !appends.is_sorted_by_key(|append| append.owner) {
+        // This sort is stable, and moves each of the large elements only once.
+        appends.sort_by_cached_key(|append| append.owner);
+    }
+}
