@@ -110,17 +110,18 @@ pub(crate) fn index(position: usize) -> u32 {
 
 /// Reads an array of topics, each with an array of partitions, into two flat lists. One message
 /// holds at most [`ARRAY_ELEMENTS_MAX`] partitions, however they are spread over topics.
+#[inline]
 pub(crate) fn read_topics<P>(
     reader: &mut Reader,
     form: &TopicsForm,
+    (topics, partitions): (&mut Entries<TopicSpan>, &mut Entries<P>),
     mut partition: impl FnMut(&mut Reader, u32) -> Result<P, DecodeError>,
-) -> Result<(Entries<TopicSpan>, Entries<P>), DecodeError> {
+) -> Result<(), DecodeError> {
     let topics_count = reader
         .array_count(form.flexible, form.topic_bytes_min())?
         .ok_or(DecodeError::UnexpectedNull)?;
     reader.count_entries(topics_count)?;
     reader.allocates(topics_count * size_of::<TopicSpan>())?;
-    let (mut topics, mut partitions) = (Entries::new(), Entries::new());
     for topic_index in 0..index(topics_count) {
         let topic = TopicRef::read(reader, form.by_id, form.flexible)?;
         let start = partitions.len();
@@ -141,7 +142,7 @@ pub(crate) fn read_topics<P>(
         }
         topics.push(TopicSpan::new(topic, start..partitions.len()));
     }
-    Ok((topics, partitions))
+    Ok(())
 }
 
 /// The wire form of a list of topics in some version.

@@ -4,7 +4,11 @@
 //! The request keeps the received body, and each partition stores only the range of its records, so
 //! a request with many partitions is cheap.
 
+use std::mem::offset_of;
+
 use bytes::Bytes;
+use zerocopy::big_endian::{I16, I32, I64};
+use zerocopy::{Immutable, IntoBytes};
 
 use crate::addressing::{
     Entries, LeaderHint, NodeEndpoint, TopicRef, TopicSpan, TopicsForm, read_topics,
@@ -62,6 +66,17 @@ pub struct ProduceOutcome {
     pub current_leader: Option<LeaderHint>,
 }
 
+/// The beginning of an outcome on the wire. Early versions lack its last fields.
+#[derive(IntoBytes, Immutable)]
+#[repr(C)]
+struct FixedFields {
+    partition: I32,
+    error_code: I16,
+    base_offset: I64,
+    log_append_time_ms: I64,
+    log_start_offset: I64,
+}
+
 impl ProduceRequest {
     /// Parses a request body. Trailing bytes are ignored, as in Kafka.
     ///
@@ -92,18 +107,24 @@ impl ProduceRequest {
             by_id: version >= TOPIC_ID_SINCE,
             partition_bytes_min: if flexible { 4 + 1 + 1 } else { 4 + 4 },
         };
-        let (topics, partitions) = read_topics(&mut reader, &form, |reader, topic| {
-            let index = reader.i32()?;
-            let records = RecordsSpan::read(reader, flexible)?;
-            if flexible {
-                reader.skip_tagged_fields()?;
-            }
-            Ok(ProducePartition {
-                topic,
-                index,
-                records,
-            })
-        })?;
+        let (mut topics, mut partitions) = (Entries::new(), Entries::new());
+        read_topics(
+            &mut reader,
+            &form,
+            (&mut topics, &mut partitions),
+            |reader, topic| {
+                let index = reader.i32()?;
+                let records = RecordsSpan::read(reader, flexible)?;
+                if flexible {
+                    reader.skip_tagged_fields()?;
+                }
+                Ok(ProducePartition {
+                    topic,
+                    index,
+                    records,
+                })
+            },
+        )?;
         if flexible {
             reader.skip_tagged_fields()?;
         }
@@ -282,14 +303,17 @@ impl ProduceOutcome {
 
     fn write(&self, writer: &mut Writer, version: i16, partition: i32) {
         let flexible = version >= FLEXIBLE_SINCE;
-        writer.i32(partition);
-        writer.i16(self.error_code_in(version).code());
-        writer.i64(self.base_offset);
-        if version >= 2 {
-            writer.i64(self.log_append_time_ms);
-        }
-        if version >= 5 {
-            writer.i64(self.log_start_offset);
+        let fields = FixedFields {
+            partition: partition.into(),
+            error_code: self.error_code_in(version).code().into(),
+            base_offset: self.base_offset.into(),
+            log_append_time_ms: self.log_append_time_ms.into(),
+            log_start_offset: self.log_start_offset.into(),
+        };
+        match version {
+            ..2 => writer.raw(&fields.as_bytes()[..offset_of!(FixedFields, log_append_time_ms)]),
+            2..5 => writer.raw(&fields.as_bytes()[..offset_of!(FixedFields, log_start_offset)]),
+            5.. => writer.raw(fields.as_bytes()),
         }
         if version >= 8 {
             writer.array(flexible, &self.record_errors, |writer, fault| {

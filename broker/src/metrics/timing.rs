@@ -75,6 +75,8 @@ impl Timing {
 pub(crate) struct RequestTimes {
     pub(super) phases: Phases<Histogram<u64>>,
     pub(super) sum: Duration,
+    /// The phases that took no time, as queues mostly do. They enter the histograms of the total to which these are added.
+    zeros: Phases<u64>,
 }
 
 impl Default for RequestTimes {
@@ -86,6 +88,7 @@ impl Default for RequestTimes {
                 Histogram::new_with_max(MICROS_MAX, 1).expect("valid bounds")
             }),
             sum: Duration::ZERO,
+            zeros: Phases::default(),
         }
     }
 }
@@ -93,16 +96,22 @@ impl Default for RequestTimes {
 impl RequestTimes {
     pub(super) fn record(&mut self, phases: &Phases<Duration>) {
         self.sum += phases[TOTAL];
-        for (histogram, time) in self.phases.iter_mut().zip(phases) {
-            histogram
-                .saturating_record(time.as_secs() * 1_000_000 + u64::from(time.subsec_micros()));
+        for ((histogram, zeros), time) in self.phases.iter_mut().zip(&mut self.zeros).zip(phases) {
+            if time.is_zero() {
+                *zeros += 1;
+            } else {
+                histogram.saturating_record(
+                    time.as_secs() * 1_000_000 + u64::from(time.subsec_micros()),
+                );
+            }
         }
     }
 
     pub(super) fn add(&mut self, other: &Self) {
         self.sum += other.sum;
-        for (own, other) in self.phases.iter_mut().zip(&other.phases) {
+        for ((own, other), zeros) in self.phases.iter_mut().zip(&other.phases).zip(other.zeros) {
             *own += other;
+            own.saturating_record_n(0, zeros);
         }
     }
 }

@@ -728,7 +728,7 @@ async fn append_ready_responses(
     first: &mut Response,
     response_queue: &ResponseQueue,
 ) -> Option<Outcome> {
-    while first.has_room() {
+    while response_queue.has_more() && first.has_room() {
         match response_queue.try_next().await? {
             Outcome::Respond(response) => first.append(response),
             Outcome::NoResponse => {}

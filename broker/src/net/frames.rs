@@ -134,10 +134,14 @@ impl FrameReader {
         let missing = length - HEAD_BYTES;
         // Hold no memory for a body of which only the head has arrived.
         let is_expected = length >= LARGE_BYTES && self.has_sent_large;
-        if self.available() == 0 && !is_expected && !self.read_half.receive_more(missing).await? {
-            return Err(FrameError::Truncated);
+        let mut available = self.available();
+        if available == 0 && !is_expected {
+            if !self.read_half.receive_more(missing).await? {
+                return Err(FrameError::Truncated);
+            }
+            available = self.available();
         }
-        let frame = if length < LARGE_BYTES && self.available() >= missing {
+        let frame = if length < LARGE_BYTES && available >= missing {
             self.whole_body(head).await
         } else if self.sasl_bytes_max.is_some() {
             Box::pin(self.authentication_body(head, &set_deadline)).await?

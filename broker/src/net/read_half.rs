@@ -63,6 +63,7 @@ impl ReadHalf {
     }
 
     /// The received bytes that have not been consumed.
+    #[inline]
     pub(crate) fn available(&self) -> &[u8] {
         match self {
             Self::Plaintext(read_half) => read_half.available(),
@@ -71,6 +72,7 @@ impl ReadHalf {
     }
 
     /// Consumes the first `bytes` of the available bytes.
+    #[inline]
     pub(crate) fn consume(&mut self, bytes: usize) {
         match self {
             Self::Plaintext(read_half) => read_half.consume(bytes),
@@ -160,12 +162,14 @@ pub(crate) struct PlaintextReadHalf {
 }
 
 impl PlaintextReadHalf {
+    #[inline]
     fn available(&self) -> &[u8] {
         self.chunk
             .as_ref()
             .map_or(&[], |(chunk, used)| &chunk[*used..])
     }
 
+    #[inline]
     fn consume(&mut self, bytes: usize) {
         if let Some((chunk, used)) = &mut self.chunk {
             *used += bytes;

@@ -137,6 +137,12 @@ impl ResponseQueue {
         }
     }
 
+    /// Whether there is a response that the writer has not taken.
+    pub(super) fn has_more(&self) -> bool {
+        let state = self.state.borrow();
+        state.taken < state.timings.len()
+    }
+
     /// Whether every response has been sent.
     pub(super) fn is_empty(&self) -> bool {
         self.state.borrow().timings.is_empty()

@@ -4,7 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use protocol::error_code::ErrorCode;
-use runtime::tasks::{self, Sleep};
+use runtime::clock;
 use smallvec::SmallVec;
 use storage::log::Appended;
 
@@ -21,8 +21,8 @@ pub(crate) enum Until {
 
 pub(crate) struct PendingAppends {
     appends: SmallVec<[PendingAppend; 1]>,
-    /// One timer covers all of them.
-    commit_timer: Option<Sleep>,
+    /// `None` if they need only be durable.
+    commit_deadline: Option<Duration>,
 }
 
 struct PendingAppend {
@@ -36,17 +36,19 @@ struct PendingAppend {
 
 impl PendingAppends {
     /// The timeout starts with this call.
+    #[inline]
     pub(crate) fn new(until: Until) -> Self {
-        let commit_timer = match until {
+        let commit_deadline = match until {
             Until::Durable => None,
-            Until::Committed(timeout) => Some(tasks::sleep(timeout)),
+            Until::Committed(timeout) => Some(clock::latest() + timeout),
         };
         Self {
             appends: SmallVec::new(),
-            commit_timer,
+            commit_deadline,
         }
     }
 
+    #[inline]
     pub(crate) fn reserve(&mut self, appends: usize) {
         self.appends.reserve(appends);
     }
@@ -63,15 +65,19 @@ impl PendingAppends {
     }
 
     /// Waits until every append meets the condition, or has been passed to `fail`.
-    pub(crate) async fn wait_for_all(&mut self, mut fail: impl FnMut(usize, ErrorCode)) {
-        let needs_commit = self.commit_timer.is_some();
+    pub(crate) async fn wait_for_all(&self, mut fail: impl FnMut(usize, ErrorCode)) {
+        let needs_commit = self.commit_deadline.is_some();
         for append in &self.appends {
             if append.is_acknowledged(needs_commit) {
                 continue;
             }
             let (partition, end, epoch) = (&append.partition, append.end, append.leader_epoch);
-            let waited = match &mut self.commit_timer {
-                Some(timer) => partition.committed_before(end, epoch, timer).await,
+            let waited = match self.commit_deadline {
+                Some(deadline) => {
+                    partition
+                        .committed(end, epoch, deadline.saturating_sub(clock::latest()))
+                        .await
+                }
                 None => {
                     partition
                         .wait_for_watermark(partition.log.durable(), end, epoch)

@@ -3,7 +3,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::future::{Future as _, poll_fn};
-use std::pin::{Pin, pin};
+use std::pin::pin;
 use std::task::Poll;
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use metadata::image::PartitionImage;
 use protocol::error_code::ErrorCode;
 use runtime::clock;
 use runtime::event::Event;
-use runtime::tasks::{self, Elapsed, Sleep};
+use runtime::tasks::{self, Elapsed};
 use runtime::watermark::Watermark;
 
 use super::followers::{FollowerFetch, Followers, Isr, LeaderSnapshot};
@@ -266,28 +266,12 @@ impl Partition {
         epoch: i32,
         timeout: Duration,
     ) -> Result<(), ErrorCode> {
-        self.committed_before(end, epoch, &mut tasks::sleep(timeout))
-            .await
-    }
-
-    /// As [`Partition::committed`], with a timer that several waits can share.
-    pub(super) async fn committed_before(
-        &self,
-        end: i64,
-        epoch: i32,
-        timer: &mut Sleep,
-    ) -> Result<(), ErrorCode> {
-        let has_followers = self.role.followers.borrow().is_some();
-        let mut waiting = pin!(self.wait_for_watermark(self.high_watermark(), end, epoch));
-        poll_fn(|context| {
-            let result = waiting.as_mut().poll(context);
-            if result.is_ready() || !has_followers {
-                return result;
-            }
-            let elapsed = Pin::new(&mut *timer).poll(context);
-            elapsed.map(|()| Err(ErrorCode::RequestTimedOut))
-        })
-        .await
+        let waiting = pin!(self.wait_for_watermark(self.high_watermark(), end, epoch));
+        if self.role.followers.borrow().is_none() {
+            return waiting.await;
+        }
+        let waited = tasks::timeout(timeout, waiting).await;
+        waited.unwrap_or(Err(ErrorCode::RequestTimedOut))
     }
 
     /// Waits until one of the log's watermarks reaches `end`, or the leader epoch ends.

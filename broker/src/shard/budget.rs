@@ -38,6 +38,9 @@ impl Budget {
     /// Waits in FIFO order until `bytes` are free, and takes them.
     pub(crate) async fn acquire(&self, bytes: usize) -> Permit {
         let bytes = bytes.min(self.0.bytes_max);
+        if let Some(permit) = self.try_acquire(bytes) {
+            return permit;
+        }
         let mut turn = Turn {
             state: &self.0,
             ticket: None,
@@ -51,6 +54,7 @@ impl Budget {
     }
 
     /// Takes `bytes` if they are free and nothing waits for them.
+    #[inline]
     pub(crate) fn try_acquire(&self, bytes: usize) -> Option<Permit> {
         let left = self.0.bytes_free.get().checked_sub(bytes)?;
         self.first_waiter().is_none().then(|| {

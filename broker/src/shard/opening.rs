@@ -88,15 +88,6 @@ impl Shard {
         served
     }
 
-    /// Like [`Shard::replica_for`], for a caller that cannot wait for the log to open.
-    pub(crate) fn open_replica_for(
-        &self,
-        id: PartitionId,
-        access: Access,
-    ) -> Result<Rc<Partition>, ErrorCode> {
-        self.check_access(id, self.partitions.get(id), access)
-    }
-
     /// Returns the replica of a partition that this shard owns in any state, opening it if necessary.
     ///
     /// # Errors
@@ -109,8 +100,9 @@ impl Shard {
         opened.ok_or_else(|| self.closed_error(id, Access::Inspect))
     }
 
+    /// Like [`Shard::replica_for`], for a caller that has looked the replica up.
     #[inline]
-    fn check_access(
+    pub(crate) fn check_access(
         &self,
         id: PartitionId,
         open: Option<Rc<Partition>>,

@@ -117,6 +117,7 @@ impl Writer {
         self.unsigned_varlong(((value << 1) ^ (value >> 63)).cast_unsigned());
     }
 
+    #[inline]
     fn compact_length(&mut self, length: Option<usize>) {
         let value = length.map_or(0, |length| length as u64 + 1);
         match u8::try_from(value) {

@@ -77,7 +77,8 @@ impl FetchRequest {
             by_id: version >= TOPIC_ID_SINCE,
             partition_bytes_min: FetchPartition::bytes_min(version),
         };
-        (request.topics, request.partitions) = read_topics(reader, &form, |reader, topic| {
+        let listed = (&mut request.topics, &mut request.partitions);
+        read_topics(reader, &form, listed, |reader, topic| {
             FetchPartition::read(reader, version, topic)
         })?;
         if version >= 7 {
@@ -85,8 +86,11 @@ impl FetchRequest {
                 partition_bytes_min: 4,
                 ..form
             };
-            (request.forgotten_topics, request.forgotten_partitions) =
-                read_topics(reader, &form, |reader, _| reader.i32())?;
+            let forgotten = (
+                &mut request.forgotten_topics,
+                &mut request.forgotten_partitions,
+            );
+            read_topics(reader, &form, forgotten, |reader, _| reader.i32())?;
         }
         if version >= 11 {
             request.rack_id = reader.flex_string(flexible)?;

@@ -106,8 +106,12 @@ impl<'a> RecordChecks<'a> {
 
     fn check_slice(&mut self, slice: &[u8]) -> Result<Checked, BatchError> {
         let (header, needs_keys) = (self.header, self.needs_keys);
-        let (validated, rest) =
-            validate_plain(slice, self.validated, header, needs_keys, &self.allowed);
+        // Finding a layout pays only if further records share it.
+        let (validated, rest) = if header.records_count > 1 {
+            validate_plain(slice, self.validated, header, needs_keys, &self.allowed)
+        } else {
+            (self.validated, slice)
+        };
         self.validated = validated;
         let mut bytes = slice.len() - rest.len();
         let mut stopped_by = None;

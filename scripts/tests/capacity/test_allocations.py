@@ -6,6 +6,8 @@ from harness import error_codes, produce_request, record_batch
 from harness.connection import PRODUCE_VERSION
 
 REQUESTS = 100
+# Each shard gets at least two batches, since a single one needs no list.
+FEW, MANY = 6, 48
 
 
 def allocations_per_request(node, connection, batches):
@@ -21,11 +23,11 @@ def allocations_per_request(node, connection, batches):
 
 
 @pytest.mark.parametrize("shards", [1, 2, 3])
-def test_ten_times_the_batches_take_few_more_allocations(cluster, shards):
+def test_eight_times_the_batches_take_few_more_allocations(cluster, shards):
     [node] = cluster.start(shards=shards)
-    cluster.admin.create_topic("t", 30)
+    cluster.admin.create_topic("t", MANY)
     with node.connect() as connection:
-        many, few = (allocations_per_request(node, connection, batches) for batches in (30, 3))
-    print(f"{shards} shards: {few:.1f} allocations for 3 batches, {many:.1f} for 30")
+        many, few = (allocations_per_request(node, connection, batches) for batches in (MANY, FEW))
+    print(f"{shards} shards: {few:.1f} allocations for {FEW} batches, {many:.1f} for {MANY}")
     assert few > 0
     assert many - few <= 3

@@ -45,6 +45,7 @@ def test_reads_of_verified_evicted_and_new_pages_return_the_segment(node):
 
 @pytest.mark.parametrize("place", ["page cache", "disk"])
 def test_corruption_after_a_verified_read_is_not_sent(node, place):
+    node.expect_errors("cannot be read", "is damaged", "corrupt")
     intact = fetch(node, 0)
     assert fetch(node, 0) == intact
     start = intact.index(batches(intact)[CORRUPT_OFFSET].data)

@@ -453,6 +453,13 @@ impl ExtentWriter {
         unsafe { std::slice::from_raw_parts(self.block.start.as_ptr(), self.len) }
     }
 
+    /// Loads the memory for the next short append into the CPU cache.
+    #[inline]
+    pub fn prefetch_spare(&mut self) {
+        const BYTES: usize = 512;
+        prefetch(self.spare(), 0..BYTES);
+    }
+
     /// The bytes before `len`, to change in place.
     ///
     /// # Panics

@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-const LINE_BYTES: usize = 64;
+pub const LINE_BYTES: usize = 64;
 
 /// Prefetches for writing the cache lines of `range`, relative to `start`. It is only a hint, so
 /// any address is safe.

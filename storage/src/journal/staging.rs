@@ -86,8 +86,19 @@ impl Staging {
             .collect()
     }
 
-    fn push(&mut self, mut bytes: &[u8]) {
+    #[inline]
+    fn push(&mut self, bytes: &[u8]) {
         self.bytes += bytes.len() as u64;
+        match self.blocks.last_mut() {
+            Some(block) if bytes.len() <= block.remaining() => {
+                block.append(bytes);
+            }
+            Some(_) | None => self.push_across_blocks(bytes),
+        }
+    }
+
+    #[inline(never)]
+    fn push_across_blocks(&mut self, mut bytes: &[u8]) {
         while !bytes.is_empty() {
             let full = self
                 .blocks

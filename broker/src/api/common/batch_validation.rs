@@ -53,7 +53,7 @@ pub(crate) async fn validate(
 }
 
 /// The part of [`validate`] that needs no wait. It also returns the records if they were recompressed.
-#[inline]
+#[inline(always)]
 pub(crate) fn validate_now(
     records: &[u8],
     rules: &ProduceRules,
@@ -85,7 +85,7 @@ pub(crate) async fn resume(
 
 /// Validates a batch within `limits`, and recompresses it with the topic's codec. The records are `None` if the
 /// batch is stored as it arrived, which is the common case.
-#[inline]
+#[inline(always)]
 fn as_stored(
     records: &[u8],
     rules: &ProduceRules,

@@ -11,11 +11,15 @@ use protocol::partition_id::PartitionId;
 use protocol::produce::{ProduceOutcome, ProducePartition};
 use protocol::records::ValidBatch;
 use runtime::clock;
+use smallvec::SmallVec;
 use storage::log::Appended;
 
 use crate::metrics::meters::{TopicCounter, TopicSums};
 use crate::partition::{Access, Admission, Partition, PendingAppends, Until};
 use crate::shard::Shard;
+
+/// A keyed request seldom has more batches for one shard.
+const PARTITIONS_INLINE: usize = 64;
 
 /// A validated batch.
 #[derive(Clone)]
@@ -57,13 +61,23 @@ pub(super) fn append_all(
         ],
     );
     pending.reserve(appends.len());
-    for append in appends {
+    let mut partitions = SmallVec::<[_; PARTITIONS_INLINE]>::new();
+    partitions.extend(appends.iter().map(|append| shard.partitions.get(append.id)));
+    if appends.len() > 1 {
+        // In a loop of their own, the cache misses overlap.
+        for (append, partition) in appends.iter().zip(&partitions) {
+            if let Some(partition) = partition {
+                partition.log().prefetch_producer(append.producer().id);
+            }
+        }
+    }
+    for (append, partition) in appends.iter().zip(&mut partitions) {
         let result = |error_code, appended| AppendResult {
             position: append.position,
             error_code,
             appended,
         };
-        match append.run(shard, body, now_ms) {
+        match append.run(shard, partition.take(), body, now_ms) {
             Ok((partition, appended)) => {
                 let records = append.batch.header.records_count.unsigned_abs().into();
                 sums.add(append.id.topic_id, [1, records, append.bytes() as u64]);
@@ -143,14 +157,15 @@ impl Append {
         Traffic::of_batch(self.batch.header.records_count, self.bytes())
     }
 
-    #[inline]
+    #[inline(always)]
     fn run(
         &self,
         shard: &Shard,
+        open: Option<Rc<Partition>>,
         body: &[u8],
         now_ms: i64,
     ) -> Result<(Rc<Partition>, Appended), ErrorCode> {
-        let partition = shard.open_replica_for(self.id, Access::Produce)?;
+        let partition = shard.check_access(self.id, open, Access::Produce)?;
         let producer = self.producer();
         partition.check_admission(producer.id, producer.epoch, self.admission)?;
         let is_added = matches!(self.admission, Admission::Added);

@@ -39,8 +39,10 @@ impl Produce {
     pub(super) fn validate(&mut self, progress: &mut Progress) -> Result<(), Wait> {
         let count = self.request.partitions.len();
         if self.outcomes.is_empty() {
-            self.outcomes.reserve_exact(count);
-            progress.appends.reserve_exact(count);
+            if count > 1 {
+                self.outcomes.reserve_exact(count);
+                progress.appends.reserve_exact(count);
+            }
             if let Err(error) = authorize_transaction(&self.call, &self.request) {
                 self.outcomes
                     .resize(count, ProduceOutcome::failed(error, None));
@@ -155,7 +157,7 @@ impl Progress {
     }
 
     /// Lists a valid batch, and returns its outcome so far.
-    #[inline]
+    #[inline(always)]
     fn accept(&mut self, call: &Call, config: &TopicConfig, append: Append) -> ProduceOutcome {
         if append.bytes() > config.segment_bytes as usize {
             return ProduceOutcome::failed(ErrorCode::RecordListTooLarge, None);

@@ -93,9 +93,10 @@ impl Monitor {
                 short_until = began + SHORTAGE_TIME;
                 IS_SHORT.store(true, Relaxed);
                 self.close_largest(surplus);
+            } else {
+                IS_SHORT.store(began < short_until, Relaxed);
+                has_backlog = self.resize_all(held);
             }
-            IS_SHORT.store(began < short_until, Relaxed);
-            has_backlog = self.resize_all(held);
             let pause = if held.of_broker > room / 2 {
                 PAUSE_MIN
             } else {

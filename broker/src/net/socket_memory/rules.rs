@@ -42,7 +42,8 @@ impl SocketBudget {
     pub(super) fn surplus(self, held: Held, room: usize) -> usize {
         let room = room.max(self.bytes);
         if held.of_broker > room {
-            held.of_broker - room
+            // They have grown by this much since the last check, and may do so again before the next.
+            2 * (held.of_broker - room)
         } else if held.of_system > room && held.of_broker > self.bytes {
             held.of_broker / CLOSED_DIVISOR
         } else {
@@ -116,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn what_exceeds_the_cgroup_is_freed() {
+    fn twice_the_excess_is_freed() {
         let surplus = |of_broker, of_system, room| {
             SocketBudget::new(800, 2).surplus(
                 Held {
@@ -127,7 +128,7 @@ mod tests {
             )
         };
         assert_eq!(surplus(640, 640, usize::MAX), 0);
-        assert_eq!(surplus(640, 0, 400), 240);
+        assert_eq!(surplus(640, 0, 400), 480);
         assert_eq!(surplus(640, 800, 700), 20);
         assert_eq!(surplus(100, 800, 0), 0, "its sockets are not the cause");
     }

@@ -78,6 +78,11 @@ pub(super) enum SocketAction {
         socket: Socket,
         address: Box<Address>,
     },
+    /// Only for io_uring.
+    SendBuffer {
+        socket: Socket,
+        bytes: Vec<u8>,
+    },
     ReceiveMany {
         socket: Socket,
     },
@@ -268,6 +273,12 @@ impl SocketAction {
                 entry.flags(libc::MSG_WAITALL).build()
             }
             Self::Send { socket, from, more } => send_entry(socket, from, *more),
+            Self::SendBuffer { socket, bytes } => {
+                let length = u32::try_from(bytes.len()).unwrap_or(ONE_BYTES_MAX);
+                opcode::Send::new(socket.raw(), bytes.as_ptr(), length)
+                    .flags(libc::MSG_NOSIGNAL | libc::MSG_WAITALL)
+                    .build()
+            }
             Self::Poll { socket, events } => opcode::PollAdd::new(socket.raw(), *events).build(),
         }
     }

@@ -8,9 +8,11 @@ use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream, ToSocketAddrs};
 use std::os::fd::{AsFd, AsRawFd, OwnedFd};
 use std::rc::Rc;
 
+use bytes::Bytes;
 use io_uring::types;
 use slab::Slab;
 
+use super::Op;
 use super::action::{Action, Address, SocketAction};
 use super::files::File;
 use super::simulator::{Request, SimulatedSocket};
@@ -310,16 +312,33 @@ impl Ring {
     ///
     /// # Errors
     /// As sendmsg(2).
-    pub async fn send_buffer(&self, socket: &Socket, mut bytes: Vec<u8>) -> io::Result<()> {
-        if let (Driver::Polled(_), Some(stream)) = (&self.0.driver, socket.stream()) {
-            match sys::send_now(stream.as_fd(), &[IoSlice::new(&bytes)], false) {
-                Ok(sent) if sent == bytes.len() => return Ok(()),
-                Ok(sent) => drop(bytes.drain(..sent)),
-                Err(error) if is_transient(&error) => {}
-                Err(error) => return Err(error),
+    pub async fn send_buffer(&self, socket: &Socket, bytes: Vec<u8>) -> io::Result<()> {
+        let (result, bytes) = match (&self.0.driver, socket.stream()) {
+            (Driver::Kernel(_), Some(_)) => {
+                let socket = socket.clone();
+                let (result, _, action) = self
+                    .run(Action::Socket(SocketAction::SendBuffer { socket, bytes }))
+                    .await;
+                let Action::Socket(SocketAction::SendBuffer { bytes, .. }) = action else {
+                    unreachable!("a send")
+                };
+                (result, bytes)
             }
+            (Driver::Polled(_), Some(stream)) => (
+                sys::send_now(stream.as_fd(), &[IoSlice::new(&bytes)], false),
+                bytes,
+            ),
+            (Driver::Simulated(_), _) | (_, None) => (Ok(0), bytes),
+        };
+        let sent = match result {
+            Err(error) if is_transient(&error) => 0,
+            result => result?,
+        };
+        if sent == bytes.len() {
+            return Ok(());
         }
-        self.send(socket, [SendPart::Owned(bytes)], false).await
+        // Boxed to keep the futures of connections small.
+        Box::pin(self.send(socket, [Bytes::from(bytes).slice(sent..).into()], false)).await
     }
 
     /// Resolves when the socket takes bytes, or has failed.
@@ -327,7 +346,7 @@ impl Ring {
     /// # Errors
     /// As poll(2).
     pub async fn writable(&self, socket: &Socket) -> io::Result<()> {
-        self.poll(socket, libc::POLLOUT).await
+        self.poll(socket, libc::POLLOUT).await.0.map(drop)
     }
 
     pub(super) async fn readable(&self, socket: &Socket) -> io::Result<()> {
@@ -335,15 +354,15 @@ impl Ring {
             poll_fn(|context| socket.poll_readable(context)).await;
             return Ok(());
         }
-        self.poll(socket, libc::POLLIN).await
+        self.poll(socket, libc::POLLIN).await.0.map(drop)
     }
 
-    async fn poll(&self, socket: &Socket, events: i16) -> io::Result<()> {
+    fn poll(&self, socket: &Socket, events: i16) -> Op {
         let action = Action::Socket(SocketAction::Poll {
             socket: socket.clone(),
             events: u32::from(events.cast_unsigned()),
         });
-        self.run(action).await.0.map(drop)
+        self.run(action)
     }
 
     /// sendfile now, as much as the socket takes; the range should be in the page cache.

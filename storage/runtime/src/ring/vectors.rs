@@ -16,8 +16,6 @@ const VECTORS_MAX: usize = 1024;
 pub enum SendPart {
     Bytes(Bytes),
     Extent(ExtentSlice),
-    /// A buffer that nothing shares, so it needs no reference count.
-    Owned(Vec<u8>),
 }
 
 impl From<Bytes> for SendPart {
@@ -40,7 +38,6 @@ impl Deref for SendPart {
         match self {
             Self::Bytes(bytes) => bytes,
             Self::Extent(slice) => slice,
-            Self::Owned(bytes) => bytes,
         }
     }
 }

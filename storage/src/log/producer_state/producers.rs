@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 
 use foldhash::HashMap;
 use protocol::records::{BatchHeader, NO_SEQUENCE};
+use runtime::prefetch::{LINE_BYTES, prefetch};
 use thiserror::Error;
 
 use crate::log::producer_state::producer::{BatchMark, Producer, is_reserved_epoch};
@@ -94,6 +95,18 @@ impl Producers {
             // producer may only appear idle because the clock jumped.
             Err(_) if expiry.expired(producer) => Ok(Sequence::New),
             checked => checked,
+        }
+    }
+
+    /// Loads the state of a producer into the CPU cache.
+    #[inline]
+    pub(in crate::log) fn prefetch(&self, producer_id: i64) {
+        if let Some(producer) = self.by_id.get(&producer_id) {
+            // The allocation need not begin at a cache line.
+            prefetch(
+                (&raw const **producer).cast(),
+                0..size_of::<Producer>() + LINE_BYTES,
+            );
         }
     }
 

@@ -109,6 +109,12 @@ impl Log {
         }
     }
 
+    /// Prepares for an append of this producer, whose state is seldom in the CPU cache.
+    #[inline]
+    pub fn prefetch_producer(&self, producer_id: i64) {
+        self.state.borrow().producers.prefetch(producer_id);
+    }
+
     /// Takes the space for an append from the directory's account. Returns false if the append must be refused.
     pub fn take_space(&self, bytes: usize) -> bool {
         self.store.take_space(bytes) || self.config.get().uses_reserve
@@ -218,6 +224,7 @@ impl Log {
         now_ms: i64,
     ) -> Result<Appended, AppendError> {
         let stored_header = BatchHeader::parse(batch)?;
+        state.producers.prefetch(stored_header.producer_id);
         check_crc(batch, &stored_header)?;
         let end = state.end_offset;
         let got = stored_header.base_offset;

@@ -60,6 +60,7 @@ impl Tail {
             assert_eq!(last.end(), position, "appends are at the end");
             last.block.append(header);
             last.block.append(records);
+            last.block.prefetch_spare();
             return 0;
         }
         // Reserve for the whole batch, so that the header does not take a small block of its own.

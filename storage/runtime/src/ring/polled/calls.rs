@@ -203,6 +203,7 @@ fn of_socket(action: &mut SocketAction) -> Strategy {
             events: *events,
             call: None,
         }),
+        SocketAction::SendBuffer { .. } => unreachable!("a buffer is sent at once"),
         SocketAction::ReceiveMany { .. } | SocketAction::ReceiveOnce { .. } => {
             unreachable!("there are no provided buffers")
         }

@@ -32,6 +32,12 @@ pub(super) struct Polled {
     pub(super) fallback_reason: Option<RingError>,
 }
 
+fn events_of(operations: &[(u64, Awaited)]) -> u32 {
+    operations
+        .iter()
+        .fold(0, |all, (_, awaited)| all | awaited.events)
+}
+
 impl Polled {
     pub(super) fn new(fallback_reason: Option<RingError>) -> io::Result<Self> {
         let epoll = sys::epoll()?;
@@ -105,7 +111,8 @@ impl Polled {
                     .flatten()
             };
             if self.settle(fd, attempt) {
-                self.arm(fd);
+                let events = events_of(&self.waiting.borrow()[&fd]);
+                self.arm(fd, events);
             }
         });
         self.workers.finished.wake_up();
@@ -127,20 +134,17 @@ impl Polled {
     }
 
     fn wait_for(&self, user_data: u64, awaited: Awaited) {
-        self.waiting
-            .borrow_mut()
-            .entry(awaited.fd)
-            .or_default()
-            .push((user_data, awaited));
-        self.arm(awaited.fd);
+        let mut waiting = self.waiting.borrow_mut();
+        let operations = waiting.entry(awaited.fd).or_default();
+        operations.push((user_data, awaited));
+        let events = events_of(operations);
+        drop(waiting);
+        self.arm(awaited.fd, events);
     }
 
     /// Arms a one-shot epoll event for everything that the descriptor's operations wait for.
-    fn arm(&self, fd: RawFd) {
-        let once = libc::EPOLLONESHOT as u32;
-        let events = self.waiting.borrow()[&fd]
-            .iter()
-            .fold(once, |all, (_, awaited)| all | awaited.events);
+    fn arm(&self, fd: RawFd, events: u32) {
+        let events = events | libc::EPOLLONESHOT as u32;
         let change = |how| sys::epoll_change(self.fd(), how, fd, events);
         if let Err(error) = change(libc::EPOLL_CTL_MOD).or_else(|_| change(libc::EPOLL_CTL_ADD)) {
             self.settle(fd, |_, _| Some(-error.raw_os_error().unwrap_or(libc::EIO)));
