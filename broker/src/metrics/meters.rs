@@ -157,6 +157,7 @@ pub(crate) fn truncate_name(name: &str) -> &str {
 }
 
 impl Meters {
+    #[inline(always)]
     pub(crate) fn count(&mut self, topic: Uuid, amounts: &[(TopicCounter, u64)]) {
         let numbers = self.topics.entry(topic).or_default();
         for (counter, amount) in amounts {

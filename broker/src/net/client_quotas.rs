@@ -58,12 +58,24 @@ pub(crate) struct Quotas {
 
 impl Quotas {
     /// Returns the rates for a request, or `None` if the cluster has no quotas.
+    #[inline]
     pub(crate) fn of_request(
         &self,
         shard: &Shard,
         principal: &Principal,
         client_id: &str,
     ) -> Option<Rc<Rates>> {
+        let is_unlimited =
+            self.rates.borrow().is_none() && shard.image.borrow().client_quotas.is_empty();
+        if is_unlimited {
+            None
+        } else {
+            self.look_up(shard, principal, client_id)
+        }
+    }
+
+    #[inline(never)]
+    fn look_up(&self, shard: &Shard, principal: &Principal, client_id: &str) -> Option<Rc<Rates>> {
         let quotas = &shard.image.borrow().client_quotas;
         let windows = shard.settings.access.client_quotas;
         let mut rates = self.rates.borrow_mut();

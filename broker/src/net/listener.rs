@@ -17,6 +17,7 @@ use runtime::clock;
 use runtime::ring::{AcceptStream, Listener, Socket};
 use socket2::{Domain, Protocol, SockRef, TcpKeepalive, Type};
 
+use super::socket_memory::monitor;
 use crate::net::{close_log, connection};
 use crate::shard::Shard;
 use crate::shard::connection_counts::LimitReached;
@@ -29,6 +30,8 @@ const HELD_MAX: usize = 256;
 /// Under critical memory pressure an address may still have this many connections, so that an operator can connect.
 const CRITICAL_PER_ADDRESS_MAX: usize = 32;
 const CRITICAL_HOLD: Duration = Duration::from_secs(1);
+/// Between two connections, while sockets are short of memory. The cgroup is not charged for those in the backlog.
+const CROWDED_PAUSE: Duration = Duration::from_millis(50);
 const KEEPALIVE_AFTER: Duration = Duration::from_secs(60);
 /// The warning about a persistent accept problem is repeated after this time.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
@@ -219,6 +222,11 @@ async fn assign(
             .warn_rate_limited("max.connection.creation.rate is reached: new connections wait");
         stream.pause().await;
         runtime::tasks::sleep(pause).await;
+    }
+    if monitor::is_crowded() && !shard.settings.listeners[listener].controller {
+        throttling.warn_rate_limited("socket buffers fill the cgroup: new connections wait");
+        stream.pause().await;
+        runtime::tasks::sleep(CROWDED_PAUSE).await;
     }
     let target = loop {
         match shard.clients.counts.admit(peer.ip(), listener) {

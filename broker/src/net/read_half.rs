@@ -63,7 +63,7 @@ impl ReadHalf {
     }
 
     /// The received bytes that have not been consumed.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn available(&self) -> &[u8] {
         match self {
             Self::Plaintext(read_half) => read_half.available(),
@@ -72,7 +72,7 @@ impl ReadHalf {
     }
 
     /// Consumes the first `bytes` of the available bytes.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn consume(&mut self, bytes: usize) {
         match self {
             Self::Plaintext(read_half) => read_half.consume(bytes),
@@ -162,14 +162,14 @@ pub(crate) struct PlaintextReadHalf {
 }
 
 impl PlaintextReadHalf {
-    #[inline]
+    #[inline(always)]
     fn available(&self) -> &[u8] {
         self.chunk
             .as_ref()
             .map_or(&[], |(chunk, used)| &chunk[*used..])
     }
 
-    #[inline]
+    #[inline(always)]
     fn consume(&mut self, bytes: usize) {
         if let Some((chunk, used)) = &mut self.chunk {
             *used += bytes;

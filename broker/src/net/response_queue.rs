@@ -105,6 +105,7 @@ impl ResponseQueue {
 
     /// Queues the response to the request just read. If the writer is idle, the response is first polled here with
     /// the writer's waker, while its data is still in the CPU cache.
+    #[inline]
     pub(crate) fn push(&self, timing: Option<Timing>, mut response: HandlerResult) {
         self.state.borrow_mut().timings.push_back((timing, None));
         let writer = self.state.borrow_mut().writer.take();

@@ -137,7 +137,7 @@ impl Partition {
     ///
     /// # Errors
     /// The Kafka error code for the log's rejection.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn append(
         &self,
         records: &[u8],

@@ -21,8 +21,9 @@ pub(crate) enum Until {
 
 pub(crate) struct PendingAppends {
     appends: SmallVec<[PendingAppend; 1]>,
-    /// `None` if they need only be durable.
-    commit_deadline: Option<Duration>,
+    until: Until,
+    /// The first append to a partition with followers starts the timeout.
+    replicating_since: Option<Duration>,
 }
 
 struct PendingAppend {
@@ -35,16 +36,12 @@ struct PendingAppend {
 }
 
 impl PendingAppends {
-    /// The timeout starts with this call.
     #[inline]
     pub(crate) fn new(until: Until) -> Self {
-        let commit_deadline = match until {
-            Until::Durable => None,
-            Until::Committed(timeout) => Some(clock::latest() + timeout),
-        };
         Self {
             appends: SmallVec::new(),
-            commit_deadline,
+            until,
+            replicating_since: None,
         }
     }
 
@@ -56,6 +53,9 @@ impl PendingAppends {
     /// Must be called right after the append, while the leader epoch is unchanged.
     #[inline]
     pub(crate) fn add(&mut self, key: usize, partition: Rc<Partition>, appended: &Appended) {
+        if self.replicating_since.is_none() && partition.has_followers() {
+            self.replicating_since = Some(clock::monotonic());
+        }
         self.appends.push(PendingAppend {
             key,
             end: appended.last_offset + 1,
@@ -66,19 +66,22 @@ impl PendingAppends {
 
     /// Waits until every append meets the condition, or has been passed to `fail`.
     pub(crate) async fn wait_for_all(&self, mut fail: impl FnMut(usize, ErrorCode)) {
-        let needs_commit = self.commit_deadline.is_some();
+        let needs_commit = self.until != Until::Durable;
         for append in &self.appends {
             if append.is_acknowledged(needs_commit) {
                 continue;
             }
             let (partition, end, epoch) = (&append.partition, append.end, append.leader_epoch);
-            let waited = match self.commit_deadline {
-                Some(deadline) => {
+            let waited = match self.until {
+                Until::Committed(timeout) => {
+                    let elapsed = self.replicating_since.map_or(Duration::ZERO, |since| {
+                        clock::latest().saturating_sub(since)
+                    });
                     partition
-                        .committed(end, epoch, deadline.saturating_sub(clock::latest()))
+                        .committed(end, epoch, timeout.saturating_sub(elapsed))
                         .await
                 }
-                None => {
+                Until::Durable => {
                     partition
                         .wait_for_watermark(partition.log.durable(), end, epoch)
                         .await

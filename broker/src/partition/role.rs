@@ -86,6 +86,10 @@ impl Partition {
         self.role.is_leader.get()
     }
 
+    pub(super) fn has_followers(&self) -> bool {
+        self.role.followers.borrow().is_some()
+    }
+
     /// The state of the replica, regardless of free space: only an append checks that.
     pub(crate) fn state(&self) -> ReplicaState {
         if self.role.has_moved.get() {
@@ -267,7 +271,7 @@ impl Partition {
         timeout: Duration,
     ) -> Result<(), ErrorCode> {
         let waiting = pin!(self.wait_for_watermark(self.high_watermark(), end, epoch));
-        if self.role.followers.borrow().is_none() {
+        if !self.has_followers() {
             return waiting.await;
         }
         let waited = tasks::timeout(timeout, waiting).await;

@@ -152,7 +152,7 @@ pub fn records_of<'a>(
     Ok(decompress(codec, payload, bytes_max)?.into())
 }
 
-#[inline]
+#[inline(always)]
 fn take_record<'a>(rest: &mut &'a [u8]) -> Result<Record<'a>, RecordError> {
     let whole = *rest;
     let mut after_length = whole;

@@ -51,6 +51,7 @@ impl<'a> RecordChecks<'a> {
     }
 
     /// Validates all records of the payload, and returns their max timestamp.
+    #[inline]
     pub(super) fn run(
         mut self,
         codec: Compression,
@@ -78,6 +79,7 @@ impl<'a> RecordChecks<'a> {
         Ok(self.validated.max_timestamp)
     }
 
+    #[inline(never)]
     fn check_compressed(
         &mut self,
         codec: Compression,

@@ -160,7 +160,7 @@ fn only_batch(records: &[u8]) -> Result<BatchHeader, BatchError> {
     Ok(header)
 }
 
-#[inline]
+#[inline(always)]
 fn check_header(header: &BatchHeader) -> Result<(), BatchError> {
     let BatchHeader {
         records_count,

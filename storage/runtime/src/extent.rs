@@ -393,7 +393,8 @@ unsafe fn copy_to_cold_memory(mut from: &[u8], mut to: *mut u8) {
     prefetch(to, 0..SHORT_COPY_BYTES);
     while let Some((piece, rest)) = from.split_at_checked(SHORT_COPY_BYTES) {
         let next = to.wrapping_add(SHORT_COPY_BYTES);
-        prefetch(next, 0..rest.len().min(SHORT_COPY_BYTES));
+        // Beyond the end, this loads the memory of the next append.
+        prefetch(next, 0..SHORT_COPY_BYTES);
         // SAFETY: the piece's destination is within the caller's memory.
         unsafe { to.copy_from_nonoverlapping(piece.as_ptr(), piece.len()) };
         (from, to) = (rest, next);

@@ -117,7 +117,12 @@ impl Watermark {
                     id,
                     waker: waker.clone(),
                 };
-                self.waiters.borrow_mut().insert(index, waiter);
+                let mut waiters = self.waiters.borrow_mut();
+                if index == waiters.len() {
+                    waiters.push_back(waiter);
+                } else {
+                    waiters.insert(index, waiter);
+                }
             }
         }
         id

@@ -376,7 +376,7 @@ impl Store {
         self.has_room_for(entry_bytes(bytes as u64))
     }
 
-    #[inline]
+    #[inline(always)]
     fn has_room_for(&self, more: u64) -> bool {
         let notes = (self.noted_at_most() + 1) as u64 * NOTE_BYTES;
         let reserved = self.pending_bytes.get() + self.deferred.journal_bytes.get();

@@ -21,6 +21,7 @@ static THROTTLE_LINES: LineLimit = LineLimit::per_period(1, 60);
 
 impl Call {
     /// Counts a new request, and looks up its quotas. The bytes of a produce are charged whether or not it succeeds.
+    #[inline(always)]
     pub(crate) fn record_request(&mut self, bytes: usize) {
         let (connection, client_id) = (&self.connection, self.header.client_id.as_deref());
         connection.traffic.add(Traffic::of_request());

@@ -171,7 +171,7 @@ impl Produce {
         Ok(HandlerResult::Appended(self.acknowledgement()))
     }
 
-    #[inline]
+    #[inline(always)]
     fn acknowledgement(mut self) -> Pin<Box<dyn Future<Output = Outcome>>> {
         // The logs have the records now. Release the buffer, so that the next request reuses it while it is in the CPU
         // cache.

@@ -79,6 +79,12 @@ pub(super) fn is_short() -> bool {
     IS_SHORT.load(Relaxed)
 }
 
+/// Whether the clients that were reset would fill the cgroup again, if they all reconnected now.
+pub(crate) fn is_crowded() -> bool {
+    let room = memory::socket_room();
+    is_short() && memory::system_socket_bytes() > room - room / 4
+}
+
 impl Monitor {
     fn run(mut self) {
         let (mut has_backlog, mut short_until) = (false, Duration::ZERO);

@@ -21,6 +21,8 @@ pub struct AcceptStream {
     listener: Listener,
     in_flight: Option<OpId>,
     back_off: bool,
+    /// The next operation takes one connection, and not all that have waited.
+    was_paused: bool,
     is_prepared: bool,
 }
 
@@ -34,6 +36,7 @@ impl Ring {
             listener,
             in_flight: None,
             back_off: false,
+            was_paused: false,
             is_prepared: false,
         }
     }
@@ -74,6 +77,7 @@ impl AcceptStream {
     /// Stops accepting until the next call of [`Self::next`], which first gives the connections accepted before.
     /// Those that come meanwhile wait in the kernel's queue.
     pub async fn pause(&mut self) {
+        self.was_paused = true;
         let Some(id) = self.in_flight else { return };
         self.ring.0.cancel(id);
         let slots = &self.ring.0.slots;
@@ -91,7 +95,8 @@ impl AcceptStream {
             let id = *self.in_flight.get_or_insert_with(|| {
                 let action = Action::Socket(SocketAction::Accept {
                     listener: self.listener.clone(),
-                    many: self.ring.features().has(Feature::MultishotAccept),
+                    many: !std::mem::take(&mut self.was_paused)
+                        && self.ring.features().has(Feature::MultishotAccept),
                 });
                 self.ring.0.start(action, false)
             });

@@ -105,7 +105,7 @@ impl Index {
     ///
     /// # Panics
     /// The batch does not begin where the one before it ends.
-    #[inline]
+    #[inline(always)]
     pub fn note(&mut self, batch: BatchLocation, interval_bytes: u64) {
         assert_eq!(
             batch.position, self.end_position,

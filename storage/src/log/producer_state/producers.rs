@@ -238,7 +238,7 @@ impl Producers {
     }
 
     /// Returns the producer of a batch, after updating its epoch and last timestamp.
-    #[inline]
+    #[inline(always)]
     fn touch(&mut self, header: &BatchHeader, now_ms: i64, producers_max: usize) -> &mut Producer {
         if self.by_id.len() >= producers_max && !self.by_id.contains_key(&header.producer_id) {
             self.evict_longest_idle(producers_max);

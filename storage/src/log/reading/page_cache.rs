@@ -2,7 +2,7 @@
 #![expect(unsafe_code, reason = "these calls have no safe wrapper")]
 
 use std::ops::Range;
-use std::os::fd::AsRawFd as _;
+use std::os::fd::{AsRawFd as _, BorrowedFd};
 use std::ptr;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
@@ -31,7 +31,8 @@ impl Probe {
     pub(in crate::log) fn new(file: &File, end: u64) -> Option<Self> {
         let fd = file
             .descriptor()
-            .filter(|_| PROBES.load(Relaxed) < PROBES_MAX)?
+            .filter(|_| PROBES.load(Relaxed) < PROBES_MAX)
+            .filter(|fd| is_own(*fd))?
             .as_raw_fd();
         let bytes = end.next_power_of_two();
         // SAFETY: a new mapping without access, at an address that the kernel chooses.
@@ -88,6 +89,12 @@ impl Drop for Probe {
         };
         PROBES.fetch_sub(1, Relaxed);
     }
+}
+
+/// The kernel may report every page of another user's file as cached.
+fn is_own(file: BorrowedFd<'_>) -> bool {
+    // SAFETY: it only reads a value of the process.
+    rustix::fs::fstat(file).is_ok_and(|status| status.st_uid == unsafe { libc::geteuid() })
 }
 
 /// Extends a range to whole pages of the kernel.

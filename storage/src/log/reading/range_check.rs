@@ -30,6 +30,8 @@ pub(in crate::log) struct RangeCheck {
     unseen: Range<u64>,
     /// The end of the pieces that needed no verification.
     skipped_end: u64,
+    /// Of the file's verified ranges, when it took its first piece from the file.
+    pub(in crate::log) generation: Option<u64>,
     order: OffsetOrder,
     epochs: LeaderEpochs,
     batch: Boundary,
@@ -51,6 +53,7 @@ impl RangeCheck {
         Self {
             batch: Boundary(positions.start, order.next_offset),
             skipped_end: positions.start,
+            generation: None,
             unseen: positions,
             order,
             epochs,

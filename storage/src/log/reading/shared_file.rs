@@ -233,12 +233,15 @@ impl SharedFile {
         let verified = &mut self.state().verified;
         match changed {
             Some(changed) => verified.begin_read(Version { changed, appended }, clock::latest()),
-            None => *verified = VerifiedRanges::default(),
+            None => verified.clear(),
         }
     }
 
-    pub(in crate::log) fn note_verified(&self, range: Range<u64>) {
-        self.state().verified.insert(range);
+    /// Whether a read from this position continues a recent one.
+    pub(in crate::log) fn is_sequential(&self, position: u64) -> bool {
+        self.state()
+            .verified
+            .has_seen_any(&(position.saturating_sub(1)..position))
     }
 
     /// Returns the open file if the page cache has all of this range, and it was verified there.
@@ -246,10 +249,10 @@ impl SharedFile {
         let mut state = self.state();
         let is_verified = state.failure.is_none()
             && range.end <= state.written.end
-            && state.verified.contains(range);
+            && state.verified.is_valid(range);
         let file = state.open_file().ok()?.filter(|_| is_verified)?;
         state.forget_evicted(range);
-        state.verified.contains(range).then_some(file)
+        state.verified.is_valid(range).then_some(file)
     }
 
     /// Begins a few reads. The caller must not hold another reader.
@@ -315,7 +318,7 @@ impl FileState {
     /// Must be called before a range is read, because what then comes from the disk has not been verified.
     fn forget_evicted(&mut self, range: &Range<u64>) {
         let pages = page_cache::pages_of(range);
-        if !self.verified.overlaps(&pages) {
+        if !self.verified.has_seen_any(&pages) {
             return;
         }
         let cached_end = self
@@ -323,7 +326,7 @@ impl FileState {
             .as_mut()
             .map_or(pages.start, |open| open.cached_end(&pages));
         if cached_end < pages.end {
-            self.verified.remove(&(cached_end..pages.end));
+            self.verified.forget(&(cached_end..pages.end));
         }
     }
 
@@ -415,13 +418,27 @@ impl SharedCheck {
         Self(Arc::new(Mutex::new(check)))
     }
 
-    /// As [`RangeCheck::take`]. Returns the positions of the batches that this piece has shown to be valid.
-    pub(in crate::log) fn take(&self, position: u64, piece: &[u8]) -> io::Result<Range<u64>> {
+    /// As [`RangeCheck::take`]. If the piece is from a file, that file remembers what was verified.
+    pub(in crate::log) fn take(
+        &self,
+        position: u64,
+        piece: &[u8],
+        from: Option<&SharedFile>,
+    ) -> io::Result<()> {
         let mut check = lock(&self.0);
         let start = check.valid_end();
         let taken = check.take(position, piece);
         taken.map_err(|corrupt| io::Error::new(io::ErrorKind::InvalidData, corrupt))?;
-        Ok(start..check.valid_end())
+        if let Some(file) = from {
+            let (piece, valid) = (
+                position..position + piece.len() as u64,
+                start..check.valid_end(),
+            );
+            file.state()
+                .verified
+                .note(piece, valid, &mut check.generation);
+        }
+        Ok(())
     }
 
     /// As [`RangeCheck::skipped_before`].

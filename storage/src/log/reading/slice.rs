@@ -189,8 +189,7 @@ impl SegmentRange {
     #[must_use]
     pub fn following(&self) -> Option<Self> {
         let end = self.positions.end;
-        self.memory
-            .is_none()
+        (self.memory.is_none() && self.file.is_sequential(self.positions.start))
             .then(|| Self::new(&self.file, end..end + self.bytes() as u64, None))
     }
 
@@ -243,12 +242,9 @@ impl SegmentRange {
 impl Piece<'_> {
     fn verify(&self, check: &SharedCheck) -> io::Result<()> {
         let range = self.range;
-        let valid = check.take(range.positions.start, &self.bytes);
-        let valid = valid.inspect_err(|error| range.report_unreadable(error))?;
-        if self.reader.is_some() {
-            range.file.note_verified(valid);
-        }
-        Ok(())
+        let from = self.reader.as_ref().map(|_| &*range.file);
+        let taken = check.take(range.positions.start, &self.bytes, from);
+        taken.inspect_err(|error| range.report_unreadable(error))
     }
 
     /// Sends as much as the socket takes now. A piece from the page cache goes by `sendfile`, which

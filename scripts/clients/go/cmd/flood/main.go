@@ -4,6 +4,7 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -12,6 +13,7 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 )
 
@@ -31,8 +33,14 @@ func must[T any](value T, err error) T {
 	return value
 }
 
+// connect retries while the broker's backlog is full.
 func connect() *net.TCPConn {
-	return must(net.Dial("tcp", "127.0.0.1:9092")).(*net.TCPConn)
+	for {
+		connection, err := net.Dial("tcp", "127.0.0.1:9092")
+		if !errors.Is(err, syscall.ETIMEDOUT) {
+			return must(connection, err).(*net.TCPConn)
+		}
+	}
 }
 
 // warmUp sends requests while the broker keeps up, so that its kernel enlarges the receive buffer.
