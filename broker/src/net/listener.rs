@@ -223,10 +223,14 @@ async fn assign(
         stream.pause().await;
         runtime::tasks::sleep(pause).await;
     }
-    if monitor::is_crowded() && !shard.settings.listeners[listener].controller {
-        throttling.warn_rate_limited("socket buffers fill the cgroup: new connections wait");
+    if monitor::is_short() && !shard.settings.listeners[listener].controller {
+        throttling.warn_rate_limited(
+            "socket buffers have filled the cgroup: new connections are accepted slowly",
+        );
         stream.pause().await;
-        runtime::tasks::sleep(CROWDED_PAUSE).await;
+        if monitor::is_crowded() {
+            runtime::tasks::sleep(CROWDED_PAUSE).await;
+        }
     }
     let target = loop {
         match shard.clients.counts.admit(peer.ip(), listener) {

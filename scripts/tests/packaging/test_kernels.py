@@ -55,10 +55,11 @@ def test_every_producer_that_outruns_the_broker_advances_within_the_limit_of_cgr
 
 @pytest.mark.parametrize(
     ("options", "records"),
-    [("-producers 200 -warm-up 4 -responses 6", 95), ("-producers 4500", 10)],
+    [("-producers 200 -warm-up 4 -responses 6", 95), ("-producers 4500 -responses 2 -leave", 10)],
     ids=["grown", "many"],
 )
 def test_connections_are_closed_before_their_buffers_get_the_broker_killed(directory, options, records):
+    """The cgroup has room for about half of the 4,500 producers, so the others advance only when those leave."""
     console = flood(directory, "6.1", options, records)
     expect(console, "every producer has advanced", "socket buffers exhaust the memory")
 

@@ -31,8 +31,8 @@ const PAUSE_FACTOR: u32 = 16;
 /// A limited buffer with a backlog is full and cannot grow, so this many checks assume that it still has one.
 const REUSING_CHECKS: u8 = 8;
 
-/// For this long after a reset, the buffers of new connections do not grow. Otherwise throttled clients would fill them
-/// again, and every reconnect would get them another request past their quota.
+/// A shortage begins with a reset, and ends when the sockets have been within their budget for this long. Meanwhile
+/// connections are accepted one at a time and their buffers do not grow, or the same clients would fill the cgroup again.
 const SHORTAGE_TIME: Duration = Duration::from_secs(60);
 
 static IS_SHORT: AtomicBool = AtomicBool::new(false);
@@ -74,8 +74,8 @@ pub(super) fn wake() {
     }
 }
 
-/// Whether connections were reset recently.
-pub(super) fn is_short() -> bool {
+/// See [`SHORTAGE_TIME`].
+pub(crate) fn is_short() -> bool {
     IS_SHORT.load(Relaxed)
 }
 
@@ -100,6 +100,9 @@ impl Monitor {
                 IS_SHORT.store(true, Relaxed);
                 self.close_largest(surplus);
             } else {
+                if is_short() && held.of_broker > self.budget.bytes {
+                    short_until = began + SHORTAGE_TIME;
+                }
                 IS_SHORT.store(began < short_until, Relaxed);
                 has_backlog = self.resize_all(held);
             }

@@ -49,8 +49,8 @@ func warmUp(connection *net.TCPConn, request []byte, requests int) {
 	must(io.ReadFull(connection, make([]byte, requests*responseBytes)))
 }
 
-// produce returns when its connection is lost.
-func produce(connection *net.TCPConn, request []byte, acknowledged func()) {
+// produce returns when its connection is lost, or `acknowledged` returns false.
+func produce(connection *net.TCPConn, request []byte, acknowledged func() bool) {
 	defer connection.Close()
 	if connection.SetWriteBuffer(sendBufferBytes) != nil {
 		return
@@ -72,8 +72,8 @@ func produce(connection *net.TCPConn, request []byte, acknowledged func()) {
 		if _, err := io.ReadFull(connection, response); err != nil {
 			return
 		}
-		if response[errorCodeAt]|response[errorCodeAt+1] == 0 {
-			acknowledged()
+		if response[errorCodeAt]|response[errorCodeAt+1] == 0 && !acknowledged() {
+			return
 		}
 		permits <- struct{}{}
 	}
@@ -83,6 +83,7 @@ func main() {
 	producers := flag.Int("producers", 1, "number of connections that produce")
 	consumers := flag.Int("consumers", 0, "number of connections that fetch once, and do not read")
 	responses := flag.Int("responses", 1, "end when every producer has had this many acknowledgements")
+	leaves := flag.Bool("leave", false, "a producer disconnects when it has had its acknowledgements")
 	warmUpRequests := flag.Int("warm-up", 0, "requests that each producer first sends while it is alone")
 	produceFile := flag.String("produce", "", "file with the frame of a Produce request")
 	fetchFile := flag.String("fetch", "", "file with the frame of a Fetch request")
@@ -99,15 +100,20 @@ func main() {
 	}
 	for _, connection := range connections {
 		count := 0
-		acknowledged := func() {
+		goesOn := func() bool { return !*leaves || count < *responses }
+		acknowledged := func() bool {
 			total.Add(1)
 			if count++; count == *responses {
 				behind.Done()
 			}
+			return goesOn()
 		}
 		go func() {
 			for ; ; connection = connect() {
 				produce(connection, request, acknowledged)
+				if !goesOn() {
+					return
+				}
 				lost.Add(1)
 				time.Sleep(time.Second)
 			}
