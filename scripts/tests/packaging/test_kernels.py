@@ -55,7 +55,7 @@ def test_every_producer_that_outruns_the_broker_advances_within_the_limit_of_cgr
 
 @pytest.mark.parametrize(
     ("options", "records"),
-    [("-producers 200 -warm-up 4 -responses 6", 95), ("-producers 4500 -responses 2 -leave", 10)],
+    [("-producers 200 -warm-up 4 -responses 6", 95), ("-producers 4500 -responses 5 -leave", 3)],
     ids=["grown", "many"],
 )
 def test_connections_are_closed_before_their_buffers_get_the_broker_killed(directory, options, records):
