@@ -30,9 +30,18 @@ const CLASS_COUNT: usize = 10;
 const CLASS_BYTES_MAX: usize = PAGE_BYTES << (CLASS_COUNT - 1);
 /// Blocks of at least this size are cut from chunks that huge pages can back.
 const CHUNKED_BYTES_MIN: usize = 64 << 10;
-const CHUNK_BYTES: usize = 2 << 20;
+pub const CHUNK_BYTES: usize = CLASS_BYTES_MAX;
+/// A block of this class is a whole chunk.
+const CHUNK_CLASS: usize = CLASS_COUNT - 1;
 /// A copy of up to this size is over before a prefetch could help it.
 const SHORT_COPY_BYTES: usize = 2 << 10;
+
+/// The kernel's page size, which on arm64 may exceed [`PAGE_BYTES`].
+pub fn system_page_bytes() -> usize {
+    // SAFETY: it only reads a value of the system.
+    let bytes = unsafe { libc::sysconf(libc::_SC_PAGESIZE) };
+    bytes.try_into().unwrap_or(PAGE_BYTES)
+}
 
 /// Uninitialised pages from the system, which are not resident until they are used. They bypass the
 /// global allocator, whose memory may have been touched already, and would then be resident and no
@@ -148,6 +157,11 @@ impl Shared {
     fn allocate(&self, bytes: usize) -> Arc<Pages> {
         self.allocated_bytes.fetch_add(bytes, Ordering::Relaxed);
         Arc::new(Pages::new(bytes))
+    }
+
+    fn allocate_idle(&self, bytes: usize) -> Arc<Pages> {
+        self.idle_bytes.fetch_add(bytes, Ordering::Relaxed);
+        self.allocate(bytes)
     }
 
     fn release(&self, block: Free) {
@@ -310,6 +324,30 @@ impl ExtentPool {
         self.free_idle(&mut self.free.borrow_mut(), self.shared.idle_bytes_max()) > 0
     }
 
+    /// Adds one resident chunk to the idle memory, unless the idle chunks have `bytes_max` already. The kernel takes from
+    /// 0.1 ms for that to 5 ms in a virtual machine.
+    pub fn prefault(&self, bytes_max: usize) {
+        let chunks = &mut self.free.borrow_mut()[CHUNK_CLASS];
+        if chunks.len() * CHUNK_BYTES >= bytes_max {
+            return;
+        }
+        let chunk = self.shared.allocate_idle(CHUNK_BYTES);
+        for offset in (0..CHUNK_BYTES).step_by(PAGE_BYTES) {
+            // SAFETY: the offset lies inside the new chunk.
+            let page = unsafe { chunk.start.add(offset) };
+            // SAFETY: nothing else points into the chunk.
+            unsafe { page.write_volatile(0) };
+        }
+        chunks.insert(
+            0,
+            Free {
+                start: chunk.start,
+                capacity: CHUNK_BYTES,
+                chunk,
+            },
+        );
+    }
+
     fn take(&self, class: usize) -> Free {
         let free = &mut *self.free.borrow_mut();
         while let Some(block) = self.shared.returned[class].pop() {
@@ -319,9 +357,9 @@ impl ExtentPool {
             // Otherwise a workload with new sizes would find the limit used up by idle blocks of
             // other classes, and would allocate and free its blocks every time.
             self.free_idle(free, self.shared.idle_bytes_max() / 2);
-            self.split_chunk(PAGE_BYTES << class, &mut free[class]);
+            self.split_chunk(class, free);
         }
-        #[expect(clippy::expect_used, reason = "cut_chunk pushes at least one block")]
+        #[expect(clippy::expect_used, reason = "split_chunk pushes at least one block")]
         let block = free[class].pop().expect("a free block");
         self.shared
             .idle_bytes
@@ -352,16 +390,17 @@ impl ExtentPool {
         given_back
     }
 
-    fn split_chunk(&self, capacity: usize, into: &mut Vec<Free>) {
+    fn split_chunk(&self, class: usize, free: &mut [Vec<Free>; CLASS_COUNT]) {
+        let capacity = PAGE_BYTES << class;
         let is_chunked =
             capacity >= CHUNKED_BYTES_MIN && self.shared.idle_bytes_max() >= CHUNK_BYTES;
         let bytes = if is_chunked { CHUNK_BYTES } else { capacity };
-        let chunk = self.shared.allocate(bytes);
-        self.shared.idle_bytes.fetch_add(bytes, Ordering::Relaxed);
+        let resident = free[CHUNK_CLASS].pop_if(|_| is_chunked);
+        let chunk = resident.map_or_else(|| self.shared.allocate_idle(bytes), |block| block.chunk);
         for offset in (0..bytes).step_by(capacity).rev() {
             // SAFETY: the offset lies inside the chunk.
             let start = unsafe { chunk.start.add(offset) };
-            into.push(Free {
+            free[class].push(Free {
                 start,
                 capacity,
                 chunk: Arc::clone(&chunk),
@@ -686,6 +725,16 @@ mod tests {
 
     fn pool(idle_bytes_max: usize) -> ExtentPool {
         ExtentPool::new(PoolOptions { idle_bytes_max })
+    }
+
+    #[test]
+    fn prefaulted_chunks_are_bounded_and_used_first() {
+        let pool = pool(64 << 20);
+        (0..5).for_each(|_| pool.prefault(2 * CHUNK_BYTES));
+        assert_eq!(pool.idle_bytes(), 2 * CHUNK_BYTES);
+        let _blocks = [256 << 10, 1 << 20].map(|bytes| pool.allocate(bytes));
+        assert_eq!(pool.allocated_bytes(), 2 * CHUNK_BYTES);
+        assert_eq!(pool.idle_bytes(), 2 * CHUNK_BYTES - (1280 << 10));
     }
 
     #[test]

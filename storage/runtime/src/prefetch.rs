@@ -1,5 +1,4 @@
 //! CPU prefetch hints, which load cold memory while something else is computed.
-#![expect(unsafe_code, reason = "an instruction that has no safe form")]
 
 use std::ops::Range;
 
@@ -16,6 +15,7 @@ pub fn prefetch(start: *const u8, range: Range<usize>) {
 }
 
 #[cfg(target_arch = "x86_64")]
+#[expect(unsafe_code, reason = "an instruction that has no safe form")]
 #[inline]
 fn prefetch_line(line: *const u8) {
     use std::arch::x86_64::{_MM_HINT_ET0, _mm_prefetch};

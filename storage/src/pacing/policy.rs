@@ -199,7 +199,7 @@ impl Policy {
         } else {
             self.windows_at_top + 1
         };
-        let step = SHARE_STEP * (1.0 + 2.0 * self.share);
+        let step = self.step();
         let falls = scarce == Resource::Operations || self.windows_at_top > WINDOWS_AT_TOP;
         if falls && self.share <= 0.0 {
             self.evidence = 0.0;
@@ -217,8 +217,12 @@ impl Policy {
         } else if utilization < UTILIZATION_LOW {
             self.change_share(-SHARE_STEP);
         } else if utilization > UTILIZATION_HIGH && limit.resource == Resource::Bandwidth {
-            self.change_share(SHARE_STEP);
+            self.change_share(self.step());
         }
+    }
+
+    fn step(&self) -> f64 {
+        SHARE_STEP * (1.0 + 2.0 * self.share)
     }
 
     fn change_share(&mut self, step: f64) {

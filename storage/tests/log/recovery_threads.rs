@@ -58,7 +58,9 @@ fn recover(
 
 #[test]
 fn a_journal_that_is_larger_than_the_memory_is_replayed_in_parts() {
-    const BATCHES: u64 = 300;
+    // Larger batches would bypass the journal on a slow disk.
+    const BATCH_BYTES: usize = 8_000;
+    const BATCHES: u64 = 2_250;
     let setup = Setup {
         journal_bytes: 64 << 20,
         ..Setup::default()
@@ -68,7 +70,7 @@ fn a_journal_that_is_larger_than_the_memory_is_replayed_in_parts() {
         run(dir.path(), setup, async |broker| {
             let log = Log::create(&broker.store, id(0), LogConfig::default());
             for number in 0..BATCHES {
-                append_durably(&broker.store, &log, &batch(number, 1, 60_000)).await;
+                append_durably(&broker.store, &log, &batch(number, 1, BATCH_BYTES)).await;
             }
         });
         fs::write(dir.path().join("topic7-0/00000000000000000000.log"), []).unwrap();

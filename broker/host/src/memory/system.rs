@@ -4,6 +4,8 @@ use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
+use runtime::extent::system_page_bytes;
+
 use crate::cgroup;
 
 /// The caches leave the machine's or cgroup's memory divided by this to the kernel and other processes.
@@ -135,14 +137,8 @@ impl Gauges {
         let text = read_again(self.sockstat.as_ref()?)?;
         let line = text.lines().find(|line| line.starts_with("TCP:"))?;
         let pages: u64 = line.rsplit_once(" mem ")?.1.trim().parse().ok()?;
-        pages.checked_mul(page_bytes()?)
+        pages.checked_mul(system_page_bytes() as u64)
     }
-}
-
-#[expect(unsafe_code, reason = "std does not report the page size")]
-fn page_bytes() -> Option<u64> {
-    // SAFETY: it only reads a value of the system.
-    unsafe { libc::sysconf(libc::_SC_PAGESIZE) }.try_into().ok()
 }
 
 fn read_again(file: &File) -> Option<String> {

@@ -12,7 +12,7 @@ pub(super) struct Found {
 }
 
 impl Found {
-    /// A result replaces the earlier one of its partition.  
+    /// A result replaces the earlier one of its partition.
     pub(super) fn add(&mut self, results: Vec<ReadResult>, partitions: &SessionPartitions) {
         let position_of = |result: &ReadResult| partitions.get(result.read.slot).position;
         let known = self.results.len();

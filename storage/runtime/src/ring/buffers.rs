@@ -132,10 +132,7 @@ impl Drop for Buffers {
 #[expect(clippy::expect_used, reason = "at most 512 KiB, and a power of two")]
 fn entries_layout(count: u16) -> Layout {
     let bytes = usize::from(count) * size_of::<BufRingEntry>();
-    // SAFETY: `sysconf` takes no pointer.
-    let page_bytes = unsafe { libc::sysconf(libc::_SC_PAGESIZE) };
-    let page_bytes = usize::try_from(page_bytes).expect("a page size");
-    Layout::from_size_align(bytes, page_bytes).expect("a valid layout")
+    Layout::from_size_align(bytes, crate::extent::system_page_bytes()).expect("a valid layout")
 }
 
 fn zeroed(layout: Layout) -> NonNull<u8> {

@@ -7,6 +7,7 @@ use std::ptr;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 
+use runtime::extent::system_page_bytes;
 use runtime::ring::File;
 
 use crate::units::to_usize;
@@ -61,7 +62,7 @@ impl Probe {
         let end = pages
             .end
             .min(self.bytes)
-            .min(pages.start + PROBED_PAGES_MAX as u64 * page_bytes());
+            .min(pages.start + PROBED_PAGES_MAX as u64 * system_page_bytes() as u64);
         let start = ptr::without_provenance_mut(self.address + to_usize(pages.start));
         // SAFETY: `states` has a byte for each page, and the kernel does not access the pages themselves.
         let result = unsafe {
@@ -74,7 +75,7 @@ impl Probe {
         let cached = states
             .iter()
             .take_while(|state| result == 0 && *state & 1 == 1);
-        pages.start + cached.count() as u64 * page_bytes()
+        pages.start + cached.count() as u64 * system_page_bytes() as u64
     }
 }
 
@@ -99,13 +100,8 @@ fn is_own(file: BorrowedFd<'_>) -> bool {
 
 /// Extends a range to whole pages of the kernel.
 pub(in crate::log) fn pages_of(range: &Range<u64>) -> Range<u64> {
-    let page = page_bytes();
+    let page = system_page_bytes() as u64;
     range.start - range.start % page..range.end.next_multiple_of(page)
-}
-
-fn page_bytes() -> u64 {
-    // SAFETY: it only reads a value of the system.
-    unsafe { libc::sysconf(libc::_SC_PAGESIZE) }.unsigned_abs()
 }
 
 /// The time of the file's last change, in seconds and nanoseconds.
