@@ -15,6 +15,7 @@ use host::memory::{self, Pressure};
 use host::process_metrics::ProcessMetric;
 use runtime::clock;
 use runtime::ring::{AcceptStream, Listener, Socket};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use socket2::{Domain, Protocol, SockRef, TcpKeepalive, Type};
 
 use super::socket_memory::monitor;
@@ -223,12 +224,13 @@ async fn assign(
         stream.pause().await;
         runtime::tasks::sleep(pause).await;
     }
-    if monitor::is_short() && !shard.settings.listeners[listener].controller {
+    if monitor::is_short() && !is_only_for_nodes(shard, listener) {
         throttling.warn_rate_limited(
             "socket buffers have filled the cgroup: new connections are accepted slowly",
         );
         stream.pause().await;
-        if monitor::is_crowded() {
+        // A pause for clients that have given up would make the next ones give up too.
+        if monitor::is_crowded() && !socket.stream().is_some_and(is_closed_by_peer) {
             runtime::tasks::sleep(CROWDED_PAUSE).await;
         }
     }
@@ -263,6 +265,25 @@ async fn assign(
     .detach();
 }
 
+/// As in Kafka, the inter-broker listener counts as such if clients have another one.
+fn is_only_for_nodes(shard: &Shard, index: usize) -> bool {
+    let (listeners, inter_broker) = (
+        &shard.settings.listeners,
+        &shard.settings.replication.listener,
+    );
+    let has_several = listeners
+        .iter()
+        .filter(|listener| !listener.controller)
+        .count()
+        > 1;
+    listeners[index].controller || (has_several && listeners[index].endpoint.name == *inter_broker)
+}
+
+fn is_closed_by_peer(stream: &TcpStream) -> bool {
+    let mut closing = [PollFd::new(stream, PollFlags::RDHUP)];
+    poll(&mut closing, Some(&Timespec::default())) == Ok(1)
+}
+
 /// A connection that may be another node's is never refused.
 fn lacks_memory_for(shard: &Shard, peer: SocketAddr, listener: usize) -> bool {
     let listener = &shard.settings.listeners[listener];
@@ -283,4 +304,23 @@ fn prepare(stream: &TcpStream) -> io::Result<SocketAddr> {
     socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEPALIVE_AFTER))?;
     let peer = stream.peer_addr()?;
     Ok(SocketAddr::new(peer.ip().to_canonical(), peer.port()))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{Read as _, Write as _};
+
+    use super::*;
+
+    #[test]
+    fn a_client_that_has_given_up_is_told_from_one_that_waits() {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+        let mut client = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+        let (mut accepted, _) = listener.accept().unwrap();
+        client.write_all(b"request").unwrap();
+        assert!(!is_closed_by_peer(&accepted));
+        drop(client);
+        accepted.read_to_end(&mut Vec::new()).unwrap();
+        assert!(is_closed_by_peer(&accepted));
+    }
 }

@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from harness import KIB, MIB, batches, record_batch
+from harness import KIB, MIB, batches, record_batch, wait_until
 from harness.large_logs import NO_SCRUBBING
 from page_cache import evict
 
@@ -60,3 +60,17 @@ def test_corruption_after_a_verified_read_is_not_sent(node, place):
     with pytest.raises(OSError):
         fetch(node, 0)
     assert fetch(node, 0) == intact[:start]
+
+
+def test_a_stuck_follower_makes_the_leader_verify_cached_pages_again(cluster):
+    leader, follower = cluster.start(2, settings=NO_SCRUBBING | {"millrace.tail.bytes": MIB, "millrace.tail.bytes.max": 0})
+    cluster.expect_errors("cannot be read", "is damaged", "corrupt")
+    cluster.admin.create_topic("t", assignment=[[leader.id]])
+    cluster.fill("t", 8 * MIB, BATCH_BYTES)
+    intact = fetch(leader, 0)
+    start = intact.index(batches(intact)[CORRUPT_OFFSET].data)
+    cluster.fill("t", BATCH_BYTES, BATCH_BYTES)
+    with segment_of(leader).open("r+b", buffering=0) as segment:
+        os.pwrite(segment.fileno(), bytes([intact[start + KIB] ^ 1]), start + KIB)
+    cluster.admin.reassign("t", [leader.id, follower.id])
+    wait_until(lambda: fetch(leader, 0) == intact[:start], "only intact batches are sent", retry_on=(OSError,))

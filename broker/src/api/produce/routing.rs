@@ -11,6 +11,8 @@ use crate::shard::{Shard, append_order};
 
 /// The number of batches of one request that are appended without yielding.
 const APPENDS_PER_YIELD: usize = 256;
+/// The journal space from which a piece takes no more batches. Even the smallest journal admits such a piece as a whole.
+const PIECE_ROOM: u64 = 1 << 20;
 
 impl Produce {
     /// Sends the appends that are left, in pieces that have one owner each.
@@ -23,11 +25,8 @@ impl Produce {
             sort_by_owner(&mut progress.appends[progress.sent..]);
         }
         while let unsent @ [first, ..] = &progress.appends[progress.sent..] {
-            let of_owner = unsent
-                .iter()
-                .take_while(|append| append.owner == first.owner);
-            let piece = &unsent[..of_owner.take(APPENDS_PER_YIELD).count()];
-            self.send_piece(&mut progress.calls, first.owner, piece);
+            let (piece, room) = first_piece(unsent);
+            self.send_piece(&mut progress.calls, first.owner, piece, room);
             progress.sent += piece.len();
             progress.batches_left = progress.batches_left.saturating_sub(piece.len());
             if !progress.calls.has_room() {
@@ -40,12 +39,14 @@ impl Produce {
         Ok(())
     }
 
-    fn send_piece(&mut self, calls: &mut CallGroup<Shard>, owner: usize, piece: &[Append]) {
+    fn send_piece(
+        &mut self,
+        calls: &mut CallGroup<Shard>,
+        owner: usize,
+        piece: &[Append],
+        room: u64,
+    ) {
         let (shard, body) = (&self.call.connection.shard, self.request.body());
-        let room = piece
-            .iter()
-            .map(|append| append_bytes(append.bytes() as u64))
-            .sum();
         if owner == shard.index && append_order::may_append_now(shard, room) {
             let outcomes = &mut self.outcomes[..];
             return append::append_all(shard, body, piece, &mut self.local, |result| {
@@ -79,6 +80,19 @@ impl Progress {
         self.routed_at = Some(shard.moves.version());
         self.is_sorted = false;
     }
+}
+
+/// Also returns the journal space that it needs.
+#[inline]
+fn first_piece(unsent: &[Append]) -> (&[Append], u64) {
+    let mut room = 0;
+    for (count, append) in unsent.iter().enumerate() {
+        if append.owner != unsent[0].owner || count == APPENDS_PER_YIELD || room >= PIECE_ROOM {
+            return (&unsent[..count], room);
+        }
+        room += append_bytes(append.bytes() as u64);
+    }
+    (unsent, room)
 }
 
 /// The batches of a partition keep their order in the request.

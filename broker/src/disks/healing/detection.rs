@@ -119,8 +119,8 @@ fn lagging_followers(partition: &Partition) -> Vec<i64> {
     offsets.unwrap_or_default()
 }
 
-/// Verifies the batch at which a follower is stuck. Followers verify checksums and leaders do not, and the protocol has
-/// no way to report a bad one to the leader.
+/// Verifies the batch at which a follower is stuck. A leader does not verify what it has in memory, and the protocol has
+/// no way to report a corrupt batch to it.
 async fn verify(log: Rc<Log>, offset: i64) {
     if log.is_corrupt_at(offset).await && !log.has_failed() {
         tracing::error!(partition = %log.id(), offset, "a follower cannot fetch past a corrupt batch");

@@ -82,7 +82,7 @@ pub(crate) fn is_short() -> bool {
 /// Whether the clients that were reset would fill the cgroup again, if they all reconnected now.
 pub(crate) fn is_crowded() -> bool {
     let room = memory::socket_room();
-    is_short() && memory::system_socket_bytes() > room - room / 4
+    memory::system_socket_bytes() > room - room / 4
 }
 
 impl Monitor {

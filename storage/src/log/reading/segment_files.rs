@@ -80,6 +80,18 @@ impl Log {
         }
     }
 
+    /// Makes the next reads verify their batches, whatever earlier ones have found.
+    pub(in crate::log) fn forget_verified(&self) {
+        let state = self.state.borrow();
+        for file in state
+            .segments
+            .iter()
+            .filter_map(|segment| segment.files.records())
+        {
+            file.forget_verified();
+        }
+    }
+
     /// Opens the segments with these base offsets that responses may refer to, so that those
     /// responses are completed after the segments have been retired.
     pub(in crate::log) async fn open_for_responses(&self, bases: Range<i64>) {

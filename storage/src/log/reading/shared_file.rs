@@ -237,6 +237,10 @@ impl SharedFile {
         }
     }
 
+    pub(in crate::log) fn forget_verified(&self) {
+        self.state().verified.clear();
+    }
+
     /// Whether a read from this position continues a recent one.
     pub(in crate::log) fn is_sequential(&self, position: u64) -> bool {
         self.state()

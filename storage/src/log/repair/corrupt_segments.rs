@@ -32,6 +32,7 @@ impl Log {
         if self.has_failed() {
             return;
         }
+        self.forget_verified();
         let mut segments = self.corrupt_segments.borrow_mut();
         match offset {
             Some(offset) if offset < self.segment_base(offset) => return, // deleted meanwhile

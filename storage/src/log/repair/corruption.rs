@@ -87,6 +87,7 @@ impl Log {
 
     /// Whether a read from this offset finds a corrupt batch, in a file or in the tail.
     pub async fn is_corrupt_at(&self, offset: i64) -> bool {
+        self.forget_verified();
         let truncations = self.truncations.get();
         let read = async {
             let slice = self.read(offset, VERIFIED_BYTES, self.end_offset(), true);
