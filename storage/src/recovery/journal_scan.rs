@@ -1,6 +1,7 @@
 //! Reads the live commits of one journal in order, distinguishes a torn last write from corruption,
 //! and empties the journal. Shell.
 
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use super::RecoveryError;
@@ -49,6 +50,8 @@ pub(super) struct JournalScan {
     sequence: u64,
     /// The region offset and the bytes of the last read.
     window: (u64, ExtentSlice),
+    /// The region offsets of the commits so far: one range for each lap.
+    scanned: Vec<Range<u64>>,
 }
 
 impl JournalScan {
@@ -75,6 +78,7 @@ impl JournalScan {
             superblock,
             position: superblock.live_start,
             sequence: superblock.next_sequence,
+            scanned: Vec::new(),
             window: (0, pool.allocate(0).freeze()),
         })
     }
@@ -101,6 +105,11 @@ impl JournalScan {
             if let Some(commit) = self.commit_at(position % region, self.sequence).await? {
                 self.position = position + commit.header.padded_bytes();
                 self.sequence += 1;
+                let offsets = position % region..position % region + commit.header.padded_bytes();
+                match self.scanned.last_mut() {
+                    Some(lap) if lap.end == offsets.start => lap.end = offsets.end,
+                    Some(_) | None => self.scanned.push(offsets),
+                }
                 return Ok(Some(commit));
             }
         }
@@ -124,6 +133,9 @@ impl JournalScan {
         // The file may be shorter than its region.
         for page in 0..file_bytes.saturating_sub(SUPERBLOCKS_BYTES) / PAGE_BYTES {
             let region_offset = page * PAGE_BYTES;
+            if self.scanned.iter().any(|lap| lap.contains(&region_offset)) {
+                continue;
+            }
             let Some(header) = self.header_at(region_offset).await? else {
                 continue;
             };

@@ -14,6 +14,7 @@ mod options;
 mod read_ahead;
 mod redo;
 pub(crate) mod salvage;
+mod stored;
 mod unused_space;
 mod workers;
 

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 
 use super::inventory::RecoveryInventory;
 use super::read_ahead::Batch;
+use super::stored::clear_stored;
 use super::workers::Workers;
 use super::{PartitionKey, RecoveryReport, Topics, is_notes};
 use crate::journal::format::EntryHeader;
@@ -24,9 +25,11 @@ use runtime::ring::{FileOptions, Ring, WriteSync, is_shortage};
 
 /// Partitions that are written concurrently, so that their syncs are batched.
 const AT_ONCE: usize = 512;
+/// Partitions that are compared with their segments concurrently. Each has a buffer.
+const COMPARED_AT_ONCE: usize = 32;
 
-/// Entries of one partition, in order, and what they carry.
-type Appends = Vec<(EntryHeader, ExtentSlice)>;
+/// Entries of one partition, in order, and what they carry unless the segment has it.
+type Appends = Vec<(EntryHeader, Option<ExtentSlice>)>;
 
 struct HeldEntry {
     header: EntryHeader,
@@ -75,7 +78,7 @@ impl Touched {
             self.has_appends = true;
             let appends: &mut Appends = appends.get_or_insert_default();
             if header.segment_base >= self.covered.segments_before {
-                appends.push((header, entry.bytes));
+                appends.push((header, Some(entry.bytes)));
             }
         }
         appends
@@ -219,7 +222,7 @@ impl<'a> Redo<'a> {
                     let Some(appends) = touched.apply(held) else {
                         continue;
                     };
-                    let bytes = appends.iter().map(|(_, bytes)| bytes.len() as u64);
+                    let bytes = appends.iter().map(|(header, _)| u64::from(header.bytes));
                     self.bytes += bytes.sum::<u64>();
                     writes.push((touched.dir.clone(), appends));
                     keys.push(key);
@@ -228,6 +231,18 @@ impl<'a> Redo<'a> {
                 Some(Target::Deleted) | None => self.skipped += held.len() as u64,
             }
         }
+        let compare = |ring: Ring, pool: ExtentPool, (dir, mut appends): (PathBuf, Appends)| async move {
+            clear_stored(&ring, &pool, &dir, &mut appends).await;
+            (dir, appends)
+        };
+        let writes = self
+            .workers
+            .map(
+                writes,
+                COMPARED_AT_ONCE.div_ceil(self.workers.count()),
+                compare,
+            )
+            .await;
         let at_once = AT_ONCE.div_ceil(self.workers.count());
         let write_one = |ring: Ring, _, (dir, appends): (PathBuf, Appends)| async move {
             write(&ring, &dir, &appends).await
@@ -309,7 +324,7 @@ async fn write(ring: &Ring, dir: &Path, appends: &Appends) -> Result<(), (PathBu
 async fn write_segment(
     ring: &Ring,
     path: &Path,
-    entries: &[(EntryHeader, ExtentSlice)],
+    entries: &[(EntryHeader, Option<ExtentSlice>)],
 ) -> io::Result<()> {
     let options = FileOptions {
         write: true,
@@ -317,8 +332,9 @@ async fn write_segment(
         ..Default::default()
     };
     let file = ring.open(path, options).await?;
-    for run in entries.chunk_by(|(a, _), (b, _)| a.end_position() == b.byte_position) {
-        let bytes = run.iter().map(|(_, bytes)| bytes.clone());
+    let missing = &entries[entries.partition_point(|(_, bytes)| bytes.is_none())..];
+    for run in missing.chunk_by(|(a, _), (b, _)| a.end_position() == b.byte_position) {
+        let bytes = run.iter().filter_map(|(_, bytes)| bytes.clone());
         let position = run[0].0.byte_position;
         ring.write_at(&file, bytes, position, WriteSync::None)
             .await?;

@@ -94,6 +94,40 @@ fn a_journal_that_is_larger_than_the_memory_is_replayed_in_parts() {
 }
 
 #[test]
+fn a_segment_is_rewritten_only_from_its_first_wrong_entry() {
+    const BATCHES: u64 = 20;
+    let dir = tempfile::tempdir().unwrap();
+    run(dir.path(), Setup::default(), async |broker| {
+        let log = Log::create(&broker.store, id(0), LogConfig::default());
+        for number in 0..BATCHES {
+            append_durably(&broker.store, &log, &batch(number, 1, 8_000)).await;
+        }
+    });
+    let (journal, segment) = (
+        dir.path().join("journal-0"),
+        dir.path().join("topic7-0/00000000000000000000.log"),
+    );
+    let entries = fs::read(&journal).unwrap();
+    let pool = ExtentPool::new(PoolOptions { idle_bytes_max: 0 });
+    let replay = || {
+        fs::write(&journal, &entries).unwrap();
+        let report = recover(&RecoveryOptions::default(), &pool, dir.path());
+        assert_eq!(report.unwrap().commits, BATCHES);
+        fs::read(&segment).unwrap()
+    };
+    let intact = replay();
+    let modified = || fs::metadata(&segment).unwrap().modified().unwrap();
+    let before = modified();
+    assert!(replay() == intact && modified() == before);
+    for position in [0, intact.len() / 2, intact.len() - 1] {
+        let mut corrupt = intact.clone();
+        corrupt[position] ^= 1;
+        fs::write(&segment, corrupt).unwrap();
+        assert!(replay() == intact, "byte {position}");
+    }
+}
+
+#[test]
 fn partitions_that_are_spread_over_journals_are_replayed_completely() {
     for recovery_threads in THREADS {
         let dir = tempfile::tempdir().unwrap();
