@@ -171,6 +171,7 @@ fn raise_limits(settings: &Settings) {
             Err(error) => tracing::warn!("cannot read the limits of this process: {error}"),
         }
     }
+    host::grow_descriptor_table();
 }
 
 /// Removes controller listeners that cannot be used: this node has no controller, or its controller needs no other

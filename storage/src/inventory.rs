@@ -96,12 +96,18 @@ fn parse(line: &str) -> Option<(Change, LogId)> {
 
 /// A shard's file without the partitions that it removes and that no other file lists. Returns
 /// `None` if a line is invalid, because the next startup must see that.
-pub(crate) fn compacted(
+/// It calls `pause` after every few hundred lines.
+pub(crate) async fn compacted(
     file: &str,
+    pause: impl AsyncFn(),
     is_in_other_file: impl Fn(PartitionId) -> bool,
 ) -> Option<String> {
+    const LINES_AT_ONCE: usize = 256;
     let (mut removed, mut listed) = (BTreeMap::new(), BTreeMap::new());
-    for line in file.split_inclusive('\n') {
+    for (number, line) in (1..).zip(file.split_inclusive('\n')) {
+        if number % LINES_AT_ONCE == 0 {
+            pause().await;
+        }
         let (change, id) = parse(line.strip_suffix('\n')?)?;
         let id = id.partition_id();
         if change == Change::Listed {
@@ -195,6 +201,8 @@ impl Inventory {
 
 #[cfg(test)]
 mod tests {
+    use futures_lite::future::block_on;
+
     use protocol::types::Uuid;
 
     use super::*;
@@ -222,8 +230,14 @@ mod tests {
             (Removed, 2),
         ]);
         let left = text(&[(Removed, 0), (Removed, 1), (Listed, 0), (Listed, 3)]);
-        assert_eq!(compacted(&file, |id| id.index < 2), Some(left));
-        assert_eq!(compacted(file.trim_end(), |_| false), None);
+        assert_eq!(
+            block_on(compacted(&file, async || (), |id| id.index < 2)),
+            Some(left)
+        );
+        assert_eq!(
+            block_on(compacted(file.trim_end(), async || (), |_| false)),
+            None
+        );
     }
 
     fn id(partition: i32) -> LogId {

@@ -1,41 +1,10 @@
-//! How much CPU a thread wants and gets, and the CPU quota of the process's cgroup. Shell.
+//! The CPU quota of the process's cgroup. Shell.
 
-use std::cell::{Cell, OnceCell};
-use std::fs::{self, File};
-use std::os::unix::fs::FileExt as _;
+use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use crate::{cgroup, thread_time};
-
-/// Three numbers of 64 bits.
-const SCHEDSTAT_BYTES_MAX: usize = 64;
-
-thread_local! {
-    /// It stays open, so that it can be read when no descriptor is free.
-    static SCHEDSTAT: OnceCell<Option<File>> = const { OnceCell::new() };
-    /// The last value that was read, so that a failed read does not make the counter fall.
-    static RUN_DELAY: Cell<Duration> = const { Cell::new(Duration::ZERO) };
-}
-
-/// The time for which the calling thread has had work: it ran, or waited for a core or for its cgroup's quota. On a
-/// kernel without scheduler statistics it is only the time that it ran.
-pub fn busy_time() -> Duration {
-    if let Some(delay) = run_delay() {
-        RUN_DELAY.set(delay);
-    }
-    thread_time() + RUN_DELAY.get()
-}
-
-fn run_delay() -> Option<Duration> {
-    let mut bytes = [0; SCHEDSTAT_BYTES_MAX];
-    let count = SCHEDSTAT.with(|file| {
-        let file = file.get_or_init(|| File::open("/proc/thread-self/schedstat").ok());
-        file.as_ref()?.read_at(&mut bytes, 0).ok()
-    })?;
-    let nanos = str::from_utf8(&bytes[..count]).ok()?.split(' ').nth(1)?;
-    nanos.parse().ok().map(Duration::from_nanos)
-}
+use crate::cgroup;
 
 /// The CPU quota of a cgroup.
 #[derive(Debug, Clone, Copy, PartialEq)]

@@ -25,8 +25,8 @@ mod topology;
 pub mod usage;
 
 pub use system::{
-    Resource, is_clock_synchronized, is_ignored, lower_thread_priority, raise, reserve,
-    set_batch_scheduling, thread_time,
+    Resource, grow_descriptor_table, is_clock_synchronized, is_ignored, lower_thread_priority,
+    raise, reserve, set_batch_scheduling,
 };
 
 /// The descriptor limit that the broker requests: connections, and three files for each open partition.

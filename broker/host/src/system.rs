@@ -12,7 +12,6 @@ use std::mem::MaybeUninit;
 use std::os::fd::AsRawFd as _;
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
-use std::time::Duration;
 
 /// A resource of the process with a soft and a hard limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -242,16 +241,17 @@ pub fn volume(path: &Path) -> io::Result<Volume> {
     })
 }
 
-/// The CPU time that this thread has taken.
-pub fn thread_time() -> Duration {
-    let mut time = libc::timespec {
-        tv_sec: 0,
-        tv_nsec: 0,
-    };
-    // SAFETY: `time` is writable. Every Linux has this clock.
-    unsafe { libc::clock_gettime(libc::CLOCK_THREAD_CPUTIME_ID, &raw mut time) };
-    Duration::from_secs(time.tv_sec.unsigned_abs())
-        + Duration::from_nanos(time.tv_nsec.unsigned_abs())
+/// Has the kernel size the table of descriptors now. Each doubling blocks every thread that opens a file or accepts a
+/// connection for 10 ms or more. After a failure the table grows as usual.
+pub fn grow_descriptor_table() {
+    let allowed = read(Resource::Descriptors).map_or(0, |limit| limit.rlim_cur);
+    let count = libc::c_int::try_from(allowed.min(crate::DESCRIPTORS_REQUESTED)).unwrap_or(0);
+    // SAFETY: no memory is passed, and the call takes only a free number.
+    let highest = unsafe { libc::fcntl(libc::STDERR_FILENO, libc::F_DUPFD_CLOEXEC, count - 1) };
+    if highest >= 0 {
+        // SAFETY: nothing else knows this descriptor.
+        unsafe { libc::close(highest) };
+    }
 }
 
 /// Lowers the priority of the calling thread, and of those that it spawns, below that of the shards. `niceness` is

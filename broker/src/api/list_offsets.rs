@@ -71,6 +71,7 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
         Err(error) => return Ok(call.respond(&error_response(request, error))),
     };
     let mut response = ListOffsetsResponse::default();
+    let mut pieces = shard.long_work.pieces();
     let (mut positions, mut queries) = (Vec::new(), Vec::new());
     for topic in request.topics {
         if topic.partitions.is_empty() {
@@ -81,6 +82,7 @@ pub(crate) async fn handle(call: Call) -> Result<Outcome, CloseReason> {
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         let (repeated, mut reported) = (repeated(&topic.partitions), HashSet::new());
         for requested in topic.partitions {
+            pieces.spend(1).await;
             let index = requested.partition_index;
             let is_repeated = version > 0 && repeated.contains(&index);
             if is_repeated && !reported.insert(index) {

@@ -32,6 +32,7 @@ use super::Coordinated;
 use super::batches::batches;
 use super::commit_wait::{id_of, wait_for_commit};
 use crate::partition::Partition;
+use crate::shard::append_order::Source;
 use crate::shard::stalls::{Activity, StallDetail};
 use crate::shard::{Shard, append_order};
 
@@ -415,7 +416,7 @@ impl<M: Coordinated> Running<M> {
         let journal_bytes = batches.iter().map(journal_bytes_of).sum();
         let running = Rc::clone(self);
         self.queued_transactions.borrow_mut().extend(transaction);
-        append_order::enter(shard, journal_bytes, move |shard| {
+        append_order::enter(shard, Source::Coordinators, journal_bytes, move |shard| {
             if transaction.is_some() {
                 let oldest = running.queued_transactions.borrow_mut().pop_front();
                 assert_eq!(oldest, transaction, "decisions enter the log in order");
@@ -462,7 +463,7 @@ pub(crate) fn append_all(
 pub(super) async fn end_of_log(shard: &Rc<Shard>, partition: &Rc<Partition>) -> i64 {
     let partition = Rc::clone(partition);
     let end = move |_: &Rc<Shard>| std::future::ready(partition.log().end_offset());
-    append_order::enter(shard, 0, end).await
+    append_order::enter(shard, Source::Coordinators, 0, end).await
 }
 
 fn batch_options(transaction: Option<Transaction>) -> BatchOptions {

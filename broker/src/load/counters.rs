@@ -7,6 +7,7 @@ use admin::broker_status::{Ranking, Traffic};
 use foldhash::HashMap;
 use protocol::partition_id::PartitionId;
 
+use super::stalls::LoopStalls;
 use super::window::{ClientName, Window};
 use crate::partition::Partition;
 
@@ -51,6 +52,7 @@ pub(crate) struct LoadCounters {
     pub(super) fetched: RefCell<HashMap<PartitionId, usize>>,
     pub(super) clients: RefCell<ClientCounts>,
     pub(super) window: RefCell<Window>,
+    pub(crate) stalls: LoopStalls,
 }
 
 impl LoadCounters {

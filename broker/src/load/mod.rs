@@ -5,6 +5,7 @@ pub(crate) mod counters;
 mod health_facts;
 pub(crate) mod reached_limits;
 pub(crate) mod sampler;
+pub(crate) mod stalls;
 pub(crate) mod unavailable;
 mod window;
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use admin::broker_status::{Ranking, Traffic};
 use host::cpu::{self, Quota};
-use host::thread_time;
+use runtime::thread_times::ThreadTimes;
 use runtime::{clock, tasks};
 use storage::store::Purpose;
 
@@ -46,10 +46,11 @@ impl Totals {
             };
             (store.data_dir().to_owned(), counts)
         });
+        let times = ThreadTimes::read();
         Self {
             at: clock::monotonic(),
-            busy: cpu::busy_time(),
-            cpu: thread_time(),
+            busy: times.busy(),
+            cpu: times.cpu,
             disks: disks.collect(),
             cpu_quota: (shard.index == QUOTA_READER).then(cpu::quota).flatten(),
         }
@@ -75,12 +76,14 @@ impl Totals {
 }
 
 pub(crate) async fn run(shard: Rc<Shard>) {
+    super::stalls::monitor(&shard);
     let mut before = Totals::read(&shard);
     loop {
         tasks::sleep(INTERVAL).await;
         let now = Totals::read(&shard);
         let mut sample = now.since(&before);
         before = now;
+        sample.longest_stall = shard.load.stalls.take_longest();
         let mut pieces = shard.long_work.pieces();
         take_partitions(&shard, &mut sample, &mut pieces).await;
         take_clients(&shard, &mut sample, &mut pieces).await;

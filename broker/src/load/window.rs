@@ -5,10 +5,12 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use admin::broker_status::{
-    ClientLoad, CpuQuota, DiskLoad, Load, PartitionLoad, Ranking, ShardLoad, SlowFollower, Traffic,
+    ClientLoad, CpuQuota, DiskLoad, Load, PartitionLoad, Ranking, ShardLoad, ShardStall,
+    SlowFollower, Traffic,
 };
 use metadata::image::ClusterImage;
 use protocol::partition_id::PartitionId;
+use runtime::tasks::Stall;
 
 const SAMPLES: usize = 2;
 /// How many partitions and clients the load lists.
@@ -27,6 +29,7 @@ pub(super) struct Sample {
     pub(super) time: Duration,
     pub(super) busy: Duration,
     pub(super) cpu: Duration,
+    pub(super) longest_stall: Option<Stall>,
     pub(super) appended: Traffic,
     pub(super) of_clients: Traffic,
     pub(super) partitions: Vec<(PartitionId, Traffic)>,
@@ -110,7 +113,15 @@ impl Window {
     }
 
     fn shard(&self) -> ShardLoad {
+        let stalls = self.0.iter().filter_map(|sample| sample.longest_stall);
         ShardLoad {
+            longest_stall: stalls
+                .max_by_key(|stall| stall.length)
+                .map(|stall| ShardStall {
+                    seconds: stall.length.as_secs_f64(),
+                    kind: stall.kind().name().to_owned(),
+                    task: stall.task.to_owned(),
+                }),
             busy: self.fraction(|sample| sample.busy),
             cpu: self.fraction(|sample| sample.cpu),
             appended_per_second: self.rate(|sample| sample.appended),

@@ -2,9 +2,16 @@
 
 use std::collections::BTreeMap;
 use std::fmt::{Display, Write as _};
+use std::ops::Range;
+use std::time::Duration;
+
+use hdrhistogram::Histogram;
 
 /// The value of every label of the series that aggregates those beyond the series limit.
 const OTHERS: &str = "(others)";
+
+/// The bounds of buckets are these powers of two, in microseconds: the shards' histograms have bounds there.
+const BUCKETS: Range<u32> = 6..26;
 
 pub(super) type Labels<'a> = &'a [(&'a str, &'a dyn Display)];
 
@@ -81,6 +88,29 @@ impl Exposition {
 
     pub(super) fn one(&mut self, names: &str, help: &str, value: f64) {
         self.many(names, help, |family| family.add(&[], value));
+    }
+
+    /// Writes the series of a histogram, in seconds.
+    pub(super) fn histogram(
+        &mut self,
+        name: &str,
+        labels: &[(&str, &str)],
+        micros: &Histogram<u64>,
+        sum: Duration,
+    ) {
+        let buckets = BUCKETS.map(|exponent| {
+            (
+                (f64::from(1 << exponent) / 1e6).to_string(),
+                micros.count_between(0, (1 << exponent) - 1),
+            )
+        });
+        for (bound, count) in buckets.chain([("+Inf".into(), micros.len())]) {
+            let labels = label_text(labels.iter().copied().chain([("le", &*bound)]));
+            self.line(&format!("{name}_bucket"), &labels, count as f64);
+        }
+        let labels = label_text(labels.iter().copied());
+        self.line(&format!("{name}_sum"), &labels, sum.as_secs_f64());
+        self.line(&format!("{name}_count"), &labels, micros.len() as f64);
     }
 
     // Writing to a String cannot fail.

@@ -10,13 +10,14 @@ use std::time::Duration;
 use coordinator::group::Groups;
 use coordinator::group::describe::GroupSummary;
 use foldhash::HashMap;
-use host::{cpu, thread_time};
 use metadata::image::ClusterImage;
 use protocol::api_key::ApiKey;
 use protocol::partition_id::PartitionId;
 use protocol::types::Uuid;
+use runtime::histogram::DurationHistogram;
 use runtime::ring::RingCounters;
 use runtime::tasks;
+use runtime::thread_times::ThreadTimes;
 use storage::pacing::PacingStatus;
 use storage::store::WriteCounts;
 
@@ -62,6 +63,9 @@ pub(super) struct ShardWork {
     pub(super) allocations: u64,
     pub(super) ring: RingCounters,
     pub(super) commits: u64,
+    pub(super) turns: DurationHistogram,
+    pub(super) commit_times: DurationHistogram,
+    pub(super) stalled: [Duration; tasks::StallKind::ALL.len()],
     pub(super) write_budget_wait: Duration,
     pub(super) pace_wait: Duration,
     pub(super) directories: Vec<DirectoryWork>,
@@ -133,7 +137,7 @@ pub(super) fn counters(shard: &Shard) -> ShardCounters {
             .retain(|_, usage| Rc::strong_count(usage) > 1);
     }
     ShardCounters {
-        busy: cpu::busy_time(),
+        busy: ThreadTimes::read().busy(),
         requests: meters.requests.clone(),
         all_topics: meters.all_topics,
         connections: meters.connections.clone(),
@@ -245,7 +249,9 @@ pub(super) async fn work_and_connections(shard: Rc<Shard>) -> (ShardWork, usize)
 
 async fn work_of(shard: &Shard, pieces: &mut Pieces<'_>) -> ShardWork {
     let mut work = ShardWork {
-        cpu_time: thread_time(),
+        cpu_time: runtime::clock::thread_time(),
+        turns: tasks::turn_lengths(),
+        stalled: shard.load.stalls.totals(),
         mailbox_calls: shard.mailbox.calls(),
         moved_replicas: shard.moves.arrived.get(),
         allocations: runtime::heap::thread_allocations(),
@@ -261,6 +267,7 @@ async fn work_of(shard: &Shard, pieces: &mut Pieces<'_>) -> ShardWork {
         });
         work.pace_wait += counts.pace_wait;
         work.commits += counts.commits();
+        work.commit_times.add(&store.commit_times());
         work.write_budget_wait += counts.budget_wait;
     }
     work.request_bytes = shard.clients.used_bytes();

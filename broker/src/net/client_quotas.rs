@@ -8,8 +8,8 @@ use std::pin::Pin;
 use std::rc::Rc;
 use std::time::Duration;
 
-use host::thread_time;
 use runtime::clock;
+use runtime::clock::thread_time;
 use security::principal::Principal;
 use security::quota::limits::{self, FETCHED_BYTES, PRODUCED_BYTES, REQUEST_PERCENTAGE};
 use security::quota::rate::Rate;

@@ -634,7 +634,14 @@ async fn dispatch(
     connection.is_pipelined.set(!response_queue.is_empty());
     let result = match api::handle(connection, frame)? {
         Handling::Done(result) => result,
-        Handling::Running(result) => result.await?,
+        Handling::Running(mut result) => {
+            let api = connection.current_request.get().key.name();
+            let named = future::poll_fn(|context| {
+                tasks::name_step(api);
+                result.as_mut().poll(context)
+            });
+            named.await?
+        }
     };
     let handled = clock::monotonic();
     let timing = Timing {

@@ -14,6 +14,7 @@ use runtime::tasks;
 use slab::Slab;
 
 use crate::net::request_class::RequestClass;
+use crate::shard::append_order::Source;
 use crate::shard::owners::on_owners;
 use crate::shard::request_memory::Charge;
 use crate::shard::{Shard, append_order};
@@ -85,7 +86,9 @@ pub(super) async fn reclaim(shard: Rc<Shard>) {
         }
         let owners = (0..shard.mailbox.lanes().shards()).map(|owner| (owner, ()));
         let after_appends = |owner: Rc<Shard>, ()| {
-            append_order::enter(&owner, 0, |owner| appends_are_durable(Rc::clone(owner)))
+            append_order::enter(&owner, Source::Background, 0, |owner| {
+                appends_are_durable(Rc::clone(owner))
+            })
         };
         on_owners(&shard, owners, after_appends).await;
         for (_, entry) in &mut *waiting.all.borrow_mut() {

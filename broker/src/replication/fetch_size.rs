@@ -139,6 +139,11 @@ impl FetchSize {
         self.adapts && GROWTH_FACTOR * bytes > self.response_base
     }
 
+    /// Whether a partition that has received this much in one response probably has more.
+    pub(super) fn shows_backlog(&self, bytes: usize) -> bool {
+        self.adapts && bytes > self.partition_base / 2
+    }
+
     /// Notes the records that a partition has received. A throttled one keeps the base size, because a leader checks
     /// its throttle only before it reads.
     pub(super) fn received(
@@ -148,7 +153,7 @@ impl FetchSize {
         is_throttled: bool,
         now: Duration,
     ) {
-        if self.adapts && !is_throttled && bytes > self.partition_base / 2 {
+        if !is_throttled && self.shows_backlog(bytes) {
             self.backlogged.insert(id, now);
         } else if bytes > 0 {
             self.backlogged.remove(&id);

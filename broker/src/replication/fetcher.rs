@@ -2,6 +2,8 @@
 //! follows there. Shell; `plan`, `fetch_size` and `response` have the rules, `update` changes the replicas, and
 //! `progress` waits for the updates.
 //!
+//! Partitions with large responses move to a second fetcher (`bulk_fetcher`), so that the others do not wait for them.
+//!
 //! A fetch offset is always durable: a replica is left out of the requests until everything from the last response is
 //! on disk. So with `acks=all` this replica has the records on disk, whichever broker leads.
 
@@ -26,6 +28,8 @@ use runtime::event::Event;
 use storage::log::Log;
 
 use crate::partition::Partition;
+use crate::replication::bulk::{BulkPartitions, BulkState, Kind};
+use crate::replication::bulk_fetcher;
 use crate::replication::fetch_size::{FetchMemory, FetchSize, Round};
 use crate::replication::out_of_range::OffsetLookup;
 use crate::replication::peers;
@@ -50,15 +54,19 @@ const NEW_LEADER_WAIT: Duration = Duration::from_millis(20);
 /// The fetchers of one shard, by leader.
 #[derive(Default)]
 pub(crate) struct Fetchers {
-    by_leader: RefCell<BTreeMap<i32, Rc<Fetcher>>>,
+    by_leader: RefCell<BTreeMap<(i32, Kind), Rc<Fetcher>>>,
     memory: Rc<FetchMemory>,
 }
 
 pub(super) struct Fetcher {
     shard: Weak<Shard>,
     pub(super) leader: i32,
+    pub(super) kind: Kind,
+    pub(super) bulk: RefCell<BulkPartitions>,
+    /// Shared by the two fetchers of a leader.
+    pub(super) bulk_state: Rc<Cell<BulkState>>,
     pub(super) plan: RefCell<Plan>,
-    followed: RefCell<HashMap<PartitionId, Rc<Partition>>>,
+    pub(super) followed: RefCell<HashMap<PartitionId, Rc<Partition>>>,
     /// Partitions removed since the last request. If one is added again, the response in flight does not apply to its
     /// current log.
     forgotten: RefCell<BTreeSet<PartitionId>>,
@@ -83,21 +91,37 @@ impl Fetchers {
         leader: i32,
         is_new_epoch: bool,
     ) {
-        for (other, fetcher) in self.by_leader.borrow().iter() {
+        let mut kind = Kind::Ordinary;
+        for fetcher in self.by_leader.borrow().values() {
             let is_replaced = |followed: Rc<Partition>| !Rc::ptr_eq(&followed, partition);
-            if *other != leader || fetcher.followed(id).is_some_and(is_replaced) {
+            if fetcher.leader != leader || fetcher.followed(id).is_some_and(is_replaced) {
                 fetcher.forget(id);
+            } else if fetcher.followed(id).is_some() {
+                kind = fetcher.kind;
             }
         }
         if leader < 0 {
             return;
         }
         assert_ne!(leader, shard.settings.node_id, "a broker follows itself");
+        let is_awaited = is_new_epoch && is_in_isr(shard, id);
+        self.fetcher(shard, leader, kind)
+            .add(id, Rc::clone(partition), is_awaited);
+    }
+
+    pub(super) fn fetcher(&self, shard: &Rc<Shard>, leader: i32, kind: Kind) -> Rc<Fetcher> {
         let mut by_leader = self.by_leader.borrow_mut();
-        let fetcher = by_leader.entry(leader).or_insert_with(|| {
+        let other = by_leader.get(&(leader, kind.other()));
+        let bulk_state = other
+            .map(|other| Rc::clone(&other.bulk_state))
+            .unwrap_or_default();
+        let fetcher = by_leader.entry((leader, kind)).or_insert_with(|| {
             let fetcher = Rc::new(Fetcher {
                 shard: Rc::downgrade(shard),
                 leader,
+                kind,
+                bulk: RefCell::default(),
+                bulk_state,
                 plan: RefCell::default(),
                 followed: RefCell::default(),
                 forgotten: RefCell::default(),
@@ -106,16 +130,14 @@ impl Fetchers {
                 times_emptied: Cell::default(),
                 changed: Event::default(),
             });
-            runtime::tasks::spawn(run(Rc::clone(shard), Rc::clone(&fetcher))).detach();
+            let (shard, running) = (Rc::clone(shard), Rc::clone(&fetcher));
+            match kind {
+                Kind::Ordinary => runtime::tasks::spawn(run(shard, running)).detach(),
+                Kind::Bulk => runtime::tasks::spawn(bulk_fetcher::run(shard, running)).detach(),
+            }
             fetcher
         });
-        let partition = Rc::clone(partition);
-        let before = fetcher.followed.borrow_mut().insert(id, partition);
-        if is_new_epoch && before.is_none() && is_in_isr(shard, id) {
-            fetcher.is_awaited.set(true);
-        }
-        fetcher.plan.borrow_mut().add(id);
-        fetcher.changed.notify();
+        Rc::clone(fetcher)
     }
 
     /// Keeps a partition that has come from another shard from waiting for the request in flight.
@@ -157,11 +179,20 @@ async fn run(shard: Rc<Shard>, fetcher: Rc<Fetcher>) {
 }
 
 impl Fetcher {
-    fn forget(&self, id: PartitionId) {
+    pub(super) fn add(&self, id: PartitionId, partition: Rc<Partition>, is_awaited: bool) {
+        if self.followed.borrow_mut().insert(id, partition).is_none() && is_awaited {
+            self.is_awaited.set(true);
+        }
+        self.plan.borrow_mut().add(id);
+        self.changed.notify();
+    }
+
+    pub(super) fn forget(&self, id: PartitionId) {
         if self.followed.borrow_mut().remove(&id).is_none() {
             return;
         }
         self.plan.borrow_mut().remove(id);
+        self.bulk.borrow_mut().remove(id);
         self.forgotten.borrow_mut().insert(id);
         if let Some(shard) = self.shard.upgrade() {
             shard.stalls.clear(Activity::Replication, id);
@@ -208,7 +239,7 @@ impl Fetcher {
     }
 
     /// Fetches over one connection, as long as there is something to fetch and the errors do not persist.
-    async fn fetch(
+    pub(super) async fn fetch(
         self: &Rc<Self>,
         shard: &Rc<Shard>,
         mut connection: Connection,
@@ -219,7 +250,7 @@ impl Fetcher {
         let mut size = FetchSize::new(&shard.settings.replication);
         let budget = (shard.settings).per_shard(shard.settings.limits.request_memory_bytes);
         let mut failing_since = None;
-        while !shard.stop.is_requested() && !self.plan.borrow().is_empty() {
+        while !shard.stop.is_requested() && self.keeps_partitions(shard) {
             let Some(reservations) = self.prepare_request(shard).await else {
                 continue;
             };
@@ -235,10 +266,11 @@ impl Fetcher {
             };
             let (settings, now) = (&shard.settings.replication, clock::monotonic());
             size.begin_round(&shard.replication.fetchers.memory, budget);
-            let request =
+            let mut request =
                 self.plan
                     .borrow_mut()
                     .request(replica, settings, &size, now, position_of);
+            request.max_wait_ms = request.max_wait_ms.min(self.bulk_state.get().wait_ms_max());
             self.forgotten.borrow_mut().clear();
             self.is_awaited.set(false);
             let responded = async { Some(connection.call(&request).await) };
@@ -387,6 +419,9 @@ impl Fetcher {
                 let is_throttled = may_grow && throttle::may_delay(shard, id, self.leader);
                 has_throttled |= is_throttled;
                 size.received(id, received, is_throttled, sent_at);
+                if size.shows_backlog(received) {
+                    self.bulk.borrow_mut().note(id, clock::latest());
+                }
                 let update = self.update_for(shard, connection, (id, partition), data, size);
                 updates.extend(update.await?);
             }

@@ -226,7 +226,12 @@ pub(crate) async fn run(shard: Rc<Shard>) {
     while !shard.stop.is_requested() {
         runtime::tasks::sleep(interval).await;
         let mut lagging: BTreeMap<i32, PartitionSet> = BTreeMap::new();
-        for (id, partition) in shard.partitions.all_open() {
+        let mut pieces = shard.long_work.pieces();
+        for (id, _) in shard.partitions.all_open() {
+            pieces.spend(1).await;
+            let Some(partition) = shard.partitions.get(id) else {
+                continue;
+            };
             let removals = partition.with_followers(|followers, at| {
                 let has_proposal = followers.maybe_shrink_isr(at);
                 has_proposal.then(|| followers.proposed_removals())

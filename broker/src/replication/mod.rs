@@ -4,6 +4,8 @@
 //! of its followers (`leader`) and sends ISR changes to the controller (`isr_changes`). A partition with a single replica
 //! bypasses all of this.
 
+mod bulk;
+mod bulk_fetcher;
 mod fetch_size;
 pub(crate) mod fetcher;
 pub(crate) mod isr_changes;
@@ -112,7 +114,13 @@ pub(crate) fn partition_changed(
         }
         return;
     }
-    runtime::tasks::spawn(open(Rc::clone(shard), id)).detach();
+    let applying = open(Rc::clone(shard), id);
+    if shard.partitions.get(id).is_some() {
+        // It must have its new role before the tasks that coordinators start for this image run.
+        runtime::tasks::spawn(applying).detach();
+    } else {
+        runtime::tasks::spawn_background(applying).detach();
+    }
 }
 
 /// Opens a replica and applies its assignment. No client request opens a follower, so this retries until there is space

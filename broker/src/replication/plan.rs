@@ -90,6 +90,10 @@ impl Plan {
         self.partitions.is_empty()
     }
 
+    pub(super) fn is_paused(&self, id: PartitionId) -> bool {
+        self.paused.contains_key(&id)
+    }
+
     pub(super) fn has_fetchable(&self) -> bool {
         self.partitions.len() > self.paused.len()
     }

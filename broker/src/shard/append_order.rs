@@ -1,23 +1,52 @@
-//! Keeps the appends of a shard in arrival order while its journal is full. Shell.
+//! Keeps the appends of a shard in order while its journal or its backlog is full. Shell.
 //!
-//! While the journal has room an append runs immediately. Otherwise it is queued in its own task, and so is every
-//! append that arrives while others are queued, so that none overtakes another.
+//! While there is room an append runs immediately. Otherwise it is queued in its own task, and so is every append that
+//! arrives while others are queued. Only a small one may pass, and never an append of its own source.
 
-use std::cell::Cell;
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::future::Future;
 use std::pin::Pin;
 use std::rc::Rc;
+use std::task::{Context, Waker};
 
 use storage::store::StoreFailed;
 
 use crate::shard::Shard;
 use crate::shard::budget::Budget;
 
+/// The most journal space of an append that may pass. A large batch, which bypasses the journal, needs more.
+const SMALL_ROOM_MAX: u64 = 4096;
+
+/// The appends of one source keep their order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Source {
+    /// A connection, by the port of its client. Two with the same port merely wait for each other.
+    Client(u16),
+    Coordinators,
+    /// They stay behind the records of their transactions, and before the later decisions of coordinators.
+    Markers,
+    /// It passes nothing.
+    Background,
+    /// Nothing passes it.
+    Hold,
+}
+
+impl Source {
+    fn may_pass(self, is_queued: impl Fn(Self) -> bool) -> bool {
+        match self {
+            Self::Client(_) => ![self, Self::Hold].into_iter().any(is_queued),
+            Self::Coordinators => ![self, Self::Markers, Self::Hold].into_iter().any(is_queued),
+            Self::Markers | Self::Background | Self::Hold => false,
+        }
+    }
+}
+
 /// The queue of appends that wait for room in the journal.
 #[derive(Debug)]
 pub(crate) struct AppendOrder {
-    /// The number of queued appends that have not run yet.
-    queued: Cell<usize>,
+    /// The number of queued appends that have not run yet, for the sources that have any.
+    queued: RefCell<BTreeMap<Source, usize>>,
     /// One permit: the turn of the oldest queued append.
     turn: Budget,
 }
@@ -25,17 +54,18 @@ pub(crate) struct AppendOrder {
 impl Default for AppendOrder {
     fn default() -> Self {
         Self {
-            queued: Cell::new(0),
+            queued: RefCell::default(),
             turn: Budget::new(1),
         }
     }
 }
 
-/// Runs `append` now, or once the journal has room and all earlier appends have run. `room` is the journal space
+/// Runs `append` now, or once the journal has room and the appends before it have run. `room` is the journal space
 /// that it needs (the sum of the batches' `append_bytes`), and `append` returns the future that remains to be
 /// awaited. It also runs if the storage has failed, and then gets the error from the log.
 pub(crate) fn enter<T, F, Fut>(
     shard: &Rc<Shard>,
+    source: Source,
     room: u64,
     append: F,
 ) -> Pin<Box<dyn Future<Output = T>>>
@@ -44,12 +74,13 @@ where
     F: FnOnce(&Rc<Shard>) -> Fut + 'static,
     Fut: Future<Output = T> + 'static,
 {
-    if may_append_now(shard, room) {
+    if may_append_now(shard, source, room) {
         return Box::pin(append(shard));
     }
-    let queued = QueuedAppend::new(shard);
-    Box::pin(runtime::tasks::spawn(async move {
+    let queued = QueuedAppend::new(shard, source);
+    let mut waiting = Box::pin(async move {
         let turn = queued.0.append_order.turn.acquire(1).await;
+        runtime::tasks::yield_now().await;
         // Ignore a storage failure here: the log reports it to the append.
         for store in queued.0.disks.stores() {
             let (Ok(()) | Err(StoreFailed)) = store.admit_all(room).await;
@@ -58,34 +89,52 @@ where
         drop(turn);
         drop(queued);
         durable.await
-    }))
+    });
+    // It takes its place now, because a task that is spawned at the end of a turn runs before earlier ones.
+    let first_poll = waiting
+        .as_mut()
+        .poll(&mut Context::from_waker(Waker::noop()));
+    assert!(first_poll.is_pending(), "it yields before it appends");
+    Box::pin(runtime::tasks::spawn_named(module_path!(), waiting))
 }
 
 /// Whether an append that needs this much `room` need not be queued.
-pub(crate) fn may_append_now(shard: &Shard, room: u64) -> bool {
-    shard.append_order.queued.get() == 0 && shard.disks.stores().all(|store| store.admits(room))
+pub(crate) fn may_append_now(shard: &Shard, source: Source, room: u64) -> bool {
+    let (queued, stores) = (shard.append_order.queued.borrow(), || shard.disks.stores());
+    if queued.is_empty() && stores().all(|store| store.admits(room)) {
+        return true;
+    }
+    room <= SMALL_ROOM_MAX
+        && source.may_pass(|other| queued.contains_key(&other))
+        && stores().all(|store| store.admits_small(room))
 }
 
 /// Blocks all appends until the returned guard is dropped.
 pub(crate) async fn hold(shard: &Rc<Shard>) -> impl Sized + use<> {
-    let queued = QueuedAppend::new(shard);
+    let queued = QueuedAppend::new(shard, Source::Hold);
     (shard.append_order.turn.acquire(1).await, queued)
 }
 
 /// Counts one queued append until it has run or its connection has closed.
-struct QueuedAppend(Rc<Shard>);
+struct QueuedAppend(Rc<Shard>, Source);
 
 impl QueuedAppend {
-    fn new(shard: &Rc<Shard>) -> Self {
-        let queued = &shard.append_order.queued;
-        queued.set(queued.get() + 1);
-        Self(Rc::clone(shard))
+    fn new(shard: &Rc<Shard>, source: Source) -> Self {
+        *shard
+            .append_order
+            .queued
+            .borrow_mut()
+            .entry(source)
+            .or_default() += 1;
+        Self(Rc::clone(shard), source)
     }
 }
 
 impl Drop for QueuedAppend {
     fn drop(&mut self) {
-        let queued = &self.0.append_order.queued;
-        queued.set(queued.get() - 1);
+        let mut queued = self.0.append_order.queued.borrow_mut();
+        if let Some(count @ 2..) = queued.remove(&self.1) {
+            queued.insert(self.1, count - 1);
+        }
     }
 }

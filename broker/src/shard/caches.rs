@@ -1,13 +1,12 @@
 //! Reports a shard's memory to `host::memory`, and fits its tails and its pool into the share that it gets. Shell.
 //!
 //! Evenly loaded partitions take their next blocks together, and the page faults for all of them would stop the shard for
-//! tens of milliseconds. So while the tails grow, their memory is touched ahead, a chunk at a time.
+//! tens of milliseconds. So some memory is touched ahead, a chunk at a time.
 
 use std::rc::Rc;
 use std::time::Duration;
 
 use host::memory::{self, Pressure, ShardUsage};
-use runtime::extent::CHUNK_BYTES;
 use runtime::{clock, tasks};
 
 use crate::shard::Shard;
@@ -21,16 +20,14 @@ const AHEAD_BYTES_MAX: usize = 32 << 20;
 
 pub(super) async fn run(shard: Rc<Shard>) {
     let idle_max = shard.settings.per_shard(shard.settings.limits.tail_bytes);
-    let mut previous = ShardUsage::default();
-    // What the tails can hold without page faults.
-    let mut resident = 0;
+    let (mut previous, mut tail_peak) = (ShardUsage::default(), 0);
     loop {
         let usage = usage_of(&shard);
         let share = memory::report(shard.index, usage);
-        resident = usage.tail.max(resident).min(to_usize(share));
+        tail_peak = usage.tail.max(tail_peak).min(to_usize(share));
         if memory::pressure() == Pressure::None {
             // New pages are expensive, so the memory of deleted records is kept for the next ones.
-            shard.pool.set_limits(idle_max, resident + idle_max);
+            shard.pool.set_limits(idle_max, tail_peak + idle_max);
         } else {
             shard.pool.set_limits(idle_max / PRESSURE_IDLE_DIVISOR, 0);
         }
@@ -39,10 +36,10 @@ pub(super) async fn run(shard: Rc<Shard>) {
             memory::report(shard.index, usage_of(&shard));
             tasks::yield_now().await;
         }
-        let ahead = ahead_bytes(&shard, usage.tail);
-        if resident + CHUNK_BYTES <= to_usize(share).min(usage.tail + ahead) {
-            prefault(&shard, ahead).await;
-            resident += CHUNK_BYTES;
+        // A tail's next block is half as large as what it holds.
+        let ahead = (usage.tail / 2).min(AHEAD_BYTES_MAX);
+        if memory::pressure() == Pressure::None && shard.pool.lacks_chunks(ahead) {
+            prefault(&shard).await;
             continue;
         }
         let is_idle = std::mem::replace(&mut previous, usage) == usage;
@@ -55,24 +52,13 @@ pub(super) async fn run(shard: Rc<Shard>) {
     }
 }
 
-/// By how much the tails may soon grow. A tail's next block is half as large as what it holds.
-fn ahead_bytes(shard: &Shard, tail: usize) -> usize {
-    if memory::pressure() != Pressure::None {
-        return 0;
-    }
-    let limit: usize = shard.disks.stores().map(|store| store.tail_limit()).sum();
-    (tail / 2)
-        .min(limit.saturating_sub(tail))
-        .min(AHEAD_BYTES_MAX)
-}
-
 /// Touches one chunk, and leaves as much time to the requests.
-async fn prefault(shard: &Shard, ahead: usize) {
+async fn prefault(shard: &Shard) {
     // The writes and responses of this turn must not wait for the page faults.
     tasks::turn_end().await;
     shard.ring.submit();
     let begin = clock::monotonic();
-    shard.pool.prefault(ahead);
+    shard.pool.prefault();
     let end = clock::monotonic();
     tasks::sleep_until(end + (end - begin).min(BUSY_INTERVAL)).await;
 }

@@ -342,6 +342,7 @@ impl Shard {
         placement: Placement,
         change: &ImageChange,
     ) {
+        runtime::tasks::name_step("applying cluster metadata");
         let placement_before = self.placement.replace(self.moves.apply_to(placement));
         self.topic_configs.forget(&image, change);
         let before = self.image.replace(Rc::new(ShardImage::new(image)));

@@ -160,7 +160,7 @@ impl Shard {
             let is_replicated = partition_state.replicas.len() > 1;
             let (shard, topic) = (Rc::clone(self), Arc::clone(topic));
             // Open it in a separate task, because the first caller may be cancelled before it is open.
-            runtime::tasks::spawn(async move {
+            runtime::tasks::spawn_background(async move {
                 let log = match shard.open_log(&topic, index).await {
                     Ok(log) if is_replicated => high_watermarks::verify(&shard, log).await,
                     opened => opened,
@@ -318,8 +318,13 @@ impl Shard {
             let mut pieces = shard.long_work.pieces();
             for (topic, index, removed) in logs {
                 pieces.spend(DELETION_COST).await;
-                runtime::tasks::spawn(delete_log(Rc::clone(&shard), topic, index, removed))
-                    .detach();
+                runtime::tasks::spawn_background(delete_log(
+                    Rc::clone(&shard),
+                    topic,
+                    index,
+                    removed,
+                ))
+                .detach();
             }
         })
         .detach();

@@ -30,6 +30,7 @@ use crate::api::list_offsets::EARLIEST;
 use crate::coordinator_runtime::internal_topic;
 use crate::coordinator_runtime::running::append_all;
 use crate::replication::peers;
+use crate::shard::append_order::Source;
 use crate::shard::{Shard, append_order};
 
 const FETCH_BYTES: i32 = 256 << 10;
@@ -384,13 +385,18 @@ async fn produce(
     if leader == shard.settings.node_id {
         let local = async move |owner: Rc<Shard>| {
             let partition = owner.partition(id).await?;
-            append_order::enter(&owner, append_bytes(batch.len() as u64), move |_| {
-                let (epoch, last) = (
-                    partition.leader_epoch(),
-                    append_all(&partition, &[batch], clock::now_ms()),
-                );
-                async move { partition.committed(last? + 1, epoch, REQUEST_TIMEOUT).await }
-            })
+            append_order::enter(
+                &owner,
+                Source::Background,
+                append_bytes(batch.len() as u64),
+                move |_| {
+                    let (epoch, last) = (
+                        partition.leader_epoch(),
+                        append_all(&partition, &[batch], clock::now_ms()),
+                    );
+                    async move { partition.committed(last? + 1, epoch, REQUEST_TIMEOUT).await }
+                },
+            )
             .await
         };
         return shard

@@ -16,6 +16,7 @@ use storage::log::producer_state::transactions::Marker;
 
 use crate::coordinator_runtime;
 use crate::partition::{Access, Partition, PendingAppends, Until};
+use crate::shard::append_order::Source;
 use crate::shard::owners::{by_owner, in_order, on_owners};
 use crate::shard::{Shard, append_order};
 
@@ -78,7 +79,7 @@ fn append(
     markers: Vec<(usize, Rc<Partition>, Marker)>,
 ) -> impl Future<Output = Vec<(usize, Result<(), ErrorCode>)>> + use<> {
     let room = markers.len() as u64 * append_bytes(MARKER_BYTES);
-    append_order::enter(shard, room, move |shard| {
+    append_order::enter(shard, Source::Markers, room, move |shard| {
         let now_ms = clock::now_ms();
         let mut pending = PendingAppends::new(Until::Committed(REPLICATION_TIME));
         pending.reserve(markers.len());

@@ -63,7 +63,9 @@ def test_corruption_after_a_verified_read_is_not_sent(node, place):
 
 
 def test_a_stuck_follower_makes_the_leader_verify_cached_pages_again(cluster):
-    leader, follower = cluster.start(2, settings=NO_SCRUBBING | {"millrace.tail.bytes": MIB, "millrace.tail.bytes.max": 0})
+    leader, follower = cluster.start(
+        2, settings=NO_SCRUBBING | {"millrace.tail.bytes": MIB, "millrace.tail.bytes.max": 0}
+    )
     cluster.expect_errors("cannot be read", "is damaged", "corrupt")
     cluster.admin.create_topic("t", assignment=[[leader.id]])
     cluster.fill("t", 8 * MIB, BATCH_BYTES)

@@ -63,10 +63,15 @@ pub fn monotonic() -> Duration {
 }
 
 /// The last value that [`monotonic`] has returned on this thread. The scheduler reads the clock in each turn and between
-/// ordinary tasks, so in a task this is early by no more than the work that the thread has done since.
+/// tasks, so in a task this is early by no more than the work that the thread has done since.
 #[inline]
 pub fn latest() -> Duration {
     LATEST.get()
+}
+
+/// The CPU time that this thread has taken.
+pub fn thread_time() -> Duration {
+    Duration::from_nanos(read_nanos(libc::CLOCK_THREAD_CPUTIME_ID))
 }
 
 fn read_nanos(clock: libc::clockid_t) -> u64 {
@@ -74,7 +79,7 @@ fn read_nanos(clock: libc::clockid_t) -> u64 {
         tv_sec: 0,
         tv_nsec: 0,
     };
-    // SAFETY: `time` is writable. Both clocks exist on every Linux, so the call cannot fail.
+    // SAFETY: `time` is writable. These clocks exist on every Linux, so the call cannot fail.
     unsafe { libc::clock_gettime(clock, &raw mut time) };
     time.tv_sec.unsigned_abs() * NANOS_PER_SECOND + time.tv_nsec.unsigned_abs()
 }

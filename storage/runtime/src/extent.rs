@@ -30,7 +30,7 @@ const CLASS_COUNT: usize = 10;
 const CLASS_BYTES_MAX: usize = PAGE_BYTES << (CLASS_COUNT - 1);
 /// Blocks of at least this size are cut from chunks that huge pages can back.
 const CHUNKED_BYTES_MIN: usize = 64 << 10;
-pub const CHUNK_BYTES: usize = CLASS_BYTES_MAX;
+const CHUNK_BYTES: usize = CLASS_BYTES_MAX;
 /// A block of this class is a whole chunk.
 const CHUNK_CLASS: usize = CLASS_COUNT - 1;
 /// A copy of up to this size is over before a prefetch could help it.
@@ -148,6 +148,11 @@ struct Shared {
 impl Shared {
     fn idle_bytes_max(&self) -> usize {
         self.idle_bytes_max.load(Ordering::Relaxed)
+    }
+
+    /// The idle chunks that are not freed, because they can become blocks of any size.
+    fn stock_chunks(&self) -> usize {
+        self.idle_bytes_max() / 4 / CHUNK_BYTES
     }
 
     fn retains_all(&self) -> bool {
@@ -324,13 +329,16 @@ impl ExtentPool {
         self.free_idle(&mut self.free.borrow_mut(), self.shared.idle_bytes_max()) > 0
     }
 
-    /// Adds one resident chunk to the idle memory, unless the idle chunks have `bytes_max` already. The kernel takes from
-    /// 0.1 ms for that to 5 ms in a virtual machine.
-    pub fn prefault(&self, bytes_max: usize) {
+    /// Whether the pool has fewer whole idle chunks than `bytes`, and than it keeps in stock.
+    pub fn lacks_chunks(&self, bytes: usize) -> bool {
+        let chunks =
+            self.free.borrow()[CHUNK_CLASS].len() + self.shared.returned[CHUNK_CLASS].len();
+        chunks < self.shared.stock_chunks().min(bytes / CHUNK_BYTES)
+    }
+
+    /// Adds one resident chunk to the idle memory. The kernel takes from 0.1 ms for that to 5 ms in a virtual machine.
+    pub fn prefault(&self) {
         let chunks = &mut self.free.borrow_mut()[CHUNK_CLASS];
-        if chunks.len() * CHUNK_BYTES >= bytes_max {
-            return;
-        }
         let chunk = self.shared.allocate_idle(CHUNK_BYTES);
         for offset in (0..CHUNK_BYTES).step_by(PAGE_BYTES) {
             // SAFETY: the offset lies inside the new chunk.
@@ -374,7 +382,12 @@ impl ExtentPool {
         while given_back < CHUNK_BYTES && self.idle_bytes() > bytes_max && !shared.retains_all() {
             let idle_bytes = |class: &usize| {
                 let blocks = free[*class].len() + shared.returned[*class].len();
-                blocks * (PAGE_BYTES << class)
+                let kept = if *class == CHUNK_CLASS {
+                    shared.stock_chunks()
+                } else {
+                    0
+                };
+                blocks.saturating_sub(kept) * (PAGE_BYTES << class)
             };
             let fullest = (0..CLASS_COUNT).max_by_key(idle_bytes).unwrap_or_default();
             let returned = shared.returned[fullest].pop();
@@ -395,7 +408,13 @@ impl ExtentPool {
         let is_chunked =
             capacity >= CHUNKED_BYTES_MIN && self.shared.idle_bytes_max() >= CHUNK_BYTES;
         let bytes = if is_chunked { CHUNK_BYTES } else { capacity };
-        let resident = free[CHUNK_CLASS].pop_if(|_| is_chunked);
+        let resident = is_chunked
+            .then(|| {
+                free[CHUNK_CLASS]
+                    .pop()
+                    .or_else(|| self.shared.returned[CHUNK_CLASS].pop())
+            })
+            .flatten();
         let chunk = resident.map_or_else(|| self.shared.allocate_idle(bytes), |block| block.chunk);
         for offset in (0..bytes).step_by(capacity).rev() {
             // SAFETY: the offset lies inside the chunk.
@@ -730,7 +749,9 @@ mod tests {
     #[test]
     fn prefaulted_chunks_are_bounded_and_used_first() {
         let pool = pool(64 << 20);
-        (0..5).for_each(|_| pool.prefault(2 * CHUNK_BYTES));
+        while pool.lacks_chunks(2 * CHUNK_BYTES) {
+            pool.prefault();
+        }
         assert_eq!(pool.idle_bytes(), 2 * CHUNK_BYTES);
         let _blocks = [256 << 10, 1 << 20].map(|bytes| pool.allocate(bytes));
         assert_eq!(pool.allocated_bytes(), 2 * CHUNK_BYTES);

@@ -91,6 +91,8 @@ pub(crate) struct Journal {
     /// Sequence after the last commit that is written.
     written_sequence: Cell<u64>,
     prewriter: Prewriter,
+    /// The file that a new one has replaced at startup. Closing it frees its space, which can take a second.
+    pub(crate) replaced: RefCell<Option<File>>,
     pub(crate) was_unsynced: bool,
 }
 
@@ -119,7 +121,7 @@ impl Journal {
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
             Err(error) => return Err(io(error)),
         };
-        let (mut opened, mut was_unsynced) = (None, false);
+        let (mut opened, mut replaced, mut was_unsynced) = (None, None, false);
         if let Some(file) = existing {
             let superblock = read_superblock(ring, pool, &file).await.map_err(io)?;
             let superblock = superblock.map_err(|source| JournalError::Format {
@@ -136,6 +138,8 @@ impl Journal {
             {
                 lap_bytes = found_lap;
                 opened = Some((file, superblock));
+            } else if has_space && ring.is_open_once(&file) && !ring.has_other_name(&file) {
+                replaced = Some(file);
             }
         }
         let (file, superblock) = match opened {
@@ -154,6 +158,7 @@ impl Journal {
             )),
             next_sequence: Cell::new(superblock.next_sequence),
             written_sequence: Cell::new(superblock.next_sequence),
+            replaced: RefCell::new(replaced),
             was_unsynced,
             prewriter: Prewriter::new(&superblock, lap_bytes),
         };
@@ -281,6 +286,13 @@ impl Journal {
         );
         self.space.borrow_mut().lengthen(wanted);
         Ok(())
+    }
+
+    pub(crate) fn would_grow_for(&self, logs: usize, most: u64) -> bool {
+        self.space
+            .borrow()
+            .wanted_lap_bytes(logs, 2 * most)
+            .is_some()
     }
 
     async fn extend_file(&self, end: u64, bytes: u64) -> io::Result<()> {

@@ -40,7 +40,7 @@ const NANOS_PER_BYTE: u64 = 10;
 /// Writes for this much of the disk's time may begin at once, so that a commit on an idle disk does not wait.
 const BURST: Duration = Duration::from_millis(5);
 /// This bounds the harm of a limit that is too low.
-const COMMIT_WAIT_MAX: Duration = Duration::from_millis(50);
+pub(crate) const COMMIT_WAIT_MAX: Duration = Duration::from_millis(50);
 
 /// A completed write of a journal or a segment.
 #[derive(Debug, Clone, Copy)]
@@ -165,6 +165,11 @@ impl DiskPacer {
         free_from.unwrap_or_default().saturating_sub(BURST)
     }
 
+    /// When a large segment write should begin. It leaves half of a burst to the commits.
+    pub(crate) fn next_large_write(&self) -> Duration {
+        self.next_commit() + BURST / 2
+    }
+
     /// Records a wait for [`Self::next_commit`].
     pub(crate) fn commit_waited(&self, begin: Duration, end: Duration) {
         self.seen.paced.add(begin, end);
@@ -173,6 +178,17 @@ impl DiskPacer {
     /// Records a wait for the write budget, which counts as if the disk had that limit.
     pub(crate) fn budget_waited(&self, begin: Duration, end: Duration) {
         self.seen.slow.add(begin, end);
+    }
+
+    /// Records the wait of a segment write behind the other writes of its store.
+    pub(crate) fn queue_waited(&self, begin: Duration, end: Duration) {
+        if end > begin + COMMIT_SLOW_BY {
+            self.seen.slow.add(begin, end);
+        }
+    }
+
+    pub(crate) fn fastest_commit(&self) -> Duration {
+        Duration::from_nanos(self.seen.fastest_commit_nanos.load(Relaxed))
     }
 
     pub(crate) fn completed(&self, write: Completion) {

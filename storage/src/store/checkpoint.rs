@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use async_lock::{Semaphore, SemaphoreGuard};
 
-use super::{Events, Store, StoreError};
+use super::{Events, Purpose, Store, StoreError};
 use crate::journal::format::EntryHeader;
 use crate::journal::space::has_many_logs;
 use crate::journal::{self, JournalMark};
@@ -54,9 +54,24 @@ pub(super) async fn run(store: Weak<Store>, events: Rc<Events>) {
 }
 
 impl Store {
-    fn wants_checkpoint(&self) -> bool {
+    pub(super) fn wants_checkpoint(&self) -> bool {
         let requested = self.checkpoint_requested.get() && !self.journal.is_empty();
-        !self.failed.get() && (requested || self.journal.wants_checkpoint())
+        !self.failed.get()
+            && (requested || self.journal.wants_checkpoint() || self.outgrows_journal())
+    }
+
+    /// Whether many more logs are being written than the journal was sized for. Their checkpoint will take seconds, so the
+    /// journal must grow before it. That adds no room while entries of the previous lap are live, so an early checkpoint
+    /// releases them.
+    fn outgrows_journal(&self) -> bool {
+        let logs = self.dirty.borrow().len();
+        logs > 2 * self.checkpointed_logs.get()
+            && self.journal.would_grow_for(logs, self.live_bytes_max())
+            && self.write_counts().of(Purpose::Journal).bytes >= self.options.journal_bytes / 2
+    }
+
+    fn live_bytes_max(&self) -> u64 {
+        LIVE_TAILS * self.options.tail_bytes_max as u64
     }
 
     pub(super) fn request_checkpoint(&self) {
@@ -79,6 +94,10 @@ impl Store {
         self.check_not_failed()?; // its lists are empty, its entries are needed
         let mark = self.journal.mark();
         let logs = self.take_dirty();
+        self.checkpointed_logs.set(logs.len());
+        let left = logs.iter().filter(|log| !log.is_deleted()).count();
+        self.grow_journal(left).await;
+        self.grow_tails(left);
         let turns = Rc::new(Semaphore::new(LOGS_AT_ONCE_AT_LIMIT));
         let unfinished = for_each(logs.clone(), move |log, writes| {
             let turns = Rc::clone(&turns);
@@ -110,11 +129,7 @@ impl Store {
         if let Some(error) = error {
             return Err(error);
         }
-        self.release(mark).await?;
-        let left = logs.iter().filter(|log| !log.is_deleted()).count();
-        self.grow_journal(left).await;
-        self.grow_tails(left);
-        Ok(())
+        self.release(mark).await
     }
 
     fn check_not_failed(&self) -> io::Result<()> {
@@ -127,7 +142,7 @@ impl Store {
     /// Grows the journal for many logs, because a log with little data costs a checkpoint nearly as
     /// much as one with a lot.
     async fn grow_journal(&self, logs: usize) {
-        let most = LIVE_TAILS * self.options.tail_bytes_max as u64;
+        let most = self.live_bytes_max();
         match self
             .journal
             .grow_for(logs, most, |bytes| self.reserve_space(bytes))
@@ -277,7 +292,7 @@ async fn for_each<W: Future<Output = io::Result<()>> + 'static>(
         let working = work(Rc::clone(&log), Rc::clone(&writes));
         async move { working.await.err().map(|error| (log, error)) }
     };
-    let failures = tasks::for_each(logs, at_once, try_one).await;
+    let failures = tasks::for_each_in_background(logs, at_once, try_one).await;
     failures.into_iter().flatten().collect()
 }
 

@@ -183,7 +183,7 @@ impl Store {
             }
             Err(error) => self.fail(&format!("journal: {error}")),
         }
-        if self.journal.wants_checkpoint() {
+        if self.wants_checkpoint() {
             self.events.checkpoint.notify();
         }
         if self.wants_prewrite() {

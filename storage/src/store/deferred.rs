@@ -52,7 +52,7 @@ impl Store {
         listed: &mut QueuedFor,
         growth: Range<u64>,
     ) {
-        if listed.pending || (growth.end >= WRITE_BYTES && !self.write_queue.is_full()) {
+        if listed.pending || (growth.end >= WRITE_BYTES && !self.write_queues.is_full()) {
             return self.appended(log, listed, growth);
         }
         self.add_to_backlog(growth.end - growth.start);
@@ -92,9 +92,9 @@ impl Store {
     /// Commits no more than the disk takes next. So on a saturated disk the other logs grow, and durable ones do not queue
     /// behind them all.
     async fn commit_due_logs(&self) {
-        drop(self.write_queue.acquire(0).await);
+        self.write_queues.drained().await;
         let (now, bytes_before) = (clock::monotonic(), self.deferred.bytes.get());
-        while bytes_before - self.deferred.bytes.get() < self.write_queue.bytes_max() {
+        while bytes_before - self.deferred.bytes.get() < self.write_queues.bytes_max() {
             let is_due = |(due, _): &mut (Duration, _)| *due <= now || self.defers_too_much();
             let Some((_, log)) = self.deferred.logs.borrow_mut().pop_front_if(is_due) else {
                 break;

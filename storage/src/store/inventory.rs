@@ -195,7 +195,13 @@ impl Store {
                 .binary_search_by_key(&id, |listed| listed.id);
             found.is_ok() || inventory.adopted.borrow().contains(&id)
         };
-        let Some(text) = compacted(&String::from_utf8_lossy(&file), is_in_other_file) else {
+        let Some(text) = compacted(
+            &String::from_utf8_lossy(&file),
+            runtime::tasks::yield_now,
+            is_in_other_file,
+        )
+        .await
+        else {
             return Ok(());
         };
         // The next write opens the new file and makes its name durable. Until then both files mean the same.

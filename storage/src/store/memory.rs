@@ -120,11 +120,6 @@ impl Store {
         self.tail_bytes() < before
     }
 
-    /// The most that the tails may hold at present.
-    pub fn tail_limit(&self) -> usize {
-        self.memory.limit.borrow().bytes()
-    }
-
     /// Bytes that the tails of all logs hold.
     pub fn tail_bytes(&self) -> usize {
         self.memory.bytes.get()

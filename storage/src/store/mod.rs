@@ -58,7 +58,7 @@ use self::open_files::OpenFiles;
 use self::pace::Pace;
 use self::producer_limit::ProducerLimit;
 use self::space::DiskSpace;
-use self::write_queue::WriteQueue;
+use self::write_queue::WriteQueues;
 use self::writes::Writes;
 use crate::disk_account::DiskAccount;
 use crate::inventory::ListedPartition;
@@ -72,6 +72,9 @@ use runtime::event::Event;
 use runtime::extent::ExtentPool;
 use runtime::ring::Ring;
 use runtime::tasks;
+
+/// Operations on files wait in one queue for the kernel's threads, and so do some writes that producers wait for.
+const LOGS_CHANGING_FILES_MAX: usize = 64;
 
 #[derive(Debug, Clone)]
 pub struct StoreOptions {
@@ -122,7 +125,7 @@ pub struct Store {
     was_commit_full: Cell<bool>,
     deferred: Deferred,
     direct_writes: RefCell<DirectWrites>,
-    pub(crate) write_queue: Rc<WriteQueue>,
+    pub(crate) write_queues: WriteQueues,
     backlog: Backlog,
     pace: RefCell<Pace>,
     writes: Writes,
@@ -144,11 +147,16 @@ pub struct Store {
     pub(crate) scans: ScanLimit,
     /// Serializes the work that needs a whole index or reads a whole segment for one.
     pub(crate) rebuilding_index: Semaphore,
+    /// Each has [`LOGS_CHANGING_FILES_MAX`] permits. They are separate, because a seal may wait for the space of a deleted log.
+    pub(crate) sealing: Semaphore,
+    pub(crate) deleting: Semaphore,
     /// Serializes the removal of files of deleted logs and segments.
     removing: Semaphore,
     /// Recently deleted topics, oldest first.
     deleted_topics: RefCell<VecDeque<Uuid>>,
     checkpoint_requested: Cell<bool>,
+    /// The number of logs in the last checkpoint.
+    checkpointed_logs: Cell<usize>,
     /// The number for the next salvage file, which holds the journal entries of offline logs.
     salvaged: Cell<u64>,
     rewriting_salvage: Semaphore,
@@ -239,7 +247,7 @@ impl Store {
             pending_bytes: Cell::default(),
             was_commit_full: Cell::default(),
             deferred: Deferred::default(),
-            write_queue: Rc::default(),
+            write_queues: WriteQueues::default(),
             backlog: Backlog::default(),
             pace: RefCell::default(),
             writes: Writes::default(),
@@ -254,9 +262,12 @@ impl Store {
             inventory: ShardInventory::new(listed),
             checkpointing: Semaphore::new(1),
             rebuilding_index: Semaphore::new(1),
+            sealing: Semaphore::new(LOGS_CHANGING_FILES_MAX),
+            deleting: Semaphore::new(LOGS_CHANGING_FILES_MAX),
             removing: Semaphore::new(1),
             deleted_topics: RefCell::default(),
             checkpoint_requested: Cell::default(),
+            checkpointed_logs: Cell::default(),
             salvaged: Cell::new(salvaged),
             rewriting_salvage: Semaphore::new(1),
             corrupt: RefCell::default(),
@@ -268,6 +279,7 @@ impl Store {
             events: Rc::default(),
         });
         store.close_files_when_short();
+        store.free_replaced_journal();
         let weak = Rc::downgrade(&store);
         let events = &store.events;
         tasks::spawn(commit::run(Weak::clone(&weak), Rc::clone(events))).detach();
@@ -338,6 +350,14 @@ impl Store {
         let has_room =
             self.unwritten_bytes() as u64 <= self.backlog_bytes_max() && self.has_room_for(room);
         has_room || self.failed.get() || self.is_disk_full()
+    }
+
+    /// Whether a small append may pass those that wait. Such appends have half the backlog's limit in addition.
+    #[must_use]
+    pub fn admits_small(&self, room: u64) -> bool {
+        let backlog_max = self.backlog_bytes_max() + self.backlog_bytes_max() / 2;
+        self.admits(room)
+            || (self.unwritten_bytes() as u64 <= backlog_max && self.has_room_for(room))
     }
 
     #[must_use]

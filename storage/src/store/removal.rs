@@ -12,7 +12,7 @@ use protocol::types::Uuid;
 use super::Store;
 use crate::log::partition_dir::own_files;
 use runtime::clock;
-use runtime::ring::{Feature, FileOptions, Ring};
+use runtime::ring::{Feature, File, FileOptions, Ring};
 use runtime::tasks;
 
 /// The bytes freed per step; files are truncated at multiples of it. A slow client's socket may
@@ -64,6 +64,18 @@ impl Store {
         self.ring.remove_dir(path).await
     }
 
+    /// Frees the former file of the journal in the same way.
+    pub(super) fn free_replaced_journal(&self) {
+        let Some(file) = self.journal.replaced.take() else {
+            return;
+        };
+        let ring = self.ring.clone();
+        if ring.features().has(Feature::Truncate) {
+            // After an error, closing the file frees the rest.
+            tasks::spawn(async move { drop(truncate_in_steps(&ring, &file).await) }).detach();
+        }
+    }
+
     /// Records that the metadata has deleted a topic, so that its remaining files may be removed.
     pub fn note_deleted_topic(&self, topic_id: Uuid) {
         let mut deleted = self.deleted_topics.borrow_mut();
@@ -96,10 +108,15 @@ async fn shorten(ring: &Ring, path: &Path) -> io::Result<()> {
     if !ring.is_open_once(&file) || ring.has_other_name(&file) {
         return Ok(());
     }
+    truncate_in_steps(ring, &file).await
+}
+
+async fn truncate_in_steps(ring: &Ring, file: &File) -> io::Result<()> {
+    let bytes = ring.file_len(file)?;
     let steps = 1..bytes.div_ceil(STEP_BYTES);
     for end in steps.rev().map(|step| step * STEP_BYTES) {
         let begun = clock::monotonic();
-        ring.truncate(&file, end).await?;
+        ring.truncate(file, end).await?;
         let took = clock::monotonic() - begun;
         if took > SHORT {
             tasks::sleep_until(begun + 2 * took).await;

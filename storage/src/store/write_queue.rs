@@ -1,4 +1,4 @@
-//! Bounds the segment writes that a store has in flight to about what the disk completes for it in 100 ms. The rest waits
+//! Bounds the segment writes that a store has in flight to what keeps the disk busy. The rest waits
 //! here in order, where journal commits and the metadata log do not queue behind it. Shell.
 
 use std::cell::{Cell, RefCell};
@@ -11,11 +11,56 @@ use runtime::clock;
 
 /// Every store gets this much in addition, which evens out their shares of a saturated disk.
 const BYTES_MIN: u64 = 1024 * 1024;
-/// A completed write raises the bound by its size, which decays with this time constant.
-const QUEUE_TIME: Duration = Duration::from_millis(100);
+/// The time constant with which completed writes are forgotten.
+const RATE_TIME: Duration = Duration::from_millis(100);
+/// The writes in flight are those of this time, plus a multiple of the disk's latency, but at most of `RATE_TIME`.
+/// With a third of that, the disk was idle during page faults of the shard, and a bulk producer lost a fifth of its rate.
+const QUEUE_TIME_MIN: Duration = Duration::from_millis(4);
+const LATENCY_FACTOR: u32 = 8;
+/// Flushes, checkpoints and the direct writes of light producers are usually smaller.
+pub(super) const LARGE_BYTES_MIN: u64 = 512 * 1024;
+
+/// Small writes have a queue of their own, so that they do not wait behind bulk.
+#[derive(Debug, Default)]
+pub(crate) struct WriteQueues {
+    small: Rc<WriteQueue>,
+    large: Rc<WriteQueue>,
+}
+
+impl WriteQueues {
+    pub(crate) fn bytes_max(&self) -> u64 {
+        self.small.bytes_max().max(self.large.bytes_max())
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.small.is_full() || self.large.is_full()
+    }
+
+    /// Sets how long the idle disk takes for a commit. A distant disk needs more writes in flight.
+    pub(super) fn set_latency(&self, latency: Duration) {
+        self.small.latency.set(latency);
+        self.large.latency.set(latency);
+    }
+
+    pub(super) async fn acquire(&self, bytes: u64) -> Permit {
+        let queue = if bytes < LARGE_BYTES_MIN {
+            &self.small
+        } else {
+            &self.large
+        };
+        queue.acquire(bytes).await
+    }
+
+    /// Waits until the writes that are queued now have begun, and there is room for more.
+    pub(super) async fn drained(&self) {
+        drop(self.small.acquire(0).await);
+        drop(self.large.acquire(0).await);
+    }
+}
 
 #[derive(Debug, Default)]
-pub(crate) struct WriteQueue {
+struct WriteQueue {
+    latency: Cell<Duration>,
     in_flight: Cell<u64>,
     recent_bytes: Cell<u64>,
     last_completion: Cell<Duration>,
@@ -31,15 +76,18 @@ pub(crate) struct Permit {
 
 impl WriteQueue {
     /// No write begins while this much is in flight.
-    pub(crate) fn bytes_max(&self) -> u64 {
-        BYTES_MIN + self.recent_bytes.get()
+    fn bytes_max(&self) -> u64 {
+        let time = (QUEUE_TIME_MIN + self.latency.get() * LATENCY_FACTOR).min(RATE_TIME);
+        BYTES_MIN
+            + self.recent_bytes.get() * u64::from(time.subsec_micros())
+                / u64::from(RATE_TIME.subsec_micros())
     }
 
-    pub(crate) fn is_full(&self) -> bool {
+    fn is_full(&self) -> bool {
         self.in_flight.get() >= self.bytes_max()
     }
 
-    pub(crate) async fn acquire(self: &Rc<Self>, bytes: u64) -> Permit {
+    async fn acquire(self: &Rc<Self>, bytes: u64) -> Permit {
         if !self.is_full() {
             return self.permit(bytes);
         }
@@ -67,7 +115,7 @@ impl WriteQueue {
     fn completed(&self, bytes: u64, now: Duration) {
         self.in_flight.update(|in_flight| in_flight - bytes);
         let elapsed = now.saturating_sub(self.last_completion.replace(now));
-        let kept = QUEUE_TIME.div_duration_f64(QUEUE_TIME + elapsed);
+        let kept = RATE_TIME.div_duration_f64(RATE_TIME + elapsed);
         self.recent_bytes
             .update(|recent| ((recent + bytes) as f64 * kept) as u64);
     }
@@ -113,8 +161,17 @@ mod tests {
     }
 
     #[test]
+    fn a_small_write_passes_large_ones() {
+        let queues = WriteQueues::default();
+        let _in_flight = block_on(queues.acquire(BYTES_MIN));
+        assert!(block_on(poll_once(queues.acquire(LARGE_BYTES_MIN))).is_none());
+        assert!(block_on(poll_once(queues.acquire(LARGE_BYTES_MIN - 1))).is_some());
+    }
+
+    #[test]
     fn the_bound_follows_what_the_disk_completes() {
         let (queue, mut now) = (WriteQueue::default(), Duration::ZERO);
+        queue.latency.set(Duration::from_millis(2));
         for bytes_per_ms in [1_000_000, 10_000] {
             for _ in 0..2_000 {
                 now += Duration::from_millis(1);
@@ -122,7 +179,7 @@ mod tests {
                 queue.completed(bytes_per_ms, now);
             }
             let queue_ms = (queue.bytes_max() - BYTES_MIN) / bytes_per_ms;
-            assert!((99..=101).contains(&queue_ms), "{queue_ms}");
+            assert!((19..=20).contains(&queue_ms), "{queue_ms}");
         }
     }
 }

@@ -5,12 +5,14 @@
 //! waits while the store is closing, while an append waits for room in the journal, or during a
 //! checkpoint that a caller waits for.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::io;
 use std::time::Duration;
 
 use super::Store;
-use crate::pacing::Completion;
+use super::write_queue::{LARGE_BYTES_MIN, Permit};
+use crate::pacing::{COMMIT_WAIT_MAX, Completion};
+use runtime::histogram::DurationHistogram;
 use runtime::{clock, tasks};
 
 /// How often a waiting write checks whether it has become urgent.
@@ -82,6 +84,7 @@ impl WriteCounts {
 #[derive(Debug, Default)]
 pub(super) struct Writes {
     counts: Cell<WriteCounts>,
+    commit_times: RefCell<DurationHistogram>,
     /// The end of the last wait, so that overlapping waits are counted once.
     waited_until: Cell<Duration>,
     /// The number of [`Urgent`] guards.
@@ -122,6 +125,12 @@ impl Store {
         self.writes.counts.get()
     }
 
+    /// How long the journal writes have taken.
+    #[must_use]
+    pub fn commit_times(&self) -> DurationHistogram {
+        self.writes.commit_times.borrow().clone()
+    }
+
     /// From now on no write waits for the budget. For a shutdown.
     pub fn lift_write_budget(&self) {
         self.writes.is_budget_lifted.set(true);
@@ -139,6 +148,10 @@ impl Store {
         write.await?;
         let end = clock::monotonic();
         let is_commit = purpose == Purpose::Journal;
+        if is_commit {
+            self.write_queues.set_latency(self.pacer().fastest_commit());
+            self.writes.commit_times.borrow_mut().record(end - begin);
+        }
         self.pacer().completed(Completion {
             bytes,
             is_commit,
@@ -162,6 +175,27 @@ impl Store {
             self.pacer().commit_waited(now, due);
             self.writes.count(|counts| counts.pace_wait += due - now);
         }
+    }
+
+    /// Waits until a segment write may begin. A large one also waits for the pace, so that it is the bulk that is held
+    /// back on a saturated disk, and a commit waits for no more than one such write.
+    pub(crate) async fn turn_to_write(&self, bytes: u64) -> Permit {
+        let arrival = clock::latest();
+        let permit = self.write_queues.acquire(bytes).await;
+        let admitted = clock::latest();
+        self.pacer().queue_waited(arrival, admitted);
+        while bytes >= LARGE_BYTES_MIN
+            && !self.is_urgent()
+            && let due = self
+                .pacer()
+                .next_large_write()
+                .min(admitted + COMMIT_WAIT_MAX)
+            && due > clock::monotonic()
+        {
+            tasks::sleep_until(due).await;
+            self.pacer().commit_waited(admitted, due);
+        }
+        permit
     }
 
     /// Counts write operations, and waits until the budget allows them.

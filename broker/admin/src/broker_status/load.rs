@@ -37,6 +37,17 @@ pub struct ShardLoad {
     pub appended_per_second: Traffic,
     /// What the clients that are connected to it have sent and fetched.
     pub clients_per_second: Traffic,
+    pub longest_stall: Option<ShardStall>,
+}
+
+/// A time in which a shard served no other request.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ShardStall {
+    pub seconds: f64,
+    /// `computing`, `blocked` or `waiting_for_core`.
+    pub kind: String,
+    pub task: String,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

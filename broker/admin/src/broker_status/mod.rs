@@ -19,7 +19,7 @@ use client::ConnectionError;
 pub use self::diagnosis::diagnose;
 pub use self::health_facts::{HealthFacts, UnavailablePartitions};
 pub use self::load::{
-    ClientLoad, CpuQuota, DiskLoad, Load, PartitionLoad, ShardLoad, SlowFollower,
+    ClientLoad, CpuQuota, DiskLoad, Load, PartitionLoad, ShardLoad, ShardStall, SlowFollower,
 };
 pub use self::messages::{StatusRequest, StatusResponse};
 pub use self::report::{BrokerStatus, Limit, LimitKind};

@@ -6,6 +6,7 @@ use storage::journal::space::append_bytes;
 
 use super::append::{self, Append};
 use super::{Produce, Progress, Sent, Wait, until};
+use crate::shard::append_order::Source;
 use crate::shard::mailbox::CallGroup;
 use crate::shard::{Shard, append_order};
 
@@ -47,7 +48,8 @@ impl Produce {
         room: u64,
     ) {
         let (shard, body) = (&self.call.connection.shard, self.request.body());
-        if owner == shard.index && append_order::may_append_now(shard, room) {
+        let source = Source::Client(self.call.connection.peer.port());
+        if owner == shard.index && append_order::may_append_now(shard, source, room) {
             let outcomes = &mut self.outcomes[..];
             return append::append_all(shard, body, piece, &mut self.local, |result| {
                 result.apply_to(outcomes);
@@ -56,7 +58,7 @@ impl Produce {
         }
         let (body, piece, until) = (body.clone(), piece.to_vec(), until(&self.request));
         let enter = move |owner: Rc<Shard>| {
-            append_order::enter(&owner, room, move |owner| {
+            append_order::enter(&owner, source, room, move |owner| {
                 append::append_and_wait(owner, &body, &piece, until)
             })
         };

@@ -1,8 +1,5 @@
 //! Requests, connections and quotas. Pure.
 
-use std::iter;
-use std::ops::Range;
-
 use host::process_metrics::ProcessMetric;
 use protocol::api_key::ApiKey;
 use protocol::error_code::ErrorCode;
@@ -39,8 +36,6 @@ const QUANTILES: [(&str, f64); 6] = [
     ("0.99", 0.99),
     ("0.999", 0.999),
 ];
-/// The bounds of buckets are these powers of two, in microseconds: the shards' histograms have bounds there.
-const BUCKETS: Range<u32> = 6..26;
 
 pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
     times(scrape, out);
@@ -169,23 +164,7 @@ fn histograms<'a>(
         "histogram",
     );
     for (request, times) in all {
-        let whole = &times.phases[TOTAL];
-        let own = label_text(iter::once((label, request)));
-        let buckets = BUCKETS.map(|exponent| {
-            (
-                (f64::from(1 << exponent) / 1e6).to_string(),
-                whole.count_between(0, (1 << exponent) - 1),
-            )
-        });
-        for (bound, count) in buckets.chain([("+Inf".into(), whole.len())]) {
-            out.line(
-                &format!("{name}_bucket"),
-                &label_text([(label, request), ("le", &bound)].into_iter()),
-                count as f64,
-            );
-        }
-        out.line(&format!("{name}_sum"), &own, times.sum.as_secs_f64());
-        out.line(&format!("{name}_count"), &own, whole.len() as f64);
+        out.histogram(name, &[(label, request)], &times.phases[TOTAL], times.sum);
     }
 }
 

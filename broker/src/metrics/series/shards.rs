@@ -1,5 +1,8 @@
 //! The work of each shard, which shows whether the shards are evenly loaded and what a request costs. Pure.
 
+use runtime::histogram::DurationHistogram;
+use runtime::tasks::StallKind;
+
 use super::Scrape;
 use crate::metrics::exposition::Exposition;
 use crate::metrics::gather::ShardWork;
@@ -100,6 +103,7 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
             }
         },
     );
+    latency(scrape, out);
     for (name, help, value_of) in SERIES {
         out.many(name, help, |family| {
             for (index, shard) in scrape.shards.iter().enumerate() {
@@ -107,4 +111,36 @@ pub(super) fn write(scrape: &Scrape<'_>, out: &mut Exposition) {
             }
         });
     }
+}
+
+fn latency(scrape: &Scrape<'_>, out: &mut Exposition) {
+    let mut histogram = |name, help, of: fn(&ShardWork) -> &DurationHistogram| {
+        let mut all = DurationHistogram::default();
+        for shard in scrape.shards {
+            all.add(of(&shard.work));
+        }
+        out.head(name, help, "histogram");
+        out.histogram(name, &[], &all.micros, all.sum);
+    };
+    histogram(
+        "millrace_turn_duration_seconds",
+        "Length of the turns of all shards' event loops, in seconds. A new request waits for the current turn.",
+        |work| &work.turns,
+    );
+    histogram(
+        "millrace_commit_duration_seconds",
+        "Time from the start of a journal write until its shard has seen that it is durable, in seconds.",
+        |work| &work.commit_times,
+    );
+    let help = "Time of the shard's stalls of 5 ms or more, in seconds.";
+    out.many("millrace_shard_stall_seconds_total", help, |family| {
+        for (index, shard) in scrape.shards.iter().enumerate() {
+            for (kind, time) in StallKind::ALL.iter().zip(shard.work.stalled) {
+                family.add(
+                    &[("shard", &index), ("kind", &kind.name())],
+                    time.as_secs_f64(),
+                );
+            }
+        }
+    });
 }

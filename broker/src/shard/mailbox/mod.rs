@@ -140,11 +140,14 @@ impl<S: HasMailbox + 'static> Mailbox<S> {
         let boxed: Call<S> = Box::new(move |state: &Rc<S>| {
             let future = call(Rc::clone(state));
             let state = Rc::clone(state);
-            runtime::tasks::spawn(async move {
-                let value = Box::new(future.await);
-                let reply = Message::Reply { slot, value };
-                state.mailbox().reply(from, reply, outstanding.as_deref());
-            })
+            runtime::tasks::spawn_named(
+                std::any::type_name::<F>(),
+                Box::pin(async move {
+                    let value = Box::new(future.await);
+                    let reply = Message::Reply { slot, value };
+                    state.mailbox().reply(from, reply, outstanding.as_deref());
+                }),
+            )
             .detach();
         });
         (reply, self.push_or_enqueue(to, boxed))

@@ -85,7 +85,6 @@ pub(super) async fn close(
 
 /// Waits until the produces in flight can be acknowledged.
 async fn drain(shard: &Rc<Shard>, partition: &Partition) {
-    tasks::turn_end().await; // queued appends take their turns in tasks of their own
     drop(append_order::hold(shard).await);
     until_committed(partition).await;
 }

@@ -22,6 +22,7 @@ use crate::metrics::meters::TopicCounter;
 use crate::partition::config::produce_rules;
 use crate::replication::leader::has_min_isr;
 use crate::replication::peers;
+use crate::shard::append_order::Source;
 use crate::shard::{Shard, append_order};
 
 const ACKS_ALL: i16 = -1;
@@ -97,18 +98,23 @@ async fn append(shard: Rc<Shard>, id: PartitionId, batch: Bytes) -> Result<(), E
         ),
         (TopicCounter::BytesIn, bytes),
     ];
-    append_order::enter(&shard, append_bytes(bytes), move |shard| {
-        let leader_epoch = partition.leader_epoch();
-        let appended = partition.append(&records, &batch, clock::now_ms());
-        if appended.is_ok() {
-            shard.meters.borrow_mut().count(id.topic_id, &counts);
-        }
-        async move {
-            let end = appended?.last_offset + 1;
-            let timeout = Duration::from_millis(COMMIT_TIMEOUT_MS.into());
-            partition.committed(end, leader_epoch, timeout).await
-        }
-    })
+    append_order::enter(
+        &shard,
+        Source::Background,
+        append_bytes(bytes),
+        move |shard| {
+            let leader_epoch = partition.leader_epoch();
+            let appended = partition.append(&records, &batch, clock::now_ms());
+            if appended.is_ok() {
+                shard.meters.borrow_mut().count(id.topic_id, &counts);
+            }
+            async move {
+                let end = appended?.last_offset + 1;
+                let timeout = Duration::from_millis(COMMIT_TIMEOUT_MS.into());
+                partition.committed(end, leader_epoch, timeout).await
+            }
+        },
+    )
     .await
 }
 

@@ -16,13 +16,24 @@ pub(super) fn tables(statuses: Statuses<'_>) -> [Table; 3] {
     [partitions(statuses), clients(statuses), brokers(statuses)]
 }
 
-/// Two lines for each limit.
+/// Two lines for each limit, and one for each broker's longest stall.
 pub(super) fn limit_lines(statuses: Statuses<'_>) -> Vec<String> {
     let mut lines = Vec::new();
     for (broker, status) in statuses {
         for limit in &status.limits {
             lines.push(escaped(&format!("Broker {broker}: {}", limit.description)));
             lines.push(escaped(&format!("  {}", limit.advice)));
+        }
+        let shards = status.load.shards.iter().enumerate();
+        let stalls =
+            shards.filter_map(|(index, shard)| Some((index, shard.longest_stall.as_ref()?)));
+        if let Some((index, stall)) =
+            stalls.max_by(|(_, one), (_, other)| one.seconds.total_cmp(&other.seconds))
+        {
+            let (millis, kind, task) = (stall.seconds * 1e3, &stall.kind, &stall.task);
+            lines.push(escaped(&format!(
+                "Shard {index} of broker {broker} stalled for {millis:.0} ms ({kind}) in: {task}"
+            )));
         }
     }
     lines

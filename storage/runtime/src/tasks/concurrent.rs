@@ -4,10 +4,28 @@ use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::rc::Rc;
 
-use super::spawn;
+use super::{Queue, spawn_boxed};
 
 /// Runs `work` for each item, at most `concurrency` concurrently. The results are in completion order.
-pub async fn for_each<I: 'static, T: 'static, W: Future<Output = T> + 'static>(
+pub fn for_each<I: 'static, T: 'static, W: Future<Output = T> + 'static>(
+    items: impl IntoIterator<Item = I>,
+    concurrency: usize,
+    work: impl Fn(I) -> W + Clone + 'static,
+) -> impl Future<Output = Vec<T>> {
+    run_all(|local| &local.ready, items, concurrency, work)
+}
+
+/// Like [`for_each`], in background tasks.
+pub fn for_each_in_background<I: 'static, T: 'static, W: Future<Output = T> + 'static>(
+    items: impl IntoIterator<Item = I>,
+    concurrency: usize,
+    work: impl Fn(I) -> W + Clone + 'static,
+) -> impl Future<Output = Vec<T>> {
+    run_all(|local| &local.background, items, concurrency, work)
+}
+
+async fn run_all<I: 'static, T: 'static, W: Future<Output = T> + 'static>(
+    tasks: Queue,
     items: impl IntoIterator<Item = I>,
     concurrency: usize,
     work: impl Fn(I) -> W + Clone + 'static,
@@ -19,14 +37,18 @@ pub async fn for_each<I: 'static, T: 'static, W: Future<Output = T> + 'static>(
             let queue = Rc::clone(&queue);
             let outcomes = Rc::clone(&outcomes);
             let work = work.clone();
-            spawn(async move {
-                loop {
-                    let next = queue.borrow_mut().pop_front();
-                    let Some(item) = next else { return };
-                    let outcome = work(item).await;
-                    outcomes.borrow_mut().push(outcome);
-                }
-            })
+            spawn_boxed(
+                tasks,
+                std::any::type_name::<W>(),
+                Box::pin(async move {
+                    loop {
+                        let next = queue.borrow_mut().pop_front();
+                        let Some(item) = next else { return };
+                        let outcome = work(item).await;
+                        outcomes.borrow_mut().push(outcome);
+                    }
+                }),
+            )
         })
         .collect();
     for worker in workers {

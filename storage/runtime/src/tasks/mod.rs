@@ -1,13 +1,17 @@
 //! The task scheduler of one thread. Tasks are futures that never leave the thread, and run in
 //! turns. A turn handles the ring's completions, polls the sources (the mailbox), fires timers,
-//! runs the finishers ([`spawn_finisher`]), runs the other ready tasks for about as long, runs the
+//! runs the finishers ([`spawn_finisher`]), runs the other ready tasks for about as long, then the background
+//! tasks ([`spawn_background`]), runs the
 //! tasks that wait for the end of the turn (the journal's commit), and submits. The thread sleeps
 //! only when nothing is runnable, and may yield its core first (`yield_policy`). Shell.
 
 mod concurrent;
+mod monitor;
 mod simulated;
+mod stall;
 mod yield_policy;
 
+use std::any::type_name_of_val;
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::fmt;
@@ -19,12 +23,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
-use async_task::Runnable;
-pub use async_task::Task;
 use crossbeam_queue::SegQueue;
 
-pub use self::concurrent::for_each;
+pub use self::concurrent::{for_each, for_each_in_background};
+pub use self::monitor::{monitor_turns, name_step, turn_lengths};
 pub use self::simulated::SimulatedThread;
+pub use self::stall::{Stall, StallKind};
 use self::yield_policy::YieldPolicy;
 use crate::clock;
 use crate::event::Event;
@@ -32,18 +36,26 @@ use crate::prefetch::prefetch;
 use crate::ring::{Notifier, Ring};
 use crate::timers::{TimerId, Timers};
 
+/// A task has a name, for the reports of stalls.
+pub type Task<T> = async_task::Task<T, &'static str>;
+type Runnable = async_task::Runnable<&'static str>;
+
 /// Bounds how long completions wait for the tasks of one turn.
 const POLLS_PER_TURN: usize = 1024;
+/// Each may start a file operation, which costs the submitting thread more than the poll.
+const BACKGROUND_POLLS_PER_TURN: usize = 32;
 /// The time budget of the ready tasks in a turn, unless the finishers took longer. A large produce
 /// request takes a few hundred microseconds, so without this limit a hundred of them would run for
 /// each piece that is sent to a consumer.
 const TURN_TIME: Duration = Duration::from_micros(500);
+/// The time after which the remaining finishers, or the tasks at the end of a turn, wait for the next one.
+const FINISHING_TIME: Duration = Duration::from_millis(2);
 /// How much of a task's state is prefetched: what a connection's tasks use.
 const STATE_BYTES: usize = 640;
 
 /// The part of a thread's scheduler that wakers on other threads can reach.
 struct SharedState {
-    remote_wakeups: SegQueue<Runnable>,
+    remote_wakeups: SegQueue<(Queue, Runnable)>,
     #[expect(
         clippy::disallowed_types,
         reason = "locked only by wake-ups from other threads"
@@ -65,6 +77,7 @@ struct Local {
     /// Ready tasks that finish work: they run before the others.
     finishers: RefCell<VecDeque<Runnable>>,
     ready: RefCell<VecDeque<Runnable>>,
+    background: RefCell<VecDeque<Runnable>>,
     turn_end: RefCell<Vec<Waker>>,
     /// Notified when the thread is idle; `idle_times` counts how often.
     idle: Rc<Event>,
@@ -80,6 +93,7 @@ impl Local {
     fn has_work(&self) -> bool {
         !self.finishers.borrow().is_empty()
             || !self.ready.borrow().is_empty()
+            || !self.background.borrow().is_empty()
             || !self.turn_end.borrow().is_empty()
     }
 }
@@ -89,7 +103,8 @@ thread_local! {
         shared: Arc::new(SharedState { remote_wakeups: SegQueue::new(), notifier: None.into() }),
         finishers: RefCell::default(),
         ready: RefCell::default(),
-        turn_end: RefCell::default(),
+        background: RefCell::default(),
+turn_end: RefCell::default(),
         idle: Rc::default(),
         idle_times: Cell::new(0),
         timers: RefCell::default(),
@@ -103,30 +118,61 @@ thread_local! {
 /// The future is boxed, so that the task machinery of `async_task` (about 20 KB of unoptimized
 /// code) is compiled once for each output type and not for each caller.
 pub fn spawn<T: 'static>(future: impl Future<Output = T> + 'static) -> Task<T> {
-    let boxed: Pin<Box<dyn Future<Output = T>>> = Box::pin(future);
-    spawn_unboxed(boxed)
+    spawn_named(type_name_of_val(&future), Box::pin(future))
+}
+
+/// Like [`spawn`], for a future whose type does not say what it does.
+pub fn spawn_named<T: 'static>(
+    name: &'static str,
+    future: Pin<Box<dyn Future<Output = T>>>,
+) -> Task<T> {
+    spawn_into(|local| &local.ready, name, future)
+}
+
+/// Like [`spawn`], for work that thousands of partitions may have at once. Such tasks have their own queue and their own
+/// part of each turn, so requests do not wait behind them.
+pub fn spawn_background<T: 'static>(future: impl Future<Output = T> + 'static) -> Task<T> {
+    spawn_boxed(
+        |local| &local.background,
+        type_name_of_val(&future),
+        Box::pin(future),
+    )
+}
+
+fn spawn_boxed<T: 'static>(
+    queue: Queue,
+    name: &'static str,
+    future: Pin<Box<dyn Future<Output = T>>>,
+) -> Task<T> {
+    spawn_into(queue, name, future)
 }
 
 /// Like [`spawn`], but stores the future in the task itself, where the scheduler prefetches it. For
 /// tasks that exist in large numbers and run for every request, such as those of connections.
 pub fn spawn_unboxed<T: 'static>(future: impl Future<Output = T> + 'static) -> Task<T> {
-    spawn_into(|local| &local.ready, future)
+    spawn_into(|local| &local.ready, type_name_of_val(&future), future)
 }
 
 /// Starts a task that finishes work, such as sending responses. In every turn it runs before the
 /// other tasks, which bring in new work. Each of its polls must be short. The future is stored as
 /// by [`spawn_unboxed`].
 pub fn spawn_finisher<T: 'static>(future: impl Future<Output = T> + 'static) -> Task<T> {
-    spawn_into(|local| &local.finishers, future)
+    spawn_into(|local| &local.finishers, type_name_of_val(&future), future)
 }
 
 /// The queue of a thread that a task waits in when it is ready.
 type Queue = fn(&Local) -> &RefCell<VecDeque<Runnable>>;
 
-fn spawn_into<T: 'static>(queue: Queue, future: impl Future<Output = T> + 'static) -> Task<T> {
+fn spawn_into<T: 'static>(
+    queue: Queue,
+    name: &'static str,
+    future: impl Future<Output = T> + 'static,
+) -> Task<T> {
     let shared = LOCAL.with(|local| Arc::clone(&local.shared));
-    let (runnable, task) =
-        async_task::spawn_local(future, move |runnable| schedule(&shared, queue, runnable));
+    let (runnable, task) = async_task::Builder::new().metadata(name).spawn_local(
+        move |_| future,
+        move |runnable| schedule(&shared, queue, runnable),
+    );
     note_spawned(&runnable);
     runnable.schedule();
     task
@@ -149,7 +195,7 @@ fn schedule(shared: &Arc<SharedState>, queue: Queue, runnable: Runnable) {
         }
     });
     if let (Some(runnable), Ok(()) | Err(_)) = (runnable, pushed) {
-        shared.remote_wakeups.push(runnable);
+        shared.remote_wakeups.push((queue, runnable));
         shared.notify();
     }
 }
@@ -383,19 +429,22 @@ impl Scheduler {
         let mut yield_policy = YieldPolicy::default();
         // When the ready tasks of the last turn stopped, if the thread has not slept since.
         let mut stopped_at = None;
+        monitor::end_sleep();
         loop {
+            name_step("completions, timers and messages");
             self.ring.reap();
             let more = self.take_outside_work();
             if root.woken.swap(false, Ordering::AcqRel) && poll_root(&mut context).is_ready() {
                 self.settle();
                 return;
             }
+            monitor::end_step();
             let mut tasks = run_finishers();
-            let now = clock::monotonic();
-            let elsewhere = stopped_at.map_or(Duration::ZERO, |at| now.saturating_sub(at));
-            let (ran, stopped) = run_ready(now, now + TURN_TIME.max(elsewhere));
-            stopped_at = Some(stopped);
-            tasks += ran + run_turn_end();
+            let elsewhere =
+                stopped_at.map_or(Duration::ZERO, |at| clock::latest().saturating_sub(at));
+            tasks += run_ready(elsewhere.clamp(TURN_TIME, FINISHING_TIME));
+            stopped_at = Some(clock::latest());
+            tasks += run_turn_end();
             let busy = more || root.woken.load(Ordering::Acquire) || LOCAL.with(Local::has_work);
             if busy {
                 self.ring.submit();
@@ -406,9 +455,15 @@ impl Scheduler {
             } else if wake_idle() {
                 self.ring.submit();
             } else {
+                monitor::end_turn();
                 self.ring.wait(until_next_timer());
+                monitor::end_sleep();
                 stopped_at = None;
+                continue;
             }
+            name_step(monitor::KERNEL_STEP);
+            monitor::end_step();
+            monitor::end_turn();
         }
     }
 
@@ -422,8 +477,8 @@ impl Scheduler {
 
     fn take_outside_work(&self) -> bool {
         LOCAL.with(|local| {
-            while let Some(runnable) = local.shared.remote_wakeups.pop() {
-                local.ready.borrow_mut().push_back(runnable);
+            while let Some((queue, runnable)) = local.shared.remote_wakeups.pop() {
+                queue(local).borrow_mut().push_back(runnable);
             }
         });
         fire_timers();
@@ -460,18 +515,17 @@ impl Drop for Running {
 /// Runs the finishers that are ready now, and returns their number.
 fn run_finishers() -> usize {
     let ready = LOCAL.with(|local| local.finishers.borrow().len());
-    run(&|local| &local.finishers, ready)
+    run(&|local| &local.finishers, ready, FINISHING_TIME)
 }
 
-/// Runs ready tasks until `deadline`, at least one. Returns their number and when they stopped.
-fn run_ready(mut now: Duration, deadline: Duration) -> (usize, Duration) {
-    for ran in 0..POLLS_PER_TURN {
-        if now >= deadline || run(&|local| &local.ready, 1) == 0 {
-            return (ran, now);
-        }
-        now = clock::monotonic();
-    }
-    (POLLS_PER_TURN, now)
+/// Runs ready tasks for about `time`, and then background tasks. Returns their number.
+fn run_ready(time: Duration) -> usize {
+    run(&|local| &local.ready, POLLS_PER_TURN, time)
+        + run(
+            &|local| &local.background,
+            BACKGROUND_POLLS_PER_TURN,
+            TURN_TIME,
+        )
 }
 
 /// Wakes the tasks that wait for the end of the turn, and runs them and the tasks they wake ahead
@@ -482,22 +536,33 @@ fn run_turn_end() -> usize {
     }
     let mut left_over = LOCAL.with(|local| local.ready.take());
     wake_turn_end();
-    let ran = run(&|local| &local.ready, POLLS_PER_TURN) + run_finishers();
+    let ran = run(&|local| &local.ready, POLLS_PER_TURN, FINISHING_TIME) + run_finishers();
     LOCAL.with(|local| {
         let mut ready = local.ready.borrow_mut();
-        left_over.append(&mut ready);
+        while let Some(woken) = ready.pop_back() {
+            left_over.push_front(woken);
+        }
         *ready = left_over;
     });
     ran
 }
 
-/// Runs up to `polls_max` tasks of a queue, and returns their number.
-fn run(queue: &impl Fn(&Local) -> &RefCell<VecDeque<Runnable>>, polls_max: usize) -> usize {
+/// Runs up to `polls_max` tasks of a queue until `time` has passed, and returns their number.
+fn run(
+    queue: &impl Fn(&Local) -> &RefCell<VecDeque<Runnable>>,
+    polls_max: usize,
+    time: Duration,
+) -> usize {
+    let deadline = clock::latest() + time;
     for ran in 0..polls_max {
         let Some(runnable) = LOCAL.with(|local| next_of(queue(local))) else {
             return ran;
         };
+        name_step(runnable.metadata());
         runnable.run();
+        if monitor::end_step() >= deadline {
+            return ran + 1;
+        }
     }
     polls_max
 }
@@ -508,7 +573,7 @@ fn next_of(queue: &RefCell<VecDeque<Runnable>>) -> Option<Runnable> {
     let mut ready = queue.borrow_mut();
     let next = ready.pop_front();
     if let Some(after_next) = ready.front() {
-        let state: *const () = after_next.metadata(); // lies at its beginning
+        let state: *const &str = after_next.metadata(); // lies at its beginning
         prefetch(state.cast(), 0..STATE_BYTES);
     }
     next
@@ -543,7 +608,7 @@ fn wake_idle() -> bool {
 }
 
 fn fire_timers() {
-    let now = clock::monotonic();
+    let now = clock::latest();
     while let Some(waker) = LOCAL.with(|local| local.timers.borrow_mut().pop_due(now)) {
         waker.wake();
     }
@@ -551,5 +616,5 @@ fn fire_timers() {
 
 fn until_next_timer() -> Option<Duration> {
     let next = LOCAL.with(|local| local.timers.borrow().next())?;
-    Some(next.saturating_sub(clock::monotonic()))
+    Some(next.saturating_sub(clock::latest()))
 }

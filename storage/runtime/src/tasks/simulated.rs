@@ -7,11 +7,8 @@ use std::fmt;
 use std::task::Waker;
 use std::time::Duration;
 
-use async_task::Runnable;
-
-use super::{LOCAL, Local, Running, Scheduler};
+use super::{LOCAL, Local, Runnable, Running, Scheduler, TURN_TIME};
 use super::{run_finishers, run_ready, run_turn_end, wake_idle};
-use crate::clock;
 use crate::timers::Timers;
 
 /// The tasks of a simulated thread. While it runs, this holds the real thread's tasks instead.
@@ -19,6 +16,7 @@ use crate::timers::Timers;
 pub struct SimulatedThread {
     finishers: VecDeque<Runnable>,
     ready: VecDeque<Runnable>,
+    background: VecDeque<Runnable>,
     turn_end: Vec<Waker>,
     timers: Timers,
     /// Every task that was started.
@@ -57,11 +55,12 @@ impl SimulatedThread {
             {
                 task.wake();
             }
-            let take_all = |local: &Local| (local.finishers.take(), local.ready.take());
+            let take_all = |local: &Local| {
+                [&local.finishers, &local.ready, &local.background].map(RefCell::take)
+            };
             loop {
                 // Dropping a task before it runs cancels it, which may wake others.
-                let (finishers, ready) = LOCAL.with(take_all);
-                if finishers.is_empty() && ready.is_empty() {
+                if LOCAL.with(take_all).iter().all(VecDeque::is_empty) {
                     return;
                 }
             }
@@ -75,6 +74,7 @@ impl SimulatedThread {
         LOCAL.with(|local| {
             swap(&local.finishers, &mut self.finishers);
             swap(&local.ready, &mut self.ready);
+            swap(&local.background, &mut self.background);
             swap(&local.turn_end, &mut self.turn_end);
             swap(&local.timers, &mut self.timers);
             swap(&local.spawned, &mut self.spawned);
@@ -110,7 +110,7 @@ impl Scheduler {
             self.ring.reap();
             let mut busy = self.take_outside_work();
             run_finishers();
-            run_ready(clock::monotonic(), Duration::MAX);
+            run_ready(TURN_TIME);
             run_turn_end();
             busy |= LOCAL.with(Local::has_work);
             if !busy && !wake_idle() {
@@ -126,6 +126,7 @@ mod tests {
     use std::rc::Rc;
 
     use super::*;
+    use crate::clock;
     use crate::ring::{Ring, RingOptions};
     use crate::tasks::{sleep, spawn};
 

@@ -44,6 +44,7 @@ impl Log {
         // Unlist before the rename. The metadata log already records the topic's deletion.
         self.store.unlist(&self.id).await;
         let store = Rc::clone(&self.store);
+        let _turn = self.store.deleting.acquire().await;
         let _locked = self
             .store
             .options
@@ -97,7 +98,7 @@ impl Log {
 
 /// Removes a directory that has been renamed for deletion.
 pub(in crate::log) fn remove_in_background(store: Rc<Store>, renamed: PathBuf) {
-    tasks::spawn(async move {
+    tasks::spawn_background(async move {
         while let Err(error) = store.remove_dir(&renamed).await {
             if !is_shortage(&error) || store.is_closing() {
                 tracing::warn!("cannot remove {}: {error}", renamed.display());

@@ -16,7 +16,7 @@ impl Log {
     /// Completes the last batch in the file as soon as the log is idle.
     pub(in crate::log) fn complete_file_later(&self) {
         if !self.completing.replace(true) {
-            tasks::spawn(complete_when_idle(Weak::clone(&self.this))).detach();
+            tasks::spawn_background(complete_when_idle(Weak::clone(&self.this))).detach();
         }
     }
 

@@ -86,6 +86,7 @@ impl Log {
         if self.repeats_note() {
             return Ok(());
         }
+        self.make_missing_files().await;
         let Some(captured) = self.capture().await else {
             // The log left the dirty list without a checkpoint, so the caller must list it again.
             self.state.borrow_mut().listed.dirty = false;
@@ -100,6 +101,23 @@ impl Log {
             return Ok(()); // deleted meanwhile, so a failed write does not matter
         }
         saved
+    }
+
+    /// Many logs can share the syncs for their new files. After the capture, each would do so in its turn to write, while
+    /// the direct writes of all captured logs wait.
+    async fn make_missing_files(&self) {
+        let newest = {
+            let state = self.state.borrow();
+            let written = state
+                .unsealed()
+                .find(|segment| segment.gathered > 0 && !state.failed);
+            written.map(|segment| segment.base_offset)
+        };
+        if let Some(base) = newest
+            && let Err(error) = self.make_files_before(base + 1).await
+        {
+            self.fail(&format!("creation of segment {base}: {error}"));
+        }
     }
 
     /// Queues a journal note of the synced position, if the checkpoint wrote no recovery point.

@@ -225,11 +225,11 @@ impl SegmentWriter {
             WriteSync::None
         };
         while !slices.is_empty() {
-            let (piece, rest) = split_after(slices, store.write_queue.bytes_max());
+            let (piece, rest) = split_after(slices, store.write_queues.bytes_max());
             let bytes = disk_bytes(piece);
             let written = async {
                 let file = self.file(store).await?;
-                let _permit = store.write_queue.acquire(bytes).await;
+                let _permit = store.turn_to_write(bytes).await;
                 let write = store
                     .ring
                     .write_at(&file, piece.iter().cloned(), position, sync);

@@ -26,7 +26,8 @@ impl Log {
     /// Seals the complete segments in a task of its own.
     pub(in crate::log) fn start_sealing(self: &Rc<Self>) {
         let log = Rc::clone(self);
-        runtime::tasks::spawn(async move {
+        runtime::tasks::spawn_background(async move {
+            let _turn = log.store.sealing.acquire().await;
             let _maintenance = log.maintenance.acquire().await;
             log.state.borrow_mut().listed.sealing = false;
             let active = log.state.borrow().active_base();
