@@ -1,6 +1,6 @@
 """Measures the release build, and writes bench/RESULTS.md once every section has been measured with that build.
 
-Without a name it measures the sections that are missing, so an interrupted run continues. All of them take about 90
+Without a name it measures the sections that are missing, so an interrupted run continues. All of them take about 110
 minutes, and need root, two cores, 50 GB of disk and an idle machine. TEST_BINARY and TEST_BENCH name other binaries."""
 
 import argparse
@@ -36,6 +36,7 @@ FEATURES = {
     "offset-commits": "test_offset_commit_rate.py",
     "old-records": "test_old_records_cost.py",
     "share-groups": "test_share_groups.py",
+    "stalls": "test_stalls.py",
     "tiered-storage": "test_tiered_storage_cost.py",
 }
 
@@ -59,8 +60,8 @@ def parse_arguments() -> argparse.Namespace:
         parser.error(f"--other: there is no file {arguments.other}")
     if len(os.sched_getaffinity(0)) < 2:
         parser.error("the brokers and the generator need a core each")
-    if os.geteuid() != 0 and "limited-disks" in (arguments.sections or page.SECTIONS):
-        parser.error("limited-disks needs root; without it, name the other sections")
+    if os.geteuid() != 0 and {"limited-disks", "events"} & set(arguments.sections or page.SECTIONS):
+        parser.error("limited-disks and events need root; without it, name the other sections")
     if arguments.other and not arguments.sections:
         parser.error("--other needs a section: one-broker or three-brokers")
     paths.SCRATCH.mkdir(parents=True, exist_ok=True)

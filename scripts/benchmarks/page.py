@@ -12,6 +12,7 @@ from benchmarks import (
     sizing,
     three_brokers,
 )
+from benchmarks.events import section as events
 from benchmarks.loads import LOADS
 from benchmarks.rivals import MILLRACE, SEGMENT_MIB, WARM_UP_SECONDS_MAX
 from benchmarks.summary import table
@@ -24,6 +25,7 @@ SECTIONS = {
     "limited-disks": limited_disks,
     "kafka-tools": kafka_tools,
     "rolling-restart": rolling_restart,
+    "events": events,
     "headline": headline,
 }
 PAGE = paths.ROOT / "bench/RESULTS.md"

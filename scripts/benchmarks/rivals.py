@@ -77,13 +77,18 @@ class Rival:
     def start(self, cluster: Cluster) -> None:
         self.cluster = cluster
         for _ in range(self.brokers):
-            cluster.add(limits=Limits(disk=self.disk)).binary = self.binary
+            self.add_node()
         for image in cluster.directory.glob("*.img"):  # or the limit would be the allocation of its blocks
             subprocess.run(["fallocate", "-l", str(image.stat().st_size), image], check=True)
         cluster.start(shards=self.shards, settings=SETTINGS, tls=self.tls)
         if self.is_kafka:  # its compiler needs many requests, and may use all cores for them
             self.run("sparse", "--rate", "3k", "--warm-up", "0s", "--duration", f"{KAFKA_COMPILE_SECONDS}s")
         self._confine({BROKER_CORE})
+
+    def add_node(self) -> Node:
+        node = self.cluster.add(limits=Limits(disk=self.disk))
+        node.binary = self.binary
+        return node
 
     @contextlib.contextmanager
     def topic(self, load: str) -> Iterator[None]:

@@ -1,0 +1,1 @@
+"""The latency of a small producer while a broker does other work."""

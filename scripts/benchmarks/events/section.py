@@ -1,0 +1,45 @@
+"""The section of bench/RESULTS.md."""
+
+from benchmarks.events import measurement
+from benchmarks.events.measurement import PHASE_SECONDS_MIN, ProbedRival
+from benchmarks.rivals import KAFKA, MILLRACE, Options, TunedKafkaNode, running
+from benchmarks.summary import number, table
+from harness import Fields, Node
+
+PARTITIONS = 1000
+REPLICAS = {"one replica": 1, "three replicas": 3}
+
+
+def measure(_: Options) -> Fields:
+    results = {}
+    for label, brokers in REPLICAS.items():
+        for name, node_type in [(MILLRACE, Node), (KAFKA, TunedKafkaNode)]:
+            rival = ProbedRival(name, node_type, brokers=brokers)
+            with running(rival):
+                results[f"{name}, {label}"] = measurement.measure(rival, PARTITIONS)
+    return results
+
+
+def cell(latency: dict[str, float]) -> str:
+    return f"{latency['p50']:,.1f} / {latency['p99']:,.1f}"
+
+
+def render(results: Fields) -> str:
+    columns = [result["events"] for result in results.values()]
+    rows = [
+        [event, *(cell(column[event]["produce"]) if event in column else "" for column in columns)]
+        for event in max(columns, key=len)
+    ]
+    rows.append(["the bulk producer's MB/s", *(number(each["bulk_megabytes_per_second"]) for each in results.values())])
+    return f"""## Latency during events
+
+A producer sends one record of 100 bytes every 5 ms with `acks=all`, while the brokers together write 20 MB/s for other
+clients. The table has its p50 and p99 in milliseconds, from when a record was due, during each event and for at least
+{PHASE_SECONDS_MIN} s. The large topic has {PARTITIONS:,} partitions.
+Work that an event leaves behind also counts for the next.
+
+Each cluster runs once, alone. Its brokers share one core and one disk, so three replicas show more delay than three
+machines would. Apache Kafka does not sync, is not made to write back, and is not scraped.
+
+{table(["event", *results], rows)}
+"""
