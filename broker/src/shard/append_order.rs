@@ -99,14 +99,19 @@ where
 }
 
 /// Whether an append that needs this much `room` need not be queued.
+#[inline]
 pub(crate) fn may_append_now(shard: &Shard, source: Source, room: u64) -> bool {
-    let (queued, stores) = (shard.append_order.queued.borrow(), || shard.disks.stores());
-    if queued.is_empty() && stores().all(|store| store.admits(room)) {
-        return true;
-    }
+    let is_first = shard.append_order.queued.borrow().is_empty();
+    (is_first && shard.disks.stores().all(|store| store.admits(room)))
+        || may_pass(shard, source, room)
+}
+
+#[cold]
+fn may_pass(shard: &Shard, source: Source, room: u64) -> bool {
+    let queued = shard.append_order.queued.borrow();
     room <= SMALL_ROOM_MAX
         && source.may_pass(|other| queued.contains_key(&other))
-        && stores().all(|store| store.admits_small(room))
+        && shard.disks.stores().all(|store| store.admits_small(room))
 }
 
 /// Blocks all appends until the returned guard is dropped.

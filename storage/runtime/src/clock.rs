@@ -20,7 +20,7 @@ thread_local! {
     /// The simulated time of this thread, and how far its wall clock is ahead of it. `None` if the
     /// thread uses real time.
     static SIMULATED: Cell<Option<(Duration, i64)>> = const { Cell::new(None) };
-    static LATEST: Cell<Duration> = const { Cell::new(Duration::ZERO) };
+    static LATEST_NANOS: Cell<u64> = const { Cell::new(0) };
 }
 
 /// Sets the simulated time of this thread.
@@ -31,7 +31,7 @@ pub fn simulate(since_start: Duration) {
 /// Like [`simulate`], with the wall clock set ahead by `wall_ahead_ms`.
 pub fn simulate_clocks(since_start: Duration, wall_ahead_ms: i64) {
     SIMULATED.set(Some((since_start, wall_ahead_ms)));
-    LATEST.set(since_start);
+    LATEST_NANOS.set(since_start.as_nanos().try_into().unwrap_or(u64::MAX));
 }
 
 /// Wall-clock time in milliseconds since the epoch, as record timestamps have it.
@@ -53,20 +53,29 @@ pub(crate) fn ms_of(time: SystemTime) -> i64 {
 
 /// Time since the first call in this process; never goes back.
 pub fn monotonic() -> Duration {
-    if let Some((since_start, _)) = SIMULATED.get() {
-        return since_start;
+    Duration::from_nanos(monotonic_nanos())
+}
+
+/// For the scheduler, which computes with the time after every task. A `Duration` takes several times the instructions.
+#[inline]
+pub(crate) fn monotonic_nanos() -> u64 {
+    if SIMULATED.get().is_none() {
+        let nanos = read_nanos(libc::CLOCK_MONOTONIC);
+        LATEST_NANOS.set(nanos.saturating_sub(*START_NANOS.get_or_init(|| nanos)));
     }
-    let nanos = read_nanos(libc::CLOCK_MONOTONIC);
-    let now = Duration::from_nanos(nanos.saturating_sub(*START_NANOS.get_or_init(|| nanos)));
-    LATEST.set(now);
-    now
+    latest_nanos()
 }
 
 /// The last value that [`monotonic`] has returned on this thread. The scheduler reads the clock in each turn and between
 /// tasks, so in a task this is early by no more than the work that the thread has done since.
 #[inline]
 pub fn latest() -> Duration {
-    LATEST.get()
+    Duration::from_nanos(latest_nanos())
+}
+
+#[inline]
+pub(crate) fn latest_nanos() -> u64 {
+    LATEST_NANOS.get()
 }
 
 /// The CPU time that this thread has taken.
@@ -81,7 +90,10 @@ fn read_nanos(clock: libc::clockid_t) -> u64 {
     };
     // SAFETY: `time` is writable. These clocks exist on every Linux, so the call cannot fail.
     unsafe { libc::clock_gettime(clock, &raw mut time) };
-    time.tv_sec.unsigned_abs() * NANOS_PER_SECOND + time.tv_nsec.unsigned_abs()
+    let seconds = time.tv_sec.cast_unsigned();
+    seconds
+        .wrapping_mul(NANOS_PER_SECOND)
+        .wrapping_add(time.tv_nsec.cast_unsigned())
 }
 
 #[cfg(test)]

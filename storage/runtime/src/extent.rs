@@ -16,7 +16,7 @@ use std::ops::{Deref, Range};
 use std::ptr::{NonNull, null_mut};
 use std::rc::Rc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, LazyLock, Weak};
 
 use bytes::Bytes;
 use crossbeam_queue::SegQueue;
@@ -38,9 +38,12 @@ const SHORT_COPY_BYTES: usize = 2 << 10;
 
 /// The kernel's page size, which on arm64 may exceed [`PAGE_BYTES`].
 pub fn system_page_bytes() -> usize {
-    // SAFETY: it only reads a value of the system.
-    let bytes = unsafe { libc::sysconf(libc::_SC_PAGESIZE) };
-    bytes.try_into().unwrap_or(PAGE_BYTES)
+    static BYTES: LazyLock<usize> = LazyLock::new(|| {
+        // SAFETY: it only reads a value of the system.
+        let bytes = unsafe { libc::sysconf(libc::_SC_PAGESIZE) };
+        bytes.try_into().unwrap_or(PAGE_BYTES)
+    });
+    *BYTES
 }
 
 /// Uninitialised pages from the system, which are not resident until they are used. They bypass the

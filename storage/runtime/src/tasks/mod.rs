@@ -47,9 +47,9 @@ const BACKGROUND_POLLS_PER_TURN: usize = 32;
 /// The time budget of the ready tasks in a turn, unless the finishers took longer. A large produce
 /// request takes a few hundred microseconds, so without this limit a hundred of them would run for
 /// each piece that is sent to a consumer.
-const TURN_TIME: Duration = Duration::from_micros(500);
+const TURN_NANOS: u64 = 500_000;
 /// The time after which the remaining finishers, or the tasks at the end of a turn, wait for the next one.
-const FINISHING_TIME: Duration = Duration::from_millis(2);
+const FINISHING_NANOS: u64 = 2_000_000;
 /// How much of a task's state is prefetched: what a connection's tasks use.
 const STATE_BYTES: usize = 640;
 
@@ -440,10 +440,9 @@ impl Scheduler {
             }
             monitor::end_step();
             let mut tasks = run_finishers();
-            let elsewhere =
-                stopped_at.map_or(Duration::ZERO, |at| clock::latest().saturating_sub(at));
-            tasks += run_ready(elsewhere.clamp(TURN_TIME, FINISHING_TIME));
-            stopped_at = Some(clock::latest());
+            let elsewhere = stopped_at.map_or(0, |at| clock::latest_nanos().saturating_sub(at));
+            tasks += run_ready(elsewhere.clamp(TURN_NANOS, FINISHING_NANOS));
+            stopped_at = Some(clock::latest_nanos());
             tasks += run_turn_end();
             let busy = more || root.woken.load(Ordering::Acquire) || LOCAL.with(Local::has_work);
             if busy {
@@ -515,16 +514,16 @@ impl Drop for Running {
 /// Runs the finishers that are ready now, and returns their number.
 fn run_finishers() -> usize {
     let ready = LOCAL.with(|local| local.finishers.borrow().len());
-    run(&|local| &local.finishers, ready, FINISHING_TIME)
+    run(&|local| &local.finishers, ready, FINISHING_NANOS)
 }
 
-/// Runs ready tasks for about `time`, and then background tasks. Returns their number.
-fn run_ready(time: Duration) -> usize {
-    run(&|local| &local.ready, POLLS_PER_TURN, time)
+/// Runs ready tasks for about `nanos`, and then background tasks. Returns their number.
+fn run_ready(nanos: u64) -> usize {
+    run(&|local| &local.ready, POLLS_PER_TURN, nanos)
         + run(
             &|local| &local.background,
             BACKGROUND_POLLS_PER_TURN,
-            TURN_TIME,
+            TURN_NANOS,
         )
 }
 
@@ -536,7 +535,7 @@ fn run_turn_end() -> usize {
     }
     let mut left_over = LOCAL.with(|local| local.ready.take());
     wake_turn_end();
-    let ran = run(&|local| &local.ready, POLLS_PER_TURN, FINISHING_TIME) + run_finishers();
+    let ran = run(&|local| &local.ready, POLLS_PER_TURN, FINISHING_NANOS) + run_finishers();
     LOCAL.with(|local| {
         let mut ready = local.ready.borrow_mut();
         while let Some(woken) = ready.pop_back() {
@@ -547,13 +546,13 @@ fn run_turn_end() -> usize {
     ran
 }
 
-/// Runs up to `polls_max` tasks of a queue until `time` has passed, and returns their number.
+/// Runs up to `polls_max` tasks of a queue until `nanos` have passed, and returns their number.
 fn run(
     queue: &impl Fn(&Local) -> &RefCell<VecDeque<Runnable>>,
     polls_max: usize,
-    time: Duration,
+    nanos: u64,
 ) -> usize {
-    let deadline = clock::latest() + time;
+    let deadline = clock::latest_nanos().saturating_add(nanos);
     for ran in 0..polls_max {
         let Some(runnable) = LOCAL.with(|local| next_of(queue(local))) else {
             return ran;

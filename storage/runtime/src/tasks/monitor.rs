@@ -13,26 +13,27 @@ use crate::thread_times::ThreadTimes;
 
 const STALL_MIN: Duration = Duration::from_millis(5);
 /// Reading the thread's times takes two system calls. A stall's CPU time can be too high by this much.
-const READING_INTERVAL: Duration = Duration::from_millis(2);
+const READING_INTERVAL_NANOS: u64 = 2_000_000;
 pub(super) const KERNEL_STEP: &str = "I/O in the kernel";
 
+/// Times are in nanoseconds, here and below.
 struct Steps {
     current: Cell<&'static str>,
-    last_end: Cell<Duration>,
+    last_end: Cell<u64>,
     /// Of this turn.
-    longest: Cell<(Duration, &'static str)>,
+    longest: Cell<(u64, &'static str)>,
 }
 
 struct Monitor {
-    turn_begin: Duration,
+    turn_begin: u64,
     lengths: DurationHistogram,
     times: ThreadTimes,
-    next_reading: Duration,
+    next_reading: u64,
     report: Box<dyn Fn(Stall)>,
 }
 
 thread_local! {
-    static STEPS: Steps = const { Steps { current: Cell::new(""), last_end: Cell::new(Duration::ZERO), longest: Cell::new((Duration::ZERO, "")) } };
+    static STEPS: Steps = const { Steps { current: Cell::new(""), last_end: Cell::new(0), longest: Cell::new((0, "")) } };
     static MONITOR: RefCell<Option<Monitor>> = const { RefCell::new(None) };
 }
 
@@ -63,8 +64,8 @@ pub fn name_step(name: &'static str) {
 
 /// Returns the time.
 #[inline]
-pub(super) fn end_step() -> Duration {
-    let now = clock::monotonic();
+pub(super) fn end_step() -> u64 {
+    let now = clock::monotonic_nanos();
     STEPS.with(|steps| {
         let time = now.saturating_sub(steps.last_end.replace(now));
         if time > steps.longest.get().0 {
@@ -79,7 +80,9 @@ pub(super) fn end_turn() {
     let (now, (task_time, task)) = STEPS.with(|steps| (steps.last_end.get(), steps.longest.take()));
     MONITOR.with_borrow_mut(|monitor| {
         let Some(monitor) = monitor else { return };
-        let length = now.saturating_sub(std::mem::replace(&mut monitor.turn_begin, now));
+        let length = Duration::from_nanos(
+            now.saturating_sub(std::mem::replace(&mut monitor.turn_begin, now)),
+        );
         monitor.lengths.record(length);
         if let Some(times) = monitor.read_if_due(now)
             && length >= STALL_MIN
@@ -87,7 +90,7 @@ pub(super) fn end_turn() {
             (monitor.report)(Stall {
                 length,
                 task: function_of(task),
-                task_time,
+                task_time: Duration::from_nanos(task_time),
                 times,
             });
         }
@@ -96,11 +99,13 @@ pub(super) fn end_turn() {
 
 /// The next turn begins now.
 pub(super) fn end_sleep() {
-    let now = clock::monotonic();
+    let now = clock::monotonic_nanos();
     STEPS.with(|steps| steps.last_end.set(now));
     MONITOR.with_borrow_mut(|monitor| {
         let Some(monitor) = monitor else { return };
-        let away = now.saturating_sub(std::mem::replace(&mut monitor.turn_begin, now));
+        let away = Duration::from_nanos(
+            now.saturating_sub(std::mem::replace(&mut monitor.turn_begin, now)),
+        );
         let Some(times) = monitor.read_if_due(now) else {
             return;
         };
@@ -118,9 +123,9 @@ pub(super) fn end_sleep() {
 
 impl Monitor {
     /// The thread's times since the last reading.
-    fn read_if_due(&mut self, now: Duration) -> Option<ThreadTimes> {
+    fn read_if_due(&mut self, now: u64) -> Option<ThreadTimes> {
         (now >= self.next_reading).then(|| {
-            self.next_reading = now + READING_INTERVAL;
+            self.next_reading = now + READING_INTERVAL_NANOS;
             let before = std::mem::replace(&mut self.times, ThreadTimes::read());
             self.times.since(before)
         })
@@ -143,7 +148,7 @@ mod tests {
         let names = Rc::new(RefCell::new(Vec::new()));
         let reported = Rc::clone(&names);
         monitor_turns(move |stall| {
-            if stall.time_of(kind) >= LENGTH - READING_INTERVAL {
+            if stall.time_of(kind) >= LENGTH - Duration::from_nanos(READING_INTERVAL_NANOS) {
                 reported.borrow_mut().push(stall.task);
             }
         });

@@ -7,7 +7,7 @@ use std::fmt;
 use std::task::Waker;
 use std::time::Duration;
 
-use super::{LOCAL, Local, Runnable, Running, Scheduler, TURN_TIME};
+use super::{LOCAL, Local, Runnable, Running, Scheduler, TURN_NANOS};
 use super::{run_finishers, run_ready, run_turn_end, wake_idle};
 use crate::timers::Timers;
 
@@ -110,7 +110,7 @@ impl Scheduler {
             self.ring.reap();
             let mut busy = self.take_outside_work();
             run_finishers();
-            run_ready(TURN_TIME);
+            run_ready(TURN_NANOS);
             run_turn_end();
             busy |= LOCAL.with(Local::has_work);
             if !busy && !wake_idle() {
