@@ -94,32 +94,39 @@ fn parse(line: &str) -> Option<(Change, LogId)> {
     (format!("{line}\n") == self::line(change, &id)).then_some((change, id))
 }
 
-/// A shard's file without the partitions that it removes and that no other file lists. Returns
-/// `None` if a line is invalid, because the next startup must see that.
-/// It calls `pause` after every few hundred lines.
-pub(crate) async fn compacted(
-    file: &str,
-    pause: impl AsyncFn(),
-    is_in_other_file: impl Fn(PartitionId) -> bool,
-) -> Option<String> {
-    const LINES_AT_ONCE: usize = 256;
-    let (mut removed, mut listed) = (BTreeMap::new(), BTreeMap::new());
-    for (number, line) in (1..).zip(file.split_inclusive('\n')) {
-        if number % LINES_AT_ONCE == 0 {
-            pause().await;
-        }
+/// A shard's file without the partitions that it removes and that no other file lists.
+#[derive(Debug, Default)]
+pub(crate) struct CompactedFile<'a> {
+    removed: BTreeMap<PartitionId, &'a str>,
+    listed: BTreeMap<PartitionId, &'a str>,
+}
+
+impl<'a> CompactedFile<'a> {
+    /// Takes the next line, with its newline. Returns `None` if it is invalid, because the next startup must see that.
+    pub(crate) fn add(
+        &mut self,
+        line: &'a str,
+        is_in_other_file: impl Fn(PartitionId) -> bool,
+    ) -> Option<()> {
         let (change, id) = parse(line.strip_suffix('\n')?)?;
         let id = id.partition_id();
         if change == Change::Listed {
-            listed.insert(id, line);
-            continue;
+            self.listed.insert(id, line);
+        } else {
+            self.listed.remove(&id);
+            if is_in_other_file(id) {
+                self.removed.insert(id, line);
+            }
         }
-        listed.remove(&id);
-        if is_in_other_file(id) {
-            removed.insert(id, line);
-        }
+        Some(())
     }
-    Some(removed.into_values().chain(listed.into_values()).collect())
+
+    pub(crate) fn into_text(self) -> String {
+        self.removed
+            .into_values()
+            .chain(self.listed.into_values())
+            .collect()
+    }
 }
 
 /// The listed partitions, with their topics' names.
@@ -201,11 +208,18 @@ impl Inventory {
 
 #[cfg(test)]
 mod tests {
-    use futures_lite::future::block_on;
 
     use protocol::types::Uuid;
 
     use super::*;
+
+    fn compacted(file: &str, is_in_other_file: fn(PartitionId) -> bool) -> Option<String> {
+        let mut compacted = CompactedFile::default();
+        for line in file.split_inclusive('\n') {
+            compacted.add(line, is_in_other_file)?;
+        }
+        Some(compacted.into_text())
+    }
 
     #[test]
     fn compaction_keeps_what_differs_from_the_state_at_startup() {
@@ -230,14 +244,8 @@ mod tests {
             (Removed, 2),
         ]);
         let left = text(&[(Removed, 0), (Removed, 1), (Listed, 0), (Listed, 3)]);
-        assert_eq!(
-            block_on(compacted(&file, async || (), |id| id.index < 2)),
-            Some(left)
-        );
-        assert_eq!(
-            block_on(compacted(file.trim_end(), async || (), |_| false)),
-            None
-        );
+        assert_eq!(compacted(&file, |id| id.index < 2), Some(left));
+        assert_eq!(compacted(file.trim_end(), |_| false), None);
     }
 
     fn id(partition: i32) -> LogId {

@@ -36,8 +36,9 @@ class NodeLog:
         self._start = 0 if whole else node.log.stat().st_size
 
     def lines(self):
-        """Without a last line that is still being written."""
-        return self.node.log.read_bytes()[self._start :].decode().split("\n")[:-1]
+        """Without a last line that is still being written, and without stalls, which depend on the machine's load."""
+        lines = self.node.log.read_bytes()[self._start :].decode().split("\n")[:-1]
+        return [line for line in lines if "millrace::stall:" not in line]
 
     def find(self, message, **fields):
         """The events whose message begins so, and that have these fields."""

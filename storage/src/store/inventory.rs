@@ -13,7 +13,7 @@ use async_lock::Semaphore;
 use protocol::partition_id::PartitionId;
 
 use super::Store;
-use crate::inventory::{Change, ListedPartition, compacted, line, shard_path};
+use crate::inventory::{Change, CompactedFile, ListedPartition, line, shard_path};
 use crate::log::LogId;
 use crate::log::opening::tail_scan::DurableEnd;
 use crate::log::writing::disk::write_file_over;
@@ -21,6 +21,7 @@ use runtime::ring::{File, FileOptions, WriteSync};
 
 /// The shard's file is compacted after this many removals, or as many as it lists partitions.
 const REMOVALS_MIN: usize = 128;
+const LINES_PER_YIELD: usize = 256;
 
 /// The inventory as one shard sees it: the state at startup and its own changes.
 #[derive(Debug)]
@@ -195,15 +196,16 @@ impl Store {
                 .binary_search_by_key(&id, |listed| listed.id);
             found.is_ok() || inventory.adopted.borrow().contains(&id)
         };
-        let Some(text) = compacted(
-            &String::from_utf8_lossy(&file),
-            runtime::tasks::yield_now,
-            is_in_other_file,
-        )
-        .await
-        else {
-            return Ok(());
-        };
+        let (file, mut compacted) = (String::from_utf8_lossy(&file), CompactedFile::default());
+        for (number, line) in (1..).zip(file.split_inclusive('\n')) {
+            if compacted.add(line, is_in_other_file).is_none() {
+                return Ok(());
+            }
+            if number % LINES_PER_YIELD == 0 {
+                runtime::tasks::yield_now().await;
+            }
+        }
+        let text = compacted.into_text();
         // The next write opens the new file and makes its name durable. Until then both files mean the same.
         *inventory.file.borrow_mut() = None;
         let unfinished = path.with_extension(format!("{}.tmp", self.options.shard));
