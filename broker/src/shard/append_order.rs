@@ -1,7 +1,7 @@
 //! Keeps the appends of a shard in order while its journal or its backlog is full. Shell.
 //!
 //! While there is room an append runs immediately. Otherwise it is queued in its own task, and so is every append that
-//! arrives while others are queued. Only a small one may pass, and never an append of its own source.
+//! arrives while others are queued. Only a small one may overtake, and never an append of its own source.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -15,7 +15,7 @@ use storage::store::StoreFailed;
 use crate::shard::Shard;
 use crate::shard::budget::Budget;
 
-/// The most journal space of an append that may pass. A large batch, which bypasses the journal, needs more.
+/// The most journal space of an append that may overtake. A large batch, which bypasses the journal, needs more.
 const SMALL_ROOM_MAX: u64 = 4096;
 
 /// The appends of one source keep their order.
@@ -26,14 +26,14 @@ pub(crate) enum Source {
     Coordinators,
     /// They stay behind the records of their transactions, and before the later decisions of coordinators.
     Markers,
-    /// It passes nothing.
+    /// It overtakes nothing.
     Background,
-    /// Nothing passes it.
+    /// Nothing overtakes it.
     Hold,
 }
 
 impl Source {
-    fn may_pass(self, is_queued: impl Fn(Self) -> bool) -> bool {
+    fn may_overtake(self, is_queued: impl Fn(Self) -> bool) -> bool {
         match self {
             Self::Client(_) => ![self, Self::Hold].into_iter().any(is_queued),
             Self::Coordinators => ![self, Self::Markers, Self::Hold].into_iter().any(is_queued),
@@ -103,14 +103,14 @@ where
 pub(crate) fn may_append_now(shard: &Shard, source: Source, room: u64) -> bool {
     let is_first = shard.append_order.queued.borrow().is_empty();
     (is_first && shard.disks.stores().all(|store| store.admits(room)))
-        || may_pass(shard, source, room)
+        || may_overtake(shard, source, room)
 }
 
 #[cold]
-fn may_pass(shard: &Shard, source: Source, room: u64) -> bool {
+fn may_overtake(shard: &Shard, source: Source, room: u64) -> bool {
     let queued = shard.append_order.queued.borrow();
     room <= SMALL_ROOM_MAX
-        && source.may_pass(|other| queued.contains_key(&other))
+        && source.may_overtake(|other| queued.contains_key(&other))
         && shard.disks.stores().all(|store| store.admits_small(room))
 }
 

@@ -352,7 +352,7 @@ impl Store {
         has_room || self.failed.get() || self.is_disk_full()
     }
 
-    /// Whether a small append may pass those that wait. Such appends have half the backlog's limit in addition.
+    /// Whether a small append may overtake those that wait. Such appends have half the backlog's limit in addition.
     #[must_use]
     pub fn admits_small(&self, room: u64) -> bool {
         let backlog_max = self.backlog_bytes_max() + self.backlog_bytes_max() / 2;
