@@ -14,7 +14,8 @@ use crate::shard::Shard;
 
 /// How long a new connection waits for partitions.
 const UNUSED_TIMEOUT: Duration = Duration::from_secs(5);
-const CONNECT_BACKOFF: Duration = Duration::from_secs(5);
+/// After an error, the ordinary fetcher has all partitions for this long.
+const BACKOFF: Duration = Duration::from_secs(5);
 
 /// Connects whenever the ordinary fetcher wants it to, until the shard stops. That one reports lasting errors.
 pub(super) async fn run(shard: Rc<Shard>, fetcher: Rc<Fetcher>) {
@@ -24,25 +25,24 @@ pub(super) async fn run(shard: Rc<Shard>, fetcher: Rc<Fetcher>) {
             .changed
             .until(|| state.get() == BulkState::Wanted)
             .await;
-        match peers::connect(&shard, leader, "fetcher").await {
-            Ok(connection) => {
-                state.set(BulkState::Connected);
-                let has_partitions = fetcher.changed.until(|| !fetcher.plan.borrow().is_empty());
-                if tasks::timeout(UNUSED_TIMEOUT, has_partitions).await.is_ok()
-                    && let Err(error) = fetcher.fetch(&shard, connection).await
-                {
-                    tracing::debug!(leader, "bulk fetch failed: {error}");
-                }
-                state.set(BulkState::Unused);
-                fetcher.hand_over_all(&shard).await;
-            }
-            Err(error) => {
-                tracing::debug!(leader, "cannot connect the bulk fetcher: {error}");
-                tasks::sleep(CONNECT_BACKOFF).await;
-                state.set(BulkState::Unused);
-            }
+        let fetched = connect_and_fetch(&shard, &fetcher).await;
+        state.set(BulkState::Unused);
+        fetcher.hand_over_all(&shard).await;
+        if let Err(error) = fetched {
+            tracing::debug!(leader, "bulk fetch failed: {error}");
+            tasks::sleep(BACKOFF).await;
         }
     }
+}
+
+async fn connect_and_fetch(shard: &Rc<Shard>, fetcher: &Rc<Fetcher>) -> anyhow::Result<()> {
+    let connection = peers::connect(shard, fetcher.leader, "fetcher").await?;
+    fetcher.bulk_state.set(BulkState::Connected);
+    let has_partitions = fetcher.changed.until(|| !fetcher.plan.borrow().is_empty());
+    if tasks::timeout(UNUSED_TIMEOUT, has_partitions).await.is_ok() {
+        fetcher.fetch(shard, connection).await?;
+    }
+    Ok(())
 }
 
 impl Fetcher {
@@ -77,12 +77,12 @@ impl Fetcher {
         }
     }
 
-    /// No request may be in flight.
+    /// No request may be in flight. A backoff ends, because a partition that keeps failing would otherwise never move.
     fn hand_over(&self, shard: &Rc<Shard>, ids: Vec<PartitionId>) {
         for id in ids {
             let Some(partition) = self
                 .followed(id)
-                .filter(|_| !self.plan.borrow().is_paused(id))
+                .filter(|_| !self.plan.borrow().is_being_updated(id))
             else {
                 continue;
             };

@@ -68,7 +68,7 @@ impl Plan {
     /// Fetches a partition from now on. That ends its backoff, but not a suspension.
     pub(super) fn add(&mut self, id: PartitionId) {
         self.partitions.entry(id).or_default();
-        if !matches!(self.paused.get(&id), Some(Pause::Suspended(_))) {
+        if !self.is_being_updated(id) {
             self.resume(id);
         }
     }
@@ -90,8 +90,8 @@ impl Plan {
         self.partitions.is_empty()
     }
 
-    pub(super) fn is_paused(&self, id: PartitionId) -> bool {
-        self.paused.contains_key(&id)
+    pub(super) fn is_being_updated(&self, id: PartitionId) -> bool {
+        matches!(self.paused.get(&id), Some(Pause::Suspended(_)))
     }
 
     pub(super) fn has_fetchable(&self) -> bool {
