@@ -206,7 +206,7 @@ impl Meters {
 }
 
 /// Records the timing of a request whose response has been sent, and logs it if it was slow.
-pub(crate) fn record_response(connection: &Connection, timing: &Timing, sending: &Range<Duration>) {
+pub(crate) fn record_response(connection: &Connection, timing: &Timing, sending: &Range<u64>) {
     let shard = &connection.shard;
     let phases = timing.phases(sending);
     let RequestInfo {
@@ -226,7 +226,7 @@ pub(crate) fn record_response(connection: &Connection, timing: &Timing, sending:
         return;
     }
     ProcessMetric::SlowRequests.add(1);
-    if SLOW_LINES.try_acquire_line(sending.end.as_secs()) {
+    if SLOW_LINES.try_acquire_line(Duration::from_nanos(sending.end).as_secs()) {
         let [
             queue_ms,
             local_ms,
@@ -234,7 +234,7 @@ pub(crate) fn record_response(connection: &Connection, timing: &Timing, sending:
             response_queue_ms,
             send_ms,
             total_ms,
-        ] = phases.map(|phase| phase.as_millis());
+        ] = phases.map(|nanos| Duration::from_nanos(nanos).as_millis());
         let (peer, user) = (connection.peer, one_line(&connection.caller().principal));
         let client_id = connection.client_id.borrow();
         tracing::info!(

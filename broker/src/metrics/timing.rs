@@ -5,6 +5,10 @@ use std::time::Duration;
 
 use hdrhistogram::Histogram;
 use protocol::api_key::ApiKey;
+use runtime::histogram::DurationHistogram;
+
+const NANOS_PER_MICRO: u64 = 1_000;
+const NANOS_PER_MILLI: u64 = 1_000_000;
 
 /// The properties of a request that its timing metrics need.
 #[derive(Debug, Clone, Copy)]
@@ -31,16 +35,16 @@ impl RequestInfo {
     }
 }
 
-/// Timestamps of a request, on the monotonic clock.
+/// Timestamps of a request, in nanoseconds of the monotonic clock.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Timing {
     pub(crate) request: RequestInfo,
-    pub(crate) received: Duration,
-    pub(crate) begun: Duration,
+    pub(crate) received: u64,
+    pub(crate) begun: u64,
     /// When the handler returned and the next request could be read.
-    pub(crate) handled: Duration,
+    pub(crate) handled: u64,
     /// When the response was ready.
-    pub(crate) ready: Option<Duration>,
+    pub(crate) ready: Option<u64>,
 }
 
 /// Request queue, local, remote, response queue, response send and total time.
@@ -48,7 +52,7 @@ pub(crate) type Phases<T> = [T; 6];
 pub(super) const TOTAL: usize = 5;
 
 impl Timing {
-    pub(crate) fn phases(&self, sending: &Range<Duration>) -> Phases<Duration> {
+    pub(crate) fn phases(&self, sending: &Range<u64>) -> Phases<u64> {
         let ready = self.ready.unwrap_or(sending.start);
         [
             (self.received, self.begun),
@@ -64,9 +68,10 @@ impl Timing {
     /// Returns the total time minus the wait that the request asked for.
     pub(crate) fn excluding_requested_wait(
         &self,
-        [_, _, remote, .., whole]: &Phases<Duration>,
+        [_, _, remote, .., whole]: &Phases<u64>,
     ) -> Duration {
-        whole.saturating_sub(Duration::from_millis(self.request.wait_ms.into()).min(*remote))
+        let requested = u64::from(self.request.wait_ms) * NANOS_PER_MILLI;
+        Duration::from_nanos(whole.saturating_sub(requested.min(*remote)))
     }
 }
 
@@ -80,13 +85,9 @@ pub(crate) struct RequestTimes {
 }
 
 impl Default for RequestTimes {
-    #[expect(clippy::expect_used, reason = "the bounds are constants")]
     fn default() -> Self {
-        const MICROS_MAX: u64 = 600_000_000;
         Self {
-            phases: std::array::from_fn(|_| {
-                Histogram::new_with_max(MICROS_MAX, 1).expect("valid bounds")
-            }),
+            phases: std::array::from_fn(|_| DurationHistogram::default().micros),
             sum: Duration::ZERO,
             zeros: Phases::default(),
         }
@@ -94,15 +95,12 @@ impl Default for RequestTimes {
 }
 
 impl RequestTimes {
-    pub(super) fn record(&mut self, phases: &Phases<Duration>) {
-        self.sum += phases[TOTAL];
-        for ((histogram, zeros), time) in self.phases.iter_mut().zip(&mut self.zeros).zip(phases) {
-            if time.is_zero() {
-                *zeros += 1;
-            } else {
-                histogram.saturating_record(
-                    time.as_secs() * 1_000_000 + u64::from(time.subsec_micros()),
-                );
+    pub(super) fn record(&mut self, phases: &Phases<u64>) {
+        self.sum += Duration::from_nanos(phases[TOTAL]);
+        for ((histogram, zeros), nanos) in self.phases.iter_mut().zip(&mut self.zeros).zip(phases) {
+            match nanos / NANOS_PER_MICRO {
+                0 => *zeros += 1,
+                micros => histogram.saturating_record(micros),
             }
         }
     }

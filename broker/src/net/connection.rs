@@ -529,10 +529,12 @@ async fn serve_requests(connection: &Rc<Connection>, streams: Streams) -> bool {
         None
     });
     connection.is_leaving.set(departure.is_some());
-    reader_end.close();
     if departure.is_none() {
         connection.end();
+        // A client that exits may close thousands of connections, and requests must not wait behind those.
+        tasks::spawn_background(future::ready(())).await;
     }
+    reader_end.close();
     let write_half = writer.await;
     reader_end.finish_writes().await;
     let Some((departure, write_half)) = departure.zip(write_half) else {
@@ -553,7 +555,7 @@ async fn read_requests(
     response_queue: &ResponseQueue,
 ) -> Result<Option<Box<Departure>>, ConnectionError> {
     if let Some(frame) = first {
-        dispatch(connection, *frame, clock::monotonic(), response_queue).await?;
+        dispatch(connection, *frame, response_queue).await?;
     }
     let shard = &connection.shard;
     let bytes_max = shard.settings.limits.request_bytes_max as usize;
@@ -602,8 +604,7 @@ async fn read_requests(
         if is_muted() && !connection.wait_while_muted(async || true).await {
             break;
         }
-        let received = clock::latest();
-        if let Some(destination) = handover::destination(connection, &frame, received) {
+        if let Some(destination) = handover::destination(connection, &frame) {
             return Ok(Some(Box::new(Departure {
                 destination,
                 request: frame.bytes,
@@ -611,7 +612,7 @@ async fn read_requests(
                 authenticator,
             })));
         }
-        dispatch(connection, frame, received, response_queue).await?;
+        dispatch(connection, frame, response_queue).await?;
     }
     Ok(None)
 }
@@ -620,16 +621,16 @@ async fn read_requests(
 async fn dispatch(
     connection: &Rc<Connection>,
     frame: Frame,
-    received: Duration,
     response_queue: &ResponseQueue,
 ) -> Result<(), ConnectionError> {
+    let received = clock::latest_nanos();
     let mut begun = received;
     if !api::overlaps_writes(connection, &frame) {
         let writes = response_queue.writes_are_done();
         if !connection.wait_for_responses(writes).await {
             return Ok(());
         }
-        begun = clock::monotonic();
+        begun = clock::monotonic_nanos();
     }
     connection.is_pipelined.set(!response_queue.is_empty());
     let result = match api::handle(connection, frame)? {
@@ -643,7 +644,7 @@ async fn dispatch(
             named.await?
         }
     };
-    let handled = clock::monotonic();
+    let handled = clock::monotonic_nanos();
     let timing = Timing {
         request: connection.current_request.get(),
         received,
@@ -699,7 +700,7 @@ async fn send_all(
         next = match outcome {
             Outcome::Respond(mut response) => {
                 let unsent = append_ready_responses(&mut response, response_queue).await;
-                sending = Some(clock::latest());
+                sending = Some(clock::latest_nanos());
                 let responses = &connection.shard.clients.sending_responses;
                 let _counted = responses.count(connection, response.held_bytes(), None);
                 socket_memory::limit_unsent(connection);
@@ -718,7 +719,7 @@ async fn send_all(
                 return false;
             }
         };
-        let now = clock::monotonic();
+        let now = clock::monotonic_nanos();
         response_queue.sent(|timing| {
             meters::record_response(connection, &timing, &(sending.unwrap_or(now)..now))
         });

@@ -7,7 +7,6 @@
 
 use std::io;
 use std::rc::Rc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use metadata::acls::Operation;
@@ -16,6 +15,7 @@ use protocol::codec::Reader;
 use protocol::fetch::{FetchPartition, FetchRequest};
 use protocol::frame::RequestHeader;
 use protocol::partition_id::PartitionId;
+use runtime::clock;
 use runtime::ring::{DetachedSocket, Socket};
 use tls::DetachedSession;
 
@@ -55,11 +55,7 @@ pub(super) struct DetachedStreams {
 }
 
 /// Looks at a request before it is handled. Returns where the connection is to move with it, if anywhere.
-pub(super) fn destination(
-    connection: &Connection,
-    frame: &Frame,
-    now: Duration,
-) -> Option<Destination> {
+pub(super) fn destination(connection: &Connection, frame: &Frame) -> Option<Destination> {
     // A connection that has sent a client's request is not of this class, so it has no client's state to move.
     let is_candidate = frame.class == RequestClass::Replication
         && frame.bytes.starts_with(&ApiKey::Fetch.code().to_be_bytes())
@@ -67,7 +63,7 @@ pub(super) fn destination(
     if !is_candidate {
         return None;
     }
-    let shard = &connection.shard;
+    let (shard, now) = (&connection.shard, clock::latest());
     let target = match &mut *connection.affinity.borrow_mut() {
         Some(affinity) if !affinity.is_sample_due(now) => None,
         Some(affinity) => affinity.sample(&owners(connection, frame)?, shard.index, now),

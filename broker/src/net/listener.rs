@@ -33,6 +33,8 @@ const CRITICAL_PER_ADDRESS_MAX: usize = 32;
 const CRITICAL_HOLD: Duration = Duration::from_secs(1);
 /// Between two connections, while sockets are short of memory. The cgroup is not charged for those in the backlog.
 const CROWDED_PAUSE: Duration = Duration::from_millis(50);
+/// The cost of a new connection with its first request, in entries of long work.
+const CONNECTION_COST: usize = 100;
 const KEEPALIVE_AFTER: Duration = Duration::from_secs(60);
 /// The warning about a persistent accept problem is repeated after this time.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
@@ -148,7 +150,9 @@ pub(crate) async fn accept(shard: Rc<Shard>, listening: TcpListener, listener: u
     let listening = Listener::from_std(listening);
     let mut stream = shard.ring.accept_multi(&listening);
     let mut throttling = Throttling::default();
+    let mut pieces = shard.long_work.pieces();
     while !shard.stop.is_requested() {
+        pieces.spend(CONNECTION_COST).await;
         match stream.next().await {
             Ok(_) if shard.stop.is_requested() => break,
             Ok(socket) => assign(&shard, &mut stream, socket, listener, &mut throttling).await,

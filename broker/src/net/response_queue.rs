@@ -172,7 +172,7 @@ impl ResponseQueue {
                 state.writes -= usize::from(is_write);
                 state.wake_reader();
                 if let Some((Some(timing), _)) = state.timings.get_mut(state.taken) {
-                    timing.ready.get_or_insert_with(clock::monotonic);
+                    timing.ready.get_or_insert_with(clock::monotonic_nanos);
                 }
                 state.taken += 1;
                 return Poll::Ready(Some(outcome));
@@ -231,13 +231,13 @@ impl ResponseQueue {
     }
 
     /// Marks all responses that the writer has taken as sent, and passes their timings to `record`.
-    pub(crate) fn sent(&self, record: impl FnMut(Timing)) {
+    pub(crate) fn sent(&self, mut record: impl FnMut(Timing)) {
         let state = &mut *self.state.borrow_mut();
-        state
-            .timings
-            .drain(..std::mem::take(&mut state.taken))
-            .filter_map(|(timing, _)| timing)
-            .for_each(record);
+        for _ in 0..std::mem::take(&mut state.taken) {
+            if let Some((Some(timing), _)) = state.timings.pop_front() {
+                record(timing);
+            }
+        }
     }
 
     /// Closes the queue. Queued responses can still be taken, but no more are added.

@@ -341,7 +341,8 @@ pub(crate) async fn delete_log(
     let log = match removed {
         Removed::Open(partition) => Some(Rc::clone(partition.log())),
         Removed::Opening => None,
-        Removed::Closed => shard.open_deleted(&topic, index).await,
+        // Boxed, because each partition of a deleted topic has a task with this future.
+        Removed::Closed => Box::pin(shard.open_deleted(&topic, index)).await,
     };
     if let Some(log) = log {
         remove_log(log).await;

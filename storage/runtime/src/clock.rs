@@ -56,9 +56,9 @@ pub fn monotonic() -> Duration {
     Duration::from_nanos(monotonic_nanos())
 }
 
-/// For the scheduler, which computes with the time after every task. A `Duration` takes several times the instructions.
+/// For code that computes with the time for every task or request. A `Duration` takes several times the instructions.
 #[inline]
-pub(crate) fn monotonic_nanos() -> u64 {
+pub fn monotonic_nanos() -> u64 {
     if SIMULATED.get().is_none() {
         let nanos = read_nanos(libc::CLOCK_MONOTONIC);
         LATEST_NANOS.set(nanos.saturating_sub(*START_NANOS.get_or_init(|| nanos)));
@@ -74,7 +74,7 @@ pub fn latest() -> Duration {
 }
 
 #[inline]
-pub(crate) fn latest_nanos() -> u64 {
+pub fn latest_nanos() -> u64 {
     LATEST_NANOS.get()
 }
 
