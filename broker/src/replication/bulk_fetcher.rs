@@ -17,7 +17,7 @@ const UNUSED_TIMEOUT: Duration = Duration::from_secs(5);
 /// After an error, the ordinary fetcher has all partitions for this long.
 const BACKOFF: Duration = Duration::from_secs(5);
 
-/// Connects whenever the ordinary fetcher wants it to, until the shard stops. That one reports lasting errors.
+/// Connects whenever the ordinary fetcher wants it to, until the shard stops.
 pub(super) async fn run(shard: Rc<Shard>, fetcher: Rc<Fetcher>) {
     let (state, leader) = (&fetcher.bulk_state, fetcher.leader);
     while !shard.stop.is_requested() {
@@ -29,7 +29,10 @@ pub(super) async fn run(shard: Rc<Shard>, fetcher: Rc<Fetcher>) {
         state.set(BulkState::Unused);
         fetcher.hand_over_all(&shard).await;
         if let Err(error) = fetched {
-            tracing::debug!(leader, "bulk fetch failed: {error}");
+            tracing::info!(
+                leader,
+                "the connection for backlogs failed, so they share the first one: {error}"
+            );
             tasks::sleep(BACKOFF).await;
         }
     }

@@ -336,7 +336,7 @@ impl Fetcher {
         let due = self.plan.borrow().next_due();
         let changed = self.changed.until(|| {
             let plan = self.plan.borrow();
-            plan.has_fetchable() || plan.next_due() != due
+            plan.is_empty() || plan.has_fetchable() || plan.next_due() != due
         });
         match due {
             Some(due) => drop(runtime::tasks::until(due, changed).await),

@@ -2,7 +2,7 @@
 
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import KIB, MIB, Disk, Limits, error_codes, produce_request, record_batch, run, wait_until
+from harness import BROKER, KIB, MIB, Disk, Limits, error_codes, produce_request, record_batch, run, wait_until
 from harness.connection import PRODUCE_VERSION
 
 BATCH_BYTES, BULK_PRODUCERS = 900 * KIB, 4
@@ -67,3 +67,20 @@ def test_a_partition_with_a_backlog_has_its_own_fetcher_for_a_while(cluster):
     assert fetcher_ports(leader) == ordinary
     cluster.fill("bulk", 1, 1)
     assert cluster.admin.isr("bulk") == {leader.id, follower.id}
+
+
+def test_the_second_fetcher_ends_when_its_partition_leaves_during_a_slow_write(cluster):
+    leader, follower = cluster.add(), cluster.add(BROKER, limits=Limits(disk=Disk()))
+    cluster.start(shards=1, settings={"message.max.bytes": 40 * MIB})
+    for topic in ("bulk", "light"):
+        cluster.admin.create_topic(topic, assignment=[[leader.id, follower.id]])
+        cluster.fill(topic, 1, 1)
+    cluster.fill("bulk", 16 * MIB, BATCH_BYTES)
+    wait_until(lambda: len(fetcher_ports(leader)) == 2, "there is a second fetcher")
+    follower.throttle_disk(2 * MIB)
+    with leader.connect() as producer:
+        assert producer.produce("bulk", 0, record_batch([bytes(30 * MIB)]), acks=1)["error_code"] == 0
+    wait_until(lambda: follower.log_lines("waiting for a write"), "the partition is suspended")
+    cluster.admin.reassign("bulk", [leader.id])
+    wait_until(lambda: len(fetcher_ports(leader)) == 1, "the second fetcher has ended")
+    follower.throttle_disk()
