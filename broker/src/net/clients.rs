@@ -12,6 +12,7 @@ use slab::Slab;
 
 use super::socket_memory::SocketMemory;
 use crate::net::broker_memory::BrokerMemory;
+use crate::net::close_rate::CloseRate;
 use crate::net::connection::Connection;
 use crate::net::connection_rates::ConnectionRates;
 use crate::net::memory_limits::MemoryLimits;
@@ -51,6 +52,7 @@ pub(crate) struct Clients {
     pub(crate) authentication_memory: RequestMemory,
     pub(super) partial_authentications: PartialAuthentications,
     pub(crate) rates: ConnectionRates,
+    pub(super) close_rate: CloseRate,
     pub(crate) tls_send_buffers: TlsSendBuffers,
 
     pub(crate) security: SharedSecurity,
@@ -87,6 +89,7 @@ impl Clients {
             authentication_memory: RequestMemory::new(limits.authentication_bodies()),
             partial_authentications: PartialAuthentications::new(partial_bytes),
             rates: ConnectionRates::new(settings),
+            close_rate: CloseRate::default(),
             tls_send_buffers: TlsSendBuffers::default(),
             security,
             security_changed: Event::default(),

@@ -531,8 +531,12 @@ async fn serve_requests(connection: &Rc<Connection>, streams: Streams) -> bool {
     connection.is_leaving.set(departure.is_some());
     if departure.is_none() {
         connection.end();
-        // A client that exits may close thousands of connections, and requests must not wait behind those.
-        tasks::spawn_background(future::ready(())).await;
+        let shard = &connection.shard;
+        if !shard.stop.is_requested()
+            && let Some(due) = shard.clients.close_rate.reserve(clock::latest())
+        {
+            tasks::sleep_until(due).await;
+        }
     }
     reader_end.close();
     let write_half = writer.await;

@@ -33,8 +33,8 @@ const CRITICAL_PER_ADDRESS_MAX: usize = 32;
 const CRITICAL_HOLD: Duration = Duration::from_secs(1);
 /// Between two connections, while sockets are short of memory. The cgroup is not charged for those in the backlog.
 const CROWDED_PAUSE: Duration = Duration::from_millis(50);
-/// The cost of a new connection with its first request, in entries of long work.
-const CONNECTION_COST: usize = 100;
+/// This many new connections take about a millisecond with their first requests.
+const CONNECTIONS_PER_TURN: u64 = 16;
 const KEEPALIVE_AFTER: Duration = Duration::from_secs(60);
 /// The warning about a persistent accept problem is repeated after this time.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
@@ -150,9 +150,14 @@ pub(crate) async fn accept(shard: Rc<Shard>, listening: TcpListener, listener: u
     let listening = Listener::from_std(listening);
     let mut stream = shard.ring.accept_multi(&listening);
     let mut throttling = Throttling::default();
-    let mut pieces = shard.long_work.pieces();
+    let mut attempts = 0;
     while !shard.stop.is_requested() {
-        pieces.spend(CONNECTION_COST).await;
+        attempts += 1;
+        if attempts % CONNECTIONS_PER_TURN == 0 {
+            // Further connections wait in the backlog, where they take no descriptor.
+            stream.pause().await;
+            runtime::tasks::turn_end().await;
+        }
         match stream.next().await {
             Ok(_) if shard.stop.is_requested() => break,
             Ok(socket) => assign(&shard, &mut stream, socket, listener, &mut throttling).await,

@@ -50,6 +50,7 @@ impl MemoryLimits {
         self.share(16)
     }
 
+    /// When this is used up, the connections with the largest and oldest incomplete requests are closed.
     pub(crate) fn authentication_bodies(self) -> usize {
         self.share(8)
     }
@@ -64,11 +65,12 @@ impl MemoryLimits {
         self.share(4)
     }
 
-    /// The size of each of the broker's pools for large requests.
+    /// The size of each of the broker's pools for large requests. A still larger request is served alone.
     pub(crate) fn broker_pool(self) -> usize {
         self.basis() / 4
     }
 
+    /// Fetches without a session may take half as much again, and followers twice as much. Further consumers poll.
     pub(crate) fn fetch_sessions(self, memory_bytes: u64) -> usize {
         let total = usize::try_from(memory_bytes / SESSIONS_DIVISOR).unwrap_or(usize::MAX);
         (total / self.shards)
@@ -76,10 +78,12 @@ impl MemoryLimits {
             .max(self.share(2))
     }
 
+    /// The fetches that poll take turns within this.
     pub(crate) fn uncached_fetches(self) -> usize {
         self.share(8)
     }
 
+    /// The queued responses may take this much, and so may those that are being sent.
     pub(crate) fn unsent_responses(self) -> usize {
         self.share(4)
     }

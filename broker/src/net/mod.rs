@@ -6,6 +6,7 @@ pub(crate) mod broker_memory;
 pub(crate) mod client_quotas;
 pub(crate) mod clients;
 pub(crate) mod close_log;
+mod close_rate;
 pub(crate) mod connection;
 mod connection_rates;
 pub(crate) mod frames;
