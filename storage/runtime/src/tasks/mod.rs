@@ -104,7 +104,7 @@ thread_local! {
         finishers: RefCell::default(),
         ready: RefCell::default(),
         background: RefCell::default(),
-turn_end: RefCell::default(),
+        turn_end: RefCell::default(),
         idle: Rc::default(),
         idle_times: Cell::new(0),
         timers: RefCell::default(),

@@ -55,14 +55,27 @@ impl Stall {
     }
 }
 
-/// The function in the name of a future's or a closure's type.
+/// The function in the name of a future's or a closure's type, without its type arguments.
 pub(super) fn function_of(type_name: &str) -> &str {
-    type_name.trim_end_matches("::{{closure}}")
+    let mut before_brackets = type_name.match_indices('<').map(|(at, _)| &type_name[..at]);
+    let generic = before_brackets.find(|path| path.ends_with(char::is_alphanumeric));
+    generic
+        .unwrap_or(type_name)
+        .trim_end_matches("::{{closure}}")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_task_is_named_by_its_function() {
+        assert_eq!(
+            function_of("a::each<b::<impl C>::d>::{{closure}}"),
+            "a::each"
+        );
+        assert_eq!(function_of("b::<impl C>::d::{{closure}}"), "b::<impl C>::d");
+    }
 
     #[test]
     fn a_stall_is_of_the_kind_that_took_longest() {
