@@ -21,7 +21,8 @@ pub(crate) struct LoadArguments {
     /// format
     #[arg(value_name = "PRESET|FILE")]
     pub(crate) workload: Option<String>,
-    /// An OpenMessaging Benchmark driver file with client settings
+    /// An OpenMessaging Benchmark driver file with client settings; a workload file then has that
+    /// benchmark's defaults
     #[arg(long, value_name = "FILE")]
     pub(crate) driver: Option<PathBuf>,
     /// Use the preset's full size instead of its size for two cores
@@ -180,7 +181,11 @@ impl LoadArguments {
         };
         let path = Path::new(name);
         if path.extension().is_some() || path.exists() {
-            return Ok((Workload::read(path)?, None));
+            let parse = match self.driver {
+                Some(_) => driver::parse_workload,
+                None => Workload::parse,
+            };
+            return Ok((Workload::read(path, parse)?, None));
         }
         let mut preset = presets::find(name, self.full)?;
         let min_isr = preset.topic_config.remove(MIN_ISR);

@@ -111,7 +111,7 @@ async fn run_member(
             Position::new(*partition, offset, end)
         });
         let fetchers = Fetchers::start(context, plan.topic, positions.collect()).await;
-        let heartbeats = heartbeat_loop(context, &mut member, topics, &fetchers.progress);
+        let heartbeats = heartbeat_loop(context, &mut member, topics, &fetchers);
         let outcome = within_run(context, Box::pin(heartbeats)).await;
         fetchers.stop();
         record_consumed(context, plan, fetchers.join().await);
@@ -149,7 +149,7 @@ async fn heartbeat_loop(
     context: &Context,
     member: &mut Member,
     topics: &[crate::client::cluster::Topic],
-    progress: &Progress,
+    fetchers: &Fetchers,
 ) -> Result<(), MembershipError> {
     let config = &context.setup.consumer;
     let nanos = |millis: u64| millis.saturating_mul(1_000_000);
@@ -167,14 +167,21 @@ async fn heartbeat_loop(
                 return Ok(());
             }
         }
-        if config.auto_commit && now().saturating_sub(committed) >= nanos(config.commit_interval_ms)
-        {
+        let is_due = if context.setup.workload.commit_after_fetch && !config.auto_commit {
+            tasks::timeout(POLL_INTERVAL, fetchers.advanced.wait())
+                .await
+                .is_ok()
+        } else {
+            tasks::sleep(POLL_INTERVAL).await;
+            config.auto_commit
+                && now().saturating_sub(committed) >= nanos(config.commit_interval_ms)
+        };
+        if is_due {
             committed = now();
-            if !commit(context, member, topics, progress).await? {
+            if !commit(context, member, topics, &fetchers.progress).await? {
                 return Ok(());
             }
         }
-        tasks::sleep(POLL_INTERVAL).await;
     }
     Ok(())
 }

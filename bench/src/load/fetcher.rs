@@ -17,6 +17,7 @@ use runtime::tasks;
 use super::context::Context;
 use super::link::describe_refusal;
 use super::position::{BYTES_PER_YIELD, PartitionCursor, Position, ReadError, Received};
+use super::signal::Signal;
 use crate::client::connector::{self, Endpoint};
 use crate::measure::now;
 
@@ -77,6 +78,8 @@ pub(crate) struct Fetchers {
     incoming: RefCell<BTreeMap<Endpoint, Vec<Position>>>,
     tasks: RefCell<Vec<tasks::Task<Vec<Position>>>>,
     pub(crate) progress: Progress,
+    /// It is raised when a response has advanced `progress`.
+    pub(super) advanced: Signal,
     is_stopped: Cell<bool>,
 }
 
@@ -93,6 +96,7 @@ impl Fetchers {
             incoming: RefCell::default(),
             tasks: RefCell::default(),
             progress: RefCell::default(),
+            advanced: Signal::default(),
             is_stopped: Cell::new(false),
         });
         for position in positions {
@@ -248,7 +252,11 @@ impl Fetcher {
         let sent = now();
         let response = connection.call(&request).await?;
         self.connection = Some(connection);
-        self.process_response(&response, sent, now()).await
+        self.process_response(&response, sent, now()).await?;
+        if !self.moved.is_empty() {
+            self.consumer.advanced.raise();
+        }
+        Ok(())
     }
 
     /// Builds a full fetch at first, and then incremental fetches with the positions that changed.

@@ -1,6 +1,7 @@
 //! One run from its preparation to its outcome, and what is made of several: the search for the
 //! highest rate, and the verification.
 
+mod backlog;
 mod faults;
 mod generators;
 pub(crate) mod limit;

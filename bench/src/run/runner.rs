@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use runtime::clock;
 
+use super::backlog::{Backlog, Lag};
 use super::faults::Faults;
 use super::generators::{self, Event, Generator};
 use super::live::Live;
@@ -67,6 +68,7 @@ struct Runner<'a> {
     warnings: Vec<String>,
     /// The warm-up goes on until the load is steady.
     awaits_steady_state: bool,
+    backlog: Option<Backlog>,
 }
 
 /// Runs a load to its outcome.
@@ -132,6 +134,7 @@ pub(crate) fn run_expecting(
         faults: Faults::new(&options.faults),
         warnings,
         awaits_steady_state: options.until_steady.is_some(),
+        backlog: Backlog::of(&setup.workload),
         setup,
         control,
     };
@@ -282,7 +285,8 @@ impl Runner<'_> {
         let warm_up = workload.warm_up().saturating_add(extension);
         self.measure_from(self.began.saturating_add(nanos(warm_up)));
         // Consumers are held back until the backlog is written or, without producers, the run starts.
-        let waits = workload.consumer_backlog_size_gb > 0.0 || self.has_no_producers();
+        let begins_with_backlog = workload.consumer_backlog_size_gb > 0.0 && self.backlog.is_none();
+        let waits = begins_with_backlog || self.has_no_producers();
         self.control.released.store(!waits, Ordering::Relaxed);
         self.control.begin.store(self.began, Ordering::Release);
         self.brokers.interval();
@@ -301,7 +305,7 @@ impl Runner<'_> {
         let workload = &self.setup.workload;
         let until = match workload.records {
             Some(_) => u64::MAX,
-            None if self.setup.stop_at_ends => u64::MAX,
+            None if self.setup.stop_at_ends || self.backlog.is_some() => u64::MAX,
             None => from.saturating_add(nanos(workload.duration())),
         };
         self.control.measure_from.store(from, Ordering::Relaxed);
@@ -322,7 +326,38 @@ impl Runner<'_> {
         }
     }
 
-    fn check_produced(&mut self, now: u64) {
+    fn advance_backlog(&mut self, backlog: Backlog, now: u64) {
+        let (control, workload) = (&self.control, &self.setup.workload);
+        if now < control.measure_from.load(Ordering::Relaxed) {
+            return;
+        }
+        let [produced, bytes, received] =
+            [&control.expected, &control.acked_bytes, &control.received]
+                .map(|count| count.load(Ordering::Relaxed) as f64);
+        let expected = produced * f64::from(workload.subscriptions_per_topic);
+        let lag = Lag {
+            records: expected - received,
+            record_bytes: bytes / produced.max(1.0),
+            records_per_second: expected / self.second(),
+        };
+        let Some((next, note)) = backlog.next(workload, lag) else {
+            return;
+        };
+        control
+            .released
+            .store(next != Backlog::Building, Ordering::Relaxed);
+        if next == Backlog::Drained {
+            let until = now.saturating_add(nanos(workload.duration()));
+            control.measure_until.store(until, Ordering::Relaxed);
+        } else if next == Backlog::Growing {
+            control.producers_stop.store(true, Ordering::Relaxed);
+            self.ended = Ended::NotDrained;
+        }
+        self.backlog = Some(next);
+        self.note(note.to_owned());
+    }
+
+    fn release_consumers_if_due(&mut self, now: u64) {
         let workload = &self.setup.workload;
         let backlog = workload.consumer_backlog_size_gb * 1e9;
         let written = self.control.acked_bytes.load(Ordering::Relaxed) as f64;
@@ -331,6 +366,14 @@ impl Runner<'_> {
             self.events
                 .push((self.second(), "consumers begin".to_owned()));
         }
+    }
+
+    fn check_produced(&mut self, now: u64) {
+        match self.backlog {
+            Some(backlog) => self.advance_backlog(backlog, now),
+            None => self.release_consumers_if_due(now),
+        }
+        let workload = &self.setup.workload;
         if self.has_no_producers() {
             let received = self.control.received.load(Ordering::Relaxed);
             let enough = workload.records.is_some_and(|records| received >= records);
@@ -351,7 +394,10 @@ impl Runner<'_> {
                 self.ended = Ended::Failed;
             }
             self.close_measurement(now);
-            self.control.released.store(true, Ordering::Relaxed);
+            if !self.control.released.swap(true, Ordering::Relaxed) {
+                self.warnings
+                    .push("the run ended before its backlog was built".to_owned());
+            }
             self.enter(Phase::Draining(Drain::begin(now)), now);
         }
     }

@@ -116,6 +116,7 @@ pub(crate) fn search(
     let mut search = Search::new(plan.from.max(1.0), plan.factor);
     let mut step_workload = Workload {
         records: None,
+        backlog_drain_ratio: None,
         arrivals: match workload.arrivals {
             Arrivals::Closed => Arrivals::Fixed,
             open @ (Arrivals::Fixed | Arrivals::Poisson) => open,

@@ -4,7 +4,9 @@ use super::timeline::Point;
 
 /// The last seconds are compared with as many before them.
 const WINDOW_SECONDS: usize = 4;
+/// The rate of a steady closed loop varies by about this fraction on a shared machine.
 const RATE_CHANGE_MAX: f64 = 0.1;
+/// A broker whose memory grows faster is still filling its cache, and pays for page faults.
 const MEMORY_GROWTH_MAX: f64 = 0.02;
 
 /// Whether the rate is level, and the memory of the local brokers has stopped growing.

@@ -13,7 +13,7 @@ use super::Workload;
 const IDEMPOTENT_IN_FLIGHT_MAX: u32 = 5;
 
 /// Accepted and without effect: the load generator decides these itself.
-const WITHOUT_EFFECT: [&str; 22] = [
+const WITHOUT_EFFECT: [&str; 24] = [
     "bootstrap.servers",
     "client.id",
     "key.serializer",
@@ -22,6 +22,9 @@ const WITHOUT_EFFECT: [&str; 22] = [
     "value.deserializer",
     "retries",
     "retry.backoff.ms",
+    "default.api.timeout.ms",
+    // Only producers apply it.
+    "request.timeout.ms",
     "delivery.timeout.ms",
     "max.block.ms",
     "metadata.max.age.ms",

@@ -18,6 +18,32 @@ struct Driver {
     consumer_config: String,
 }
 
+const WARM_UP_MINUTES: f64 = 1.0;
+
+/// The keys of a workload file for which that benchmark's defaults differ from ours.
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct OptionalKeys {
+    groups: Option<bool>,
+    commit_after_fetch: Option<bool>,
+    warmup_duration_minutes: Option<f64>,
+}
+
+/// Reads a workload file with that benchmark's defaults.
+pub(crate) fn parse_workload(text: &str) -> Result<Workload> {
+    let mut workload = Workload::parse(text)?;
+    let given: OptionalKeys = serde_saphyr::from_str(text)?;
+    workload.groups = given.groups.unwrap_or(true);
+    workload.commit_after_fetch = given.commit_after_fetch.unwrap_or(true);
+    workload.warmup_duration_minutes = given.warmup_duration_minutes.unwrap_or(WARM_UP_MINUTES);
+    workload.backlog_drain_ratio.get_or_insert(1.0);
+    let auto_commit = workload
+        .consumer_config
+        .entry("enable.auto.commit".to_owned());
+    auto_commit.or_insert_with(|| false.to_string());
+    Ok(workload)
+}
+
 /// Puts a driver file's settings into the workload; returns the bootstrap servers that it names.
 pub(crate) fn apply(path: &Path, workload: &mut Workload) -> Result<Option<String>> {
     let text = std::fs::read_to_string(path);
@@ -50,6 +76,20 @@ fn merge(text: &str, workload: &mut Workload) -> Result<Option<String>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_workload_has_a_warm_up_and_groups_unless_it_says_otherwise() {
+        for (text, groups, seconds) in [
+            ("topics: 1", true, 60),
+            ("{groups: false, warmupDurationMinutes: 0}", false, 0),
+        ] {
+            let workload = parse_workload(text).unwrap();
+            assert_eq!(
+                (workload.groups, workload.warm_up().as_secs()),
+                (groups, seconds)
+            );
+        }
+    }
 
     #[test]
     fn a_driver_files_settings_reach_the_workload() {

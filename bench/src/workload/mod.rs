@@ -34,6 +34,7 @@ pub(crate) type Settings = BTreeMap<String, String>;
 /// The description of a load, independent of the target cluster.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
+#[expect(clippy::struct_excessive_bools, reason = "independent keys of a file")]
 pub(crate) struct Workload {
     pub(crate) name: String,
     pub(crate) topics: u32,
@@ -54,6 +55,9 @@ pub(crate) struct Workload {
     pub(crate) consumer_per_subscription: u32,
     /// Whether subscriptions are consumer groups. Otherwise partitions are assigned manually.
     pub(crate) groups: bool,
+    /// With `enable.auto.commit=false`, a member of a group commits whenever it has fetched records.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) commit_after_fetch: bool,
     /// Additional connections that stay idle.
     pub(crate) idle_connections: u32,
 
@@ -72,7 +76,7 @@ pub(crate) struct Workload {
     /// Producers write this much before consumers begin.
     #[serde(rename = "consumerBacklogSizeGB")]
     pub(crate) consumer_backlog_size_gb: f64,
-    /// Part of the backlog that must be read before a run with one ends.
+    /// If it is set, the backlog is built after the warm-up, and the duration begins when this part of it has been read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) backlog_drain_ratio: Option<f64>,
 
@@ -123,6 +127,7 @@ impl Default for Workload {
             subscriptions_per_topic: 0,
             consumer_per_subscription: 1,
             groups: false,
+            commit_after_fetch: false,
             idle_connections: 0,
             producer_rate: 0.0,
             arrivals: Arrivals::Fixed,
@@ -158,11 +163,10 @@ impl Default for Workload {
 impl Workload {
     /// Reads a workload file, ours or the OpenMessaging Benchmark's. A payload file is looked for
     /// beside it and one folder above, where that benchmark has them.
-    pub(crate) fn read(path: &Path) -> Result<Self> {
+    pub(crate) fn read(path: &Path, parse: fn(&str) -> Result<Self>) -> Result<Self> {
         let text = std::fs::read_to_string(path);
         let text = text.map_err(|error| anyhow!("{}: {error}", path.display()))?;
-        let mut workload =
-            Self::parse(&text).map_err(|error| anyhow!("{}: {error}", path.display()))?;
+        let mut workload = parse(&text).map_err(|error| anyhow!("{}: {error}", path.display()))?;
         let directory = path.parent().unwrap_or_else(|| Path::new(""));
         let files = [&mut workload.payload_file, &mut workload.payload_lines];
         for file in files.into_iter().flatten().filter(|file| !file.exists()) {
