@@ -7,6 +7,7 @@ import error_lines
 import paths
 from harness import TIMEOUT, network, run
 from node_check import CheckedProcess
+from tests.manual import sections
 from tests.packaging import containers
 
 INSTALL = "dpkg --ignore-depends=ca-certificates -i"  # the root file system is minimal and has no network
@@ -64,10 +65,9 @@ class Unit(CheckedProcess):
 
     def blocks(self, page, heading):
         """The indented blocks of a section of the installed manual."""
-        text = (self.root / "usr/share/doc/millrace" / page).read_text()
-        return re.findall(r"(?m)(?:^    .*\n)+", text.split(f"# {heading}\n")[1].split("\n#")[0])
+        return sections.blocks(heading, page, self.root / "usr/share/doc/millrace")
 
-    def follow_section(self, heading, page="README.md", **variables):
+    def follow_section(self, heading, page="recovery.md", **variables):
         [block] = self.blocks(page, heading)
         self.follow(block, NODE_ID=self.machine, **VARIABLES, **variables)
         self.shell('rm -rf "$DATA.old"')

@@ -52,7 +52,7 @@ def wait_until_unfenced(node):
 
 def restore_cluster(nodes):
     """The last node has the newest backup."""
-    on_every_node, on_newest, on_others, after_each_start = nodes[0].blocks("README.md", "Restore a cluster")
+    on_every_node, on_newest, on_others, after_each_start = nodes[0].blocks("recovery.md", "Restore a cluster")
     for node in nodes:
         node.kill()
         node.follow(on_every_node, **VARIABLES)

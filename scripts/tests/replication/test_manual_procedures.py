@@ -10,6 +10,7 @@ import error_lines
 import paths
 from harness import TIMEOUT, Admin, kcat, run
 from harness.segments import corrupt_batch
+from tests.manual.sections import blocks
 from tests.replication.clusters import (
     MIN_ISR_2,
     SINGLE_RECORD_BATCHES,
@@ -24,14 +25,6 @@ from tests.replication.clusters import (
     wait_until_leaderless,
     wait_until_unfenced,
 )
-
-MANUAL = paths.ROOT / "deploy/docs/README.md"
-
-
-def blocks(heading):
-    """The indented blocks of a section."""
-    section = MANUAL.read_text().split(f"\n### {heading}\n")[1].split("\n#")[0]
-    return re.findall(r"(?:^    .*\n)+", section, re.MULTILINE)
 
 
 def only_block(heading):

@@ -7,14 +7,17 @@ use super::{ClientLoad, DiskLoad, Limit, LimitKind, Load, PartitionLoad, ShardLo
 const SECONDS_MIN: f64 = 9.0;
 /// With less traffic, by its weight, it is not traffic that keeps a broker busy. It is about 100 requests a second.
 const WEIGHT_MIN: f64 = 200_000.0;
+/// Requests queue at a shard that has work for this part of the time.
 const SHARD_SATURATED: f64 = 0.9;
 /// On a crowded machine, even a shard with little work waits for a core most of the time.
 const SHARD_CPU_MIN: f64 = 0.15;
 /// A shard that waits this much for a core shares it. It then sees its writes complete late, whatever the disk does.
 const CORE_WAIT_MAX: f64 = 0.3;
+/// A quota that runs out in a smaller part of its periods only cuts off bursts.
 const QUOTA_EXHAUSTED: f64 = 0.5;
 /// If the shards use less of the quota, other threads or processes exhaust it.
 const QUOTA_USED_MIN: f64 = 0.5;
+/// A disk that is saturated for a smaller part of the time may only have paused.
 const DISK_SATURATED: f64 = 0.6;
 /// With writes of this mean size a disk lacks bandwidth. The pacer cannot tell, because it varies only smaller writes.
 const LARGE_WRITE_BYTES: f64 = 65_536.0;
