@@ -4,6 +4,9 @@ from pathlib import Path
 
 import pytest
 
+import paths
+from release_check import results
+
 SHARES = 40
 
 
@@ -25,7 +28,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         release = {item for item in items if item.get_closest_marker("release")}
         long = [item for item in items if item.get_closest_marker("long") and item not in release]
         share = config.getoption("--share")
-        chosen = [] if share is None else long[share % SHARES :: SHARES]
+        chosen = [] if share is None else _share_of(long, share % SHARES)
         omitted = release | set(long) - set(chosen)
     if (file := config.getoption("--passed")) and file.exists():
         passed = set(file.read_text().splitlines())
@@ -33,6 +36,15 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     config.hook.pytest_deselected(items=[item for item in items if item in omitted])
     items[:] = [item for item in items if item not in omitted]
     items.sort(key=lambda item: not item.get_closest_marker("early"))
+
+
+def _share_of(long: list[pytest.Item], share: int) -> list[pytest.Item]:
+    """Share 0 has the cases whose committed results are oldest. Those of one day are mixed, to even out the cost."""
+    days = {case: result.date.partition("T")[0] for case, result in results.read_all(paths.ROOT).items()}
+    mixed = [long[first::SHARES] for first in range(SHARES)]
+    by_age = sorted((item for items in mixed for item in items), key=lambda item: days.get(item.nodeid, ""))
+    start = sum(map(len, mixed[:share]))
+    return by_age[start : start + len(mixed[share])]
 
 
 class PassedTests:

@@ -1,82 +1,132 @@
-"""What scripts/release keeps when it is continued. The build, the packages and the tests are stand-ins."""
+"""Which results of scripts/release count, and which cases it runs. The build and the packages are stand-ins."""
 
 import fcntl
+import os
 import shutil
 
 import pytest
 
 import paths
 from harness import run
+from release_check import results
+from release_check.source import Source
 
-STAND_INS = {
-    "bin/cargo": "",
-    "bin/dpkg-deb": "",
-    "deploy/package": 'mkdir "$2" && cd "$2" && touch a.deb && sha256sum a.deb >SHA256SUMS',
-    "scripts/test": 'grep -q first "${@: -1}" || echo first | tee -a "${@: -1}"; eval "$AFTER_FIRST_TEST"',
+COPIED = ["release", "release_check", "harness", "lib", "differential", "clients/java", "pyproject.toml", "tests/run"]
+# A case logs its name, and fails or skips if the environment says so.
+CASE = """
+import os, pytest
+pytestmark = [pytest.mark.alone, {markers}]
+
+def test_{name}():
+    with open(os.environ["STARTED_CASES"], "a") as log:
+        print("{name}", file=log)
+    exec(os.environ.get("IN_{name}", ""))
+"""
+DEFAULT, SOAK, OUTAGE, MUTATION = "default", "soak", "outage", "mutations_are_caught"
+FILES = {
+    ".gitignore": ".cache\n__pycache__\n/target",
+    "Cargo.toml": 'workspace.package.version = "1.0.0"',
+    "bin/cargo": "#!/bin/sh",
+    "bin/dpkg-deb": '#!/bin/sh\ninstall -D /dev/null "$3/usr/bin/millrace"',
+    "deploy/package": '#!/bin/sh\ninstall -D /dev/null "$2/a.deb"',
+    "scripts/install": f'#!/bin/sh\nln -sfn "{paths.CACHE}" "$(dirname "$0")/.cache"',
+    "scripts/tests/manual/test_a.py": CASE.format(name=DEFAULT, markers="") + 'PAGE = "README.md"',
+    "scripts/tests/soak/test_a.py": CASE.format(name=SOAK, markers="pytest.mark.long"),
+    "scripts/tests/outages/test_a.py": CASE.format(name=OUTAGE, markers="pytest.mark.long"),
+    "scripts/tests/outages/shared.py": "from tests.soak import test_a",
+    "scripts/tests/source/test_a.py": CASE.format(name=MUTATION, markers="pytest.mark.release"),
 }
-# File times advance in ticks of the kernel.
-EDIT_AND_REVERT = "sleep 0.1; echo >>bin/cargo; git checkout -q bin/cargo"
-KILL_RELEASE = "kill -KILL $PPID"
+GIT = ["git", "-c", "user.name=test", "-c", "user.email=test@millrace.example", "-c", "commit.gpgsign=false"]
+FAIL = "assert False"
+
+
+class Checkout:
+    def __init__(self, directory):
+        self.root, self._log = directory / "checkout", directory / "started"
+        (self.root / "scripts").mkdir(parents=True)
+        run("cp", "-r", "--parents", *COPIED, self.root / "scripts", directory=paths.SCRIPTS)
+        shutil.rmtree(self.root / results.DIRECTORY, ignore_errors=True)
+        run(*GIT, "init", directory=self.root)
+        self.commit(FILES)
+
+    def commit(self, files):
+        for name, text in files.items():
+            run("install", "-D", "/dev/stdin", self.root / name, data=f"{text}\n")
+        for command in (["add", "."], ["commit", "-m", "Change the source"]):
+            run(*GIT, *command, directory=self.root)
+
+    def release(self, *arguments, status=0, faults=None, script="scripts/release"):
+        """Returns the cases that have started."""
+        self._log.write_text("")
+        variables = {f"IN_{name}": code for name, code in (faults or {}).items()}
+        variables |= {"STARTED_CASES": str(self._log), "PATH": f"{self.root}/bin:{os.environ['PATH']}"}
+        command = ["env", "-u", "CARGO_TARGET_DIR", self.root / script, *arguments]
+        result = run(*command, status=status, environment=variables, directory=self.root)
+        self.output = result.stdout + result.stderr
+        return set(self._log.read_text().split())
+
+    def has_packages(self):
+        return any(self.root.glob("target/releases/*/packages/a.deb"))
 
 
 @pytest.fixture
-def release(directory):
-    checkout = directory / "checkout"
-    for name, body in STAND_INS.items():
-        file = checkout / name
-        file.parent.mkdir(parents=True, exist_ok=True)
-        file.write_text(f"#!/usr/bin/env bash\n{body}\n")
-        file.chmod(0o755)
-    shutil.copy(paths.SCRIPTS / "release", checkout / "scripts")
-    author = ["-c", "user.name=test", "-c", "user.email=test@millrace.example", "-c", "commit.gpgsign=false"]
-    for command in (["init"], ["add", "."], ["commit", "-m", "Add the stand-ins"]):
-        run("git", *author, *command, directory=checkout)
-
-    def run_release(after_first_test="", status=0):
-        variables = {"CARGO_TARGET_DIR": str(directory), "AFTER_FIRST_TEST": after_first_test}
-        command = "PATH=$PWD/bin:$PATH exec env --default-signal scripts/release"
-        return run("bash", "-c", command, status=status, environment=variables, directory=checkout)
-
-    return run_release
+def checkout(directory):
+    return Checkout(directory)
 
 
-@pytest.mark.parametrize(
-    ("fault", "status", "is_repeated"),
-    [
-        pytest.param("exit 1", 1, False, id="failed"),
-        pytest.param(KILL_RELEASE, -9, False, id="killed"),
-        pytest.param("touch notes", 1, False, id="untracked-file"),
-        pytest.param(EDIT_AND_REVERT, 1, True, id="edited"),
-        pytest.param(f"{EDIT_AND_REVERT}; {KILL_RELEASE}", -9, True, id="edited-and-killed"),
-    ],
-)
-def test_a_passed_test_is_repeated_only_if_the_source_changed(directory, release, fault, status, is_repeated):
-    assert "first" in release(fault, status).stdout.split()
-    assert not list(directory.glob("releases/*/packages"))
-    run("git", "clean", "--force", directory=directory / "checkout")
-    assert ("first" in release().stdout.split()) == is_repeated
-    assert list(directory.glob("releases/*/packages/a.deb"))
+def test_another_machine_continues_and_a_fix_repeats_the_default_and_the_failed_cases(checkout):
+    assert checkout.release("run", "packages", "soak") == {DEFAULT, SOAK}
+    checkout.commit({})
+    shutil.rmtree(checkout.root / "target")
+    assert checkout.release(status=1, faults={OUTAGE: FAIL}) == {OUTAGE, MUTATION}
+    assert "test_outage: failed\n" in checkout.output
+    assert not checkout.has_packages()
+
+    checkout.commit({"broker/main.rs": "fixed"})
+    assert checkout.release() == {DEFAULT, OUTAGE}
+    assert "test_soak: passed on an earlier source\n" in checkout.output
+    assert checkout.has_packages()
+    assert checkout.release("run", "mutations", "--repeat", "source/", status=1, faults={MUTATION: FAIL}) == {MUTATION}
+    checkout.release("status")
+
+    checkout.commit({"Cargo.toml": 'workspace.package.version = "1.1.0"'})
+    checkout.release("status", status=1)
+    assert "test_soak: not run\n" in checkout.output
 
 
-def test_an_edit_keeps_the_results_of_earlier_runs(release):
-    release("exit 1", status=1)
-    release(EDIT_AND_REVERT, status=1)
-    assert "first" not in release().stdout.split()
+def test_a_skip_and_a_kill_are_no_pass_and_a_failure_is_repeated_only_on_request(checkout):
+    assert not checkout.release("run", "soak", "--minutes", 0, status=1)
+    for fault in ("os.kill(os.getpid(), 9)", "pytest.skip()", FAIL):
+        assert checkout.release("run", "soak", status=1, faults={SOAK: fault}) == {SOAK}
+    assert not checkout.release("run", "soak", status=1)
+    assert checkout.release("run", "soak", "--repeat", "test_soak") == {SOAK}
+    assert "test_soak: passed, but only in attempt 2\n" in checkout.output
 
 
-def test_an_edit_after_ctrl_c_keeps_the_results(directory, release):
-    release("kill -INT $PPID $$", status=130)
-    run("bash", "-c", EDIT_AND_REVERT, directory=directory / "checkout")
-    assert "first" not in release().stdout.split()
+def test_a_change_outdates_only_the_folders_that_depend_on_it(checkout):
+    for file, folders in {
+        f"{results.DIRECTORY}/soak.jsonl": set(),
+        "README.md": {"manual", "source"},
+        "scripts/tests/outages/data": {"outages", "source"},
+        "scripts/tests/soak/data": {"soak", "outages", "source"},
+        "Cargo.lock": {"manual", "soak", "outages", "source"},
+    }.items():
+        before = Source(checkout.root).inputs
+        checkout.commit({file: "changed"})
+        assert {folder for folder, _ in Source(checkout.root).inputs.items() - before.items()} == folders, file
 
 
-def test_nothing_is_released_if_git_cannot_check_the_source(directory, release):
-    release("echo corrupt >.git/index", status=1)
-    assert not list(directory.glob("releases/*/packages"))
+def test_the_first_share_has_the_case_that_has_waited_longest(checkout):
+    checkout.release("run", "outages")
+    assert checkout.release("scripts/tests", "--share", 0, script="scripts/tests/run") == {DEFAULT, SOAK}
 
 
-def test_no_release_starts_beside_the_tests_of_a_killed_one(directory, release):
-    with (directory / "gate").open("w") as gate:
-        fcntl.flock(gate, fcntl.LOCK_EX)
-        release(f"exec >&- 2>&-; {KILL_RELEASE}; flock 3 3<../gate", status=-9)
-        assert "still running" in release(status=1).stderr
+def test_nothing_runs_beside_another_run_or_with_uncommitted_changes(checkout):
+    (releases := checkout.root / "target/releases").mkdir(parents=True)
+    with (releases / "lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        assert not checkout.release(status=1)
+    assert "still running" in checkout.output
+    (checkout.root / "notes").touch()
+    assert not checkout.release(status=1)
+    assert "?? notes" in checkout.output

@@ -9,10 +9,10 @@ from harness import BROKER, COMBINED, Background, VerifiedLoad, segments, wait_u
 from tests.upgrade.group import Member
 from tests.upgrade.old_releases import binary_of
 
-pytestmark = [pytest.mark.release, pytest.mark.needs("old-release")]
+pytestmark = [pytest.mark.release, pytest.mark.needs("old-release", "last-release")]
 
 # scripts/install builds the same.
-COMMITS = ["b992135", "582ec24"]
+COMMITS = ["b992135", "582ec24", "45643da8"]
 TOPIC, OFFSETS_TOPIC = "steady", "__consumer_offsets"
 REPLICAS = 3
 MAX_POLL_RECORDS = 1000

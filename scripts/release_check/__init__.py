@@ -1,0 +1,1 @@
+"""The release check: every test, in parts that separate machines can run."""
