@@ -37,15 +37,18 @@ async fn run_all<I: 'static, T: 'static, W: Future<Output = T> + 'static>(
             let queue = Rc::clone(&queue);
             let outcomes = Rc::clone(&outcomes);
             let work = work.clone();
-            let worker = async move || loop {
-                let next = queue.borrow_mut().pop_front();
-                let Some(item) = next else { return };
-                let outcome = work(item).await;
-                outcomes.borrow_mut().push(outcome);
-            };
-            // Each worker allocates its state when it first runs. Hundreds at once would take a long turn in page faults.
-            let started = async move { Box::pin(worker()).await };
-            spawn_boxed(tasks, std::any::type_name::<W>(), Box::pin(started))
+            spawn_boxed(
+                tasks,
+                std::any::type_name::<W>(),
+                Box::pin(async move {
+                    loop {
+                        let next = queue.borrow_mut().pop_front();
+                        let Some(item) = next else { return };
+                        let outcome = work(item).await;
+                        outcomes.borrow_mut().push(outcome);
+                    }
+                }),
+            )
         })
         .collect();
     for worker in workers {
