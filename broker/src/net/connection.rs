@@ -531,9 +531,8 @@ async fn serve_requests(connection: &Rc<Connection>, streams: Streams) -> bool {
     connection.is_leaving.set(departure.is_some());
     if departure.is_none() {
         connection.end();
-        let shard = &connection.shard;
-        if !shard.stop.is_requested()
-            && let Some(due) = shard.clients.close_rate.reserve(clock::latest())
+        if may_close_late(connection)
+            && let Some(due) = connection.shard.clients.close_rate.reserve(clock::latest())
         {
             tasks::sleep_until(due).await;
         }
@@ -548,6 +547,15 @@ async fn serve_requests(connection: &Rc<Connection>, streams: Streams) -> bool {
     moved
         .inspect_err(|error| tracing::debug!(peer = %connection.peer, %error, "connection ended"))
         .is_ok()
+}
+
+/// A late close would count toward the limit of its address, or delay the failover of a broker that has died.
+fn may_close_late(connection: &Connection) -> bool {
+    let shard = &connection.shard;
+    let limits = &shard.current_settings.borrow().limits;
+    let limits_addresses = limits.connections_per_ip_max < i32::MAX.cast_unsigned()
+        || !limits.connections_per_ip_overrides.is_empty();
+    !limits_addresses && !connection.is_controller_listener() && !shard.stop.is_requested()
 }
 
 /// Reads and handles requests until the connection ends, or is to move to another shard.

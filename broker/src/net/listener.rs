@@ -14,7 +14,7 @@ use config::effective::SocketSettings;
 use host::memory::{self, Pressure};
 use host::process_metrics::ProcessMetric;
 use runtime::clock;
-use runtime::ring::{AcceptStream, Listener, Socket};
+use runtime::ring::{Listener, Socket};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use socket2::{Domain, Protocol, SockRef, TcpKeepalive, Type};
 
@@ -33,8 +33,6 @@ const CRITICAL_PER_ADDRESS_MAX: usize = 32;
 const CRITICAL_HOLD: Duration = Duration::from_secs(1);
 /// Between two connections, while sockets are short of memory. The cgroup is not charged for those in the backlog.
 const CROWDED_PAUSE: Duration = Duration::from_millis(50);
-/// This many new connections take about a millisecond with their first requests.
-const CONNECTIONS_PER_TURN: u64 = 16;
 const KEEPALIVE_AFTER: Duration = Duration::from_secs(60);
 /// The warning about a persistent accept problem is repeated after this time.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
@@ -150,17 +148,10 @@ pub(crate) async fn accept(shard: Rc<Shard>, listening: TcpListener, listener: u
     let listening = Listener::from_std(listening);
     let mut stream = shard.ring.accept_multi(&listening);
     let mut throttling = Throttling::default();
-    let mut attempts = 0;
     while !shard.stop.is_requested() {
-        attempts += 1;
-        if attempts % CONNECTIONS_PER_TURN == 0 {
-            // Further connections wait in the backlog, where they take no descriptor.
-            stream.pause().await;
-            runtime::tasks::turn_end().await;
-        }
         match stream.next().await {
             Ok(_) if shard.stop.is_requested() => break,
-            Ok(socket) => assign(&shard, &mut stream, socket, listener, &mut throttling).await,
+            Ok(socket) => assign(&shard, socket, listener, &mut throttling).await,
             // The stream backs off by itself before it retries.
             Err(error) => throttling.warn_rate_limited(&format!(
                 "cannot accept connections now, new connections wait: {error}"
@@ -202,13 +193,7 @@ impl Throttling {
 
 /// Assigns a new connection to the shard with the fewest. At the connection limit it waits, and later connections
 /// wait in the kernel's backlog, as in Kafka.
-async fn assign(
-    shard: &Rc<Shard>,
-    stream: &mut AcceptStream,
-    socket: Socket,
-    listener: usize,
-    throttling: &mut Throttling,
-) {
+async fn assign(shard: &Rc<Shard>, socket: Socket, listener: usize, throttling: &mut Throttling) {
     let Some(Ok(peer)) = socket.stream().map(prepare) else {
         return;
     }; // reset before it was accepted
@@ -230,14 +215,12 @@ async fn assign(
     if !pause.is_zero() {
         throttling
             .warn_rate_limited("max.connection.creation.rate is reached: new connections wait");
-        stream.pause().await;
         runtime::tasks::sleep(pause).await;
     }
     if monitor::is_short() && !is_only_for_nodes(shard, listener) {
         throttling.warn_rate_limited(
             "socket buffers have filled the cgroup: new connections are accepted slowly",
         );
-        stream.pause().await;
         // A pause for clients that have given up would make the next ones give up too.
         if monitor::is_crowded() && !socket.stream().is_some_and(is_closed_by_peer) {
             runtime::tasks::sleep(CROWDED_PAUSE).await;
@@ -249,7 +232,6 @@ async fn assign(
             Err(limit @ LimitReached::Total) => {
                 throttling
                     .warn_rate_limited(&format!("{limit}: new connections wait until others end"));
-                stream.pause().await;
                 shard.clients.counts.room(listener).await;
             }
             Err(limit @ LimitReached::Address) => return close_log::closed(peer, &limit),

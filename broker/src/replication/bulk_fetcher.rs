@@ -1,5 +1,6 @@
 //! A leader's second fetcher, for the partitions with large responses. It has partitions only while it is connected, so
-//! replication never depends on a second connection. Shell; `bulk` has the rules.
+//! replication works without a second connection. A silent one has the same timeout as the first. Shell;
+//! `bulk` has the rules.
 
 use std::rc::Rc;
 use std::time::Duration;

@@ -68,6 +68,19 @@ def authenticate(connection, message):
     return error_codes(connection.call("SaslAuthenticate", 1, {"auth_bytes": message}))
 
 
+def test_connections_above_the_limit_take_no_descriptors(cluster):
+    limit, leaving, waiting = 20, 10, 400
+    [node] = cluster.start(settings={"max.connections": limit, "socket.listen.backlog.size": 2 * waiting})
+    idle = node.descriptors()
+    with contextlib.ExitStack() as stack:
+        with node.paused():
+            clients = [stack.enter_context(node.connect()) for _ in range(limit + waiting)]
+        for client in clients[:leaving]:
+            client.close()
+        assert is_served(clients[limit + leaving // 2])
+        assert node.descriptors() < idle + waiting // 4
+
+
 def test_connection_limits_change_dynamically(cluster):
     [node] = cluster.start(settings={"quota.window.num": 2})
 

@@ -144,7 +144,7 @@ impl EarlyListener {
         let task = tasks::spawn(async move {
             let closed = async { closing.recv().await.unwrap_or_default() };
             future::or(closed, Rc::new(self).serve(&mut stream)).await;
-            stream.pause().await;
+            stream.close().await;
         });
         Acceptor { keep_open, task }
     }

@@ -1,11 +1,11 @@
-//! Accepts connections, with a multishot operation where the kernel supports it.
+//! Accepts connections, each only when it is requested. The others wait in the kernel's backlog, where they take no
+//! descriptor. A multishot accept would take the whole backlog at once, beyond any connection limit.
 
 use std::future::poll_fn;
 use std::io;
 use std::time::Duration;
 
 use super::action::{Action, SocketAction};
-use super::features::Feature;
 use super::slots::OpId;
 use super::sockets::{Listener, Socket};
 use super::{Ring, count, sys};
@@ -13,6 +13,8 @@ use crate::tasks;
 
 /// How long a lack of descriptors or memory keeps the stream from accepting.
 const BACK_OFF: Duration = Duration::from_millis(100);
+/// This many new connections take about a millisecond with their first requests.
+const CONNECTIONS_PER_TURN: u64 = 16;
 
 /// The connections of a listener; dropping it stops accepting.
 #[derive(Debug)]
@@ -21,9 +23,7 @@ pub struct AcceptStream {
     listener: Listener,
     in_flight: Option<OpId>,
     back_off: bool,
-    /// The next operation takes one connection, and not all that have waited.
-    was_paused: bool,
-    is_prepared: bool,
+    attempts: u64,
 }
 
 impl Ring {
@@ -36,8 +36,7 @@ impl Ring {
             listener,
             in_flight: None,
             back_off: false,
-            was_paused: false,
-            is_prepared: false,
+            attempts: 0,
         }
     }
 }
@@ -49,18 +48,18 @@ impl AcceptStream {
     /// # Errors
     /// As accept(2).
     pub async fn next(&mut self) -> io::Result<Socket> {
-        if !std::mem::replace(&mut self.is_prepared, true) {
-            self.listener.prepare_for(&self.ring)?;
-        }
         loop {
+            self.attempts += 1;
+            if self.attempts.is_multiple_of(CONNECTIONS_PER_TURN) {
+                tasks::turn_end().await;
+            }
             if std::mem::take(&mut self.back_off) {
                 self.back_off = true;
                 tasks::sleep(BACK_OFF).await;
                 self.back_off = false;
             }
-            let (result, raw) = self.next_completion().await;
-            match result {
-                Ok(_) => return Ok(Socket::from_accepted(sys::own(raw))),
+            match self.accept().await {
+                Ok(socket) => return Ok(socket),
                 Err(error) => match error.raw_os_error() {
                     // The peer or the kernel aborted the attempt, so retry.
                     Some(libc::ECONNABORTED | libc::ECANCELED | libc::EINTR | libc::EAGAIN) => {}
@@ -74,10 +73,8 @@ impl AcceptStream {
         }
     }
 
-    /// Stops accepting until the next call of [`Self::next`], which first gives the connections accepted before.
-    /// Those that come meanwhile wait in the kernel's queue.
-    pub async fn pause(&mut self) {
-        self.was_paused = true;
+    /// Stops accepting. Unlike dropping the stream, it waits until the kernel can take no further connection.
+    pub async fn close(self) {
         let Some(id) = self.in_flight else { return };
         self.ring.0.cancel(id);
         let slots = &self.ring.0.slots;
@@ -89,25 +86,27 @@ impl AcceptStream {
         self.back_off = true;
     }
 
-    /// Without multishot accepts, each operation is a stream of one completion.
-    async fn next_completion(&mut self) -> (io::Result<usize>, i32) {
-        loop {
-            let id = *self.in_flight.get_or_insert_with(|| {
-                let action = Action::Socket(SocketAction::Accept {
-                    listener: self.listener.clone(),
-                    many: !std::mem::take(&mut self.was_paused)
-                        && self.ring.features().has(Feature::MultishotAccept),
-                });
-                self.ring.0.start(action, false)
-            });
-            let slots = &self.ring.0.slots;
-            let arrived = poll_fn(|context| slots.borrow_mut().poll_stream(id, context)).await;
-            if let Some(completion) = arrived {
-                return (count(completion), completion.result);
+    async fn accept(&mut self) -> io::Result<Socket> {
+        if self.in_flight.is_none() {
+            // The ring would deliver only one connection in each turn, which is too few for a busy thread.
+            match self.listener.accept_waiting() {
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
+                accepted => return accepted,
             }
-            self.in_flight = None;
-            self.ring.0.abandon(id);
+            self.listener.prepare_for(&self.ring)?;
         }
+        let id = *self.in_flight.get_or_insert_with(|| {
+            let listener = self.listener.clone();
+            self.ring
+                .0
+                .start(Action::Socket(SocketAction::Accept { listener }), false)
+        });
+        let slots = &self.ring.0.slots;
+        let arrived = poll_fn(|context| slots.borrow_mut().poll_stream(id, context)).await;
+        self.in_flight = None;
+        self.ring.0.abandon(id);
+        let completion = arrived.ok_or_else(|| io::Error::from_raw_os_error(libc::ECANCELED))?;
+        count(completion).map(|_| Socket::from_accepted(sys::own(completion.result)))
     }
 }
 

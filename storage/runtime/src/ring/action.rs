@@ -72,7 +72,6 @@ pub(super) enum FileAction {
 pub(super) enum SocketAction {
     Accept {
         listener: Listener,
-        many: bool,
     },
     Connect {
         socket: Socket,
@@ -241,16 +240,7 @@ impl SocketAction {
     fn entry(&mut self) -> squeue::Entry {
         const ACCEPT_FLAGS: i32 = libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC;
         match self {
-            Self::Accept {
-                listener,
-                many: true,
-            } => opcode::AcceptMulti::new(listener.raw())
-                .flags(ACCEPT_FLAGS)
-                .build(),
-            Self::Accept {
-                listener,
-                many: false,
-            } => {
+            Self::Accept { listener } => {
                 let no_address = (std::ptr::null_mut(), std::ptr::null_mut());
                 opcode::Accept::new(listener.raw(), no_address.0, no_address.1)
                     .flags(ACCEPT_FLAGS)

@@ -17,29 +17,26 @@ pub enum Feature {
     CoopTaskrun = 1 << 1,
     /// One receive for many messages, into provided buffers (6.0).
     MultishotReceive = 1 << 2,
-    /// One accept for many connections (5.19).
-    MultishotAccept = 1 << 3,
     /// Waking another ring through one's own (5.18).
-    MsgRing = 1 << 4,
+    MsgRing = 1 << 3,
     /// Rename and unlink on the ring (5.11).
-    PathOps = 1 << 5,
+    PathOps = 1 << 4,
     /// Making directories on the ring (5.15).
-    MakeDir = 1 << 6,
+    MakeDir = 1 << 5,
     /// Truncating on the ring (6.9).
-    Truncate = 1 << 7,
+    Truncate = 1 << 6,
     /// Waiting with a timeout in one call (5.11).
-    TimedWait = 1 << 8,
+    TimedWait = 1 << 7,
     /// io_uring at all; without it epoll and threads do the work.
-    Uring = 1 << 9,
+    Uring = 1 << 8,
 }
 
 impl Feature {
     /// Those that are newer than Linux 5.10.
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 8] = [
         Self::DeferTaskrun,
         Self::CoopTaskrun,
         Self::MultishotReceive,
-        Self::MultishotAccept,
         Self::MsgRing,
         Self::PathOps,
         Self::MakeDir,
@@ -52,7 +49,6 @@ impl Feature {
             Self::DeferTaskrun => "defer_taskrun",
             Self::CoopTaskrun => "coop_taskrun",
             Self::MultishotReceive => "multishot recv",
-            Self::MultishotAccept => "multishot accept",
             Self::MsgRing => "msg_ring",
             Self::PathOps => "path ops",
             Self::MakeDir => "mkdir",
@@ -97,7 +93,6 @@ impl fmt::Display for RingFeatures {
             Feature::DeferTaskrun,
             Feature::CoopTaskrun,
             Feature::MultishotReceive,
-            Feature::MultishotAccept,
             Feature::MsgRing,
         ];
         let names: Vec<_> = shown
@@ -223,14 +218,12 @@ fn probe(
         .map_err(RingError::from_setup)?;
     let has = |code: u8| probe.is_supported(code);
     // Flags cannot be probed; operations that came in the same release can.
-    let of_5_19 = has(opcode::Socket::CODE);
     let of_6_0 = has(opcode::SendZc::CODE);
     let found = [
         (Feature::Uring, true),
         (Feature::DeferTaskrun, mode == Some(Feature::DeferTaskrun)),
         (Feature::CoopTaskrun, mode == Some(Feature::CoopTaskrun)),
         (Feature::MultishotReceive, of_6_0),
-        (Feature::MultishotAccept, of_5_19),
         (Feature::MsgRing, has(opcode::MsgRingData::CODE)),
         (
             Feature::PathOps,

@@ -38,6 +38,14 @@ impl Listener {
         Self(Rc::new(listener))
     }
 
+    /// Takes a connection from the backlog, or fails with `WouldBlock`.
+    pub(super) fn accept_waiting(&self) -> io::Result<Socket> {
+        self.0.set_nonblocking(true)?;
+        let (stream, _) = self.0.accept()?;
+        stream.set_nonblocking(true)?;
+        Ok(Socket::from_accepted(stream.into()))
+    }
+
     /// Sets the blocking mode. With io_uring, accept on a non-blocking listener returns EAGAIN
     /// instead of waiting; with epoll that is required.
     pub(super) fn prepare_for(&self, ring: &Ring) -> io::Result<()> {

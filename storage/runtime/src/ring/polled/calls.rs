@@ -177,7 +177,7 @@ fn of_socket(action: &mut SocketAction) -> Strategy {
         Strategy::Try(Awaited { fd, events, call })
     };
     match action {
-        SocketAction::Accept { listener, .. } => {
+        SocketAction::Accept { listener } => {
             let flags = int(libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC);
             tried(listener.raw().0, READABLE, libc::SYS_accept4, [0, 0, flags])
         }

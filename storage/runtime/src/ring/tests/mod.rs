@@ -19,7 +19,6 @@ fn fallbacks() -> Vec<Fallback> {
         Fallback::without(&[Feature::DeferTaskrun]),
         Fallback::without(&[Feature::DeferTaskrun, Feature::CoopTaskrun]),
         Fallback::without(&[Feature::MultishotReceive]),
-        Fallback::without(&[Feature::MultishotAccept]),
         Fallback::without(&[Feature::MsgRing]),
         Fallback::without(&[Feature::TimedWait]),
     ]
