@@ -117,7 +117,7 @@ fn controllers(survey: &Survey) -> Vec<Finding> {
         findings.push(Level::Action.finding(Subject::Plugins, detail));
     }
     if survey.has_dynamic_quorum() {
-        let detail = "add the addresses of the Millrace controllers to controller.quorum.bootstrap.servers in every file, or the brokers cannot restart after the old controllers have left";
+        let detail = "add the addresses of the Millrace controllers to controller.quorum.bootstrap.servers in the files of the other nodes, or those cannot restart after the old controllers have left; leave a controller's own address out of its file";
         findings.push(Level::Action.finding(Subject::Controllers, detail));
     }
     let voters = quorum
