@@ -11,6 +11,7 @@ pub mod embedded;
 pub mod error_code;
 pub mod fetch;
 pub mod frame;
+pub mod list_offsets;
 pub mod messages;
 pub mod partition_id;
 pub mod partitioner;

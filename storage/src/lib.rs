@@ -1,6 +1,5 @@
 //! Durable partition logs, and the journal that the logs of one shard share.
 
-pub mod budget;
 pub mod compaction;
 pub mod disk_account;
 pub mod durable_file;
@@ -13,4 +12,5 @@ pub mod pacing;
 pub mod recovery;
 pub mod scrub;
 pub mod store;
+pub mod throttle;
 mod units;

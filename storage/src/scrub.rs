@@ -10,7 +10,6 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use crate::budget::Budget;
 use crate::log::Hole;
 use crate::log::indexes::leader_epochs::LeaderEpochs;
 use crate::log::opening::tail_scan::EndReason;
@@ -18,6 +17,7 @@ use crate::log::reading::batch_rules::{EpochCheck, Misplaced, OffsetOrder};
 use crate::log::reading::scan::{ScanError, SegmentScan};
 use crate::offline::{Piece, SegmentBytes, SegmentWalk};
 use crate::pacing::DiskPacer;
+use crate::throttle::Throttle;
 use runtime::extent::ExtentPool;
 use runtime::ring::Ring;
 
@@ -59,12 +59,12 @@ impl ScrubJob {
     }
 }
 
-/// Checks a segment, no faster than the budget allows.
+/// Checks a segment, no faster than the throttle allows.
 pub async fn scrub(
     ring: &Ring,
     pool: &ExtentPool,
     job: &ScrubJob,
-    budget: &mut Budget,
+    throttle: &mut Throttle,
 ) -> ScrubResult {
     let order = OffsetOrder::of_segment(job.base_offset..job.end_offset, job.gaps_below);
     let mut scan = match SegmentScan::open(ring, pool, &job.path, order, job.bytes).await {
@@ -78,7 +78,7 @@ pub async fn scrub(
             Ok(None) => break,
             Ok(Some((header, batch))) => {
                 epochs.note(&job.epochs, &header);
-                budget.spend(&job.pacer, batch.len(), 1).await;
+                throttle.spend(&job.pacer, batch.len(), 1).await;
             }
             Err(error) => return failed(job, position, error),
         }

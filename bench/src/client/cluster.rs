@@ -32,11 +32,6 @@ const PARTITIONS_PER_REQUEST: usize = 5000;
 const RESOURCE_TOPIC: i8 = 2;
 const RESOURCE_BROKER: i8 = 4;
 
-/// The special `ListOffsets` timestamps for the first offset of a log and for the one after its
-/// last.
-pub(crate) const EARLIEST: i64 = -2;
-pub(crate) const LATEST: i64 = -1;
-
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ClusterError {
     #[error("{0}: {1}")]

@@ -7,13 +7,14 @@ use std::io::{self, Write};
 
 use anyhow::anyhow;
 use client::Connection;
+use protocol::list_offsets::{EARLIEST, LATEST};
 use runtime::clock;
 use runtime::ring::{Ring, RingOptions};
 use runtime::tasks;
 
 use super::options::RunOptions;
 use super::outcome::Target;
-use crate::client::cluster::{self, ClusterError, EARLIEST, LATEST, NewTopics, Topic};
+use crate::client::cluster::{self, ClusterError, NewTopics, Topic};
 use crate::client::connector::{Connector, security_protocol};
 use crate::load::plan::Setup;
 use crate::measure::now;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use protocol::list_offsets::{EARLIEST, LATEST};
 use runtime::clock;
 use serde_json::{Value, json};
 
@@ -11,7 +12,7 @@ use crate::cluster::acls::{OPERATIONS, PATTERNS, PERMISSIONS, RESOURCES};
 use crate::cluster::configs::{DEFAULT_SOURCE, Kind, source_name};
 use crate::cluster::groups::Progress;
 use crate::cluster::limits::{MemoryLimit, check_repetition, row_bytes};
-use crate::cluster::offsets::{EARLIEST, LATEST, Offsets};
+use crate::cluster::offsets::Offsets;
 
 /// The group list omits lags above this many groups, because each lag takes two requests.
 const GROUPS_WITH_LAG_MAX: usize = 200;

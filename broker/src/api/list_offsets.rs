@@ -12,6 +12,10 @@ use std::time::Duration;
 use coordinator::group::common::lists::by_key;
 use metadata::acls::Operation::Describe;
 use protocol::error_code::ErrorCode;
+use protocol::fetch::DEBUGGING_REPLICA_ID;
+use protocol::list_offsets::{
+    EARLIEST, EARLIEST_LOCAL, EARLIEST_PENDING_UPLOAD, LATEST, LATEST_TIERED, MAX_TIMESTAMP,
+};
 use protocol::messages::{
     ListOffsetsPartition, ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse,
     ListOffsetsTopic, ListOffsetsTopicResponse,
@@ -21,21 +25,12 @@ use protocol::types::Uuid;
 use runtime::{clock, tasks};
 use storage::log::TimestampOffset;
 
-use crate::api::fetch::DEBUGGING_REPLICA_ID;
 use crate::api::{Call, CloseReason, Outcome};
 use crate::partition::{Access, Isolation, Partition};
 use crate::replication::peers;
 use crate::shard::Shard;
 use crate::shard::owners::query_owners;
 use crate::tiering::read;
-
-/// The special timestamps of `ListOffsets`.
-pub(crate) const LATEST: i64 = -1;
-pub(crate) const EARLIEST: i64 = -2;
-const MAX_TIMESTAMP: i64 = -3;
-pub(crate) const EARLIEST_LOCAL: i64 = -4;
-pub(crate) const LATEST_TIERED: i64 = -5;
-const EARLIEST_PENDING_UPLOAD: i64 = -6;
 
 const NOT_FOUND: TimestampOffset = TimestampOffset {
     offset: -1,

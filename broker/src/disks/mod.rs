@@ -34,7 +34,7 @@ use storage::store::Store;
 use self::hang::HangDetector;
 use self::moves::MoveState;
 use crate::shard::Shard;
-use crate::shard::budget::Budget;
+use crate::shard::semaphore::Semaphore;
 
 /// The part of the broker's memory that the producer state of all replicas may take.
 const PRODUCER_STATE_ONE_IN: u64 = 16;
@@ -59,7 +59,7 @@ pub(crate) struct Disks {
     unchecked: assignment::Unchecked,
     requested: requested::Requested,
     /// Allows one move at a time.
-    copying: Budget,
+    copying: Semaphore,
     changed: Event,
 }
 
@@ -111,7 +111,7 @@ impl Disks {
             is_stale: Cell::default(),
             unchecked: assignment::Unchecked::default(),
             requested: requested::Requested::default(),
-            copying: Budget::new(1),
+            copying: Semaphore::new(1),
             changed: Event::default(),
         }
     }

@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use futures_lite::future;
 use runtime::tasks;
-use storage::budget::yield_to_producers;
 use storage::log::{Log, Move};
 use storage::store::Store;
+use storage::throttle::yield_to_producers;
 
 use super::locate;
 use crate::partition::activities::{ActivityGuard, ReplicaActivity};

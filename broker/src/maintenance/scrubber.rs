@@ -6,8 +6,8 @@ use std::fs::File;
 use async_channel::{Receiver, Sender};
 use runtime::extent::{ExtentPool, PoolOptions};
 use runtime::ring::{Ring, RingOptions};
-use storage::budget::{Budget, SharedRate};
 use storage::scrub::{ScrubJob, ScrubResult, scrub};
+use storage::throttle::{SharedRate, Throttle};
 
 use crate::maintenance::background;
 
@@ -64,9 +64,9 @@ pub(crate) async fn serve(ring: &Ring, requests: &Receiver<Request>, bytes_per_s
         idle_bytes_max: IDLE_BYTES_MAX,
     });
     while let Ok(request) = requests.recv().await {
-        // A new budget for each segment, so that idle time does not accumulate credit.
-        let mut budget = Budget::new(SharedRate::new(bytes_per_second));
-        let result = scrub(ring, &pool, &request.job, &mut budget).await;
+        // A new throttle for each segment, so that idle time does not accumulate credit.
+        let mut throttle = Throttle::new(SharedRate::new(bytes_per_second));
+        let result = scrub(ring, &pool, &request.job, &mut throttle).await;
         // a stopping shard does not wait for the result
         drop(request.done.send(result).await);
     }

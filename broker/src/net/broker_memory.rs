@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::rc::{Rc, Weak};
 
-use crate::shard::budget::{Budget, Permit};
+use crate::shard::semaphore::{Permit, Semaphore};
 use crate::shard::{ACCEPTOR, Shard};
 
 /// In the order in which a request acquires them.
@@ -27,7 +27,7 @@ type PermitKey = (usize, u64);
 
 pub(crate) struct BrokerMemory {
     /// By [`BrokerPool`]. Only those of [`ACCEPTOR`] are used.
-    pools: [Budget; 4],
+    pools: [Semaphore; 4],
     /// `None` while it is awaited.
     permits: RefCell<BTreeMap<PermitKey, Option<Permit>>>,
     number_next: Cell<u64>,
@@ -44,7 +44,7 @@ pub(crate) struct BrokerPermit {
 impl BrokerMemory {
     pub(super) fn new(pool_bytes: usize) -> Self {
         Self {
-            pools: [pool_bytes, pool_bytes, pool_bytes, 1].map(Budget::new),
+            pools: [pool_bytes, pool_bytes, pool_bytes, 1].map(Semaphore::new),
             permits: RefCell::default(),
             number_next: Cell::new(0),
             held: Cell::new(0),
@@ -125,7 +125,7 @@ pub(crate) enum Decoded {
 
 impl Decoded {
     /// Takes `bytes` from a `budget` of the shard, or from the broker's pool if they are too many for a shard.
-    pub(crate) async fn acquire(shard: &Rc<Shard>, budget: &Budget, bytes: usize) -> Self {
+    pub(crate) async fn acquire(shard: &Rc<Shard>, budget: &Semaphore, bytes: usize) -> Self {
         Self::of_either(shard, budget, BrokerPool::Decoded, bytes).await
     }
 
@@ -141,7 +141,12 @@ impl Decoded {
         .await
     }
 
-    async fn of_either(shard: &Rc<Shard>, budget: &Budget, pool: BrokerPool, bytes: usize) -> Self {
+    async fn of_either(
+        shard: &Rc<Shard>,
+        budget: &Semaphore,
+        pool: BrokerPool,
+        bytes: usize,
+    ) -> Self {
         if bytes <= shard.clients.limits.shard_decoded_max() {
             return Self::of_shard(budget, bytes).await;
         }
@@ -150,7 +155,7 @@ impl Decoded {
         }
     }
 
-    pub(crate) async fn of_shard(budget: &Budget, bytes: usize) -> Self {
+    pub(crate) async fn of_shard(budget: &Semaphore, bytes: usize) -> Self {
         Self::OfShard {
             _permit: budget.acquire(bytes).await,
         }

@@ -22,9 +22,9 @@ use crate::net::unsent_responses::UnsentResponses;
 use crate::net::waiting_produces::{self, WaitingProduces};
 use crate::net::write_half::TlsSendBuffers;
 use crate::shard::Shard;
-use crate::shard::budget::Budget;
 use crate::shard::connection_counts::{ConnectionCounts, ConnectionLimits};
 use crate::shard::request_memory::RequestMemory;
+use crate::shard::semaphore::Semaphore;
 
 /// The time to receive a response for whose memory other requests wait. It is the usual request timeout of clients.
 const SEND_TIMEOUT: Duration = Duration::from_secs(30);
@@ -40,9 +40,9 @@ pub(crate) struct Clients {
     /// The responses that are being sent, including those to fetches. No request waits for them.
     pub(super) sending_responses: Rc<UnsentResponses>,
     /// The decoded requests of the APIs that list or describe.
-    pub(super) descriptions: Budget,
+    pub(super) descriptions: Semaphore,
     /// The offset commits behind which their connections read further requests.
-    pub(crate) offset_commits: Budget,
+    pub(crate) offset_commits: Semaphore,
     pub(crate) sockets: SocketMemory,
     client_memory: RequestMemory,
     inter_broker_memory: RequestMemory,
@@ -60,7 +60,7 @@ pub(crate) struct Clients {
     pub(crate) security_changed: Event,
     /// Allows one TLS handshake or SASL step in each turn of the event loop. These steps are slow, and other
     /// connections must be served in between.
-    pub(crate) handshake_turn: Budget,
+    pub(crate) handshake_turn: Semaphore,
 }
 
 impl Clients {
@@ -79,8 +79,8 @@ impl Clients {
             waiting_produces: WaitingProduces::default(),
             queued_responses: UnsentResponses::new(limits.unsent_responses(), Some(SEND_TIMEOUT)),
             sending_responses: UnsentResponses::new(limits.unsent_responses(), None),
-            descriptions: Budget::new(limits.shard_decoded_max()),
-            offset_commits: Budget::new(limits.shard_decoded_max()),
+            descriptions: Semaphore::new(limits.shard_decoded_max()),
+            offset_commits: Semaphore::new(limits.shard_decoded_max()),
             sockets: SocketMemory::new(settings, shards),
             client_memory: RequestMemory::new(limits.client_bodies()),
             inter_broker_memory: RequestMemory::new(limits.reserved_bodies()),
@@ -93,7 +93,7 @@ impl Clients {
             tls_send_buffers: TlsSendBuffers::default(),
             security,
             security_changed: Event::default(),
-            handshake_turn: Budget::new(1),
+            handshake_turn: Semaphore::new(1),
         }
     }
 

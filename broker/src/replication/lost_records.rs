@@ -17,20 +17,20 @@ use anyhow::{anyhow, ensure};
 use bytes::Bytes;
 use host::logging::names::error_name;
 use protocol::error_code::ErrorCode;
+use protocol::fetch::LOG_END_REPLICA_ID;
 use protocol::messages::fetch_request::FetchPartition;
 use protocol::partition_id::PartitionId;
 use protocol::records::BatchIter;
 use protocol::types::Uuid;
 use runtime::{clock, tasks};
 
-use crate::api::fetch::LOG_END_REPLICA_ID;
 use crate::partition::Partition;
 use crate::partition::activities::{ActivityGuard, ReplicaActivity};
 use crate::replication::plan::Position;
 use crate::replication::update::{Change, Fetched, Update, apply_all, position};
 use crate::replication::{apply_assignment, peer_fetch};
 use crate::shard::Shard;
-use crate::shard::budget::Budget;
+use crate::shard::semaphore::Semaphore;
 use crate::shard::stalls::{Activity, StallDetail};
 
 /// Each takes a connection and two responses.
@@ -52,7 +52,7 @@ pub(super) struct LostRecords {
     /// The replicas that may lack acknowledged records, each with the peers that were being removed at startup.
     pending: RefCell<BTreeMap<PartitionId, (Vec<i32>, ActivityGuard)>>,
     copying: RefCell<BTreeSet<PartitionId>>,
-    turns: Budget,
+    turns: Semaphore,
 }
 
 impl Default for LostRecords {
@@ -60,7 +60,7 @@ impl Default for LostRecords {
         Self {
             pending: RefCell::default(),
             copying: RefCell::default(),
-            turns: Budget::new(PARTITIONS_AT_ONCE),
+            turns: Semaphore::new(PARTITIONS_AT_ONCE),
         }
     }
 }

@@ -3,13 +3,13 @@
 
 use client::{Connection, ConnectionError};
 use protocol::error_code::ErrorCode;
+use protocol::list_offsets::{EARLIEST, EARLIEST_LOCAL, LATEST, LATEST_TIERED};
 use protocol::messages::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic, OffsetForLeaderEpochRequest,
     OffsetForLeaderPartition, OffsetForLeaderTopic,
 };
 use storage::log::LogId;
 
-use crate::api::list_offsets::{EARLIEST, EARLIEST_LOCAL, LATEST, LATEST_TIERED};
 use crate::replication::plan::Position;
 use crate::replication::update::Change;
 use crate::tiering::replica::LeaderOffsets;

@@ -13,7 +13,7 @@ use std::task::{Context, Waker};
 use storage::store::StoreFailed;
 
 use crate::shard::Shard;
-use crate::shard::budget::Budget;
+use crate::shard::semaphore::Semaphore;
 
 /// The most journal space of an append that may overtake. A large batch, which bypasses the journal, needs more.
 const SMALL_ROOM_MAX: u64 = 4096;
@@ -48,14 +48,14 @@ pub(crate) struct AppendOrder {
     /// The number of queued appends that have not run yet, for the sources that have any.
     queued: RefCell<BTreeMap<Source, usize>>,
     /// One permit: the turn of the oldest queued append.
-    turn: Budget,
+    turn: Semaphore,
 }
 
 impl Default for AppendOrder {
     fn default() -> Self {
         Self {
             queued: RefCell::default(),
-            turn: Budget::new(1),
+            turn: Semaphore::new(1),
         }
     }
 }

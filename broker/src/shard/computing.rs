@@ -5,19 +5,19 @@ use std::io;
 
 use runtime::ring::reset_thread_scheduling;
 
-use crate::shard::budget::Budget;
+use crate::shard::semaphore::Semaphore;
 
 /// Spawns a thread for each job. A job takes far longer than starting its thread.
 #[derive(Debug)]
 pub(crate) struct Computing {
     /// A single permit, which limits the shard to one thread.
-    turn: Budget,
+    turn: Semaphore,
 }
 
 impl Default for Computing {
     fn default() -> Self {
         Self {
-            turn: Budget::new(1),
+            turn: Semaphore::new(1),
         }
     }
 }

@@ -14,14 +14,14 @@ use crate::api::fetch::watches::Watches;
 use crate::net::memory_limits::MemoryLimits;
 use crate::replication::leader;
 use crate::shard::Shard;
-use crate::shard::budget::Budget;
 use crate::shard::fetch_sessions::FetchSessions;
+use crate::shard::semaphore::Semaphore;
 
 pub(crate) struct Fetches {
     pub(crate) sessions: RefCell<FetchSessions<Rc<Session>>>,
     pub(crate) watches: Rc<Watches>,
     /// The memory of the fetches whose sessions the cache has no room for.
-    pub(crate) uncached: Budget,
+    pub(crate) uncached: Semaphore,
     pub(crate) changed_topics: RefCell<ChangedTopics>,
     /// Those of the previous image.
     acls: RefCell<AclsImage>,
@@ -36,7 +36,7 @@ impl Fetches {
         Self {
             sessions: RefCell::new(sessions),
             watches: Rc::default(),
-            uncached: Budget::new(limits.uncached_fetches()),
+            uncached: Semaphore::new(limits.uncached_fetches()),
             changed_topics: RefCell::default(),
             acls: RefCell::default(),
         }

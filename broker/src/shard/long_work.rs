@@ -4,7 +4,7 @@
 //! `yield_now` is not enough: a task that yields runs again in the same turn, before the ring is polled for
 //! completions.
 
-use crate::shard::budget::Budget;
+use crate::shard::semaphore::Semaphore;
 
 /// The number of entries that a request may process before its first wait. An entry takes about a microsecond.
 pub(crate) const AT_ONCE: usize = 100;
@@ -15,13 +15,13 @@ pub(crate) const PIECE: usize = 1_000;
 #[derive(Debug)]
 pub(crate) struct LongWork {
     /// A single permit, released at the end of the turn in which it was taken.
-    piece: Budget,
+    piece: Semaphore,
 }
 
 impl Default for LongWork {
     fn default() -> Self {
         Self {
-            piece: Budget::new(1),
+            piece: Semaphore::new(1),
         }
     }
 }

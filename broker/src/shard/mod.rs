@@ -5,7 +5,6 @@
 
 pub(crate) mod append_order;
 pub(crate) mod balancing;
-pub(crate) mod budget;
 mod caches;
 pub(crate) mod computing;
 pub(crate) mod connection_counts;
@@ -22,6 +21,7 @@ pub(crate) mod owners;
 pub(crate) mod placement;
 pub(crate) mod request_memory;
 pub(crate) mod run;
+pub(crate) mod semaphore;
 pub(crate) mod stalls;
 pub(crate) mod topic_configs;
 pub(crate) mod topic_creation;

@@ -10,7 +10,7 @@ use std::cell::Cell;
 use futures_lite::future;
 
 use crate::net::broker_memory::BrokerPermit;
-use crate::shard::budget::{Budget, Permit};
+use crate::shard::semaphore::{Permit, Semaphore};
 
 /// The fraction of the memory that is reserved for small bodies.
 const SMALL_PART: usize = 8;
@@ -22,11 +22,11 @@ const UNCHARGED_BYTES_MAX: usize = 256 << 10;
 /// The budgets of one pool.
 #[derive(Debug)]
 pub(crate) struct RequestMemory {
-    small: Budget,
-    large: Budget,
+    small: Semaphore,
+    large: Semaphore,
     /// A single permit to exceed the `large` budget.
-    overdraft: Budget,
-    pub(crate) decoded: Budget,
+    overdraft: Semaphore,
+    pub(crate) decoded: Semaphore,
     /// The oldest waiter at the previous check.
     previous_waiter: Cell<Option<u64>>,
 }
@@ -70,10 +70,10 @@ impl RequestMemory {
     pub(crate) fn new(bytes_max: usize) -> Self {
         let small = bytes_max / SMALL_PART;
         Self {
-            small: Budget::new(small),
-            large: Budget::new(bytes_max - small),
-            overdraft: Budget::new(1),
-            decoded: Budget::new(bytes_max / DECODED_PART),
+            small: Semaphore::new(small),
+            large: Semaphore::new(bytes_max - small),
+            overdraft: Semaphore::new(1),
+            decoded: Semaphore::new(bytes_max / DECODED_PART),
             previous_waiter: Cell::new(None),
         }
     }

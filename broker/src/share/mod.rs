@@ -30,7 +30,7 @@ use foldhash::HashMap;
 use crate::coordinator_runtime::Coordinators;
 use crate::partition::activities::ActivityGuard;
 use crate::replication::peers::IDLE_MAX;
-use crate::shard::budget::Budget;
+use crate::shard::semaphore::Semaphore;
 use crate::share::dead_letters::DeadLetters;
 use crate::share::partition::SharePartition;
 
@@ -41,16 +41,16 @@ pub(crate) struct Shares {
     coordinators: Coordinators<ShareStates>,
     /// Limits the requests in flight to each remote coordinator; each request uses a connection. A
     /// broker that hangs exhausts only its own budget.
-    remote_requests: RefCell<HashMap<i32, Budget>>,
+    remote_requests: RefCell<HashMap<i32, Semaphore>>,
     pub(crate) dead_letters: DeadLetters,
 }
 
 impl Shares {
-    fn requests_to(&self, broker: i32) -> Budget {
+    fn requests_to(&self, broker: i32) -> Semaphore {
         let mut budgets = self.remote_requests.borrow_mut();
         let budget = budgets
             .entry(broker)
-            .or_insert_with(|| Budget::new(IDLE_MAX));
+            .or_insert_with(|| Semaphore::new(IDLE_MAX));
         budget.clone()
     }
 }

@@ -27,7 +27,7 @@ use runtime::{clock, tasks};
 use crate::partition::activities::ReplicaActivity;
 use crate::partition::{Isolation, Partition};
 use crate::shard::Shard;
-use crate::shard::budget::Budget;
+use crate::shard::semaphore::Semaphore;
 use crate::share::dead_letters::Writer;
 use crate::share::leader::{Delivery, FetchPass};
 use crate::share::persister;
@@ -54,7 +54,7 @@ pub(crate) struct SharePartition {
     rules: Cell<DeliveryRules>,
     window: RefCell<Window>,
     /// A single permit that serializes reads of the log.
-    reading: Budget,
+    reading: Semaphore,
     read_ahead: RefCell<Option<(ReadAhead, Duration)>>,
     /// The sessions that use it. It is closed when there are none, so that altered offsets take
     /// effect.
@@ -90,7 +90,7 @@ impl SharePartition {
             closed_with: Cell::default(),
             rules: Cell::new(rules),
             window: RefCell::default(),
-            reading: Budget::new(1),
+            reading: Semaphore::new(1),
             read_ahead: RefCell::default(),
             sessions: RefCell::default(),
             waiting_fetches: RefCell::default(),

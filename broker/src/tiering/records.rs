@@ -11,6 +11,7 @@ use bytes::Bytes;
 use config::internal_topics::REMOTE_LOG_METADATA_TOPIC;
 use metadata::image::{ClusterImage, TopicImage};
 use protocol::error_code::ErrorCode;
+use protocol::list_offsets::EARLIEST;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use protocol::messages::{
     FetchRequest, ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic, PartitionProduceData,
@@ -26,7 +27,6 @@ use tier::catalog::Catalog;
 use tier::segment::{Event, Segment, State, metadata_partition};
 
 use super::is_home_of;
-use crate::api::list_offsets::EARLIEST;
 use crate::coordinator_runtime::internal_topic;
 use crate::coordinator_runtime::running::append_all;
 use crate::replication::peers;

@@ -21,7 +21,7 @@ use crate::maintenance::wall_clock::{ClockState, WallClock};
 use crate::partition::activities::{ActivityGuard, ReplicaActivity};
 use crate::partition::config::is_internal;
 use crate::shard::Shard;
-use crate::shard::budget::Budget;
+use crate::shard::semaphore::Semaphore;
 
 /// The number of partitions of a shard that run a step concurrently.
 const CONCURRENCY_MAX: usize = 8;
@@ -39,7 +39,10 @@ pub(crate) async fn run(shard: Rc<Shard>, remote: Remote, deleted: BTreeSet<Uuid
 }
 
 async fn run_rounds(shard: &Rc<Shard>) {
-    let (mut wall_clock, permits) = (WallClock::default(), Rc::new(Budget::new(CONCURRENCY_MAX)));
+    let (mut wall_clock, permits) = (
+        WallClock::default(),
+        Rc::new(Semaphore::new(CONCURRENCY_MAX)),
+    );
     while !shard.stop.is_requested() {
         let now_ms = clock::now_ms();
         // After a clock jump, use time 0 so that nothing expires.
@@ -60,7 +63,7 @@ pub(super) fn report_failure(what: impl Display, error: &anyhow::Error) {
     tracing::warn!("{what}: the remote tier has to wait for the next round: {error:#}");
 }
 
-async fn round(shard: &Rc<Shard>, permits: &Rc<Budget>, now_ms: i64) -> Result<()> {
+async fn round(shard: &Rc<Shard>, permits: &Rc<Semaphore>, now_ms: i64) -> Result<()> {
     let image = shard.image();
     let node_id = shard.settings.node_id;
     let tiering = &shard.tiering;
@@ -147,7 +150,7 @@ fn forget_unknown(shard: &Shard, is_known: impl Fn(&PartitionId) -> bool) {
 
 async fn start_tasks(
     shard: Rc<Shard>,
-    permits: Rc<Budget>,
+    permits: Rc<Semaphore>,
     metadata: MetadataPartition,
     ids: Vec<PartitionId>,
     now_ms: i64,
@@ -177,7 +180,7 @@ async fn start_tasks(
 
 async fn run_steps(
     shard: Rc<Shard>,
-    permits: Rc<Budget>,
+    permits: Rc<Semaphore>,
     id: PartitionId,
     now_ms: i64,
     _activity: ActivityGuard,

@@ -13,6 +13,11 @@ pub use response::{
     SnapshotId,
 };
 
+/// The replica id of a fetch that reads one particular replica, to verify it or to repair another.
+pub const DEBUGGING_REPLICA_ID: i32 = -2;
+/// The id of Kafka's future replicas. It reads any replica up to its log end offset, and counts for no ISR.
+pub const LOG_END_REPLICA_ID: i32 = -3;
+
 const FLEXIBLE_SINCE: i16 = 12;
 const TOPIC_ID_SINCE: i16 = 13;
 const VERSIONS: std::ops::RangeInclusive<i16> = 4..=18;

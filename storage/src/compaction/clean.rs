@@ -17,13 +17,13 @@ use super::output::{Output, OutputDir};
 use super::plan::{Candidate, OutputSegment};
 use super::remains::{Parts, Remains};
 use super::retain::{LastWritten, Left, RetainRules};
-use crate::budget::{Budget, SharedRate};
 use crate::log::indexes::aborted::{AbortedTransaction, Digest};
 use crate::log::producer_state::transactions::TransactionEnd;
 use crate::log::reading::batch_rules::OffsetOrder;
 use crate::log::reading::scan::{ScanError, SegmentScan};
 use crate::log::{ReadError, directory, is_full};
 use crate::pacing::DiskPacer;
+use crate::throttle::{SharedRate, Throttle};
 use runtime::extent::ExtentPool;
 use runtime::ring::{Ring, is_shortage};
 
@@ -60,12 +60,12 @@ pub struct CleanJob {
 
 impl CleanJob {
     /// Accounts for bytes that this round has read or written, so that all rounds together keep the rate.
-    async fn spend(&self, budget: &mut Budget, bytes: usize) -> Result<(), CleanError> {
+    async fn spend(&self, throttle: &mut Throttle, bytes: usize) -> Result<(), CleanError> {
         if self.is_cancelled.load(Ordering::Relaxed) {
             return Err(CleanError::Superseded);
         }
         let rounds = self.rounds_running.load(Ordering::Relaxed).max(1);
-        budget.spend(&self.pacer, bytes, rounds).await;
+        throttle.spend(&self.pacer, bytes, rounds).await;
         Ok(())
     }
 }
@@ -175,7 +175,7 @@ pub async fn clean(
         ring,
         pool,
         job,
-        budget: Budget::new(job.rate.clone()),
+        throttle: Throttle::new(job.rate.clone()),
         round: Round::default(),
     };
     let (keys, remains) = cleaner.build_offset_map().await?;
@@ -211,7 +211,7 @@ struct Cleaner<'a> {
     ring: &'a Ring,
     pool: &'a ExtentPool,
     job: &'a CleanJob,
-    budget: Budget,
+    throttle: Throttle,
     round: Round,
 }
 
@@ -262,7 +262,7 @@ impl Cleaner<'_> {
                     || header.is_transactional()
                     || header.base_offset < first_dirty;
                 remains.note(segment.base_offset, position, &header, stays);
-                self.job.spend(&mut self.budget, batch.len()).await?;
+                self.job.spend(&mut self.throttle, batch.len()).await?;
             }
             scan.check_complete()?;
             keys.note_seen(segment.end_offset - 1);
@@ -360,7 +360,7 @@ impl Cleaner<'_> {
                 }
                 output.list_aborted(transactions.take_kept());
                 self.job
-                    .spend(&mut self.budget, batch.len() + written)
+                    .spend(&mut self.throttle, batch.len() + written)
                     .await?;
             }
         }

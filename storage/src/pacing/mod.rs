@@ -25,7 +25,7 @@ pub(crate) use self::write_budget::{OPERATION_BYTES, operations_of};
 
 use self::background::BackgroundRate;
 use self::policy::{Policy, Rates, Resource, Window};
-use self::timeline::{CoveredTime, SharedRate, Timeline, nanos};
+use self::timeline::{AtomicRate, CoveredTime, Timeline, nanos};
 use self::write_budget::WriteBudget;
 
 /// Several periods of a throttle, which may work in steps of 100 ms.
@@ -74,13 +74,13 @@ pub struct DiskPacer {
     rules: Mutex<(Policy, BackgroundRate)>,
     seen: Seen,
     /// By [`Resource`]. At most one is set.
-    limits: [SharedRate; 2],
+    limits: [AtomicRate; 2],
     /// By [`Resource`]: the pace of commits, and the time that writes have taken at that pace.
-    paces: [(SharedRate, Timeline); 2],
+    paces: [(AtomicRate, Timeline); 2],
     /// By [`Resource`]: the total length of the saturated windows.
     shortage_nanos: [AtomicU64; 2],
-    direct_share: SharedRate,
-    background_rate: SharedRate,
+    direct_share: AtomicRate,
+    background_rate: AtomicRate,
     background: Timeline,
     background_bytes: AtomicU64,
 }

@@ -54,9 +54,9 @@ impl CoveredTime {
 
 /// A positive number, or none.
 #[derive(Debug, Default)]
-pub(super) struct SharedRate(AtomicU64);
+pub(super) struct AtomicRate(AtomicU64);
 
-impl SharedRate {
+impl AtomicRate {
     pub(super) fn get(&self) -> Option<f64> {
         Some(f64::from_bits(self.0.load(Relaxed))).filter(|rate| *rate > 0.0)
     }

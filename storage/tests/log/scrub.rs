@@ -7,10 +7,10 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use runtime::tasks::sleep;
-use storage::budget::{Budget, SharedRate};
 use storage::log::{Log, LogConfig, ReadError};
 use storage::scrub::{ScrubResult, scrub};
 use storage::store::Store;
+use storage::throttle::{SharedRate, Throttle};
 
 use crate::harness::{
     Broker, Setup, append_durably, batch, id, numbers, read_all, run, small_segments,
@@ -50,8 +50,8 @@ fn in_filled_log(test: impl AsyncFnOnce(Rc<Store>, Rc<Log>) + Send) {
 async fn check_all(store: &Store, log: &Log) -> Vec<ScrubResult> {
     let mut found = Vec::new();
     for job in log.scrub_jobs() {
-        let mut budget = Budget::new(SharedRate::new(1e9));
-        let result = scrub(store.ring(), store.pool(), &job, &mut budget).await;
+        let mut throttle = Throttle::new(SharedRate::new(1e9));
+        let result = scrub(store.ring(), store.pool(), &job, &mut throttle).await;
         if let ScrubResult::Corrupt(holes) = &result {
             assert!(log.mark_corrupt_ranges(&job, holes));
         }
@@ -160,8 +160,8 @@ fn a_segment_that_was_deleted_meanwhile_is_gone() {
     in_filled_log(async |store, log| {
         let job = log.scrub_jobs().remove(0);
         log.delete().await.unwrap();
-        let mut budget = Budget::new(SharedRate::new(1e9));
-        let found = scrub(store.ring(), store.pool(), &job, &mut budget).await;
+        let mut throttle = Throttle::new(SharedRate::new(1e9));
+        let found = scrub(store.ring(), store.pool(), &job, &mut throttle).await;
         assert!(matches!(found, ScrubResult::Gone), "{found:?}");
     });
 }

@@ -7,10 +7,10 @@ use std::{fmt, fs};
 use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
 use object_store::{MultipartUpload, ObjectStoreExt as _};
-use storage::budget::background_delay;
 use storage::log::Copyable;
 use storage::log::producer_state::producers::{Expiry, Producers};
 use storage::pacing::DiskPacer;
+use storage::throttle::background_delay;
 use tokio::task::JoinSet;
 
 use crate::direct::DirectFile;

@@ -14,7 +14,6 @@ mod direct;
 mod google;
 mod layout;
 mod option_checks;
-mod pace;
 mod read;
 mod remote;
 mod response_checks;
@@ -23,6 +22,7 @@ pub mod segment;
 mod settings;
 mod snapshot;
 mod spill;
+mod throttle;
 
 pub use self::copy::UnreadableSegment;
 pub use self::remote::{Remote, RemoteOptions, is_missing};

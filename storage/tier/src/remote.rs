@@ -22,9 +22,9 @@ use crate::cache::Cache;
 use crate::catalog::Link;
 use crate::layout::{INDEXES, Index, LOG, MANIFEST, PROBE};
 use crate::option_checks::VALUE_BYTES_MAX;
-use crate::pace::Pace;
 use crate::segment::Segment;
 use crate::spill::Spill;
+use crate::throttle::TransferThrottle;
 use crate::{backend, layout, snapshot};
 
 /// One concurrent upload is allowed for each this many bytes of `memory_bytes`.
@@ -47,8 +47,8 @@ pub(crate) struct Bucket {
     prefix: String,
     pub(crate) cache: Cache,
     pub(crate) copying: Semaphore,
-    pub(crate) uploads: Pace,
-    pub(crate) downloads: Pace,
+    pub(crate) uploads: TransferThrottle,
+    pub(crate) downloads: TransferThrottle,
 }
 
 /// A handle to the object store. Every call can fail with the store's error, or because an object
@@ -97,8 +97,8 @@ impl Remote {
             prefix: settings.get("key.prefix").cloned().unwrap_or_default(),
             cache: Cache::new(options.memory_bytes, spill),
             copying: Semaphore::new(options.memory_bytes.div_ceil(BYTES_FOR_A_COPY)),
-            uploads: Pace::unlimited(),
-            downloads: Pace::unlimited(),
+            uploads: TransferThrottle::unlimited(),
+            downloads: TransferThrottle::unlimited(),
         };
         bucket
             .key(&Segment::default(), LOG)

@@ -6,6 +6,7 @@ use anyhow::{Context as _, Result, ensure};
 use host::escape::escaped;
 use protocol::codec::Request;
 use protocol::error_code::ErrorCode;
+use protocol::list_offsets::LATEST;
 use protocol::messages::{
     ConsumerGroupDescribeRequest, DeleteGroupsRequest, DescribeGroupsRequest,
     FindCoordinatorRequest, ListGroupsRequest, ListedGroup, OffsetCommitRequest,
@@ -16,7 +17,7 @@ use protocol::messages::{
 use crate::cluster::assignment::Assignment;
 use crate::cluster::error::{BrokerError, check, check_with_message};
 use crate::cluster::limits::{MemoryLimit, check_repetition};
-use crate::cluster::offsets::{LATEST, Offsets, Position, offsets_bytes};
+use crate::cluster::offsets::{Offsets, Position, offsets_bytes};
 use crate::cluster::{ANY, Cluster, TopicPartition, by_topic};
 use crate::text::numbers;
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::str::FromStr;
 
 use anyhow::{Context as _, Result};
+use protocol::list_offsets::{EARLIEST, LATEST};
 use protocol::messages::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 use runtime::clock;
 
@@ -11,10 +12,6 @@ use crate::cluster::error::check;
 use crate::cluster::limits::check_repetition;
 use crate::cluster::{Cluster, TIMEOUT_MS, TopicPartition, by_topic};
 use crate::text::point_in_time;
-
-/// The special timestamps of `ListOffsets` for the end and the start of a log.
-pub const LATEST: i64 = -1;
-pub const EARLIEST: i64 = -2;
 
 const READ_UNCOMMITTED: i8 = 0;
 const READ_COMMITTED: i8 = 1;

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use admin::cluster::Cluster;
-use admin::cluster::offsets::LATEST;
 use admin::records::reader::Consumed;
 use anyhow::{Context as _, Result, ensure};
+use protocol::list_offsets::LATEST;
 use schemas::{Decoder, Subject};
 use serde::Deserialize;
 

@@ -4,9 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use admin::cluster::offsets::{EARLIEST, LATEST, Offsets, Position};
+use admin::cluster::offsets::{Offsets, Position};
 use admin::cluster::{Cluster, TopicPartition};
 use anyhow::{Result, ensure};
+use protocol::list_offsets::{EARLIEST, LATEST};
 use serde_json::{Value, json};
 
 use super::merge::{Merge, Scanned};

@@ -1,8 +1,9 @@
 //! A page of a search that goes forwards, partition by partition. Shell.
 
-use admin::cluster::offsets::{LATEST, Offsets};
+use admin::cluster::offsets::Offsets;
 use admin::cluster::{Cluster, TopicPartition};
 use anyhow::Result;
+use protocol::list_offsets::LATEST;
 use serde_json::{Value, json};
 
 use super::reading::{FETCH_WAIT_MS, bounded_reader};

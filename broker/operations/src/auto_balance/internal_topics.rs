@@ -15,7 +15,7 @@ use super::{Balancer, Duty, log};
 use crate::describe::{describe_assignments, describe_sizes};
 use crate::health::{agreed_default, default_replication_factors};
 use crate::reassign::task::{Task, Topics};
-use crate::reassign::{Event, Executor, Outcome, Pace, STALL_TIMEOUT, Steering};
+use crate::reassign::{Event, Executor, MoveLimits, Outcome, STALL_TIMEOUT, Steering};
 
 const RAISING: &str = "raising the replication factor of an internal topic";
 /// A topic of at most this size takes hardly more space than a new one, which is created whatever the disk limit is.
@@ -77,7 +77,7 @@ impl Balancer<'_> {
             disk_limit: Some(disk_limit(cluster, settings, topic)?),
             ..Task::new(Goal::ReplicationFactor(factor))
         };
-        let pace = Pace {
+        let pace = MoveLimits {
             rate: Some(settings.throttle),
             stall_timeout: STALL_TIMEOUT,
         };

@@ -24,7 +24,7 @@ use security::SharedSecurity;
 
 use self::trigger::{Stability, Step, next_step};
 use super::reassign::task::{Task, Topics};
-use super::reassign::{Event, Executor, Outcome, Pace, STALL_TIMEOUT, Steering};
+use super::reassign::{Event, Executor, MoveLimits, Outcome, STALL_TIMEOUT, Steering};
 use crate::describe::describe_assignments;
 use crate::reassign::min_isr::min_isrs;
 
@@ -148,7 +148,7 @@ impl Balancer<'_> {
             disk_limit: Some(settings.disk_limit),
             receivers: Some(new.clone()),
         };
-        let pace = Pace {
+        let pace = MoveLimits {
             rate: Some(settings.throttle),
             stall_timeout: STALL_TIMEOUT,
         };

@@ -49,7 +49,7 @@ const RETRY_TIMEOUT: Duration = Duration::from_secs(120);
 const BLOCKED_POLLS_MAX: u32 = 3;
 
 #[derive(Clone, Copy, Debug)]
-pub struct Pace {
+pub struct MoveLimits {
     /// Bytes per second for each broker and direction; `None` for no limit.
     pub rate: Option<u64>,
     pub stall_timeout: Duration,
@@ -110,7 +110,7 @@ pub struct Executor {
 }
 
 impl Executor {
-    pub fn new(task: Task, pace: Pace) -> Self {
+    pub fn new(task: Task, pace: MoveLimits) -> Self {
         Self {
             guards_factor: !task.may_change_replication_factor(),
             task,

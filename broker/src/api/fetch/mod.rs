@@ -28,7 +28,7 @@ use host::logging::line_limit::LineLimit;
 use host::memory::{self, Pressure};
 use metadata::acls::Operation;
 use protocol::error_code::ErrorCode;
-use protocol::fetch::FetchRequest;
+use protocol::fetch::{DEBUGGING_REPLICA_ID, FetchRequest, LOG_END_REPLICA_ID};
 use runtime::clock;
 use runtime::tasks::{self, Elapsed};
 
@@ -50,10 +50,6 @@ use crate::shard::request_memory::Charge;
 const TOPIC_IDS_FROM_VERSION: i16 = 13;
 /// From this version on a consumer may fetch from a follower (KIP-392).
 const FOLLOWERS_FROM_VERSION: i16 = 11;
-/// The replica id of a fetch that reads one particular replica, to verify it or to repair another.
-pub(crate) const DEBUGGING_REPLICA_ID: i32 = -2;
-/// The id of Kafka's future replicas. It reads any replica up to its log end offset, and counts for no ISR.
-pub(crate) const LOG_END_REPLICA_ID: i32 = -3;
 /// The memory that a queued fetch holds for each partition that it lists.
 const PARTITION_BYTES: usize = 192;
 /// A fetch of more partitions stays charged to the request memory while it waits for the memory to read them.

@@ -4,12 +4,12 @@
 
 use bytes::Bytes;
 use protocol::error_code::ErrorCode;
+use protocol::fetch::{DEBUGGING_REPLICA_ID, LOG_END_REPLICA_ID};
 use protocol::messages::fetch_request::FetchPartition;
 use protocol::partition_id::PartitionId;
 use protocol::records::{BatchIter, check_crc, starts_with_message};
 use storage::log::LogId;
 
-use crate::api::fetch::{DEBUGGING_REPLICA_ID, LOG_END_REPLICA_ID};
 use crate::replication::peer_fetch;
 use crate::shard::Shard;
 

@@ -17,7 +17,7 @@ use super::room::Room;
 use super::{INTERVAL, is_replicated, report_stall};
 use crate::partition::activities::{ActivityGuard, ReplicaActivity};
 use crate::shard::Shard;
-use crate::shard::budget::Budget;
+use crate::shard::semaphore::Semaphore;
 use crate::shard::stalls::Activity;
 
 /// The longest backoff after a copy has failed.
@@ -29,7 +29,7 @@ pub(super) struct SegmentRepairs {
     /// With whether the disk lacks the space for a copy.
     replicas: RefCell<BTreeMap<PartitionId, bool>>,
     /// Allows one copy at a time.
-    copying: Budget,
+    copying: Semaphore,
 }
 
 /// Why a segment was not replaced.
@@ -49,7 +49,7 @@ impl SegmentRepairs {
     pub(super) fn new() -> Self {
         Self {
             replicas: RefCell::default(),
-            copying: Budget::new(1),
+            copying: Semaphore::new(1),
         }
     }
 

@@ -29,7 +29,7 @@ use self::topic::Destination;
 use crate::coordinator_runtime::{key, partition_name};
 use crate::partition::Partition;
 use crate::shard::Shard;
-use crate::shard::budget::Budget;
+use crate::shard::semaphore::Semaphore;
 use crate::shard::stalls::{Activity, StallDetail};
 
 /// The number of batches that a shard builds or sends for one broker at a time.
@@ -42,16 +42,16 @@ static UNCOPIED_LINES: LineLimit = LineLimit::new(1);
 #[derive(Default)]
 pub(crate) struct DeadLetters {
     /// By the leader of the dead-letter partition. A broker that hangs exhausts only its own budget.
-    in_flight: RefCell<HashMap<i32, Budget>>,
+    in_flight: RefCell<HashMap<i32, Semaphore>>,
     pub(crate) counts: RefCell<CountsByGroup>,
 }
 
 impl DeadLetters {
-    fn batches_to(&self, broker: i32) -> Budget {
+    fn batches_to(&self, broker: i32) -> Semaphore {
         let mut budgets = self.in_flight.borrow_mut();
         let budget = budgets
             .entry(broker)
-            .or_insert_with(|| Budget::new(IN_FLIGHT_MAX));
+            .or_insert_with(|| Semaphore::new(IN_FLIGHT_MAX));
         budget.clone()
     }
 }

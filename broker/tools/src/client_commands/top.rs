@@ -10,11 +10,12 @@ use admin::cluster::Cluster;
 use admin::cluster::configs::Kind;
 use admin::cluster::denial::Access;
 use admin::cluster::error::is_denial;
-use admin::cluster::offsets::{LATEST, Offsets};
+use admin::cluster::offsets::Offsets;
 use admin::partial::{despite_unreachable_brokers, skip_unreachable_brokers};
 use admin::views::{self, Table};
 use anyhow::Result;
 use clap::Args;
+use protocol::list_offsets::LATEST;
 use runtime::clock;
 use serde_json::json;
 

@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use admin::cluster::limits::check_repetition;
-use admin::cluster::offsets::{EARLIEST, LATEST, Offsets, Position};
+use admin::cluster::offsets::{Offsets, Position};
 use admin::cluster::{Cluster, TopicPartition};
 use admin::text::{join, time_ms};
 use anyhow::{Result, bail, ensure};
 use clap::Args;
 use host::escape::escaped;
+use protocol::list_offsets::{EARLIEST, LATEST};
 use runtime::clock;
 
 use super::offsets_csv::{self, parse_rows};

@@ -5,13 +5,13 @@ use std::iter;
 use std::time::Duration;
 
 use admin::cluster::Cluster;
-use admin::cluster::offsets::LATEST;
 use admin::records::producer::Producer;
 use admin::records::reader::Reader;
 use anyhow::{Result, ensure};
 use clap::{Args, value_parser};
 use fastrand::Rng;
 use hdrhistogram::Histogram;
+use protocol::list_offsets::LATEST;
 use protocol::records::Header;
 use runtime::clock;
 

@@ -3,13 +3,14 @@
 use std::path::PathBuf;
 
 use admin::cluster::error::BrokerError;
-use admin::cluster::offsets::{EARLIEST, LATEST, Offsets};
+use admin::cluster::offsets::Offsets;
 use admin::cluster::{ANY, Cluster, TopicPartition};
 use admin::text::{join, some_of, time_ms};
 use anyhow::{Context as _, Result, ensure};
 use clap::{Args, Command};
 use host::escape::escaped;
 use protocol::error_code::ErrorCode;
+use protocol::list_offsets::{EARLIEST, LATEST};
 use protocol::messages::StreamsGroupDescribeRequest;
 use runtime::clock;
 

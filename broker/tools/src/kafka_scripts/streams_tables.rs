@@ -1,10 +1,10 @@
 //! The tables of `kafka-streams-groups --describe`. Shell.
 
 use admin::cluster::Cluster;
-use admin::cluster::offsets::{EARLIEST, LATEST};
 use admin::text::join;
 use anyhow::{Result, bail};
 use host::escape::escaped;
+use protocol::list_offsets::{EARLIEST, LATEST};
 use protocol::messages::streams_group_describe_response::{Assignment, DescribedGroup};
 
 use super::{group_tables, streams_topology};

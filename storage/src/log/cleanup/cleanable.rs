@@ -3,12 +3,12 @@
 use foldhash::HashMap;
 use std::sync::Arc;
 
-use crate::budget::SharedRate;
 use crate::compaction::clean::{CleanError, CleanJob, CleanLimits};
 use crate::compaction::output::OutputDir;
 use crate::compaction::plan::{self, Candidate, Cleanable, Lags};
 use crate::compaction::retain::LastWritten;
 use crate::log::{Log, ReadError};
+use crate::throttle::SharedRate;
 
 impl Log {
     /// The cleaner of this replica has changed nothing from this offset on.

@@ -12,7 +12,6 @@ use runtime::clock;
 use runtime::ring::{File, FileOptions};
 use thiserror::Error;
 
-use crate::budget::yield_to_producers;
 use crate::log::indexes::index_files::read_last_entries;
 use crate::log::reading::batch_rules::OffsetOrder;
 use crate::log::reading::scan::SegmentScan;
@@ -20,6 +19,7 @@ use crate::log::repair::copy_rules::NextBatch;
 use crate::log::segment::Segment;
 use crate::log::writing::disk::write_at;
 use crate::log::{Log, directory};
+use crate::throttle::yield_to_producers;
 
 /// The size of one synced write. The next journal write queues behind it.
 const WRITE_BYTES: usize = 1024 * 1024;

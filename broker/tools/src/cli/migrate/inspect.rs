@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use admin::cluster::Cluster;
 use admin::cluster::configs::Kind;
 use admin::cluster::error::check;
-use admin::cluster::offsets::EARLIEST;
 use anyhow::{Context as _, Result};
 use metadata::image::METADATA_VERSION;
 use operations::describe::{
@@ -13,6 +12,7 @@ use operations::describe::{
 };
 use operations::sizes::Sizes;
 use operations::state::{ClusterState, Partition};
+use protocol::list_offsets::EARLIEST;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use protocol::messages::{
     ApiVersionsRequest, ApiVersionsResponse, DescribeConfigsResourceResult, FetchRequest,

@@ -8,7 +8,7 @@ use std::io::{self, IsTerminal as _, Write as _};
 use std::time::Duration;
 
 use admin::cluster::denial::Access;
-use admin::cluster::offsets::{LATEST, Position};
+use admin::cluster::offsets::Position;
 use admin::cluster::{Cluster, TopicPartition};
 use admin::partial::despite_unreachable_brokers;
 use admin::records::reader::Consumed;
@@ -17,6 +17,7 @@ use anyhow::{Result, anyhow, ensure};
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use host::escape::escaped_where;
+use protocol::list_offsets::LATEST;
 use schemas::{Decoder, Decoding, Registry};
 
 use self::printer::{Layout, Printer};

@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::builder::RangedI64ValueParser;
 use clap::{Args, value_parser};
 use config::setting::size_unit;
-use operations::reassign::{Pace, STALL_TIMEOUT};
+use operations::reassign::{MoveLimits, STALL_TIMEOUT};
 
 use crate::target::Target;
 
@@ -87,8 +87,8 @@ pub(crate) struct PaceArguments {
 }
 
 impl PaceArguments {
-    pub(crate) fn pace(&self) -> Pace {
-        Pace {
+    pub(crate) fn pace(&self) -> MoveLimits {
+        MoveLimits {
             rate: self.throttle.unwrap_or(DEFAULT_RATE).0,
             stall_timeout: Duration::from_secs(self.stall_timeout),
         }

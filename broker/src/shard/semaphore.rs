@@ -12,7 +12,7 @@ use runtime::event::Event;
 
 /// A handle to the semaphore. Clones share the same budget.
 #[derive(Debug, Clone)]
-pub(crate) struct Budget(Rc<State>);
+pub(crate) struct Semaphore(Rc<State>);
 
 #[derive(Debug)]
 struct State {
@@ -24,7 +24,7 @@ struct State {
     has_new_waiter: Event,
 }
 
-impl Budget {
+impl Semaphore {
     pub(crate) fn new(bytes_max: usize) -> Self {
         Self(Rc::new(State {
             bytes_max,
@@ -132,7 +132,7 @@ impl Drop for Turn<'_> {
     }
 }
 
-/// Bytes taken from a [`Budget`], released on drop.
+/// Bytes taken from a [`Semaphore`], released on drop.
 #[derive(Debug)]
 pub(crate) struct Permit {
     state: Rc<State>,
@@ -180,7 +180,7 @@ mod tests {
 
     #[test]
     fn waiters_are_served_in_order_and_bytes_come_back() {
-        let budget = Budget::new(100);
+        let budget = Semaphore::new(100);
         let first = poll_once(pin!(budget.acquire(80)));
         assert!(first.is_ready());
         let mut large = pin!(budget.acquire(90));
@@ -204,7 +204,7 @@ mod tests {
 
     #[test]
     fn a_dropped_waiter_lets_the_next_one_in() {
-        let budget = Budget::new(10);
+        let budget = Semaphore::new(10);
         let held = poll_once(pin!(budget.acquire(6)));
         let mut next = pin!(budget.acquire(4));
         {

@@ -52,7 +52,7 @@ impl SharedRate {
 
 /// A rate limiter for one run of background work.
 #[derive(Debug)]
-pub struct Budget {
+pub struct Throttle {
     rate: SharedRate,
     /// The value of `rate` since `begun`.
     bytes_per_second: f64,
@@ -62,7 +62,7 @@ pub struct Budget {
     unreported: usize,
 }
 
-impl Budget {
+impl Throttle {
     #[must_use]
     pub fn new(rate: SharedRate) -> Self {
         Self {

@@ -10,12 +10,12 @@ use tokio::time::{Instant, sleep};
 const STEP: Duration = Duration::from_millis(100);
 
 #[derive(Debug)]
-pub(crate) struct Pace {
+pub(crate) struct TransferThrottle {
     rate: AtomicU64,
     last: Mutex<Instant>,
 }
 
-impl Pace {
+impl TransferThrottle {
     pub(crate) fn unlimited() -> Self {
         Self {
             rate: AtomicU64::new(u64::MAX),
