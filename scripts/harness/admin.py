@@ -7,6 +7,7 @@ from harness.node import BROKER, Node, config_text
 from harness.waiting import TIMEOUT, wait_until
 
 TOPIC_RESOURCE, BROKER_RESOURCE = 2, 4
+SET, DELETE = 0, 1
 GROUP, TRANSACTION = 0, 1
 PREFERRED, UNCLEAN = 0, 1
 ELECTION_NOT_NEEDED = 84
@@ -53,15 +54,25 @@ class Admin:
     def delete_topic(self, topic: str) -> None:
         self.checked_call("DeleteTopics", 5, {"topic_names": [topic], "timeout_ms": TIMEOUT_MS})
 
+    def alter_configs(self, resource_type: int, name: object, configs: Mapping[str, object]) -> None:
+        self.checked_call("IncrementalAlterConfigs", 1, config_changes(resource_type, name, configs))
+
+    def alter_errors(self, resource_type: int, name: object, configs: Mapping[str, object]) -> set[int]:
+        """Like `alter_configs`, but returns the error codes."""
+        return error_codes(self.call("IncrementalAlterConfigs", 1, config_changes(resource_type, name, configs)))
+
+    def alter_broker(self, name: str, value: object, node_id: int = 1) -> None:
+        self.alter_configs(BROKER_RESOURCE, node_id, {name: value})
+
     def alter_topic(self, topic: str, configs: Mapping[str, object]) -> None:
-        self._alter_configs(TOPIC_RESOURCE, topic, configs)
+        self.alter_configs(TOPIC_RESOURCE, topic, configs)
 
     def reassign(self, topic: str, replicas: list[int], partition: int = 0) -> None:
         described = {"name": topic, "partitions": [{"partition_index": partition, "replicas": replicas}]}
         self.checked_call("AlterPartitionReassignments", 0, {"timeout_ms": TIMEOUT_MS, "topics": [described]})
 
     def alter_brokers(self, configs: Mapping[str, object]) -> None:
-        self._alter_configs(BROKER_RESOURCE, "", configs)
+        self.alter_configs(BROKER_RESOURCE, "", configs)
 
     def partitions(self, topic: str) -> dict[int, Fields]:
         """As in a Metadata response, by index. Empty for an unknown topic."""
@@ -136,15 +147,18 @@ class Admin:
 
         return wait_until(find, f"every partition of {topic} is served", retry_on=(ConnectionError,))
 
-    def _alter_configs(self, resource_type: int, name: str, configs: Mapping[str, object]) -> None:
-        resource = {"resource_type": resource_type, "resource_name": name, "configs": _config_entries(configs)}
-        self.checked_call("IncrementalAlterConfigs", 1, {"resources": [resource]})
-
     def _running_brokers(self) -> list[Node]:
         running = [node for node in self._nodes if BROKER in node.roles and node.alive()]
         if not running:
             raise ConnectionError("no broker is running")
         return running
+
+
+def config_changes(resource_type: int, name: object, configs: Mapping[str, object]) -> Fields:
+    """An IncrementalAlterConfigs request for one resource. None deletes a config."""
+    entries = _config_entries(configs)
+    changes = [entry | {"config_operation": DELETE if configs[entry["name"]] is None else SET} for entry in entries]
+    return {"resources": [{"resource_type": resource_type, "resource_name": str(name), "configs": changes}]}
 
 
 def _config_entries(configs: Mapping[str, object]) -> list[Fields]:

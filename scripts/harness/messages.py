@@ -1,11 +1,10 @@
 """Common requests. Those about a topic are for its first partition."""
 
-from harness.admin import BROKER_RESOURCE
+from harness.admin import BROKER_RESOURCE, config_changes
 from harness.connection import LATEST, Fields, produce_request
 from harness.records import record_batch
 from harness.units import MIB
 
-SET, DELETE = 0, 1
 LONG_SESSION_MS = 1_200_000
 
 
@@ -50,8 +49,7 @@ def alter_quota(entity_type: str, name: str, key: str, limit: float | None) -> F
 
 def alter_broker_config(name: str, value: object, node_id: int = 1) -> Fields:
     """For IncrementalAlterConfigs. None deletes the config."""
-    change = {"name": name, "config_operation": DELETE if value is None else SET, "value": str(value)}
-    return {"resources": [{"resource_type": BROKER_RESOURCE, "resource_name": str(node_id), "configs": [change]}]}
+    return config_changes(BROKER_RESOURCE, node_id, {name: value})
 
 
 def create_token(*renewers: str, owner: str | None = None, lifetime_ms: int = -1) -> Fields:

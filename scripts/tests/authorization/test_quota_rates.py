@@ -93,8 +93,7 @@ def connection_loads(cluster, count, listener):
         "max.connection.creation.rate",
     )
     set_quota(cluster, "ip", address, address_key, NEW_CONNECTIONS)
-    change = messages.alter_broker_config(f"listener.name.{listener.lower()}.{listener_key}", NEW_CONNECTIONS)
-    cluster.admin.checked_call("IncrementalAlterConfigs", 1, change)
+    cluster.admin.alter_broker(f"listener.name.{listener.lower()}.{listener_key}", NEW_CONNECTIONS)
     return [
         Load(address_key, NEW_CONNECTIONS, [lambda: is_accepted(cluster, source=address)] * count),
         Load(listener_key, NEW_CONNECTIONS, [lambda: is_accepted(cluster, listener)] * count),

@@ -51,8 +51,7 @@ def test_dynamic_broker_and_group_configs_are_validated(cluster):
         return error_codes(cluster.admin.call("IncrementalAlterConfigs", 1, request))
 
     def group_errors(name, value):
-        configs = [{"name": name, "value": value}]
-        return errors({"resources": [{"resource_type": GROUP_RESOURCE, "resource_name": "g", "configs": configs}]})
+        return cluster.admin.alter_errors(GROUP_RESOURCE, "g", {name: value})
 
     assert errors(messages.alter_broker_config("log.remote.copy.lag.ms", MONTH_MS)) == {INVALID_REQUEST}
     assert not errors(messages.alter_broker_config("log.remote.copy.lag.ms", 1000))

@@ -8,6 +8,7 @@ import pytest
 
 import paths
 from harness import KafkaNode, error_codes, messages, run, wait_until
+from harness.admin import SET
 from tests.kerberos.gssapi import Initiator
 from tests.kerberos.kdc import REALM, REALMS, TRUSTED_REALM
 from tests.kerberos.kerberos_cluster import RULES, accepted_user, user_of
@@ -110,7 +111,7 @@ def test_dynamic_rules_are_validated_and_apply_at_once_and_after_a_restart(clust
     partner = f"carol@{TRUSTED_REALM}"
     cluster.kdc.add(partner)
 
-    def alter_errors(rules, operation=messages.SET):
+    def alter_errors(rules, operation=SET):
         request = messages.alter_broker_config(RULES, rules)
         request["resources"][0]["configs"][0]["config_operation"] = operation
         return error_codes(cluster.admin.call("IncrementalAlterConfigs", 1, request))

@@ -192,7 +192,7 @@ def test_changes_of_topics_and_configs_are_logged_without_secrets(cluster):
         admin.alter_topic("doomed", {"retention.ms": 1000})
         expect(logs, "config changed", resource="topic:doomed", set="retention.ms")
         password = "listener.name.plaintext.ssl.key.password"
-        admin.checked_call("IncrementalAlterConfigs", 1, messages.alter_broker_config(password, SECRET))
+        admin.alter_broker(password, SECRET)
         expect(logs, "config changed", resource="broker:1", set=password)
         assert not any(node.log_lines(SECRET) for node in cluster.nodes)
 

@@ -4,8 +4,6 @@ import dataclasses
 import random
 
 from harness import BROKER, COMBINED, CONTROLLER, TIMEOUT, Admin, Fields, http_client, json_rows, millrace, wait_until
-from harness.admin import BROKER_RESOURCE, TOPIC_RESOURCE
-from harness.messages import DELETE, SET
 
 HEALTHY, FAILED, UNHEALTHY = 0, 1, 3
 NO_RESPONSE = 0
@@ -80,16 +78,8 @@ def produce_backlog(cluster, topic):
 
 def throttle(cluster, topic, bytes_per_second):
     """Limits how fast the topic's replicas outside the ISR are copied. None removes the limit."""
-
-    def change(resource_type, name, config, value):
-        entry = {"name": config, "config_operation": DELETE if bytes_per_second is None else SET, "value": str(value)}
-        return {"resource_type": resource_type, "resource_name": name, "configs": [entry]}
-
-    resources = [
-        change(TOPIC_RESOURCE, topic, "follower.replication.throttled.replicas", "*"),
-        change(BROKER_RESOURCE, "", "follower.replication.throttled.rate", bytes_per_second),
-    ]
-    cluster.admin.checked_call("IncrementalAlterConfigs", 1, {"resources": resources})
+    cluster.admin.alter_topic(topic, {"follower.replication.throttled.replicas": bytes_per_second and "*"})
+    cluster.admin.alter_brokers({"follower.replication.throttled.rate": bytes_per_second})
 
 
 def wait_for_missing_voter(voters):

@@ -10,7 +10,7 @@ import time
 import pytest
 
 import paths
-from harness import BROKER, MIB, Background, Node, VerifiedLoad, kcat, messages, millrace, run, wait_until
+from harness import BROKER, MIB, Background, Node, VerifiedLoad, kcat, millrace, run, wait_until
 from tests.operations.log_directories import directories_of, move, request_move
 from tests.tiers.ledger import VALUE_BYTES, Ledger
 
@@ -30,10 +30,6 @@ def node(cluster, log_dirs):
     return node
 
 
-def alter_broker(cluster, name, value):
-    cluster.admin.checked_call("IncrementalAlterConfigs", 1, messages.alter_broker_config(name, value))
-
-
 def test_partitions_are_spread_evenly_avoid_a_cordoned_directory_and_are_found_after_a_kill(cluster, node, log_dirs):
     one, two = log_dirs
     cluster.admin.create_topic("t", partitions=8)
@@ -42,7 +38,7 @@ def test_partitions_are_spread_evenly_avoid_a_cordoned_directory_and_are_found_a
     with VerifiedLoad(cluster, "t") as load:
         load.wait_for_progress(80)
 
-    alter_broker(cluster, "cordoned.log.dirs", two)
+    cluster.admin.alter_broker("cordoned.log.dirs", two)
     cluster.admin.create_topic("late", partitions=4)
     wait_until(lambda: list(directories_of(node, "late").values()) == [one] * 4, "a cordoned directory gets nothing")
     assert request_move(node, "late", two) == {INVALID_REPLICA_ASSIGNMENT}
@@ -59,13 +55,13 @@ def test_partitions_are_spread_evenly_avoid_a_cordoned_directory_and_are_found_a
 
 
 def cancel_a_throttled_move(cluster, node, source, target):
-    alter_broker(cluster, RATE, 1000)
+    cluster.admin.alter_broker(RATE, 1000)
     assert not request_move(node, "t", target)
     wait_until(lambda: directories_of(node, "t", future=True) == {0: target}, "the throttled copy is listed")
     wait_until(lambda: any(target.glob("t-0*-future")), "the copy has a directory")
     move(node, "t", source)
     wait_until(lambda: not any(target.glob("t-0*-future")), "the cancelled move leaves nothing")
-    alter_broker(cluster, RATE, None)
+    cluster.admin.alter_broker(RATE, None)
 
 
 def test_moves_are_cancelled_and_completed_beside_a_producer_that_never_retries(cluster, node, log_dirs, kafka_tools):
@@ -102,7 +98,7 @@ def test_moves_are_cancelled_and_completed_beside_a_producer_that_never_retries(
 
 def test_a_queued_move_ends_when_its_topic_is_deleted(cluster, log_dirs):
     [node] = cluster.start(shards=1, settings={"log.dirs": ",".join(map(str, log_dirs))})
-    alter_broker(cluster, RATE, 1000)
+    cluster.admin.alter_broker(RATE, 1000)
 
     def start_move(topic):
         cluster.admin.create_topic(topic)

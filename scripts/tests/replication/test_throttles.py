@@ -2,7 +2,7 @@
 
 import time
 
-from harness import MIB, Admin, fetch_request, kcat, messages, wait_until
+from harness import MIB, Admin, fetch_request, kcat, wait_until
 from tests.replication.clusters import (
     SMALL_BATCHES,
     add_broker,
@@ -18,7 +18,7 @@ LEADER_RATE, LEADER_REPLICAS = "leader.replication.throttled.rate", "leader.repl
 
 
 def alter_broker(node, name, value):
-    Admin([node]).checked_call("IncrementalAlterConfigs", 1, messages.alter_broker_config(name, value, node.id))
+    Admin([node]).alter_broker(name, value, node.id)
 
 
 def log_bytes(node, partition=None):

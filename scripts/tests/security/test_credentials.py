@@ -6,7 +6,7 @@ import pytest
 
 import error_lines
 from certificates import PASSWORD
-from harness import SecuredCluster, error_codes, messages, run, wait_until
+from harness import SecuredCluster, error_codes, run, wait_until
 from harness.acls import CLUSTER_AUTHORIZATION_FAILED
 from harness.secured_cluster import ALICE, BOB, NODE
 from logins import PLAIN, SCRAM_256, SCRAM_512, SECRET_MARK, Login, Scram
@@ -38,8 +38,7 @@ def scram_salt(cluster, user, listener="SASL", is_token=False):
 def test_a_removed_plain_user_is_rejected_from_the_first_connection_after_a_restart(secured_cluster):
     (node,) = secured_cluster.start(settings=FREQUENT_RELOADS)
     assert is_admitted(secured_cluster.connect, BOB)
-    change = messages.alter_broker_config("listener.name.sasl.plain.sasl.jaas.config", NODE.jaas(["admin", "alice"]))
-    secured_cluster.admin.checked_call("IncrementalAlterConfigs", 1, change)
+    secured_cluster.admin.alter_broker("listener.name.sasl.plain.sasl.jaas.config", NODE.jaas(["admin", "alice"]))
     wait_until(lambda: not is_admitted(secured_cluster.connect, BOB), "bob is removed")
     for _ in range(2):
         node.stop()

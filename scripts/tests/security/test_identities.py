@@ -98,8 +98,7 @@ def test_replaced_stores_apply_to_new_connections_and_to_resumed_sessions(secure
     earlier = connect(listener="CERTIFIED", tls=context)
 
     def replace(setting, store):
-        request = messages.alter_broker_config(f"listener.name.certified.{setting}", store)
-        secured_cluster.admin.checked_call("IncrementalAlterConfigs", 1, request)
+        secured_cluster.admin.alter_broker(f"listener.name.certified.{setting}", store)
 
     def is_served_with_earlier_session():
         with Connection(node.listeners["CERTIFIED"].port) as connection:

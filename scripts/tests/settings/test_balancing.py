@@ -6,7 +6,6 @@ import pytest
 
 from harness import BROKER, KIB, MIB, wait_until
 
-BROKER_RESOURCE = 4
 COMPLETED = "automatic balancing completed"
 # The balancer checks its settings every two seconds.
 TWO_CHECKS_SECONDS = 4
@@ -33,9 +32,7 @@ def test_a_new_broker_gets_replicas_as_the_settings_permit(cluster):
     time.sleep(TWO_CHECKS_SECONDS)
     assert not old.log_lines("automatic balancing")
 
-    enable = {"name": "millrace.auto.balance.enable", "value": "true"}
-    resource = {"resource_type": BROKER_RESOURCE, "resource_name": str(old.id), "configs": [enable]}
-    cluster.admin.checked_call("IncrementalAlterConfigs", 1, {"resources": [resource]})
+    cluster.admin.alter_broker("millrace.auto.balance.enable", True, old.id)
     wait_for_lines(old, COMPLETED)
     assert old.log_lines("disk limit") and not replicas_on(cluster, new, "moving")
 

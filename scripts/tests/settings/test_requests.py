@@ -125,9 +125,7 @@ def test_a_subscription_selects_clients_and_their_metrics(cluster):
     [node] = cluster.start()
 
     def subscribe(configs):
-        entries = [{"name": name, "value": value} for name, value in configs.items()]
-        resource = {"resource_type": CLIENT_METRICS_RESOURCE, "resource_name": "s", "configs": entries}
-        cluster.admin.checked_call("IncrementalAlterConfigs", 1, {"resources": [resource]})
+        cluster.admin.alter_configs(CLIENT_METRICS_RESOURCE, "s", configs)
 
     def requested():
         with node.connect() as connection:

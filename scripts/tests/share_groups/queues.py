@@ -38,8 +38,7 @@ class Queue:
     def set(self, setting, value):
         """Returns when every running broker has the group's setting."""
         resource = {"resource_type": GROUP_RESOURCE, "resource_name": self.name}
-        change = resource | {"configs": [{"name": setting, "value": str(value)}]}
-        self.admin.checked_call("IncrementalAlterConfigs", 1, {"resources": [change]})
+        self.admin.alter_configs(GROUP_RESOURCE, self.name, {setting: str(value)})
 
         def has_setting(node):
             request = {"resources": [resource | {"configuration_keys": [setting]}]}

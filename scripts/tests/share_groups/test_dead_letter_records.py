@@ -5,7 +5,7 @@ import time
 import pytest
 
 from error_lines import DROPPED_DEAD_LETTERS
-from harness import KafkaNode, Node, error_codes, wait_until
+from harness import KafkaNode, Node, wait_until
 from harness.admin import BROKER_RESOURCE, TIMEOUT_MS, TOPIC_RESOURCE
 from tests.share_groups.dead_letters import (
     ACCEPT,
@@ -38,12 +38,6 @@ def cluster(request, new_module_cluster):
     cluster = new_module_cluster(node_type=request.param)
     cluster.start(settings=QUICK | {"num.partitions": DEFAULT_PARTITIONS})
     return cluster
-
-
-def alter_errors(admin, resource_type, name, configs):
-    entries = [{"name": key, "value": value} for key, value in configs.items()]
-    resource = {"resource_type": resource_type, "resource_name": name, "configs": entries}
-    return error_codes(admin.call("IncrementalAlterConfigs", 1, {"resources": [resource]}))
 
 
 def configure_brokers(admin, configs):
@@ -121,10 +115,10 @@ def test_an_unusable_topic_does_not_block_the_group(cluster):
 
 def test_invalid_settings_are_rejected(cluster):
     admin, queue = cluster.admin, DeadLetterQueue(cluster)
-    assert alter_errors(admin, GROUP_RESOURCE, queue.name, {TOPIC_NAME: "__consumer_offsets"}) == {INVALID_CONFIG}
-    assert alter_errors(admin, GROUP_RESOURCE, queue.name, {COPY: "maybe"}) == {INVALID_CONFIG}
-    assert alter_errors(admin, TOPIC_RESOURCE, queue.name, dict.fromkeys(ENABLED, "maybe")) == {INVALID_CONFIG}
-    assert alter_errors(admin, BROKER_RESOURCE, "", {AUTO_CREATE: "maybe"})
+    assert admin.alter_errors(GROUP_RESOURCE, queue.name, {TOPIC_NAME: "__consumer_offsets"}) == {INVALID_CONFIG}
+    assert admin.alter_errors(GROUP_RESOURCE, queue.name, {COPY: "maybe"}) == {INVALID_CONFIG}
+    assert admin.alter_errors(TOPIC_RESOURCE, queue.name, dict.fromkeys(ENABLED, "maybe")) == {INVALID_CONFIG}
+    assert admin.alter_errors(BROKER_RESOURCE, "", {AUTO_CREATE: "maybe"})
     defaults = {
         **configs_of(admin, GROUP_RESOURCE, "other"),
         **configs_of(admin, TOPIC_RESOURCE, queue.name),

@@ -110,8 +110,7 @@ def create(admin: Admin, topic: str, configs: Mapping[str, object]) -> set[int]:
 
 def alter(admin: Admin, topic: str, configs: Mapping[str, object]) -> set[int]:
     """Returns the error codes."""
-    resource = {"resource_type": TOPIC_RESOURCE, "resource_name": topic, "configs": _entries(configs)}
-    return error_codes(admin.call("IncrementalAlterConfigs", 1, {"resources": [resource]}))
+    return admin.alter_errors(TOPIC_RESOURCE, topic, configs)
 
 
 def _entries(configs: Mapping[str, object]) -> list[Fields]:
