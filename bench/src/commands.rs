@@ -26,6 +26,7 @@ use crate::run::live::Live;
 use crate::run::options::RunOptions;
 use crate::run::outcome::{Ended, Outcome};
 use crate::run::search::{self, SearchPlan};
+use crate::run::search_rule;
 use crate::run::{INTERRUPTED, run_once, verify};
 use crate::self_test::{self, floor};
 use crate::workload::{Settings, Workload, client_config, payloads, presets};
@@ -107,9 +108,10 @@ fn run(arguments: &RunArguments) -> Result<ExitCode, Failure> {
         let plan = SearchPlan {
             slo: &slo,
             from: 5000.0,
-            factor: search::FACTOR,
+            factor: search_rule::FACTOR,
             hold_minutes: 5.0 / 60.0,
             settle_minutes: 2.0 / 60.0,
+            confirm_minutes: None,
         };
         return search_with(&workload, &options, &plan);
     }
@@ -179,6 +181,7 @@ fn search(arguments: &SearchArguments) -> Result<ExitCode, Failure> {
         factor: 1.0 + f64::from(arguments.first_step) / 100.0,
         hold_minutes: arguments.hold.as_secs_f64() / 60.0,
         settle_minutes: arguments.settle.as_secs_f64() / 60.0,
+        confirm_minutes: arguments.confirm.map(|time| time.as_secs_f64() / 60.0),
     };
     search_with(&workload, &options, &plan)
 }

@@ -5,7 +5,7 @@ import math
 from benchmarks.rivals import Runs
 
 COLOURS = ["#0072b2", "#009e73", "#d55e00", "#56b4e9", "#e69f00"]
-PANEL_WIDTH, PANEL_HEIGHT, MARGIN = 380, 260, 65
+PANEL_WIDTH, PANEL_HEIGHT, MARGIN = 700, 260, 65
 DECADES_MS = [1, 10, 100, 1000, 10_000]
 RATE_TICKS = 4
 
@@ -19,12 +19,12 @@ def height_of(milliseconds: float) -> float:
     return PANEL_HEIGHT * (1 - math.log(shown, DECADES_MS[-1]))
 
 
-def panel(load: str, runs: Runs) -> list[str]:
+def panel(runs: Runs) -> list[str]:
     curves = [[step for report in reports for step in report["load_curve"]] for reports in runs.values()]
     least_tick = max(step["offered"] for curve in curves for step in curve) / RATE_TICKS
     magnitude = 10 ** math.floor(math.log10(least_tick))
     tick = math.ceil(least_tick / magnitude) * magnitude
-    parts = [text(PANEL_WIDTH / 2, -12, f"{load}: end-to-end p99, ms")]
+    parts = [text(PANEL_WIDTH / 2, -12, "end-to-end p99, ms")]
     parts.append(text(PANEL_WIDTH / 2, PANEL_HEIGHT + 40, "thousand records/s offered"))
     for decade in DECADES_MS:
         parts.append(f'<path d="M0 {height_of(decade):.0f}h{PANEL_WIDTH}" stroke="#ccc"/>')
@@ -38,15 +38,13 @@ def panel(load: str, runs: Runs) -> list[str]:
     return parts
 
 
-def render(results: dict[str, Runs]) -> str:
-    width, height = len(results) * (PANEL_WIDTH + MARGIN) + MARGIN // 2, PANEL_HEIGHT + 2 * MARGIN
+def render(runs: Runs) -> str:
+    width, height = PANEL_WIDTH + MARGIN + MARGIN // 2, PANEL_HEIGHT + 2 * MARGIN
     parts = [
         f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width} {height}" style="font:13px sans-serif">',
         '<rect width="100%" height="100%" fill="#fff"/>',
     ]
-    for index, (name, colour) in enumerate(zip(results["production"], COLOURS, strict=True)):
+    for index, (name, colour) in enumerate(zip(runs, COLOURS, strict=True)):
         parts.append(text(width * (index + 0.5) / len(COLOURS), 22, f"● {name}", colour=colour))
-    for index, (load, runs) in enumerate(results.items()):
-        left = MARGIN + index * (PANEL_WIDTH + MARGIN)
-        parts += [f'<g transform="translate({left} {MARGIN})">', *panel(load, runs), "</g>"]
+    parts += [f'<g transform="translate({MARGIN} {MARGIN})">', *panel(runs), "</g>"]
     return "\n".join([*parts, "</svg>\n"])

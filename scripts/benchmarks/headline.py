@@ -1,15 +1,17 @@
 """Runs of `millrace-bench headline`, whose figures the README repeats."""
 
 import json
+import os
 import subprocess
 
 import paths
 from benchmarks.rivals import KAFKA, MILLRACE, Options
 from benchmarks.summary import limit, number, spread, table
 from broker import fresh_directory
-from harness import Fields
+from harness import Fields, wait_until
 
 RUNS_MAX = 3
+IDLE_LOAD_AVERAGE, IDLE_TIMEOUT_SECONDS = 0.5, 600
 
 
 def measure(options: Options) -> list[Fields]:
@@ -19,6 +21,7 @@ def measure(options: Options) -> list[Fields]:
 
 
 def report_of(command: list[str]) -> Fields:
+    wait_until(lambda: os.getloadavg()[0] < IDLE_LOAD_AVERAGE, "the machine is idle", IDLE_TIMEOUT_SECONDS, backoff=1)
     generator = subprocess.run(command, stdout=subprocess.PIPE, text=True)
     if generator.returncode:
         raise RuntimeError(f"headline failed: {generator.stdout}")
@@ -30,7 +33,7 @@ def render(results: list[Fields]) -> str:
     rows = []
     for figures in zip(*(result["figures"] for result in results), strict=True):
         first = figures[0]
-        kafka = number(first["kafka_value"]) if first["kafka_value"] else ""
+        kafka = number(first["kafka_value"]) if first["kafka_value"] is not None else ""
         resource = limit([step for step in steps if step["name"] == first["step"]]) or ""
         rows.append([first["label"], first["unit"], spread(each["value"] for each in figures), resource, kafka])
     caveats = {f"* `{step['name']}`: {caveat}\n" for step in steps for caveat in step["caveats"]}
@@ -40,8 +43,7 @@ def render(results: list[Fields]) -> str:
     return f"""## Headline figures
 
 {len(results)} runs of [`millrace-bench headline`](README.md#headline-figures), the first with `--kafka`. Except for the
-capacity, each broker has its default of one shard for each core, and shares the cores with the generator. A run starts
-directly after the previous benchmark, which still counts in the load average.
+capacity, each broker has its default of one shard for each core, and shares the cores with the generator.
 
 {table(["figure", "unit", MILLRACE, "limit", KAFKA], rows)}
 {notes}"""

@@ -3,11 +3,13 @@
 import dataclasses
 import statistics
 
-from benchmarks.rivals import MILLRACE, Options, Rival, running
+from benchmarks.rivals import KAFKA, MILLRACE, Options, Rival, TunedKafkaNode, running
 from benchmarks.summary import number, spread, table
-from harness import GIB, Disk, Fields
+from harness import GIB, Disk, Fields, Node
 
 WARM_UP_SECONDS, RUN_SECONDS = 20, 4
+# Until its page cache is full, Kafka accepts more than the disk can write.
+KAFKA_WARM_UP_SECONDS = 70
 SATURATED_SHARE = 0.9
 
 
@@ -19,14 +21,18 @@ class Case:
     file_system: str = "xfs"
     durability: str = "durable"
     replicas: int = 1
+    broker: str = MILLRACE
 
 
 CASES = [
     Case(170, 34_000, "default"),
+    Case(170, 34_000, "default", durability="relaxed"),
+    Case(170, 34_000, "default", broker=KAFKA),
     Case(170, 34_000, "default", file_system="ext4"),
     Case(170, 34_000, "keyed-1000"),
     Case(125, 3000, "default"),
     Case(125, 3000, "default", durability="relaxed"),
+    Case(125, 3000, "default", broker=KAFKA),
     Case(125, 3000, "keyed-1000"),
     Case(125, 3000, "large"),
     Case(85, 17_000, "default", replicas=3),
@@ -39,15 +45,18 @@ def measure(options: Options) -> list[Fields]:
 
 def measure_case(case: Case, runs: int) -> Fields:
     seconds = runs * RUN_SECONDS
+    node_type, warm_up = (TunedKafkaNode, KAFKA_WARM_UP_SECONDS) if case.broker == KAFKA else (Node, WARM_UP_SECONDS)
     bandwidth = case.megabytes * 10**6
     # Preallocation adds up to half of a segment.
-    size = (2 + 2 * bandwidth * (WARM_UP_SECONDS + seconds) // GIB) * GIB
-    rival = Rival(MILLRACE, brokers=case.replicas, shards=4, disk=Disk(bandwidth, case.iops, size, case.file_system))
+    size = (2 + 2 * bandwidth * (warm_up + seconds) // GIB) * GIB
+    disk = Disk(bandwidth, case.iops, size, case.file_system, limits_writeback=node_type.is_kafka)
+    rival = Rival(case.broker, node_type, brokers=case.replicas, shards=4, disk=disk)
+    durability = [] if rival.is_kafka else ["--topic-config", f"millrace.durability={case.durability}"]
     # One more second, so that the last measured one is complete.
-    times = ["--warm-up", f"{WARM_UP_SECONDS}s", "--duration", f"{seconds + 1}s"]
+    times = ["--warm-up", f"{warm_up}s", "--duration", f"{seconds + 1}s"]
     with running(rival):
-        report = rival.run(case.load, *times, "--topic-config", f"millrace.durability={case.durability}")
-    rates = [second["acked_bytes"] / 1e6 for second in report["series"][WARM_UP_SECONDS:]]
+        report = rival.run(case.load, *times, *durability)
+    rates = [second["acked_bytes"] / 1e6 for second in report["series"][warm_up:]]
     return {
         "case": dataclasses.asdict(case),
         "rates": [statistics.mean(rates[first : first + RUN_SECONDS]) for first in range(0, seconds, RUN_SECONDS)],
@@ -67,7 +76,7 @@ def row(result: Fields) -> list[str]:
         f"{case.megabytes}; {case.iops:,}",
         case.file_system,
         f"`{case.load}`",
-        case.durability,
+        KAFKA if case.broker == KAFKA else case.durability,
         str(case.replicas),
     ]
     return [*setup, spread(rates), f"{statistics.median(rates) / case.megabytes:.0%}", number(result["written"]), limit]
@@ -80,6 +89,8 @@ def render(results: list[Fields]) -> str:
 MB/s of record values, and their share of the disk's bandwidth. Each broker has four shards and its own loop device,
 which its cgroup limits. The brokers share one core, and the generator has another.
 The runs are consecutive periods of {RUN_SECONDS} s after {WARM_UP_SECONDS} s of warm-up.
+Apache Kafka does not sync, like a relaxed topic. It gets {KAFKA_WARM_UP_SECONDS} s, in which its page cache fills; a
+share above 100% means that a cache was still growing.
 
 {table(head, map(row, results))}
 """

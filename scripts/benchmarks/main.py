@@ -1,7 +1,7 @@
 """Measures the release build, and writes bench/RESULTS.md once every section has been measured with that build.
 
-Without a name it measures the sections that are missing, so an interrupted run continues. All of them take about 110
-minutes, and need root, two cores, 50 GB of disk and an idle machine. TEST_BINARY and TEST_BENCH name other binaries."""
+Without a name it measures the sections that are missing, so an interrupted run continues. All of them take several
+hours, and need root, two cores, 50 GB of disk and an idle machine. TEST_BINARY and TEST_BENCH name other binaries."""
 
 import argparse
 import hashlib

@@ -16,6 +16,7 @@ from benchmarks.summary import (
     warnings,
 )
 
+LOADS = ["default", "tiny", "singles", "transactions"]
 FIGURES = {
     "records/s": rate,
     "CPU µs per record": cpu_micros,
@@ -26,7 +27,7 @@ FIGURES = {
 
 
 def measure(options: Options) -> dict[str, Runs]:
-    return full_speed.measure([Rival(MILLRACE), Rival(KAFKA, TunedKafkaNode)], ["default", "tiny", "singles"], options)
+    return full_speed.measure([Rival(MILLRACE), Rival(KAFKA, TunedKafkaNode)], LOADS, options)
 
 
 def render(results: dict[str, Runs]) -> str:
@@ -41,7 +42,8 @@ def render(results: dict[str, Runs]) -> str:
             rows.append(["", name, spread(map(figure, ours)), spread(map(figure, kafka)), verdict])
     return f"""## One broker
 
-Producers alone, in a closed loop. A run measures 4 s. Millrace writes small appends twice, to its
+The producers run in a closed loop, and a run measures 4 s. Only `transactions` has consumers: four producers commit
+every 100 records, and Millrace syncs each step of a commit. It also writes small appends twice, to its
 journal and to their segments. It keeps recent records in its own memory; Kafka's are in the page cache, outside RSS.
 
 {table(["load", "figure", MILLRACE, KAFKA, "Millrace's lead"], rows)}

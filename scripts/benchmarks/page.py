@@ -49,13 +49,13 @@ compare within a table only. Millrace acknowledges a record when it is on the di
 page cache. The first three sections have this method; the others state their own.
 
 * The brokers have one shard each and run on one core, and the generator on another. Rivals take turns for five runs.
-* Warm-up lasts until rate and memory are level, for up to {WARM_UP_SECONDS_MAX} s. Before that, Apache Kafka gets a
-  minute of load, during which its compiler may use all cores.
+* Warm-up lasts until rate and memory are steady and Apache Kafka's compiler is idle, for up to {WARM_UP_SECONDS_MAX} s.
+  Kafka may use all cores meanwhile, and first gets the small requests of `sparse`.
 * The warm-up and the runs share a topic whose segment size and retention are {SEGMENT_MIB} MiB.
 * Apache Kafka has a heap of 2 GiB, the collector options of its start script, and socket buffers that the kernel sizes.
-  Its page cache is written back every 2 s, so that a short run includes that work. This raises its p99, and is not done
-  for `sparse`, which writes little.
-* CPU time per record is that of the brokers and of the kernel's threads, so it includes writeback.
+  Nothing forces writeback during a run, but Kafka syncs a segment when it rolls. The rest is written between the runs,
+  and counts for neither broker.
+* CPU time per record is that of the brokers and of the kernel's threads.
 * [The limit](README.md#reading-a-report) is the one that most runs reported.
 
 {table(["load", "options of `millrace-bench run`"], ([f"`{name}`", f"`{line}`"] for name, line in LOADS.items()))}
@@ -66,4 +66,4 @@ def write(results: Fields) -> None:
     sections = [section.render(results[name]) for name, section in SECTIONS.items()]
     model = sizing.render(results["three-brokers"]["production"][MILLRACE])
     PAGE.write_text("\n".join([method(results["headline"][0]), *sections, model]))
-    (paths.ROOT / "bench/latency.svg").write_text(chart.render(results["capacity"]))
+    (paths.ROOT / "bench/latency.svg").write_text(chart.render(results["capacity"][capacity.CHARTED]))

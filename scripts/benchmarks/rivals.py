@@ -4,6 +4,7 @@ import contextlib
 import dataclasses
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -13,7 +14,7 @@ from pathlib import Path
 import paths
 from benchmarks.loads import PARTITIONS, options_of
 from broker import JAVA_AS_SHIPPED
-from harness import MIB, Background, Cluster, Disk, Fields, KafkaNode, Limits, Node, wait_until
+from harness import MIB, Cluster, Disk, Fields, KafkaNode, Limits, Node, wait_until
 from harness.interrupts import reclaim_directory
 
 MILLRACE, KAFKA, OTHER_BUILD = "Millrace", "Apache Kafka", "other build"
@@ -21,9 +22,8 @@ CORES = os.sched_getaffinity(0)
 BROKER_CORE, GENERATOR_CORE = min(CORES), max(CORES)
 ON_GENERATOR_CORE = ["taskset", "-c", str(GENERATOR_CORE)]
 SEGMENT_MIB = 64
-WARM_UP_SECONDS_MAX = 120
-WRITEBACK_INTERVAL_SECONDS = 2
-KAFKA_COMPILE_SECONDS, KAFKA_WARM_UP_SECONDS = 40, 20
+WARM_UP_SECONDS_MAX = 300
+KAFKA_COMPILE_SECONDS = 40
 SETTINGS = {
     "millrace.journal.bytes": 64 * MIB,  # the default, which the tests lower
     "log.initial.task.delay.ms": 0,
@@ -33,6 +33,7 @@ SETTINGS = {
 }
 JVM_OPTIONS = ["-Xms2G", "-Xmx2G", "-XX:ActiveProcessorCount=2"]
 KAFKA_SETTINGS = {"socket.send.buffer.bytes": -1, "socket.receive.buffer.bytes": -1}
+TOO_SLOW = r"only \d+ records/s|(response|end-to-end) p"
 Runs = dict[str, list[Fields]]
 
 
@@ -100,10 +101,10 @@ class Rival:
         self._wait_until_deleted(load)
 
     def warm_up(self, load: str, *options: object) -> Fields:
-        least_seconds = KAFKA_WARM_UP_SECONDS if self.is_kafka else 0
+        """The generator also waits until Kafka's compiler is idle, which may use all cores meanwhile."""
         if self.is_kafka:
             self._confine(CORES)
-        times = ["--warm-up", f"{least_seconds}s", "--until-steady", f"{WARM_UP_SECONDS_MAX}s", "--duration", "1s"]
+        times = ["--warm-up", "0s", "--until-steady", f"{WARM_UP_SECONDS_MAX}s", "--duration", "1s"]
         report = self.run(load, *options, *times)
         self._confine({BROKER_CORE})
         self.warm_up_warnings[load] = [warning for warning in report["warnings"] if "warm-up" in warning]
@@ -115,12 +116,10 @@ class Rival:
         common = ["--replication-factor", self.brokers, "--give-up", "60s"]
         common += ["--broker-pid", ",".join(str(node.pid) for node in nodes)]
         line = self.cluster.bench_command(*options_of(load), *options, *common, command=command)
-        # `sparse` writes little, and the pauses of a forced writeback would decide its p99.
-        forces_writeback = self.is_kafka and load != "sparse"
-        with Background(os.sync, WRITEBACK_INTERVAL_SECONDS) if forces_writeback else contextlib.nullcontext():
-            generator = subprocess.run([*ON_GENERATOR_CORE, *line], stdout=subprocess.PIPE, text=True)
+        generator = subprocess.run([*ON_GENERATOR_CORE, *line], stdout=subprocess.PIPE, text=True)
         report = json.loads(generator.stdout or "{}")
-        if generator.returncode:
+        # A search that finds no rate has a result too, unless a step has lost records.
+        if generator.returncode and not is_search_without_rate(report):
             missed = [step["missed"] for step in report.get("load_curve", [])]
             causes = [report.get("complaints"), report.get("failures"), missed]
             raise RuntimeError(f"{load} failed on {self.name}: {causes}")
@@ -142,6 +141,12 @@ class Rival:
             for thread in os.listdir(f"/proc/{node.pid}/task"):
                 with contextlib.suppress(OSError):  # it has ended, or is a worker of io_uring
                     os.sched_setaffinity(int(thread), cores)
+
+
+def is_search_without_rate(report: Fields) -> bool:
+    steps = report.get("load_curve", [])
+    are_only_slow = all(re.match(TOO_SLOW, step["missed"]) for step in steps if step["missed"])
+    return bool(steps) and are_only_slow and not any(step["is_best"] for step in steps)
 
 
 @contextlib.contextmanager

@@ -1,7 +1,9 @@
 """The control groups of a node, version 1 or 2. They are children of the test's own, whose limits stay in force."""
 
+import contextlib
 import functools
 import os
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -39,13 +41,7 @@ class Cgroup:
 
     def limit_io(self, device: str, bytes_per_second: int | None, iops: int | None) -> None:
         """`device` is MAJOR:MINOR. Reads and writes each get the limits; None lifts one."""
-        directory = self._create("io")
-        for direction in ("read", "write"):
-            for unit, limit in (("bps", bytes_per_second), ("iops", iops)):
-                if _is_version_2(directory):
-                    (directory / "io.max").write_text(f"{device} {direction[0]}{unit}={limit or 'max'}")
-                else:
-                    (directory / f"blkio.throttle.{direction}_{unit}_device").write_text(f"{device} {limit or 0}")
+        _limit_io(self._create("io"), device, bytes_per_second, iops)
 
     def launcher(self) -> list[str]:
         """A prefix that runs a command in these groups."""
@@ -69,6 +65,25 @@ class Cgroup:
             pytest.skip(f"cannot create a cgroup with the {controller} controller: {error}")
         self._directories[controller] = directory
         return directory
+
+
+@contextlib.contextmanager
+def limited_writeback(device: str, bytes_per_second: int | None, iops: int | None) -> Iterator[None]:
+    """Version 1 charges background writeback to the root group, so that gets the limits for a node's own device too."""
+    with contextlib.ExitStack() as cleanup:
+        if (name := VERSION_1_NAMES["io"]) in _initial_groups():
+            cleanup.callback(_limit_io, MOUNT / name, device, None, None)
+            _limit_io(MOUNT / name, device, bytes_per_second, iops)
+        yield
+
+
+def _limit_io(directory: Path, device: str, bytes_per_second: int | None, iops: int | None) -> None:
+    for direction in ("read", "write"):
+        for unit, limit in (("bps", bytes_per_second), ("iops", iops)):
+            if _is_version_2(directory):
+                (directory / "io.max").write_text(f"{device} {direction[0]}{unit}={limit or 'max'}")
+            else:
+                (directory / f"blkio.throttle.{direction}_{unit}_device").write_text(f"{device} {limit or 0}")
 
 
 def _is_version_2(directory: Path) -> bool:

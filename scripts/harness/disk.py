@@ -19,12 +19,14 @@ MOUNT_OPTIONS = {"ext4": "noinit_itable", "xfs": "defaults", "btrfs": "defaults"
 
 @dataclasses.dataclass(frozen=True)
 class Disk:
-    """The limits apply to reads and to writes separately. Under cgroup version 1 background writeback is exempt."""
+    """The limits apply to reads and to writes separately."""
 
     bytes_per_second: int | None = None
     iops: int | None = None
     size: int = 8 * GIB
     file_system: str = "ext4"
+    # Without this, background writeback is exempt under cgroup version 1.
+    limits_writeback: bool = False
 
 
 @contextlib.contextmanager

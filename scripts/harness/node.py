@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 import paths
 from harness import http_client, ports
-from harness.cgroup import Cgroup
+from harness.cgroup import Cgroup, limited_writeback
 from harness.commands import run
 from harness.connection import HOST, Connection
 from harness.disk import Disk, allocated_bytes, mounted
@@ -111,6 +111,8 @@ class Node(CheckedProcess):
         if disk := self.limits.disk:
             self._device = cleanup.enter_context(mounted(self.data.parent, disk.size, disk.file_system))
             self.throttle_disk(disk.bytes_per_second, disk.iops)
+            if disk.limits_writeback:
+                cleanup.enter_context(limited_writeback(self._device, disk.bytes_per_second, disk.iops))
         cleanup.enter_context(Background(self._sample_rss, RSS_SAMPLE_SECONDS))
         cleanup.callback(self.kill)
 

@@ -52,7 +52,7 @@ struct CommandLine {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Start brokers on this machine and measure the published figures, in about five minutes
+    /// Start brokers on this machine and measure the published figures, in about ten minutes
     Headline(Box<HeadlineArguments>),
     /// Run a load on 1, 2, 4 ... shards of this machine [default: production-throughput]
     Scale(Box<ScaleArguments>),
@@ -104,6 +104,9 @@ pub(crate) struct SearchArguments {
     pub(crate) hold: Duration,
     #[arg(long, value_name = "TIME", default_value = "2s", value_parser = units::duration)]
     pub(crate) settle: Duration,
+    /// Hold the result for this time too, and lower it until it meets the limits for that long
+    #[arg(long, value_name = "TIME", value_parser = units::duration)]
+    pub(crate) confirm: Option<Duration>,
     #[command(flatten)]
     pub(crate) run: RunArguments,
 }

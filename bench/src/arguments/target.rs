@@ -60,7 +60,7 @@ pub(crate) struct TargetArguments {
     /// Number of generator threads, on each worker if there are workers [default: one for each core]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=256))]
     threads: Option<u16>,
-    /// Extend the warm-up by at most this time, until the rate and the brokers' memory are level
+    /// Extend the warm-up by at most this time, until the rate and the brokers' memory are steady and their JVM's compiler is idle
     #[arg(long, value_name = "TIME", value_parser = units::duration)]
     until_steady: Option<Duration>,
     /// Write a report into this directory

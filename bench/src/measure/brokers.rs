@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use anyhow::{Result, anyhow, bail};
 
-use super::machine::{MachineSample, Utilization};
+use super::machine::{CompilerTime, MachineSample, Utilization};
 use super::now;
 use super::process::Cost;
 use super::scrape::Scrape;
@@ -44,6 +44,7 @@ impl Sources<'_> {
 pub(crate) struct BrokerUsage {
     pub(crate) cores: f64,
     pub(crate) rss_bytes: u64,
+    pub(crate) compiler_seconds: f64,
 }
 
 #[derive(Debug)]
@@ -62,6 +63,7 @@ pub(crate) struct BrokerMeter<'a> {
     latest: Vec<Cost>,
     exited: Vec<u32>,
     last_interval: (u64, Cost),
+    compiler: CompilerTime,
     from: Option<Sample>,
     until: Option<Sample>,
 }
@@ -73,6 +75,7 @@ impl<'a> BrokerMeter<'a> {
             latest: vec![Cost::default(); sources.pids.len()],
             exited: Vec::new(),
             last_interval: (0, Cost::default()),
+            compiler: CompilerTime::default(),
             from: None,
             until: None,
         }
@@ -85,6 +88,7 @@ impl<'a> BrokerMeter<'a> {
         (!self.sources.pids.is_empty()).then(|| BrokerUsage {
             cores: (cost - last).cores(at - last_at),
             rss_bytes: cost.rss_bytes,
+            compiler_seconds: self.compiler.advance(self.sources.pids),
         })
     }
 

@@ -12,6 +12,8 @@ use super::process::TICKS_PER_SECOND;
 
 /// The flag of a kernel thread in /proc/PID/stat.
 const PF_KTHREAD: u64 = 0x0020_0000;
+/// The kernel truncates the names of a JVM's compiler threads to `C1 CompilerThre` and `C2 CompilerThre`.
+const COMPILER_THREAD: &str = " CompilerThre";
 
 /// The busy shares of the measured time, from 0 to 1.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
@@ -49,8 +51,7 @@ impl MachineSample {
         if broker_pids.is_empty() {
             return sample;
         }
-        let threads = broker_pids.iter().map(|pid| format!("/proc/{pid}/task"));
-        let threads = threads.flat_map(entries);
+        let threads = threads_of(broker_pids);
         sample.idle_broker_cores = idle_times(
             &broker_pids
                 .iter()
@@ -68,10 +69,7 @@ impl MachineSample {
 
     pub(super) fn since(&self, earlier: &Self) -> Utilization {
         let seconds = self.at.saturating_sub(earlier.at).max(1) as f64 / 1e9;
-        let growth = |of: fn(&Self) -> &Seconds| {
-            let counters = of(self).iter();
-            counters.map(move |(name, value)| value - of(earlier).get(name).unwrap_or(&0.0))
-        };
+        let growth = |of: fn(&Self) -> &Seconds| growth(of(earlier), of(self));
         let busiest = |of| Some((growth(of).reduce(f64::max)? / seconds).min(1.0));
         let idle: f64 = growth(|sample| &sample.idle_broker_cores).sum();
         let cores_share = match self.idle_broker_cores.len() {
@@ -86,6 +84,33 @@ impl MachineSample {
             kernel_cpu_seconds: growth(|sample| &sample.kernel_threads).sum(),
         }
     }
+}
+
+/// The CPU time of the just-in-time compilers of those brokers that run on a JVM.
+#[derive(Debug, Default)]
+pub(super) struct CompilerTime(Seconds);
+
+impl CompilerTime {
+    /// Returns the seconds since the previous call. A JVM starts and ends such threads as it needs them.
+    pub(super) fn advance(&mut self, broker_pids: &[u32]) -> f64 {
+        let is_compiler = |task: &PathBuf| read(task.join("comm")).contains(COMPILER_THREAD);
+        let times = threads_of(broker_pids)
+            .filter(is_compiler)
+            .filter_map(|task| cpu_time(task, 0));
+        let earlier = std::mem::replace(&mut self.0, times.collect());
+        growth(&earlier, &self.0).sum()
+    }
+}
+
+fn growth(earlier: &Seconds, later: &Seconds) -> impl Iterator<Item = f64> {
+    later
+        .iter()
+        .map(|(name, value)| value - earlier.get(name).unwrap_or(&0.0))
+}
+
+fn threads_of(pids: &[u32]) -> impl Iterator<Item = PathBuf> {
+    pids.iter()
+        .flat_map(|pid| entries(format!("/proc/{pid}/task")))
 }
 
 fn entries(directory: impl AsRef<Path>) -> impl Iterator<Item = PathBuf> {
@@ -150,4 +175,21 @@ fn transfer_times(interface: PathBuf) -> impl Iterator<Item = (PathBuf, f64)> {
             let bytes = column(&read(&counter), 0)?;
             Some((counter, bytes as f64 / bytes_per_second))
         })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_compiler_threads_count() {
+        for (name, counts) in [("GC Thread#0", false), ("C2 CompilerThread0", true)] {
+            let compute = || {
+                while cpu_time("/proc/thread-self".into(), 0).unwrap().1 == 0.0 {}
+                CompilerTime::default().advance(&[std::process::id()])
+            };
+            let thread = std::thread::Builder::new().name(name.to_owned());
+            assert_eq!(thread.spawn(compute).unwrap().join().unwrap() > 0.0, counts);
+        }
+    }
 }

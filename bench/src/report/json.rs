@@ -161,6 +161,8 @@ pub(crate) struct CurvePoint {
     pub(crate) broker_cores: Option<f64>,
     pub(crate) missed: Option<String>,
     pub(crate) is_best: bool,
+    #[serde(default)]
+    pub(crate) is_confirmation: bool,
 }
 
 impl Report {
@@ -243,6 +245,7 @@ impl Report {
                         .map(|broker| outcome.per_second(broker.cpu_seconds())),
                     missed: step.missed.clone(),
                     is_best: found.best == Some(index),
+                    is_confirmation: step.is_confirmation,
                 }
             })
             .collect();

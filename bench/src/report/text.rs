@@ -289,6 +289,11 @@ fn write_search(out: &mut String, found: &SearchResult) -> fmt::Result {
             |broker| format!("{:.0} %", outcome.per_second(broker.cpu_seconds()) * 100.0),
         );
         let status = step.missed.as_deref().unwrap_or("good");
+        let purpose = if step.is_confirmation {
+            " (confirmation)"
+        } else {
+            ""
+        };
         let mark = if found.best == Some(index) {
             " <- the highest"
         } else {
@@ -296,7 +301,7 @@ fn write_search(out: &mut String, found: &SearchResult) -> fmt::Result {
         };
         writeln!(
             out,
-            "{:>9.0} {:>10.0} {:>8.2} {:>8.2} {:>8.2} {:>9.2} {:>8.2} {:>11}  {status}{mark}",
+            "{:>9.0} {:>10.0} {:>8.2} {:>8.2} {:>8.2} {:>9.2} {:>8.2} {:>11}  {status}{purpose}{mark}",
             step.offered,
             outcome.records_rate(),
             outcome.bytes_rate() / 1e6,

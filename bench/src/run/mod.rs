@@ -11,6 +11,7 @@ pub(crate) mod outcome;
 mod phases;
 pub(crate) mod runner;
 pub(crate) mod search;
+pub(crate) mod search_rule;
 pub(crate) mod setup;
 pub(crate) mod slo;
 mod steady;

@@ -33,8 +33,7 @@ const REMOTE_LEAD_NANOS: u64 = 300_000_000;
 const CONNECT_TIMEOUT_NANOS: u64 = 120_000_000_000;
 const SHUTDOWN_TIMEOUT_NANOS: u64 = 60_000_000_000;
 
-pub(crate) const NOT_STEADY: &str =
-    "the rate or the brokers' memory was not level after the warm-up";
+pub(crate) const NOT_STEADY: &str = "the rate or the brokers' memory was not level after the warm-up, or their JVM was still compiling";
 
 /// The phase of a run.
 #[derive(Debug)]

@@ -13,6 +13,8 @@ pub(crate) struct Usage {
     /// CPU seconds a second.
     pub(crate) broker_cores: Option<f64>,
     pub(crate) broker_rss_bytes: u64,
+    /// The CPU time of the just-in-time compilers of brokers on a JVM.
+    pub(crate) compiler_seconds: f64,
     pub(crate) generator_cores: f64,
 }
 
@@ -73,6 +75,7 @@ impl Point {
             usage: Usage {
                 broker_cores: brokers.map(|usage| usage.cores),
                 broker_rss_bytes: brokers.map_or(0, |usage| usage.rss_bytes),
+                compiler_seconds: brokers.map_or(0.0, |usage| usage.compiler_seconds),
                 generator_cores: interval.generator_cores,
             },
             heat: heat(shown),

@@ -39,7 +39,7 @@ clients. The table has its p50 and p99 in milliseconds, from when a record was d
 Work that an event leaves behind also counts for the next.
 
 Each cluster runs once, alone. Its brokers share one core and one disk, so three replicas show more delay than three
-machines would. Apache Kafka does not sync, is not made to write back, and is not scraped.
+machines would. Apache Kafka does not sync and is not scraped.
 
 {table(["event", *results], rows)}
 """

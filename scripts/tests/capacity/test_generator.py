@@ -81,6 +81,23 @@ def test_the_measurement_begins_in_the_steady_state(cluster):
     assert_all_received(report)
 
 
+@pytest.mark.long
+@pytest.mark.alone
+def test_the_result_of_a_search_is_the_rate_that_was_confirmed(cluster):
+    """The quota's burst lets a short step exceed its rate."""
+    cluster.start(settings={"quota.window.num": 3})
+    quota = {"key": "producer_byte_rate", "value": 200_000.0}
+    entry = {"entity": [{"entity_type": "client-id", "entity_name": None}], "ops": [quota]}
+    cluster.admin.checked_call("AlterClientQuotas", 1, {"entries": [entry]})
+    load = ["--record-size", 1000, "--producers", 1, "--partitions", 1, "--replication-factor", 1]
+    search = ["--slo", "p99<500ms", "--from", 200, "--first-step", 50, "--settle", "0s", "--hold", "1s"]
+    command = cluster.bench_command(*load, *search, "--confirm", "5s", command="search")
+    report = json.loads(subprocess.check_output(command))
+    lowest, *higher = (step for step in report["load_curve"] if step["is_confirmation"])
+    assert lowest["is_best"] and not lowest["missed"] and all(step["missed"] for step in higher)
+    assert report["seconds"] == pytest.approx(5, abs=0.1)
+
+
 @pytest.mark.release
 @pytest.mark.alone
 @pytest.mark.timeout(1800)
@@ -88,6 +105,7 @@ def test_headline_measures_the_capacity_of_both_brokers(cluster):
     options = ["--only", "capacity", "--scale", "0.3", "--json", "--kafka", paths.CACHE / "jars"]
     command = [paths.BENCH, "headline", *options, "--broker", paths.MILLRACE, "--data", cluster.directory]
     results = json.loads(subprocess.check_output(command))
-    assert [figure["value"] > 0 and figure["kafka_value"] > 0 for figure in results["figures"]] == [True, True]
+    *at_100_ms, at_20_ms = (min(figure["value"], figure["kafka_value"]) for figure in results["figures"])
+    assert len(at_100_ms) == 2 and all(at_100_ms) and at_20_ms >= 0
     assert results["steps"][0]["limit"] and results["kafka"]["limit"]
     assert not any(cluster.directory.iterdir())

@@ -8,6 +8,7 @@ SMALL_RECORD_FIGURES = ("small records per CPU second", "small records per secon
 FIGURES = (
     "capacity in records per second, p99 of 100 ms",
     "records per CPU second at that rate",
+    "capacity in records per second, p99 of 20 ms",
     *SMALL_RECORD_FIGURES,
     "p99 latency at 54,000 records/s",
     "ready after a kill, with 10 GiB of records",

@@ -1,11 +1,10 @@
 //! Measures the capacity of one broker: the highest rate that is produced and consumed within an
 //! SLO, in a steady state and on cores of its own. Shell.
 
-use std::fs::File;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, anyhow, bail};
+use anyhow::{Context as _, Result, bail};
 
 use super::results::Measured;
 use crate::local::cluster::Cluster;
@@ -13,7 +12,6 @@ use crate::local::figures::{broker_cpu_seconds, grouped, shortened};
 use crate::local::kafka::Kafka;
 use crate::local::layout::Layout;
 use crate::local::site::Site;
-use crate::local::time::sleep;
 use crate::local::{load, production};
 use crate::run::live::Live;
 use crate::run::options::RunOptions;
@@ -22,18 +20,20 @@ use crate::run::search::{SearchPlan, search};
 use crate::run::{limit, runner, setup};
 use crate::workload::{Settings, Workload};
 
-const SLO: &str = "p99<100ms,e2e.p99<100ms,errors=0";
-const SEARCHES: usize = 5;
+const P99_MS: u32 = 100;
+const LOW_P99_MS: u32 = 20;
+const SEARCHES: usize = 3;
 /// Each search starts at the result of the one before, and the first at this share of full speed.
 const FIRST_SHARE: f64 = 0.85;
+/// The search for the low latency starts at this share of the capacity.
+const LOW_LATENCY_SHARE: f64 = 0.6;
 const FIRST_FACTOR: f64 = 1.12;
 const SETTLE_SECONDS: f64 = 1.0;
 const HOLD_SECONDS: f64 = 4.0;
-/// The least time for Kafka's compiler.
-const KAFKA_WARM_UP_SECONDS: f64 = 60.0;
+const CONFIRM_SECONDS: f64 = 30.0;
 const STEADY_WITHIN: Duration = Duration::from_secs(60);
-/// Left alone, the kernel writes nothing for 30 s, and Kafka's writeback would miss most steps.
-const WRITEBACK_INTERVAL: Duration = Duration::from_secs(2);
+/// A compiler that shares two cores with the load takes minutes.
+const KAFKA_STEADY_WITHIN: Duration = Duration::from_secs(300);
 /// Retention keeps up to two segments of a partition. The rest is for preallocation and delays.
 const SPACE_IN_SEGMENTS: u64 = 8;
 const SEGMENT_BYTES_MIN: u64 = 1 << 20;
@@ -62,49 +62,47 @@ pub(super) fn measure(
     kafka: Option<&Kafka>,
 ) -> Result<Measured> {
     let mut cluster = Cluster::start_with(site, layout, kafka, settings(BROKER_SETTINGS))?;
-    let directory = File::open(&site.directory)?;
     let mut workload = shortened(&workload(site, layout)?, scale);
-    let warm_up_seconds = kafka.map_or(0.0, |_| KAFKA_WARM_UP_SECONDS * scale);
-    let mut writeback = Ok(());
-    let write_back = || {
-        sleep(WRITEBACK_INTERVAL);
-        if kafka.is_some() {
-            writeback = rustix::fs::syncfs(&directory);
-        }
-        kafka.is_none() || writeback.is_err()
-    };
-    let (mut found, mut caveats) = load::watched(write_back, |_| {
-        let warm = warm_up(&mut cluster, &mut workload, warm_up_seconds, scale)?;
-        let mut caveats = warm.warnings.clone();
-        caveats.retain(|warning| warning == runner::NOT_STEADY);
-        if !cluster.confine_brokers()? {
-            caveats.push("the broker and the generator shared cores".to_owned());
-        }
-        let mut found: Vec<Capacity> = Vec::new();
-        let estimate = warm.records_rate() * FIRST_SHARE;
-        for _ in 0..SEARCHES {
-            let from = found.last().map_or(estimate, |last| last.rate);
-            found.push(search_from(&mut cluster, &workload, from)?);
-        }
-        anyhow::Ok((found, caveats))
-    })?;
-    writeback.map_err(|error| anyhow!("cannot write back Apache Kafka's page cache: {error}"))?;
+    let steady_within = kafka.map_or(STEADY_WITHIN, |_| KAFKA_STEADY_WITHIN);
+    let warm = warm_up(&mut cluster, &mut workload, steady_within.mul_f64(scale))?;
+    let mut caveats = warm.warnings.clone();
+    caveats.retain(|warning| warning == runner::NOT_STEADY);
+    if !cluster.confine_brokers()? {
+        caveats.push("the broker and the generator shared cores".to_owned());
+    }
+    let confirm_seconds = (CONFIRM_SECONDS * scale).max(workload.duration().as_secs_f64());
+    let mut search =
+        |p99_ms, from| search_from(&mut cluster, &workload, p99_ms, from, confirm_seconds);
+    let mut found: Vec<Capacity> = Vec::new();
+    let estimate = warm.records_rate() * FIRST_SHARE;
+    for _ in 0..SEARCHES {
+        let from = found.last().map_or(estimate, |last| last.rate);
+        found.push(search(P99_MS, from)?.with_context(|| no_rate(P99_MS))?);
+    }
     found.sort_by(|one, other| one.rate.total_cmp(&other.rate));
     let median = &found[SEARCHES / 2];
     if median.limit == limit::GENERATOR {
         caveats.push("the generator was the limit: see --threads".to_owned());
     }
+    let at_low_latency = search(LOW_P99_MS, median.rate * LOW_LATENCY_SHARE)?;
+    caveats.extend(at_low_latency.is_none().then(|| no_rate(LOW_P99_MS)));
+    let low_latency_rate = at_low_latency.map_or(0.0, |found| found.rate);
     Ok(Measured {
-        values: vec![median.rate, median.records_per_cpu_second],
+        values: vec![median.rate, median.records_per_cpu_second, low_latency_rate],
         limit: Some(median.limit),
         conditions: format!(
-            "keyed JSON in full lz4 batches, acks=all, a consumer group, {SLO}; median of \
-             {SEARCHES} searches ({} to {}); CPU time includes the kernel's threads",
+            "keyed JSON in full lz4 batches, acks=all, a consumer group; each result was held for \
+             {confirm_seconds:.0} s; median of {SEARCHES} searches ({} to {}), and one search for \
+             {LOW_P99_MS} ms; CPU time includes the kernel's threads",
             grouped(found[0].rate),
             grouped(found[SEARCHES - 1].rate)
         ),
         caveats,
     })
+}
+
+fn no_rate(p99_ms: u32) -> String {
+    format!("no rate was held with a p99 of {p99_ms} ms")
 }
 
 fn settings<const N: usize>(pairs: [(&str, &str); N]) -> Settings {
@@ -132,16 +130,14 @@ fn workload(site: &Site<'_>, layout: Layout) -> Result<Workload> {
 fn warm_up(
     cluster: &mut Cluster<'_>,
     workload: &mut Workload,
-    seconds_min: f64,
-    scale: f64,
+    steady_within: Duration,
 ) -> Result<Outcome> {
     let options = RunOptions {
-        until_steady: Some(STEADY_WITHIN.mul_f64(scale)),
+        until_steady: Some(steady_within),
         ..cluster.options()
     };
-    let (mut setup, target, created) = setup::prepare(workload, &options)?;
+    let (setup, target, created) = setup::prepare(workload, &options)?;
     workload.existing_topics.clone_from(&created.names);
-    setup.workload.warmup_duration_minutes = seconds_min / 60.0;
     let outcome = supervised(cluster, |stop| {
         runner::run(setup, target, &options, &mut Live::silent(), stop)
     })?;
@@ -149,13 +145,20 @@ fn warm_up(
     Ok(outcome)
 }
 
-fn search_from(cluster: &mut Cluster<'_>, workload: &Workload, from: f64) -> Result<Capacity> {
+fn search_from(
+    cluster: &mut Cluster<'_>,
+    workload: &Workload,
+    p99_ms: u32,
+    from: f64,
+    confirm_seconds: f64,
+) -> Result<Option<Capacity>> {
     let plan = SearchPlan {
-        slo: &SLO.parse()?,
+        slo: &format!("p99<{p99_ms}ms,e2e.p99<{p99_ms}ms,errors=0").parse()?,
         from,
         factor: FIRST_FACTOR,
         hold_minutes: workload.test_duration_minutes,
         settle_minutes: workload.warmup_duration_minutes,
+        confirm_minutes: Some(confirm_seconds / 60.0),
     };
     let options = cluster.options();
     let found = supervised(cluster, |stop| {
@@ -165,14 +168,16 @@ fn search_from(cluster: &mut Cluster<'_>, workload: &Workload, from: f64) -> Res
     if let Some(violation) = steps.find_map(|step| step.outcome.violations().pop()) {
         bail!(violation);
     }
-    let best = &found.steps[found.best.with_context(|| format!("no rate meets {SLO}"))?];
+    let Some(best) = found.best.map(|index| &found.steps[index]) else {
+        return Ok(None);
+    };
     let outcome = &best.outcome;
     let cpu_seconds = broker_cpu_seconds(outcome)? + outcome.utilization.kernel_cpu_seconds;
-    Ok(Capacity {
+    Ok(Some(Capacity {
         rate: best.offered,
         records_per_cpu_second: outcome.records() as f64 / cpu_seconds,
         limit: found.limit(),
-    })
+    }))
 }
 
 /// Runs a load that fails if it is stopped early.

@@ -11,7 +11,7 @@ use crate::local::layout::Layout;
 use crate::local::site::Machine;
 
 /// The rows of the README's table: the step that measures each, its label and its unit.
-const FIGURES: [(Step, &str, Unit); 9] = [
+const FIGURES: [(Step, &str, Unit); 10] = [
     (
         Step::Capacity,
         "capacity in records per second, p99 of 100 ms",
@@ -20,6 +20,11 @@ const FIGURES: [(Step, &str, Unit); 9] = [
     (
         Step::Capacity,
         "records per CPU second at that rate",
+        Unit::Records,
+    ),
+    (
+        Step::Capacity,
+        "capacity in records per second, p99 of 20 ms",
         Unit::Records,
     ),
     (Step::Small, "small records per CPU second", Unit::Records),
