@@ -23,6 +23,8 @@ use crate::partition::table::Removed;
 use crate::shard::{Shard, delete_log};
 
 const RETRY_BACKOFF: Duration = Duration::from_secs(5);
+/// The cost of freeing the memory of one log, in entries of long work.
+const FREEING_COST: usize = 5;
 
 /// The replicas of one shard that were reassigned and are not deleted yet.
 #[derive(Default)]
@@ -127,6 +129,11 @@ async fn delete_all(shard: Rc<Shard>) {
         }
         (removals.replicas.borrow_mut()).retain(|id, _| !replicas.contains_key(id));
         removals.deleted.notify();
+        let mut pieces = shard.long_work.pieces();
+        for replica in replicas {
+            pieces.spend(FREEING_COST).await;
+            drop(replica);
+        }
     }
     removals.is_deleting.set(false);
 }

@@ -11,6 +11,7 @@ use protocol::partition_id::PartitionId;
 use protocol::records::{
     BatchHeader, BatchIter, ReplicaRules, convert_replicated, starts_with_message,
 };
+use runtime::extent::PAGE_BYTES;
 use runtime::{clock, tasks};
 use storage::log::reading::batch_rules;
 use storage::log::{AppendError, Log, Origin, gap};
@@ -94,6 +95,8 @@ pub(super) async fn apply_all(shard: Rc<Shard>, updates: Vec<Update>) -> Outcome
     let mut appended = Vec::with_capacity(updates.len());
     let mut step_bytes = 0;
     for update in &updates {
+        // Even a small append may touch a new page of memory.
+        step_bytes += PAGE_BYTES;
         appended.push(update.append(&shard, &mut step_bytes).await);
         if !update.is_in_isr() {
             update.partition.log().commit_deferred();
