@@ -1,6 +1,7 @@
 """The events, in the order in which they happen."""
 
 import dataclasses
+import os
 import ssl
 import subprocess
 import time
@@ -20,6 +21,10 @@ GROUPS = 10
 # Kafka's controller limits the records of one operation.
 PARTITIONS_PER_REQUEST = 5000
 ELECTION_NOT_NEEDED = 84
+
+
+def run_thread_only_when_idle() -> None:
+    os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
 
 
 @dataclasses.dataclass
@@ -80,7 +85,8 @@ class Events:
 
     def connect_with_tls(self) -> None:
         ports = [self.node.listeners[TLS_LISTENER].port] * TLS_CONNECTIONS
-        with ThreadPoolExecutor(TLS_CLIENTS) as clients:
+        # They share a core with the steady load, whose backlog would otherwise arrive as a burst in the next event.
+        with ThreadPoolExecutor(TLS_CLIENTS, initializer=run_thread_only_when_idle) as clients:
             list(clients.map(lambda port: Connection(port, self.tls).close(), ports))
 
     def write_everywhere(self) -> None:
