@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use anyhow::{Result, anyhow, bail};
 
-use super::machine::{CompilerTime, MachineSample, Utilization};
+use super::machine::{CompilerTime, MachineSample, Utilization, threads_of};
 use super::now;
 use super::process::Cost;
 use super::scrape::Scrape;
@@ -197,11 +197,8 @@ fn scrape_all(targets: &[String]) -> Result<Vec<Scrape>> {
 }
 
 fn shard_threads(pid: u32) -> usize {
-    let threads = fs::read_dir(format!("/proc/{pid}/task")).into_iter();
-    let names = threads
-        .flatten()
-        .flatten()
-        .filter_map(|thread| fs::read_to_string(thread.path().join("comm")).ok());
+    let pids = [pid];
+    let names = threads_of(&pids).filter_map(|thread| fs::read_to_string(thread.join("comm")).ok());
     // A thread that a shard starts inherits its name.
     let mut shards: Vec<String> = names
         .filter(|name| name.starts_with(SHARD_THREAD))

@@ -108,7 +108,7 @@ fn growth(earlier: &Seconds, later: &Seconds) -> impl Iterator<Item = f64> {
         .map(|(name, value)| value - earlier.get(name).unwrap_or(&0.0))
 }
 
-fn threads_of(pids: &[u32]) -> impl Iterator<Item = PathBuf> {
+pub(super) fn threads_of(pids: &[u32]) -> impl Iterator<Item = PathBuf> {
     pids.iter()
         .flat_map(|pid| entries(format!("/proc/{pid}/task")))
 }
