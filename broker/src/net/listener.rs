@@ -146,7 +146,7 @@ fn bind_error(address: SocketAddr, error: &io::Error) -> anyhow::Error {
 /// Accepts on one listener until the broker stops. A task of shard 0.
 pub(crate) async fn accept(shard: Rc<Shard>, listening: TcpListener, listener: usize) {
     let listening = Listener::from_std(listening);
-    let mut stream = shard.ring.accept_multi(&listening);
+    let mut stream = shard.ring.incoming(&listening);
     let mut throttling = Throttling::default();
     while !shard.stop.is_requested() {
         match stream.next().await {

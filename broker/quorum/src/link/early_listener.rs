@@ -140,7 +140,7 @@ impl Acceptor {
 impl EarlyListener {
     pub(super) fn spawn(self, listener: TcpListener) -> Acceptor {
         let (keep_open, closing) = async_channel::bounded(1);
-        let mut stream = self.ring.accept_multi(&Listener::from_std(listener));
+        let mut stream = self.ring.incoming(&Listener::from_std(listener));
         let task = tasks::spawn(async move {
             let closed = async { closing.recv().await.unwrap_or_default() };
             future::or(closed, Rc::new(self).serve(&mut stream)).await;

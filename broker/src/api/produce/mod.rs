@@ -42,8 +42,6 @@ const PARTITION_BYTES_MIN: usize = 32;
 /// The maximum number of record errors in one response; each batch still has its error message. A batch of a few
 /// bytes can claim a thousand invalid records, and a request can hold many batches.
 const RECORD_ERRORS_MAX: usize = 2048;
-/// An append takes several microseconds if it touches a new page of memory.
-const BATCHES_PER_PIECE: usize = long_work::PIECE / 4;
 
 /// What a request keeps until its response is ready.
 struct Produce {
@@ -156,7 +154,7 @@ impl Produce {
                 }
                 Wait::Turn => {
                     shard.long_work.next_piece().await;
-                    progress.batches_left = BATCHES_PER_PIECE;
+                    progress.batches_left = routing::APPENDS_PER_YIELD;
                 }
                 Wait::Validation(batch) => self.validate_slowly(&mut progress, batch).await,
                 Wait::Admission => Box::pin(self.admit(&mut progress)).await,

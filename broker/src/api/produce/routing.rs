@@ -10,8 +10,8 @@ use crate::shard::append_order::Source;
 use crate::shard::mailbox::CallGroup;
 use crate::shard::{Shard, append_order};
 
-/// The number of batches of one request that are appended without yielding.
-const APPENDS_PER_YIELD: usize = 256;
+/// The number of batches of one request that are appended without yielding. Each may touch a new page of memory.
+pub(super) const APPENDS_PER_YIELD: usize = 256;
 /// The journal space from which a piece takes no more batches. Even the smallest journal admits such a piece as a whole.
 const PIECE_ROOM: u64 = 1 << 20;
 

@@ -28,7 +28,7 @@ pub struct AcceptStream {
 
 impl Ring {
     /// Accepts connections, in non-blocking mode.
-    pub fn accept_multi(&self, listener: &Listener) -> AcceptStream {
+    pub fn incoming(&self, listener: &Listener) -> AcceptStream {
         let ring = self.clone();
         let listener = listener.clone();
         AcceptStream {

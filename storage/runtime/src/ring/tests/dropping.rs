@@ -19,7 +19,7 @@ fn open_descriptors() -> usize {
 
 async fn pair(ring: &Ring) -> (Socket, Socket) {
     let listener = Listener::bind("127.0.0.1:0").unwrap();
-    let mut incoming = ring.accept_multi(&listener);
+    let mut incoming = ring.incoming(&listener);
     let client = ring.connect(listener.local_addr().unwrap()).await.unwrap();
     (incoming.next().await.unwrap(), client)
 }
@@ -88,7 +88,7 @@ fn dropped_socket_operations_are_cancelled_and_leave_nothing() {
                 start_and_drop(async { ring.receiver(&server).chunk().await.map(drop) }).await;
                 start_and_drop(ring.readable(&server)).await;
                 let listener = Listener::bind("127.0.0.1:0").unwrap();
-                let mut incoming = ring.accept_multi(&listener);
+                let mut incoming = ring.incoming(&listener);
                 start_and_drop(async { incoming.next().await.map(drop) }).await;
                 if ring.0.slots.borrow().len() > 40 {
                     yield_now().await;
@@ -171,7 +171,7 @@ fn a_dropped_ring_cancels_operations_in_flight_and_closes_everything() {
             start_and_drop(async { ring.receiver(&server).chunk().await.map(drop) }).await;
             start_and_drop(ring.recv_exact(&server, pool().allocate(100), 100)).await;
             let listener = Listener::bind("127.0.0.1:0").unwrap();
-            let mut incoming = ring.accept_multi(&listener);
+            let mut incoming = ring.incoming(&listener);
             start_and_drop(async { incoming.next().await.map(drop) }).await;
             yield_now().await;
         });
@@ -190,7 +190,7 @@ fn a_lack_of_descriptors_pauses_accepting_and_does_not_end_it() {
     with_every_fallback(|ring| {
         block_on(&ring, async {
             let listener = Listener::bind("127.0.0.1:0").unwrap();
-            let mut incoming = ring.accept_multi(&listener);
+            let mut incoming = ring.incoming(&listener);
             incoming.back_off_for_tests();
             let start = crate::clock::monotonic();
             let _client = ring.connect(listener.local_addr().unwrap()).await.unwrap();

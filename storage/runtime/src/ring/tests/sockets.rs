@@ -22,7 +22,7 @@ fn listen() -> (Listener, std::net::SocketAddr) {
 
 async fn pair(ring: &Ring) -> (Socket, Socket) {
     let (listener, address) = listen();
-    let mut incoming = ring.accept_multi(&listener);
+    let mut incoming = ring.incoming(&listener);
     let client = ring.connect(address).await.unwrap();
     (incoming.next().await.unwrap(), client)
 }
@@ -219,7 +219,7 @@ fn every_connection_of_a_burst_is_accepted() {
             }
         });
         block_on(&ring, async {
-            let mut incoming = ring.accept_multi(&listener);
+            let mut incoming = ring.incoming(&listener);
             let mut echoes = Vec::new();
             for _ in 0..300 {
                 let socket = incoming.next().await.unwrap();
