@@ -1,6 +1,6 @@
 """The capacity of one broker on one core, beside Apache Kafka's."""
 
-from benchmarks.rivals import KAFKA, MILLRACE, EpollNode, Options, Rival, Runs, TunedKafkaNode, in_turn, running, topics
+from benchmarks.rivals import KAFKA, MILLRACE, EpollNode, Options, Rival, Runs, TunedKafkaNode, in_turn, running
 from benchmarks.summary import cpu_micros, limit, median, number, rate, spread, table, warnings
 from harness import Fields
 
@@ -24,8 +24,7 @@ def measure(options: Options) -> dict[str, Runs]:
     results: dict[str, Runs] = {}
 
     def compare(rivals: list[Rival], load: str, p99_ms: int) -> None:
-        with topics(rivals, load):
-            results.setdefault(label_of(load, p99_ms), {}).update(search_in_turn(rivals, load, p99_ms, options.runs))
+        results.setdefault(label_of(load, p99_ms), {}).update(search_in_turn(rivals, load, p99_ms, options.runs))
 
     ours, on_epoll, kafka = Rival(MILLRACE), Rival(ON_EPOLL, EpollNode), Rival(KAFKA, TunedKafkaNode)
     with running(ours, on_epoll, kafka):
@@ -38,9 +37,18 @@ def measure(options: Options) -> dict[str, Runs]:
     return results
 
 
+def warm_up(rival: Rival, load: str) -> float:
+    """Returns the first rate of the searches."""
+    with rival.topic(load):
+        first_rate = rate(rival.warm_up(load, "--topic", load)) * FULL_SPEED_SHARE
+        if rival.is_kafka:  # a fixed rate has smaller requests, which take other paths
+            rival.warm_up(load, "--topic", load, "--rate", round(first_rate / 2))
+    return first_rate
+
+
 def search_in_turn(rivals: list[Rival], load: str, p99_ms: int, runs: int) -> Runs:
-    options = ["--topic", load, *SEARCH, "--slo", f"p99<{p99_ms}ms,e2e.p99<{p99_ms}ms,errors=0"]
-    starts = {rival.name: rate(rival.warm_up(load, "--topic", load)) * FULL_SPEED_SHARE for rival in rivals}
+    options = [*SEARCH, "--slo", f"p99<{p99_ms}ms,e2e.p99<{p99_ms}ms,errors=0"]
+    starts = {rival.name: warm_up(rival, load) for rival in rivals}
 
     def search(rival: Rival) -> Fields:
         report = rival.run(load, *options, "--from", starts[rival.name], command="search")
@@ -67,6 +75,7 @@ def render(results: dict[str, Runs]) -> str:
 
 The highest rate that one broker on one core acknowledges and delivers, both within the given p99. `production` has
 keyed JSON in full lz4 batches and one consumer group; in `three-groups`, three groups read every record.
+The latency does not include the time that a batch takes to fill.
 A run is one `millrace-bench search`, which tries each rate for {HOLD_SECONDS} s, and lowers its result until that holds
 for {CONFIRM_SECONDS} s. A run in which no rate holds counts as 0. Where the generator is the limit, the broker can
 do more. Apache Kafka's threads wait for each other on one core, so the ratios need not hold on a large machine.

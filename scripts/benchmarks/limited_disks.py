@@ -1,7 +1,11 @@
 """What brokers carry on disks with the limits of cloud machines."""
 
 import dataclasses
+import os
 import statistics
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 from benchmarks.rivals import KAFKA, MILLRACE, Options, Rival, TunedKafkaNode, running
 from benchmarks.summary import number, spread, table
@@ -11,6 +15,7 @@ WARM_UP_SECONDS, RUN_SECONDS = 20, 4
 # Until its page cache is full, Kafka accepts more than the disk can write.
 KAFKA_WARM_UP_SECONDS = 70
 SATURATED_SHARE = 0.9
+WRITTEN_SECTORS_COLUMN, SECTOR_BYTES = 6, 512
 
 
 @dataclasses.dataclass(frozen=True)
@@ -55,14 +60,33 @@ def measure_case(case: Case, runs: int) -> Fields:
     # One more second, so that the last measured one is complete.
     times = ["--warm-up", f"{warm_up}s", "--duration", f"{seconds + 1}s"]
     with running(rival):
-        report = rival.run(case.load, *times, *durability)
+        if rival.is_kafka:
+            with rival.topic(case.load):
+                rival.warm_up(case.load, "--topic", case.load)
+        with ThreadPoolExecutor() as threads:
+            written = threads.submit(written_megabytes_per_second, rival.cluster.nodes, warm_up + 1, seconds)
+            report = rival.run(case.load, *times, *durability)
     rates = [second["acked_bytes"] / 1e6 for second in report["series"][warm_up:]]
     return {
         "case": dataclasses.asdict(case),
         "rates": [statistics.mean(rates[first : first + RUN_SECONDS]) for first in range(0, seconds, RUN_SECONDS)],
-        "written": report["broker"]["written_bytes"] / report["seconds"] / case.replicas / 1e6,
+        "written": written.result(),
         "limit": report["limit"],
     }
+
+
+def written_megabytes_per_second(nodes: list[Node], delay: float, seconds: float) -> float:
+    """The mean of their devices. A process also counts the pages that it has only dirtied."""
+    time.sleep(delay)
+    before = statistics.mean(map(written_bytes, nodes))
+    time.sleep(seconds)
+    return (statistics.mean(map(written_bytes, nodes)) - before) / seconds / 1e6
+
+
+def written_bytes(node: Node) -> int:
+    device = node.data.stat().st_dev
+    counters = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat").read_text().split()
+    return int(counters[WRITTEN_SECTORS_COLUMN]) * SECTOR_BYTES
 
 
 def row(result: Fields) -> list[str]:
@@ -89,8 +113,9 @@ def render(results: list[Fields]) -> str:
 MB/s of record values, and their share of the disk's bandwidth. Each broker has four shards and its own loop device,
 which its cgroup limits. The brokers share one core, and the generator has another.
 The runs are consecutive periods of {RUN_SECONDS} s after {WARM_UP_SECONDS} s of warm-up.
-Apache Kafka does not sync, like a relaxed topic. It gets {KAFKA_WARM_UP_SECONDS} s, in which its page cache fills; a
-share above 100% means that a cache was still growing.
+Apache Kafka does not sync, like a relaxed topic. Once its compiler is idle it gets {KAFKA_WARM_UP_SECONDS} s, so that
+writeback begins. Where it accepts more than its disk writes, its page cache is still growing. Where its core is the
+limit, it would carry more with a second one.
 
 {table(head, map(row, results))}
 """

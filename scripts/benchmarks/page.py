@@ -1,5 +1,7 @@
 """Writes bench/RESULTS.md and its chart."""
 
+from pathlib import Path
+
 import paths
 from benchmarks import (
     capacity,
@@ -28,6 +30,7 @@ SECTIONS = {
     "events": events,
     "headline": headline,
 }
+WRITEBACK = ["dirty_background_ratio", "dirty_ratio", "dirty_expire_centisecs"]
 PAGE = paths.ROOT / "bench/RESULTS.md"
 
 
@@ -35,6 +38,7 @@ def method(first_headline: Fields) -> str:
     machine = first_headline["machine"]
     hardware = f"{machine['processor']}, {machine['cores']} cores, {machine['memory_bytes'] / GIB:.0f} GiB"
     system = f"Linux {machine['kernel']}, {machine['file_system']}"
+    writeback = ", ".join(f"`vm.{name}={Path('/proc/sys/vm', name).read_text().strip()}`" for name in WRITEBACK)
     return f"""# Benchmark results
 
 `scripts/benchmark` generates this page from one release build. It needs a clone of the repository;
@@ -51,10 +55,12 @@ page cache. The first three sections have this method; the others state their ow
 * The brokers have one shard each and run on one core, and the generator on another. Rivals take turns for five runs.
 * Warm-up lasts until rate and memory are steady and Apache Kafka's compiler is idle, for up to {WARM_UP_SECONDS_MAX} s.
   Kafka may use all cores meanwhile, and first gets the small requests of `sparse`.
-* The warm-up and the runs share a topic whose segment size and retention are {SEGMENT_MIB} MiB.
-* Apache Kafka has a heap of 2 GiB, the collector options of its start script, and socket buffers that the kernel sizes.
-  Nothing forces writeback during a run, but Kafka syncs a segment when it rolls. The rest is written between the runs,
-  and counts for neither broker.
+* Each search has a new topic with the default segment size. The other runs share the topic of the warm-up, whose
+  segment size and retention are {SEGMENT_MIB} MiB. Kafka syncs a segment when it rolls, which can delay one of those.
+* Apache Kafka has a heap of 2 GiB, the collector options of its start script, socket buffers that the kernel sizes,
+  and a shorter `add.partitions.to.txn.retry.backoff.ms`.
+* During a run, writeback is left to the kernel ({writeback}).
+  The rest is written between the runs, and counts for neither broker.
 * CPU time per record is that of the brokers and of the kernel's threads.
 * [The limit](README.md#reading-a-report) is the one that most runs reported.
 

@@ -4,7 +4,6 @@ import contextlib
 import dataclasses
 import json
 import os
-import re
 import shutil
 import subprocess
 import sys
@@ -32,8 +31,12 @@ SETTINGS = {
     "socket.listen.backlog.size": 1024,
 }
 JVM_OPTIONS = ["-Xms2G", "-Xmx2G", "-XX:ActiveProcessorCount=2"]
-KAFKA_SETTINGS = {"socket.send.buffer.bytes": -1, "socket.receive.buffer.bytes": -1}
-TOO_SLOW = r"only \d+ records/s|(response|end-to-end) p"
+KAFKA_SETTINGS = {
+    "socket.send.buffer.bytes": -1,
+    "socket.receive.buffer.bytes": -1,
+    # A transaction waits this long if the one before it is not complete. The default of 20 would be the limit.
+    "add.partitions.to.txn.retry.backoff.ms": 2,
+}
 Runs = dict[str, list[Fields]]
 
 
@@ -104,7 +107,7 @@ class Rival:
         """The generator also waits until Kafka's compiler is idle, which may use all cores meanwhile."""
         if self.is_kafka:
             self._confine(CORES)
-        times = ["--warm-up", "0s", "--until-steady", f"{WARM_UP_SECONDS_MAX}s", "--duration", "1s"]
+        times = ["--warm-up", "0s", "--until-steady", f"{WARM_UP_SECONDS_MAX}s", "--duration", "4s"]
         report = self.run(load, *options, *times)
         self._confine({BROKER_CORE})
         self.warm_up_warnings[load] = [warning for warning in report["warnings"] if "warm-up" in warning]
@@ -145,8 +148,7 @@ class Rival:
 
 def is_search_without_rate(report: Fields) -> bool:
     steps = report.get("load_curve", [])
-    are_only_slow = all(re.match(TOO_SLOW, step["missed"]) for step in steps if step["missed"])
-    return bool(steps) and are_only_slow and not any(step["is_best"] for step in steps)
+    return bool(steps) and not any(step["is_best"] or step["has_failed"] for step in steps)
 
 
 @contextlib.contextmanager

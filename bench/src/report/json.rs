@@ -163,6 +163,9 @@ pub(crate) struct CurvePoint {
     pub(crate) is_best: bool,
     #[serde(default)]
     pub(crate) is_confirmation: bool,
+    /// The step did not come to its end, or its records were lost, corrupt or out of order.
+    #[serde(default)]
+    pub(crate) has_failed: bool,
 }
 
 impl Report {
@@ -246,6 +249,7 @@ impl Report {
                     missed: step.missed.clone(),
                     is_best: found.best == Some(index),
                     is_confirmation: step.is_confirmation,
+                    has_failed: step.has_failed(),
                 }
             })
             .collect();

@@ -36,6 +36,8 @@ const STEADY_WITHIN: Duration = Duration::from_secs(60);
 const KAFKA_STEADY_WITHIN: Duration = Duration::from_secs(300);
 /// Retention keeps up to two segments of a partition. The rest is for preallocation and delays.
 const SPACE_IN_SEGMENTS: u64 = 8;
+/// Kafka preallocates nothing and syncs a segment when it rolls, so its segments get as near to their default as fits.
+const KAFKA_SEGMENT_FACTOR: u64 = 5;
 const SEGMENT_BYTES_MIN: u64 = 1 << 20;
 const SEGMENT_BYTES_MAX: u64 = 1 << 30;
 const BROKER_SETTINGS: [(&str, &str); 5] = [
@@ -62,7 +64,7 @@ pub(super) fn measure(
     kafka: Option<&Kafka>,
 ) -> Result<Measured> {
     let mut cluster = Cluster::start_with(site, layout, kafka, settings(BROKER_SETTINGS))?;
-    let mut workload = shortened(&workload(site, layout)?, scale);
+    let mut workload = shortened(&workload(site, layout, kafka)?, scale);
     let steady_within = kafka.map_or(STEADY_WITHIN, |_| KAFKA_STEADY_WITHIN);
     let warm = warm_up(&mut cluster, &mut workload, steady_within.mul_f64(scale))?;
     let mut caveats = warm.warnings.clone();
@@ -112,14 +114,17 @@ fn settings<const N: usize>(pairs: [(&str, &str); N]) -> Settings {
 }
 
 /// The production load with one replica, and a retention that fits the disk.
-fn workload(site: &Site<'_>, layout: Layout) -> Result<Workload> {
+fn workload(site: &Site<'_>, layout: Layout, kafka: Option<&Kafka>) -> Result<Workload> {
     let preset = production::workload(layout.busy_threads(), false)?;
     let segments = u64::from(preset.partitions_per_topic) * SPACE_IN_SEGMENTS;
     let bytes = (site.usable_bytes() / segments).clamp(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX);
-    let bytes = bytes.to_string();
+    let segment_bytes = (bytes * kafka.map_or(1, |_| KAFKA_SEGMENT_FACTOR)).min(SEGMENT_BYTES_MAX);
     Ok(Workload {
         replication_factor: Some(1),
-        topic_config: settings([("segment.bytes", &bytes), ("retention.bytes", &bytes)]),
+        topic_config: settings([
+            ("segment.bytes", &segment_bytes.to_string()),
+            ("retention.bytes", &bytes.to_string()),
+        ]),
         warmup_duration_minutes: SETTLE_SECONDS / 60.0,
         test_duration_minutes: HOLD_SECONDS / 60.0,
         ..preset

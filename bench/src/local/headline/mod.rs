@@ -24,7 +24,7 @@ use results::{Measured, Results};
 const OVERHEAD_SECONDS: f64 = 2.0;
 /// The fewest producers of any step. More generator threads than that would be idle.
 const PRODUCERS_MIN: usize = 8;
-const KAFKA_SECONDS: f64 = 500.0;
+const KAFKA_SECONDS: f64 = 1000.0;
 const PRODUCTION_BROKERS: usize = 3;
 
 pub(crate) fn run(arguments: &HeadlineArguments, interrupted: &AtomicBool) -> Result<ExitCode> {
