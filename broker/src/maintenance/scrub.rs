@@ -86,7 +86,7 @@ async fn check(shard: &Shard, scrubber: &Scrubber, partition: &Partition, totals
         };
         totals.segments += 1;
         totals.bytes += job.bytes();
-        record(partition, &job, found, totals);
+        record(partition.log(), &job, found, totals);
     }
 }
 
@@ -103,52 +103,40 @@ async fn check_files(log: &Log, jobs: &[ScrubJob]) {
     }
 }
 
-fn record(partition: &Partition, job: &ScrubJob, found: ScrubResult, totals: &mut Totals) {
+fn record(log: &Log, job: &ScrubJob, found: ScrubResult, totals: &mut Totals) {
+    if !log.is_unchanged_since(job) {
+        return;
+    }
+    let (partition, path) = (log.id(), job.path.display());
     match found {
-        // a range that was unreadable before may be readable again
-        ScrubResult::Intact => {
-            let _counts = partition.log().mark_corrupt_ranges(job, &[]);
-        }
-        // A file that is deleted during its scan ends early, or cannot be opened again.
-        _ if !is_in_log(partition, job) => {}
-        ScrubResult::Gone if partition.log().mark_corrupt_ranges(job, &[]) => {
-            let (segment, log) = (job.path.display(), partition.log());
-            tracing::error!(partition = %log.id(), %segment, "segment file is missing");
-            log.report_corruption(Some(job.base_offset));
-        }
-        ScrubResult::Corrupt(holes) if partition.log().mark_corrupt_ranges(job, &holes) => {
+        ScrubResult::Corrupt(holes) if !holes.is_empty() => {
+            log.mark_corrupt_ranges(job, &holes);
             totals.corrupt_ranges += holes.len();
-            log_corruption(partition, job, &holes);
-            if !holes.is_empty() {
-                partition.log().report_corruption(Some(job.base_offset));
-            }
+            log_corruption(log, job, &holes);
         }
-        ScrubResult::WrongEpoch(error) if partition.log().mark_corrupt_ranges(job, &[]) => {
+        // A range that was unreadable before may be readable again.
+        ScrubResult::Intact | ScrubResult::Corrupt(_) => return log.mark_corrupt_ranges(job, &[]),
+        ScrubResult::Gone => {
+            log.mark_corrupt_ranges(job, &[]);
+            tracing::error!(%partition, segment = %path, "segment file is missing");
+        }
+        ScrubResult::WrongEpoch(error) => {
+            log.mark_corrupt_ranges(job, &[]);
             totals.corrupt_ranges += 1;
-            let (path, log) = (job.path.display(), partition.log());
-            tracing::error!(partition = %log.id(), "{path} is damaged: {error}; the broker repairs it from another replica; if there is none, `millrace log repair` corrects it");
-            log.report_corruption(Some(job.base_offset));
+            tracing::error!(%partition, "{path} is damaged: {error}; the broker repairs it from another replica; if there is none, `millrace log repair` corrects it");
         }
-        ScrubResult::Gone | ScrubResult::Corrupt(_) | ScrubResult::WrongEpoch(_) => {}
         ScrubResult::Unreadable { position, error } => {
             totals.unreadable_segments += 1;
-            partition.log().report_corruption(Some(job.base_offset));
-            let (path, partition) = (job.path.display(), partition.log().id());
             tracing::error!(%partition, position, "{path} cannot be read: {error}");
         }
     }
+    log.report_corruption(Some(job.base_offset));
 }
 
-/// Whether the segment has not been deleted, moved, truncated or compacted since the job was made.
-fn is_in_log(partition: &Partition, job: &ScrubJob) -> bool {
-    let is_same = |other: &ScrubJob| other.path == job.path && other.bytes() == job.bytes();
-    !partition.log().has_failed() && partition.log().scrub_jobs().iter().any(is_same)
-}
-
-fn log_corruption(partition: &Partition, job: &ScrubJob, holes: &[Hole]) {
+fn log_corruption(log: &Log, job: &ScrubJob, holes: &[Hole]) {
     for hole in holes {
         tracing::error!(
-            partition = %partition.log().id(), position = hole.position, bytes = hole.bytes,
+            partition = %log.id(), position = hole.position, bytes = hole.bytes,
             first_offset = hole.first_offset, next_offset = hole.next_offset,
             "{} is damaged: {}; reads of it fail. The broker repairs it from another replica; only if none has the records, `millrace log verify` says what is lost, `millrace log repair` drops it",
             job.path.display(), hole.reason

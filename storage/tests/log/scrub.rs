@@ -6,7 +6,7 @@ use std::path::Path;
 use std::rc::Rc;
 use std::time::Duration;
 
-use runtime::tasks::sleep;
+use runtime::tasks::{sleep, spawn, turn_end};
 use storage::log::{Log, LogConfig, ReadError};
 use storage::scrub::{ScrubResult, scrub};
 use storage::store::Store;
@@ -53,7 +53,8 @@ async fn check_all(store: &Store, log: &Log) -> Vec<ScrubResult> {
         let mut throttle = Throttle::new(SharedRate::new(1e9));
         let result = scrub(store.ring(), store.pool(), &job, &mut throttle).await;
         if let ScrubResult::Corrupt(holes) = &result {
-            assert!(log.mark_corrupt_ranges(&job, holes));
+            assert!(log.is_unchanged_since(&job));
+            log.mark_corrupt_ranges(&job, holes);
         }
         found.push(result);
     }
@@ -163,6 +164,24 @@ fn a_segment_that_was_deleted_meanwhile_is_gone() {
         let mut throttle = Throttle::new(SharedRate::new(1e9));
         let found = scrub(store.ring(), store.pool(), &job, &mut throttle).await;
         assert!(matches!(found, ScrubResult::Gone), "{found:?}");
+    });
+}
+
+#[test]
+fn no_result_applies_while_a_truncation_removes_the_files() {
+    in_filled_log(async |store, log| {
+        let job = log.scrub_jobs().remove(1);
+        assert!(log.is_unchanged_since(&job));
+        let restarting = Rc::clone(&log);
+        let restart = spawn(async move { restarting.restart_at(10_000).await });
+        while job.path.exists() {
+            turn_end().await;
+        }
+        assert!(!log.scrub_jobs().is_empty(), "the log still lists them");
+        assert!(!log.is_unchanged_since(&job));
+        restart.await.unwrap();
+        assert!(!log.is_unchanged_since(&job));
+        store.close().await.unwrap();
     });
 }
 

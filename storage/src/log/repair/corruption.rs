@@ -128,23 +128,26 @@ impl Log {
             .collect()
     }
 
-    /// Records the result of a scrub, replacing the previous one: reads of these ranges fail from
-    /// now on. Returns false if the segment was replaced or deleted in the meantime.
+    /// Whether the result of a scrub applies. A file that is deleted, moved, truncated or compacted during its scan
+    /// ends early or cannot be opened again, even while the log still lists it.
     #[must_use]
-    pub fn mark_corrupt_ranges(&self, job: &ScrubJob, holes: &[Hole]) -> bool {
-        if self.is_swapped_since(job.swaps) {
-            return false;
-        }
+    pub fn is_unchanged_since(&self, job: &ScrubJob) -> bool {
+        let is_listed = self.state.borrow().by_base(job.base_offset).is_some();
+        is_listed && !self.has_failed() && !self.is_swapped_since(job.swaps)
+    }
+
+    /// Records the result of a scrub, replacing the previous one: reads of these ranges fail from
+    /// now on. The caller has checked [`Self::is_unchanged_since`].
+    pub fn mark_corrupt_ranges(&self, job: &ScrubJob, holes: &[Hole]) {
         let mut state = self.state.borrow_mut();
         let Some(segment) = state.by_base_mut(job.base_offset) else {
-            return false;
+            return;
         };
         let corrupt_ranges = holes.iter().map(|hole| CorruptRange {
             positions: hole.position..hole.position + hole.bytes,
             first_offset: hole.first_offset,
         });
         segment.corrupt_ranges = corrupt_ranges.collect();
-        true
     }
 
     /// Returns the first corrupt range within `range`, or an error if `range` starts inside one.
