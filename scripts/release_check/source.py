@@ -15,6 +15,8 @@ HASH_DIGITS = 16
 PAGE_SUFFIXES = (".md", ".svg")
 # Its lints and Rust tests read every file.
 WHOLE_TREE_FOLDER = "source"
+# No other folder tests or uses these.
+TOOLS, TOOLS_FOLDER = ("scripts/benchmarks/", "scripts/release_check/"), "harness_checks"
 
 
 def git(root: Path, *arguments: object) -> str:
@@ -49,11 +51,13 @@ class Source:
         self.inputs = {folder: self._hash_inputs(folder) for folder in list(self._code)}
 
     def _hash_inputs(self, folder: str) -> str:
-        """A folder depends on every file, except for the test folders that it does not import and for unread pages."""
+        """A folder depends on every file, except for the test folders, pages and tools that it does not use."""
         folders = self._with_imported({folder})
         reads_pages = any('.md"' in self._code[each] for each in folders)
 
         def is_input(file: str) -> bool:
+            if file.startswith(TOOLS):
+                return TOOLS_FOLDER in folders
             return reads_pages if file.endswith(PAGE_SUFFIXES) else folder_of(file) in {None, *folders}
 
         inputs = [entry for entry in self._objects.items() if folder == WHOLE_TREE_FOLDER or is_input(entry[0])]

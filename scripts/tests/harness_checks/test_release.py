@@ -107,6 +107,7 @@ def test_a_change_outdates_only_the_folders_that_depend_on_it(checkout):
     for file, folders in {
         f"{results.DIRECTORY}/soak.jsonl": set(),
         "README.md": {"manual", "source"},
+        "scripts/benchmarks/capacity.py": {"source"},
         "scripts/tests/outages/data": {"outages", "source"},
         "scripts/tests/soak/data": {"soak", "outages", "source"},
         "Cargo.lock": {"manual", "soak", "outages", "source"},
