@@ -97,7 +97,8 @@ impl StoredBatch {
     fn choose(host: &Host, log: &Log, random: &mut Random) -> Option<Self> {
         let committed = log.start_offset()..log.high_watermark().get();
         let mut all = Vec::new();
-        for job in log.scrub_jobs() {
+        for base in log.sealed_bases() {
+            let job = log.scrub_job(base)?;
             let segment = host.read_file(&job.path).ok()?;
             let batches = BatchIter::new(&segment).filter(|(_, header, _)| {
                 header.records_count > 0 && committed.contains(&header.last_offset())

@@ -66,9 +66,10 @@ async fn check_all(shard: &Rc<Shard>, scrubber: &Scrubber) -> Totals {
 }
 
 async fn check(shard: &Shard, scrubber: &Scrubber, partition: &Partition, totals: &mut Totals) {
-    let jobs = partition.log().scrub_jobs();
-    check_files(partition.log(), &jobs).await;
-    for job in jobs {
+    let log = partition.log();
+    let bases = log.sealed_bases();
+    check_files(log, &bases).await;
+    for job in bases.into_iter().filter_map(|base| log.scrub_job(base)) {
         if shard.stop.is_requested() {
             return;
         }
@@ -86,15 +87,15 @@ async fn check(shard: &Shard, scrubber: &Scrubber, partition: &Partition, totals
         };
         totals.segments += 1;
         totals.bytes += job.bytes();
-        record(partition.log(), &job, found, totals);
+        record(log, &job, found, totals);
     }
 }
 
 /// These checks are cheap, so they do not wait for the scans.
-async fn check_files(log: &Log, jobs: &[ScrubJob]) {
-    for job in jobs {
+async fn check_files(log: &Log, bases: &[i64]) {
+    for &base in bases {
         runtime::tasks::yield_now().await;
-        if let Err(error) = log.check_segment_files(job.base_offset).await
+        if let Err(error) = log.check_segment_files(base).await
             && error.is_corruption()
             && !log.has_failed()
         {

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use runtime::tasks::{sleep, spawn, turn_end};
 use storage::log::{Log, LogConfig, ReadError};
-use storage::scrub::{ScrubResult, scrub};
+use storage::scrub::{ScrubJob, ScrubResult, scrub};
 use storage::store::Store;
 use storage::throttle::{SharedRate, Throttle};
 
@@ -28,7 +28,7 @@ async fn filled(store: &Rc<Store>) -> Rc<Log> {
     for number in 0..BATCHES {
         append_durably(store, &log, &batch(number * 10, 10, 100)).await;
     }
-    while log.scrub_jobs().len() < 5 {
+    while jobs_of(&log).len() < 5 {
         sleep(Duration::from_millis(5)).await;
     }
     log
@@ -47,9 +47,14 @@ fn in_filled_log(test: impl AsyncFnOnce(Rc<Store>, Rc<Log>) + Send) {
     );
 }
 
+fn jobs_of(log: &Log) -> Vec<ScrubJob> {
+    let bases = log.sealed_bases().into_iter();
+    bases.map(|base| log.scrub_job(base).unwrap()).collect()
+}
+
 async fn check_all(store: &Store, log: &Log) -> Vec<ScrubResult> {
     let mut found = Vec::new();
-    for job in log.scrub_jobs() {
+    for job in jobs_of(log) {
         let mut throttle = Throttle::new(SharedRate::new(1e9));
         let result = scrub(store.ring(), store.pool(), &job, &mut throttle).await;
         if let ScrubResult::Corrupt(holes) = &result {
@@ -100,7 +105,7 @@ fn reads_fail_only_for_corrupt_ranges() {
         Setup::default(),
         async |Broker { store, .. }| {
             let log = Log::open(&store, id(0), config()).await.unwrap();
-            let jobs = log.scrub_jobs();
+            let jobs = jobs_of(&log);
             let size = batch(0, 10, 100).len() as u64;
             // the second batch of the second segment
             flip(&jobs[1].path, size + 200);
@@ -142,7 +147,7 @@ fn reads_fail_only_for_corrupt_ranges() {
 #[test]
 fn a_segment_that_was_truncated_is_corrupt_at_its_end() {
     in_filled_log(async |store, log| {
-        let job = log.scrub_jobs().remove(0);
+        let job = jobs_of(&log).remove(0);
         let size = batch(0, 10, 100).len() as u64;
         let file = fs::OpenOptions::new().write(true).open(&job.path).unwrap();
         file.set_len(size).unwrap();
@@ -159,7 +164,7 @@ fn a_segment_that_was_truncated_is_corrupt_at_its_end() {
 #[test]
 fn a_segment_that_was_deleted_meanwhile_is_gone() {
     in_filled_log(async |store, log| {
-        let job = log.scrub_jobs().remove(0);
+        let job = jobs_of(&log).remove(0);
         log.delete().await.unwrap();
         let mut throttle = Throttle::new(SharedRate::new(1e9));
         let found = scrub(store.ring(), store.pool(), &job, &mut throttle).await;
@@ -170,17 +175,28 @@ fn a_segment_that_was_deleted_meanwhile_is_gone() {
 #[test]
 fn no_result_applies_while_a_truncation_removes_the_files() {
     in_filled_log(async |store, log| {
-        let job = log.scrub_jobs().remove(1);
+        let job = jobs_of(&log).remove(1);
         assert!(log.is_unchanged_since(&job));
         let restarting = Rc::clone(&log);
         let restart = spawn(async move { restarting.restart_at(10_000).await });
         while job.path.exists() {
             turn_end().await;
         }
-        assert!(!log.scrub_jobs().is_empty(), "the log still lists them");
+        assert!(!jobs_of(&log).is_empty(), "the log still lists them");
         assert!(!log.is_unchanged_since(&job));
         restart.await.unwrap();
         assert!(!log.is_unchanged_since(&job));
+        store.close().await.unwrap();
+    });
+}
+
+#[test]
+fn the_segments_that_a_truncation_keeps_are_still_scrubbed() {
+    in_filled_log(async |store, log| {
+        let bases = log.sealed_bases();
+        log.truncate(bases[3]).await.unwrap();
+        assert!(log.is_unchanged_since(&log.scrub_job(bases[1]).unwrap()));
+        assert!(log.scrub_job(bases[4]).is_none());
         store.close().await.unwrap();
     });
 }
@@ -193,7 +209,7 @@ fn offsets_of_a_missing_segment_are_not_skipped() {
         Setup::default(),
         async |Broker { store, .. }| {
             let log = filled(&store).await;
-            let jobs = log.scrub_jobs();
+            let jobs = jobs_of(&log);
             store.close().await.unwrap();
             (jobs[1].clone(), jobs[2].base_offset)
         },

@@ -108,32 +108,46 @@ impl Log {
         is_corrupt && self.truncations.get() == truncations
     }
 
-    /// Returns a job for each sealed segment, oldest first.
+    /// The base offsets of the sealed segments, oldest first.
     #[must_use]
-    pub fn scrub_jobs(&self) -> Vec<ScrubJob> {
+    pub fn sealed_bases(&self) -> Vec<i64> {
         let state = self.state.borrow();
-        let segments = state.segments.iter().enumerate();
-        let sealed = segments.filter(|(_, segment)| segment.is_sealed());
-        sealed
-            .map(|(at, segment)| ScrubJob {
-                pacer: Arc::clone(self.store.pacer()),
-                path: directory::segment_path(&self.dir.path, segment.base_offset),
-                base_offset: segment.base_offset,
-                end_offset: state.end_of(at),
-                bytes: segment.appended,
-                swaps: self.swaps.get(),
-                gaps_below: state.gaps_below,
-                epochs: state.epochs.within(segment.base_offset..state.end_of(at)),
-            })
-            .collect()
+        let sealed = state.segments.iter().filter(|segment| segment.is_sealed());
+        sealed.map(|segment| segment.base_offset).collect()
+    }
+
+    /// Returns `None` unless the log has this sealed segment. Any compaction or truncation of the log outdates a job,
+    /// so make it just before its scan.
+    #[must_use]
+    pub fn scrub_job(&self, base_offset: i64) -> Option<ScrubJob> {
+        let state = self.state.borrow();
+        let segment = state
+            .by_base(base_offset)
+            .filter(|segment| segment.is_sealed())?;
+        let end_offset = self.end_of_segment(base_offset);
+        Some(ScrubJob {
+            pacer: Arc::clone(self.store.pacer()),
+            path: directory::segment_path(&self.dir.path, base_offset),
+            base_offset,
+            end_offset,
+            bytes: segment.appended,
+            swaps: self.swaps.get(),
+            gaps_below: state.gaps_below,
+            epochs: state.epochs.within(base_offset..end_offset),
+        })
     }
 
     /// Whether the result of a scrub applies. A file that is deleted, moved, truncated or compacted during its scan
     /// ends early or cannot be opened again, even while the log still lists it.
     #[must_use]
     pub fn is_unchanged_since(&self, job: &ScrubJob) -> bool {
-        let is_listed = self.state.borrow().by_base(job.base_offset).is_some();
-        is_listed && !self.has_failed() && !self.is_swapped_since(job.swaps)
+        self.has_same_segment(job.base_offset, job.swaps)
+    }
+
+    /// Whether the log has this segment, and has replaced none since `swaps` was read.
+    pub(super) fn has_same_segment(&self, base: i64, swaps: u64) -> bool {
+        let is_listed = self.state.borrow().by_base(base).is_some();
+        is_listed && !self.has_failed() && !self.is_swapped_since(swaps)
     }
 
     /// Records the result of a scrub, replacing the previous one: reads of these ranges fail from

@@ -239,10 +239,7 @@ impl SegmentCopy {
     }
 
     fn check_current(&self) -> Result<(), CopyError> {
-        let log = &self.log;
-        let is_changed = log.swaps.get() != self.swaps || log.is_truncating();
-        let is_gone = log.has_failed() || log.state.borrow().by_base(self.base).is_none();
-        if is_changed || is_gone {
+        if self.log.is_truncating() || !self.log.has_same_segment(self.base, self.swaps) {
             return Err(CopyError::Superseded);
         }
         Ok(())
