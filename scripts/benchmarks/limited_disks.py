@@ -1,7 +1,6 @@
 """What brokers carry on disks with the limits of cloud machines."""
 
 import dataclasses
-import os
 import statistics
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -84,8 +83,7 @@ def written_megabytes_per_second(nodes: list[Node], delay: float, seconds: float
 
 
 def written_bytes(node: Node) -> int:
-    device = node.data.stat().st_dev
-    counters = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat").read_text().split()
+    counters = Path(f"/sys/dev/block/{node.device}/stat").read_text().split()
     return int(counters[WRITTEN_SECTORS_COLUMN]) * SECTOR_BYTES
 
 

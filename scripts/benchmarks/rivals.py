@@ -34,7 +34,7 @@ JVM_OPTIONS = ["-Xms2G", "-Xmx2G", "-XX:ActiveProcessorCount=2"]
 KAFKA_SETTINGS = {
     "socket.send.buffer.bytes": -1,
     "socket.receive.buffer.bytes": -1,
-    # A transaction waits this long if the one before it is not complete. The default of 20 would be the limit.
+    # A transaction waits this long if the one before it is not complete. The default is 20.
     "add.partitions.to.txn.retry.backoff.ms": 2,
 }
 Runs = dict[str, list[Fields]]

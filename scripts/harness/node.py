@@ -109,10 +109,10 @@ class Node(CheckedProcess):
         if self.limits.cores:
             self.cgroup.limit_cpu(self.limits.cores)
         if disk := self.limits.disk:
-            self._device = cleanup.enter_context(mounted(self.data.parent, disk.size, disk.file_system))
+            self.device = cleanup.enter_context(mounted(self.data.parent, disk.size, disk.file_system))
             self.throttle_disk(disk.bytes_per_second, disk.iops)
             if disk.limits_writeback:
-                cleanup.enter_context(limited_writeback(self._device, disk.bytes_per_second, disk.iops))
+                cleanup.enter_context(limited_writeback(self.device, disk.bytes_per_second, disk.iops))
         cleanup.enter_context(Background(self._sample_rss, RSS_SAMPLE_SECONDS))
         cleanup.callback(self.kill)
 
@@ -168,7 +168,7 @@ class Node(CheckedProcess):
 
     def throttle_disk(self, bytes_per_second: int | None = None, iops: int | None = None) -> None:
         """Replaces the limits of a node that has a `Disk`."""
-        self.cgroup.limit_io(self._device, bytes_per_second, iops)
+        self.cgroup.limit_io(self.device, bytes_per_second, iops)
 
     def connect(
         self, *, client_id: str = "test", timeout: float = TIMEOUT, receive_buffer: int | None = None

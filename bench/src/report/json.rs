@@ -249,7 +249,7 @@ impl Report {
                     missed: step.missed.clone(),
                     is_best: found.best == Some(index),
                     is_confirmation: step.is_confirmation,
-                    has_failed: step.has_failed(),
+                    has_failed: step.outcome.failure().is_some(),
                 }
             })
             .collect();

@@ -190,6 +190,14 @@ impl Outcome {
         })
     }
 
+    /// Why the run has no valid result, whatever its rate and latency.
+    pub(crate) fn failure(&self) -> Option<String> {
+        if self.ended != Ended::Completed {
+            return Some("the run did not come to its end".to_owned());
+        }
+        self.violations().into_iter().next()
+    }
+
     /// Describes each violated delivery guarantee.
     pub(crate) fn violations(&self) -> Vec<String> {
         let delivery = &self.delivery;

@@ -23,12 +23,6 @@ pub(crate) struct Step {
     pub(crate) is_confirmation: bool,
 }
 
-impl Step {
-    pub(crate) fn has_failed(&self) -> bool {
-        self.outcome.ended != Ended::Completed || !self.outcome.violations().is_empty()
-    }
-}
-
 /// All rates that were tried, ascending, and which is the best.
 #[derive(Debug)]
 pub(crate) struct SearchResult {

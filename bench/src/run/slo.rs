@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use anyhow::{Result, anyhow};
 
-use super::outcome::{Ended, Outcome};
+use super::outcome::Outcome;
 use crate::workload::units;
 
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -28,11 +28,8 @@ pub(crate) struct Slo {
 impl Slo {
     /// Why a run does not meet it; `None` when it does.
     pub(crate) fn missed_by(&self, outcome: &Outcome, offered: f64) -> Option<String> {
-        if outcome.ended != Ended::Completed {
-            return Some("the run did not come to its end".to_owned());
-        }
-        if let Some(violation) = outcome.violations().into_iter().next() {
-            return Some(violation);
+        if let Some(failure) = outcome.failure() {
+            return Some(failure);
         }
         if !outcome.kept_up_with(offered) {
             return Some(format!("only {:.0} records/s", outcome.records_rate()));
