@@ -18,8 +18,10 @@ use crate::maintenance::scrubber::Scrubber;
 use crate::partition::Partition;
 use crate::shard::Shard;
 
-/// The backoff before a segment is retried after running out of file descriptors or memory.
+/// The backoff before a segment is scanned again.
 const CHECK_AGAIN_AFTER: Duration = Duration::from_secs(1);
+/// A log that keeps changing must not keep the scrubber from the others.
+const SCANS_MAX: usize = 3;
 
 /// The totals of one pass over all partitions.
 #[derive(Debug, Default)]
@@ -69,26 +71,49 @@ async fn check(shard: &Shard, scrubber: &Scrubber, partition: &Partition, totals
     let log = partition.log();
     let bases = log.sealed_bases();
     check_files(log, &bases).await;
-    for job in bases.into_iter().filter_map(|base| log.scrub_job(base)) {
-        if shard.stop.is_requested() {
-            return;
+    for base in bases {
+        if let Some((job, found)) = scan_unchanged(shard, scrubber, log, base).await {
+            totals.segments += 1;
+            totals.bytes += job.bytes();
+            record(log, &job, found, totals);
         }
-        let found = loop {
-            match scrubber.check(job.clone()).await {
-                Some(ScrubResult::Unreadable { error, .. }) if is_shortage(&error) => {
-                    runtime::tasks::sleep(CHECK_AGAIN_AFTER).await;
-                }
-                Some(found) => break found,
-                None => return,
-            }
-            if shard.stop.is_requested() {
-                return;
-            }
-        };
-        totals.segments += 1;
-        totals.bytes += job.bytes();
-        record(log, &job, found, totals);
     }
+}
+
+/// Returns a result that still applies. A change of the log, such as the repair of the segment before, outdates a
+/// result, so a scan that has found a fault is then repeated.
+async fn scan_unchanged(
+    shard: &Shard,
+    scrubber: &Scrubber,
+    log: &Log,
+    base: i64,
+) -> Option<(ScrubJob, ScrubResult)> {
+    for _ in 0..SCANS_MAX {
+        let job = log.scrub_job(base).filter(|_| !log.has_failed())?;
+        let found = scan(shard, scrubber, &job).await?;
+        if log.is_unchanged_since(&job) {
+            return Some((job, found));
+        }
+        if matches!(found, ScrubResult::Intact) {
+            return None;
+        }
+        runtime::tasks::sleep(CHECK_AGAIN_AFTER).await;
+    }
+    tracing::warn!(partition = %log.id(), base_offset = base, "the scrubber skips a segment, because its log changed during each of {SCANS_MAX} scans");
+    None
+}
+
+/// Returns `None` when the broker stops.
+async fn scan(shard: &Shard, scrubber: &Scrubber, job: &ScrubJob) -> Option<ScrubResult> {
+    while !shard.stop.is_requested() {
+        match scrubber.check(job.clone()).await? {
+            ScrubResult::Unreadable { error, .. } if is_shortage(&error) => {
+                runtime::tasks::sleep(CHECK_AGAIN_AFTER).await;
+            }
+            found => return Some(found),
+        }
+    }
+    None
 }
 
 /// These checks are cheap, so they do not wait for the scans.
@@ -105,9 +130,6 @@ async fn check_files(log: &Log, bases: &[i64]) {
 }
 
 fn record(log: &Log, job: &ScrubJob, found: ScrubResult, totals: &mut Totals) {
-    if !log.is_unchanged_since(job) {
-        return;
-    }
     let (partition, path) = (log.id(), job.path.display());
     match found {
         ScrubResult::Corrupt(holes) if !holes.is_empty() => {

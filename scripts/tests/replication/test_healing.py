@@ -49,10 +49,14 @@ def start_with_records(cluster, count, values, settings=None):
 
 
 def corrupt_first_segment(node, position=SEGMENT_BYTES // 2):
-    """Changes a byte of a record, so that only the checksum shows it."""
     node.expect_errors(*error_lines.CORRUPT_REPLICA)
     segment = node.data / "t-0" / f"{0:020}.log"
     wait_until(lambda: len(list(segment.parent.glob("*.log"))) > 2, "the first segment is sealed")
+    corrupt_record(segment, position)
+
+
+def corrupt_record(segment, position):
+    """Changes a byte of a record, so that only the checksum shows it."""
     position = segment.read_bytes().index(b"0" * 500, position) + 250
     with segment.open("r+b") as file:
         file.seek(position)
@@ -150,6 +154,17 @@ def test_the_scrubber_finds_a_corrupt_leader(cluster):
         wait_until_segment_is_replaced(one, {1, 2, 3})
         elect(one)
     assert kcat.consume(one, "t", "-X", "check.crcs=true", "-c", str(len(LARGE))) == LARGE
+    stop_and_compare(brokers, "t-0")
+
+
+def test_one_scrub_finds_a_corrupt_segment_during_the_repair_of_another(cluster):
+    _, two = brokers = start_with_records(cluster, 2, LARGE, NO_SCRUBBER)
+    corrupt_first_segment(two)
+    stop(two)
+    corrupt_record(sorted(two.data.glob("t-0/*.log"))[1], SEGMENT_BYTES // 2)
+    two.settings |= {"log.initial.task.delay.ms": 0, "millrace.scrub.bytes.per.second": SEGMENT_BYTES // 4}
+    start(two)
+    wait_until(lambda: len(two.log_lines("replaced corrupt segment")) == 2, "both segments are replaced")
     stop_and_compare(brokers, "t-0")
 
 
