@@ -9,6 +9,7 @@ SEARCH = ["--settle", "1s", "--hold", f"{HOLD_SECONDS}s", "--confirm", f"{CONFIR
 P99_MS, LOW_P99_MS = 100, 20
 # The first search starts at this share of full speed, and each later one at the result before it.
 FULL_SPEED_SHARE = 0.8
+KAFKA_WARM_UP_SHARE = 0.6
 ON_EPOLL, WITH_TLS, KAFKA_WITH_TLS = f"{MILLRACE}, epoll", f"{MILLRACE}, TLS", f"{KAFKA}, TLS"
 COMPARED_WITH = {MILLRACE: KAFKA, ON_EPOLL: KAFKA, WITH_TLS: KAFKA_WITH_TLS}
 
@@ -39,11 +40,15 @@ def measure(options: Options) -> dict[str, Runs]:
 
 def warm_up(rival: Rival, load: str) -> float:
     """Returns the first rate of the searches."""
+    briefly = ["--topic", load, "--warm-up", "10s", "--duration", "4s"]
     with rival.topic(load):
-        first_rate = rate(rival.warm_up(load, "--topic", load)) * FULL_SPEED_SHARE
-        if rival.is_kafka:  # a fixed rate has smaller requests, which take other paths
-            rival.warm_up(load, "--topic", load, "--rate", round(first_rate / 2))
-    return first_rate
+        if rival.is_kafka:
+            # At full speed retention would overtake its consumers before its compiler is idle.
+            cold_rate = rate(rival.run(load, *briefly))
+            rival.warm_up(load, "--topic", load, "--rate", round(cold_rate * KAFKA_WARM_UP_SHARE))
+        else:
+            rival.warm_up(load, "--topic", load)
+        return rate(rival.run(load, *briefly)) * FULL_SPEED_SHARE
 
 
 def search_in_turn(rivals: list[Rival], load: str, p99_ms: int, runs: int) -> Runs:
@@ -51,7 +56,7 @@ def search_in_turn(rivals: list[Rival], load: str, p99_ms: int, runs: int) -> Ru
     starts = {rival.name: warm_up(rival, load) for rival in rivals}
 
     def search(rival: Rival) -> Fields:
-        report = rival.run(load, *options, "--from", starts[rival.name], command="search")
+        report = rival.run_on_idle_disk(load, *options, "--from", starts[rival.name], command="search")
         starts[rival.name] = capacity(report) or starts[rival.name]
         return report
 

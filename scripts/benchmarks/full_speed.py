@@ -4,6 +4,7 @@ import operator
 
 from benchmarks.rivals import MILLRACE, OTHER_BUILD, Options, Rival, Runs, in_turn, running, topics
 from benchmarks.summary import cpu_micros, median, number, p99_ms, rate, spread
+from harness import GIB
 
 
 def measure(rivals: list[Rival], loads: list[str], options: Options) -> dict[str, Runs]:
@@ -16,7 +17,10 @@ def measure(rivals: list[Rival], loads: list[str], options: Options) -> dict[str
             with topics(rivals, load):
                 for rival in rivals:
                     rival.warm_up(load, "--topic", load)
-                run = operator.methodcaller("run", load, "--topic", load, "--warm-up", "2s", "--duration", "4s")
+                    if rival.is_kafka:  # it syncs a segment when it rolls
+                        rival.cluster.admin.alter_topic(load, {"segment.bytes": GIB})
+                times = ["--warm-up", "2s", "--duration", "4s"]
+                run = operator.methodcaller("run_on_idle_disk", load, "--topic", load, *times)
                 runs = results[load] = in_turn(rivals, options.runs, run)
             if other := runs.pop(OTHER_BUILD, None):
                 for figure in (rate, cpu_micros, p99_ms):

@@ -71,6 +71,7 @@ def measure_case(case: Case, runs: int) -> Fields:
         "rates": [statistics.mean(rates[first : first + RUN_SECONDS]) for first in range(0, seconds, RUN_SECONDS)],
         "written": written.result(),
         "limit": report["limit"],
+        "warnings": rival.warm_up_warnings.get(case.load, []),
     }
 
 
@@ -94,6 +95,7 @@ def row(result: Fields) -> list[str]:
         limit = "disk bandwidth"
     elif limit in ("disk", "latency"):
         limit = "disk operations or latency"
+    limit = "; ".join([limit, *result["warnings"]])
     setup = [
         f"{case.megabytes}; {case.iops:,}",
         case.file_system,

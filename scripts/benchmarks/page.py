@@ -56,11 +56,14 @@ page cache. The first three sections have this method; the others state their ow
 * Warm-up lasts until rate and memory are steady and Apache Kafka's compiler is idle, for up to {WARM_UP_SECONDS_MAX} s.
   Kafka may use all cores meanwhile, and first gets the small requests of `sparse`.
 * Each search has a new topic with the default segment size. The other runs share the topic of the warm-up, whose
-  segment size and retention are {SEGMENT_MIB} MiB. Kafka syncs a segment when it rolls, which can delay one of those.
+  segment size and retention are {SEGMENT_MIB} MiB. Kafka syncs a segment when it rolls, so after the warm-up it gets
+  its default size.
 * Apache Kafka has a heap of 2 GiB, the collector options of its start script, socket buffers that the kernel sizes,
   and a shorter `add.partitions.to.txn.retry.backoff.ms`.
 * During a run, writeback is left to the kernel ({writeback}).
-  The rest is written between the runs, and counts for neither broker.
+  Linux's defaults are 10, 20 and 3000; higher values spare Kafka writeback.
+  The rest is written or deleted between the runs, and counts for neither broker.
+* A run begins when the disk has no more pauses.
 * CPU time per record is that of the brokers and of the kernel's threads.
 * [The limit](README.md#reading-a-report) is the one that most runs reported.
 

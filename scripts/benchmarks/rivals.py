@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import paths
+from benchmarks import disk_pauses
 from benchmarks.loads import PARTITIONS, options_of
 from broker import JAVA_AS_SHIPPED
 from harness import MIB, Cluster, Disk, Fields, KafkaNode, Limits, Node, wait_until
@@ -108,9 +109,17 @@ class Rival:
         if self.is_kafka:
             self._confine(CORES)
         times = ["--warm-up", "0s", "--until-steady", f"{WARM_UP_SECONDS_MAX}s", "--duration", "4s"]
+        self.warm_up_warnings.pop(load, None)
         report = self.run(load, *options, *times)
         self._confine({BROKER_CORE})
         self.warm_up_warnings[load] = [warning for warning in report["warnings"] if "warm-up" in warning]
+        return report
+
+    def run_on_idle_disk(self, load: str, *options: object, command: str = "run") -> Fields:
+        is_disk_idle = disk_pauses.wait_until_over()
+        report = self.run(load, *options, command=command)
+        if not is_disk_idle:
+            report["warnings"].append("the disk had pauses even without a load")
         return report
 
     def run(self, load: str, *options: object, command: str = "run") -> Fields:

@@ -105,7 +105,7 @@ pub(crate) struct SearchArguments {
     #[arg(long, value_name = "TIME", default_value = "2s", value_parser = units::duration)]
     pub(crate) settle: Duration,
     /// Hold the result for this time too, and lower it until it meets the limits for that long
-    #[arg(long, value_name = "TIME", value_parser = units::duration)]
+    #[arg(long, value_name = "TIME", value_parser = units::positive_duration)]
     pub(crate) confirm: Option<Duration>,
     #[command(flatten)]
     pub(crate) run: RunArguments,

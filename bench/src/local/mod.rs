@@ -2,6 +2,7 @@
 
 mod affinity;
 mod cluster;
+mod disk_pauses;
 mod figures;
 pub(crate) mod headline;
 mod kafka;

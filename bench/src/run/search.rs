@@ -100,24 +100,27 @@ pub(crate) fn search(
         step.outcome.ended == Ended::Incomplete || interrupted.load(Ordering::Relaxed)
     };
     let is_result = |step: &Step| {
-        step.missed.is_none() && step.is_confirmation == plan.confirm_minutes.is_some()
+        // At a very low rate no batch is full within a step, which then has measured nothing.
+        step.outcome.records() > 0
+            && step.missed.is_none()
+            && step.is_confirmation == plan.confirm_minutes.is_some()
     };
     let mut steps: Vec<Step> = Vec::new();
-    while let Some(offered) = search.next()
-        && !steps.iter().any(ends_search)
-    {
-        let step = run_step(offered, None)?;
-        search.record_result(step.missed.is_none());
-        steps.push(step);
-    }
-    for offered in search.confirmations() {
-        if steps
-            .iter()
-            .any(|step| is_result(step) || ends_search(step))
+    let mut run_steps = |search: &mut Search, confirm_minutes| {
+        while let Some(offered) = search.next()
+            && !steps.iter().any(ends_search)
         {
-            break;
+            let step = run_step(offered, confirm_minutes)?;
+            search.record_result(step.missed.is_none());
+            steps.push(step);
         }
-        steps.push(run_step(offered, plan.confirm_minutes)?);
+        Ok::<_, SetupError>(())
+    };
+    run_steps(&mut search, None)?;
+    if plan.confirm_minutes.is_some()
+        && let Some(mut confirmation) = search.confirmation()
+    {
+        run_steps(&mut confirmation, plan.confirm_minutes)?;
     }
     steps.sort_by(|one, other| one.offered.total_cmp(&other.offered));
     let best = steps.iter().rposition(is_result);

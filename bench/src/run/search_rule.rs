@@ -7,8 +7,10 @@ const STEPS_MAX: u32 = 24;
 pub(crate) const FACTOR: f64 = 2.0;
 /// A smaller first factor is raised to this power at each step, in case the limit is far away.
 const FACTOR_GROWTH: f64 = 1.5;
-/// The last one has less than a tenth of the first rate.
-const CONFIRMATIONS_MAX: usize = 9;
+/// These steps are long. If all of them miss the SLO, the last has less than a tenth of the first rate.
+const CONFIRMATIONS_MAX: u32 = 10;
+/// It is below `CLOSE`, so that no third step is needed if the second meets the SLO.
+const CONFIRMATION_FACTOR: f64 = 1.059;
 
 /// The bracketing and the bisection.
 #[derive(Debug)]
@@ -17,7 +19,7 @@ pub(super) struct Search {
     factor: f64,
     met: Option<f64>,
     missed: Option<f64>,
-    steps: u32,
+    steps_left: u32,
 }
 
 impl Search {
@@ -27,7 +29,7 @@ impl Search {
             factor,
             met: None,
             missed: None,
-            steps: 0,
+            steps_left: STEPS_MAX,
         }
     }
 
@@ -38,11 +40,11 @@ impl Search {
             (None, Some(missed)) => missed < 1.0,
             (_, None) => false,
         };
-        (!closed && self.steps < STEPS_MAX).then_some(self.next)
+        (!closed && self.steps_left > 0).then_some(self.next)
     }
 
     pub(super) fn record_result(&mut self, met: bool) {
-        self.steps += 1;
+        self.steps_left -= 1;
         if met {
             self.met = Some(self.met.map_or(self.next, |rate| rate.max(self.next)));
         } else {
@@ -55,20 +57,18 @@ impl Search {
             (Some(met), Some(missed)) => (met * missed).sqrt(),
             (None, None) => self.next,
         };
-        self.factor = grown(self.factor);
+        self.factor = self.factor.powf(FACTOR_GROWTH).min(FACTOR);
     }
 
-    /// The rates to hold for longer, until one meets the SLO. A short step can miss pauses and a slowly growing backlog.
-    pub(super) fn confirmations(&self) -> impl Iterator<Item = f64> {
-        let first = self.met.map(|rate| (rate, CLOSE));
-        let lower = |&(rate, factor): &(f64, f64)| Some((rate / factor, grown(factor)));
-        let rates = std::iter::successors(first, lower).map(|(rate, _)| rate);
-        rates.take(CONFIRMATIONS_MAX)
+    /// The search for the longer steps, which begins at this result and never exceeds it. A short step can miss pauses
+    /// and a slowly growing backlog.
+    pub(super) fn confirmation(&self) -> Option<Self> {
+        self.met.map(|rate| Self {
+            missed: Some(rate),
+            steps_left: CONFIRMATIONS_MAX,
+            ..Self::new(rate, CONFIRMATION_FACTOR)
+        })
     }
-}
-
-fn grown(factor: f64) -> f64 {
-    factor.powf(FACTOR_GROWTH).min(FACTOR)
 }
 
 #[cfg(test)]
@@ -77,10 +77,17 @@ mod tests {
 
     fn find(from: f64, factor: f64, limit: f64) -> Search {
         let mut search = Search::new(from, factor);
+        rates_of(&mut search, limit);
+        search
+    }
+
+    fn rates_of(search: &mut Search, limit: f64) -> Vec<f64> {
+        let mut rates = Vec::new();
         while let Some(rate) = search.next() {
             search.record_result(rate <= limit);
+            rates.push(rate.round());
         }
-        search
+        rates
     }
 
     #[test]
@@ -90,7 +97,7 @@ mod tests {
                 let search = find(from, factor, limit);
                 let found = search.met.unwrap();
                 assert!(found <= limit && found * CLOSE > limit, "{search:?}");
-                assert!(search.steps < STEPS_MAX, "{search:?}");
+                assert!(search.steps_left > 0, "{search:?}");
             }
         }
     }
@@ -98,19 +105,21 @@ mod tests {
     #[test]
     fn a_broker_that_never_meets_it_ends_the_search() {
         for factor in [FACTOR, 1.1] {
-            assert_eq!(find(1000.0, factor, 0.0).confirmations().next(), None);
+            assert!(find(1000.0, factor, 0.0).confirmation().is_none());
         }
     }
 
     #[test]
-    fn confirmations_begin_at_the_result_and_fall_in_growing_steps() {
-        let rates: Vec<_> = find(100.0, FACTOR, 100.0)
-            .confirmations()
-            .map(f64::round)
-            .collect();
-        assert_eq!(
-            rates,
-            [100.0, 94.0, 86.0, 76.0, 62.0, 46.0, 30.0, 15.0, 8.0]
-        );
+    fn confirmations_fall_from_the_result_in_growing_steps_and_then_bisect() {
+        let rates = |limit| {
+            rates_of(
+                &mut find(100.0, FACTOR, 100.0).confirmation().unwrap(),
+                limit,
+            )
+        };
+        assert_eq!(rates(200.0), [100.0]);
+        assert_eq!(rates(95.0), [100.0, 94.0]);
+        assert_eq!(rates(75.0), [100.0, 94.0, 87.0, 76.0, 63.0, 69.0, 73.0]);
+        assert_eq!(rates(0.0).len(), CONFIRMATIONS_MAX as usize);
     }
 }

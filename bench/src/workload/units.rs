@@ -95,6 +95,12 @@ pub(crate) fn duration(text: &str) -> Result<Duration> {
     Duration::try_from_secs_f64(number * factor).map_err(|_| invalid())
 }
 
+pub(crate) fn positive_duration(text: &str) -> Result<Duration> {
+    let time = duration(text)?;
+    anyhow::ensure!(!time.is_zero(), "the time must be above 0");
+    Ok(time)
+}
+
 /// The whole part of a number that is not negative.
 #[expect(
     clippy::cast_possible_truncation,

@@ -93,8 +93,8 @@ def test_the_result_of_a_search_is_the_rate_that_was_confirmed(cluster):
     search = ["--slo", "p99<500ms", "--from", 200, "--first-step", 50, "--settle", "0s", "--hold", "1s"]
     command = cluster.bench_command(*load, *search, "--confirm", "5s", command="search")
     report = json.loads(subprocess.check_output(command))
-    lowest, *higher = (step for step in report["load_curve"] if step["is_confirmation"])
-    assert lowest["is_best"] and not lowest["missed"] and all(step["missed"] for step in higher)
+    *_, highest = (step for step in report["load_curve"] if step["is_confirmation"] and not step["missed"])
+    assert [step for step in report["load_curve"] if step["is_best"]] == [highest]
     assert report["seconds"] == pytest.approx(5, abs=0.1)
 
 

@@ -18,6 +18,7 @@ use crate::run::options::RunOptions;
 use crate::run::outcome::Outcome;
 use crate::run::search::{SearchPlan, search};
 use crate::run::{limit, runner, setup};
+use crate::workload::arrivals::Arrivals;
 use crate::workload::{Settings, Workload};
 
 const P99_MS: u32 = 100;
@@ -65,9 +66,21 @@ pub(super) fn measure(
 ) -> Result<Measured> {
     let mut cluster = Cluster::start_with(site, layout, kafka, settings(BROKER_SETTINGS))?;
     let mut workload = shortened(&workload(site, layout, kafka)?, scale);
-    let steady_within = kafka.map_or(STEADY_WITHIN, |_| KAFKA_STEADY_WITHIN);
-    let warm = warm_up(&mut cluster, &mut workload, steady_within.mul_f64(scale))?;
-    let mut caveats = warm.warnings.clone();
+    let steady_within = kafka
+        .map_or(STEADY_WITHIN, |_| KAFKA_STEADY_WITHIN)
+        .mul_f64(scale);
+    let mut warm = warm_up(&mut cluster, &mut workload, steady_within)?;
+    let estimate = warm.records_rate() * FIRST_SHARE;
+    if kafka.is_some() {
+        // A fixed rate has smaller requests, so the compiler gets other code.
+        let mut at_fixed_rate = Workload {
+            arrivals: Arrivals::Fixed,
+            producer_rate: estimate * LOW_LATENCY_SHARE,
+            ..workload.clone()
+        };
+        warm = warm_up(&mut cluster, &mut at_fixed_rate, steady_within)?;
+    }
+    let mut caveats = warm.warnings;
     caveats.retain(|warning| warning == runner::NOT_STEADY);
     if !cluster.confine_brokers()? {
         caveats.push("the broker and the generator shared cores".to_owned());
@@ -76,7 +89,6 @@ pub(super) fn measure(
     let mut search =
         |p99_ms, from| search_from(&mut cluster, &workload, p99_ms, from, confirm_seconds);
     let mut found: Vec<Capacity> = Vec::new();
-    let estimate = warm.records_rate() * FIRST_SHARE;
     for _ in 0..SEARCHES {
         let from = found.last().map_or(estimate, |last| last.rate);
         found.push(search(P99_MS, from)?.with_context(|| no_rate(P99_MS))?);
@@ -131,7 +143,7 @@ fn workload(site: &Site<'_>, layout: Layout, kafka: Option<&Kafka>) -> Result<Wo
     })
 }
 
-/// Runs at full speed until the load is steady. The workload then names the topic that this created.
+/// Runs until the load is steady. The workload then names the topic that this created.
 fn warm_up(
     cluster: &mut Cluster<'_>,
     workload: &mut Workload,

@@ -10,9 +10,10 @@ mod results;
 use std::process::ExitCode;
 use std::sync::atomic::AtomicBool;
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use clap::ValueEnum as _;
 
+use super::disk_pauses;
 use super::kafka::Kafka;
 use super::layout::{self, Layout};
 use super::progress::Progress;
@@ -43,7 +44,7 @@ pub(crate) fn run(arguments: &HeadlineArguments, interrupted: &AtomicBool) -> Re
     let mut results = Results::new(site.machine.clone(), arguments.scale);
     for (index, step) in steps.into_iter().enumerate() {
         let layout = layout_of(step, arguments, site.cores.count);
-        let measuring = || measure(step, &site, layout, arguments.scale);
+        let measuring = || measure(step, &site, layout, arguments.scale, None);
         let measured = progress.during(index, title(step), measuring);
         if site.is_interrupted() {
             results.interrupted = true;
@@ -55,7 +56,7 @@ pub(crate) fn run(arguments: &HeadlineArguments, interrupted: &AtomicBool) -> Re
     }
     if let Some(kafka) = kafka.filter(|_| !results.interrupted) {
         let layout = layout_of(Step::Capacity, arguments, site.cores.count);
-        let measuring = || capacity::measure(&site, layout, arguments.scale, Some(&kafka));
+        let measuring = || measure(Step::Capacity, &site, layout, arguments.scale, Some(&kafka));
         let measured = progress.during(kafka_index, "capacity of Apache Kafka", measuring);
         results.interrupted = site.is_interrupted();
         results.add_kafka(kafka.version, layout, measured);
@@ -68,15 +69,29 @@ pub(crate) fn run(arguments: &HeadlineArguments, interrupted: &AtomicBool) -> Re
     Ok(super::exit_code(results.interrupted, results.has_failed()))
 }
 
-fn measure(step: Step, site: &Site<'_>, layout: Layout, scale: f64) -> Result<Measured> {
-    match step {
+fn measure(
+    step: Step,
+    site: &Site<'_>,
+    layout: Layout,
+    scale: f64,
+    kafka: Option<&Kafka>,
+) -> Result<Measured> {
+    let is_disk_idle =
+        disk_pauses::wait_until_over(site, scale).context("cannot write to the data directory")?;
+    let mut measured = match step {
         Step::Small => loads::small(site, layout, scale),
         Step::Latency => loads::latency(site, layout, scale),
         Step::Recovery => recovery::measure(site, layout, scale),
         Step::Connections => connections::measure(site, layout, scale),
         Step::Production => loads::production(site, layout, scale),
-        Step::Capacity => capacity::measure(site, layout, scale, None),
+        Step::Capacity => capacity::measure(site, layout, scale, kafka),
+    }?;
+    if !is_disk_idle {
+        measured
+            .caveats
+            .push("the disk had pauses even without a load".to_owned());
     }
+    Ok(measured)
 }
 
 /// The layout of the published figure, unless the options change it. A broker has its default of
