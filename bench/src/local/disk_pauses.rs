@@ -4,10 +4,12 @@
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::FileExt as _;
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use runtime::clock;
 
 use super::site::Site;
+use super::time::{since, sleep};
 
 const PAUSE: Duration = Duration::from_millis(50);
 const WRITE_INTERVAL: Duration = Duration::from_millis(10);
@@ -20,18 +22,18 @@ pub(super) fn wait_until_over(site: &Site<'_>, scale: f64) -> io::Result<bool> {
     let path = site.directory.join("probe");
     let file = File::create(&path)?;
     fs::remove_file(&path)?;
-    let began = Instant::now();
+    let began = clock::monotonic();
     let mut last_pause = began;
-    while last_pause.elapsed() < WITHOUT_PAUSE.mul_f64(scale) {
-        if began.elapsed() > TIMEOUT.mul_f64(scale) || site.is_interrupted() {
+    while since(last_pause) < WITHOUT_PAUSE.mul_f64(scale) {
+        if since(began) > TIMEOUT.mul_f64(scale) || site.is_interrupted() {
             return Ok(false);
         }
-        thread::sleep(WRITE_INTERVAL);
-        let write_began = Instant::now();
+        sleep(WRITE_INTERVAL);
+        let write_began = clock::monotonic();
         file.write_all_at(&[0], 0)?;
         file.sync_data()?;
-        if write_began.elapsed() > PAUSE {
-            last_pause = Instant::now();
+        if since(write_began) > PAUSE {
+            last_pause = clock::monotonic();
         }
     }
     Ok(true)

@@ -106,11 +106,11 @@ async fn scan_unchanged(
 /// Returns `None` when the broker stops.
 async fn scan(shard: &Shard, scrubber: &Scrubber, job: &ScrubJob) -> Option<ScrubResult> {
     while !shard.stop.is_requested() {
-        match scrubber.check(job.clone()).await? {
-            ScrubResult::Unreadable { error, .. } if is_shortage(&error) => {
+        match scrubber.check(job.clone()).await {
+            Some(ScrubResult::Unreadable { error, .. }) if is_shortage(&error) => {
                 runtime::tasks::sleep(CHECK_AGAIN_AFTER).await;
             }
-            found => return Some(found),
+            found => return found,
         }
     }
     None
