@@ -42,12 +42,11 @@ def warm_up(rival: Rival, load: str) -> float:
     """Returns the first rate of the searches."""
     briefly = ["--topic", load, "--warm-up", "10s", "--duration", "4s"]
     with rival.topic(load):
-        if rival.is_kafka:
-            # At full speed retention would overtake its consumers before its compiler is idle.
-            cold_rate = rate(rival.run(load, *briefly))
-            rival.warm_up(load, "--topic", load, "--rate", round(cold_rate * KAFKA_WARM_UP_SHARE))
-        else:
-            rival.warm_up(load, "--topic", load)
+        if not rival.is_kafka:
+            return rate(rival.warm_up(load, "--topic", load)) * FULL_SPEED_SHARE
+        # At full speed retention would overtake Kafka's consumers before its compiler is idle.
+        cold_rate = rate(rival.run(load, *briefly))
+        rival.warm_up(load, "--topic", load, "--rate", round(cold_rate * KAFKA_WARM_UP_SHARE))
         return rate(rival.run(load, *briefly)) * FULL_SPEED_SHARE
 
 
