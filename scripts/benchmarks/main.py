@@ -1,11 +1,10 @@
-"""Measures the release build, and writes bench/RESULTS.md once every section has been measured with that build.
+"""Measures the release build, and writes each finished section to bench/RESULTS.md.
 
-Without a name it measures the sections that are missing, so an interrupted run continues. All of them take several
-hours, and need root, two cores, 50 GB of disk and an idle machine. TEST_BINARY and TEST_BENCH name other binaries."""
+Without a name it measures the sections that the page lacks for this build, so an interrupted run continues, also on
+another machine. All of them take several hours, and need root, two cores, 50 GB of disk and an idle machine.
+TEST_BINARY and TEST_BENCH name other binaries."""
 
 import argparse
-import hashlib
-import json
 import os
 import shutil
 import subprocess
@@ -16,7 +15,7 @@ from pathlib import Path
 import pytest
 
 import paths
-from benchmarks import page
+from benchmarks import origin, page
 from benchmarks.counts import main as counts
 from benchmarks.rivals import Options
 from harness.interrupts import interrupt_on_termination
@@ -50,7 +49,9 @@ def parse_arguments() -> argparse.Namespace:
     )
     parser.add_argument("sections", nargs="*", metavar="SECTION", help=", ".join(page.SECTIONS))
     parser.add_argument("--runs", type=int, default=PUBLISHED_RUNS, help="with another number, nothing is saved")
-    parser.add_argument("--other", type=Path, metavar="BINARY", help="also print the ratios over this build")
+    parser.add_argument(
+        "--other", type=Path, metavar="BINARY", help="print the ratios over this build, and save nothing"
+    )
     arguments = parser.parse_args()
     if unknown := [name for name in arguments.sections if name not in page.SECTIONS]:
         parser.error(f"unknown section '{unknown[0]}'; choose from {', '.join(page.SECTIONS)}")
@@ -98,29 +99,23 @@ def main() -> None:
     arguments = parse_arguments()
     interrupt_on_termination()
     build()
-    # The generator embeds the page, so only the broker identifies a build.
-    saved = paths.CACHE / "benchmarks" / hashlib.sha256(paths.MILLRACE.read_bytes()).hexdigest()
-    saved.mkdir(parents=True, exist_ok=True)
-    files = {name: saved / f"{name}.json" for name in page.SECTIONS}
-    is_published = arguments.runs == PUBLISHED_RUNS
+    measured = origin.read()
+    is_published = arguments.runs == PUBLISHED_RUNS and not arguments.other
     options = Options(arguments.runs, arguments.other and arguments.other.resolve())
     failed = []
-    for name in arguments.sections or [name for name, file in files.items() if not (is_published and file.exists())]:
+    for name in arguments.sections or (page.missing_sections(measured) if is_published else page.SECTIONS):
         try:
             results = page.SECTIONS[name].measure(options)
+            print(page.SECTIONS[name].render(results), flush=True)
+            if is_published:
+                page.write(name, results, measured)
         except (Exception, pytest.skip.Exception):  # the harness skips without a loop device or a cgroup
             traceback.print_exc()
             failed.append(name)
-            continue
-        if is_published:
-            files[name].write_text(json.dumps(results))
-        print(page.SECTIONS[name].render(results), flush=True)
     if failed:
-        sys.exit(f"bench/RESULTS.md is not generated anew; failed: {', '.join(failed)}")
-    if missing := [name for name, file in files.items() if not file.exists()]:
-        print(f"bench/RESULTS.md is not generated anew; this build lacks {', '.join(missing)}")
-    elif is_published:
-        page.write({name: json.loads(file.read_text()) for name, file in files.items()})
+        sys.exit(f"these sections have failed: {', '.join(failed)}")
+    if is_published and (missing := page.missing_sections(measured)):
+        print(f"bench/RESULTS.md lacks these sections for this build: {', '.join(missing)}")
 
 
 if __name__ == "__main__":

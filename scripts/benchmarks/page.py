@@ -1,4 +1,4 @@
-"""Writes bench/RESULTS.md and its chart."""
+"""Writes the sections of bench/RESULTS.md, and its chart."""
 
 from pathlib import Path
 
@@ -10,6 +10,7 @@ from benchmarks import (
     kafka_tools,
     limited_disks,
     one_broker,
+    published,
     rolling_restart,
     sizing,
     three_brokers,
@@ -18,9 +19,10 @@ from benchmarks.events import section as events
 from benchmarks.loads import LOADS
 from benchmarks.rivals import MILLRACE, SEGMENT_MIB, WARM_UP_SECONDS_MAX
 from benchmarks.summary import table
-from harness import GIB, Fields
+from harness import Fields
 
 SECTIONS = {
+    "headline": headline,
     "capacity": capacity,
     "one-broker": one_broker,
     "three-brokers": three_brokers,
@@ -28,29 +30,23 @@ SECTIONS = {
     "kafka-tools": kafka_tools,
     "rolling-restart": rolling_restart,
     "events": events,
-    "headline": headline,
 }
 WRITEBACK = ["dirty_background_ratio", "dirty_ratio", "dirty_expire_centisecs"]
-PAGE = paths.ROOT / "bench/RESULTS.md"
+PAGE, CHART = paths.ROOT / "bench/RESULTS.md", paths.ROOT / "bench/latency.svg"
 
 
-def method(first_headline: Fields) -> str:
-    machine = first_headline["machine"]
-    hardware = f"{machine['processor']}, {machine['cores']} cores, {machine['memory_bytes'] / GIB:.0f} GiB"
-    system = f"Linux {machine['kernel']}, {machine['file_system']}"
+def introduction() -> str:
     writeback = ", ".join(f"`vm.{name}={Path('/proc/sys/vm', name).read_text().strip()}`" for name in WRITEBACK)
     return f"""# Benchmark results
 
-`scripts/benchmark` generates this page from one release build. It needs a clone of the repository;
-[`millrace-bench headline`](README.md#headline-figures) needs only the binaries.
+`scripts/benchmark` generates this page, and each section ends with its machine and its build. The script needs a clone
+of the repository; [`millrace-bench headline`](README.md#headline-figures) needs only the binaries.
 
-Machine: {hardware}, {system}; Apache Kafka {first_headline["kafka"]["version"]}.
-
-## Method
+{published.METHOD_HEADING}
 
 A figure is a median, with the lowest and the highest run. The speed of a virtual machine changes within minutes, so
 compare within a table only. Millrace acknowledges a record when it is on the disk, and Apache Kafka when it is in the
-page cache. The first three sections have this method; the others state their own.
+page cache. The sections on capacity, one broker and three brokers have this method; the others state their own.
 
 * The brokers have one shard each and run on one core, and the generator on another. Rivals take turns for five runs.
 * Warm-up lasts until rate and memory are steady and Apache Kafka's compiler is idle, for up to {WARM_UP_SECONDS_MAX} s.
@@ -71,8 +67,18 @@ page cache. The first three sections have this method; the others state their ow
 """
 
 
-def write(results: Fields) -> None:
-    sections = [section.render(results[name]) for name, section in SECTIONS.items()]
-    model = sizing.render(results["three-brokers"]["production"][MILLRACE])
-    PAGE.write_text("\n".join([method(results["headline"][0]), *sections, model]))
-    (paths.ROOT / "bench/latency.svg").write_text(chart.render(results["capacity"][capacity.CHARTED]))
+def missing_sections(origin: published.Origin) -> list[str]:
+    """Those that have not been measured with this broker."""
+    sections = published.sections_of(PAGE.read_text())
+    return [name for name in SECTIONS if name not in sections or sections[name].checksum != origin.checksum]
+
+
+def write(name: str, results: Fields, origin: published.Origin) -> None:
+    """Replaces one section, and keeps the others."""
+    body = SECTIONS[name].render(results)
+    if SECTIONS[name] is three_brokers:
+        body = f"{body.rstrip()}\n\n{sizing.render(results['production'][MILLRACE])}"
+    if SECTIONS[name] is capacity:
+        CHART.write_text(chart.render(results[capacity.CHARTED]))
+    sections = published.sections_of(PAGE.read_text()) | {name: published.section(name, body, origin)}
+    PAGE.write_text("\n".join([introduction(), *(sections[each].text for each in SECTIONS if each in sections)]))

@@ -23,10 +23,10 @@ def render(reports: list[Fields]) -> str:
         }
         least = min(bounds, key=bounds.__getitem__)
         rows.append([*map(number, [cores, megabytes, gigabits, *bounds.values()]), least])
-    return f"""## Sizing model
+    return f"""### Sizing model
 
 **A model, not a measurement.** For `production` with three replicas and one consumer group, each broker adds the least
-of these three rates to its cluster, in records/s. The costs are those of [three brokers](#three-brokers).
+of these three rates to its cluster, in records/s. The costs are those of the table above.
 
 * Disk: its bandwidth over {number(disk_bytes)} bytes, which the three replicas write for a record.
 * Network: its bandwidth over three times {number(record_bytes)} bytes, the compressed size of a record.
