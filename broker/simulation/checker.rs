@@ -38,7 +38,8 @@ struct PartitionHistory {
     /// By leader epoch.
     leaders: BTreeMap<i32, MachineId>,
     electable: ElectableReplicas,
-    /// The highest offset that a `DeleteRecords` request has named, whatever its result.
+    /// The highest offset that a `DeleteRecords` request has named, whatever its result. In a partition that may lose
+    /// records, a leader's log start offset raises it too.
     deleted_before: i64,
     /// Of the compacted topic: the last committed record of each key, with its offset; `None` is a tombstone.
     latest: BTreeMap<Key, (i64, Option<Value>)>,
@@ -173,7 +174,7 @@ impl Checker {
         })
     }
 
-    /// A client is about to request the deletion of the records before an offset.
+    /// The records before an offset may disappear from now on.
     pub(crate) fn allow_deletion(&self, id: PartitionId, before: i64) {
         self.with(id, |partition| {
             partition.deleted_before = partition.deleted_before.max(before);
@@ -200,13 +201,16 @@ impl Checker {
 
     /// A broker leads a partition with a log of these offsets.
     pub(crate) fn check_leader_log(&self, broker: i32, id: PartitionId, offsets: &Range<i64>) {
+        if self.lossy.borrow().contains(&id) {
+            return self.allow_deletion(id, offsets.start);
+        }
         let lacks_records = self.with(id, |partition| {
             offsets.start > partition.deleted_before
                 || partition.electable.lacks_lost_records(broker, offsets.end)
         });
         if lacks_records {
             let detail = format!("{id:?}: broker {broker} leads with the offsets {offsets:?}");
-            self.report_loss(id, "LeaderHasAll", detail);
+            self.world.report("LeaderHasAll", detail);
         }
     }
 

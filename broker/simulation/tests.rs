@@ -63,8 +63,8 @@ fn run(plan: &Plan, pool: &ExtentPool) -> Report {
     report
 }
 
-/// Runs seeds on all cores; how often each thing was reached.
-fn run_all(seeds: &Range<u64>) -> BTreeMap<&'static str, u64> {
+/// Runs seeds on all cores, and prints how often each event occurred. Returns the broken invariants by seed.
+fn run_all(seeds: &Range<u64>) -> BTreeMap<u64, &'static str> {
     init_logging();
     let named = std::env::var("MILLRACE_CLUSTER_FEATURES").ok();
     let named: Option<Vec<_>> = named
@@ -73,7 +73,7 @@ fn run_all(seeds: &Range<u64>) -> BTreeMap<&'static str, u64> {
     let named = named.as_deref();
     let next = AtomicU64::new(seeds.start);
     let (reports, reported) = mpsc::channel();
-    let mut reached = BTreeMap::new();
+    let (mut reached, mut broken) = (BTreeMap::<_, u64>::new(), BTreeMap::new());
     thread::scope(|scope| {
         for _ in 0..thread::available_parallelism().unwrap().get() {
             let (next, reports) = (&next, reports.clone());
@@ -83,7 +83,7 @@ fn run_all(seeds: &Range<u64>) -> BTreeMap<&'static str, u64> {
                     let seed = next.fetch_add(1, Ordering::Relaxed);
                     if !seeds.contains(&seed)
                         || reports
-                            .send(run(&Plan::from_seed(seed, named), &pool))
+                            .send((seed, run(&Plan::from_seed(seed, named), &pool)))
                             .is_err()
                     {
                         return;
@@ -92,9 +92,9 @@ fn run_all(seeds: &Range<u64>) -> BTreeMap<&'static str, u64> {
             });
         }
         drop(reports);
-        for report in reported {
+        for (seed, report) in reported {
             *reached.entry("events").or_default() += report.events;
-            *reached.entry("violations").or_default() += u64::from(report.violation.is_some());
+            broken.extend(report.violation.map(|violation| (seed, violation.name)));
             for (what, count) in report.coverage {
                 *reached.entry(what).or_default() += count;
             }
@@ -105,12 +105,12 @@ fn run_all(seeds: &Range<u64>) -> BTreeMap<&'static str, u64> {
         seeds.end - seeds.start,
         seeds.start
     );
-    reached
+    broken
 }
 
 #[test]
 fn fixed_seeds_keep_every_invariant() {
-    assert_eq!(run_all(&seeds_or(0..SAMPLE))["violations"], 0);
+    assert_eq!(run_all(&seeds_or(0..SAMPLE)), BTreeMap::new());
 }
 
 /// A destructive fault is left out when a correct cluster could lose data by it, so the sample alone may miss one.
@@ -270,6 +270,16 @@ fn an_empty_partition_survives_an_interrupted_move() {
     seed_passes(
         3347,
         "scarce-resources,two-directories,replaced-process,bad-disk",
+    );
+}
+
+/// An unclean election chooses a repaired replica whose log starts above offset 0, and its followers drop what lies below.
+#[test]
+fn an_unclean_election_may_raise_the_log_start_offset() {
+    seed_passes(
+        7545,
+        "several-shards,scarce-resources,consumer-group,replaced-process,damaged-replica,last-sequences,\
+         random-direct-writes,relaxed-topic,unclean-elections",
     );
 }
 
