@@ -2,6 +2,7 @@
 
 import dataclasses
 import json
+import os
 
 import pytest
 
@@ -72,8 +73,16 @@ def test_an_invalid_baseline_is_rejected(directory, figures):
         read_baseline(file)
 
 
+@pytest.fixture
+def broker_with_symbols(monkeypatch):
+    """The packaged broker is stripped, so the release check counts the build from which it was made."""
+    if "TEST_PACKAGES" in os.environ:
+        monkeypatch.setattr(paths, "MILLRACE", paths.ROOT / "target/release/millrace")
+
+
 @pytest.mark.release
 @pytest.mark.needs("counters")
+@pytest.mark.usefixtures("broker_with_symbols")
 @pytest.mark.parametrize("name", LOADS)
 def test_a_load_runs_on_real_nodes(name):
     counts = measurement.count_under_callgrind(name, dataclasses.replace(LOADS[name], warm_up_rounds=1, rounds=1))
@@ -83,6 +92,7 @@ def test_a_load_runs_on_real_nodes(name):
 
 @pytest.mark.release
 @pytest.mark.needs("counters")
+@pytest.mark.usefixtures("broker_with_symbols")
 def test_the_command_fails_on_a_rise_and_names_the_function(directory):
     file = directory / "baseline.json"
     command = [paths.SCRIPTS / "benchmark", "counts", "tiny", "--baseline", file]
