@@ -241,8 +241,8 @@ impl AuditedReplica {
         if is_replaced {
             return;
         }
-        if state.leading_in.is_some() {
-            checker.check_leader_log(broker, id, &(state.start..end));
+        if let Some(epoch) = state.leading_in {
+            checker.check_leader_log(broker, id, epoch, &(state.start..end));
         }
         if before.is_some_and(|before| before.end.max(state.start) < end) {
             self.check_reserve(partition.log());

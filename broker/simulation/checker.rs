@@ -39,8 +39,10 @@ struct PartitionHistory {
     leaders: BTreeMap<i32, MachineId>,
     electable: ElectableReplicas,
     /// The highest offset that a `DeleteRecords` request has named, whatever its result. In a partition that may lose
-    /// records, a leader's log start offset raises it too.
+    /// records, the log start offset with which a leader begins raises it too.
     deleted_before: i64,
+    /// The latest leader epoch that has raised `deleted_before` in that way.
+    accepted_epoch: Option<i32>,
     /// Of the compacted topic: the last committed record of each key, with its offset; `None` is a tombstone.
     latest: BTreeMap<Key, (i64, Option<Value>)>,
     /// The highest offset up to which any replica has been compacted.
@@ -174,7 +176,7 @@ impl Checker {
         })
     }
 
-    /// The records before an offset may disappear from now on.
+    /// A client is about to request the deletion of the records before an offset.
     pub(crate) fn allow_deletion(&self, id: PartitionId, before: i64) {
         self.with(id, |partition| {
             partition.deleted_before = partition.deleted_before.max(before);
@@ -200,9 +202,20 @@ impl Checker {
     }
 
     /// A broker leads a partition with a log of these offsets.
-    pub(crate) fn check_leader_log(&self, broker: i32, id: PartitionId, offsets: &Range<i64>) {
+    pub(crate) fn check_leader_log(
+        &self,
+        broker: i32,
+        id: PartitionId,
+        epoch: i32,
+        offsets: &Range<i64>,
+    ) {
         if self.lossy.borrow().contains(&id) {
-            return self.allow_deletion(id, offsets.start);
+            return self.with(id, |partition| {
+                if partition.accepted_epoch < Some(epoch) {
+                    partition.accepted_epoch = Some(epoch);
+                    partition.deleted_before = partition.deleted_before.max(offsets.start);
+                }
+            });
         }
         let lacks_records = self.with(id, |partition| {
             offsets.start > partition.deleted_before
