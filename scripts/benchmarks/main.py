@@ -5,6 +5,7 @@ another machine. All of them take several hours, and need root, two cores, 50 GB
 TEST_BINARY and TEST_BENCH name other binaries."""
 
 import argparse
+import json
 import os
 import shutil
 import subprocess
@@ -22,6 +23,8 @@ from harness.interrupts import interrupt_on_termination
 
 PUBLISHED_RUNS = 5
 FREE_GIGABYTES_MIN = 50
+# The reports of each section's last run, from which it can be rendered again.
+REPORTS = paths.CACHE / "benchmarks"
 # These print their figures, and take the options of scripts/tests/run.
 FEATURES = {
     "background-work": "test_background_latency.py",
@@ -102,10 +105,21 @@ def main() -> None:
     measured = origin.read()
     is_published = arguments.runs == PUBLISHED_RUNS and not arguments.other
     options = Options(arguments.runs, arguments.other and arguments.other.resolve())
+    try:
+        missing = page.missing_sections(measured)
+    except ValueError as error:
+        sys.exit(f"{page.PAGE}: {error}")
+    names = arguments.sections or (missing if is_published else list(page.SECTIONS))
+    print(
+        f"the broker has the checksum {measured.checksum}; sections to measure: {', '.join(names) or 'none'}",
+        flush=True,
+    )
+    REPORTS.mkdir(exist_ok=True)
     failed = []
-    for name in arguments.sections or (page.missing_sections(measured) if is_published else page.SECTIONS):
+    for name in names:
         try:
             results = page.SECTIONS[name].measure(options)
+            (REPORTS / f"{name}.json").write_text(json.dumps(results))
             print(page.SECTIONS[name].render(results), flush=True)
             if is_published:
                 page.write(name, results, measured)

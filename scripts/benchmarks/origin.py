@@ -2,6 +2,7 @@
 
 import os
 import re
+import tempfile
 from pathlib import Path
 
 import paths
@@ -9,15 +10,25 @@ from benchmarks.published import Origin
 from harness import GIB, millrace, run
 from release_check.source import digest
 
+WRITEBACK = ["dirty_background_ratio", "dirty_ratio", "dirty_expire_centisecs"]
+
 
 def read() -> Origin:
     [clients_jar] = paths.CACHE.glob("jars/kafka-clients-*[0-9].jar")
     return Origin(
         machine=machine(),
+        writeback=", ".join(f"`vm.{name}={Path('/proc/sys/vm', name).read_text().strip()}`" for name in WRITEBACK),
         kafka_version=clients_jar.stem.removeprefix("kafka-clients-"),
         version=millrace("--version").stdout.split()[-1],
-        checksum=digest(paths.MILLRACE.read_bytes()),
+        checksum=checksum(),
     )
+
+
+def checksum() -> str:
+    """It is the same for a build and for its package, whose broker is stripped."""
+    with tempfile.TemporaryDirectory() as directory:
+        run("strip", "-o", stripped := Path(directory, "millrace"), paths.MILLRACE)
+        return digest(stripped.read_bytes())
 
 
 def machine() -> str:

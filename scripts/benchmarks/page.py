@@ -1,7 +1,5 @@
 """Writes the sections of bench/RESULTS.md, and its chart."""
 
-from pathlib import Path
-
 import paths
 from benchmarks import (
     capacity,
@@ -31,12 +29,10 @@ SECTIONS = {
     "rolling-restart": rolling_restart,
     "events": events,
 }
-WRITEBACK = ["dirty_background_ratio", "dirty_ratio", "dirty_expire_centisecs"]
 PAGE, CHART = paths.ROOT / "bench/RESULTS.md", paths.ROOT / "bench/latency.svg"
 
 
 def introduction() -> str:
-    writeback = ", ".join(f"`vm.{name}={Path('/proc/sys/vm', name).read_text().strip()}`" for name in WRITEBACK)
     return f"""# Benchmark results
 
 `scripts/benchmark` generates this page, and each section ends with its machine and its build. The script needs a clone
@@ -56,7 +52,7 @@ page cache. The sections on capacity, one broker and three brokers have this met
   its default size.
 * Apache Kafka has a heap of 2 GiB, the collector options of its start script, socket buffers that the kernel sizes,
   and a shorter `add.partitions.to.txn.retry.backoff.ms`.
-* During a run, writeback is left to the kernel ({writeback}).
+* During a run, writeback is left to the kernel, whose `vm` settings follow each section.
   Linux's defaults are 10, 20 and 3000; higher values spare Kafka writeback.
   The rest is written or deleted between the runs, and counts for neither broker.
 * A run begins when the disk has no more pauses.
@@ -81,4 +77,6 @@ def write(name: str, results: Fields, origin: published.Origin) -> None:
     if SECTIONS[name] is capacity:
         CHART.write_text(chart.render(results[capacity.CHARTED]))
     sections = published.sections_of(PAGE.read_text()) | {name: published.section(name, body, origin)}
-    PAGE.write_text("\n".join([introduction(), *(sections[each].text for each in SECTIONS if each in sections)]))
+    temporary = PAGE.with_suffix(".tmp")
+    temporary.write_text("\n".join([introduction(), *(sections[each].text for each in SECTIONS if each in sections)]))
+    temporary.replace(PAGE)

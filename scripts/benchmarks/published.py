@@ -4,18 +4,17 @@ import dataclasses
 import re
 
 METHOD_HEADING = "## Method"
-SECTION = re.compile(
-    rf"^(?!{METHOD_HEADING}$)## .*?^Machine: [^\n]*, checksum (\w+); `scripts/benchmark (\S+)`\.\n",
-    re.MULTILINE | re.DOTALL,
-)
+CLOSING_LINE = re.compile(r"Machine: .*, checksum (?P<checksum>\w+); `scripts/benchmark (?P<name>\S+)`\.")
 
 
 @dataclasses.dataclass(frozen=True)
 class Origin:
     machine: str
+    # The kernel's settings for writeback, which affect Apache Kafka.
+    writeback: str
     kafka_version: str
     version: str
-    # The checksum of the broker, as scripts/release prints it.
+    # The checksum of the stripped broker, as scripts/release prints it.
     checksum: str
 
 
@@ -28,10 +27,18 @@ class Section:
 def section(name: str, body: str, origin: Origin) -> Section:
     """The generator reads the machine of the first section, up to the semicolon."""
     brokers = f"Apache Kafka {origin.kafka_version}; Millrace {origin.version}, checksum {origin.checksum}"
-    return Section(
-        f"{body.rstrip()}\n\nMachine: {origin.machine}; {brokers}; `scripts/benchmark {name}`.\n", origin.checksum
-    )
+    closing_line = f"Machine: {origin.machine}; {origin.writeback}; {brokers}; `scripts/benchmark {name}`."
+    return Section(f"{body.rstrip()}\n\n{closing_line}\n", origin.checksum)
 
 
 def sections_of(page: str) -> dict[str, Section]:
-    return {found[2]: Section(found[0], found[1]) for found in SECTION.finditer(page)}
+    """Fails for a section without its closing line, which the next write would otherwise drop."""
+    sections = {}
+    _introduction, *texts = re.split(r"(?m)^(?=## )", page)
+    for text in map(str.rstrip, texts):
+        lines = text.splitlines()
+        if closing := CLOSING_LINE.fullmatch(lines[-1]):
+            sections[closing["name"]] = Section(f"{text}\n", closing["checksum"])
+        elif lines[0] != METHOD_HEADING:
+            raise ValueError(f"the section '{lines[0]}' does not end with the line that names its machine and build")
+    return sections

@@ -7,8 +7,10 @@ import pytest
 import paths
 from benchmarks import origin, page
 from benchmarks.published import Origin, sections_of
+from harness import run
+from release_check.source import digest
 
-FIRST = Origin("Xeon, 2 cores, 24 GiB, Linux 6.1, ext4", "4.4.0", "1.1.0", "0123456789abcdef")
+FIRST = Origin("Xeon, 2 cores, 24 GiB, Linux 6.1, ext4", "`vm.dirty_ratio=20`", "4.4.0", "1.1.0", "0123456789abcdef")
 SECOND = dataclasses.replace(FIRST, checksum="fedcba9876543210")
 
 
@@ -44,6 +46,27 @@ def test_a_section_replaces_only_itself(results_page):
 def test_a_section_names_this_machine_and_build(results_page):
     paths.SCRATCH.mkdir(parents=True, exist_ok=True)
     write_events(measured := origin.read())
-    assert f"\nMachine: {measured.machine}; Apache Kafka 4." in results_page.read_text()
+    assert f"\nMachine: {measured.machine}; `vm.dirty_background_ratio=" in results_page.read_text()
     assert "cores" in measured.machine and ";" not in measured.machine
     assert "events" not in page.missing_sections(measured)
+
+
+def test_the_checksum_is_that_of_the_packaged_broker(directory, monkeypatch):
+    run("install", "-s", paths.MILLRACE, packaged := directory / "millrace")
+    assert origin.checksum() == digest(packaged.read_bytes())
+    monkeypatch.setattr(paths, "MILLRACE", packaged)
+    assert origin.checksum() == digest(packaged.read_bytes())
+
+
+def test_a_page_with_a_wrapped_closing_line_is_left_as_it_is(results_page):
+    write_kafka_tools(111, FIRST)
+    results_page.write_text(edited := results_page.read_text().replace("; Millrace", ";\nMillrace"))
+    with pytest.raises(ValueError, match="Kafka's own tools"):
+        write_events(FIRST)
+    assert results_page.read_text() == edited
+
+
+def test_the_committed_page_can_be_continued():
+    sections = sections_of(page.PAGE.read_text())
+    assert sections.keys() <= page.SECTIONS.keys()
+    assert "\n### Sizing model\n" in sections["three-brokers"].text

@@ -9,7 +9,7 @@ from harness import TIMEOUT, run
 from harness.commands import run_script
 
 MUTATE = paths.SCRIPTS / "mutate"
-CRATES = ["raft", "storage", "broker"]
+CRATES = ["storage", "broker", "raft"]
 # scripts/mutate first times the tests without a mutation, so a test has several.
 MUTATIONS_PER_TEST = 15
 HOUR = 3600
