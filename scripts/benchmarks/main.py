@@ -51,9 +51,9 @@ def parse_arguments() -> argparse.Namespace:
         f"scripts/benchmark FEATURE [PYTEST_OPTION...] prints the cost of one feature: {', '.join(FEATURES)}",
     )
     parser.add_argument("sections", nargs="*", metavar="SECTION", help=", ".join(page.SECTIONS))
-    parser.add_argument("--runs", type=int, default=PUBLISHED_RUNS, help="with another number, nothing is saved")
+    parser.add_argument("--runs", type=int, default=PUBLISHED_RUNS, help="with another number, the page is not written")
     parser.add_argument(
-        "--other", type=Path, metavar="BINARY", help="print the ratios over this build, and save nothing"
+        "--other", type=Path, metavar="BINARY", help="print the ratios over this build, and do not write the page"
     )
     arguments = parser.parse_args()
     if unknown := [name for name in arguments.sections if name not in page.SECTIONS]:

@@ -10,12 +10,11 @@ from benchmarks import (
     one_broker,
     published,
     rolling_restart,
-    sizing,
     three_brokers,
 )
 from benchmarks.events import section as events
 from benchmarks.loads import LOADS
-from benchmarks.rivals import MILLRACE, SEGMENT_MIB, WARM_UP_SECONDS_MAX
+from benchmarks.rivals import SEGMENT_MIB, WARM_UP_SECONDS_MAX
 from benchmarks.summary import table
 from harness import Fields
 
@@ -72,8 +71,6 @@ def missing_sections(origin: published.Origin) -> list[str]:
 def write(name: str, results: Fields, origin: published.Origin) -> None:
     """Replaces one section, and keeps the others."""
     body = SECTIONS[name].render(results)
-    if SECTIONS[name] is three_brokers:
-        body = f"{body.rstrip()}\n\n{sizing.render(results['production'][MILLRACE])}"
     if SECTIONS[name] is capacity:
         CHART.write_text(chart.render(results[capacity.CHARTED]))
     sections = published.sections_of(PAGE.read_text()) | {name: published.section(name, body, origin)}
