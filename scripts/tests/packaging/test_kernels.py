@@ -24,6 +24,7 @@ VERSIONS = ["5.10", "6.1"]
 CODECS = ("gzip", "snappy", "lz4", "zstd")
 # The program `flood` reads the error code of this version.
 FLOOD_PRODUCE_VERSION = 3
+OVERLOAD = "-producers 1000 -consumers 500 -responses 2"
 
 
 @pytest.mark.parametrize("version", VERSIONS)
@@ -35,12 +36,13 @@ def test_a_broker_with_512_mib_and_one_core_loses_nothing_when_killed_under_load
     )
 
 
-def flood(directory, version, options, records):
+def flood(directory, version, options, records, settings=""):
     guest = Guest(directory)
     produce = produce_request("t", {0: record_batch([os.urandom(10_000)] * records)})
     (guest.root / "produce").write_bytes(request_frame("Produce", FLOOD_PRODUCE_VERSION, produce))
     (guest.root / "fetch").write_bytes(request_frame("Fetch", FETCH_VERSION, fetch_request("t", {0: 0}, 8 * MIB)))
     (guest.root / "flood-options").write_text(options)
+    (guest.root / "server.properties").write_text(settings)
     console = guest.boot("sockets", version, paths.GO_BIN / "flood")
     peaks = {use: max(map(int, re.findall(rf"sample.* {use} (\d+)", console))) // MIB for use in ("anon", "sock")}
     print("peaks in MiB:", peaks, re.findall("every producer.*", console))
@@ -49,8 +51,18 @@ def flood(directory, version, options, records):
 
 @pytest.mark.parametrize("version", VERSIONS)
 def test_every_producer_that_outruns_the_broker_advances_within_the_limit_of_cgroup_v2(directory, version):
-    console = flood(directory, version, "-producers 1000 -consumers 500 -responses 2", records=95)
-    expect(console, "every producer has advanced; 0 connections were lost", "receive buffers are limited")
+    """The kernel enlarges the buffers of the first requests that are read to megabytes, before there is a backlog.
+    Those connections may be reset, but none whose buffer was limited in time."""
+    console = flood(directory, version, OVERLOAD, records=95)
+    expect(console, "receive buffers are limited")
+    [lost] = re.findall(r"every producer has advanced; (\d+) connections were lost", console)
+    assert int(lost) < 100
+    assert [held for held in re.findall(r"this one holds (\d+) bytes", console) if int(held) < MIB] == []
+
+
+def test_no_producer_is_reset_if_receive_buffers_have_a_fixed_size(directory):
+    console = flood(directory, "6.1", OVERLOAD, records=95, settings="socket.receive.buffer.bytes=102400")
+    expect(console, "every producer has advanced; 0 connections were lost")
 
 
 @pytest.mark.parametrize(
