@@ -61,6 +61,9 @@ pub(crate) fn search(
     interrupted: &AtomicBool,
 ) -> Result<SearchResult, SetupError> {
     let mut search = Search::new(plan.from.max(1.0), plan.factor);
+    if plan.confirm_minutes.is_some() {
+        search = search.with_retries();
+    }
     let mut step_workload = Workload {
         records: None,
         backlog_drain_ratio: None,

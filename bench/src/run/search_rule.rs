@@ -20,6 +20,9 @@ pub(super) struct Search {
     met: Option<f64>,
     missed: Option<f64>,
     steps_left: u32,
+    /// How many misses in a row make a rate the upper bound.
+    attempts: u32,
+    misses: u32,
 }
 
 impl Search {
@@ -30,6 +33,17 @@ impl Search {
             met: None,
             missed: None,
             steps_left: STEPS_MAX,
+            attempts: 1,
+            misses: 0,
+        }
+    }
+
+    /// Tries a rate again after a miss. Otherwise one pause, or the first writes to a new topic, would cap the result.
+    /// Use it only before a confirmation, which corrects a rate that has passed by chance.
+    pub(super) fn with_retries(self) -> Self {
+        Self {
+            attempts: 2,
+            ..self
         }
     }
 
@@ -44,6 +58,11 @@ impl Search {
     }
 
     pub(super) fn record_result(&mut self, met: bool) {
+        self.misses += u32::from(!met);
+        if !met && self.misses < self.attempts {
+            return;
+        }
+        self.misses = 0;
         self.steps_left -= 1;
         if met {
             self.met = Some(self.met.map_or(self.next, |rate| rate.max(self.next)));
@@ -100,6 +119,18 @@ mod tests {
                 assert!(search.steps_left > 0, "{search:?}");
             }
         }
+    }
+
+    #[test]
+    fn with_retries_only_a_second_miss_is_an_upper_bound() {
+        let mut search = Search::new(100.0, FACTOR).with_retries();
+        search.record_result(false);
+        assert_eq!(
+            rates_of(&mut search, 140.0),
+            [100.0, 200.0, 200.0, 141.0, 141.0, 119.0, 130.0, 135.0]
+        );
+        let mut confirmation = search.confirmation().unwrap();
+        assert_eq!(rates_of(&mut confirmation, 130.0), [135.0, 128.0]);
     }
 
     #[test]

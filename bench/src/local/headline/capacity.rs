@@ -12,7 +12,7 @@ use crate::local::figures::{broker_cpu_seconds, grouped, shortened};
 use crate::local::kafka::Kafka;
 use crate::local::layout::Layout;
 use crate::local::site::Site;
-use crate::local::{load, production};
+use crate::local::{disk_pauses, load, production};
 use crate::run::live::Live;
 use crate::run::options::RunOptions;
 use crate::run::outcome::Outcome;
@@ -69,7 +69,12 @@ pub(super) fn measure(
     let steady_within = kafka
         .map_or(STEADY_WITHIN, |_| KAFKA_STEADY_WITHIN)
         .mul_f64(scale);
-    let mut warm = warm_up(&mut cluster, &mut workload, steady_within)?;
+    // Kafka syncs a segment when it rolls, so each of its runs gets a new topic.
+    let options = RunOptions {
+        keep_topics: kafka.is_none(),
+        ..cluster.options()
+    };
+    let mut warm = warm_up(&mut cluster, &mut workload, &options, steady_within)?;
     let estimate = warm.records_rate() * FIRST_SHARE;
     if kafka.is_some() {
         // A fixed rate has smaller requests, so the compiler gets other code.
@@ -78,7 +83,7 @@ pub(super) fn measure(
             producer_rate: estimate * LOW_LATENCY_SHARE,
             ..workload.clone()
         };
-        warm = warm_up(&mut cluster, &mut at_fixed_rate, steady_within)?;
+        warm = warm_up(&mut cluster, &mut at_fixed_rate, &options, steady_within)?;
     }
     let mut caveats = warm.warnings;
     caveats.retain(|warning| warning == runner::NOT_STEADY);
@@ -86,8 +91,17 @@ pub(super) fn measure(
         caveats.push("the broker and the generator shared cores".to_owned());
     }
     let confirm_seconds = (CONFIRM_SECONDS * scale).max(workload.duration().as_secs_f64());
-    let mut search =
-        |p99_ms, from| search_from(&mut cluster, &workload, p99_ms, from, confirm_seconds);
+    let mut search = |p99_ms, from| {
+        disk_pauses::wait_until_over(site, scale).context("cannot write to the data directory")?;
+        search_from(
+            &mut cluster,
+            &workload,
+            &options,
+            p99_ms,
+            from,
+            confirm_seconds,
+        )
+    };
     let mut found: Vec<Capacity> = Vec::new();
     for _ in 0..SEARCHES {
         let from = found.last().map_or(estimate, |last| last.rate);
@@ -143,18 +157,21 @@ fn workload(site: &Site<'_>, layout: Layout, kafka: Option<&Kafka>) -> Result<Wo
     })
 }
 
-/// Runs until the load is steady. The workload then names the topic that this created.
+/// Runs until the load is steady. If its topic is kept, the workload then names it.
 fn warm_up(
     cluster: &mut Cluster<'_>,
     workload: &mut Workload,
+    options: &RunOptions,
     steady_within: Duration,
 ) -> Result<Outcome> {
     let options = RunOptions {
         until_steady: Some(steady_within),
-        ..cluster.options()
+        ..options.clone()
     };
     let (setup, target, created) = setup::prepare(workload, &options)?;
-    workload.existing_topics.clone_from(&created.names);
+    if options.keep_topics {
+        workload.existing_topics.clone_from(&created.names);
+    }
     let outcome = supervised(cluster, |stop| {
         runner::run(setup, target, &options, &mut Live::silent(), stop)
     })?;
@@ -165,6 +182,7 @@ fn warm_up(
 fn search_from(
     cluster: &mut Cluster<'_>,
     workload: &Workload,
+    options: &RunOptions,
     p99_ms: u32,
     from: f64,
     confirm_seconds: f64,
@@ -177,9 +195,8 @@ fn search_from(
         settle_minutes: workload.warmup_duration_minutes,
         confirm_minutes: Some(confirm_seconds / 60.0),
     };
-    let options = cluster.options();
     let found = supervised(cluster, |stop| {
-        search(workload, &options, &plan, &mut Live::silent(), stop)
+        search(workload, options, &plan, &mut Live::silent(), stop)
     })?;
     let mut steps = found.steps.iter();
     if let Some(violation) = steps.find_map(|step| step.outcome.violations().pop()) {

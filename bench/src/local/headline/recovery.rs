@@ -33,7 +33,7 @@ const PARTITIONS: f64 = 1000.0;
 const PARTITIONS_MIN: u64 = 16;
 const FILL_BYTES: u64 = 10 * GIB;
 /// A slow disk gets less data instead of more time.
-const FILL_TIME_MAX: Duration = Duration::from_secs(45);
+const FILL_TIME_MAX: Duration = Duration::from_secs(150);
 /// The share of the usable disk space for the fill. The rest is for the journal and the last load.
 const FILL_SHARE: f64 = 0.7;
 /// How long the last load runs before the kill, and how long the broker then stays down.
