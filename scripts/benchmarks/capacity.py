@@ -25,7 +25,11 @@ def measure(options: Options) -> dict[str, Runs]:
     results: dict[str, Runs] = {}
 
     def compare(rivals: list[Rival], load: str, p99_ms: int) -> None:
-        results.setdefault(label_of(load, p99_ms), {}).update(search_in_turn(rivals, load, p99_ms, options.runs))
+        label = label_of(load, p99_ms)
+        runs = options.progress.once(
+            f"{label}, {rivals[0].name}", lambda: search_in_turn(rivals, load, p99_ms, options.runs)
+        )
+        results.setdefault(label, {}).update(runs)
 
     ours, on_epoll, kafka = Rival(MILLRACE), Rival(ON_EPOLL, EpollNode), Rival(KAFKA, TunedKafkaNode)
     with running(ours, on_epoll, kafka):
@@ -80,9 +84,10 @@ def render(results: dict[str, Runs]) -> str:
 The highest rate that one broker on one core acknowledges and delivers, both within the given p99. `production` has
 keyed JSON in full lz4 batches and one consumer group; in `three-groups`, three groups read every record.
 The latency does not include the time that a batch takes to fill.
-A run is one `millrace-bench search`, which tries each rate for {HOLD_SECONDS} s, and lowers its result until that holds
-for {CONFIRM_SECONDS} s. A run in which no rate holds counts as 0. Where the generator is the limit, the broker can
-do more. Apache Kafka's threads wait for each other on one core, so the ratios need not hold on a large machine.
+A run is one `millrace-bench search`, which tries each rate for {HOLD_SECONDS} s, again if it misses, and lowers its
+result until that holds for {CONFIRM_SECONDS} s. A run in which no rate holds counts as 0.
+Where the generator is the limit, the broker can do more.
+Apache Kafka's threads wait for each other on one core, so the ratios need not hold on a large machine.
 
 {table(["load, p99", "broker", "records/s", "over Kafka", "CPU µs per record", "limit"], rows)}
 

@@ -4,6 +4,8 @@ import contextlib
 import json
 import os
 import subprocess
+from collections.abc import Sequence
+from functools import partial
 
 import paths
 from benchmarks.rivals import KAFKA, MILLRACE, Options
@@ -19,15 +21,15 @@ IDLE_LOAD_AVERAGE, IDLE_TIMEOUT_SECONDS = 0.5, 600
 def measure(options: Options) -> list[Fields]:
     command = [paths.BENCH, "headline", "--json", "--broker", paths.MILLRACE, "--data", fresh_directory("benchmark")]
     commands = [[*command, "--kafka", paths.CACHE / "jars"]] + [command] * (min(options.runs, RUNS_MAX) - 1)
-    return [report_of(list(map(str, line))) for line in commands]
+    return [options.progress.once(f"run {index}", partial(report_of, line)) for index, line in enumerate(commands)]
 
 
-def report_of(command: list[str]) -> Fields:
+def report_of(command: Sequence[object]) -> Fields:
     with contextlib.suppress(WaitTimeoutError):  # the generator warns about a busy machine
         wait_until(
             lambda: os.getloadavg()[0] < IDLE_LOAD_AVERAGE, "the machine is idle", IDLE_TIMEOUT_SECONDS, backoff=1
         )
-    generator = subprocess.run(command, stdout=subprocess.PIPE, text=True)
+    generator = subprocess.run(list(map(str, command)), stdout=subprocess.PIPE, text=True)
     if generator.returncode:
         raise RuntimeError(f"headline failed: {generator.stdout}")
     return json.loads(generator.stdout)
@@ -35,11 +37,12 @@ def report_of(command: list[str]) -> Fields:
 
 def render(results: list[Fields]) -> str:
     steps = [step for result in results for step in result["steps"]]
+    limits = {step["name"]: limit([each for each in steps if each["name"] == step["name"]]) for step in steps}
     rows = []
     for figures in zip(*(result["figures"] for result in results), strict=True):
         first = figures[0]
         kafka = number(first["kafka_value"]) if first["kafka_value"] is not None else ""
-        resource = limit([step for step in steps if step["name"] == first["step"]]) or ""
+        resource = limits.pop(first["step"], None) or ""  # it is that of the step's first figure
         rows.append([first["label"], first["unit"], spread(each["value"] for each in figures), resource, kafka])
     caveats = {f"* `{step['name']}`: {caveat}\n" for step in steps for caveat in step["caveats"]}
     caveats |= {f"* {KAFKA}: {caveat}\n" for caveat in results[0]["kafka"]["caveats"]}

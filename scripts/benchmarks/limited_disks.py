@@ -4,9 +4,10 @@ import dataclasses
 import statistics
 import time
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 
-from benchmarks.rivals import KAFKA, MILLRACE, Options, Rival, TunedKafkaNode, running
+from benchmarks.rivals import CORES, KAFKA, MILLRACE, Options, Rival, TunedKafkaNode, running
 from benchmarks.summary import number, spread, table
 from harness import GIB, Disk, Fields, Node
 
@@ -44,7 +45,7 @@ CASES = [
 
 
 def measure(options: Options) -> list[Fields]:
-    return [measure_case(case, options.runs) for case in CASES]
+    return [options.progress.once(str(case), partial(measure_case, case, options.runs)) for case in CASES]
 
 
 def measure_case(case: Case, runs: int) -> Fields:
@@ -62,6 +63,7 @@ def measure_case(case: Case, runs: int) -> Fields:
         if rival.is_kafka:
             with rival.topic(case.load):
                 rival.warm_up(case.load, "--topic", case.load)
+            rival.confine(CORES)  # or its core would be the limit, and not its disk
         with ThreadPoolExecutor() as threads:
             written = threads.submit(written_megabytes_per_second, rival.cluster.nodes, warm_up + 1, seconds)
             report = rival.run(case.load, *times, *durability)
@@ -111,11 +113,10 @@ def render(results: list[Fields]) -> str:
     return f"""## Limited disks
 
 MB/s of record values, and their share of the disk's bandwidth. Each broker has four shards and its own loop device,
-which its cgroup limits. The brokers share one core, and the generator has another.
+which its cgroup limits. Millrace's brokers share one core, and the generator has another.
 The runs are consecutive periods of {RUN_SECONDS} s after {WARM_UP_SECONDS} s of warm-up.
 Apache Kafka does not sync, like a relaxed topic. Once its compiler is idle it gets {KAFKA_WARM_UP_SECONDS} s, so that
-writeback begins. Where it accepts more than its disk writes, its page cache is still growing. Where its core is the
-limit, it would carry more with a second one.
+writeback begins. Where it accepts more than its disk writes, its page cache is still growing. It may use all cores.
 
 {table(head, map(row, results))}
 """

@@ -18,12 +18,13 @@ import pytest
 import paths
 from benchmarks import origin, page
 from benchmarks.counts import main as counts
+from benchmarks.progress import Progress
 from benchmarks.rivals import Options
 from harness.interrupts import interrupt_on_termination
 
 PUBLISHED_RUNS = 5
 FREE_GIGABYTES_MIN = 50
-# The reports of each section's last run, from which it can be rendered again.
+# The generator's reports of each section's last run, and the finished parts of an incomplete one.
 REPORTS = paths.CACHE / "benchmarks"
 # These print their figures, and take the options of scripts/tests/run.
 FEATURES = {
@@ -104,7 +105,6 @@ def main() -> None:
     build()
     measured = origin.read()
     is_published = arguments.runs == PUBLISHED_RUNS and not arguments.other
-    options = Options(arguments.runs, arguments.other and arguments.other.resolve())
     try:
         missing = page.missing_sections(measured)
     except ValueError as error:
@@ -114,15 +114,18 @@ def main() -> None:
         f"the broker has the checksum {measured.checksum}; sections to measure: {', '.join(names) or 'none'}",
         flush=True,
     )
-    REPORTS.mkdir(exist_ok=True)
+    reports = REPORTS / f"{measured.checksum}-{arguments.runs}-runs"
+    reports.mkdir(parents=True, exist_ok=True)
     failed = []
     for name in names:
+        options = Options(arguments.runs, arguments.other and arguments.other.resolve(), Progress(reports / name))
         try:
             results = page.SECTIONS[name].measure(options)
-            (REPORTS / f"{name}.json").write_text(json.dumps(results))
+            (reports / f"{name}.json").write_text(json.dumps(results))
             print(page.SECTIONS[name].render(results), flush=True)
             if is_published:
                 page.write(name, results, measured)
+            options.progress.clear()
         except (Exception, pytest.skip.Exception):  # the harness skips without a loop device or a cgroup
             traceback.print_exc()
             failed.append(name)

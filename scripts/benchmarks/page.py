@@ -54,6 +54,8 @@ page cache. The sections on capacity, one broker and three brokers have this met
 * During a run, writeback is left to the kernel, whose `vm` settings follow each section.
   Linux's defaults are 10, 20 and 3000; higher values spare Kafka writeback.
   The rest is written or deleted between the runs, and counts for neither broker.
+* A virtual machine can return free memory to its host, and the next write to it then costs more: on ours, about 2 ms of
+  CPU time for each MiB. Kafka's page cache pays that, whereas Millrace reuses its buffers.
 * A run begins when the disk has no more pauses.
 * CPU time per record is that of the brokers and of the kernel's threads.
 * [The limit](README.md#reading-a-report) is the one that most runs reported.

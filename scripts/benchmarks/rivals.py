@@ -13,6 +13,7 @@ from pathlib import Path
 import paths
 from benchmarks import disk_pauses
 from benchmarks.loads import PARTITIONS, options_of
+from benchmarks.progress import Progress
 from broker import JAVA_AS_SHIPPED
 from harness import MIB, Cluster, Disk, Fields, KafkaNode, Limits, Node, wait_until
 from harness.interrupts import reclaim_directory
@@ -45,6 +46,7 @@ Runs = dict[str, list[Fields]]
 class Options:
     runs: int
     other_build: Path | None
+    progress: Progress
 
 
 class TunedKafkaNode(KafkaNode):
@@ -88,7 +90,7 @@ class Rival:
         cluster.start(shards=self.shards, settings=SETTINGS, tls=self.tls)
         if self.is_kafka:  # its compiler needs many requests, and may use all cores for them
             self.run("sparse", "--rate", "3k", "--warm-up", "0s", "--duration", f"{KAFKA_COMPILE_SECONDS}s")
-        self._confine({BROKER_CORE})
+        self.confine({BROKER_CORE})
 
     def add_node(self) -> Node:
         node = self.cluster.add(limits=Limits(disk=self.disk))
@@ -107,11 +109,11 @@ class Rival:
     def warm_up(self, load: str, *options: object) -> Fields:
         """The generator also waits until Kafka's compiler is idle, which may use all cores meanwhile."""
         if self.is_kafka:
-            self._confine(CORES)
+            self.confine(CORES)
         times = ["--warm-up", "0s", "--until-steady", f"{WARM_UP_SECONDS_MAX}s", "--duration", "4s"]
         self.warm_up_warnings.pop(load, None)
         report = self.run(load, *options, *times)
-        self._confine({BROKER_CORE})
+        self.confine({BROKER_CORE})
         self.warm_up_warnings[load] = [warning for warning in report["warnings"] if "warm-up" in warning]
         return report
 
@@ -137,7 +139,7 @@ class Rival:
             raise RuntimeError(f"{load} failed on {self.name}: {causes}")
         if duplicated := report["account"]["duplicated"]:  # a rebalance allows that
             report["warnings"].append(f"{duplicated} records were consumed twice")
-        report["warnings"] += self.warm_up_warnings.get(load, [])
+        report["warnings"][:0] = self.warm_up_warnings.get(load, [])  # the page shows the first one
         self._wait_until_deleted("bench")
         progress = f"{load}, {self.name}: {report['records_per_second']:,.0f} records/s, limit: {report['limit']}"
         print(progress, *report["warnings"], sep="; ", file=sys.stderr, flush=True)
@@ -148,7 +150,7 @@ class Rival:
         wait_until(lambda: not any(any(node.data.glob(f"{prefix}-*")) for node in nodes), "the topics are deleted")
         os.sync()
 
-    def _confine(self, cores: set[int]) -> None:
+    def confine(self, cores: set[int]) -> None:
         for node in self.cluster.nodes:
             for thread in os.listdir(f"/proc/{node.pid}/task"):
                 with contextlib.suppress(OSError):  # it has ended, or is a worker of io_uring

@@ -40,6 +40,9 @@ class ProbedRival(Rival):
 
 def measure(rival: ProbedRival, partitions: int) -> Fields:
     """For each event the probes' latencies in milliseconds, and the turn with the most CPU time."""
+    if rival.is_kafka:
+        rival.warm_up("sparse", "--rate", "3k")
+        assert not rival.warm_up_warnings["sparse"], "Apache Kafka's compiler has not become idle"
     events = Events(rival.cluster, partitions, ssl.create_default_context(cafile=rival.authority.certificate))
     rival.cluster.admin.create_topic(probes.TOPIC, assignment=[[node.id for node in rival.cluster.nodes]])
     spans, figures = {}, {}

@@ -7,16 +7,19 @@ from benchmarks.summary import number, table
 from harness import Fields, Node
 
 PARTITIONS = 1000
-REPLICAS = {"one replica": 1, "three replicas": 3}
+CLUSTERS = {
+    f"{MILLRACE}, one replica": (MILLRACE, Node, 1),
+    f"{KAFKA}, one replica": (KAFKA, TunedKafkaNode, 1),
+    f"{MILLRACE}, three replicas": (MILLRACE, Node, 3),
+}
 
 
 def measure(_: Options) -> Fields:
     results = {}
-    for label, brokers in REPLICAS.items():
-        for name, node_type in [(MILLRACE, Node), (KAFKA, TunedKafkaNode)]:
-            rival = ProbedRival(name, node_type, brokers=brokers)
-            with running(rival):
-                results[f"{name}, {label}"] = measurement.measure(rival, PARTITIONS)
+    for label, (name, node_type, brokers) in CLUSTERS.items():
+        rival = ProbedRival(name, node_type, brokers=brokers)
+        with running(rival):
+            results[label] = measurement.measure(rival, PARTITIONS)
     return results
 
 
@@ -39,7 +42,9 @@ clients. The table has its p50 and p99 in milliseconds, from when a record was d
 Work that an event leaves behind also counts for the next.
 
 Each cluster runs once, alone. Its brokers share one core and one disk, so three replicas show more delay than three
-machines would. Apache Kafka does not sync and is not scraped.
+machines would. Apache Kafka does not sync and is not scraped. It has no column for three replicas, because three
+JVMs on one core would not be a fair comparison. Its compiler is idle before the first event, but each event runs new
+code.
 
 {table(["event", *results], rows)}
 """

@@ -6,6 +6,7 @@ import pytest
 
 import paths
 from benchmarks import origin, page
+from benchmarks.progress import Progress
 from benchmarks.published import Origin, sections_of
 from harness import run
 from release_check.source import digest
@@ -70,3 +71,13 @@ def test_the_committed_page_can_be_continued():
     sections = sections_of(page.PAGE.read_text())
     assert sections.keys() <= page.SECTIONS.keys()
     assert "\n### Sizing model\n" in sections["three-brokers"].text
+
+
+def test_only_the_finished_parts_of_a_section_are_reused_until_it_is_complete(directory):
+    progress = Progress(directory / "capacity")
+    assert progress.once("first", lambda: [1]) == [1]
+    with pytest.raises(ZeroDivisionError):
+        progress.once("second", lambda: 1 / 0)
+    assert [progress.once(part, lambda: [2]) for part in ("first", "second")] == [[1], [2]]
+    progress.clear()
+    assert progress.once("first", lambda: [3]) == [3]
