@@ -20,7 +20,7 @@ class Result:
     inputs: str
     # The checksum of the packaged broker, if the part has one.
     binary: str
-    # How often the case has failed with these inputs, so that a later pass does not hide that.
+    # How often the case has failed with these inputs or this broker, so that a later pass does not hide that.
     failures: int
 
 

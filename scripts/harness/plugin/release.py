@@ -75,7 +75,8 @@ class Recorder:
         has_failed = any(report.failed for report in reports)
         has_run = any(report.when == "call" and report.passed for report in reports)
         earlier, inputs = self._earlier.get(case), self._plan.inputs[case]
-        earlier_failures = earlier.failures if earlier and earlier.inputs == inputs else 0
+        has_same_broker = earlier and self._plan.binary and earlier.binary == self._plan.binary
+        earlier_failures = earlier.failures if earlier and (has_same_broker or earlier.inputs == inputs) else 0
         return results.Result(
             case=case,
             outcome=results.FAILED if has_failed else results.PASSED if has_run else results.SKIPPED,

@@ -85,6 +85,7 @@ def test_another_machine_continues_and_a_fix_repeats_the_default_and_the_failed_
     checkout.commit({"broker/main.rs": "fixed"})
     assert checkout.release() == {DEFAULT, OUTAGE}
     assert "test_soak: passed on an earlier source\n" in checkout.output
+    assert "test_outage: passed, but only in attempt 2\n" in checkout.output, "the broker's checksum is the same"
     assert checkout.has_packages()
     assert checkout.release("run", "mutations", "--repeat", "source/", status=1, faults={MUTATION: FAIL}) == {MUTATION}
     checkout.release("status")
