@@ -233,20 +233,19 @@ fn a_read_reports_a_batch_in_the_last_page_that_extends_past_the_end() {
     assert!(matches!(read, Err(ReadError::Corrupt { .. })), "{read:?}");
 }
 
-/// A power failure can undo the removal after the log has passed that offset. A second link shows
-/// what the file would then contain.
+/// A power failure can undo the removal after the log has passed that offset. An open descriptor
+/// shows what the file would then contain.
 #[test]
 fn a_segment_beyond_the_end_is_emptied_before_it_is_removed() {
-    let (dir, elsewhere) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let dir = tempfile::tempdir().unwrap();
     crash_after(dir.path(), 3);
     assert_eq!(records(dir.path()), [0, 1, 2]);
     let segment = dir.path().join("topic7-0/00000000000000000008.log");
-    let link = elsewhere.path().join("link");
     std::fs::write(&segment, batch(8, 1, 500)).unwrap();
-    std::fs::hard_link(&segment, &link).unwrap();
+    let file = std::fs::File::open(&segment).unwrap();
     assert_eq!(records(dir.path()), [0, 1, 2]);
     assert!(!segment.exists());
-    assert_eq!(std::fs::metadata(link).unwrap().len(), 0);
+    assert_eq!(file.metadata().unwrap().len(), 0);
 }
 
 #[test]
