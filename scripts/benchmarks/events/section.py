@@ -1,5 +1,7 @@
 """The section of bench/RESULTS.md."""
 
+from functools import partial
+
 from benchmarks.events import measurement
 from benchmarks.events.measurement import PHASE_SECONDS_MIN, ProbedRival
 from benchmarks.rivals import KAFKA, MILLRACE, Options, TunedKafkaNode, running
@@ -14,13 +16,14 @@ CLUSTERS = {
 }
 
 
-def measure(_: Options) -> Fields:
-    results = {}
-    for label, (name, node_type, brokers) in CLUSTERS.items():
-        rival = ProbedRival(name, node_type, brokers=brokers)
-        with running(rival):
-            results[label] = measurement.measure(rival, PARTITIONS)
-    return results
+def measure(options: Options) -> Fields:
+    return {label: options.progress.once(label, partial(measure_cluster, *CLUSTERS[label])) for label in CLUSTERS}
+
+
+def measure_cluster(name: str, node_type: type[Node], brokers: int) -> Fields:
+    rival = ProbedRival(name, node_type, brokers=brokers)
+    with running(rival):
+        return measurement.measure(rival, PARTITIONS)
 
 
 def cell(latency: dict[str, float]) -> str:

@@ -51,8 +51,7 @@ def flood(directory, version, options, records, settings=""):
 
 @pytest.mark.parametrize("version", VERSIONS)
 def test_every_producer_that_outruns_the_broker_advances_within_the_limit_of_cgroup_v2(directory, version):
-    """The kernel enlarges the buffers of the first requests that are read until they are too large to be limited.
-    Those connections may be reset."""
+    """A receive buffer above twice `net.core.rmem_max` cannot be limited, so its connection may be reset."""
     console = flood(directory, version, OVERLOAD, records=95)
     expect(console, "receive buffers are limited")
     [lost] = re.findall(r"every producer has advanced; (\d+) connections were lost", console)
