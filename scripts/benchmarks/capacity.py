@@ -1,4 +1,7 @@
-"""The capacity of one broker on one core, beside Apache Kafka's."""
+"""The capacity of one broker on one core, beside Apache Kafka's. Each comparison is a section of its own, because it
+takes up to an hour."""
+
+import dataclasses
 
 from benchmarks.rivals import KAFKA, MILLRACE, EpollNode, Options, Rival, Runs, TunedKafkaNode, in_turn, running
 from benchmarks.summary import cpu_micros, limit, median, number, rate, spread, table, warnings
@@ -10,36 +13,59 @@ P99_MS, LOW_P99_MS = 100, 20
 # The first search starts at this share of full speed, and each later one at the result before it.
 FULL_SPEED_SHARE = 0.8
 KAFKA_WARM_UP_SHARE = 0.6
-ON_EPOLL, WITH_TLS, KAFKA_WITH_TLS = f"{MILLRACE}, epoll", f"{MILLRACE}, TLS", f"{KAFKA}, TLS"
-COMPARED_WITH = {MILLRACE: KAFKA, ON_EPOLL: KAFKA, WITH_TLS: KAFKA_WITH_TLS}
 
 
-def label_of(load: str, p99_ms: int) -> str:
-    return f"{load}, {p99_ms} ms"
+@dataclasses.dataclass(frozen=True)
+class Comparison:
+    heading: str
+    description: str
+    load: str = "production"
+    p99_ms: int = P99_MS
+    tls: bool = False
+    includes_epoll: bool = False
+
+    def measure(self, options: Options) -> Runs:
+        on_epoll = [Rival(f"{MILLRACE}, epoll", EpollNode, tls=self.tls)] if self.includes_epoll else []
+        rivals = [Rival(MILLRACE, tls=self.tls), *on_epoll, Rival(KAFKA, TunedKafkaNode, tls=self.tls)]
+        with running(*rivals):
+            return search_in_turn(rivals, self.load, self.p99_ms, options.runs)
+
+    def render(self, runs: Runs) -> str:
+        of_kafka = median(capacity, runs[KAFKA])
+        rows = []
+        for name, reports in runs.items():
+            ratio = number(median(capacity, reports) / of_kafka) if of_kafka and name != KAFKA else ""
+            costs = [cpu_micros(report) for report in reports if capacity(report)]
+            rows.append([name, spread(map(capacity, reports)), ratio, spread(costs) if costs else "", limit(reports)])
+        figures = table(["broker", "records/s", "over Kafka", "CPU µs per record", "limit"], rows)
+        return f"## {self.heading}\n\n{self.description}\n\n{figures}\n{warnings({self.load: runs})}"
 
 
-CHARTED = label_of("production", P99_MS)
+PRODUCTION = Comparison(
+    "Capacity",
+    f"""The highest rate of `production` that one broker on one core acknowledges and delivers, both with a p99 of
+{P99_MS} ms. That load has keyed JSON in full lz4 batches and one consumer group.
+The latency does not include the time that a batch takes to fill.
+A run is one `millrace-bench search`, which tries each rate for {HOLD_SECONDS} s, again if it misses, and lowers its
+result until that holds for {CONFIRM_SECONDS} s. A run in which no rate holds counts as 0.
+Where the generator is the limit, the broker can do more.
+Apache Kafka's threads wait for each other on one core, so the ratios need not hold on a large machine.
 
-
-def measure(options: Options) -> dict[str, Runs]:
-    results: dict[str, Runs] = {}
-
-    def compare(rivals: list[Rival], load: str, p99_ms: int) -> None:
-        label = label_of(load, p99_ms)
-        runs = options.progress.once(
-            f"{label}, {rivals[0].name}", lambda: search_in_turn(rivals, load, p99_ms, options.runs)
-        )
-        results.setdefault(label, {}).update(runs)
-
-    ours, on_epoll, kafka = Rival(MILLRACE), Rival(ON_EPOLL, EpollNode), Rival(KAFKA, TunedKafkaNode)
-    with running(ours, on_epoll, kafka):
-        compare([ours, on_epoll, kafka], "production", P99_MS)
-        compare([ours, kafka], "production", LOW_P99_MS)
-        compare([ours, kafka], "three-groups", P99_MS)
-    with_tls = [Rival(WITH_TLS, tls=True), Rival(KAFKA_WITH_TLS, TunedKafkaNode, tls=True)]
-    with running(*with_tls):
-        compare(with_tls, "production", P99_MS)
-    return results
+![End-to-end p99 against the offered rate, for every step of the searches](latency.svg)""",
+    includes_epoll=True,
+)
+LOW_LATENCY = Comparison(
+    "Capacity at a low latency",
+    f"""The [capacity](#capacity) with a p99 of {LOW_P99_MS} ms. Millrace's acknowledgements wait for the disk, so its
+figure depends on the disk's latency.""",
+    p99_ms=LOW_P99_MS,
+)
+THREE_GROUPS = Comparison(
+    "Capacity with three groups",
+    "The [capacity](#capacity) when three consumer groups read every record. The rate is that of the producers.",
+    load="three-groups",
+)
+WITH_TLS = Comparison("Capacity with TLS", "The [capacity](#capacity) when all clients use TLS.", tls=True)
 
 
 def warm_up(rival: Rival, load: str) -> float:
@@ -68,28 +94,3 @@ def search_in_turn(rivals: list[Rival], load: str, p99_ms: int, runs: int) -> Ru
 
 def capacity(report: Fields) -> float:
     return rate(report) if any(step["is_best"] for step in report["load_curve"]) else 0
-
-
-def render(results: dict[str, Runs]) -> str:
-    rows = []
-    for label, runs in results.items():
-        for name, reports in runs.items():
-            of_kafka = median(capacity, runs[COMPARED_WITH[name]]) if name in COMPARED_WITH else 0
-            ratio = number(median(capacity, reports) / of_kafka) if of_kafka else ""
-            costs = [cpu_micros(report) for report in reports if capacity(report)]
-            rates = spread(map(capacity, reports))
-            rows.append([f"`{label}`", name, rates, ratio, spread(costs) if costs else "", limit(reports)])
-    return f"""## Capacity
-
-The highest rate that one broker on one core acknowledges and delivers, both within the given p99. `production` has
-keyed JSON in full lz4 batches and one consumer group; in `three-groups`, three groups read every record.
-The latency does not include the time that a batch takes to fill.
-A run is one `millrace-bench search`, which tries each rate for {HOLD_SECONDS} s, again if it misses, and lowers its
-result until that holds for {CONFIRM_SECONDS} s. A run in which no rate holds counts as 0.
-Where the generator is the limit, the broker can do more.
-Apache Kafka's threads wait for each other on one core, so the ratios need not hold on a large machine.
-
-{table(["load, p99", "broker", "records/s", "over Kafka", "CPU µs per record", "limit"], rows)}
-
-![End-to-end p99 of `production` against the offered rate, for every step of the searches](latency.svg)
-{warnings(results)}"""

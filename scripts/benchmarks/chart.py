@@ -4,7 +4,7 @@ import math
 
 from benchmarks.rivals import Runs
 
-COLOURS = ["#0072b2", "#009e73", "#d55e00", "#56b4e9", "#e69f00"]
+COLOURS = ["#0072b2", "#009e73", "#d55e00"]
 PANEL_WIDTH, PANEL_HEIGHT, MARGIN = 700, 260, 65
 DECADES_MS = [1, 10, 100, 1000, 10_000]
 RATE_TICKS = 4

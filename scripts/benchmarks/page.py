@@ -1,5 +1,7 @@
 """Writes the sections of bench/RESULTS.md, and its chart."""
 
+from typing import Any, Protocol
+
 import paths
 from benchmarks import (
     capacity,
@@ -14,13 +16,23 @@ from benchmarks import (
 )
 from benchmarks.events import section as events
 from benchmarks.loads import LOADS
-from benchmarks.rivals import SEGMENT_MIB, WARM_UP_SECONDS_MAX
+from benchmarks.rivals import SEGMENT_MIB, WARM_UP_SECONDS_MAX, Options
 from benchmarks.summary import table
 from harness import Fields
 
-SECTIONS = {
+
+class Benchmark(Protocol):
+    def measure(self, options: Options, /) -> Any: ...
+
+    def render(self, results: Any, /) -> str: ...
+
+
+SECTIONS: dict[str, Benchmark] = {
     "headline": headline,
-    "capacity": capacity,
+    "capacity": capacity.PRODUCTION,
+    "low-latency": capacity.LOW_LATENCY,
+    "three-groups": capacity.THREE_GROUPS,
+    "tls": capacity.WITH_TLS,
     "one-broker": one_broker,
     "three-brokers": three_brokers,
     "limited-disks": limited_disks,
@@ -73,8 +85,8 @@ def missing_sections(origin: published.Origin) -> list[str]:
 def write(name: str, results: Fields, origin: published.Origin) -> None:
     """Replaces one section, and keeps the others."""
     body = SECTIONS[name].render(results)
-    if SECTIONS[name] is capacity:
-        CHART.write_text(chart.render(results[capacity.CHARTED]))
+    if SECTIONS[name] is capacity.PRODUCTION:
+        CHART.write_text(chart.render(results))
     sections = published.sections_of(PAGE.read_text()) | {name: published.section(name, body, origin)}
     temporary = PAGE.with_suffix(".tmp")
     temporary.write_text("\n".join([introduction(), *(sections[each].text for each in SECTIONS if each in sections)]))
