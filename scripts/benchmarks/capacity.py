@@ -2,6 +2,8 @@
 takes up to an hour."""
 
 import dataclasses
+import itertools
+from functools import partial
 
 from benchmarks.rivals import KAFKA, MILLRACE, EpollNode, Options, Rival, Runs, TunedKafkaNode, in_turn, running
 from benchmarks.summary import cpu_micros, limit, median, number, rate, spread, table, warnings
@@ -28,7 +30,7 @@ class Comparison:
         on_epoll = [Rival(f"{MILLRACE}, epoll", EpollNode, tls=self.tls)] if self.includes_epoll else []
         rivals = [Rival(MILLRACE, tls=self.tls), *on_epoll, Rival(KAFKA, TunedKafkaNode, tls=self.tls)]
         with running(*rivals):
-            return search_in_turn(rivals, self.load, self.p99_ms, options.runs)
+            return search_in_turn(rivals, self.load, self.p99_ms, options)
 
     def render(self, runs: Runs) -> str:
         of_kafka = median(capacity, runs[KAFKA])
@@ -80,16 +82,18 @@ def warm_up(rival: Rival, load: str) -> float:
         return rate(rival.run(load, *briefly)) * FULL_SPEED_SHARE
 
 
-def search_in_turn(rivals: list[Rival], load: str, p99_ms: int, runs: int) -> Runs:
-    options = [*SEARCH, "--slo", f"p99<{p99_ms}ms,e2e.p99<{p99_ms}ms,errors=0"]
+def search_in_turn(rivals: list[Rival], load: str, p99_ms: int, options: Options) -> Runs:
+    arguments = [*SEARCH, "--slo", f"p99<{p99_ms}ms,e2e.p99<{p99_ms}ms,errors=0"]
     starts = {rival.name: warm_up(rival, load) for rival in rivals}
+    numbers = itertools.count(1)
 
     def search(rival: Rival) -> Fields:
-        report = rival.run_on_idle_disk(load, *options, "--from", starts[rival.name], command="search")
+        run = partial(rival.run_on_idle_disk, load, *arguments, "--from", starts[rival.name], command="search")
+        report = options.progress.once(f"search-{next(numbers)}", run)
         starts[rival.name] = capacity(report) or starts[rival.name]
         return report
 
-    return in_turn(rivals, runs, search)
+    return in_turn(rivals, options.runs, search)
 
 
 def capacity(report: Fields) -> float:

@@ -1,6 +1,6 @@
 """Writes the sections of bench/RESULTS.md, and its chart."""
 
-from typing import Any, Protocol
+from typing import Any, Protocol, TypeVar
 
 import paths
 from benchmarks import (
@@ -20,14 +20,16 @@ from benchmarks.rivals import SEGMENT_MIB, WARM_UP_SECONDS_MAX, Options
 from benchmarks.summary import table
 from harness import Fields
 
-
-class Benchmark(Protocol):
-    def measure(self, options: Options, /) -> Any: ...
-
-    def render(self, results: Any, /) -> str: ...
+Results = TypeVar("Results")
 
 
-SECTIONS: dict[str, Benchmark] = {
+class Benchmark(Protocol[Results]):
+    def measure(self, options: Options, /) -> Results: ...
+
+    def render(self, results: Results, /) -> str: ...
+
+
+SECTIONS: dict[str, Benchmark[Any]] = {
     "headline": headline,
     "capacity": capacity.PRODUCTION,
     "low-latency": capacity.LOW_LATENCY,
