@@ -52,7 +52,7 @@ struct CommandLine {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Start brokers on this machine and measure the published figures, in about ten minutes
+    /// Start brokers on this machine and measure the published figures, in about 20 minutes
     Headline(Box<HeadlineArguments>),
     /// Run a load on 1, 2, 4 ... shards of this machine [default: production-throughput]
     Scale(Box<ScaleArguments>),

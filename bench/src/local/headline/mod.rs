@@ -25,7 +25,7 @@ use results::{Measured, Results};
 const OVERHEAD_SECONDS: f64 = 2.0;
 /// The fewest producers of any step. More generator threads than that would be idle.
 const PRODUCERS_MIN: usize = 8;
-const KAFKA_SECONDS: f64 = 1000.0;
+const KAFKA_SECONDS: f64 = 1600.0;
 const PRODUCTION_BROKERS: usize = 3;
 
 pub(crate) fn run(arguments: &HeadlineArguments, interrupted: &AtomicBool) -> Result<ExitCode> {
@@ -135,9 +135,9 @@ fn title(step: Step) -> &'static str {
 fn expected_seconds(step: Step) -> f64 {
     match step {
         Step::Small | Step::Latency => 25.0,
-        Step::Recovery => 45.0,
+        Step::Recovery => 85.0,
         Step::Production => 20.0,
-        Step::Capacity => 380.0,
+        Step::Capacity => 850.0,
         Step::Connections => 3.0,
     }
 }
